@@ -175,6 +175,12 @@ func (c *Client) Verify(ctx context.Context) (*Replay, *health.Status, error) {
 	if err := c.read(ctx, r, last); err != nil {
 		return nil, nil, err
 	}
+	r.compareNodes(status)
+	return r, status, nil
+}
+
+// compareNodes records where the nodes differ from the log or from each other.
+func (r *Replay) compareNodes(status *health.Status) {
 	for _, n := range status.Nodes {
 		switch have := r.wanted[n.ImageOffset]; {
 		case n.ImageHash == "":
@@ -183,14 +189,11 @@ func (c *Client) Verify(ctx context.Context) (*Replay, *health.Status, error) {
 			r.problem("node %d: image at offset %d has hash %s, but the log results in %s", n.ID, n.ImageOffset, n.ImageHash, have)
 		}
 	}
-	if status.HashesDiffer {
-		for _, f := range status.Findings {
-			if f.Next == "chronikctl metadata verify" {
-				r.problem("%s", f.Text)
-			}
+	for _, f := range status.Findings {
+		if f.Code == health.MetadataDiverged {
+			r.problem("%s", f.Text)
 		}
 	}
-	return r, status, nil
 }
 
 // requireDataDirectory returns a *cli.Error if dir is not a data directory. Nothing can be verified in that case.
