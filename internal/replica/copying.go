@@ -57,8 +57,8 @@ func (c *copies) report(x *intake, d demand, now time.Time) {
 	}
 }
 
-// landed records bytes that are durable or were refused, and returns what the sender may send.
-func (c *copies) landed(x *intake, n int) (granted int64) {
+// release records bytes that are durable or were refused, and returns what the sender may send.
+func (c *copies) release(x *intake, n int) (granted int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x.durable += int64(n)

@@ -248,7 +248,7 @@ func (v *receiver) answer(ctx context.Context) error {
 		upTo, ok := v.queue.Durable(v.set.o.Store.DurableSeq())
 		ok = ok || v.pinged || repeat
 		acked = max(acked, upTo)
-		landed := v.flight.landed(acked)
+		ackedBytes := v.flight.acknowledge(acked)
 		refusals, v.refusals = v.refusals, refusals[:0]
 		readies, v.readies = v.readies, readies[:0]
 		reached, v.reached = v.reached, reached[:0]
@@ -267,7 +267,7 @@ func (v *receiver) answer(ctx context.Context) error {
 			}
 		}
 		if v.intake != nil && knowsCredits(v.stream.Peer()) {
-			if granted := v.set.copies.landed(v.intake, landed); granted > credited {
+			if granted := v.set.copies.release(v.intake, ackedBytes); granted > credited {
 				credited = granted
 				if err := v.stream.WriteFrame(frameCredit, binary.BigEndian.AppendUint64(ack[:0], uint64(granted))); err != nil {
 					return err

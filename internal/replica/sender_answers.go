@@ -80,7 +80,7 @@ func (s *sender) acked(x *session, upTo uint64, parts []ackedPart, nowMs int64) 
 		}
 		parts = append(parts, ackedPart{r, epoch, end})
 	})
-	x.flight.landed(upTo)
+	x.flight.acknowledge(upTo)
 	x.acked = max(x.acked, upTo)
 	s.mu.Unlock()
 	if s.class == peer.ClassCatchUp {

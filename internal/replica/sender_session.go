@@ -36,8 +36,8 @@ func (f *flight) add(seq uint64, n int) {
 	f.bytes += n
 }
 
-// landed removes the frames up to a sequence and returns their size.
-func (f *flight) landed(upTo uint64) int {
+// acknowledge removes the frames up to a sequence and returns their size.
+func (f *flight) acknowledge(upTo uint64) int {
 	before, n := f.bytes, 0
 	for n < len(f.frames) && f.frames[n].seq <= upTo {
 		f.bytes -= f.frames[n].n

@@ -268,12 +268,12 @@ func (w *plane) checkTruncate(r *preplica, to int64) {
 func (w *plane) checkReset(r *preplica, to int64) {
 	a := w.checks[r.p].acked[r.m.id]
 	if r.following != nil && a.epoch == r.view.LeaderEpoch && a.nonce == r.m.nonce && to < a.end && r.log.start < a.end {
-		w.fail("R10: node %d begins partition %d anew at %d in epoch %d, in which it has acked %d", r.m.id, r.p, to, a.epoch, a.end)
+		w.fail("R10: node %d resets partition %d to %d in epoch %d, in which it has acked %d", r.m.id, r.p, to, a.epoch, a.end)
 	}
 }
 
-// told records that a follower has reported its log end offset to a leader.
-func (w *plane) told(r *preplica, x *stream, ref *replicacore.Refusal) {
+// reported records that a follower has reported its log end offset to a leader.
+func (w *plane) reported(r *preplica, x *stream, ref *replicacore.Refusal) {
 	a := w.checks[r.p].acked[x.to.id]
 	if !ref.NotReady && a.epoch == r.leading.Epoch() && ref.LogEnd < a.ever {
 		if r.shortOf == nil {

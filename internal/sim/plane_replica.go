@@ -216,7 +216,7 @@ func (w *plane) receive(x *stream, pt *part) (*replicacore.Refusal, bool) {
 		return &ref, true
 	}
 	if p.Reset {
-		w.trace("node %d partition %d begins anew at %d", r.m.id, r.p, p.Base)
+		w.trace("node %d partition %d is reset to %d", r.m.id, r.p, p.Base)
 		w.op(r, walOp{kind: opReset, off: p.Base})
 	}
 	refusal, ok := w.place(r, pt)

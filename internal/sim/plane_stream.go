@@ -332,7 +332,7 @@ func (w *plane) hear(x *stream) {
 		}
 		x.window.Refused(an.seq, an.p)
 		r.leading.Refused(x.to.id, x.brokerEpoch, an.seq, an.r, x.window.Current(), w.now)
-		w.told(r, x, &an.r)
+		w.reported(r, x, &an.r)
 		r.linkTo(x.to.id).probe = true
 	case answerReady:
 		r := a.replicas[an.p]
@@ -342,7 +342,7 @@ func (w *plane) hear(x *stream) {
 		w.Some.Ready++
 		r.leading.Ready(x.to.id, x.brokerEpoch, an.epoch, an.r, x.window.Current(), w.now)
 		if an.epoch == r.leading.Epoch() { // a replica that was added again in a later epoch lacks what it had acked before
-			w.told(r, x, &an.r)
+			w.reported(r, x, &an.r)
 		}
 		r.linkTo(x.to.id).probe = true
 	case answerReached:
