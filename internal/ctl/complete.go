@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -113,7 +114,7 @@ func completeNodeIDs(app *cli.App) cobra.CompletionFunc {
 // completeEntities completes an entity of the metadata as the first argument. It only offers partitions when their names have begun.
 func completeEntities(app *cli.App) cobra.CompletionFunc {
 	all := completeNames(app, "entities", func(ctx context.Context, c *metaclient.Client) ([]string, error) {
-		r, err := c.ImageAt(ctx, -1)
+		r, err := logreader.ImageAt(ctx, c, -1)
 		if err != nil {
 			return nil, err
 		}
@@ -147,7 +148,7 @@ func completeAuthors(app *cli.App) cobra.CompletionFunc {
 			return nil, err
 		}
 		at := max(start, end-authorsWithin)
-		tail, err := c.OpenTail(ctx, at)
+		tail, err := logreader.OpenTail(ctx, c, at)
 		if err != nil {
 			return nil, err
 		}

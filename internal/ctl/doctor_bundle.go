@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/version"
 )
 
@@ -112,7 +113,7 @@ func latestEntries(ctx context.Context, c *metaclient.Client) []entryDoc {
 	if err != nil || start >= end {
 		return nil
 	}
-	tail, err := c.OpenTail(ctx, max(start, end-bundledEntries))
+	tail, err := logreader.OpenTail(ctx, c, max(start, end-bundledEntries))
 	if err != nil {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -48,7 +49,7 @@ Every change to the cluster is one entry: topics, partitions, leaders, in-sync r
 	f.StringVar(&o.from, "from", "", "begin at this `offset`, or at @TIME such as @-10m")
 	f.StringSliceVar(&o.types, "type", nil, "only these event `types` (TopicCreated,...)")
 	_ = cmd.RegisterFlagCompletionFunc("type", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		return metaclient.EntryTypes(), cobra.ShellCompDirectiveNoFileComp
+		return logreader.EntryTypes(), cobra.ShellCompDirectiveNoFileComp
 	})
 	f.StringVar(&o.entity, "entity", "", "only this entity and its parts: topic/orders, broker/2, 'partition/orders/*'")
 	f.BoolVar(&o.diff, "diff", false, "show what each entry changed")
@@ -65,7 +66,7 @@ func runTail(ctx context.Context, app *cli.App, o *tailOptions) error {
 	if _, err := path.Match(o.entity, ""); err != nil {
 		return cli.Usagef("--entity %s: %v", o.entity, err)
 	}
-	known := metaclient.EntryTypes()
+	known := logreader.EntryTypes()
 	for _, name := range o.types {
 		if !slices.ContainsFunc(known, func(s string) bool { return strings.EqualFold(s, name) }) {
 			return cli.Usagef("--type %s: must be one of %s", cli.Printable(name), strings.Join(known, ", "))
@@ -89,9 +90,9 @@ func runTail(ctx context.Context, app *cli.App, o *tailOptions) error {
 	if !o.follow && from >= end {
 		from = end
 	}
-	t := &tailing{app: app, o: o, end: end, from: from, fold: metaclient.NewFold(from), now: app.Now()}
+	t := &tailing{app: app, o: o, end: end, from: from, fold: logreader.NewFold(from), now: app.Now()}
 	if (o.diff || o.sum) && from > 0 {
-		if fold, err := c.FoldAt(tctx, from-1); err == nil {
+		if fold, err := logreader.FoldAt(tctx, c, from-1); err == nil {
 			t.fold = fold
 		} else {
 			app.Hintf("some previous values are unknown: %s", metaclient.Cause(err))
@@ -144,7 +145,7 @@ type tailing struct {
 	o         *tailOptions
 	from, end int64
 	summary   summary
-	fold      *metaclient.Fold
+	fold      *logreader.Fold
 	stream    listStream
 	now       time.Time
 	headed    bool
@@ -154,7 +155,7 @@ func (t *tailing) run(ctx context.Context, c *metaclient.Client, begin int64) er
 	if begin >= t.end && !t.o.follow {
 		return nil
 	}
-	tail, err := c.OpenTail(ctx, begin)
+	tail, err := logreader.OpenTail(ctx, c, begin)
 	if err != nil {
 		return tailError(err)
 	}
@@ -166,7 +167,7 @@ func (t *tailing) run(ctx context.Context, c *metaclient.Client, begin int64) er
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case err != nil && (!t.o.follow || errors.Is(err, metaclient.ErrOtherCluster)):
+		case err != nil && (!t.o.follow || errors.Is(err, logreader.ErrOtherCluster)):
 			return metaclient.Explain("read the metadata log", err)
 		case errors.Is(err, context.DeadlineExceeded): // no new entries
 			continue
@@ -199,7 +200,7 @@ func (t *tailing) run(ctx context.Context, c *metaclient.Client, begin int64) er
 }
 
 // next returns the next entries. While following, it returns after a short time even if there are none.
-func (t *tailing) next(ctx context.Context, tail *metaclient.Tail) ([]metaclient.LogEntry, error) {
+func (t *tailing) next(ctx context.Context, tail *logreader.Tail) ([]logreader.Entry, error) {
 	if t.o.follow {
 		ctx, cancel := context.WithTimeout(ctx, lookInterval)
 		defer cancel()
@@ -218,8 +219,8 @@ func (t *tailing) foldError() error {
 	return &cli.Error{Code: cli.ExitNo, What: "the log cannot be folded", Err: t.fold.Err}
 }
 
-func (t *tailing) take(e metaclient.LogEntry) error {
-	var changes []metaclient.EntityChange
+func (t *tailing) take(e logreader.Entry) error {
+	var changes []logreader.EntityChange
 	show := e.Offset >= t.from && t.wanted(e)
 	if t.o.diff || t.o.sum {
 		step := t.fold.Apply(e)
@@ -228,7 +229,7 @@ func (t *tailing) take(e metaclient.LogEntry) error {
 		case t.o.sum:
 			t.summary.add(step)
 		case step.Before != step.After:
-			changes = metaclient.DiffImages(step.Before, step.After)
+			changes = logreader.DiffImages(step.Before, step.After)
 		}
 	}
 	if !show || t.o.sum {
@@ -240,7 +241,7 @@ func (t *tailing) take(e metaclient.LogEntry) error {
 	return t.stream.Item(newEntryDoc(e, changes))
 }
 
-func (t *tailing) wanted(e metaclient.LogEntry) bool {
+func (t *tailing) wanted(e logreader.Entry) bool {
 	if len(t.o.types) > 0 && !slices.ContainsFunc(t.o.types, func(s string) bool { return strings.EqualFold(s, e.Type) }) {
 		return false
 	}
@@ -265,19 +266,19 @@ func matchesPart(pattern, key string) bool {
 }
 
 type entryDoc struct {
-	Offset  int64                     `json:"offset"`
-	Epoch   int32                     `json:"epoch"`
-	Time    string                    `json:"time,omitempty"`
-	Type    string                    `json:"type"`
-	Entity  string                    `json:"entity,omitempty"`
-	Hash    string                    `json:"hash,omitempty"`
-	Event   json.RawMessage           `json:"event,omitempty"`
-	Author  *metadata.Author          `json:"author,omitempty"`
-	Changes []metaclient.EntityChange `json:"changes,omitempty"`
-	Error   string                    `json:"error,omitempty"`
+	Offset  int64                    `json:"offset"`
+	Epoch   int32                    `json:"epoch"`
+	Time    string                   `json:"time,omitempty"`
+	Type    string                   `json:"type"`
+	Entity  string                   `json:"entity,omitempty"`
+	Hash    string                   `json:"hash,omitempty"`
+	Event   json.RawMessage          `json:"event,omitempty"`
+	Author  *metadata.Author         `json:"author,omitempty"`
+	Changes []logreader.EntityChange `json:"changes,omitempty"`
+	Error   string                   `json:"error,omitempty"`
 }
 
-func newEntryDoc(e metaclient.LogEntry, changes []metaclient.EntityChange) entryDoc {
+func newEntryDoc(e logreader.Entry, changes []logreader.EntityChange) entryDoc {
 	d := entryDoc{Offset: e.Offset, Epoch: e.Epoch, Type: e.Type, Entity: e.Key, Hash: e.Hash, Changes: changes}
 	if !e.Time.IsZero() {
 		d.Time = e.Time.UTC().Format(time.RFC3339Nano)
@@ -295,7 +296,7 @@ func newEntryDoc(e metaclient.LogEntry, changes []metaclient.EntityChange) entry
 }
 
 // writeText prints an entry on one line, with its diff below. The columns keep their width while the log is followed.
-func (t *tailing) writeText(e metaclient.LogEntry, changes []metaclient.EntityChange) error {
+func (t *tailing) writeText(e logreader.Entry, changes []logreader.EntityChange) error {
 	st := t.app.OutStyle()
 	wide := t.o.output.Format == cli.Wide
 	var b strings.Builder
@@ -311,7 +312,7 @@ func (t *tailing) writeText(e metaclient.LogEntry, changes []metaclient.EntityCh
 	if !e.Time.IsZero() {
 		when = e.Time.In(t.now.Location()).Format("15:04:05.000")
 	}
-	what := cli.Printable(metaclient.Describe(e))
+	what := cli.Printable(logreader.Describe(e))
 	if by := e.Author; !by.IsCluster() {
 		what += "  " + st.Dim(cli.Printable("by "+byWhom(by)))
 	}
@@ -339,7 +340,7 @@ func byWhom(a metadata.Author) string {
 	return fmt.Sprintf("%s, %q", a, a.Reason)
 }
 
-func writeChange(b *strings.Builder, st cli.Style, c metaclient.EntityChange) {
+func writeChange(b *strings.Builder, st cli.Style, c logreader.EntityChange) {
 	paint := map[string]func(string) string{"+": st.Good, "-": st.Bad, "~": st.Warn}[c.Op]
 	fmt.Fprintf(b, "            %s\n", paint(c.Op+" "+cli.Printable(c.Key)))
 	if c.Op != "~" {

@@ -12,18 +12,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
 type historyItem struct {
-	Offset int64                     `json:"offset"`
-	Time   string                    `json:"time,omitempty"`
-	Author *metadata.Author          `json:"author,omitempty"`
-	Type   string                    `json:"type"`
-	Entity string                    `json:"entity"`
-	What   string                    `json:"what"`
-	Change []metaclient.EntityChange `json:"changes"`
+	Offset int64                    `json:"offset"`
+	Time   string                   `json:"time,omitempty"`
+	Author *metadata.Author         `json:"author,omitempty"`
+	Type   string                   `json:"type"`
+	Entity string                   `json:"entity"`
+	What   string                   `json:"what"`
+	Change []logreader.EntityChange `json:"changes"`
 	by     string
 }
 
@@ -62,7 +62,7 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 	}
 	items, byID := []historyItem{}, []historyItem{}
 	known := map[string]bool{}
-	each := func(s metaclient.Step) {
+	each := func(s logreader.Step) {
 		e := s.Entry
 		if e.Event == nil || e.Offset < first {
 			return
@@ -85,10 +85,10 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 			byID = append(byID, item)
 		}
 	}
-	var r *metaclient.Replay
+	var r *logreader.Replay
 	var err error
 	if p.c != nil {
-		r, err = p.c.History(ctx, first, each)
+		r, err = logreader.History(ctx, p.c, first, each)
 	} else {
 		r, err = readDirectoryHistory(p.dir, -1, each)
 	}
@@ -113,16 +113,16 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 }
 
 // newHistoryItem describes a step. former is that of the step.
-func newHistoryItem(s metaclient.Step, former *metadata.Topic) historyItem {
+func newHistoryItem(s logreader.Step, former *metadata.Topic) historyItem {
 	e := s.Entry
-	item := historyItem{Offset: e.Offset, Type: e.Type, Entity: e.Key, What: strings.Join(settingChanges(s), ", "), Change: metaclient.DiffImages(s.Before, s.After), by: authorOf(s)}
+	item := historyItem{Offset: e.Offset, Type: e.Type, Entity: e.Key, What: strings.Join(settingChanges(s), ", "), Change: logreader.DiffImages(s.Before, s.After), by: authorOf(s)}
 	switch _, restored := e.Event.(*metadata.TopicRestored); {
 	case restored && former != nil && e.Key != "topic/"+former.FormerName:
 		item.What = fmt.Sprintf("topic %s restored as %s", former.FormerName, strings.TrimPrefix(e.Key, "topic/"))
 	case !restored && former != nil:
 		item.What, item.Entity = fmt.Sprintf("topic %s deleted for good", former.FormerName), "topic/"+former.FormerName
 	case item.What == "":
-		item.What = metaclient.Describe(e)
+		item.What = logreader.Describe(e)
 	}
 	if !e.Author.IsCluster() {
 		item.Author = &e.Author
@@ -134,7 +134,7 @@ func newHistoryItem(s metaclient.Step, former *metadata.Topic) historyItem {
 }
 
 // hasTopicID reports whether a pattern is topic/ and the beginning of the id of the topic that a step has changed, as the trash shows it.
-func hasTopicID(pattern string, s metaclient.Step, t *metadata.Topic) bool {
+func hasTopicID(pattern string, s logreader.Step, t *metadata.Topic) bool {
 	id, ok := strings.CutPrefix(pattern, "topic/")
 	id = strings.TrimPrefix(id, "~") // as the metadata names topics in the trash
 	name, changed := strings.CutPrefix(strings.TrimPrefix(s.Entry.Key, "config/"), "topic/")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -46,7 +47,7 @@ func (p *past) close() {
 
 // offset converts an offset or @TIME. It says which offset a time stands for (B13).
 func (p *past) offset(parent context.Context, text string) (int64, error) {
-	point, err := metaclient.ParseLogPoint(text, p.app.Now())
+	point, err := logreader.ParsePoint(text, p.app.Now())
 	if err != nil || point.Time.IsZero() {
 		return point.Offset, err
 	}
@@ -54,9 +55,9 @@ func (p *past) offset(parent context.Context, text string) (int64, error) {
 	defer cancel()
 	var offset int64
 	if p.c != nil {
-		offset, err = p.c.LogOffset(ctx, point)
+		offset, err = logreader.Offset(ctx, p.c, point)
 	} else {
-		offset, err = metaclient.DirectoryOffset(p.dir, point)
+		offset, err = logreader.DirectoryOffset(p.dir, point)
 	}
 	if err == nil {
 		p.app.Hintf("%s is offset %d (%s)", text, offset, point.Time.In(p.app.Now().Location()).Format("2006-01-02 15:04:05"))
@@ -65,18 +66,18 @@ func (p *past) offset(parent context.Context, text string) (int64, error) {
 }
 
 // image returns the image at an offset, or the newest for -1.
-func (p *past) image(parent context.Context, offset int64) (*metaclient.Replay, error) {
+func (p *past) image(parent context.Context, offset int64) (*logreader.Replay, error) {
 	if p.c == nil {
 		return readDirectory(p.dir, offset)
 	}
 	ctx, cancel := p.app.WithTimeout(parent)
 	defer cancel()
-	r, err := p.c.ImageAt(ctx, offset)
+	r, err := logreader.ImageAt(ctx, p.c, offset)
 	return r, tailError(err)
 }
 
 // at returns the image at an offset or @TIME, or the newest for "".
-func (p *past) at(ctx context.Context, text string) (*metaclient.Replay, error) {
+func (p *past) at(ctx context.Context, text string) (*logreader.Replay, error) {
 	offset := int64(-1)
 	if text != "" {
 		var err error
@@ -213,9 +214,9 @@ func nearestEntity(typed string, known []string) string {
 }
 
 type diffDoc struct {
-	From    int64                     `json:"from"`
-	To      int64                     `json:"to"`
-	Changes []metaclient.EntityChange `json:"changes"`
+	From    int64                    `json:"from"`
+	To      int64                    `json:"to"`
+	Changes []logreader.EntityChange `json:"changes"`
 }
 
 func metadataDiffCommand(app *cli.App) *cobra.Command {
@@ -253,9 +254,9 @@ func diffMetadata(ctx context.Context, p *past, points []string, entity string) 
 		}
 		images[i] = r.Image
 	}
-	d := diffDoc{From: images[0].Offset(), To: images[1].Offset(), Changes: metaclient.DiffImages(images[0], images[1])}
+	d := diffDoc{From: images[0].Offset(), To: images[1].Offset(), Changes: logreader.DiffImages(images[0], images[1])}
 	if entity != "" {
-		d.Changes = slices.DeleteFunc(d.Changes, func(c metaclient.EntityChange) bool { return !selectsEntity(entity, c.Key) })
+		d.Changes = slices.DeleteFunc(d.Changes, func(c logreader.EntityChange) bool { return !selectsEntity(entity, c.Key) })
 	}
 	v := cli.View{Kind: "MetadataDiff", Doc: d}
 	for _, c := range d.Changes {

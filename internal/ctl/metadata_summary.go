@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -41,7 +41,7 @@ var verbs = map[string]string{
 	"AssignPartition": "changed the replicas of", "SetLeader": "changed the leader of", "UpdateIsr": "changed the in-sync replicas of",
 }
 
-func (s *summary) add(step metaclient.Step) {
+func (s *summary) add(step logreader.Step) {
 	e := step.Entry
 	if e.Event == nil {
 		return
@@ -55,12 +55,12 @@ func (s *summary) add(step metaclient.Step) {
 	if verb := verbs[e.Type]; verb != "" {
 		s.count(step, verb, " ")
 	} else {
-		s.count(step, metaclient.Describe(e), "")
+		s.count(step, logreader.Describe(e), "")
 	}
 }
 
 // authorOf names who made a change. Logs below metadata.version 2 do not record that.
-func authorOf(step metaclient.Step) string {
+func authorOf(step logreader.Step) string {
 	switch {
 	case !step.Entry.Author.IsCluster():
 		return step.Entry.Author.String()
@@ -70,7 +70,7 @@ func authorOf(step metaclient.Step) string {
 	return "unknown"
 }
 
-func (s *summary) count(step metaclient.Step, change, on string) {
+func (s *summary) count(step logreader.Step, change, on string) {
 	e := step.Entry
 	key := fmt.Sprintf("%+v %s", e.Author, change)
 	row := s.index[key]
@@ -95,7 +95,7 @@ func (s *summary) count(step metaclient.Step, change, on string) {
 }
 
 // settingChanges returns the changed settings of an event with their values before and after.
-func settingChanges(step metaclient.Step) []string {
+func settingChanges(step logreader.Step) []string {
 	ev, ok := step.Entry.Event.(*metadata.ConfigChanged)
 	if !ok {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
@@ -40,7 +41,7 @@ The exit code is 0 if the log is valid, 10 if it is not.`,
 }
 
 type verifyDoc struct {
-	*metaclient.Replay
+	*logreader.Replay
 	OK          bool          `json:"ok"`
 	ImageOffset int64         `json:"imageOffset"`
 	ImageHash   string        `json:"imageHash"`
@@ -55,7 +56,7 @@ func runVerify(ctx context.Context, app *cli.App, o verifyOptions) error {
 	} else {
 		err = withCluster(ctx, app, func(ctx context.Context, c *metaclient.Client) error {
 			var s *health.Status
-			d.Replay, s, err = c.Verify(ctx)
+			d.Replay, s, err = logreader.Verify(ctx, c)
 			if err == nil {
 				d.Nodes = s.Nodes
 			}
@@ -115,13 +116,13 @@ func withCluster(ctx context.Context, app *cli.App, fn func(context.Context, *me
 }
 
 // readDirectory reads a stopped node's directory. If the node is running, the error says how to proceed.
-func readDirectory(dir string, at int64) (*metaclient.Replay, error) {
+func readDirectory(dir string, at int64) (*logreader.Replay, error) {
 	return readDirectoryHistory(dir, at, nil)
 }
 
 // readDirectoryHistory is readDirectory, and calls each for the entries with the images before and after them.
-func readDirectoryHistory(dir string, at int64, each func(metaclient.Step)) (*metaclient.Replay, error) {
-	r, err := metaclient.ReadDirectoryHistory(dir, at, each)
+func readDirectoryHistory(dir string, at int64, each func(logreader.Step)) (*logreader.Replay, error) {
+	r, err := logreader.ReadDirectoryHistory(dir, at, each)
 	var locked *vfs.LockedError
 	if errors.As(err, &locked) {
 		return nil, &cli.Error{Code: cli.ExitFailed, What: "read " + dir, Err: fmt.Errorf("its node is running as process %d", locked.PID),

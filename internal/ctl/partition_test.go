@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/replicacheck"
 )
 
 func TestPartitionsAreListed(t *testing.T) {
@@ -104,13 +104,13 @@ func TestTroubledPartitionsAreShown(t *testing.T) {
 }
 
 func TestReplicasAreShown(t *testing.T) {
-	check := func(node int32, v metaclient.Verdict, detail string) metaclient.ReplicaCheck {
-		return metaclient.ReplicaCheck{Node: node, InSync: node != 3, LeaderEpoch: 4, EndOffset: 1200, HighWatermark: 1200, ComparedTo: 1200, Batches: 80, Checksum: "0badcafe", Verdict: v, DiffersAt: -1, Detail: detail}
+	check := func(node int32, v replicacheck.Verdict, detail string) replicacheck.Replica {
+		return replicacheck.Replica{Node: node, InSync: node != 3, LeaderEpoch: 4, EndOffset: 1200, HighWatermark: 1200, ComparedTo: 1200, Batches: 80, Checksum: "0badcafe", Verdict: v, DiffersAt: -1, Detail: detail}
 	}
-	r := &metaclient.ReplicaReport{Source: "h:1, h:2, h:3", Verdict: metaclient.Differs, Batches: 160, Notes: []string{"a note"}, Partitions: []metaclient.PartitionCheck{
-		{Topic: "orders", Leader: 1, To: 1200, Verdict: metaclient.Equal, Replicas: []metaclient.ReplicaCheck{check(1, metaclient.Equal, ""), check(2, metaclient.Equal, "")}},
-		{Topic: "orders", Partition: 1, Leader: -1, To: 1200, Verdict: metaclient.Differs, Replicas: []metaclient.ReplicaCheck{check(1, metaclient.Equal, ""),
-			check(2, metaclient.Differs, "first difference from node 1 in the batch that ends at offset 77"), check(3, metaclient.Unchecked, "the node is fenced")}},
+	r := &replicacheck.Report{Source: "h:1, h:2, h:3", Verdict: replicacheck.Differs, Batches: 160, Notes: []string{"a note"}, Partitions: []replicacheck.Partition{
+		{Topic: "orders", Leader: 1, To: 1200, Verdict: replicacheck.Equal, Replicas: []replicacheck.Replica{check(1, replicacheck.Equal, ""), check(2, replicacheck.Equal, "")}},
+		{Topic: "orders", Partition: 1, Leader: -1, To: 1200, Verdict: replicacheck.Differs, Replicas: []replicacheck.Replica{check(1, replicacheck.Equal, ""),
+			check(2, replicacheck.Differs, "first difference from node 1 in the batch that ends at offset 77"), check(3, replicacheck.Unchecked, "the node is fenced")}},
 	}}
 	for _, f := range []cli.Format{cli.Table, cli.Wide, cli.CSV} {
 		var b bytes.Buffer

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/replicacheck"
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
@@ -39,9 +40,9 @@ The exit code is 0 if all replicas are equal, 10 if one differs, is damaged or l
 				return err
 			}
 			switch r.Verdict {
-			case metaclient.Equal:
+			case replicacheck.Equal:
 				return nil
-			case metaclient.Unchecked:
+			case replicacheck.Unchecked:
 				return cli.SilentExit(cli.ExitPartial)
 			}
 			return cli.SilentExit(cli.ExitNo)
@@ -52,7 +53,7 @@ The exit code is 0 if all replicas are equal, 10 if one differs, is damaged or l
 	return cmd
 }
 
-func verifyReplicas(ctx context.Context, app *cli.App, dirs, topics []string) (*metaclient.ReplicaReport, error) {
+func verifyReplicas(ctx context.Context, app *cli.App, dirs, topics []string) (*replicacheck.Report, error) {
 	if len(dirs) == 0 {
 		c, err := connect(ctx, app)
 		if err != nil {
@@ -64,9 +65,9 @@ func verifyReplicas(ctx context.Context, app *cli.App, dirs, topics []string) (*
 		if _, err := c.Admin().BrokerMetadata(tctx); err != nil {
 			return nil, metaclient.Explain("list brokers", err)
 		}
-		return c.CheckReplicas(ctx, topics...) // has no overall timeout; a node can delay it by one request at most
+		return replicacheck.Cluster(ctx, c, topics...) // has no overall timeout; a node can delay it by one request at most
 	}
-	r, err := metaclient.CheckDirectories(dirs, topics...)
+	r, err := replicacheck.Directories(dirs, topics...)
 	var locked *vfs.LockedError
 	if errors.As(err, &locked) {
 		return nil, &cli.Error{Code: cli.ExitFailed, What: "read " + locked.Dir, Err: fmt.Errorf("its node is running as process %d", locked.PID),
@@ -75,11 +76,11 @@ func verifyReplicas(ctx context.Context, app *cli.App, dirs, topics []string) (*
 	return r, unreadable("a directory cannot be read", err)
 }
 
-var verdictLevels = map[metaclient.Verdict]cli.Level{metaclient.Equal: cli.LevelGood, metaclient.Unchecked: cli.LevelWarn,
-	metaclient.Short: cli.LevelBad, metaclient.Damaged: cli.LevelBad, metaclient.Differs: cli.LevelBad}
+var verdictLevels = map[replicacheck.Verdict]cli.Level{replicacheck.Equal: cli.LevelGood, replicacheck.Unchecked: cli.LevelWarn,
+	replicacheck.Short: cli.LevelBad, replicacheck.Damaged: cli.LevelBad, replicacheck.Differs: cli.LevelBad}
 
 // replicaView returns one row for each partition, or for each replica if wide is set or the format is machine-readable.
-func replicaView(r *metaclient.ReplicaReport, wide bool) cli.View {
+func replicaView(r *replicacheck.Report, wide bool) cli.View {
 	flat := &cli.Grid{Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "NODE", Right: true}, {Title: "ISR"}, {Title: "EPOCH", Right: true}, {Title: "START", Right: true},
 		{Title: "END", Right: true}, {Title: "COMPARED", Right: true}, {Title: "BATCHES", Right: true}, {Title: "CHECKSUM"}, {Title: "STATE"}, {Title: "DETAIL"}}}
 	v := cli.View{Kind: "ReplicaVerification", Doc: r, Table: flat}
@@ -102,10 +103,10 @@ func replicaView(r *metaclient.ReplicaReport, wide bool) cli.View {
 }
 
 // writeReplicas prints one line for each partition, and the problems of replicas below.
-func writeReplicas(w io.Writer, st cli.Style, r *metaclient.ReplicaReport) error {
+func writeReplicas(w io.Writer, st cli.Style, r *replicacheck.Report) error {
 	var b strings.Builder
 	verdict := string(r.Verdict)
-	if r.Verdict == metaclient.Equal && !compared(r) {
+	if r.Verdict == replicacheck.Equal && !compared(r) {
 		verdict = "sound"
 	}
 	fmt.Fprintf(&b, "%s   %s\n%s\n\n", st.Bold(st.Mark(verdictLevels[r.Verdict], strings.ToUpper(verdict))), r.Source, st.Dim(comparedLine(r)))
@@ -114,7 +115,7 @@ func writeReplicas(w io.Writer, st cli.Style, r *metaclient.ReplicaReport) error
 	empty := 0
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
-		if p.Verdict == metaclient.Equal && p.From == p.To && len(r.Partitions) > 10 {
+		if p.Verdict == replicacheck.Equal && p.From == p.To && len(r.Partitions) > 10 {
 			empty++
 			continue
 		}
@@ -140,18 +141,18 @@ func writeReplicas(w io.Writer, st cli.Style, r *metaclient.ReplicaReport) error
 }
 
 // compared reports whether any partition has replicas to compare.
-func compared(r *metaclient.ReplicaReport) bool {
-	return slices.ContainsFunc(r.Partitions, func(p metaclient.PartitionCheck) bool { return len(p.Replicas) > 1 })
+func compared(r *replicacheck.Report) bool {
+	return slices.ContainsFunc(r.Partitions, func(p replicacheck.Partition) bool { return len(p.Replicas) > 1 })
 }
 
 // comparedLine returns how much was compared, and on how many replicas.
-func comparedLine(r *metaclient.ReplicaReport) string {
+func comparedLine(r *replicacheck.Report) string {
 	replicas, whole, missing := 0, 0, 0
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
 		equal := 0
 		for _, x := range p.Replicas {
-			if x.Verdict == metaclient.Equal && x.ComparedTo == p.To {
+			if x.Verdict == replicacheck.Equal && x.ComparedTo == p.To {
 				equal++
 			}
 		}
@@ -173,12 +174,12 @@ func comparedLine(r *metaclient.ReplicaReport) string {
 	return fmt.Sprintf("%s; %d of %s compared on every replica, %s not or not to the end", line, whole, cli.Plural(len(r.Partitions), "partition"), cli.Plural(missing, "replica"))
 }
 
-func writeReplicaTrouble(b *strings.Builder, st cli.Style, r *metaclient.ReplicaReport) {
+func writeReplicaTrouble(b *strings.Builder, st cli.Style, r *replicacheck.Report) {
 	title := "\n" + st.Bold("why") + "\n"
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
 		for _, x := range p.Replicas {
-			if x.Verdict == metaclient.Equal {
+			if x.Verdict == replicacheck.Equal {
 				continue
 			}
 			fmt.Fprintf(b, "%s  %s\n", title, st.Mark(verdictLevels[x.Verdict], cli.Printable(fmt.Sprintf("%s-%d on node %d is %s: %s", p.Topic, p.Partition, x.Node, verdictWords[x.Verdict], x.Detail))))
@@ -190,7 +191,7 @@ func writeReplicaTrouble(b *strings.Builder, st cli.Style, r *metaclient.Replica
 	}
 }
 
-var verdictWords = map[metaclient.Verdict]string{metaclient.Unchecked: "unchecked", metaclient.Short: "short", metaclient.Damaged: "damaged", metaclient.Differs: "different"}
+var verdictWords = map[replicacheck.Verdict]string{replicacheck.Unchecked: "unchecked", replicacheck.Short: "short", replicacheck.Damaged: "damaged", replicacheck.Differs: "different"}
 
 func leaderOf(id int32) string {
 	if id < 0 {

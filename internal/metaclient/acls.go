@@ -160,14 +160,3 @@ func ACLText(a metadata.ACL) string {
 
 // UserName returns the name of a principal that is a user.
 func UserName(principal string) string { return strings.TrimPrefix(principal, "User:") }
-
-func describeACLs(ev *metadata.ACLsChanged) string {
-	text := "ACLs changed"
-	for _, e := range ev.Add {
-		text += ", created: " + ACLText(metadata.ACL{ACLPattern: ev.ACLPattern, ACLEntry: e})
-	}
-	for _, e := range ev.Remove {
-		text += ", deleted: " + ACLText(metadata.ACL{ACLPattern: ev.ACLPattern, ACLEntry: e})
-	}
-	return text
-}

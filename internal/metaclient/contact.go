@@ -61,8 +61,8 @@ func (c *Contact) Silence() (time.Duration, string) {
 	return time.Since(time.Unix(0, c.answered.Load())), deref(c.failure.Load())
 }
 
-// connections returns the number of connections opened so far. Responses on a new one may come from another cluster.
-func (c *Contact) connections() int64 { return c.connected.Load() }
+// Connections returns the number of connections opened so far. Responses on a new one may come from another cluster.
+func (c *Contact) Connections() int64 { return c.connected.Load() }
 
 // maxClose is the maximum time to wait for a client to close.
 const maxClose = 2 * time.Second

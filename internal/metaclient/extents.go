@@ -32,7 +32,7 @@ type Extent struct {
 // Extents contains extents by topic and partition.
 type Extents map[string]map[int32]Extent
 
-// Extents returns the extents of partitions. It asks all leaders concurrently, each for at most nodeProbeTimeout, so that a silent leader
+// Extents returns the extents of partitions. It asks all leaders concurrently, each for at most NodeProbeTimeout, so that a silent leader
 // only affects its own partitions. Partitions without a leader or a response are missing in the result. The error is the first one; the
 // result may still contain extents.
 func (c *Client) Extents(ctx context.Context, partitions []health.Partition) (Extents, error) {
@@ -46,7 +46,7 @@ func (c *Client) Extents(ctx context.Context, partitions []health.Partition) (Ex
 		}
 		byLeader[p.Leader][p.Topic] = append(byLeader[p.Leader][p.Topic], p.Partition)
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	var (
 		wg    sync.WaitGroup
@@ -86,7 +86,7 @@ type ReplicaEnd struct {
 }
 
 // LaggingReplicas returns the log ends of the replicas that are not in sync, in the order of the partitions. It asks their nodes
-// concurrently, each for at most nodeProbeTimeout. Replicas on nodes that do not answer are missing in the result.
+// concurrently, each for at most NodeProbeTimeout. Replicas on nodes that do not answer are missing in the result.
 func (c *Client) LaggingReplicas(ctx context.Context, partitions []health.Partition, up func(node int32) bool) []ReplicaEnd {
 	byNode := map[int32]map[string][]int32{}
 	each := func(fn func(p *health.Partition, node int32)) {
@@ -107,7 +107,7 @@ func (c *Client) LaggingReplicas(ctx context.Context, partitions []health.Partit
 	if len(byNode) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards ends

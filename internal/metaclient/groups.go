@@ -63,7 +63,7 @@ func (p *GroupPartition) Next() int64 { return max(p.Committed, p.Start) }
 // GroupNames returns the names of all consumer groups; Kafka's share and streams groups have no committed offsets. If some nodes do not respond, it returns those of the others with an error.
 func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 	var listed kadm.ListedGroups
-	within, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	err := Retry(within, func() (err error) {
 		listed, err = c.admin.ListGroups(ctx)

@@ -79,7 +79,7 @@ func (p *GroupPartition) measure(starts, ends kadm.ListedOffsets) {
 
 // listSome lists offsets, and retries for a moment while partitions have temporary errors. After that it returns the others.
 func (c *Client) listSome(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
-	within, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	var listed kadm.ListedOffsets
 	err := Retry(within, func() (err error) {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -20,8 +19,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metadata"
-	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 func testApp(t *testing.T, env map[string]string) *cli.App {
@@ -191,93 +188,6 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// sampleLog returns a small but complete history.
-func sampleLog() []metadata.Event {
-	disk := uuid.UUID{1: 7}
-	topic := uuid.UUID{2: 9}
-	return []metadata.Event{
-		&metadata.VotersChanged{Voters: []metadata.Voter{{NodeID: 1, DiskID: disk}}},
-		&metadata.ClusterFounded{ClusterID: "c1", Founders: []metadata.Voter{{NodeID: 1, DiskID: disk}}, TimestampMs: 1_700_000_000_000},
-		&metadata.BrokerRegistered{BrokerID: 1, BrokerEpoch: 2, Incarnation: uuid.UUID{3: 1}, DiskID: disk, Endpoints: []metadata.Endpoint{{Listener: "kafka", Host: "h", Port: 9092}}},
-		&metadata.TopicCreated{Name: "orders", TopicID: topic, TimestampMs: 1_700_000_001_000, Partitions: []metadata.PartitionState{{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}}},
-		&metadata.SetLeader{Name: "orders", TopicID: topic, Leader: -1, ISR: []int32{1}, LeaderEpoch: 1, PartitionEpoch: 1},
-	}
-}
-
-func record(offset int64, ev metadata.Event) *kgo.Record {
-	return &kgo.Record{Offset: offset, LeaderEpoch: 1, Key: []byte(ev.Key()), Value: metadata.AppendEvent(nil, ev), Headers: []kgo.RecordHeader{{Key: "type", Value: []byte("event")}}}
-}
-
-func TestFoldIsTheServersApply(t *testing.T) {
-	f := NewFold(0)
-	want := metadata.Empty()
-	for i, ev := range sampleLog() {
-		step := f.Apply(decodeEntry(record(int64(i), ev)))
-		next, _, err := metadata.Apply(want, metadata.Entry{Offset: int64(i), Event: ev})
-		if err != nil {
-			t.Fatal(err)
-		}
-		want = next
-		if step.Before == step.After || f.Err != nil {
-			t.Fatalf("event %d had no effect: %v", i, f.Err)
-		}
-	}
-	if f.Image.Hash() != want.Hash() {
-		t.Fatal("the fold's image differs from the server's")
-	}
-	hash := want.Hash().Bytes()
-	f.Apply(LogEntry{Offset: 5, Type: TypeImageHash, Value: hash[:]})
-	if f.Err != nil {
-		t.Fatalf("an equal hash was rejected: %v", f.Err)
-	}
-	hash[3]++
-	f.Apply(LogEntry{Offset: 6, Type: TypeImageHash, Value: hash[:]})
-	if f.Err == nil {
-		t.Fatal("a wrong hash was accepted")
-	}
-	image := f.Image
-	if f.Apply(decodeEntry(record(7, sampleLog()[3]))); f.Image != image {
-		t.Error("the fold continued after an error")
-	}
-}
-
-func TestFoldStopsAtWhatItDoesNotKnow(t *testing.T) {
-	f := NewFold(0)
-	f.Apply(decodeEntry(&kgo.Record{Offset: 0, Value: []byte(`{"type":"FromTheFuture","v":9}`)}))
-	if !errors.Is(f.Err, metadata.ErrUnknownEvent) {
-		t.Errorf("got %v", f.Err)
-	}
-}
-
-func TestDiffImages(t *testing.T) {
-	f := NewFold(0)
-	var step Step
-	for i, ev := range sampleLog() {
-		step = f.Apply(decodeEntry(record(int64(i), ev)))
-	}
-	got := DiffImages(step.Before, step.After)
-	want := []EntityChange{{Key: "partition/orders/0", Op: "~", Fields: []FieldChange{{Field: "leader", Before: "1", After: "-1"}, {Field: "leaderEpoch", Before: "0", After: "1"}, {Field: "partitionEpoch", Before: "0", After: "1"}}}}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v", got)
-	}
-}
-
-func TestEveryEventIsDescribed(t *testing.T) {
-	events := sampleLog()
-	for _, name := range metadata.EventTypes() {
-		ev, err := metadata.DecodeEvent([]byte(`{"type":"` + name + `","v":1}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		events = append(events, ev)
-	}
-	for _, ev := range events {
-		if Describe(LogEntry{Event: ev, Type: ev.Type()}) == "" {
-			t.Errorf("%s has no description", ev.Type())
-		}
-	}
-}
-
 func newCluster(t *testing.T, opts ...kfake.Opt) (*kfake.Cluster, *Client) {
 	t.Helper()
 	cl, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(3)}, opts...)...)
@@ -406,50 +316,6 @@ func TestMetadataLogOfAClusterWithoutOne(t *testing.T) {
 	defer cancel()
 	if _, _, err := c.LogBounds(ctx); !errors.Is(err, ErrNoMetadataLog) {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestTailReadsAndFollows(t *testing.T) {
-	_, c := newCluster(t, kfake.SeedTopics(1, MetadataTopic))
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	put := func(events ...metadata.Event) {
-		for _, ev := range events {
-			r := record(0, ev)
-			r.Topic = MetadataTopic
-			if err := c.Kafka().ProduceSync(ctx, r).FirstErr(); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	all := sampleLog()
-	put(all[:3]...)
-	tail, err := c.OpenTail(ctx, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer tail.Close()
-	if tail.Start != 0 || tail.End != 3 {
-		t.Errorf("bounds %d %d", tail.Start, tail.End)
-	}
-	var got []LogEntry
-	for len(got) < 2 {
-		entries, err := tail.Poll(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got = append(got, entries...)
-	}
-	put(all[3])
-	for len(got) < 3 {
-		entries, err := tail.Poll(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got = append(got, entries...)
-	}
-	if got[0].Type != "ClusterFounded" || got[2].Type != "TopicCreated" || got[2].Offset != 3 || got[2].Key != "topic/orders" {
-		t.Errorf("got %+v", got)
 	}
 }
 

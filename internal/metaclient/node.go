@@ -35,6 +35,28 @@ func (c *Client) NodeStats(ctx context.Context, id int32) (*chronikapi.NodeStats
 	return stats, kerr.ErrorForCode(stats.ErrorCode)
 }
 
+// PartitionChecksum asks one node for a checksum of its own log.
+func (c *Client) PartitionChecksum(ctx context.Context, id int32, req *chronikapi.PartitionChecksumRequest) (*chronikapi.PartitionChecksumResponse, error) {
+	resp, err := c.broker(id).Request(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*chronikapi.PartitionChecksumResponse)
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil && r.ErrorMessage != "" {
+		return r, &NodeError{r.ErrorMessage, err}
+	}
+	return r, kerr.ErrorForCode(r.ErrorCode)
+}
+
+// NodeError is a Kafka error with the node's error message.
+type NodeError struct {
+	Message string
+	Err     error
+}
+
+func (e *NodeError) Error() string { return e.Message }
+func (e *NodeError) Unwrap() error { return e.Err }
+
 // BaseImage is the newest image at or below an offset that a node has.
 type BaseImage struct {
 	Image *metadata.Image
@@ -76,7 +98,7 @@ func (c *Client) compareHashes(ctx context.Context, f *health.Facts) {
 	if at < 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range f.Nodes {

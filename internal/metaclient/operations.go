@@ -140,19 +140,20 @@ func (c *Client) Serves(ctx context.Context, id int32) (bool, error) {
 func (c *Client) control(ctx context.Context, what string, req kmsg.Request) (kmsg.Response, error) {
 	chronikapi.SetReason(req, c.reason)
 	resp, err := c.kafka.Request(ctx, req)
-	if unsupported(err) {
-		return nil, notSupported(what)
+	if Unsupported(err) {
+		return nil, NotSupported(what)
 	}
 	return resp, Explain(what, err)
 }
 
-func notSupported(what string) error {
+// NotSupported returns the error for an action that needs a request which the cluster does not know.
+func NotSupported(what string) error {
 	return &cli.Error{Code: cli.ExitFailed, What: what, Err: errors.New("the cluster does not support this request"),
 		Next: "upgrade all nodes to the release of this tool; other Kafka-compatible clusters do not have it"}
 }
 
-// unsupported reports whether a broker does not know a request.
-func unsupported(err error) bool {
+// Unsupported reports whether a broker does not know a request.
+func Unsupported(err error) bool {
 	return errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.HasPrefix(err.Error(), "broker is too old") // the library has no type for it
 }
 
@@ -165,12 +166,12 @@ func refusal(code int16, message string) error {
 	case message == "", errors.Is(err, kerr.NotController):
 		return Explain("", err)
 	}
-	return &cli.Error{Code: Code(err), Err: &nodeError{message, err}}
+	return &cli.Error{Code: Code(err), Err: &NodeError{message, err}}
 }
 
 // readOperations adds the operations, and what they and operators have decided about nodes.
 func (c *Client) readOperations(ctx context.Context, f *health.Facts) {
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeOperationsRequest{} })
 	resp, ok := answer.(*chronikapi.DescribeOperationsResponse)
@@ -185,7 +186,7 @@ func (c *Client) readOperations(ctx context.Context, f *health.Facts) {
 
 // readReassignments returns the replicas that reassignments are adding, by topic and partition.
 func (c *Client) readReassignments(ctx context.Context) map[string]map[int32][]int32 {
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request { return kmsg.NewPtrListPartitionReassignmentsRequest() })
 	resp, ok := answer.(*kmsg.ListPartitionReassignmentsResponse)

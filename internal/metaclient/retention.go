@@ -61,7 +61,7 @@ func (c *Client) eachTopicSetting(ctx context.Context, topics, settings []string
 	for len(topics) > 0 {
 		chunk := topics[:min(len(topics), configBatch)]
 		topics = topics[len(chunk):]
-		cctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+		cctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 		answer, err := c.askAny(cctx, func() kmsg.Request {
 			req := kmsg.NewPtrDescribeConfigsRequest()
 			for _, n := range chunk {

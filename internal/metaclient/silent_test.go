@@ -121,7 +121,7 @@ func silentCluster(t *testing.T) (cl *kfake.Cluster, silent string, open func(bo
 	}
 }
 
-// TestStatusIsNotHeldUpByASilentBroker checks that a silent broker delays a status by at most nodeProbeTimeout.
+// TestStatusIsNotHeldUpByASilentBroker checks that a silent broker delays a status by at most NodeProbeTimeout.
 func TestStatusIsNotHeldUpByASilentBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, silent, open := silentCluster(t)
@@ -138,7 +138,7 @@ func TestStatusIsNotHeldUpByASilentBroker(t *testing.T) {
 				if s.Nodes[0].State != health.Unreachable || s.Nodes[1].State != health.Up {
 					t.Fatalf("bootstrap %v: node 0 is %s, node 1 %s: %s", bootstrap, s.Nodes[0].State, s.Nodes[1].State, s.Nodes[1].Error)
 				}
-				if took > nodeProbeTimeout+2*hedgeAfter {
+				if took > NodeProbeTimeout+2*hedgeAfter {
 					t.Errorf("bootstrap %v: it took %s", bootstrap, took)
 				}
 			}
@@ -146,7 +146,7 @@ func TestStatusIsNotHeldUpByASilentBroker(t *testing.T) {
 	})
 }
 
-// TestStatusWithASilentCoordinator checks that a silent coordinator of a long transaction delays a status by at most nodeProbeTimeout.
+// TestStatusWithASilentCoordinator checks that a silent coordinator of a long transaction delays a status by at most NodeProbeTimeout.
 func TestStatusWithASilentCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _, open := silentCluster(t)
@@ -172,7 +172,7 @@ func TestStatusWithASilentCoordinator(t *testing.T) {
 		defer c.Close()
 		begin := time.Now()
 		s, err := c.Status(t.Context())
-		if took := time.Since(begin); err != nil || !asked.Load() || took > nodeProbeTimeout+2*hedgeAfter {
+		if took := time.Since(begin); err != nil || !asked.Load() || took > NodeProbeTimeout+2*hedgeAfter {
 			t.Errorf("%+v, %v, asked for the coordinator: %v, after %s", s, err, asked.Load(), took)
 		}
 	})
@@ -195,7 +195,7 @@ func TestExtentsOfASilentLeader(t *testing.T) {
 		begin := time.Now()
 		got, err := c.Extents(t.Context(), []health.Partition{{Topic: "orders", Partition: 0, Leader: 1}, {Topic: "orders", Partition: 1, Leader: 1},
 			{Topic: "orders", Partition: 2, Leader: 0}, {Topic: "orders", Partition: 3, Leader: -1}})
-		if took := time.Since(begin); took > nodeProbeTimeout {
+		if took := time.Since(begin); took > NodeProbeTimeout {
 			t.Errorf("it took %s", took)
 		}
 		if err == nil || len(got["orders"]) != 2 || got["orders"][0] != (Extent{}) || cli.ExitCode(err) != cli.ExitUnreachable {

@@ -19,8 +19,8 @@ import (
 	"github.com/chronik-io/chronik/internal/health"
 )
 
-// nodeProbeTimeout is the maximum delay that a silent node can cause in a status.
-const nodeProbeTimeout = 2 * time.Second
+// NodeProbeTimeout is the maximum delay that a silent node can cause in a status.
+const NodeProbeTimeout = 2 * time.Second
 
 // configBatch is the maximum number of topics in a DescribeConfigs request.
 const configBatch = 500
@@ -60,7 +60,7 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 		p := &f.Partitions[i]
 		p.Adding = adding[p.Topic][p.Partition]
 	}
-	rest, cancel := context.WithTimeout(ctx, nodeProbeTimeout/2)
+	rest, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
 	wg.Go(func() { c.readTrash(rest, f) })
 	wg.Go(func() { c.compareHashes(rest, f) })
 	wg.Wait()
@@ -173,7 +173,7 @@ func (c *Client) probeNodes(ctx context.Context, f *health.Facts) bool {
 
 // probeNode asks one node. It returns the error with which the node refuses to describe its disks, if any.
 func (c *Client) probeNode(ctx context.Context, n *health.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	b := c.broker(n.ID)
 	if _, err := b.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
@@ -228,7 +228,7 @@ func (c *Client) probeNode(ctx context.Context, n *health.Node) error {
 
 // readQuorum returns the voters of the metadata log, or nil if the cluster does not report them.
 func (c *Client) readQuorum(ctx context.Context) (*health.Quorum, map[int32]int64) {
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout) // the request goes to the controller, which may be silent
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout) // the request goes to the controller, which may be silent
 	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request {
 		req := kmsg.NewPtrDescribeQuorumRequest()

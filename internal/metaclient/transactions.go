@@ -55,7 +55,7 @@ const stateHanging = "Hanging"
 func (c *Client) Transactions(ctx context.Context, now time.Time, ids ...string) ([]Transaction, error) {
 	found := []Transaction{}
 	var described kadm.DescribedTransactions
-	within, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	err := Retry(within, func() (err error) {
 		described, err = c.admin.DescribeTransactions(ctx, ids...)
@@ -284,7 +284,7 @@ func (c *Client) abortHanging(ctx context.Context, t *Transaction) error {
 
 // readTransactions finds transactions that make consumers wait for a long time.
 func (c *Client) readTransactions(ctx context.Context, f *health.Facts) {
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	ids := c.longTransactions(ctx)
 	if len(ids) == 0 {
@@ -313,10 +313,10 @@ func (c *Client) readTransactions(ctx context.Context, f *health.Facts) {
 	}
 }
 
-// longTransactions returns the ids of transactions that have been open for a long time, from all nodes that respond within half of nodeProbeTimeout: the
+// longTransactions returns the ids of transactions that have been open for a long time, from all nodes that respond within half of NodeProbeTimeout: the
 // rest of it is for their details. Nodes of earlier versions do not filter by duration.
 func (c *Client) longTransactions(ctx context.Context) []string {
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
 	defer cancel()
 	brokers := c.nodes.all(c)
 	answers := make(chan []string)

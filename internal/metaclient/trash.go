@@ -48,7 +48,7 @@ func (c *Client) PurgeTopics(ctx context.Context, ids []uuid.UUID) ([]chronikapi
 // a trash.
 func (c *Client) PurgeDeleted(ctx context.Context, mine func(name string, id uuid.UUID) bool) error {
 	resp, err := c.kafka.Request(ctx, &chronikapi.DescribeTrashRequest{})
-	if unsupported(err) {
+	if Unsupported(err) {
 		return nil
 	}
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *Client) readTrash(ctx context.Context, f *health.Facts) {
 	if !full {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeTrashRequest{} })
 	if resp, ok := answer.(*chronikapi.DescribeTrashResponse); err == nil && ok {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 )
 
 // Bounds of the collector's memory.
@@ -57,7 +57,7 @@ type collector struct {
 	recent  int // index of the first event in the last minute
 	timed   int // events from there on that have a time
 	dropped int64
-	fold    *metaclient.Fold
+	fold    *logreader.Fold
 	hashed  int64
 	now     time.Time
 }
@@ -261,7 +261,7 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 	}
 	c.cluster = b.Cluster
 	if c.fold == nil {
-		c.fold = metaclient.NewFold(b.Start)
+		c.fold = logreader.NewFold(b.Start)
 	}
 	for i := range b.Entries {
 		in := &b.Entries[i]
@@ -271,13 +271,13 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 		e := in.entry()
 		before := *c.fold
 		c.fold.Apply(e)
-		if e.Type == metaclient.TypeImageHash && before.Err == nil && c.fold.Err == nil && c.fold.Complete {
+		if e.Type == logreader.TypeImageHash && before.Err == nil && c.fold.Err == nil && c.fold.Complete {
 			c.hashed = e.Offset
 		}
 		if e.Time.IsZero() && e.Offset >= b.End {
 			e.Time = at // it was just committed; older entries without a time keep none
 		}
-		ev := Event{LogEntry: e, What: metaclient.Describe(e)}
+		ev := Event{Entry: e, What: logreader.Describe(e)}
 		if c.shared++; len(c.events) == 0 || c.shared >= foldEvery {
 			ev.before, c.shared = &before, 0
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 )
 
 // Input is one observation and its time. Exactly one of the other fields is set. A recording is a list of inputs.
@@ -96,15 +97,15 @@ type LogInput struct {
 	Hash   string    `json:"hash,omitempty"`
 	Value  []byte    `json:"value"`
 
-	decoded *metaclient.LogEntry // what the fields stand for; nil in a replay
+	decoded *logreader.Entry // what the fields stand for; nil in a replay
 }
 
 // entry returns the entry that the input contains.
-func (in *LogInput) entry() metaclient.LogEntry {
+func (in *LogInput) entry() logreader.Entry {
 	if in.decoded != nil {
 		return *in.decoded
 	}
-	return metaclient.RebuildEntry(in.Offset, in.Epoch, in.Time, in.Key, in.Kind, in.Hash, in.Value)
+	return logreader.RebuildEntry(in.Offset, in.Epoch, in.Time, in.Key, in.Kind, in.Hash, in.Value)
 }
 
 // Trouble reports that something could not be read. An empty Text means that the problem is over.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -101,7 +102,7 @@ func BenchmarkFrame(b *testing.B) {
 	m, c := largeModel()
 	m.width, m.height = 160, 50
 	press(m, "1")
-	e := metaclient.LogEntry{Key: "config/topic/t", Type: "config_changed", Event: &metadata.ConfigChanged{Resource: metadata.ResourceTopic, Name: "t", Set: map[string]string{"retention.ms": "1"}}}
+	e := logreader.Entry{Key: "config/topic/t", Type: "config_changed", Event: &metadata.ConfigChanged{Resource: metadata.ResourceTopic, Name: "t", Set: map[string]string{"retention.ms": "1"}}}
 	b.ReportAllocs()
 	for b.Loop() {
 		entries := make([]LogInput, 100)

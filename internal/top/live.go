@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 )
 
 // partTimeout bounds each read of status, offsets or log, so that a silent broker only delays the data that it alone has.
@@ -239,7 +240,7 @@ func (l *live) log(ctx context.Context) {
 
 func (l *live) follow(ctx context.Context, bound time.Duration, at *place) error {
 	tctx, cancel := context.WithTimeout(ctx, bound)
-	tail, err := l.client.OpenTail(tctx, at.next)
+	tail, err := logreader.OpenTail(tctx, l.client, at.next)
 	cancel()
 	if err != nil {
 		return err
@@ -247,7 +248,7 @@ func (l *live) follow(ctx context.Context, bound time.Duration, at *place) error
 	defer tail.Close()
 	if at.next > 0 && tail.Cluster != at.cluster {
 		at.next = 0
-		return metaclient.ErrOtherCluster
+		return logreader.ErrOtherCluster
 	}
 	at.cluster = tail.Cluster
 	l.send(ctx, Input{Log: &LogBatch{Cluster: tail.Cluster, Start: tail.Start, End: tail.End}})

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -15,7 +15,7 @@ func statusAt(im *metadata.Image) *health.Status {
 	f.ClusterID, f.Topics, f.MinISR = im.Cluster().ID, im.TopicCount()-im.TrashSize().Topics, map[string]int{}
 	for b := range im.Brokers() {
 		n := f.Node(b.ID)
-		n.State, n.Address, n.Rack = health.Up, metaclient.ClientAddress(b.Endpoints), b.Rack
+		n.State, n.Address, n.Rack = health.Up, logreader.ClientAddress(b.Endpoints), b.Rack
 		if b.Fenced {
 			n.State = health.Fenced
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -73,11 +74,11 @@ type TopicRate struct {
 
 // Event is an entry of the log. Its time is zero if the log has none and the entry was not seen live.
 type Event struct {
-	metaclient.LogEntry
+	logreader.Entry
 	What string
 	// before is the image before the entry. Only one in foldEvery events has it, and the first one, because 10,000 images of a large cluster
 	// need hundreds of megabytes.
-	before *metaclient.Fold
+	before *logreader.Fold
 }
 
 // foldEvery is the number of events that share an image. Applying that many takes a few milliseconds.
@@ -92,7 +93,7 @@ func (s *Snapshot) around(e *Event) (before, after *metadata.Image) {
 	}
 	fold := *s.Events[begin].before
 	for i := begin; i < end; i++ {
-		step := fold.Apply(s.Events[i].LogEntry)
+		step := fold.Apply(s.Events[i].Entry)
 		before, after = step.Before, step.After
 	}
 	return before, after

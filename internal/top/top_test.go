@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -63,7 +64,7 @@ func inputs() []Input {
 		b := &LogBatch{End: end}
 		for i := from; i < to; i++ {
 			in := LogInput{Offset: int64(i), Epoch: 7, Key: events[i].Key(), Kind: "event", Value: metadata.AppendEvent(nil, events[i])}
-			if ms := metaclient.EventTimeMs(events[i]); ms > 0 {
+			if ms := logreader.EventTimeMs(events[i]); ms > 0 {
 				in.Time = time.UnixMilli(ms).UTC()
 			}
 			b.Entries = append(b.Entries, in)
@@ -467,13 +468,13 @@ func TestImagesAroundEvents(t *testing.T) {
 		b.Entries = append(b.Entries, LogInput{Offset: o, Key: ev.Key(), Kind: "event", Value: metadata.AppendEvent(nil, ev)})
 	}
 	c.take(Input{Log: b})
-	s, fold, kept := c.snapshot(), metaclient.NewFold(0), 0
+	s, fold, kept := c.snapshot(), logreader.NewFold(0), 0
 	for i := range s.Events {
 		e := &s.Events[i]
 		if e.before != nil {
 			kept++
 		}
-		want := fold.Apply(e.LogEntry)
+		want := fold.Apply(e.Entry)
 		if before, after := s.around(e); before.Hash() != want.Before.Hash() || after.Hash() != want.After.Hash() || after.Offset() != e.Offset {
 			t.Errorf("event %d: images at %d and %d", e.Offset, before.Offset(), after.Offset())
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 )
 
 // metadataView shows the events, what the selected one changed, and the position of each node in the log.
@@ -119,7 +119,7 @@ func (m *model) diffView(t theme, width, height int) []string {
 	out := []string{t.section("CHANGED BY "+cli.Count(e.Offset), cli.Printable(note), width)}
 	var lines []string
 	if at := m.around(e); at.before != at.after {
-		for _, c := range metaclient.DiffImages(at.before, at.after) {
+		for _, c := range logreader.DiffImages(at.before, at.after) {
 			lines = append(lines, m.changeLines(t, c, width)...)
 			if len(lines) > 2000 {
 				break
@@ -142,7 +142,7 @@ func (m *model) diffView(t theme, width, height int) []string {
 	return append(out, lines...)
 }
 
-func (m *model) changeLines(t theme, c metaclient.EntityChange, width int) []string {
+func (m *model) changeLines(t theme, c logreader.EntityChange, width int) []string {
 	st := t.warn
 	switch c.Op {
 	case "+":

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -306,7 +306,7 @@ func (m *model) overviewAsOf(t theme, e *Event, width, height int) []string {
 		if b.Fenced {
 			state = cell{t.glyphs.bad + " fenced", t.bad}
 		}
-		addr := metaclient.ClientAddress(b.Endpoints)
+		addr := logreader.ClientAddress(b.Endpoints)
 		rows = append(rows, []cell{{fmt.Sprint(b.ID), t.title}, state, {addr, t.dim}, {cli.Count(b.Epoch), t.plain}, {count(leaders[b.ID]), t.plain}, {count(replicas[b.ID]), t.plain}})
 	}
 	out = append(out, t.table([]column{{title: "NODE", width: 4, right: true}, {title: "STATE", width: 13}, {title: "ADDRESS", width: 15, grow: true, priority: 3},

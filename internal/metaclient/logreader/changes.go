@@ -1,4 +1,4 @@
-package metaclient
+package logreader
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/cli"
+	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
@@ -134,7 +135,7 @@ func ClientAddress(endpoints []metadata.Endpoint) string {
 }
 
 // Describe describes an event on one line.
-func Describe(e LogEntry) string {
+func Describe(e Entry) string {
 	switch ev := e.Event.(type) {
 	case *metadata.ClusterFounded:
 		return fmt.Sprintf("cluster %s founded by %d members", ev.ClusterID, len(ev.Founders))
@@ -287,4 +288,15 @@ func sortedNames(m map[string]string) []string {
 	}
 	slices.Sort(names)
 	return names
+}
+
+func describeACLs(ev *metadata.ACLsChanged) string {
+	text := "ACLs changed"
+	for _, e := range ev.Add {
+		text += ", created: " + metaclient.ACLText(metadata.ACL{ACLPattern: ev.ACLPattern, ACLEntry: e})
+	}
+	for _, e := range ev.Remove {
+		text += ", deleted: " + metaclient.ACLText(metadata.ACL{ACLPattern: ev.ACLPattern, ACLEntry: e})
+	}
+	return text
 }

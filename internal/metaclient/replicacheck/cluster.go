@@ -1,4 +1,4 @@
-package metaclient
+package replicacheck
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/health"
+	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -39,8 +40,8 @@ func worse(a, b Verdict) Verdict {
 	return a
 }
 
-// ReplicaCheck is the result for one replica. Unknown offsets are -1.
-type ReplicaCheck struct {
+// Replica is the result for one replica. Unknown offsets are -1.
+type Replica struct {
 	Node          int32  `json:"node"`
 	Directory     string `json:"directory,omitempty"`
 	InSync        bool   `json:"inSync"`
@@ -64,25 +65,25 @@ type ReplicaCheck struct {
 	clean, verbatim int64 // points of compaction
 }
 
-// PartitionCheck is the result for one partition.
-type PartitionCheck struct {
-	Topic     string         `json:"topic"`
-	TopicID   string         `json:"topicId"`
-	Partition int32          `json:"partition"`
-	Leader    int32          `json:"leader"`
-	From      int64          `json:"comparedFrom"`
-	To        int64          `json:"comparedTo"` // end of the comparison of in-sync replicas
-	Verdict   Verdict        `json:"verdict"`
-	Replicas  []ReplicaCheck `json:"replicas"`
+// Partition is the result for one partition.
+type Partition struct {
+	Topic     string    `json:"topic"`
+	TopicID   string    `json:"topicId"`
+	Partition int32     `json:"partition"`
+	Leader    int32     `json:"leader"`
+	From      int64     `json:"comparedFrom"`
+	To        int64     `json:"comparedTo"` // end of the comparison of in-sync replicas
+	Verdict   Verdict   `json:"verdict"`
+	Replicas  []Replica `json:"replicas"`
 }
 
-// ReplicaReport is the result of comparing replicas.
-type ReplicaReport struct {
-	Source     string           `json:"source"`
-	Verdict    Verdict          `json:"verdict"`
-	Batches    int64            `json:"batches"` // number of batches; each partition counts once
-	Partitions []PartitionCheck `json:"partitions"`
-	Notes      []string         `json:"notes"`
+// Report is the result of comparing replicas.
+type Report struct {
+	Source     string      `json:"source"`
+	Verdict    Verdict     `json:"verdict"`
+	Batches    int64       `json:"batches"` // number of batches; each partition counts once
+	Partitions []Partition `json:"partitions"`
+	Notes      []string    `json:"notes"`
 }
 
 const (
@@ -92,17 +93,17 @@ const (
 	checkTimeout  = time.Minute // of one request, which reads about 32 MiB and may wait for other requests
 )
 
-// CheckReplicas compares the replicas of the given topics, or of all, below the high watermark. It asks each node for a checksum of its own
+// Cluster compares the replicas of the given topics, or of all, below the high watermark. It asks each node for a checksum of its own
 // log. A replica in sync must have all committed records. Another one is compared up to the high watermark that it has received.
-func (c *Client) CheckReplicas(ctx context.Context, topics ...string) (*ReplicaReport, error) {
+func Cluster(ctx context.Context, c *metaclient.Client, topics ...string) (*Report, error) {
 	if len(topics) == 0 {
 		names, err := c.TopicNames(ctx)
 		if err != nil {
-			return nil, Explain("list topics", err)
+			return nil, metaclient.Explain("list topics", err)
 		}
-		topics = slices.DeleteFunc(names, func(n string) bool { return n == MetadataTopic }) // metadata verify checks that topic
+		topics = slices.DeleteFunc(names, func(n string) bool { return n == metaclient.MetadataTopic }) // metadata verify checks that topic
 	}
-	r := &ReplicaReport{Source: strings.Join(c.Target.Bootstrap, ", "), Verdict: Equal, Partitions: []PartitionCheck{}, Notes: []string{}}
+	r := &Report{Source: strings.Join(c.Target.Bootstrap, ", "), Verdict: Equal, Partitions: []Partition{}, Notes: []string{}}
 	if len(topics) == 0 {
 		return r, nil
 	}
@@ -124,13 +125,13 @@ func (c *Client) CheckReplicas(ctx context.Context, topics ...string) (*ReplicaR
 	for _, name := range topics {
 		parts = append(parts, found[name].Partitions.Sorted()...)
 	}
-	r.Partitions = make([]PartitionCheck, len(parts))
+	r.Partitions = make([]Partition, len(parts))
 	var wg sync.WaitGroup
 	next := make(chan int)
 	for range checkWorkers {
 		wg.Go(func() {
 			for i := range next {
-				r.Partitions[i] = c.checkPartition(ctx, away, found[parts[i].Topic].ID, parts[i])
+				r.Partitions[i] = checkPartition(ctx, c, away, found[parts[i].Topic].ID, parts[i])
 			}
 		})
 	}
@@ -140,17 +141,17 @@ func (c *Client) CheckReplicas(ctx context.Context, topics ...string) (*ReplicaR
 	close(next)
 	wg.Wait()
 	if err := ctx.Err(); err != nil {
-		return nil, Explain("compare replicas", err)
+		return nil, metaclient.Explain("compare replicas", err)
 	}
 	if r.unsupported() {
-		return nil, notSupported("compare replicas")
+		return nil, metaclient.NotSupported("compare replicas")
 	}
 	r.sum()
 	return r, nil
 }
 
 // unsupported reports whether no replica was read because the cluster does not support that.
-func (r *ReplicaReport) unsupported() bool {
+func (r *Report) unsupported() bool {
 	found := false
 	for _, p := range r.Partitions {
 		for _, x := range p.Replicas {
@@ -164,8 +165,8 @@ func (r *ReplicaReport) unsupported() bool {
 }
 
 // sum sorts the partitions and sets the verdicts of the partitions and of the report.
-func (r *ReplicaReport) sum() {
-	slices.SortStableFunc(r.Partitions, func(a, b PartitionCheck) int {
+func (r *Report) sum() {
+	slices.SortStableFunc(r.Partitions, func(a, b Partition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	for i := range r.Partitions {
@@ -185,9 +186,14 @@ func (r *ReplicaReport) sum() {
 
 // checkPartition compares the replicas of one partition. If the leader or the ISR changes or records are deleted meanwhile, it retries with
 // the new state.
-func (c *Client) checkPartition(ctx context.Context, away map[int32]health.NodeState, topic kadm.TopicID, d kadm.PartitionDetail) PartitionCheck {
+func checkPartition(ctx context.Context, c *metaclient.Client, away map[int32]health.NodeState, topic kadm.TopicID, d kadm.PartitionDetail) Partition {
+	ask := func(ctx context.Context, node int32, req *chronikapi.PartitionChecksumRequest) (*chronikapi.PartitionChecksumResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		return c.PartitionChecksum(ctx, node, req)
+	}
 	for attempt := 1; ; attempt++ {
-		x := replicaComparison{ask: c.checksum, away: away, topic: uuid.UUID(topic), d: d}
+		x := comparison{ask: ask, away: away, topic: uuid.UUID(topic), d: d}
 		again := x.run(ctx)
 		if !again || attempt == checkAttempts || ctx.Err() != nil {
 			return x.out
@@ -196,7 +202,7 @@ func (c *Client) checkPartition(ctx context.Context, away map[int32]health.NodeS
 		case <-ctx.Done():
 		case <-time.After(checkPause):
 		}
-		if now, err := c.admin.ListTopicsWithInternal(ctx, d.Topic); err == nil {
+		if now, err := c.Admin().ListTopicsWithInternal(ctx, d.Topic); err == nil {
 			if p, ok := now[d.Topic].Partitions[d.Partition]; ok {
 				d = p
 			}
@@ -206,18 +212,18 @@ func (c *Client) checkPartition(ctx context.Context, away map[int32]health.NodeS
 
 type checksumFunc func(ctx context.Context, node int32, req *chronikapi.PartitionChecksumRequest) (*chronikapi.PartitionChecksumResponse, error)
 
-// replicaComparison is one attempt to compare the replicas of a partition.
-type replicaComparison struct {
+// comparison is one attempt to compare the replicas of a partition.
+type comparison struct {
 	ask   checksumFunc
 	away  map[int32]health.NodeState
 	topic uuid.UUID
 	d     kadm.PartitionDetail
-	out   PartitionCheck
+	out   Partition
 	clean int64 // below it, the digests of records are compared, because compaction changes batches
 }
 
-func (x *replicaComparison) run(ctx context.Context) (again bool) {
-	x.out = PartitionCheck{Topic: x.d.Topic, TopicID: x.topic.String(), Partition: x.d.Partition, Leader: x.d.Leader, From: -1, To: -1}
+func (x *comparison) run(ctx context.Context) (again bool) {
+	x.out = Partition{Topic: x.d.Topic, TopicID: x.topic.String(), Partition: x.d.Partition, Leader: x.d.Leader, From: -1, To: -1}
 	ids := slices.Clone(x.d.Replicas)
 	if i := slices.Index(ids, x.d.Leader); i > 0 { // the leader first, because replicas in sync must have what it knows to be committed
 		ids[0], ids[i] = ids[i], ids[0]
@@ -236,17 +242,17 @@ func (x *replicaComparison) run(ctx context.Context) (again bool) {
 	return again
 }
 
-func (x *replicaComparison) bounds(ctx context.Context, id int32) ReplicaCheck {
-	r := ReplicaCheck{Node: id, InSync: slices.Contains(x.d.ISR, id), LeaderEpoch: -1, StartOffset: -1, EndOffset: -1, HighWatermark: -1, ComparedTo: -1, DiffersAt: -1, Verdict: Unchecked}
+func (x *comparison) bounds(ctx context.Context, id int32) Replica {
+	r := Replica{Node: id, InSync: slices.Contains(x.d.ISR, id), LeaderEpoch: -1, StartOffset: -1, EndOffset: -1, HighWatermark: -1, ComparedTo: -1, DiffersAt: -1, Verdict: Unchecked}
 	if state, ok := x.away[id]; ok {
 		r.Detail = "the node is " + string(state)
 		return r
 	}
-	ctx, cancel := context.WithTimeout(ctx, nodeProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, metaclient.NodeProbeTimeout)
 	defer cancel()
 	resp, err := x.request(ctx, id, chronikapi.None, chronikapi.None, 0)
 	if err != nil {
-		r.Verdict, r.Detail, r.unsupported = verdictOf(err), why(err), unsupported(err)
+		r.Verdict, r.Detail, r.unsupported = verdictOf(err), why(err), metaclient.Unsupported(err)
 		return r
 	}
 	r.LeaderEpoch, r.StartOffset, r.EndOffset, r.HighWatermark = resp.LeaderEpoch, resp.Start, min(resp.End, resp.Durable), resp.HighWatermark
@@ -264,7 +270,7 @@ func verdictOf(err error) Verdict {
 }
 
 // limits sets the range to compare for each replica. again is set if the comparison should be retried.
-func (x *replicaComparison) limits() (again bool) {
+func (x *comparison) limits() (again bool) {
 	hw := int64(-1)
 	for i := range x.out.Replicas {
 		r := &x.out.Replicas[i]
@@ -300,7 +306,7 @@ func (x *replicaComparison) limits() (again bool) {
 // comparedFrom returns where a comparison of replicas that have the offsets from start on can begin, and up to where their records are to be
 // compared instead of their batches (K13). Replicas of a compacted topic that have not reached the same clean point yet have different
 // records below it. Only the rest is then compared.
-func comparedFrom(all []ReplicaCheck, start int64) (from, clean int64) {
+func comparedFrom(all []Replica, start int64) (from, clean int64) {
 	from, clean = start, -1
 	same := true
 	for i := range all {
@@ -316,9 +322,9 @@ func comparedFrom(all []ReplicaCheck, start int64) (from, clean int64) {
 }
 
 // compare compares the replicas in parts whose size the first replica chooses.
-func (x *replicaComparison) compare(ctx context.Context) (again bool) {
+func (x *comparison) compare(ctx context.Context) (again bool) {
 	for at := x.out.From; ; {
-		var reading []*ReplicaCheck
+		var reading []*Replica
 		to := x.out.To
 		for i := range x.out.Replicas {
 			if r := &x.out.Replicas[i]; (r.Verdict == Equal || r.Verdict == Short) && r.ComparedTo > at {
@@ -355,7 +361,7 @@ func (x *replicaComparison) compare(ctx context.Context) (again bool) {
 }
 
 // failed records why the comparison of a replica ended at an offset. again is set if records were deleted meanwhile.
-func (x *replicaComparison) failed(r *ReplicaCheck, at int64, err error) (again bool) {
+func (x *comparison) failed(r *Replica, at int64, err error) (again bool) {
 	if err == nil {
 		err = errors.New("no progress")
 	}
@@ -364,7 +370,7 @@ func (x *replicaComparison) failed(r *ReplicaCheck, at int64, err error) (again 
 }
 
 // until extends a replica's checksum up to an offset and returns the number of batches that it added.
-func (x *replicaComparison) until(ctx context.Context, r *ReplicaCheck, at, to int64) (batches int64, err error) {
+func (x *comparison) until(ctx context.Context, r *Replica, at, to int64) (batches int64, err error) {
 	for at < to {
 		resp, err := x.request(ctx, r.Node, at, to, r.crc)
 		if err != nil {
@@ -381,11 +387,11 @@ func (x *replicaComparison) until(ctx context.Context, r *ReplicaCheck, at, to i
 }
 
 // firstDifference returns the last offset of the first batch in [from, to) that differs between two nodes, or to-1 if it cannot be found.
-func (x *replicaComparison) firstDifference(ctx context.Context, a, b int32, from, to int64) int64 {
+func (x *comparison) firstDifference(ctx context.Context, a, b int32, from, to int64) int64 {
 	lo, hi := from, to // [from, lo) is equal, [from, hi) is not
 	for hi-lo > 1 {
 		mid := lo + (hi-lo)/2
-		one, other := ReplicaCheck{Node: a}, ReplicaCheck{Node: b}
+		one, other := Replica{Node: a}, Replica{Node: b}
 		n, err := x.until(ctx, &one, from, mid)
 		m, err2 := x.until(ctx, &other, from, mid)
 		if err != nil || err2 != nil {
@@ -400,43 +406,19 @@ func (x *replicaComparison) firstDifference(ctx context.Context, a, b int32, fro
 	return hi - 1
 }
 
-// checksum asks one node for a checksum of its own log.
-func (c *Client) checksum(ctx context.Context, node int32, req *chronikapi.PartitionChecksumRequest) (*chronikapi.PartitionChecksumResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	resp, err := c.broker(node).Request(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	r := resp.(*chronikapi.PartitionChecksumResponse)
-	if err := kerr.ErrorForCode(r.ErrorCode); err != nil && r.ErrorMessage != "" {
-		return r, &nodeError{r.ErrorMessage, err}
-	}
-	return r, kerr.ErrorForCode(r.ErrorCode)
-}
-
-// nodeError is a Kafka error with the node's error message.
-type nodeError struct {
-	text string
-	err  error
-}
-
-func (e *nodeError) Error() string { return e.text }
-func (e *nodeError) Unwrap() error { return e.err }
-
 // why returns the cause of a failed request: the node's error message if there is one.
 func why(err error) string {
-	var own *nodeError
+	var own *metaclient.NodeError
 	if errors.As(err, &own) {
-		return own.text
+		return own.Message
 	}
-	if unsupported(err) {
+	if metaclient.Unsupported(err) {
 		return "the node does not support this request"
 	}
-	return Cause(err)
+	return metaclient.Cause(err)
 }
 
-func (x *replicaComparison) request(ctx context.Context, node int32, from, to int64, crc uint32) (*chronikapi.PartitionChecksumResponse, error) {
+func (x *comparison) request(ctx context.Context, node int32, from, to int64, crc uint32) (*chronikapi.PartitionChecksumResponse, error) {
 	req := chronikapi.NewPartitionChecksumRequest()
 	req.TopicID, req.Partition, req.From, req.To, req.CRC, req.Digest = x.topic, x.d.Partition, from, to, int32(crc), from < x.clean
 	return x.ask(ctx, node, req)

@@ -1,4 +1,4 @@
-package metaclient
+package replicacheck
 
 import (
 	"cmp"
@@ -77,9 +77,9 @@ func someLog(seed uint64, n int) []datadir.Batch {
 func endOf(b []datadir.Batch) int64 { return b[len(b)-1].Last + 1 }
 
 // partitionOf compares the logs of nodes 1, 2 and 3. Node 1 is the leader.
-func partitionOf(t *testing.T, isr []int32, logs map[int32]*fakeLog) (map[int32]ReplicaCheck, PartitionCheck, bool) {
+func partitionOf(t *testing.T, isr []int32, logs map[int32]*fakeLog) (map[int32]Replica, Partition, bool) {
 	t.Helper()
-	x := replicaComparison{away: map[int32]health.NodeState{}, d: kadm.PartitionDetail{Topic: "orders", Leader: 1, Replicas: []int32{3, 1, 2}, ISR: isr}}
+	x := comparison{away: map[int32]health.NodeState{}, d: kadm.PartitionDetail{Topic: "orders", Leader: 1, Replicas: []int32{3, 1, 2}, ISR: isr}}
 	x.ask = func(_ context.Context, node int32, req *chronikapi.PartitionChecksumRequest) (*chronikapi.PartitionChecksumResponse, error) {
 		return logs[node].answer(req)
 	}
@@ -89,9 +89,9 @@ func partitionOf(t *testing.T, isr []int32, logs map[int32]*fakeLog) (map[int32]
 		}
 	}
 	again := x.run(t.Context())
-	r := ReplicaReport{Verdict: Equal, Partitions: []PartitionCheck{x.out}}
+	r := Report{Verdict: Equal, Partitions: []Partition{x.out}}
 	r.sum()
-	by := map[int32]ReplicaCheck{}
+	by := map[int32]Replica{}
 	for _, c := range r.Partitions[0].Replicas {
 		by[c.Node] = c
 	}
@@ -224,14 +224,14 @@ func TestReplicasThatCannotBeCompared(t *testing.T) {
 }
 
 // stopped compares logs in the way in which logs of data directories are compared.
-func stopped(logs ...*datadir.Log) PartitionCheck {
-	out := PartitionCheck{From: -1, To: -1}
+func stopped(logs ...*datadir.Log) Partition {
+	out := Partition{From: -1, To: -1}
 	for i, l := range logs {
-		c := ReplicaCheck{Node: int32(i + 1), InSync: l.Partition == 1, StartOffset: l.Start, EndOffset: l.End, HighWatermark: l.Committed, ComparedTo: -1, DiffersAt: -1, Verdict: Equal}
+		c := Replica{Node: int32(i + 1), InSync: l.Partition == 1, StartOffset: l.Start, EndOffset: l.End, HighWatermark: l.Committed, ComparedTo: -1, DiffersAt: -1, Verdict: Equal}
 		out.Replicas = append(out.Replicas, c)
 	}
 	compareStopped(&out, logs)
-	r := ReplicaReport{Verdict: Equal, Partitions: []PartitionCheck{out}}
+	r := Report{Verdict: Equal, Partitions: []Partition{out}}
 	r.sum()
 	return r.Partitions[0]
 }

@@ -1,4 +1,4 @@
-package metaclient
+package replicacheck
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/datadir"
+	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -25,22 +26,22 @@ type partitionKey struct {
 	index int32
 }
 
-// CheckDirectories compares the logs in the data directories of stopped nodes, for the given topics or all. It reads them with the nodes'
+// Directories compares the logs in the data directories of stopped nodes, for the given topics or all. It reads them with the nodes'
 // own recovery code. Replicas in sync must be equal up to the end of the shortest one, because later records are not committed. A single
 // directory is only verified. A *vfs.LockedError is returned if a node is running.
-func CheckDirectories(dirs []string, topics ...string) (*ReplicaReport, error) {
-	r := &ReplicaReport{Source: strings.Join(dirs, ", "), Verdict: Equal, Partitions: []PartitionCheck{}, Notes: []string{}}
+func Directories(dirs []string, topics ...string) (*Report, error) {
+	r := &Report{Source: strings.Join(dirs, ", "), Verdict: Equal, Partitions: []Partition{}, Notes: []string{}}
 	var nodes []stoppedNode
 	var newest *metadata.Image
 	cluster := ""
 	for _, dir := range dirs {
-		if err := requireDataDirectory(dir); err != nil {
+		if err := logreader.RequireDataDirectory(dir); err != nil {
 			return nil, err
 		}
 		if _, err := datadir.Identify(dir); err != nil {
 			return nil, err
 		}
-		replay, err := ReadDirectory(dir, -1)
+		replay, err := logreader.ReadDirectory(dir, -1)
 		if err != nil {
 			return nil, err
 		}
@@ -93,15 +94,15 @@ func chosen(im *metadata.Image, topic uuid.UUID, names []string) bool {
 }
 
 // checkStopped compares the replicas of one partition.
-func checkStopped(nodes []stoppedNode, t *metadata.Topic, index int32) PartitionCheck {
+func checkStopped(nodes []stoppedNode, t *metadata.Topic, index int32) Partition {
 	p := t.Partition(index)
-	out := PartitionCheck{Topic: t.Name, TopicID: t.ID.String(), Partition: index, Leader: p.Leader, From: -1, To: -1}
+	out := Partition{Topic: t.Name, TopicID: t.ID.String(), Partition: index, Leader: p.Leader, From: -1, To: -1}
 	var logs []*datadir.Log
 	for _, n := range nodes {
 		if !p.HasReplica(n.node) {
 			continue
 		}
-		c := ReplicaCheck{Node: n.node, Directory: n.dir, InSync: p.InISR(n.node), LeaderEpoch: -1, StartOffset: -1, EndOffset: -1, HighWatermark: -1, ComparedTo: -1, DiffersAt: -1, Verdict: Equal}
+		c := Replica{Node: n.node, Directory: n.dir, InSync: p.InISR(n.node), LeaderEpoch: -1, StartOffset: -1, EndOffset: -1, HighWatermark: -1, ComparedTo: -1, DiffersAt: -1, Verdict: Equal}
 		l := n.logs[partitionKey{t.ID, index}]
 		switch {
 		case l == nil && c.InSync:
@@ -124,7 +125,7 @@ func checkStopped(nodes []stoppedNode, t *metadata.Topic, index int32) Partition
 
 // compareStopped compares all readable replicas with the first one that is in sync, or with the first one. logs[i] belongs to
 // out.Replicas[i].
-func compareStopped(out *PartitionCheck, logs []*datadir.Log) {
+func compareStopped(out *Partition, logs []*datadir.Log) {
 	first := -1
 	end, committed := int64(-1), int64(-1)
 	for i := range out.Replicas {
@@ -169,7 +170,7 @@ func compareStopped(out *PartitionCheck, logs []*datadir.Log) {
 
 // compareLog compares one log with the first one from out.From up to r.ComparedTo. A replica that is not in sync may have uncommitted
 // records. The comparison ends before the first of them.
-func compareLog(r *ReplicaCheck, mine, first *datadir.Log, out *PartitionCheck, firstIndex int, committed int64) {
+func compareLog(r *Replica, mine, first *datadir.Log, out *Partition, firstIndex int, committed int64) {
 	from := max(out.From, mine.Points.Verbatim, first.Points.Verbatim)
 	own := within(mine.Batches, from, r.ComparedTo)
 	place := firstOther(within(first.Batches, from, r.ComparedTo), own)
