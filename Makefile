@@ -2,7 +2,7 @@
 GO       ?= go
 BIN      := bin
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS  := -s -w -X github.com/chronik-io/chronik/internal/version.Version=$(VERSION)
+LDFLAGS  := -w -X github.com/chronik-io/chronik/internal/version.Version=$(VERSION)
 BINARIES := chronik-server chronikctl chronik-bench chronik-top
 # Packages whose tests run again under the race detector: all that own goroutines.
 RACE     := ./internal/wal ./internal/partition ./internal/metalog ./internal/membership ./internal/replica ./internal/group ./internal/txn \
@@ -82,8 +82,8 @@ gap: ## time without an ack at acks=all when a broker is killed, stopped or shut
 bench: build ## the micro-benchmarks of the storage and metadata packages
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/wal ./internal/partition ./internal/metalog ./internal/metadata
 
-bench-compare: build ## Chronik beside Apache Kafka, three nodes each, into docs/performance.md: ARGS='--only async --rounds 1'
-	scripts/side-by-side.py --write docs/performance.md $(ARGS)
+bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/performance.md: ARGS='--only async --rounds 1'
+	bench/run.sh $(ARGS)
 
 completions: build ## regenerate completions/
 	scripts/completions.sh

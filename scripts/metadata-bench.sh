@@ -40,7 +40,7 @@ addr=127.0.0.1:$((base + 1)),127.0.0.1:$((base + 2)),127.0.0.1:$((base + 3))
 for n in 1 2 3; do start $n; done
 for n in 1 2 3; do ready $n >/dev/null; done
 "$bin/chronikctl" -b "$addr" cluster status || true
-scripts/side-by-side.py --bin "$bin" --only 'create topic|config' --replication-factor 1 --rounds "${ROUNDS:-3}" --seconds "${EACH:-5}" --warmup 2 --warm "${WARM:-0}" "chronik=$addr" "$@"
+bench/side-by-side.py --bin "$bin" --only 'create topic|config' --replication-factor 1 --rounds "${ROUNDS:-3}" --seconds "${EACH:-5}" --warmup 2 --warm "${WARM:-0}" "chronik=$addr" "$@"
 "$bin/chronik-bench" -q -b "$addr" --mode metadata --ops create --partitions 3 --replication-factor 1 --concurrency 64 --messages "$topics" \
   --duration 10m --warmup 0s --keep-topic -o json >"$work/create.json"
 python3 - "$work/create.json" <<'P'

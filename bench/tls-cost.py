@@ -2,7 +2,7 @@
 """Measures what TLS costs: three nodes each of Chronik and of Apache Kafka, with TLS on all connections and without.
 
 The four clusters run side by side and are measured in turn, after the JVMs are warm. Prints a table of medians."""
-import argparse, contextlib, json, os, statistics, subprocess, sys, tempfile
+import argparse, contextlib, os, statistics, subprocess, sys, tempfile
 
 import clusters
 
@@ -11,12 +11,7 @@ WORK = [("128 synchronous", "--concurrency 128 --keyed"), ("async 1 KiB", "--asy
 
 def bench(a, cluster, arguments, seconds):
     """Runs chronik-bench and returns records per second and the p99 latency in ms."""
-    tls = ["--ca", f"{cluster.certs}/ca.crt"] if cluster.certs else []
-    cmd = [f"{a.bin}/chronik-bench", "-b", cluster.addresses, "--replication-factor", "3", "--duration", f"{seconds}s", "--warmup", "1s", "-o", "json", "-q", *tls]
-    out = subprocess.run(cmd + arguments.split(), capture_output=True, text=True)
-    if out.returncode:
-        sys.exit(f"{cluster.name}: {out.stderr}")
-    report = json.loads(out.stdout)
+    report = clusters.Tools(a.bin, cluster).bench("--replication-factor", "3", "--duration", f"{seconds}s", "--warmup", "1s", *arguments.split())
     return report["result"]["recordsPerSecond"], report["latency"]["p99Ms"]
 
 

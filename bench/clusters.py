@@ -1,5 +1,5 @@
-"""Clusters of three nodes on this machine, to measure them side by side: Chronik and Apache Kafka, both with their defaults."""
-import base64, os, shutil, signal, socket, subprocess, sys, time, uuid
+"""Clusters on this machine, to measure them side by side: Chronik and Apache Kafka, both with their defaults."""
+import base64, contextlib, json, os, shutil, signal, socket, subprocess, sys, time, uuid
 
 NODES = (1, 2, 3)
 KAFKA = "4.3.1"
@@ -7,17 +7,43 @@ LOG4J = "2.24.3"
 
 
 class Cluster:
-    """Three processes, which run from start() to stop(). addresses is what a client connects to first. With certs, a folder made by
-    chronikctl cert, all connections use TLS."""
+    """Processes that run from start() to stop(), or for a with block. addresses is what a client connects to first. With certs, a folder
+    made by chronikctl cert, all connections use TLS."""
 
     name = ""
 
-    def __init__(self, work, base, certs=None):
+    def __init__(self, work, base, certs=None, nodes=NODES):
+        self.nodes = nodes
         self.certs = certs and os.path.abspath(certs)
         if certs:
             self.name += "-TLS"
         self.work, self.base, self.processes, self.commands = os.path.join(work, self.name), base, {}, {}
-        self.addresses = ",".join(f"127.0.0.1:{base + n}" for n in NODES)
+        self.addresses = ",".join(f"127.0.0.1:{base + n}" for n in self.nodes)
+
+    def __enter__(self):
+        try:
+            self.start()
+            self.wait()
+        except BaseException:
+            self.stop()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        self.stop()
+
+    def start(self):
+        os.makedirs(self.work)
+        for n in self.nodes:
+            self.add(n)
+
+    def evict(self):
+        """Removes the files of the nodes from the page cache."""
+        os.sync()
+        for path, _, files in os.walk(self.work):
+            for name in files:
+                with contextlib.suppress(OSError), open(os.path.join(path, name), "rb") as f:  # sockets, and files that were just deleted
+                    os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def launch(self, n, command):
         self.commands[n] = command
@@ -39,7 +65,7 @@ class Cluster:
     def wait(self, seconds=120):
         """Waits until each node accepts connections of clients."""
         deadline = time.monotonic() + seconds
-        for n in NODES:
+        for n in self.nodes:
             while True:
                 if self.processes[n].poll() is not None or time.monotonic() > deadline:
                     with open(os.path.join(self.work, f"node{n}.log"), errors="replace") as log:
@@ -74,27 +100,29 @@ class Cluster:
 
 class Chronik(Cluster):
     name = "Chronik"
+    PORTS = {"kafka": 0, "wal": 10, "raft": 20}
 
-    def __init__(self, work, base, binaries, certs=None):
-        super().__init__(work, base, certs)
+    def __init__(self, work, base, binaries, certs=None, nodes=NODES):
+        super().__init__(work, base, certs, nodes)
         self.server = os.path.join(os.path.abspath(binaries), "chronik-server")
 
-    def ports(self, n, kinds=("kafka", "wal", "raft")):
-        offsets = {"kafka": 0, "wal": 10, "raft": 20}
-        return "".join(f'{kind} = "127.0.0.1:{self.base + offsets[kind] + n}"\n' for kind in kinds)
+    def address(self, n, kind):
+        return f"127.0.0.1:{self.base + self.PORTS[kind] + n}"
 
-    def start(self):
-        os.makedirs(self.work)
-        for n in NODES:
-            config = os.path.join(self.work, f"node{n}.toml")
-            with open(config, "w") as f:
-                own = self.ports(n, ("wal", "raft")) if self.certs else self.ports(n)
-                f.write(f'node_id = {n}\ndata_dir = "{self.work}/data{n}"\nhttp = "off"\n[bind]\n{own}')
-                f.writelines(f"[[peers]]\nid = {p}\n{self.ports(p)}" for p in NODES)
-                if self.certs:
-                    f.write(f'[tls]\nca = "{self.certs}/ca.crt"\ncert = "{self.certs}/node{n}.crt"\nkey = "{self.certs}/node{n}.key"\n'
-                            f'[kafka]\nlisteners = "SSL://127.0.0.1:{self.base + n}"\n"authorizer.class.name" = ""\n')
-            self.launch(n, [self.server, "start", "--config", config])
+    def ports(self, n, kinds=tuple(PORTS)):
+        return "".join(f'{kind} = "{self.address(n, kind)}"\n' for kind in kinds)
+
+    def add(self, n):
+        """Starts a node. Unless it is one of the first nodes, it waits for chronikctl cluster add-node."""
+        config = os.path.join(self.work, f"node{n}.toml")
+        with open(config, "w") as f:
+            own = self.ports(n, ("wal", "raft")) if self.certs else self.ports(n)
+            f.write(f'node_id = {n}\ndata_dir = "{self.work}/data{n}"\nhttp = "off"\n[bind]\n{own}')
+            f.writelines(f"[[peers]]\nid = {p}\n{self.ports(p)}" for p in self.nodes)
+            if self.certs:
+                f.write(f'[tls]\nca = "{self.certs}/ca.crt"\ncert = "{self.certs}/node{n}.crt"\nkey = "{self.certs}/node{n}.key"\n'
+                        f'[kafka]\nlisteners = "SSL://127.0.0.1:{self.base + n}"\n"authorizer.class.name" = ""\n')
+        self.launch(n, [self.server, "start", "--config", config])
 
 
 class Kafka(Cluster):
@@ -104,36 +132,36 @@ class Kafka(Cluster):
     memory = ["-Xmx1G", "-Xms1G"]  # this and the garbage collector as in Kafka's own start scripts
     collector = ["-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent"]
 
-    def __init__(self, work, base, settings=(), certs=None):
-        super().__init__(work, base, certs)
+    def __init__(self, work, base, settings=(), certs=None, nodes=NODES):
+        super().__init__(work, base, certs, nodes)
         self.settings = settings
+        self.id = base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
 
-    def start(self):
+    def add(self, n):
+        """Starts a broker. The first nodes are controllers too."""
         if not shutil.which("java"):
             sys.exit("Kafka needs Java 17 or newer")
-        os.makedirs(self.work)
         base, home = self.base, os.environ.get("KAFKA_HOME")
         jars = os.path.join(home, "libs") if home else load_jars()
         with open(os.path.join(self.work, "log4j2.properties"), "w") as f:
             f.write("status=error\nrootLogger.level=warn\nrootLogger.appenderRef.s.ref=S\nappender.s.type=Console\nappender.s.name=S\n"
                     "appender.s.layout.type=PatternLayout\nappender.s.layout.pattern=%d %p %c %m%n\n")
         java = ["java", "-cp", f"{jars}/*", f"-Dlog4j2.configurationFile={self.work}/log4j2.properties"]
-        cluster = base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
         protocol = "SSL" if self.certs else "PLAINTEXT"
-        for n in NODES:
-            config = os.path.join(self.work, f"node{n}.properties")
-            with open(config, "w") as f:
-                f.write(f"process.roles=broker,controller\nnode.id={n}\nlog.dirs={self.work}/data{n}\n"
-                        f"listeners={protocol}://127.0.0.1:{base + n},CONTROLLER://127.0.0.1:{base + 10 + n}\n"
-                        f"controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:{protocol},{protocol}:{protocol}\n"
-                        f"security.inter.broker.protocol={protocol}\n"
-                        f"controller.quorum.voters={','.join(f'{p}@127.0.0.1:{base + 10 + p}' for p in NODES)}\n")
-                if self.certs:
-                    f.write(f"ssl.keystore.type=PEM\nssl.keystore.location={self.keys(n)}\n"
-                            f"ssl.truststore.type=PEM\nssl.truststore.location={self.certs}/ca.crt\n")
-                f.writelines(f"{s}\n" for s in self.settings)
-            subprocess.run(java + ["kafka.tools.StorageTool", "format", "-t", cluster, "-c", config], check=True, stdout=subprocess.DEVNULL)
-            self.launch(n, java[:1] + self.memory + self.collector + java[1:] + ["kafka.Kafka", config])
+        role, listener = (",controller", f",CONTROLLER://127.0.0.1:{base + 10 + n}") if n in self.nodes else ("", "")
+        config = os.path.join(self.work, f"node{n}.properties")
+        with open(config, "w") as f:
+            f.write(f"process.roles=broker{role}\nnode.id={n}\nlog.dirs={self.work}/data{n}\n"
+                    f"listeners={protocol}://127.0.0.1:{base + n}{listener}\n"
+                    f"controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:{protocol},{protocol}:{protocol}\n"
+                    f"security.inter.broker.protocol={protocol}\n"
+                    f"controller.quorum.voters={','.join(f'{p}@127.0.0.1:{base + 10 + p}' for p in self.nodes)}\n")
+            if self.certs:
+                f.write(f"ssl.keystore.type=PEM\nssl.keystore.location={self.keys(n)}\n"
+                        f"ssl.truststore.type=PEM\nssl.truststore.location={self.certs}/ca.crt\n")
+            f.writelines(f"{s}\n" for s in self.settings)
+        subprocess.run(java + ["kafka.tools.StorageTool", "format", f"--cluster-id={self.id}", "-c", config], check=True, stdout=subprocess.DEVNULL)
+        self.launch(n, java[:1] + self.memory + self.collector + java[1:] + ["kafka.Kafka", config])
 
     def keys(self, n):
         """Writes the key and the certificate of a node to one file, as Kafka expects them."""
@@ -143,6 +171,33 @@ class Kafka(Cluster):
                 with open(f"{self.certs}/node{n}.{kind}") as f:
                     out.write(f.read())
         return path
+
+
+class Tools:
+    """Runs chronikctl and chronik-bench against a cluster. If one fails, the script ends."""
+
+    def __init__(self, binaries, cluster):
+        self.binaries = binaries
+        self.flags = ["-b", cluster.addresses, "-q", "--timeout", "60s"] + (["--ca", f"{cluster.certs}/ca.crt"] if cluster.certs else [])
+
+    def ctl_command(self, *args):
+        return [f"{self.binaries}/chronikctl", *self.flags, *args]
+
+    def bench_command(self, *args):
+        return [f"{self.binaries}/chronik-bench", *self.flags, "-o", "json", *args]
+
+    def ctl(self, *args):
+        return output(self.ctl_command(*args))
+
+    def bench(self, *args):
+        return json.loads(output(self.bench_command(*args)))
+
+
+def output(command):
+    out = subprocess.run(command, capture_output=True, text=True)
+    if out.returncode:
+        sys.exit(f"{' '.join(command)}: {out.stderr}")
+    return out.stdout
 
 
 def load_jars():

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures clusters with the same work in turn, and writes a table with medians and ratios.
 
-    scripts/side-by-side.py                                   starts three nodes of Chronik and of Apache Kafka on this machine
-    scripts/side-by-side.py NAME=HOST:PORT NAME=HOST:PORT     measures clusters that run already; the first is compared with the others
+    bench/side-by-side.py                                   starts three nodes of Chronik and of Apache Kafka on this machine
+    bench/side-by-side.py NAME=HOST:PORT NAME=HOST:PORT     measures clusters that run already; the first is compared with the others
 
 Each cluster is warmed until its throughput no longer rises, because a JVM needs minutes for that on a slow machine. The order alternates from round
 to round. Client and clusters share the machine, so only ratios within one run mean something. KAFKA_HOME is an unpacked release of Kafka; without
@@ -12,20 +12,25 @@ import argparse, collections, contextlib, datetime, json, os, re, shlex, shutil,
 
 import clusters
 
+BACKLOG = "--topic side-by-side-backlog --messages 500000"  # written once, and read by two rows
+COLD = "consume from disk"  # only for clusters that are started here
 WORK = [  # name, figure (sum: the p50 of each operation, added), arguments
     ("128 synchronous, keyed, 1 client", "throughput", "--concurrency 128 --keyed"),
     ("128 synchronous, unkeyed, 1 client", "throughput", "--concurrency 128"),
     ("128 synchronous, 3 partitions", "throughput", "--concurrency 128 --partitions 3"),
+    ("128 synchronous, keyed, 1,000 partitions", "throughput", "--concurrency 128 --keyed --partitions 1000"),
     ("128 clients", "throughput", "--concurrency 128 --clients 128 --keyed"),
     ("1 synchronous", "p50", "--concurrency 1"),
     ("async 1 KiB", "throughput", "--async"),
     ("async 100 B", "throughput", "--async --message-size 100"),
-    ("consume from memory", "throughput", "--mode consume --messages 1000000"),
+    ("consume from memory", "throughput", f"--mode consume {BACKLOG}"),
+    (COLD, "throughput", f"--mode consume {BACKLOG}"),
     ("end to end at 5,000/s", "p99", "--mode e2e --rate 5000"),
     ("transactions of 10 records, 64 clients", "throughput", "--mode transactions --clients 64"),
     ("create topic, one by one", "p50", "--mode metadata --ops create --concurrency 1 --partitions 3"),
     ("create topic and see its leaders on every broker, one by one", "sum", "--mode metadata --ops create,visible --concurrency 1 --partitions 3"),
     ("create topic, 64-way", "throughput", "--mode metadata --ops create --concurrency 64 --partitions 3"),
+    ("create topic, 64-way on one connection", "throughput", "--mode metadata --ops create --concurrency 64 --clients 1 --partitions 3"),
     ("alter config, 64-way", "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
     ("kill -9 of a node", "gap", "--mode failover"),  # only for clusters that are started here
 ]
@@ -41,7 +46,7 @@ def say(text):
 
 def bench(a, address, arguments, seconds, *more):
     """Runs chronik-bench and returns its report, or the reason why there is none."""
-    cmd = [f"{a.bin}/chronik-bench", "-b", address, "--duration", f"{seconds}s", "--warmup", f"{a.warmup}s", "-o", "json", "-q", "--timeout", "60s", *arguments.split(), *more]
+    cmd = [f"{a.bin}/chronik-bench", "-b", address, "--duration", f"{seconds}s", "--warmup", "0s" if BACKLOG in arguments else f"{a.warmup}s", "-o", "json", "-q", "--timeout", "60s", *arguments.split(), *more]
     if a.replication_factor:
         cmd += ["--replication-factor", str(a.replication_factor)]
     out = subprocess.run(cmd, capture_output=True, text=True)
@@ -137,14 +142,21 @@ def measure(a, names, rows, own):
     """Measures all rows. It returns the lines of the table, and what was read back."""
     first = names[0][0]
     lines = ["| " + " | ".join(["work"] + [n for n, _ in names] + [f"{first} / {n}" for n, _ in names[1:]]) + " |", "|---|" + "---|" * (2 * len(names) - 1)]
-    checked, any_report = collections.Counter(), {}
+    checked, any_report, backlog = collections.Counter(), {}, False
     for name, figure, arguments in rows:
         folder = os.path.join(a.results, re.sub(r"\W+", "-", name))
         shutil.rmtree(folder, ignore_errors=True)
         os.makedirs(folder)
         reports, whys = {n: [] for n, _ in names}, dict.fromkeys((n for n, _ in names), "")
+        if BACKLOG in arguments and not backlog:
+            backlog = True
+            for _, address in names:
+                bench(a, address, f"--async --keyed --create-topic {BACKLOG}", 600)
         for i in range(1 if figure == "gap" else 0, a.rounds + 1):
             for n, address in names if i % 2 else reversed(names):
+                os.sync()  # or this run would pay for what the previous one left in the page cache
+                if name == COLD:
+                    own[n].evict()
                 if figure == "gap":
                     report, why = kill(a, own[n])
                 else:
@@ -164,13 +176,15 @@ def measure(a, names, rows, own):
         cells = [cell(reports[n], whys[n], figure, arguments) for n, _ in names] + [ratio(a, folder, first, n, figure, medians) for n, _ in names[1:]]
         lines.append(f"| {name}{TITLES.get(figure, '')} | " + " | ".join(cells) + " |")
         say(lines[-1])
+    for _, address in names if backlog else ():
+        subprocess.run([f"{a.bin}/chronikctl", "-b", address, "-q", "topic", "delete", BACKLOG.split()[1], "--yes"], stdout=subprocess.DEVNULL)
     return lines, checked, any_report
 
 
 def environment(a, names, reports, sync, load, idle):
     e = next(iter(reports.values()))["environment"]
     servers = "; ".join(f"{n}: {reports[n]['environment']['server']}, {reports[n]['environment']['brokers']} nodes" for n, _ in names if n in reports)
-    text = [f"{datetime.date.today()}, `{shlex.join(['scripts/side-by-side.py'] + sys.argv[1:])}`. {servers}.",
+    text = [f"{datetime.date.today()}, `{shlex.join(['bench/side-by-side.py'] + sys.argv[1:])}`. {servers}.",
             f"{e['cpu']}, {e['cores']} cores, {e['memoryBytes'] / 2**30:.1f} GiB, Linux {e['kernel']}, load average {load:.1f} before the start.",
             "Overwriting 4 KiB with fdatasync took {:.2f} ms (p50) and {:.2f} ms (p99).".format(*sync)]
     if idle:
@@ -240,7 +254,7 @@ def compare(a, names, rows, sync, load, own=()):
     time.sleep(5 if own else 0)
     idle = {c.name: (c.cpu() - b) / 5 for c, b in zip(own, before)}
     if not own:
-        rows = [r for r in rows if r[1] != "gap"]
+        rows = [r for r in rows if r[1] != "gap" and r[0] != COLD]
     lines, checked, reports = measure(a, names, rows, {c.name: c for c in own})
     if not reports:
         sys.exit("nothing was measured")

@@ -1,0 +1,125 @@
+#!/usr/bin/env python3
+"""Measures what producers notice when three nodes become five and three again, in Chronik and then in Apache Kafka.
+
+Chronik plans the moves itself (add-node, remove-node). Kafka gets the same replicas by reassignments without a throttle, and its two new brokers
+run from the beginning. Producers write with acks=all and acks=1, and a consumer group reads. Finally, one partition is copied without any load."""
+import argparse, contextlib, json, os, signal, subprocess, sys, tempfile, time
+
+import clusters
+
+TOPICS = ("large", "acks-all", "acks-1")
+
+
+def assignment(tools, *topics):
+    return {f"{p['topic']}:{p['partition']}": p["replicas"] for p in json.loads(tools.ctl("partition", "list", *topics, "-o", "json"))["items"]}
+
+
+def reassign(tools, target):
+    """Moves partitions to the given nodes, and waits until they are there."""
+    for partition, nodes in target.items():
+        tools.ctl("partition", "move", partition, "--replicas", ",".join(map(str, nodes)), "--yes")
+    deadline = time.monotonic() + 600
+    while assignment(tools, *{p.split(":")[0] for p in target}) != target:
+        if time.monotonic() > deadline:
+            sys.exit("the partitions have not moved after 10 minutes")
+        time.sleep(0.2)
+
+
+def admit(tools, cluster, n):
+    tools.ctl("cluster", "add-node", str(n), *(f"--{kind}={cluster.address(n, kind)}" for kind in cluster.PORTS), "--wait")
+
+
+def change_chronik(tools, cluster, steps):
+    """Adds and removes nodes 4 and 5, and records the assignment after each step."""
+    for n in (4, 5):
+        admit(tools, cluster, n)
+        steps.append(assignment(tools, *TOPICS))
+    for n in (5, 4):
+        tools.ctl("cluster", "remove-node", str(n), "--yes", "--wait")
+        steps.append(assignment(tools, *TOPICS))
+
+
+def change_kafka(tools, _, steps):
+    for target in steps:
+        reassign(tools, target)
+
+
+def under_load(a, tools, action):
+    """Runs an action while producers write. Returns its time in seconds, and the reports of the producers."""
+    load = ["--rate", str(a.rate), "--duration", "30m", "--warmup", "2s", "--verify"]
+    producers = [subprocess.Popen(tools.bench_command("--topic", f"acks-{acks}", "--acks", acks, *load), stdout=subprocess.PIPE) for acks in ("all", "1")]
+    try:
+        time.sleep(2.5)
+        begin = time.monotonic()
+        action()
+        took = time.monotonic() - begin
+    finally:
+        for p in producers:
+            p.send_signal(signal.SIGTERM)  # it then reads its records back
+    return took, [json.loads(p.communicate()[0]) for p in producers]
+
+
+def measure(a, cluster, change, steps):
+    tools = clusters.Tools(a.bin, cluster)
+    tools.ctl("topic", "create", *TOPICS, "-p", "10", "-r", "3")
+    tools.bench("--topic", "large", "--async", "--keyed", "--messages", str(a.mib << 10))
+    with subprocess.Popen(tools.ctl_command("consume", *TOPICS[1:], "-g", "readers"), stdout=subprocess.DEVNULL) as reader, contextlib.ExitStack() as end:
+        end.callback(reader.terminate)
+        under_load(a, tools, lambda: time.sleep(5))  # creates the topic of the group on the first three nodes
+        for n in (4, 5):
+            cluster.add(n)
+        os.sync()
+        under_load(a, tools, lambda: time.sleep(a.warm if change is change_kafka else 5))
+        _, before = under_load(a, tools, lambda: time.sleep(15))
+        took, during = under_load(a, tools, lambda: change(tools, cluster, steps))
+        if reader.poll() is not None:
+            sys.exit(f"{cluster.name}: the consumer has failed")
+    waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms" for b, d in zip(before, during)]
+    failed, lost = sum(r["result"]["failed"] for r in during), sum(r["integrity"]["lost"] for r in during)
+    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {copy_rate(a, tools):.0f} MiB/s |", flush=True)
+
+
+def copy_rate(a, tools):
+    """Returns the MiB per second at which a partition moves in an idle cluster."""
+    tools.ctl("topic", "create", "single", "-p", "1", "-r", "1")
+    reassign(tools, {"single:0": [1]})
+    tools.bench("--topic", "single", "--async", "--messages", str(a.mib << 10))
+    os.sync()
+    begin = time.monotonic()
+    reassign(tools, {"single:0": [2]})
+    os.sync()  # Kafka's copy is not on the disk before
+    return a.mib / (time.monotonic() - begin)
+
+
+def disk_rate(a, folder):
+    """Returns the MiB per second at which a file is written and synced."""
+    block, begin = os.urandom(1 << 20), time.monotonic()
+    with tempfile.TemporaryFile(dir=folder, buffering=0) as f:
+        for _ in range(a.mib):
+            f.write(block)
+        os.fsync(f.fileno())
+        return a.mib / (time.monotonic() - begin)
+
+
+def main():
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("--mib", type=int, default=500, help="size of the topic that is moved, without replicas")
+    p.add_argument("--rate", type=int, default=1000, help="records of 1 KiB per second and producer")
+    p.add_argument("--warm", type=int, default=90, help="seconds of load with which Kafka is warmed")
+    p.add_argument("--no-kafka", action="store_true", help="measure only Chronik")
+    p.add_argument("--bin", default="bin", help="folder of the binaries")
+    p.add_argument("--base", type=int, default=22000, help="first port")
+    a = p.parse_args()
+    print("| | 3 to 5 to 3 nodes | p99 before and during, acks=all | acks=1 | records failed, lost | copy without load |\n|---|---|---|---|---|---|")
+    with tempfile.TemporaryDirectory(prefix="move-") as work:
+        steps = []
+        with clusters.Chronik(work, a.base, a.bin) as c:
+            measure(a, c, change_chronik, steps)
+        if not a.no_kafka:
+            with clusters.Kafka(work, a.base + 200) as c:
+                measure(a, c, change_kafka, steps)
+        print(f"\nThe disk writes and syncs a file of that size at {disk_rate(a, work):.0f} MiB/s.")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# Builds Chronik, measures it beside Apache Kafka on this machine, and writes the table in docs/performance.md.
+# Arguments are those of side-by-side.py, such as --only async --rounds 1.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+make --no-print-directory build
+exec bench/side-by-side.py --write docs/performance.md "$@"
