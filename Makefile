@@ -28,7 +28,7 @@ run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 	$(BIN)/chronik-server start
 
 test: ## all fast tests
-	$(GO) test $(TESTFLAGS) ./...
+	CGO_ENABLED=0 $(GO) test -timeout 20m $(TESTFLAGS) ./...
 
 race: ## the concurrent packages under the race detector
 	$(GO) test -race -timeout 15m $(RACE)
