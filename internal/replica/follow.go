@@ -31,9 +31,9 @@ func (r *Replica) follow(v *core.View) error {
 	r.ticks.Store(false)
 	r.uncommitted.Store(false)
 	if r.following == nil {
-		r.following, r.still = core.NewFollower(r.set.o.NodeID, v, r.log), false
+		r.following, r.halted = core.NewFollower(r.set.o.NodeID, v, r.log), false
 	} else if r.following.Follow(v) {
-		r.still = false
+		r.halted = false
 		r.set.voidAll(r.id)
 	}
 	if r.corrupt != nil {
@@ -101,7 +101,7 @@ func (r *Replica) take(ctx context.Context, p *core.Push, batches []byte, nowMs 
 		case errors.Is(err, partition.ErrStaleLeaderEpoch), errors.Is(err, partition.ErrDropped), errors.Is(err, partition.ErrOutOfRange):
 			return 0, &core.Refusal{NotReady: true}, nil // the metadata has changed in the meantime
 		case errors.Is(err, partition.ErrTooLarge), errors.Is(err, partition.ErrBadBatch):
-			r.standStill(p, err)
+			r.halt(p, err)
 			return 0, &core.Refusal{NotReady: true}, nil
 		case !errors.Is(err, partition.ErrWALFull) && !errors.Is(err, partition.ErrNoSpace) || r.set.closed() || ctx.Err() != nil || time.Since(began) > answerSilence:
 			return 0, nil, fmt.Errorf("append what leader %d pushed: %w", p.Leader, err)
@@ -132,15 +132,15 @@ func (r *Replica) appendPushed(p *core.Push, batches []byte, nowMs int64) (last 
 	return r.log.AppendReplicated(p.LeaderEpoch, batches, nowMs)
 }
 
-// standStill halts this partition for the push's leader epoch, because the leader's batches are invalid here.
+// halt halts this partition for the push's leader epoch, because the leader's batches are invalid here.
 // The leader removes this node from the ISR. The other partitions of the stream continue (R16).
-func (r *Replica) standStill(p *core.Push, err error) {
+func (r *Replica) halt(p *core.Push, err error) {
 	r.set.log.Error("follower halted: cannot append what its leader pushes", "partition", r.id.String(), "topic", r.Topic(), "leader", p.Leader,
 		"epoch", p.LeaderEpoch, "error", err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.following != nil && r.view.LeaderEpoch == p.LeaderEpoch {
-		r.still = true
+		r.halted = true
 	}
 }
 
@@ -150,7 +150,7 @@ func (r *Replica) accept(p *core.Push, batches []byte) (rest []byte, end int64, 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := r.following
-	if f == nil || r.log == nil || r.dropped || r.still {
+	if f == nil || r.log == nil || r.dropped || r.halted {
 		return nil, 0, &core.Refusal{NotReady: true}, nil
 	}
 	fits, ref, err := f.Check(p, r.log.HighWatermark())
@@ -216,7 +216,7 @@ func (r *Replica) truncate(to int64, place core.Placement) error {
 func (r *Replica) readiness(leader int32, nonce uint64) (epoch int32, ref core.Refusal, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.following == nil || r.dropped || r.still || r.view.Leader != leader || leader == r.set.o.NodeID {
+	if r.following == nil || r.dropped || r.halted || r.view.Leader != leader || leader == r.set.o.NodeID {
 		return 0, ref, false
 	}
 	if m := r.view.Member(leader); m == nil || m.Nonce != nonce {

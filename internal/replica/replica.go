@@ -71,7 +71,7 @@ type Replica struct {
 	renewing  bool           // this process begins the next of them: waits continue
 	leading   *core.Leader   // while the view names this node as leader
 	following *core.Follower // otherwise
-	still     bool           // halted: nothing more is accepted in this leader epoch
+	halted    bool           // nothing more is accepted in this leader epoch
 	held      bool           // clients' appends are held for a hand-over
 	handed    handed         // the last hand-over
 	dropped   bool

@@ -118,7 +118,7 @@ func (s *sender) pushCopy(stream peer.Stream, x *session, l *link, buf []byte) (
 	if len(buf) <= 8 {
 		return buf, nil
 	}
-	s.takesOff(x, len(buf))
+	s.markInFlight(x, len(buf))
 	began := time.Now()
 	err := stream.WriteFrame(framePush, buf)
 	switch took := time.Since(began); {

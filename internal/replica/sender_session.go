@@ -55,8 +55,8 @@ func (s *sender) frame(x *session) uint64 {
 	return x.window.Frame()
 }
 
-// takesOff adds the frame that is about to be sent to those in flight.
-func (s *sender) takesOff(x *session, n int) {
+// markInFlight adds the frame that is about to be sent to those in flight.
+func (s *sender) markInFlight(x *session, n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x.flight.add(x.window.Current(), n)
