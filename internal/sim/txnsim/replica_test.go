@@ -154,7 +154,7 @@ func (p *part) copy() {
 	err := p.align(from, to)
 	if err == nil && from.End() < to.End() {
 		var batches []byte
-		if batches, err = to.Read(nil, from.End(), to.End(), 1<<20, true); err == nil {
+		if batches, err = to.Read(nil, max(from.End(), to.Start()), to.End(), 1<<20, true); err == nil {
 			_, err = from.AppendReplicated(leader.epoch, batches, time.Now().UnixMilli())
 			if errors.Is(err, partition.ErrWALFull) {
 				err = nil
@@ -191,11 +191,18 @@ func (p *part) align(follower, leader *partition.Log) error {
 		return nil
 	}
 	p.w.n.Resets++
-	if err := follower.Reset(leader.Start()); err != nil {
+	p.equal = leader.Start()
+	first, err := leader.Read(nil, p.equal, leader.End(), 1, true)
+	if err != nil {
 		return err
 	}
-	p.equal = leader.Start()
-	return follower.TakeProducerTable(leader.ProducerTable(), leader.Start())
+	if h, err := recordbatch.ParseHeader(first); err == nil { // the log may start inside a batch
+		p.equal = min(p.equal, h.BaseOffset)
+	}
+	if err := follower.Reset(p.equal); err != nil {
+		return err
+	}
+	return follower.TakeProducerTable(leader.ProducerTable(), p.equal)
 }
 
 // advance raises the high watermark and completes requests. mu is held.
