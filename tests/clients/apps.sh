@@ -2,7 +2,7 @@
 # Applications that keep their state in compacted topics, on three nodes that are killed one after the other (kills.sh):
 #   Kafka Connect, distributed: lines of a file go to a topic and from there to another file, also while the worker is killed and restarted;
 #   MirrorMaker 2, in the same worker: copies a topic and a group's offsets from a Kafka cluster;
-#   Kafka Streams: counts exactly once, and restores its counts from the changelog after its local state is gone.
+#   Kafka Streams: counts exactly once although an instance is killed, and restores its counts from the changelog after its local state is gone.
 # CHRONIK_BOOTSTRAP is the nodes, CHRONIK_LIBS the directory of the jars, PORT the first of three free ports.
 set -euo pipefail
 . ./killed.sh
@@ -88,6 +88,15 @@ count() { # TOTAL
   "${java[@]}" java/CountApp.java "$CHRONIK_BOOTSTRAP" words "$work/state" "$1" 2>>"$work/count.err"
 }
 
+# killed_count: an instance that is killed as soon as it has committed counts. It would never reach its total.
+killed_count() {
+  start count java/CountApp.java "$CHRONIK_BOOTSTRAP" words "$work/state" -1
+  until_ok counting
+  kill -9 "$(cat "$work/count.pid")"
+}
+
+counting() { "$bin/chronikctl" group describe counter -o json | grep '"committed": *[1-9]'; }
+
 words() { # N: key:number, one each few milliseconds
   for n in $(seq "$1"); do echo "$((n % 12)):$n"; sleep 0.01; done | "$bin/chronikctl" -q produce words -f '%k:%v\n' >>"$work/words.out" 2>>"$work/words.err"
 }
@@ -112,9 +121,9 @@ echo "# Connect, MirrorMaker and the cluster that it copies run ($SECONDS s)"
 
 numbers >>"$work/in" &
 writer=$!
-words "$total" &
+(words $((total / 5 * 4)); until_ok counting; words $((total / 5))) & # both are multiples of the 12 keys
 producer=$!
-count "$total" >"$work/first" &
+(killed_count; count "$total" >"$work/first") &
 counter=$!
 (sleep 8; kill -9 "$(cat "$work/worker.pid")"; worker) &
 restart=$!
@@ -125,7 +134,7 @@ touch "$work/stop"
 wait "$writer"
 ends "$producer" "the producer ends well"
 ends "$counter" "Kafka Streams ends well"
-echo "# nodes and the worker were killed ($SECONDS s)"
+echo "# nodes, the worker and an instance of Streams were killed ($SECONDS s)"
 expected() { for k in $(seq 0 11); do echo "$k $(seq "$1" | awk -v k="$k" '$1 % 12 == k' | wc -l)"; done | sort; }
 check "Streams has counted each record once" "$(expected "$total")" "$(grep -v restored "$work/first" | sort)"
 check "Connect has copied each line of the file" yes "$(until_ok copied && echo yes)"
