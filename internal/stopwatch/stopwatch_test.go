@@ -2,17 +2,18 @@ package stopwatch
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // Waiting counts, because it is what time limits are about. Only stalls do not.
 func TestTimeCountsWaiting(t *testing.T) {
-	const waits = 300 * time.Millisecond
-	begin := time.Now()
-	took := Time(func() { time.Sleep(waits) })
-	if all := time.Since(begin); took > all || took < waits*3/4 && all < waits*5/4 {
-		t.Errorf("a wait of %v took %v, %v in all", waits, took, all)
-	}
+	synctest.Test(t, func(t *testing.T) { // its clock never stalls
+		const wait = 300 * time.Millisecond
+		if took := Time(func() { time.Sleep(wait) }); took != wait {
+			t.Errorf("a wait of %v took %v", wait, took)
+		}
+	})
 }
 
 func TestTimeEndsWithTheTest(t *testing.T) {
@@ -20,7 +21,7 @@ func TestTimeEndsWithTheTest(t *testing.T) {
 	go func() {
 		defer close(ended)
 		Time(func() { (&testing.T{}).SkipNow() })
-		t.Error("it went on")
+		t.Error("it continued")
 	}()
 	select {
 	case <-ended:
