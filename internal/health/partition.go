@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 )
 
 // Assess derives the health of a partition from its leader, replicas and ISR. up reports whether a node answers; minISR is the topic's
@@ -45,6 +46,7 @@ type troubled struct {
 func (s *Status) assess(f *Facts) *troubled {
 	t := &troubled{offlineNodes: map[int32]bool{}}
 	damaged := f.damaged()
+	s.Partitions = slices.Grow(s.Partitions, len(f.Partitions))
 	for _, p := range f.Partitions {
 		minISR, known := f.MinISR[p.Topic]
 		if !known {
@@ -52,7 +54,7 @@ func (s *Status) assess(f *Facts) *troubled {
 		}
 		p.Assess(f.up, minISR)
 		p.LeaderFull = !p.Offline && f.Node(p.Leader).DiskFull
-		name := partitionName{fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Internal}
+		name := partitionName{p.Topic + "-" + strconv.Itoa(int(p.Partition)), p.Internal}
 		if p.Damaged = damaged[name.name]; p.Damaged == nil {
 			p.Damaged = []int32{}
 		}

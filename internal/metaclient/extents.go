@@ -164,7 +164,7 @@ func (c *Client) listOffsets(ctx context.Context, node int32, topics map[string]
 	req.ReplicaID = as
 	for t, partitions := range topics {
 		rt := kmsg.NewListOffsetsRequestTopic()
-		rt.Topic = t
+		rt.Topic, rt.Partitions = t, make([]kmsg.ListOffsetsRequestTopicPartition, 0, len(partitions))
 		for _, p := range partitions {
 			rp := kmsg.NewListOffsetsRequestTopicPartition()
 			rp.Partition, rp.Timestamp = p, place

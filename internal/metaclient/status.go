@@ -87,6 +87,11 @@ func (c *Client) readTopology(ctx context.Context, f *health.Facts) error {
 		n := f.Node(b.NodeID)
 		n.State, n.Address, n.Rack = health.Up, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), deref(b.Rack)
 	}
+	partitions := 0
+	for i := range m.Topics {
+		partitions += len(m.Topics[i].Partitions)
+	}
+	f.Partitions = slices.Grow(f.Partitions, partitions)
 	for _, t := range m.Topics {
 		name := deref(t.Topic)
 		if t.ErrorCode != 0 || name == MetadataTopic {
