@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"charm.land/lipgloss/v2"
 	"github.com/charmbracelet/x/ansi"
 )
 
@@ -54,7 +53,7 @@ type column struct {
 // cell is a value with its style.
 type cell struct {
 	text  string
-	style lipgloss.Style
+	style style
 }
 
 // table renders rows with the columns that fit into width. selected is the index of a row, or -1.
@@ -90,7 +89,7 @@ func (t theme) table(columns []column, rows [][]cell, width, selected int) []str
 			spare = 0
 		}
 	}
-	line := func(mark string, get func(i int) (string, lipgloss.Style)) string {
+	line := func(mark string, get func(i int) (string, style)) string {
 		var b strings.Builder
 		b.WriteString(mark)
 		for n, i := range keep {
@@ -110,13 +109,13 @@ func (t theme) table(columns []column, rows [][]cell, width, selected int) []str
 		}
 		return b.String()
 	}
-	out := []string{line(" ", func(i int) (string, lipgloss.Style) { return columns[i].title, t.dim })}
+	out := []string{line(" ", func(i int) (string, style) { return columns[i].title, t.dim })}
 	for r, row := range rows {
 		mark := " "
 		if r == selected {
 			mark = t.glyphs.cursor
 		}
-		text := line(mark, func(i int) (string, lipgloss.Style) { return row[i].text, row[i].style })
+		text := line(mark, func(i int) (string, style) { return row[i].text, row[i].style })
 		if r == selected {
 			text = t.selected.Render(fit(ansi.Strip(text), width))
 		}

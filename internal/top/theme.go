@@ -10,8 +10,8 @@ import (
 // theme is a set of colours and glyphs. The text is the same in all themes.
 type theme struct {
 	name                                   string
-	accent, good, warn, bad, dim, selected lipgloss.Style
-	title, plain, strong                   lipgloss.Style // strong marks the current screen and time travel
+	accent, good, warn, bad, dim, selected style
+	title, plain, strong                   style // strong marks the current screen and time travel
 	glyphs                                 glyphs
 }
 
@@ -29,11 +29,16 @@ var themeNames = []string{"auto", "dark", "light", "colorblind", "mono"}
 
 // newTheme returns a theme. dark is set if the terminal has a dark background, which matters only for auto.
 func newTheme(name string, dark, ascii bool) theme {
-	t := theme{name: name, glyphs: unicodeGlyphs, plain: lipgloss.NewStyle(), title: lipgloss.NewStyle().Bold(true)}
+	t := theme{name: name, glyphs: unicodeGlyphs}
 	if ascii {
 		t.glyphs = asciiGlyphs
 	}
-	style := func(c string) lipgloss.Style { return lipgloss.NewStyle().Foreground(lipgloss.Color(c)) }
+	if name == "plain" {
+		return t
+	}
+	base := lipgloss.NewStyle()
+	fg := func(c string) style { return styleOf(base.Foreground(lipgloss.Color(c))) }
+	t.title = styleOf(base.Bold(true))
 	kind := name
 	if kind == "auto" {
 		kind = "light"
@@ -43,23 +48,35 @@ func newTheme(name string, dark, ascii bool) theme {
 	}
 	switch kind {
 	case "dark":
-		t.accent, t.good, t.warn, t.bad, t.dim = style("#7aa2f7"), style("#9ece6a"), style("#e0af68"), style("#f7768e"), style("#737aa2")
-		t.selected = lipgloss.NewStyle().Background(lipgloss.Color("#283457"))
+		t.accent, t.good, t.warn, t.bad, t.dim = fg("#7aa2f7"), fg("#9ece6a"), fg("#e0af68"), fg("#f7768e"), fg("#737aa2")
+		t.selected = styleOf(base.Background(lipgloss.Color("#283457")))
 	case "light":
-		t.accent, t.good, t.warn, t.bad, t.dim = style("#2e5cb8"), style("#3f7a1f"), style("#96610b"), style("#b3261e"), style("#6b7089")
-		t.selected = lipgloss.NewStyle().Background(lipgloss.Color("#dbe4ff"))
+		t.accent, t.good, t.warn, t.bad, t.dim = fg("#2e5cb8"), fg("#3f7a1f"), fg("#96610b"), fg("#b3261e"), fg("#6b7089")
+		t.selected = styleOf(base.Background(lipgloss.Color("#dbe4ff")))
 	case "colorblind": // Okabe and Ito's palette, which is distinguishable with every kind of colour vision
-		t.accent, t.good, t.warn, t.bad, t.dim = style("#56B4E9"), style("#009E73"), style("#E69F00"), style("#D55E00"), style("#999999")
-		t.selected = lipgloss.NewStyle().Background(lipgloss.Color("#0072B2")).Foreground(lipgloss.Color("#ffffff"))
+		t.accent, t.good, t.warn, t.bad, t.dim = fg("#56B4E9"), fg("#009E73"), fg("#E69F00"), fg("#D55E00"), fg("#999999")
+		t.selected = styleOf(base.Background(lipgloss.Color("#0072B2")).Foreground(lipgloss.Color("#ffffff")))
 	default:
-		t.accent, t.good, t.warn, t.bad, t.dim = lipgloss.NewStyle(), lipgloss.NewStyle(), lipgloss.NewStyle(), lipgloss.NewStyle().Bold(true), lipgloss.NewStyle().Faint(true)
-		t.selected = lipgloss.NewStyle().Reverse(true)
-		if kind == "plain" {
-			t.bad, t.dim, t.title, t.selected = lipgloss.NewStyle(), lipgloss.NewStyle(), lipgloss.NewStyle(), lipgloss.NewStyle()
-		}
+		t.bad, t.dim, t.selected = t.title, styleOf(base.Faint(true)), styleOf(base.Reverse(true))
 	}
-	t.strong = t.accent.Bold(kind != "plain")
+	t.strong = style{t.title.on + t.accent.on, t.title.off}
 	return t
+}
+
+// style is the pair of escape sequences around a text. Rendering every cell with lipgloss took most of the time of a frame.
+type style struct{ on, off string }
+
+func styleOf(s lipgloss.Style) style {
+	on, off, _ := strings.Cut(s.Render("x"), "x")
+	return style{on, off}
+}
+
+// Render returns one line of text in the style.
+func (s style) Render(text string) string {
+	if text == "" {
+		return ""
+	}
+	return s.on + text + s.off
 }
 
 // isDark reports whether a background colour is dark.

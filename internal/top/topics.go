@@ -100,7 +100,7 @@ func (m *model) ratesOf(topic string) *TopicRate {
 
 // selectTopics returns the topics that the filter selects. Internal ones are shown only with a filter, as long as they are healthy.
 func (m *model) selectTopics() []topicRow {
-	var out []topicRow
+	out := make([]topicRow, 0, len(m.snap.Topics))
 	all := m.partitions()
 	if len(all) == 0 && m.asOfEvent() == nil { // recordings of older versions
 		for _, t := range m.snap.Topics {

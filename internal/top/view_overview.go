@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"charm.land/lipgloss/v2"
-
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient/logreader"
@@ -100,10 +98,10 @@ func (m *model) counts(t theme, width int) []string {
 			up++
 		}
 	}
-	row := func(name, value string, st lipgloss.Style) string {
+	row := func(name, value string, st style) string {
 		return " " + spread(t.dim.Render(name), st.Render(value), width-1)
 	}
-	level := func(n int, bad lipgloss.Style) lipgloss.Style {
+	level := func(n int, bad style) style {
 		if n > 0 {
 			return bad
 		}
