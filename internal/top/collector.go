@@ -52,6 +52,7 @@ type collector struct {
 	latencies latencyFold
 
 	cluster string // whose log the events are of
+	logs    int    // how many logs were read
 	events  []Event
 	shared  int // events since the last one with an image
 	recent  int // index of the first event in the last minute
@@ -262,6 +263,7 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 	c.cluster = b.Cluster
 	if c.fold == nil {
 		c.fold = logreader.NewFold(b.Start)
+		c.logs++
 	}
 	for i := range b.Entries {
 		in := &b.Entries[i]
@@ -279,7 +281,7 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 		}
 		ev := Event{Entry: e, What: logreader.Describe(e)}
 		if c.shared++; len(c.events) == 0 || c.shared >= foldEvery {
-			ev.before, c.shared = &before, 0
+			ev.before, c.shared = new(before), 0
 		}
 		c.events = append(c.events, ev)
 		if !e.Time.IsZero() {
@@ -300,7 +302,7 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 func (c *collector) snapshot() *Snapshot {
 	s := &Snapshot{At: c.now, Target: c.target, Replay: c.replay, Status: c.status, StatusAt: c.statusAt, TopicsAt: c.topicsAt, Cluster: c.clusterErr, Offsets: c.offsetsErr, Log: c.logErr, NoLog: c.noLog,
 		Rate: c.rate, Peak: c.peak, Series: c.series, Events: c.events[:len(c.events):len(c.events)], Dropped: c.dropped, HashOffset: c.hashed,
-		Behind: c.behind, BehindSince: c.behindSince, Partitions: c.partitions, Lagging: c.lagging, Topics: c.listed, Unread: c.unread, samples: c.samples}
+		Behind: c.behind, BehindSince: c.behindSince, Partitions: c.partitions, Lagging: c.lagging, Topics: c.listed, Unread: c.unread, samples: c.samples, logs: c.logs}
 	s.Groups, s.GroupsAt, s.GroupsErr, s.Retention = c.groups.rates, c.groups.at, c.groups.err, c.groups.retention
 	s.Transactions, s.TxnsAt, s.TxnsErr = c.groups.txns, c.groups.txnsAt, c.groups.txnsErr
 	s.Latencies, s.LatenciesAt = c.latencies.rates, c.latencies.at

@@ -2,6 +2,7 @@ package top
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -115,5 +116,27 @@ func BenchmarkFrame(b *testing.B) {
 		c.take(Input{At: c.now.Add(frameInterval), Log: &LogBatch{Start: 1, End: e.Offset + 1, Entries: entries}})
 		m.show(c.snapshot())
 		m.render()
+	}
+}
+
+// The events that a filter selects are the same whether they are matched as they arrive or all at once.
+func TestFilterFollowsTheEvents(t *testing.T) {
+	c, m := newCollector("", true), newModel("plain", false, screenMetadata)
+	typed(press(m, "/"), "offset:7$")
+	next := map[string]int64{}
+	for _, step := range []struct {
+		cluster string
+		events  int
+	}{{"a", 5}, {"a", 9000}, {"a", 2345}, {"a", 0}, {"a", 2 * maxEvents}, {"b", 20}} {
+		b := &LogBatch{Cluster: step.cluster}
+		for range step.events {
+			b.Entries = append(b.Entries, LogInput{Offset: next[b.Cluster], Kind: "noop"})
+			next[b.Cluster]++
+		}
+		c.take(Input{Log: b})
+		m.show(c.snapshot())
+		if fresh := (&model{snap: m.snap, filter: m.filter}); !slices.Equal(m.events(), fresh.events()) {
+			t.Fatalf("after %+v: %d events, want %d", step, len(m.events()), len(fresh.events()))
+		}
 	}
 }

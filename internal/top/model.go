@@ -195,11 +195,20 @@ func (m *model) View() tea.View {
 
 // events returns the events that the filter selects, as indexes into the snapshot.
 func (m *model) events() []int {
-	if m.shown.snap == m.snap && m.shown.filter == m.filter.text && m.shown.list != nil {
+	if m.shown.snap == m.snap && m.shown.filter == m.filter.text {
 		return m.shown.list
 	}
-	list := make([]int, 0, len(m.snap.Events))
-	for i := range m.snap.Events {
+	list, from := m.shown.list[:0], 0
+	if old := m.shown.snap; old != nil && m.shown.filter == m.filter.text && old.logs == m.snap.logs { // match only the new events
+		dropped := int(m.snap.Dropped - old.Dropped)
+		for _, i := range m.shown.list {
+			if i >= dropped {
+				list = append(list, i-dropped)
+			}
+		}
+		from = max(0, len(old.Events)-dropped)
+	}
+	for i := from; i < len(m.snap.Events); i++ {
 		if m.filter.empty() || m.filter.match(m.snap.Events[i]) {
 			list = append(list, i)
 		}

@@ -59,6 +59,7 @@ type Snapshot struct {
 	HashOffset int64
 	PerMinute  int // events in the last minute
 
+	logs    int // increases when the events are those of another log
 	samples int // increases whenever anything but events and errors has changed
 }
 
