@@ -27,10 +27,13 @@ type live struct {
 	inputs   chan<- Input
 	// newest is the latest status. It contains the leaders of all partitions.
 	newest atomic.Pointer[health.Status]
+	// changed signals that the log has an event that affects the status. It has one slot; further signals are dropped.
+	changed chan struct{}
 }
 
 func (l *live) run(ctx context.Context) {
 	var wg sync.WaitGroup
+	l.changed = make(chan struct{}, 1)
 	first := make(chan struct{}) // closed with the first status
 	wg.Go(func() { l.status(ctx, sync.OnceFunc(func() { close(first) })) })
 	wg.Go(func() {
@@ -80,10 +83,40 @@ func (l *live) status(ctx context.Context, got func()) {
 			got()
 			l.send(ctx, Input{Gauges: &Gauges{Status: st, Partitions: st.Partitions, TookMs: took.Milliseconds()}})
 		}
-		if cli.Sleep(ctx, restFor(l.interval, took)) != nil {
+		if l.restUntilChange(ctx, restFor(l.interval, took)) != nil {
 			return
 		}
 	}
+}
+
+// restUntilChange pauses between two samples of the status. A change in the log shortens the pause, down to leastRest.
+func (l *live) restUntilChange(ctx context.Context, rest time.Duration) error {
+	least := l.leastRest()
+	if err := cli.Sleep(ctx, least); err != nil {
+		return err
+	}
+	select {
+	case <-l.changed:
+		return cli.Sleep(ctx, applyDelay)
+	case <-time.After(rest - least):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// leastRest returns the shortest pause between samples of all partitions, whose cost grows with their number.
+func (l *live) leastRest() time.Duration {
+	st := l.newest.Load()
+	if st == nil {
+		return 0
+	}
+	return min(time.Duration(len(st.Partitions))*partitionRest, longestRest)
+}
+
+// affectsStatus reports whether an entity of the metadata is a node, topic, partition or operation.
+func affectsStatus(key string) bool {
+	kind, _, _ := strings.Cut(key, "/")
+	return slices.Contains([]string{"broker", "node", "topic", "partition", "operation"}, kind)
 }
 
 // topics samples the topics' offsets repeatedly.
@@ -102,7 +135,7 @@ func (l *live) topics(ctx context.Context) {
 		if err != nil {
 			l.send(ctx, Input{Trouble: &Trouble{Part: partTopics, Text: err.Error()}})
 		}
-		if cli.Sleep(ctx, restFor(l.interval, took)) != nil {
+		if cli.Sleep(ctx, max(l.leastRest(), restFor(l.interval, took))) != nil {
 			return
 		}
 	}
@@ -113,6 +146,11 @@ func (l *live) topics(ctx context.Context) {
 const (
 	longestRest = 1500 * time.Millisecond
 	silenceRest = 500 * time.Millisecond
+)
+
+const (
+	partitionRest = 150 * time.Microsecond // pause for each partition that was sampled
+	applyDelay    = 100 * time.Millisecond // until all nodes have applied a committed event
 )
 
 // restFor returns the pause after a sample that took the given time. It ends at the next interval, or later so that sampling takes only a
@@ -257,15 +295,21 @@ func (l *live) follow(ctx context.Context, bound time.Duration, at *place) error
 		if err != nil {
 			return err
 		}
-		b := &LogBatch{Cluster: tail.Cluster, Start: tail.Start, End: tail.End}
+		b := &LogBatch{Cluster: tail.Cluster, Start: tail.Start, End: tail.End, Entries: make([]LogInput, 0, len(entries))}
 		for i := range entries {
 			e := &entries[i]
 			b.Entries = append(b.Entries, LogInput{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Key: e.Key, Kind: e.Kind, Hash: e.Hash, Value: e.Value, decoded: e})
 			at.next = e.Offset + 1
 		}
 		l.send(ctx, Input{Log: b})
-		if at.next >= tail.End { // one request per frame is enough for what happens now
-			_ = cli.Sleep(ctx, frameInterval) // Poll returns the error
+		if slices.ContainsFunc(entries, func(e logreader.Entry) bool { return e.Offset >= tail.End && affectsStatus(e.Key) }) {
+			select {
+			case l.changed <- struct{}{}:
+			default:
+			}
+		}
+		if at.next >= tail.End { // about one request per frame is enough for what happens now
+			_ = cli.Sleep(ctx, frameInterval*3/4) // Poll returns the error
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 const (
 	groupInterval       = 5 * time.Second
 	transactionInterval = 15 * time.Second
-	longOpen            = time.Minute // transactions that are shown
+	lagRest             = 3 * time.Millisecond // pause for each request for a lag in time
+	longOpen            = time.Minute          // transactions that are shown
 )
 
 // groups samples the consumer groups repeatedly.
@@ -72,8 +73,24 @@ func (l *live) sample(ctx context.Context, interval time.Duration, part string, 
 		if err != nil {
 			l.send(ctx, Input{Trouble: &Trouble{Part: part, Text: err.Error()}})
 		}
-		if cli.Sleep(ctx, max(interval, 9*took)) != nil {
+		if cli.Sleep(ctx, max(interval, 9*took, restForLag(g))) != nil {
 			return
 		}
 	}
+}
+
+// restForLag returns the pause after a sample of groups, which took a request for each partition in which a group lags.
+func restForLag(g *Gauges) time.Duration {
+	if g == nil || g.Groups == nil {
+		return 0
+	}
+	var rest time.Duration
+	for i := range g.Groups.Groups {
+		for _, p := range g.Groups.Groups[i].Partitions {
+			if p.Lag > 0 {
+				rest += lagRest
+			}
+		}
+	}
+	return min(rest, rateSpacing)
 }
