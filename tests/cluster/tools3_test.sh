@@ -1,12 +1,8 @@
 #!/usr/bin/env bash
-# chronikctl and chronik-top on three nodes: all well, one killed, one stopped, two killed, and the directories of stopped nodes. The
-# screens need tmux.
+# chronikctl and chronik-top on three nodes: all well, one killed, one stopped, two killed, and the directories of stopped nodes.
 set -uo pipefail
 cd "$(dirname "$0")"
 . ./tap.sh
-SESSIONS=()
-close() { local s; for s in ${SESSIONS[@]+"${SESSIONS[@]}"}; do tmux kill-session -t "$s" 2>/dev/null; done; cleanup; }
-trap close EXIT
 
 rows() { [ "$(ctl status | grep -cE '^ +[123] +[●✗]')" = 3 ] || { ctl status; return 1; }; }
 finding() { ctl status >"$WORK/status" 2>&1; grep -A1 -E -- "$1" "$WORK/status" | grep -qE -- "next: $2" || { echo "no finding $1 with next $2"; cat "$WORK/status"; return 1; }; }
@@ -18,13 +14,6 @@ reads_only() { # COMMAND...: it appends nothing to the metadata log
   local before; before=$(last)
   "$@" >/dev/null || return 1
   [ "$(last)" = "$before" ] || { ctl metadata tail -n 5; return 1; }
-}
-screen() { # screen SESSION PATTERN...: what tmux shows has each of them within 15 s
-  local session=$1 p; shift
-  for p in "$@"; do
-    for _ in $(seq 75); do tmux capture-pane -p -t "$session" 2>/dev/null | grep -qE -- "$p" && continue 2; sleep 0.2; done
-    echo "the screen never showed: $p"; tmux capture-pane -p -t "$session"; return 1
-  done
 }
 
 ok 'start' ./start.sh
@@ -44,15 +33,6 @@ ok 'status appends nothing to the metadata log' reads_only ctl status
 ok 'nor does chronik-top' reads_only "$BIN/chronik-top" --once -b "$via"
 ok 'metadata verify: SOUND, all three nodes' gives 'node 3: image at offset' exits 0 ctl metadata verify
 
-if command -v tmux >/dev/null; then
-  for size in 80x24 120x32; do
-    s=chronik-tools3-$$-$size
-    SESSIONS+=("$s")
-    tmux new-session -d -s "$s" -x "${size%x*}" -y "${size#*x}" "CHRONIK_BOOTSTRAP=$via '$BIN/chronik-top'"
-    ok "top at $size: three nodes" screen "$s" HEALTHY "127.0.0.1:9092|^ *│? *1 " "127.0.0.1:9093|^ *│? *2 " "127.0.0.1:9094|^ *│? *3 "
-  done
-fi
-
 ok "kill -9 of $away" killed "$away"
 ok 'within 10 s it is fenced; all partitions are served, with a replica less' within 10 finding 'partitions have a replica that is not in sync, all are served' 'they catch up automatically once the node is back'
 ok 'what to do' finding "node ${away#node} is fenced" "start node ${away#node} again"
@@ -64,7 +44,6 @@ ok 'its row stays' rows
 ok 'exit code 10' exits 10 ctl status
 ok 'tolerates nothing' gives '^ +'"${away#node}"' +✗ fenced' ctl status
 ok 'verify: the others are SOUND' gives '● SOUND' exits 0 ctl metadata verify
-for s in ${SESSIONS[@]+"${SESSIONS[@]}"}; do ok "top shows it (${s##*-})" screen "$s" 'UNAVAILABLE|DEGRADED' 'fenced|unreachable'; done
 ok "dump of its directory" gives 'topic/a ' ctl metadata dump --dir "$DATA/$away"
 ok "verify of its directory" gives '● SOUND' exits 0 ctl metadata verify --dir "$DATA/$away"
 ok 'a running node is not read' gives 'its node is running as process' exits 1 ctl metadata verify --dir "$DATA/$leads"
@@ -98,7 +77,6 @@ ok 'nothing is said twice a second in the log' bash -c "[ \$(grep -c 'broker fen
 ok "both come back" ./start.sh "$away" "$other"
 ok 'HEALTHY' healthy
 ok 'equal hashes' hashes
-for s in ${SESSIONS[@]+"${SESSIONS[@]}"}; do ok "top shows it (${s##*-})" screen "$s" 'HEALTHY'; done
 
 # a disk that is restored to an older state: nobody hears it any more, and all say so
 back=${away#node}

@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# chronik-top in tmux: a killed node, an added node and a deleted topic appear on its screens. Each check prints the time since the kill, or since
+# the command returned. LIMIT_MS is the longest that passes: 15000 by default, for machines that stall. LIMIT_MS=1000 checks the promised second.
+set -uo pipefail
+cd "$(dirname "$0")"
+command -v tmux >/dev/null || { echo '1..0 # SKIP tmux is not installed'; exit 0; }
+. ./tap.sh
+LIMIT_MS=${LIMIT_MS:-15000}
+term() { tmux -u -f /dev/null -S "$WORK/tmux" "$@"; }
+trap 'term kill-server 2>/dev/null; killed node4 >/dev/null 2>&1; cleanup' EXIT
+
+now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
+
+# open SESSION COLUMNS LINES FLAGS...
+open() { term new-session -d -s "$1" -x "$2" -y "$3" "$BIN/chronik-top" "${@:4}"; }
+
+# shows SESSION PATTERN [ABSENT]: the screen has a line like PATTERN, and none like ABSENT.
+shows() {
+  local screen; screen=$(term capture-pane -p -t "$1:")
+  grep -qE -- "$2" <<<"$screen" && { [ $# = 2 ] || ! grep -qE -- "$3" <<<"$screen"; } || { echo "$screen"; return 1; }
+}
+
+# change COMMAND...: runs the command and starts the clock.
+change() { "$@" && changed=$(now_ms); }
+changed=0
+
+# soon SESSION PATTERN [ABSENT]: the screen shows it within the limit.
+soon() {
+  within $((LIMIT_MS / 1000 + 5)) shows "$@" || return 1
+  local took=$(($(now_ms) - changed))
+  echo "after $took ms"
+  [ "$took" -le "$LIMIT_MS" ]
+}
+
+ok 'start' ./start.sh
+ok 'topics' ctl topic create orders doomed -p 3
+open overview 80 24
+open nodes 120 32 --screen nodes
+open topics 80 24 --screen topics
+open metadata 200 60 --screen metadata
+open unsampled 80 24 --screen topics --interval 1h
+for s in overview nodes topics metadata unsampled; do ok "$s: connected" within 30 shows "$s" 'live'; done
+for s in topics metadata unsampled; do ok "$s: the topic is there" within 30 shows "$s" doomed; done
+term send-keys -t unsampled: 5
+ok 'unsampled: it follows the log' within 30 shows unsampled 'topic doomed'
+term send-keys -t unsampled: 3
+
+ok 'a topic is deleted' change ctl topic delete doomed --yes
+ok 'metadata: the event' soon metadata 'Topic(Trashed|Deleted) .*doomed'
+ok 'topics: it is gone' soon topics orders doomed
+ok 'also without a sample that is due' soon unsampled orders doomed
+term kill-session -t unsampled:
+
+for role in follower controller; do
+  node=$($role) id=${node#node}
+  ok "kill -9 of the $role" change dead "$node"
+  ok 'overview: not healthy' soon overview 'DEGRADED|UNAVAILABLE'
+  ok 'nodes: it is down' soon nodes " $id ✗ (fenced|unreachable)"
+  ok 'topics: replicas are missing' soon topics 'orders .*(under-replicated|offline)'
+  ok 'metadata: the event' soon metadata "BrokerFenced +broker/$id "
+  killed "$node" >/dev/null
+  ok 'it starts again' ./start.sh "$node"
+  for s in overview nodes topics; do ok "$s: healthy again" within 30 shows "$s" '● HEALTHY'; done
+done
+
+ok 'a fourth node starts' env WAIT=0 ./start.sh node4
+ok 'it is added' change within 30 ctl cluster add-node 4 --kafka localhost:9095 --wal localhost:9294 --raft localhost:5004
+ok 'metadata: the event' soon metadata 'NodeAdded +node/4 '
+ok 'nodes: its row' soon nodes '^ +4 (●|▲|✗) '
+ok 'overview: four nodes' soon overview 'nodes up +[34] of 4'
+finish
