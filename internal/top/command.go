@@ -46,13 +46,13 @@ type options struct {
 }
 
 func build(app *cli.App, root *cobra.Command) {
-	o := &options{out: cli.Output{Formats: []cli.Format{textFormat, cli.JSON, cli.YAML}}}
+	o := &options{speed: 1, out: cli.Output{Formats: []cli.Format{textFormat, cli.JSON, cli.YAML}}}
 	f := root.Flags()
 	f.BoolVar(&o.once, "once", false, "print the screen once and exit; -o json contains all screens")
 	o.out.Register(root)
 	f.StringVar(&o.record, "record", "", "record the session to this `file`")
 	f.StringVar(&o.replay, "replay", "", "show a recorded `file` instead of a cluster")
-	f.Float64Var(&o.speed, "speed", 1, "replay speed factor; 0 shows the end immediately")
+	f.Var((*speedFlag)(&o.speed), "speed", "replay speed factor; 0 shows the end immediately")
 	f.StringVar(&o.theme, "theme", "auto", "colours: "+strings.Join(themeNames, ", "))
 	f.BoolVar(&o.ascii, "ascii", false, "draw with ASCII only")
 	f.StringVar(&o.screen, "screen", "overview", "the first screen: "+strings.Join(screenNames(), ", "))
@@ -85,6 +85,7 @@ func runTop(ctx context.Context, app *cli.App, o *options) error {
 	m := newModel(o.theme, o.ascii, screens[start].screen)
 	m.slack = max(0, o.interval-time.Second)
 	if o.once {
+		o.speed = 0 // only the end of a recording is printed
 		return runOnce(ctx, app, o, m)
 	}
 	return runLive(ctx, app, o, m)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cli"
@@ -87,7 +89,12 @@ func (r *recordedChanges) of(in Input) Input {
 func readRecording(r io.Reader) (FileHeader, func() (Input, error), error) {
 	sc := bufio.NewScanner(r)
 	sc.Buffer(make([]byte, 64<<10), maxRecordedLine)
-	line, version := 0, 0
+	line, version, unfinished := 0, 0, false
+	sc.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		n, text, err := bufio.ScanLines(data, atEOF)
+		unfinished = n > 0 && data[n-1] != '\n'
+		return n, text, err
+	})
 	next := func() (Input, error) {
 		line++
 		if !sc.Scan() {
@@ -98,6 +105,9 @@ func readRecording(r io.Reader) (FileHeader, func() (Input, error), error) {
 		}
 		var in Input
 		if err := json.Unmarshal(sc.Bytes(), &in); err != nil {
+			if unfinished { // the recorder was killed, or is still writing
+				return Input{}, io.EOF
+			}
 			return Input{}, fmt.Errorf("read recording line %d: %w", line, err)
 		}
 		if version == 1 && in.Gauges != nil && in.Gauges.Topics == nil {
@@ -158,4 +168,17 @@ func openRecording(path string) (*os.File, FileHeader, func() (Input, error), er
 		return nil, h, nil, err
 	}
 	return f, h, next, nil
+}
+
+// speedFlag is the value of --speed: a factor such as 10 or 10x.
+type speedFlag float64
+
+func (s *speedFlag) String() string { return fmt.Sprint(float64(*s)) }
+
+func (s *speedFlag) Type() string { return "float64" }
+
+func (s *speedFlag) Set(text string) error {
+	v, err := strconv.ParseFloat(strings.TrimSuffix(text, "x"), 64)
+	*s = speedFlag(v)
+	return err
 }
