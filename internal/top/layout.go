@@ -5,7 +5,25 @@ import (
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
+
+	"github.com/chronik-io/chronik/internal/cli"
 )
+
+// printable makes text from the cluster safe to show in one line.
+func printable(s string) string { return strings.ReplaceAll(cli.Printable(s), "\n", " ") }
+
+// cutMiddle shortens a name in the middle, because long names often differ only at the end.
+func cutMiddle(s string, width int) string {
+	if len(s) <= width {
+		return s
+	}
+	whole := ansi.StringWidth(s)
+	if whole <= width {
+		return s
+	}
+	end := ansi.TruncateLeft(s, whole-width/2, "")
+	return cut(s, width-ansi.StringWidth(end)) + end
+}
 
 // cut truncates a styled string to a width, with an ellipsis.
 func cut(s string, width int) string {
@@ -46,7 +64,8 @@ type column struct {
 	width    int  // minimum; a column with grow gets the remaining space
 	right    bool // right-aligned, for numbers, so that digits do not move
 	grow     bool
-	most     int // bounds a column with grow, so that its row stays readable; 0 for none
+	name     bool // shortened in the middle
+	most     int  // bounds a column with grow, so that its row stays readable; 0 for none
 	priority int
 }
 
@@ -97,6 +116,9 @@ func (t theme) table(columns []column, rows [][]cell, width, selected int) []str
 				b.WriteByte(' ')
 			}
 			text, st := get(i)
+			if columns[i].name {
+				text = cutMiddle(text, widths[i])
+			}
 			if columns[i].right {
 				text = right(text, widths[i])
 			} else {

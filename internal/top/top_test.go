@@ -290,7 +290,7 @@ func TestEverySizeFits(t *testing.T) {
 			}
 			if m.ascii && w >= minWidth && h >= minHeight {
 				for _, c := range ansi.Strip(l) {
-					if c > 126 && c != '…' {
+					if c > 126 {
 						t.Fatalf("%q in the ASCII line %q", c, l)
 					}
 				}

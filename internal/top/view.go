@@ -2,6 +2,7 @@ package top
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -58,8 +59,15 @@ func (m *model) render() string {
 	lines := make([]string, m.height)
 	copy(lines[copy(lines, head):], body[:min(len(body), max(0, room))])
 	copy(lines[max(0, len(lines)-len(foot)):], foot)
-	return strings.Join(clamp(lines, m.width, m.height), "\n")
+	text := strings.Join(clamp(lines, m.width, m.height), "\n")
+	if m.ascii {
+		return asciiMarks.Replace(text)
+	}
+	return text
 }
+
+// asciiMarks replaces the marks for shortened text and for unprintable characters.
+var asciiMarks = strings.NewReplacer("…", "~", "·", ".")
 
 func wrapWords(s string, width int) []string {
 	var lines []string
@@ -89,7 +97,7 @@ func (m *model) header(t theme) []string {
 	}
 	if s.Cluster != "" {
 		const most = 3
-		lines := wrapWords(cli.Printable(s.Cluster), m.width-4)
+		lines := wrapWords(printable(s.Cluster), m.width-4)
 		for i, l := range lines[:min(len(lines), most)] {
 			mark := " " + t.glyphs.bad + " "
 			if i > 0 {
@@ -111,7 +119,7 @@ func (m *model) headline(t theme) string {
 	verdict, spare := "", ""
 	switch {
 	case s.Status == nil && s.Cluster == "":
-		verdict = t.dim.Render("connecting to " + cli.Printable(s.Target))
+		verdict = t.dim.Render("connecting to " + printable(s.Target))
 	case s.Status == nil:
 		verdict = t.bad.Render(t.glyphs.bad + " UNREACHABLE")
 	default:
@@ -126,7 +134,7 @@ func (m *model) headline(t theme) string {
 	}
 	places := []string{""}
 	if s.Status != nil || s.Cluster != "" {
-		places = shorter(cli.Printable(s.Target))
+		places = shorter(printable(s.Target))
 	}
 	name := " " + t.title.Render("chronik-top") + "  "
 	join := func(parts ...string) string {
@@ -223,7 +231,8 @@ func (m *model) footer(t theme) []string {
 		out = append(out, "")
 	}
 	if m.command {
-		out = append(out, cut(" "+t.accent.Render("!")+" "+m.commandLine(), m.width))
+		lines := strings.Split(ansi.Hardwrap(" "+t.accent.Render("!")+" "+printable(m.commandLine()), m.width, true), "\n")
+		out = append(out, lines[:min(len(lines), m.height/2)]...)
 	}
 	cursor := "▏"
 	if m.ascii {
@@ -303,7 +312,7 @@ func (m *model) commandLine() string {
 		if e := m.selected(); e != nil && !e.Author.IsCluster() {
 			command = fmt.Sprintf("cluster rollback --undo %d", e.Offset)
 		} else if e != nil {
-			command = fmt.Sprintf("metadata tail --from %d --entity %s --diff", e.Offset, e.Key)
+			command = fmt.Sprintf("metadata tail --from %d --entity %s --diff", e.Offset, shellWord(e.Key))
 		}
 	case screenNodes:
 		command = m.nodeCommand()
@@ -313,6 +322,16 @@ func (m *model) commandLine() string {
 		command = m.groupCommand()
 	}
 	return "chronikctl " + command + " -b " + m.snap.Target
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:@=,+-]+$`)
+
+// shellWord quotes a name for the shell if necessary. Any client can choose the name of a group.
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 func count(n int) string { return cli.Count(int64(n)) }

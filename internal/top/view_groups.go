@@ -68,9 +68,9 @@ func (m *model) selectPositions() []positionRow {
 	return out
 }
 
-var groupTable = []column{{title: "GROUP", width: 12, grow: true, most: 50}, {title: "STATE", width: 12, priority: 5}, {title: "MEMBERS", width: 7, right: true, priority: 7}, {title: "LAG", width: 11, right: true},
+var groupTable = []column{{title: "GROUP", name: true, width: 16, grow: true, most: 50}, {title: "STATE", width: 12, priority: 5}, {title: "MEMBERS", width: 7, right: true, priority: 7}, {title: "LAG", width: 11, right: true},
 	{title: "BEHIND", width: 7, right: true, priority: 1}, {title: "TREND", width: 12, priority: 4}, {title: "READ/S", width: 9, right: true, priority: 8}, {title: "WRITTEN/S", width: 9, right: true, priority: 9},
-	{title: "CAUGHT UP", width: 9, right: true, priority: 2}, {title: "DELETED UNREAD", width: 20, right: true, priority: 3}}
+	{title: "CAUGHT UP", width: 9, right: true, priority: 2}, {title: "DELETED UNREAD", width: 16, right: true, priority: 3}}
 
 // groupsView shows all groups and the open transactions, or the open group.
 func (m *model) groupsView(t theme, width, height int) []string {
@@ -92,7 +92,7 @@ func (m *model) groupsView(t theme, width, height int) []string {
 	var rows [][]cell
 	for i := range groups {
 		g := &groups[i]
-		rows = append(rows, []cell{{cli.Printable(g.Name), t.plain}, t.groupState(&g.Group), {count(len(g.Members)), t.plain}, {cli.Count(g.Lag), t.plain}, {behindTime(g.BehindMs), t.plain},
+		rows = append(rows, []cell{{printable(g.Name), t.plain}, t.groupState(&g.Group), {count(len(g.Members)), t.plain}, {cli.Count(g.Lag), t.plain}, {behindTime(g.BehindMs), t.plain},
 			{t.spark(g.Series, 12), t.accent}, t.rate(g.read, false), t.rate(g.written, false), t.caughtUp(g.Lag, &g.forecast), t.risk(g.deleted(), &g.forecast)})
 	}
 	return append(append(out, t.table(groupTable, rows, width, at)...), below...)
@@ -100,7 +100,7 @@ func (m *model) groupsView(t theme, width, height int) []string {
 
 // groupTrouble describes what could not be read, and that the groups are out of date.
 func (m *model) groupTrouble(t theme, width int) []string {
-	text := cli.Printable(m.snap.GroupsErr)
+	text := printable(m.snap.GroupsErr)
 	if age := m.snap.At.Sub(m.snap.GroupsAt); !m.snap.GroupsAt.IsZero() && age > 4*groupInterval {
 		text = strings.TrimSuffix(cli.Age(age)+" old; "+text, "; ")
 	}
@@ -165,19 +165,19 @@ func (t theme) risk(deleted int64, f *forecast) cell {
 	return cell{"0", t.dim}
 }
 
-var positionTable = []column{{title: "PARTITION", width: 14, grow: true, most: 50}, {title: "LAG", width: 11, right: true}, {title: "BEHIND", width: 7, right: true, priority: 1}, {title: "READ/S", width: 9, right: true, priority: 4},
-	{title: "WRITTEN/S", width: 9, right: true, priority: 5}, {title: "CAUGHT UP", width: 9, right: true, priority: 2}, {title: "DELETED UNREAD", width: 20, right: true, priority: 3}, {title: "READ BY", width: 24, priority: 6}}
+var positionTable = []column{{title: "PARTITION", name: true, width: 18, grow: true, most: 50}, {title: "LAG", width: 11, right: true}, {title: "BEHIND", width: 7, right: true, priority: 1}, {title: "READ/S", width: 9, right: true, priority: 4},
+	{title: "WRITTEN/S", width: 9, right: true, priority: 5}, {title: "CAUGHT UP", width: 9, right: true, priority: 2}, {title: "DELETED UNREAD", width: 16, right: true, priority: 3}, {title: "READ BY", width: 24, priority: 6}}
 
 // groupView shows the position of the open group in each partition.
 func (m *model) groupView(t theme, width, height int) []string {
 	g := m.openGroup()
 	if g == nil {
-		return []string{t.section("GROUP "+cli.Printable(m.item), "", width), " " + t.dim.Render("this group does not exist any more (esc returns)")}
+		return []string{t.section("GROUP "+printable(m.item), "", width), " " + t.dim.Render("this group does not exist any more (esc returns)")}
 	}
 	note := fmt.Sprintf("%s %s %s %s %s", g.State, t.glyphs.dot, cli.Plural(len(g.Members), "member"), t.glyphs.dot, cli.Plural(m.positionList.size(), "partition")+" "+m.positionList.by())
-	out := append([]string{t.section("GROUP "+cli.Printable(g.Name), note, width)}, m.groupTrouble(t, width)...)
+	out := append([]string{t.section("GROUP "+cutMiddle(printable(g.Name), width/2), note, width)}, m.groupTrouble(t, width)...)
 	if g.Error != "" {
-		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+cli.Printable(g.Error), width)))
+		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(g.Error), width)))
 	}
 	if m.positionList.size() == 0 {
 		return append(out, " "+t.dim.Render(m.nothing("no committed offsets")))
@@ -188,9 +188,9 @@ func (m *model) groupView(t theme, width, height int) []string {
 		p := &positions[i]
 		reader := cell{orDash(strings.TrimSpace(p.ClientID + " " + p.Host)), t.dim}
 		if p.Error != "" {
-			reader = cell{cli.Printable(p.Error), t.warn}
+			reader = cell{printable(p.Error), t.warn}
 		}
-		rows = append(rows, []cell{{cli.Printable(fmt.Sprintf("%s-%d", p.Topic, p.Partition)), t.plain}, {dash(p.Lag), t.plain}, {behindTime(p.BehindMs), t.plain}, t.rate(p.read, false), t.rate(p.written, false),
+		rows = append(rows, []cell{{printable(fmt.Sprintf("%s-%d", p.Topic, p.Partition)), t.plain}, {dash(p.Lag), t.plain}, {behindTime(p.BehindMs), t.plain}, t.rate(p.read, false), t.rate(p.written, false),
 			t.caughtUp(p.Lag, &p.forecast), t.risk(p.DeletedUnread, &p.forecast), reader})
 	}
 	return append(out, t.table(positionTable, rows, width, at)...)
@@ -205,7 +205,7 @@ func (m *model) transactions(t theme, width, height int) []string {
 	s := m.snap
 	switch {
 	case s.TxnsErr != "":
-		return append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+cli.Printable(s.TxnsErr), width)))
+		return append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(s.TxnsErr), width)))
 	case s.TxnsAt.IsZero():
 		return append(out, " "+t.dim.Render("looking for them"))
 	case len(s.Transactions) == 0:
@@ -213,7 +213,7 @@ func (m *model) transactions(t theme, width, height int) []string {
 	}
 	var rows [][]cell
 	for _, x := range s.Transactions[:min(len(s.Transactions), max(1, height-3))] {
-		id, st := cell{cli.Printable(x.ID), t.plain}, cell{t.glyphs.warn + " " + x.State, t.warn}
+		id, st := cell{printable(x.ID), t.plain}, cell{t.glyphs.warn + " " + x.State, t.warn}
 		if x.Coordinator < 0 {
 			id, st = cell{"no coordinator knows it", t.dim}, cell{t.glyphs.bad + " " + x.State, t.bad}
 		}
@@ -221,7 +221,7 @@ func (m *model) transactions(t theme, width, height int) []string {
 		for _, p := range x.Partitions {
 			where = append(where, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 		}
-		rows = append(rows, []cell{{behindTime(x.OpenMs), t.title}, id, st, {fmt.Sprint(x.ProducerID), t.plain}, {cli.Printable(strings.Join(where, " ")), t.dim}})
+		rows = append(rows, []cell{{behindTime(x.OpenMs), t.title}, id, st, {fmt.Sprint(x.ProducerID), t.plain}, {printable(strings.Join(where, " ")), t.dim}})
 	}
 	return append(out, t.table(transactionTable, rows, width, -1)...)
 }
@@ -251,7 +251,7 @@ func (m *model) topicReaders(t theme, width, height int) []string {
 	}
 	slices.SortStableFunc(readers, func(a, b reader) int { return cmp.Compare(b.lag, a.lag) })
 	for _, r := range readers[:min(len(readers), height-1)] {
-		out = append(out, cut(fmt.Sprintf(" %s behind  %s", right(cli.Count(r.lag), 12), cli.Printable(r.name)), width))
+		out = append(out, cut(fmt.Sprintf(" %s behind  %s", right(cli.Count(r.lag), 12), printable(r.name)), width))
 	}
 	if len(readers) == 0 {
 		text := "none"
@@ -275,5 +275,5 @@ func (m *model) groupCommand() string {
 	if name == "" {
 		return "group list"
 	}
-	return "group describe " + name
+	return "group describe " + shellWord(name)
 }

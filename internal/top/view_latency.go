@@ -127,5 +127,5 @@ func (m *model) latencyDetails(t theme, width int) []string {
 		}
 		rows = append(rows, append(row, cell{t.spark(n.kinds[i].Series, latencyChart), t.accent}, cell{k.help, t.dim}))
 	}
-	return append([]string{"", t.section(fmt.Sprintf("NODE %d", n.ID), cli.Printable(n.Address), width)}, t.table(latencyDetailTable, rows, width, -1)...)
+	return append([]string{"", t.section(fmt.Sprintf("NODE %d", n.ID), printable(n.Address), width)}, t.table(latencyDetailTable, rows, width, -1)...)
 }

@@ -17,7 +17,7 @@ func (m *model) metadataView(t theme, width, height int) []string {
 		return append(out, "", " "+t.dim.Render(cut(m.logState(), width-1)))
 	}
 	if s.Log != "" {
-		out = append(out, t.bad.Render(cut(" "+t.glyphs.bad+" "+cli.Printable(s.Log), width)))
+		out = append(out, t.bad.Render(cut(" "+t.glyphs.bad+" "+printable(s.Log), width)))
 	}
 	nodes := m.positions(t, width)
 	if height < 16 {
@@ -71,7 +71,7 @@ func (m *model) logLines(t theme, width int) []string {
 	line := " " + t.dim.Render("image") + " " + s.Image.Hash().String()[:12] + " "
 	switch {
 	case s.FoldErr != "":
-		line += t.bad.Render(t.glyphs.bad + " " + cli.Printable(s.FoldErr))
+		line += t.bad.Render(t.glyphs.bad + " " + printable(s.FoldErr))
 	case !s.Whole:
 		line += t.warn.Render(t.glyphs.warn + " incomplete: the start of the log is gone")
 	case s.HashOffset >= 0:
@@ -101,7 +101,7 @@ func (m *model) eventList(t theme, width, height int) []string {
 			when = x.In(m.snap.At.Location()).Format("15:04:05")
 		}
 		what := m.painted(t, e)
-		rows = append(rows, []cell{{cli.Count(e.Offset), t.plain}, {when, t.dim}, {fmt.Sprint(e.Epoch), t.dim}, {cli.Printable(e.Type), t.accent}, {cli.Printable(e.Key), t.plain}, {what, t.plain}})
+		rows = append(rows, []cell{{cli.Count(e.Offset), t.plain}, {when, t.dim}, {fmt.Sprint(e.Epoch), t.dim}, {printable(e.Type), t.accent}, {printable(e.Key), t.plain}, {what, t.plain}})
 	}
 	return t.table(eventColumns, rows, width, at-first)
 }
@@ -116,7 +116,7 @@ func (m *model) diffView(t theme, width, height int) []string {
 	if !e.Author.IsCluster() {
 		note += " by " + e.Author.String()
 	}
-	out := []string{t.section("CHANGED BY "+cli.Count(e.Offset), cli.Printable(note), width)}
+	out := []string{t.section("CHANGED BY "+cli.Count(e.Offset), printable(note), width)}
 	var lines []string
 	if at := m.around(e); at.before != at.after {
 		for _, c := range logreader.DiffImages(at.before, at.after) {
@@ -150,9 +150,9 @@ func (m *model) changeLines(t theme, c logreader.EntityChange, width int) []stri
 	case "-":
 		st = t.bad
 	}
-	out := []string{cut(" "+st.Render(c.Op+" "+cli.Printable(c.Key)), width)}
+	out := []string{cut(" "+st.Render(c.Op+" "+printable(c.Key)), width)}
 	if c.Op != "~" {
-		for _, l := range wrapWords(cli.Printable(c.Brief()), max(20, width-6)) {
+		for _, l := range wrapWords(printable(c.Brief()), max(20, width-6)) {
 			out = append(out, cut("     "+l, width))
 		}
 		return out
@@ -165,7 +165,7 @@ func (m *model) changeLines(t theme, c logreader.EntityChange, width int) []stri
 		if after == "" {
 			after = "none"
 		}
-		value := t.dim.Render(cli.Printable(before)) + " " + t.glyphs.arrow + " " + t.title.Render(cli.Printable(after))
+		value := t.dim.Render(printable(before)) + " " + t.glyphs.arrow + " " + t.title.Render(printable(after))
 		out = append(out, cut(fmt.Sprintf("     %s %s", fit(f.Field, 15), value), width))
 	}
 	return out

@@ -135,7 +135,7 @@ func (m *model) nodesView(t theme, width, height int) []string {
 			limit = cli.Bytes(n.MinFreeBytes)
 		}
 		rows = append(rows, []cell{{fmt.Sprint(n.ID), t.title}, t.nodeState(n), {n.Role, t.plain}, t.diskUse(n), {cli.Bytes(n.FreeBytes), t.plain}, {limit, t.dim}, {cli.Bytes(n.UsedBytes), t.plain},
-			{count(n.Leaders), t.plain}, {count(n.Replicas), t.plain}, {cli.Printable(n.Address), t.dim}, {orDash(n.Rack), t.dim}, {rtt, t.plain}, {up, t.plain}, {orDash(n.Version), t.dim}})
+			{count(n.Leaders), t.plain}, {count(n.Replicas), t.plain}, {printable(n.Address), t.dim}, {orDash(n.Rack), t.dim}, {rtt, t.plain}, {up, t.plain}, {orDash(n.Version), t.dim}})
 	}
 	return append(append(out, t.table(nodeTable, rows, width, at)...), below...)
 }
@@ -153,7 +153,7 @@ func (m *model) nodeDetails(t theme, width int) []string {
 		}
 	}
 	if n.Error != "" && n.State == health.Up {
-		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+cli.Printable(n.Error), width)))
+		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(n.Error), width)))
 	}
 	if len(out) == 0 {
 		return nil
@@ -229,5 +229,5 @@ func orDash(s string) string {
 	if s == "" {
 		return "-"
 	}
-	return cli.Printable(s)
+	return printable(s)
 }

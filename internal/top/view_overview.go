@@ -161,7 +161,7 @@ func (t theme) finding(f health.Finding, width int) string {
 	case health.Healthy:
 		glyph, st = t.glyphs.dot, t.dim
 	}
-	return st.Render(cut(" "+glyph+" "+cli.Printable(f.Text), width))
+	return st.Render(cut(" "+glyph+" "+printable(f.Text), width))
 }
 
 var nodeColumns = []column{{title: "NODE", width: 4, right: true}, {title: "STATE", width: 13}, {title: "ROLE", width: 10, priority: 2}, {title: "ADDRESS", width: 15, grow: true, priority: 3},
@@ -176,7 +176,7 @@ func (m *model) nodes(t theme, width, limit int) []string {
 		if n.RTTMs >= 0 {
 			rtt = cli.Duration(time.Duration(n.RTTMs * float64(time.Millisecond)))
 		}
-		rows = append(rows, []cell{{fmt.Sprint(n.ID), t.title}, t.nodeState(&n), {n.Role, t.plain}, {cli.Printable(n.Address), t.dim}, {rtt, t.plain},
+		rows = append(rows, []cell{{fmt.Sprint(n.ID), t.title}, t.nodeState(&n), {n.Role, t.plain}, {printable(n.Address), t.dim}, {rtt, t.plain},
 			{dash(n.MetadataOffset), t.plain}, {dash(n.MetadataLag), t.plain}, {shortHash(n.EntryHash), t.dim}, {count(n.Leaders), t.plain}, {count(n.Replicas), t.plain},
 			{cli.Bytes(n.UsedBytes), t.plain}, {cli.Bytes(n.FreeBytes), t.plain}})
 	}
@@ -187,13 +187,13 @@ func (m *model) nodes(t theme, width, limit int) []string {
 	return append([]string{t.section("NODES", note, width)}, t.table(nodeColumns, rows, width, -1)...)
 }
 
-var topicColumns = []column{{title: "TOPIC", width: 12, grow: true}, {title: "RECORDS/S", width: 10, right: true}, {title: "LAST MINUTE", width: 20, priority: 1},
+var topicColumns = []column{{title: "TOPIC", name: true, width: 12, grow: true}, {title: "RECORDS/S", width: 10, right: true}, {title: "LAST MINUTE", width: 20, priority: 1},
 	{title: "PARTITIONS", width: 10, right: true, priority: 3}, {title: "RECORDS", width: 14, right: true, priority: 2}}
 
 func (m *model) topics(t theme, width, height int) []string {
 	out := []string{t.section("TOPICS", m.topicList.note(), width)}
 	if m.snap.Offsets != "" {
-		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+cli.Printable(m.snap.Offsets), width)))
+		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(m.snap.Offsets), width)))
 		height--
 	}
 	if m.topicList.size() == 0 {
@@ -201,7 +201,7 @@ func (m *model) topics(t theme, width, height int) []string {
 	}
 	var rows [][]cell
 	for _, tr := range m.topicList.rows[:min(m.topicList.size(), max(0, height-2))] {
-		rows = append(rows, []cell{{cli.Printable(tr.Name), t.plain}, t.rate(tr.Rate, tr.Unread == tr.Partitions), {t.spark(tr.Series, 20), t.accent}, {count(tr.Partitions), t.plain}, {cli.Count(tr.Records), t.plain}})
+		rows = append(rows, []cell{{printable(tr.Name), t.plain}, t.rate(tr.Rate, tr.Unread == tr.Partitions), {t.spark(tr.Series, 20), t.accent}, {count(tr.Partitions), t.plain}, {cli.Count(tr.Records), t.plain}})
 	}
 	return append(out, t.table(topicColumns, rows, width, -1)...)
 }
@@ -248,7 +248,7 @@ func (m *model) behind(t theme) string {
 
 // painted returns the description of an event, coloured by its severity.
 func (m *model) painted(t theme, e Event) string {
-	text := cli.Printable(e.What)
+	text := printable(e.What)
 	switch ev := e.Event.(type) {
 	case *metadata.BrokerFenced, *metadata.BrokerUnregistered, *metadata.TopicDeleted:
 		return t.warn.Render(t.glyphs.warn + " " + text)
@@ -269,7 +269,7 @@ func (m *model) logState() string {
 	case m.snap.NoLog:
 		return "this cluster has no metadata log (not a Chronik cluster)"
 	case m.snap.Log != "":
-		return cli.Printable(m.snap.Log)
+		return printable(m.snap.Log)
 	}
 	return "reading the metadata log"
 }
@@ -316,13 +316,13 @@ func (m *model) overviewAsOf(t theme, e *Event, width, height int) []string {
 			break
 		}
 		if m.filter.matchRow(tp.Name) {
-			topics = append(topics, []cell{{cli.Printable(tp.Name), t.plain}, {count(len(tp.Partitions)), t.plain}, {tp.ID.String(), t.dim}})
+			topics = append(topics, []cell{{printable(tp.Name), t.plain}, {count(len(tp.Partitions)), t.plain}, {tp.ID.String(), t.dim}})
 		}
 	}
 	if len(topics) == 0 {
 		return append(out, " "+t.dim.Render("no topics"))
 	}
-	return append(out, t.table([]column{{title: "TOPIC", width: 12, grow: true}, {title: "PARTITIONS", width: 10, right: true}, {title: "ID", width: 22, priority: 1}}, topics, width, -1)...)
+	return append(out, t.table([]column{{title: "TOPIC", name: true, width: 12, grow: true}, {title: "PARTITIONS", width: 10, right: true}, {title: "ID", width: 22, priority: 1}}, topics, width, -1)...)
 }
 
 // shortHash returns the first digits of a hash that must be equal on all nodes.

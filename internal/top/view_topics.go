@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-var topicTable = []column{{title: "TOPIC", width: 12, grow: true, most: 64}, {title: "RECORDS/S", width: 10, right: true}, {title: "HEALTH", width: 22, priority: 2}, {title: "SIZE", width: 8, right: true, priority: 1},
+var topicTable = []column{{title: "TOPIC", name: true, width: 24, grow: true, most: 64}, {title: "RECORDS/S", width: 10, right: true}, {title: "HEALTH", width: 22, priority: 2}, {title: "SIZE", width: 8, right: true, priority: 1},
 	{title: "LAST MINUTE", width: 20, priority: 3}, {title: "PARTITIONS", width: 10, right: true, priority: 5}, {title: "REPLICAS", width: 8, right: true, priority: 7}, {title: "RECORDS", width: 15, right: true, priority: 6}}
 
 // topicsView shows all topics, or the open one.
@@ -27,7 +27,7 @@ func (m *model) topicsView(t theme, width, height int) []string {
 	}
 	out := []string{t.section("TOPICS", note, width)}
 	if m.snap.Offsets != "" && m.asOfEvent() == nil {
-		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+cli.Printable(m.snap.Offsets), width)))
+		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(m.snap.Offsets), width)))
 	}
 	if m.topicList.size() == 0 {
 		return append(out, " "+t.dim.Render(m.nothing("no topics")))
@@ -36,7 +36,7 @@ func (m *model) topicsView(t theme, width, height int) []string {
 	var rows [][]cell
 	for i := range topics {
 		r := &topics[i]
-		rows = append(rows, []cell{{cli.Printable(r.Name), t.plain}, t.rate(r.Rate, r.Unread == r.Partitions), t.health(r.worst, r.troubled), {cli.Bytes(r.Bytes), t.plain},
+		rows = append(rows, []cell{{printable(r.Name), t.plain}, t.rate(r.Rate, r.Unread == r.Partitions), t.health(r.worst, r.troubled), {cli.Bytes(r.Bytes), t.plain},
 			{t.spark(r.Series, 20), t.accent}, {count(r.Partitions), t.plain}, {count(r.replicas), t.plain}, {dash(r.Records), t.plain}})
 	}
 	return append(out, t.table(topicTable, rows, width, at)...)
@@ -77,7 +77,7 @@ func (m *model) topicView(t theme, width, height int) []string {
 	if s := m.settings(); s != "" {
 		note = append(note, s)
 	}
-	out := []string{t.section("TOPIC "+cli.Printable(m.item), cli.Printable(strings.Join(note, " "+t.glyphs.dot+" ")), width)}
+	out := []string{t.section("TOPIC "+cutMiddle(printable(m.item), width/2), printable(strings.Join(note, " "+t.glyphs.dot+" ")), width)}
 	if m.partitionList.size() == 0 {
 		text := "no partitions"
 		if m.filter.empty() {

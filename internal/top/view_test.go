@@ -1,0 +1,35 @@
+package top
+
+import (
+	"strings"
+	"testing"
+)
+
+func wantOnScreen(t *testing.T, m *model, texts ...string) {
+	t.Helper()
+	screen := m.render()
+	for _, text := range texts {
+		if !strings.Contains(strings.ReplaceAll(screen, "\n", ""), text) {
+			t.Errorf("%q is missing in\n%s", text, screen)
+		}
+	}
+	if n := strings.Count(screen, "\n") + 1; n != m.height {
+		t.Errorf("%d lines in\n%s", n, screen)
+	}
+}
+
+func TestAwkwardNames(t *testing.T) {
+	long := strings.Repeat("long.", 40) + "v2"
+	for _, c := range []struct{ name, row, command string }{
+		{"two\nlines", "two lines", "describe 'two"},
+		{"a'; $(reboot)", "reboot", `describe 'a'\''; $(reboot)' -b`},
+		{long, "long.v2 ", long + " -b 10.0.0.1:9092"},
+		{strings.Repeat("日本", 10) + "語", "本語 ", "語' -b"},
+	} {
+		m := testModel(80, 24)
+		m.snap.Groups = m.snap.Groups[:1]
+		m.snap.Groups[0].Name = c.name
+		wantOnScreen(t, press(m, "4"), c.row)
+		wantOnScreen(t, press(m, "!"), c.command)
+	}
+}
