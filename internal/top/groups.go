@@ -109,6 +109,14 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 		}
 	}
 	r.left = caughtUpIn(r.Lag, r.BehindMs, r.read, r.written)
+	if r.Lag > 0 && len(r.Members) == 0 && r.read <= 0 { // nobody reads, however new the records are
+		r.left = -1
+		for i := range r.forecasts {
+			if r.Group.Partitions[i].Lag > 0 {
+				r.forecasts[i].left = -1
+			}
+		}
+	}
 }
 
 func before(a, b *metaclient.GroupPartition) bool {

@@ -33,3 +33,11 @@ func TestAwkwardNames(t *testing.T) {
 		wantOnScreen(t, press(m, "!"), c.command)
 	}
 }
+
+func TestStoppedGroupHasNotCaughtUp(t *testing.T) {
+	r := GroupRate{Group: groupsAt(0).Groups.Groups[0]}
+	r.BehindMs, r.Partitions[0].BehindMs = 2000, 2000
+	if r.predict(nil, 0, nil, nil); r.left == 0 || r.forecasts[0].left == 0 {
+		t.Errorf("caught up without members and with a lag of %d", r.Lag)
+	}
+}
