@@ -179,7 +179,7 @@ func (m *model) goTo(s string) bool {
 }
 
 func (m *model) findOffset(s string) (int64, bool) {
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil && n >= 0 {
+	if n, err := strconv.ParseInt(strings.ReplaceAll(s, ",", ""), 10, 64); err == nil && n >= 0 {
 		return n, true
 	}
 	at, err := time.ParseInLocation("15:04:05", s, m.snap.At.Location())

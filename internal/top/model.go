@@ -175,6 +175,10 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // show displays a snapshot.
 func (m *model) show(s *Snapshot) {
+	if m.asOf >= 0 && len(s.Events) > 0 && s.Events[0].Offset > m.asOf {
+		m.paused, m.notice = true, "paused to keep this offset; 0 returns to live"
+		return
+	}
 	sampled := s.samples != m.snap.samples
 	m.snap = s
 	if m.follow {

@@ -419,7 +419,7 @@ func TestPauseHoldsTheFrame(t *testing.T) {
 }
 
 func TestGoTo(t *testing.T) {
-	for input, want := range map[string]int64{"3": 3, "15:04:05": 5, "-34s": 5, "999": 12} {
+	for input, want := range map[string]int64{"3": 3, "15:04:05": 5, "-34s": 5, "999": 12, "1,000": 12} {
 		m := typed(press(testModel(120, 32), "5", "@"), input)
 		if m.cursor != want || m.prompt != promptNone {
 			t.Errorf("@%s: offset %d, want %d (%s)", input, m.cursor, want, m.notice)

@@ -41,3 +41,14 @@ func TestStoppedGroupHasNotCaughtUp(t *testing.T) {
 		t.Errorf("caught up without members and with a lag of %d", r.Lag)
 	}
 }
+
+func TestThePastStaysWhenItsEventIsDropped(t *testing.T) {
+	m := typed(press(testModel(80, 24), "@"), "5")
+	later := *m.snap
+	later.Events, later.Dropped = later.Events[10:], 10
+	m.Update(SnapshotMsg{&later})
+	wantOnScreen(t, m, "AS OF offset 5", "paused")
+	if press(m, "0"); m.snap != &later {
+		t.Error("0 does not return to the latest snapshot")
+	}
+}
