@@ -9,9 +9,10 @@ import (
 )
 
 // filter selects events and rows of tables. A term is a regular expression that matches any part of the line, or one field with `field:`;
-// `!` negates it. Lines without the field of a term are selected, so that a filter can stay when the screen changes.
+// `!` negates it. Lines without the field of a term are selected.
 type filter struct {
 	text  string
+	label string // shown instead of a text that the user did not type
 	terms []term
 }
 

@@ -108,6 +108,11 @@ func (m *model) key(name, text string) tea.Cmd {
 		m.promptKey(name, text)
 		return nil
 	}
+	if m.help && (name == "down" || name == "pgdown" || name == "space") {
+		m.helpPage++
+		return nil
+	}
+	m.helpPage = 0
 	for _, b := range bindings {
 		if m.applies(&b) && slices.Contains(b.keys, name) {
 			if m.help && name != "?" && name != "esc" && name != "q" && name != "ctrl+c" && name != "t" {
@@ -235,6 +240,7 @@ func (m *model) filterEntity(name string) {
 		pattern = "^((config/)?topic/" + escape(topic) + "|partition/" + escape(topic) + "/[0-9]+)$"
 	}
 	if f, err := parseFilter("entity:" + pattern); err == nil {
+		f.label = "history of " + printable(name)
 		m.filter = f
 		m.moveTo(m.at())
 	}

@@ -68,6 +68,7 @@ type model struct {
 	screen        screen
 	bare          bool // set for --once: no keys are shown
 	help          bool
+	helpPage      int // the first page follows the last
 	themeName     string
 	dark, ascii   bool
 	slack         time.Duration // how much --interval exceeds one second; data may be older by this much

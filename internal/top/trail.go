@@ -8,8 +8,14 @@ type crumb struct {
 	arrived string // text of the filter with which the next place was entered
 }
 
-// open shows a screen from its beginning.
+// open shows a screen from its beginning. The filter of another screen would hide its rows, so it is cleared.
 func (m *model) open(s screen) {
+	if s != m.screen || len(m.trail) > 0 {
+		m.filter = filter{}
+	}
+	if m.follow {
+		m.toNewest()
+	}
 	m.screen, m.item, m.trail = s, "", nil
 }
 

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -257,6 +258,10 @@ func (m *model) footer(t theme) []string {
 
 // keyLine shows the screens and the most important keys. Without space for all screens it names only the displayed one.
 func (m *model) keyLine(t theme) string {
+	filtered := ""
+	if !m.filter.empty() {
+		filtered = "  " + t.accent.Render(cut(cmp.Or(m.filter.label, "/"+m.filter.text), max(8, m.width/3)))
+	}
 	tabs := func(names bool, gap string) string {
 		line := ""
 		for _, s := range screens {
@@ -270,16 +275,13 @@ func (m *model) keyLine(t theme) string {
 			}
 			line += gap + st.Render(text)
 		}
-		return " " + strings.TrimPrefix(line, gap)
+		return " " + strings.TrimPrefix(line, gap) + filtered
 	}
 	left := tabs(true, "  ")
 	for _, shorter := range []string{tabs(true, " "), tabs(false, "  ")} {
 		if lipgloss.Width(left)+len("  ? help  q quit    ") > m.width {
 			left = shorter
 		}
-	}
-	if !m.filter.empty() {
-		left += "  " + t.accent.Render(cut("/"+m.filter.text, max(8, m.width/4)))
 	}
 	own := []string{"s sort"}
 	switch {
@@ -302,6 +304,14 @@ func (m *model) keyLine(t theme) string {
 		line = next
 	}
 	return spread(left, t.dim.Render(strings.TrimSpace(line))+" ", m.width)
+}
+
+// hint returns keys for the title of a table, if the window is too narrow to show them in the last line.
+func (m *model) hint(t theme, keys string) string {
+	if m.bare || m.width >= threeColumns {
+		return ""
+	}
+	return " " + t.glyphs.dot + " " + keys
 }
 
 // commandLine returns the chronikctl command for what is on the screen. For the change of a user it is the one that undoes it (B12).

@@ -83,7 +83,7 @@ func (m *model) groupsView(t theme, width, height int) []string {
 	if m.item != "" {
 		return m.groupView(t, width, height)
 	}
-	out := append([]string{t.section("GROUPS", m.groupList.note(), width)}, m.groupTrouble(t, width)...)
+	out := append([]string{t.section("GROUPS", m.groupList.note()+m.hint(t, "s sorts, enter opens"), width)}, m.groupTrouble(t, width)...)
 	below := m.transactions(t, width, max(4, height/3))
 	if m.groupList.size() == 0 {
 		return append(append(out, " "+t.dim.Render(m.nothing("no groups"))), below...)

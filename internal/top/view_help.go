@@ -1,6 +1,7 @@
 package top
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -50,7 +51,9 @@ func (m *model) helpView(t theme, width, height int) []string {
 	}
 	out = out[:len(out)-1]
 	if len(out) > height {
-		out = append(out[:max(0, height-1)], t.dim.Render(" enlarge the window to see more keys"))
+		pages := slices.Collect(slices.Chunk(out, max(1, height-1)))
+		at := m.helpPage % len(pages)
+		out = append(pages[at], t.dim.Render(fmt.Sprintf(" page %d of %d: space shows more keys", at+1, len(pages))))
 	}
 	return out
 }

@@ -116,7 +116,7 @@ func (m *model) diffView(t theme, width, height int) []string {
 	if !e.Author.IsCluster() {
 		note += " by " + e.Author.String()
 	}
-	out := []string{t.section("CHANGED BY "+cli.Count(e.Offset), printable(note), width)}
+	out := []string{t.section("EVENT "+cli.Count(e.Offset), printable(note), width)}
 	var lines []string
 	if at := m.around(e); at.before != at.after {
 		for _, c := range logreader.DiffImages(at.before, at.after) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cli"
@@ -116,7 +117,7 @@ func (m *model) nodesView(t theme, width, height int) []string {
 	if len(below) > height-4 {
 		below = below[:max(0, height-4)]
 	}
-	out := []string{t.section("NODES", m.nodeList.note(), width)}
+	out := []string{t.section("NODES", m.nodeList.note()+m.hint(t, "s sorts"), width)}
 	if m.nodeList.size() == 0 {
 		return append(out, " "+t.dim.Render("no node matches the filter (esc clears it)"))
 	}
@@ -140,13 +141,20 @@ func (m *model) nodesView(t theme, width, height int) []string {
 	return append(append(out, t.table(nodeTable, rows, width, at)...), below...)
 }
 
-// nodeDetails lists what is wrong with the selected node.
+// nodeDetails describes the selected node and what is wrong with it.
 func (m *model) nodeDetails(t theme, width int) []string {
 	n := m.nodeList.current()
 	if n == nil {
 		return nil
 	}
-	var out []string
+	facts := slices.DeleteFunc([]string{n.Role, n.Address}, func(s string) bool { return s == "" })
+	if n.CertificateDays > 0 {
+		facts = slices.Insert(facts, 0, "certificate valid for "+cli.Plural(n.CertificateDays, "day"))
+	}
+	out := []string{" " + printable(strings.Join(facts, " "+t.glyphs.dot+" "))}
+	if n.MinFreeBytes > 0 {
+		out = append(out, " "+t.dim.Render("accepts no records with less than "+cli.Bytes(n.MinFreeBytes)+" free (LIMIT)"))
+	}
 	for _, f := range m.status().Findings {
 		if slices.Contains(f.Nodes, n.ID) {
 			out = append(out, t.finding(f, width))
@@ -154,9 +162,6 @@ func (m *model) nodeDetails(t theme, width int) []string {
 	}
 	if n.Error != "" && n.State == health.Up {
 		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(n.Error), width)))
-	}
-	if len(out) == 0 {
-		return nil
 	}
 	return append([]string{"", t.section(fmt.Sprintf("NODE %d", n.ID), "", width)}, out...)
 }

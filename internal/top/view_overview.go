@@ -249,6 +249,9 @@ func (m *model) behind(t theme) string {
 // painted returns the description of an event, coloured by its severity.
 func (m *model) painted(t theme, e Event) string {
 	text := printable(e.What)
+	if !e.Author.IsCluster() {
+		text += " by " + printable(e.Author.Name())
+	}
 	switch ev := e.Event.(type) {
 	case *metadata.BrokerFenced, *metadata.BrokerUnregistered, *metadata.TopicDeleted:
 		return t.warn.Render(t.glyphs.warn + " " + text)

@@ -52,3 +52,16 @@ func TestThePastStaysWhenItsEventIsDropped(t *testing.T) {
 		t.Error("0 does not return to the latest snapshot")
 	}
 }
+
+// The usual questions can be answered in the smallest common window.
+func TestAnswersAt80x24(t *testing.T) {
+	m := testModel(80, 24)
+	m.snap.Events[12].Author.Principal = "User:anna"
+	m.snap.Status.Nodes[0].CertificateDays = 90
+	wantOnScreen(t, press(m, "3"), "enter opens")
+	wantOnScreen(t, press(m, "enter"), "by User:anna", "its node is down")
+	wantOnScreen(t, press(m, "h"), "history of topic/orders", "? help")
+	typed(press(m, "5", "/"), "retention")
+	wantOnScreen(t, press(m, "2"), "NODES 3", "controller", "certificate valid for 90 days")
+	wantOnScreen(t, press(m, "3", "?", "space"), "show the chronikctl command")
+}

@@ -21,7 +21,7 @@ func (m *model) topicsView(t theme, width, height int) []string {
 	if m.item != "" {
 		return m.topicView(t, width, height)
 	}
-	note := m.topicList.note()
+	note := m.topicList.note() + m.hint(t, "s sorts, enter opens")
 	if m.asOfEvent() == nil {
 		note = m.offsetsNote(t, note)
 	}
@@ -169,7 +169,7 @@ func (m *model) replicaState(t theme, p *health.Partition, id int32) string {
 	}
 	switch {
 	case i >= 0 && nodes[i].State != health.Up:
-		return word(cell{t.glyphs.bad + " " + string(nodes[i].State), t.bad})
+		return word(cell{t.glyphs.bad + " its node is down (" + string(nodes[i].State) + ")", t.bad})
 	case slices.Contains(p.Damaged, id):
 		return word(cell{t.glyphs.bad + " damaged, being rebuilt", t.bad})
 	case id == p.Leader:
