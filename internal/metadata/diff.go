@@ -129,7 +129,7 @@ func merge[T any](a, b []*T, order func(x, y *T) int, differs func(x, y *T)) {
 			c = 1
 		case len(b) == 0:
 			c = -1
-		default:
+		case a[0] != b[0]:
 			c = order(a[0], b[0])
 		}
 		switch {
