@@ -55,8 +55,9 @@ func (m *model) status() *health.Status {
 type moment struct {
 	offset        int64
 	hash          string
-	before, after *metadata.Image // nil if the cache is empty
-	status        *health.Status  // after the event; nil until it is needed
+	before, after *metadata.Image          // nil if the cache is empty
+	status        *health.Status           // after the event; nil until it is needed
+	changes       []logreader.EntityChange // likewise
 }
 
 // around returns the images before and after an event.
@@ -66,4 +67,12 @@ func (m *model) around(e *Event) *moment {
 		m.then.before, m.then.after = m.snap.around(e)
 	}
 	return &m.then
+}
+
+// diff returns what the event changed. One event may change every partition.
+func (at *moment) diff() []logreader.EntityChange {
+	if at.changes == nil && at.before != at.after {
+		at.changes = logreader.DiffImages(at.before, at.after)
+	}
+	return at.changes
 }

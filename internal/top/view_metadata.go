@@ -118,12 +118,10 @@ func (m *model) diffView(t theme, width, height int) []string {
 	}
 	out := []string{t.section("EVENT "+cli.Count(e.Offset), printable(note), width)}
 	var lines []string
-	if at := m.around(e); at.before != at.after {
-		for _, c := range logreader.DiffImages(at.before, at.after) {
-			lines = append(lines, m.changeLines(t, c, width)...)
-			if len(lines) > 2000 {
-				break
-			}
+	for _, c := range m.around(e).diff() {
+		lines = append(lines, m.changeLines(t, c, width)...)
+		if len(lines) > 2000 {
+			break
 		}
 	}
 	if len(lines) == 0 {

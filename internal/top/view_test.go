@@ -65,3 +65,10 @@ func TestAnswersAt80x24(t *testing.T) {
 	wantOnScreen(t, press(m, "2"), "NODES 3", "controller", "certificate valid for 90 days")
 	wantOnScreen(t, press(m, "3", "?", "space"), "show the chronikctl command")
 }
+
+func TestTheDiffIsComputedOnce(t *testing.T) {
+	m := press(testModel(80, 24), "5")
+	m.render()
+	m.then.changes[0].Key = "from the cache"
+	wantOnScreen(t, m, "from the cache")
+}
