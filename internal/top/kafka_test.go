@@ -59,3 +59,9 @@ func TestGroupsOfAnotherCluster(t *testing.T) {
 		t.Errorf("%v: %+v\n%s", err, doc, errOut)
 	}
 }
+
+func TestNoPastWithoutALog(t *testing.T) {
+	m := testModel(120, 32)
+	m.show(&Snapshot{NoLog: true})
+	wantOnScreen(t, typed(press(m, "@"), "5"), "has no metadata log")
+}

@@ -169,11 +169,15 @@ func (m *model) goTo(s string) bool {
 	if s == "" {
 		return true
 	}
+	if len(m.snap.Events) == 0 {
+		m.notice = m.logState()
+		return false
+	}
 	offset, ok := m.findOffset(s)
 	if !ok {
 		return false
 	}
-	if len(m.snap.Events) == 0 || offset < m.snap.Events[0].Offset {
+	if offset < m.snap.Events[0].Offset {
 		m.notice = fmt.Sprintf("offset %d is no longer available", offset)
 		return false
 	}
