@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ Exit codes: 0 ok, 1 failed, 2 usage, 3 unreachable, 4 denied, 10 (with --once) t
 
 // textFormat is the default format of --once.
 const textFormat cli.Format = "text"
+
+// gcPercent trades memory for processor time: nearly all of a sample is garbage a second later.
+const gcPercent = 200
 
 type options struct {
 	out      cli.Output
@@ -138,6 +142,9 @@ func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 	inputs, target, wait, err := feed(ctx, app, o)
 	if err != nil {
 		return err
+	}
+	if app.Getenv("GOGC") == "" {
+		defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 	}
 	m.snap = &Snapshot{Target: target, At: app.Now(), HashOffset: -1, Replay: o.replay != ""}
 	p := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(app.In), tea.WithOutput(app.Out), tea.WithFPS(30), tea.WithoutSignalHandler())
