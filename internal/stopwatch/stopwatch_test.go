@@ -9,7 +9,7 @@ import (
 // Waiting counts, because it is what time limits are about. Only stalls do not.
 func TestTimeCountsWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // its clock never stalls
-		const wait = 300 * time.Millisecond
+		const wait = 10 * time.Millisecond
 		if took := Time(func() { time.Sleep(wait) }); took != wait {
 			t.Errorf("a wait of %v took %v", wait, took)
 		}
