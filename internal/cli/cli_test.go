@@ -200,8 +200,8 @@ func TestConfirm(t *testing.T) {
 	for _, c := range cases {
 		env, out, errOut := testEnv(c.in)
 		env.InTTY = c.tty
-		app := &App{Env: env, Flags: Flags{Color: "never"}}
-		proceed, err := app.Confirm(c.change, "Delete it?", c.word, "tool delete it")
+		app := &App{Env: env, Flags: Flags{Color: "never"}, Name: "tool", args: []string{"delete", "it"}}
+		proceed, err := app.Confirm(c.change, "Delete it?", c.word)
 		if proceed != c.proceed || ExitCode(err) != c.code {
 			t.Errorf("%s: proceed %v code %d, want %v %d", c.name, proceed, ExitCode(err), c.proceed, c.code)
 		}

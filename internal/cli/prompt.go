@@ -22,8 +22,8 @@ func (c *Change) Register(cmd *cobra.Command) {
 
 // Confirm asks for confirmation of a change. It returns proceed=false on a dry run.
 // word must be typed to confirm where data can be lost, such as the name of a cluster or topic; if it is "", y is enough.
-// again is the command that Confirm suggests with --yes if there is no terminal.
-func (a *App) Confirm(c Change, question, word, again string) (proceed bool, err error) {
+// Without a terminal it suggests the command as it was typed, with --yes, so that the suggestion is for the same cluster.
+func (a *App) Confirm(c Change, question, word string) (proceed bool, err error) {
 	if c.DryRun {
 		a.Hintf("dry run: nothing was changed")
 		return false, nil
@@ -32,7 +32,7 @@ func (a *App) Confirm(c Change, question, word, again string) (proceed bool, err
 		return true, nil
 	}
 	if !a.InTTY {
-		return false, Usagef("%s: cannot ask for confirmation without a terminal", strings.TrimSuffix(question, "?")).WithNext("%s --yes   (or --dry-run)", again)
+		return false, Usagef("%s: cannot ask for confirmation without a terminal", strings.TrimSuffix(question, "?")).WithNext("%s --yes   (or --dry-run)", a.CommandLine())
 	}
 	if word == "" {
 		fmt.Fprintf(a.Err, "%s [y/N] ", question)

@@ -207,7 +207,7 @@ func deleteACLs(parent context.Context, app *cli.App, c *metaclient.Client, out 
 			app.Hintf("  - %s", metaclient.ACLText(a))
 		}
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", cli.Plural(len(acls), "ACL")), "", app.CommandLine())
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", cli.Plural(len(acls), "ACL")), "")
 	if err != nil {
 		return err
 	}

@@ -107,7 +107,7 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 	app.Hintf("%s", plan)
 	change := o.change
 	change.Yes = change.Yes || !app.InTTY
-	if proceed, err := app.Confirm(change, fmt.Sprintf("Add node %d?", req.NodeID), "", ""); err != nil || !proceed {
+	if proceed, err := app.Confirm(change, fmt.Sprintf("Add node %d?", req.NodeID), ""); err != nil || !proceed {
 		return err
 	}
 	if _, err := admitNode(ctx, app, c, req); err != nil {

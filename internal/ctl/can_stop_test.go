@@ -39,7 +39,7 @@ func TestDataLossNeedsTheName(t *testing.T) {
 		var out strings.Builder
 		app := &cli.App{Env: &cli.Env{In: strings.NewReader(tt.typed), InTTY: tt.tty, Out: &out, Err: &out, Getenv: func(string) string { return "" }}, Flags: cli.Flags{Color: "never"}}
 		d := dataLoss{tt.flag}
-		if ok, err := d.confirm(app, cli.Change{Yes: tt.yes}, "Remove node 3?", "prod", "chronikctl cluster remove-node 3"); ok != tt.ok || (err == nil) != tt.ok {
+		if ok, err := d.confirm(app, cli.Change{Yes: tt.yes}, "Remove node 3?", "prod"); ok != tt.ok || (err == nil) != tt.ok {
 			t.Errorf("%+v: %v, %v", tt, ok, err)
 		}
 	}

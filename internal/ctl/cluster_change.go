@@ -36,8 +36,8 @@ func (o *changeOptions) register(cmd *cobra.Command) {
 // change is an operation to start, with the words for it.
 type change struct {
 	req *chronikapi.StartOperationRequest
-	// question is asked before the start, and again is the command that starts it without.
-	question, again string
+	// question is asked before the start.
+	question string
 	// needless is the message if there is nothing to do.
 	needless string
 	plan     func(r *chronikapi.StartOperationResponse) []string
@@ -61,18 +61,14 @@ the cluster's name: the records are lost.`,
 			if err != nil {
 				return err
 			}
-			again := "chronikctl cluster remove-node " + args[0]
-			if force {
-				again += " --force"
-			}
 			if purgeTrash {
-				if err := emptyTrash(cmd.Context(), app, o.change, again+" --purge-trash"); err != nil {
+				if err := emptyTrash(cmd.Context(), app, o.change); err != nil {
 					return err
 				}
 			}
 			return startChange(cmd.Context(), app, &o, &change{
 				req:      &chronikapi.StartOperationRequest{Kind: "remove-node", NodeID: id, Force: force},
-				question: fmt.Sprintf("Remove node %d?", id), again: again, plan: movesPlan,
+				question: fmt.Sprintf("Remove node %d?", id), plan: movesPlan,
 			})
 		},
 	}
@@ -99,7 +95,7 @@ Its replicas stay. Until its next start, the node leads only partitions that no 
 			}
 			return startChange(cmd.Context(), app, &o, &change{
 				req:      &chronikapi.StartOperationRequest{Kind: "drain", NodeID: id},
-				question: fmt.Sprintf("Drain node %d?", id), again: "chronikctl cluster drain " + args[0],
+				question: fmt.Sprintf("Drain node %d?", id),
 				plan: func(r *chronikapi.StartOperationResponse) []string {
 					return []string{fmt.Sprintf("plan: %s from node %d to others, until its next start", moving(int(r.Leaders), "leadership"), id)}
 				},
@@ -121,7 +117,7 @@ Nodes get shares in proportion to their disks; within 5 % they are balanced. Cor
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return startChange(cmd.Context(), app, &o, &change{req: &chronikapi.StartOperationRequest{Kind: "rebalance", NodeID: -1},
-				question: "Rebalance the cluster?", again: "chronikctl cluster rebalance", needless: "the cluster is balanced: nothing to do", plan: movesPlan})
+				question: "Rebalance the cluster?", needless: "the cluster is balanced: nothing to do", plan: movesPlan})
 		},
 	}
 	o.register(cmd)
@@ -219,12 +215,12 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 // confirmChange asks whether to start an operation. If it loses records, the answer is the cluster's name.
 func confirmChange(ctx context.Context, app *cli.App, c *metaclient.Client, o *changeOptions, ch *change) error {
 	if !ch.req.AcceptLoss {
-		_, err := app.Confirm(o.change, ch.question, "", ch.again)
+		_, err := app.Confirm(o.change, ch.question, "")
 		return err
 	}
 	name, err := clusterName(ctx, app, c)
 	if err == nil {
-		_, err = o.loss.confirm(app, o.change, ch.question, name, ch.again)
+		_, err = o.loss.confirm(app, o.change, ch.question, name)
 	}
 	return err
 }

@@ -174,7 +174,7 @@ func confirmConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, cha
 			word = name
 		}
 	}
-	return app.Confirm(change, question, word, app.CommandLine())
+	return app.Confirm(change, question, word)
 }
 
 // deleteDelay is how long deleted topics can be restored.

@@ -145,7 +145,7 @@ func TestTopicsFromCreateToDelete(t *testing.T) {
 	golden(t, "topic-describe", sh.run(t, "topic", "describe", "orders").out)
 	golden(t, "topic-describe-json", sh.run(t, "topic", "describe", "orders", "-o", "json").out)
 
-	if r := sh.run(t, "topic", "delete", "orders"); r.code != cli.ExitUsage || !strings.Contains(r.err, "next: chronikctl topic delete orders --yes") || r.out != "" {
+	if r := sh.run(t, "topic", "delete", "orders"); r.code != cli.ExitUsage || !strings.Contains(r.err, "next: chronikctl -b "+sh.addrs[0]+" topic delete orders --yes") || r.out != "" {
 		t.Errorf("without a terminal: %+v", r)
 	}
 	asked := sh

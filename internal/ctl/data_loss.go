@@ -15,18 +15,18 @@ func (d *dataLoss) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&d.name, "accept-data-loss", "", "lose records if necessary; the value is the `CLUSTER`'s name, which the command otherwise asks for")
 }
 
-// confirm asks for the cluster's name unless the flag contains it. again is the command that it suggests if there is no terminal.
-func (d *dataLoss) confirm(app *cli.App, change cli.Change, question, name, again string) (proceed bool, err error) {
+// confirm asks for the cluster's name unless the flag contains it.
+func (d *dataLoss) confirm(app *cli.App, change cli.Change, question, name string) (proceed bool, err error) {
 	switch {
 	case change.DryRun || d.name == name:
 		change.Yes = true
-		return app.Confirm(change, question, name, again)
+		return app.Confirm(change, question, name)
 	case d.name != "":
 		return false, cli.Usagef("--accept-data-loss %s: the cluster's name is %s", d.name, name)
 	case !app.InTTY:
 		return false, cli.Usagef("%s: records would be lost, which --yes does not confirm", strings.TrimSuffix(question, "?")).
-			WithNext("%s --accept-data-loss %s   (or --dry-run)", again, name)
+			WithNext("%s --accept-data-loss %s   (or --dry-run)", app.CommandLine(), name)
 	}
 	change.Yes = false
-	return app.Confirm(change, question, name, again)
+	return app.Confirm(change, question, name)
 }

@@ -60,7 +60,7 @@ func deleteGroups(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		}
 		results = append(results, itemResult{Name: n, Result: "would be deleted", Detail: detail})
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "", "chronikctl group delete "+strings.Join(names, " "))
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "")
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, o
 			app.Hintf("  - %s, %s", r.Name, r.Detail)
 		}
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete these offsets of group %s?", name), "", app.CommandLine())
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete these offsets of group %s?", name), "")
 	if err != nil {
 		return err
 	}

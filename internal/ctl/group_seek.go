@@ -108,7 +108,7 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 			return err
 		}
 	}
-	proceed, err := app.Confirm(o.change, fmt.Sprintf("Set these offsets of group %s?", name), "", app.CommandLine())
+	proceed, err := app.Confirm(o.change, fmt.Sprintf("Set these offsets of group %s?", name), "")
 	if err != nil {
 		return err
 	}

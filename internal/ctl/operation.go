@@ -215,7 +215,7 @@ func cancelOperation(parent context.Context, app *cli.App, c *metaclient.Client,
 	if o.Moving > 0 {
 		app.Hintf("plan: %s back to the nodes that it came from", moving(o.Moving, "partition"))
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Cancel operation %d (%s)?", o.ID, o.Name()), "", fmt.Sprintf("chronikctl operation cancel %d", o.ID))
+	proceed, err := app.Confirm(change, fmt.Sprintf("Cancel operation %d (%s)?", o.ID, o.Name()), "")
 	if err != nil {
 		return err
 	}

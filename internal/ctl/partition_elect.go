@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -39,7 +38,7 @@ are lost. The command asks for the cluster's name.`,
 				return err
 			}
 			defer c.Close()
-			return electLeaders(cmd.Context(), app, c, &out, change, some, unclean, "chronikctl partition elect "+strings.Join(args, " ")+" --unclean")
+			return electLeaders(cmd.Context(), app, c, &out, change, some, unclean)
 		},
 	}
 	out.Register(cmd)
@@ -48,7 +47,7 @@ are lost. The command asks for the cluster's name.`,
 	return cmd
 }
 
-func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, some selection, unclean bool, again string) error {
+func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, some selection, unclean bool) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	set, err := electable(ctx, c, some, unclean)
@@ -72,7 +71,7 @@ func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, ou
 			return err
 		}
 		question := fmt.Sprintf("Elect replicas that are not in sync for %s? The records that they lack are lost.", cli.Plural(len(sortedPartitions(set)), "partition"))
-		if proceed, err = app.Confirm(change, question, word, again); err != nil {
+		if proceed, err = app.Confirm(change, question, word); err != nil {
 			return err
 		}
 	}

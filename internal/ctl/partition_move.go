@@ -122,7 +122,7 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 			return err
 		}
 	}
-	proceed, err := app.Confirm(o.change, fmt.Sprintf("Change the replicas of %s?", cli.Plural(len(rows), "partition")), "", app.CommandLine())
+	proceed, err := app.Confirm(o.change, fmt.Sprintf("Change the replicas of %s?", cli.Plural(len(rows), "partition")), "")
 	if err != nil {
 		return err
 	}

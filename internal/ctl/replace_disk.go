@@ -78,10 +78,10 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 
 // confirmReplacement asks whether to replace a disk. If only that disk has some partitions, the answer is the cluster's name.
 func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client, o *replaceOptions, id int32, only []string) (proceed bool, err error) {
-	question, again := fmt.Sprintf("Replace the disk of node %d?", id), fmt.Sprintf("chronikctl cluster replace-disk %d", id)
+	question := fmt.Sprintf("Replace the disk of node %d?", id)
 	if len(only) == 0 {
 		app.Hintf("only copy on the lost disk: none%s", toCopy(ctx, app, c, id))
-		return app.Confirm(o.change, question, "", again)
+		return app.Confirm(o.change, question, "")
 	}
 	app.Hintf("only copy on the lost disk: %s", shorten(only, 10))
 	app.Hintf("is the disk mounted? These partitions lose their data without it")
@@ -89,7 +89,7 @@ func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client,
 	if err != nil {
 		return false, err
 	}
-	return o.loss.confirm(app, o.change, question, name, again)
+	return o.loss.confirm(app, o.change, question, name)
 }
 
 // toCopy describes how much data an empty disk gets, "" if that is unknown.

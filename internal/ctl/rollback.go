@@ -162,33 +162,8 @@ func confirmRollback(ctx context.Context, app *cli.App, c *metaclient.Client, o 
 			return err
 		}
 	}
-	again := "chronikctl cluster rollback " + o.selection()
-	if o.allow {
-		again += " --allow-data-loss"
-	}
-	_, err := app.Confirm(o.change, "Undo these changes?", word, again)
+	_, err := app.Confirm(o.change, "Undo these changes?", word)
 	return err
-}
-
-// selection returns the flags that select the changes.
-func (o *rollbackOptions) selection() string {
-	for _, f := range [...][2]string{{"--undo", o.undo}, {"--to-offset", o.toOffset}, {"--to-time", o.toTime}, {"--apply", o.apply}} {
-		if f[1] == "" {
-			continue
-		}
-		text := f[0] + " " + f[1]
-		if o.by != "" {
-			text += " --by " + o.by
-		}
-		if len(o.only) > 0 {
-			text += " --only " + strings.Join(o.only, ",")
-		}
-		if o.recreate {
-			text += " --recreate-empty"
-		}
-		return text
-	}
-	return ""
 }
 
 // planRollback asks the cluster for the plan, or reads it from a file.

@@ -138,7 +138,7 @@ func securityDisableCommand(app *cli.App) *cobra.Command {
 		Long:    "Let whoever can connect do everything. ACLs, users and super users are kept.",
 		Example: "  chronikctl cluster security disable --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			proceed, err := app.Confirm(change, "Let whoever can connect do everything?", "", "chronikctl cluster security disable")
+			proceed, err := app.Confirm(change, "Let whoever can connect do everything?", "")
 			if err != nil || !proceed {
 				return err
 			}

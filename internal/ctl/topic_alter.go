@@ -162,7 +162,7 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 	if changed == 0 {
 		return finishItems(app, &o.out, "TopicAlterResult", results)
 	}
-	proceed, err := app.Confirm(o.change, fmt.Sprintf("Change %s?", cli.Plural(changed, "topic")), word, app.CommandLine())
+	proceed, err := app.Confirm(o.change, fmt.Sprintf("Change %s?", cli.Plural(changed, "topic")), word)
 	if err != nil {
 		return err
 	}

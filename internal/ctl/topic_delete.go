@@ -92,7 +92,7 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	if !o.change.Yes {
 		showDeletePlan(ctx, app, c, topics)
 	}
-	question, again, word := fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "chronikctl topic delete "+strings.Join(names, " "), ""
+	question, word := fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), ""
 	if keep > 0 {
 		app.Hintf("can be restored for %s", keptFor(trash.DelayMs))
 	} else {
@@ -101,10 +101,7 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 			return err
 		}
 	}
-	if o.now {
-		again += " --now"
-	}
-	proceed, err := app.Confirm(o.change, question, word, again)
+	proceed, err := app.Confirm(o.change, question, word)
 	if err != nil {
 		return err
 	}

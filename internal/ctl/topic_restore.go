@@ -97,13 +97,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		}
 		app.Hintf("the present %s (%s%s) goes to the trash for %s", t.Name, shortID(next), records, keptFor(trash.DelayMs))
 	}
-	again := "chronikctl topic restore " + arg
-	if as != "" {
-		again += " --as " + as
-	} else if replace {
-		again += " --replace"
-	}
-	proceed, err := app.Confirm(change, "Go on?", "", again)
+	proceed, err := app.Confirm(change, "Go on?", "")
 	if err != nil {
 		return err
 	}

@@ -143,13 +143,11 @@ func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out 
 			app.Hintf("  - topic %s (%s), %s%s", t.Name, shortID(t.TopicID), cli.Plural(int(t.Partitions), "partition"), sizeText(t.Bytes))
 		}
 	}
-	again := "chronikctl topic delete --trash --all"
 	if all {
 		for i := range trash.Topics {
 			add(&trash.Topics[i])
 		}
 	} else {
-		again = "chronikctl topic delete --trash " + strings.Join(args, " ")
 		for _, a := range args {
 			t, err := onlyTrashed(trash, a)
 			if err != nil {
@@ -166,7 +164,7 @@ func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out 
 	if err != nil {
 		return err
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", cli.Plural(len(ids), "topic")), name, again)
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", cli.Plural(len(ids), "topic")), name)
 	if err != nil {
 		return err
 	}
@@ -215,7 +213,7 @@ func purge(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.
 }
 
 // emptyTrash deletes all topics in the trash for good, before another change.
-func emptyTrash(parent context.Context, app *cli.App, change cli.Change, again string) error {
+func emptyTrash(parent context.Context, app *cli.App, change cli.Change) error {
 	c, err := connect(parent, app)
 	if err != nil {
 		return err
@@ -236,7 +234,7 @@ func emptyTrash(parent context.Context, app *cli.App, change cli.Change, again s
 		return err
 	}
 	count := cli.Plural(len(ids), "deleted topic")
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", count), name, again)
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", count), name)
 	if err != nil || !proceed {
 		return err
 	}

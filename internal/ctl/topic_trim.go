@@ -3,7 +3,6 @@ package ctl
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -41,7 +40,7 @@ Positions: end (all records), N (offset), @TIME, start+N, end-N. TIME is -1h, a 
 				return err
 			}
 			defer c.Close()
-			return trimTopics(cmd.Context(), app, c, &out, change, some, pos, fmt.Sprintf("chronikctl topic trim %s --before %s", strings.Join(args, " "), before))
+			return trimTopics(cmd.Context(), app, c, &out, change, some, pos)
 		},
 	}
 	out.Register(cmd)
@@ -61,7 +60,7 @@ type trimRow struct {
 	Error     string `json:"error,omitempty"`
 }
 
-func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, some selection, pos metaclient.Position, again string) error {
+func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, some selection, pos metaclient.Position) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	rows, total, err := planTrim(ctx, c, some, pos)
@@ -81,7 +80,7 @@ func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out 
 			return err
 		}
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", cli.Plural(total, "record")), word, again)
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", cli.Plural(total, "record")), word)
 	if err != nil {
 		return err
 	}

@@ -143,7 +143,7 @@ func endTransactions(parent context.Context, app *cli.App, out *cli.Output, chan
 		}
 	}
 	question := fmt.Sprintf("%s%s %s?", strings.ToUpper(verb[:1]), verb[1:], cli.Plural(len(all), "transaction"))
-	proceed, err := app.Confirm(change, question, "", app.CommandLine())
+	proceed, err := app.Confirm(change, question, "")
 	if err != nil {
 		return err
 	}

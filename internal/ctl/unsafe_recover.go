@@ -42,7 +42,7 @@ If a majority of the voters can be brought back, do that instead: nothing is los
 				app.Hintf("%s", line)
 			}
 			question := fmt.Sprintf("Make node %d the only voter?", plan.Self.NodeID)
-			proceed, err := loss.confirm(app, change, question, plan.ClusterID, recoverAgain(dir, keep))
+			proceed, err := loss.confirm(app, change, question, plan.ClusterID)
 			if err != nil {
 				return err
 			}
@@ -61,15 +61,6 @@ If a majority of the voters can be brought back, do that instead: nothing is los
 	cmd.Flags().Int32SliceVar(&keep, "keep", nil, "`ID`s of other voters that still have their disks and stay in the cluster")
 	_ = cmd.MarkFlagRequired("dir") // fails only for a flag that does not exist
 	return cmd
-}
-
-// recoverAgain returns the command as it was called, without a confirmation.
-func recoverAgain(dir string, keep []int32) string {
-	again := "chronikctl unsafe-recover --dir " + dir
-	if len(keep) > 0 {
-		again += " --keep " + strings.ReplaceAll(strings.Trim(fmt.Sprint(keep), "[]"), " ", ",")
-	}
-	return again
 }
 
 // recoveryPlan describes what a recovery keeps and what it loses.

@@ -68,7 +68,7 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 			return err
 		}
 		app.Hintf("metadata.version %d -> %d, which all nodes support. Going back to an earlier release is not possible afterwards", now, version)
-		if proceed, err := app.Confirm(change, "Finalize the upgrade?", "", "chronikctl cluster upgrade --finalize"); !proceed || err != nil {
+		if proceed, err := app.Confirm(change, "Finalize the upgrade?", ""); !proceed || err != nil {
 			return err
 		}
 		if err := request(false); err != nil {

@@ -238,7 +238,7 @@ func deleteUsers(parent context.Context, app *cli.App, c *metaclient.Client, out
 		}
 		results = append(results, itemResult{Name: n, Result: "would be deleted"})
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "", "chronikctl user delete "+strings.Join(names, " "))
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "")
 	if err != nil {
 		return err
 	}
