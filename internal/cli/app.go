@@ -106,16 +106,31 @@ func (a *App) report(err error) {
 	}
 }
 
-// CommandLine returns the command that runs, as it can be typed in a shell.
+// CommandLine returns the command that runs, as it can be typed in a shell. Secret values of -X are masked.
 func (a *App) CommandLine() string {
 	words := []string{a.Name}
 	for _, arg := range a.args {
+		for _, setting := range a.Settings {
+			if name, value, _ := strings.Cut(setting, "="); Secret(name, value) && strings.HasSuffix(arg, setting) {
+				arg = strings.TrimSuffix(arg, value) + "***"
+			}
+		}
 		if arg == "" || strings.ContainsAny(arg, " \t\n'\"\\$`*?[]{}()<>|&;!#~") {
 			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 		}
 		words = append(words, arg)
 	}
 	return strings.Join(words, " ")
+}
+
+// Secret reports whether the value of a setting must not be shown, such as that of sasl.password. The name of a file is not secret.
+func Secret(name, value string) bool {
+	for _, word := range []string{"password", "secret", "token", "credential", "jaas"} {
+		if strings.Contains(strings.ToLower(name), word) {
+			return !strings.HasPrefix(value, "file:")
+		}
+	}
+	return false
 }
 
 // check validates the common flags.

@@ -68,7 +68,7 @@ func secretsOf(x *examination) []string {
 		return nil
 	}
 	for k, v := range x.cluster.Target.Settings {
-		if metaclient.Secret(k, v) && len(v) > 3 { // a shorter one would also match other text; withoutSecrets has removed it
+		if cli.Secret(k, v) && len(v) > 3 { // a shorter one would also match other text; withoutSecrets has removed it
 			all = append(all, v)
 		}
 	}
@@ -95,7 +95,7 @@ func changedSettings(ctx context.Context, x *examination) []metaclient.ResourceC
 	for i := range found {
 		var changed []metaclient.ConfigValue
 		for _, v := range found[i].Values {
-			if v.Secret || v.Value != nil && metaclient.Secret(v.Name, *v.Value) {
+			if v.Secret || v.Value != nil && cli.Secret(v.Name, *v.Value) {
 				v.Value, v.Default, v.Secret = nil, nil, true
 			}
 			if !v.IsDefault() {

@@ -190,7 +190,7 @@ func checkProfileFile(x *examination) diagnosis {
 	var found []string
 	for _, n := range all.Names() {
 		for k, v := range all.Profiles[n].Settings {
-			if metaclient.Secret(k, v) {
+			if cli.Secret(k, v) {
 				found = append(found, fmt.Sprintf("%s has %s of profile %s, and its mode is %s", all.Path, k, n, info.Mode().Perm()))
 			}
 		}

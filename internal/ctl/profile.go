@@ -47,7 +47,7 @@ func newProfileDoc(name string, p metaclient.Profile, current bool) profileDoc {
 func withoutSecrets(settings map[string]string) map[string]string {
 	out := map[string]string{}
 	for k, v := range settings {
-		if out[k] = v; metaclient.Secret(k, v) {
+		if out[k] = v; cli.Secret(k, v) {
 			out[k] = "***"
 		}
 	}

@@ -88,16 +88,6 @@ func (p *Profiles) Save() error {
 	return nil
 }
 
-// Secret reports whether the value of a setting must not be shown, such as that of sasl.password. The name of a file is not secret.
-func Secret(name, value string) bool {
-	for _, word := range []string{"password", "secret", "token", "credential", "jaas"} {
-		if strings.Contains(strings.ToLower(name), word) {
-			return !strings.HasPrefix(value, "file:")
-		}
-	}
-	return false
-}
-
 // chosenProfile returns the profile that applies, and its name.
 func chosenProfile(app *cli.App) (Profile, string, error) {
 	all, err := LoadProfiles(app)
