@@ -77,8 +77,8 @@ const (
 )
 
 // brokerSettings are the supported broker settings, sorted by name. Settings that would have no effect are not in the table, and therefore
-// refused, except for a few that clients look for; those are marked as derived. Defaults for topics can be changed at run time: a partition
-// uses the new value as soon as the node applies the image that contains it.
+// refused, except for the throttles that tools set, and a few that clients look for, which are marked as derived. Defaults for topics can be
+// changed at run time: a partition uses the new value as soon as the node applies the image that contains it.
 var brokerSettings = []Setting{
 	list(AdvertisedListeners, "", nil, "The addresses that clients connect to, such as SSL://broker1.example.com:9093; default: those of listeners.").null().readOnly(),
 	boolean(AllowWithoutACL, false, "Whether everyone may use a resource to which no ACL applies.").readOnly(),
@@ -98,6 +98,7 @@ var brokerSettings = []Setting{
 	number(DefaultReplicationFactor, TypeInt, 1, 1, "Replicas of a new topic; if not set, three or the number of brokers, whichever is smaller.").atMost(math.MaxInt16).readOnly(),
 	boolean(DeleteTopicEnable, true, "Whether topics may be deleted.").readOnly(),
 	number(FetchMaxBytes, TypeInt, 57671680, 1024, "The maximum number of bytes returned for a fetch request.").readOnly(),
+	number("follower.replication.throttled.rate", TypeLong, math.MaxInt64, 0, "No effect: replicas that move yield to clients. Tools set it during a reassignment."),
 	number("group.consumer.heartbeat.interval.ms", TypeInt, 5000, 1, "For the new consumer group protocol, which this broker does not support yet.").derived(),
 	number("group.consumer.session.timeout.ms", TypeInt, 45000, 1, "For the new consumer group protocol, which this broker does not support yet.").derived(),
 	number(GroupInitialRebalanceDelayMs, TypeInt, 3000, 0, "How long a new group waits for more members.").readOnly(),
@@ -105,6 +106,7 @@ var brokerSettings = []Setting{
 	number(GroupMaxSize, TypeInt, math.MaxInt32, 1, "The maximum number of members of a group.").readOnly(),
 	number(GroupMinSessionTimeoutMs, TypeInt, 6000, 1, "The shortest session timeout of a member.").readOnly(),
 	number(LeaderImbalanceInterval, TypeLong, 300, 1, "How often the controller checks the balance of leaderships. A broker that has come back gets its own from the second check on.").atMost(86400).readOnly(),
+	number("leader.replication.throttled.rate", TypeLong, math.MaxInt64, 0, "No effect: replicas that move yield to clients. Tools set it during a reassignment."),
 	word(ListenerProtocols, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", nil, "The protocols of listeners whose names are not protocols, such as INTERNAL:PLAINTEXT,EXTERNAL:SSL.").readOnly(),
 	list(Listeners, "PLAINTEXT://:9092", nil, "The addresses this broker listens on, such as PLAINTEXT://127.0.0.1:9092,SSL://10.0.0.1:9093. They replace bind.kafka and advertise.kafka.").readOnly(),
 	number(CleanerBackoffMs, TypeLong, 15000, 1, "How often the broker checks which logs to compact.").readOnly(),
@@ -156,6 +158,7 @@ var brokerSettings = []Setting{
 	list("process.roles", "", nil, "broker,controller.").derived(),
 	number(ProducerIDExpirationMs, TypeInt, 86400000, 1, "How long the state of an inactive idempotent producer is kept."),
 	number("queued.max.requests", TypeInt, 500, 1, "Shown for clients; this broker limits the bytes of requests instead.").derived(),
+	number("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, math.MaxInt64, 0, "No effect: a broker has one data directory."),
 	word(ReplicaSelector, "", []string{"", RackAwareSelector, RackAwareSelectorShort}, "Which replica consumers read from: the leader, or one in their rack.").null().readOnly(),
 	list(SASLMechanisms, "", []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"}, "How clients of listeners with SASL can authenticate: SCRAM-SHA-512, SCRAM-SHA-256, and with TLS PLAIN and OAUTHBEARER; default: all of them.").null().readOnly(),
 	list(TokenAudience, "", nil, "For OAUTHBEARER: the audiences of accepted tokens, one of which must be in the token.").null().readOnly(),
