@@ -69,6 +69,7 @@ func init() {
 		kmsg.DescribeQuorum:               onCluster(describe),
 		kmsg.ListPartitionReassignments:   onCluster(describe),
 		kmsg.AlterPartitionAssignments:    onCluster(alter),
+		kmsg.AlterReplicaLogDirs:          on(checkAlterReplicaLogDirs),
 		kmsg.ElectLeaders:                 onCluster(alter),
 		kmsg.UpdateFeatures:               onCluster(alter),
 		kmsg.UnregisterBroker:             onCluster(alter),

@@ -330,6 +330,23 @@ func TestElectLeadersOverTheWire(t *testing.T) {
 	}
 }
 
+func TestAlterReplicaLogDirs(t *testing.T) {
+	s := adminServer(t, nil)
+	createTopic(t, s, "t", 1)
+	own := ask[*kmsg.DescribeLogDirsResponse](t, s, 4, kmsg.NewPtrDescribeLogDirsRequest()).Dirs[0].Dir
+	for v := int16(1); v <= 2; v++ {
+		alter := func(dir, topic string, partition int32) int16 {
+			req := kmsg.NewPtrAlterReplicaLogDirsRequest()
+			req.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{partition}}}}}
+			return ask[*kmsg.AlterReplicaLogDirsResponse](t, s, v, req).Topics[0].Partitions[0].ErrorCode
+		}
+		wantCode(t, "the data directory", alter(own, "t", 0), nil)
+		wantCode(t, "another directory", alter("/other", "t", 0), kerr.LogDirNotFound)
+		wantCode(t, "unknown topic", alter(own, "u", 0), kerr.UnknownTopicOrPartition)
+		wantCode(t, "unknown partition", alter(own, "t", -1), kerr.UnknownTopicOrPartition)
+	}
+}
+
 func TestDescribeLogDirsAndProducers(t *testing.T) {
 	s := adminServer(t, nil)
 	createTopic(t, s, "t", 2)

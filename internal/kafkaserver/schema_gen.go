@@ -376,6 +376,17 @@ var requestSchemas = map[int16][]schemaField{
 		}},
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 	},
+	34: { // AlterReplicaLogDirsRequest
+		{name: "Dirs", kind: walkArray, elem: []schemaField{
+			{name: "Dir", kind: walkString},
+			{name: "Topics", kind: walkArray, elem: []schemaField{
+				{name: "Topic", kind: walkString},
+				{name: "Partitions", kind: walkArray, bare: true, elem: []schemaField{
+					{name: "", kind: walkSkip, size: 4},
+				}},
+			}},
+		}},
+	},
 	35: { // DescribeLogDirsRequest
 		{name: "Topics", kind: walkArray, nullable: true, elem: []schemaField{
 			{name: "Topic", kind: walkString},
