@@ -41,6 +41,8 @@ type change struct {
 	// needless is the message if there is nothing to do.
 	needless string
 	plan     func(r *chronikapi.StartOperationResponse) []string
+	// purgeTrash empties the trash once the plan is possible and confirmed.
+	purgeTrash bool
 }
 
 func removeNodeCommand(app *cli.App) *cobra.Command {
@@ -61,14 +63,9 @@ the cluster's name: the records are lost.`,
 			if err != nil {
 				return err
 			}
-			if purgeTrash {
-				if err := emptyTrash(cmd.Context(), app, o.change); err != nil {
-					return err
-				}
-			}
 			return startChange(cmd.Context(), app, &o, &change{
 				req:      &chronikapi.StartOperationRequest{Kind: "remove-node", NodeID: id, Force: force},
-				question: fmt.Sprintf("Remove node %d?", id), plan: movesPlan,
+				question: fmt.Sprintf("Remove node %d?", id), plan: movesPlan, purgeTrash: purgeTrash,
 			})
 		},
 	}
@@ -190,14 +187,23 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	if plan.Needless && ch.needless != "" {
 		return printStart(app, &o.out, ch, plan, ch.needless)
 	}
-	if o.change.DryRun {
-		return printStart(app, &o.out, ch, plan, strings.Join(append(ch.plan(plan), "dry run: nothing was changed"), "\n"))
+	lines := ch.plan(plan)
+	if ch.purgeTrash {
+		lines = append(lines, "topics in the trash are counted here, but are deleted for good instead of moved")
 	}
-	for _, line := range ch.plan(plan) {
+	if o.change.DryRun {
+		return printStart(app, &o.out, ch, plan, strings.Join(append(lines, "dry run: nothing was changed"), "\n"))
+	}
+	for _, line := range lines {
 		app.Hintf("%s", line)
 	}
 	if err := confirmChange(ctx, app, c, o, ch); err != nil {
 		return err
+	}
+	if ch.purgeTrash {
+		if err := emptyTrash(ctx, app, c, o.change); err != nil {
+			return err
+		}
 	}
 	started, err := requestOperation(ctx, app, c, ch.req, false)
 	if err != nil {

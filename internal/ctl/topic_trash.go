@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -213,12 +214,7 @@ func purge(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.
 }
 
 // emptyTrash deletes all topics in the trash for good, before another change.
-func emptyTrash(parent context.Context, app *cli.App, change cli.Change) error {
-	c, err := connect(parent, app)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func emptyTrash(parent context.Context, app *cli.App, c *metaclient.Client, change cli.Change) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	trash, err := c.Trash(ctx)
@@ -253,7 +249,7 @@ func emptyTrash(parent context.Context, app *cli.App, change cli.Change) error {
 	return nil
 }
 
-// adviseTrash adds to a refusal for lack of space how much of it deleted topics use.
+// adviseTrash suggests emptying the trash if a plan is refused while deleted topics use space, or because of them.
 func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, refused error) error {
 	var e *cli.Error
 	if !errors.As(refused, &e) || !errors.Is(refused, kerr.InvalidReplicaAssignment) {
@@ -266,10 +262,12 @@ func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, ref
 		return refused
 	}
 	var bytes int64
+	named := false
 	for i := range trash.Topics {
 		bytes += max(0, trash.Topics[i].Bytes)
+		named = named || strings.Contains(refused.Error(), metadata.TrashName(trash.Topics[i].TopicID))
 	}
-	if bytes > 0 {
+	if bytes > 0 || named {
 		e.Next = fmt.Sprintf("chronikctl topic delete --trash --all   (frees %s)\n%s", cli.Bytes(bytes), e.Next)
 	}
 	return e

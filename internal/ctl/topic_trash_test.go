@@ -3,6 +3,7 @@ package ctl
 import (
 	"bytes"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,6 +117,35 @@ func TestWhatTheTrashDoesNotHave(t *testing.T) {
 	} {
 		if r := sh.run(t, append([]string{"topic"}, strings.Fields(args)...)...); r.code != cli.ExitFailed || !strings.Contains(r.err, want) || r.out != "" {
 			t.Errorf("%s: %+v, want %q", args, r, want)
+		}
+	}
+}
+
+// remove-node --purge-trash deletes nothing unless the node is going to leave.
+func TestTrashOutlivesARefusedRemoval(t *testing.T) {
+	var purged atomic.Bool
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		resp := kreq.ResponseKind()
+		switch req := kreq.(type) {
+		case *chronikapi.DescribeTrashRequest:
+			return sampleTrash(testNow)
+		case *chronikapi.PurgeTopicsRequest:
+			purged.Store(true)
+		case *chronikapi.StartOperationRequest:
+			if req.NodeID == 3 {
+				resp.(*chronikapi.StartOperationResponse).ErrorCode = kerr.InvalidReplicaAssignment.Code
+			}
+		}
+		return resp
+	})
+	sh.tty, sh.in = true, "c-test\n" // confirms the deletion, but not the removal
+	for _, tt := range []struct {
+		args   string
+		code   int
+		purged bool
+	}{{"3 --yes", cli.ExitFailed, false}, {"4", cli.ExitDeclined, false}, {"4 --dry-run", 0, false}, {"4 --yes", 0, true}} {
+		if r := sh.run(t, strings.Fields("cluster remove-node --purge-trash "+tt.args)...); r.code != tt.code || purged.Load() != tt.purged {
+			t.Errorf("%s: purged %v: %+v", tt.args, purged.Load(), r)
 		}
 	}
 }
