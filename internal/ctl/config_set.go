@@ -1,9 +1,11 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -85,6 +87,8 @@ type configChange struct {
 	Error    string  `json:"error,omitempty"`
 	own      bool    // From was set on the resource itself
 	inherits bool    // the setting returns to what it inherits, which To has if it is known
+	// files are the values in the config files of the nodes, which hold where From or To is nil. A nil value stands for the default.
+	files []*string
 }
 
 func changeConfigs(parent context.Context, app *cli.App, out *cli.Output, change cli.Change, arg string, alter []kadm.AlterConfig) error {
@@ -128,6 +132,10 @@ func planConfigs(ctx context.Context, c *metaclient.Client, resources []metaclie
 		if err := checkSettingNames(ctx, c, r, names); err != nil {
 			return nil, err
 		}
+		nodes, err := nodesOf(ctx, c, r)
+		if err != nil {
+			return nil, err
+		}
 		for _, a := range alter {
 			row := configChange{Resource: r.Name, Name: a.Name, To: a.Value, Result: "would be changed", inherits: a.Op == kadm.DeleteConfig}
 			if v := r.Value(a.Name); v != nil {
@@ -139,10 +147,34 @@ func planConfigs(ctx context.Context, c *metaclient.Client, resources []metaclie
 					}
 				}
 			}
+			for k := range nodes {
+				if v := nodes[k].Value(a.Name); v != nil {
+					row.files = append(row.files, v.File)
+				}
+			}
 			rows = append(rows, row)
 		}
 	}
 	return rows, nil
+}
+
+// nodesOf returns the settings of the nodes that a resource stands for: all for the cluster, and none for a topic.
+func nodesOf(ctx context.Context, c *metaclient.Client, r *metaclient.ResourceConfig) ([]metaclient.ResourceConfig, error) {
+	switch {
+	case r.Resource.Topic != "":
+		return nil, nil
+	case !r.Resource.Cluster:
+		return []metaclient.ResourceConfig{*r}, nil
+	}
+	m, err := c.Admin().BrokerMetadata(ctx)
+	if err != nil {
+		return nil, metaclient.Explain("list nodes", err)
+	}
+	var nodes []metaclient.Resource
+	for _, id := range m.Brokers.NodeIDs() {
+		nodes = append(nodes, metaclient.Resource{Node: id})
+	}
+	return c.Configs(ctx, nodes...)
 }
 
 // confirmConfigs asks if the change can delete records or affects several resources. It returns false on a dry run.
@@ -193,7 +225,15 @@ func lossOf(setting string) string {
 
 // deletesRecords reports whether the change makes the cluster delete records that it would have kept.
 func (r *configChange) deletesRecords() bool {
-	from, to := r.effective(r.From), r.effective(r.To)
+	if len(r.files) == 0 {
+		return r.deletesWith(nil)
+	}
+	return slices.ContainsFunc(r.files, r.deletesWith)
+}
+
+// deletesWith is deletesRecords for a node with the given value in its config file.
+func (r *configChange) deletesWith(file *string) bool {
+	from, to := r.effective(cmp.Or(r.From, file)), r.effective(cmp.Or(r.To, file))
 	switch {
 	case strings.HasSuffix(r.Name, "cleanup.policy"):
 		return from != to

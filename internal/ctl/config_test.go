@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/cli"
 )
@@ -104,6 +105,32 @@ func TestUnits(t *testing.T) {
 	for _, c := range [][3]string{{"retention.ms", "604800000", "7d"}, {"retention.ms", "-1", "no limit"}, {"segment.bytes", "1073741824", "1.00 GiB"}, {"num.partitions", "3", ""}, {"flush.ms", "9223372036854775807", "no limit"}} {
 		if got := inUnits(c[0], &c[1]); got != c[2] {
 			t.Errorf("%v: %s", c, got)
+		}
+	}
+}
+
+// A retention is shorter if it is below that of the config files, even if it is above the default.
+func TestRetentionBelowTheConfigFileAsks(t *testing.T) {
+	cl, sh := newShell(t)
+	cl.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		asked := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+		r := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
+		if asked.ResourceName != "" {
+			r.Configs = []kmsg.DescribeConfigsResponseResourceConfig{{Name: "log.retention.ms", Source: kmsg.ConfigSourceDefaultConfig,
+				ConfigSynonyms: []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+					{Name: "log.retention.hours", Value: kmsg.StringPtr("720"), Source: kmsg.ConfigSourceStaticBrokerConfig}}}}
+		}
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = append(resp.Resources, r)
+		return resp, nil, true
+	})
+	for _, resource := range []string{"cluster", "node/0"} {
+		if r := sh.run(t, "config", "set", resource, "log.retention.ms=14d"); r.code != cli.ExitUsage || !strings.Contains(r.err, "will be deleted") {
+			t.Errorf("%s, shorter: %+v", resource, r)
+		}
+		if r := sh.run(t, "config", "set", resource, "log.retention.ms=31d"); r.code != 0 {
+			t.Errorf("%s, longer: %+v", resource, r)
 		}
 	}
 }

@@ -56,6 +56,8 @@ type ConfigValue struct {
 	// Own reports whether the value is set on the resource itself. Inherited is the value that holds without it.
 	Own       bool    `json:"own"`
 	Inherited *string `json:"-"`
+	// File is the value in the node's config file, in the unit of this setting.
+	File *string `json:"-"`
 	// All are the values from all sources that have one, the effective one first.
 	All []string `json:"-"`
 }
@@ -168,6 +170,9 @@ func configValue(r Resource, cfg kadm.Config) ConfigValue {
 		}
 		if s.Source != r.own() && v.Inherited == nil {
 			v.Inherited = inUnitOf(cfg.Key, s)
+		}
+		if s.Source == kmsg.ConfigSourceStaticBrokerConfig && v.File == nil {
+			v.File = inUnitOf(cfg.Key, s)
 		}
 		if s.Source == kmsg.ConfigSourceDefaultConfig && v.Default == nil {
 			v.Default = inUnitOf(cfg.Key, s)
