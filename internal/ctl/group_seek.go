@@ -206,7 +206,8 @@ func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to stri
 		}
 		return func(id partitionID) int64 {
 			p := committed[id]
-			return min(max(p.Committed+delta, p.Start), ends[id.topic][id.partition].Start)
+			end := ends[id.topic][id.partition].Start
+			return min(max(p.Committed+min(delta, end), p.Start), end)
 		}, nil
 	}
 	pos, err := metaclient.ParsePosition(to, app.Now())

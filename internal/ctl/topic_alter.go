@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -211,6 +212,8 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 		ch := topicChange{topic: topics[n], factor: o.replication}
 		have := len(ch.topic.Partitions)
 		switch {
+		case o.add > math.MaxInt32-have || o.partitions > math.MaxInt32:
+			return nil, cli.Usagef("topic %s cannot have that many partitions", n)
 		case o.add > 0:
 			ch.partitions = have + o.add
 		case o.partitions > have:

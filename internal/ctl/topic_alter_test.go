@@ -145,3 +145,18 @@ func TestPartitionElect(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestLargeNumbersDoNotWrapAround(t *testing.T) {
+	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	c := clientOf(t, sh)
+	writeRecords(t, c, "orders", 1, 3)
+	commit(t, c, "billing", "orders", 1)
+	if r := sh.run(t, "group", "seek", "billing", "--to", "+9223372036854775807", "--dry-run"); !strings.Contains(r.out, "skips 2 records") {
+		t.Errorf("%+v", r)
+	}
+	for _, args := range []string{"topic alter orders -p 4294967301 --yes", "topic add-partitions orders -n 2147483647 --yes"} {
+		if r := sh.run(t, strings.Fields(args)...); r.code != cli.ExitUsage {
+			t.Errorf("%s: %+v", args, r)
+		}
+	}
+}
