@@ -300,7 +300,9 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 			app.Hintf("%s", undo)
 		}
 	case failed == 0 && !validateOnly:
-		app.Hintf("undo: chronikctl rollback --undo FIRST..LAST   (chronikctl metadata history 'config/*' shows the offsets)")
+		if _, _, err := c.LogBounds(ctx); err == nil { // other products have no history
+			app.Hintf("undo: chronikctl rollback --undo FIRST..LAST   (chronikctl metadata history 'config/*' shows the offsets)")
+		}
 	}
 	return partlyFailed(failed, len(resources), code)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/cli"
+	"github.com/chronik-io/chronik/internal/metaclient"
 )
 
 func TestConfigs(t *testing.T) {
@@ -131,6 +132,15 @@ func TestRetentionBelowTheConfigFileAsks(t *testing.T) {
 		}
 		if r := sh.run(t, "config", "set", resource, "log.retention.ms=31d"); r.code != 0 {
 			t.Errorf("%s, longer: %+v", resource, r)
+		}
+	}
+}
+
+func TestRollbackIsOnlySuggestedWithAHistory(t *testing.T) {
+	for topic, want := range map[string]bool{metaclient.MetadataTopic: true, "other": false} {
+		_, sh := newShell(t, kfake.SeedTopics(1, "a", "b", topic))
+		if r := sh.run(t, "config", "set", "a,b", "retention.ms=30d", "--yes"); r.code != 0 || strings.Contains(r.err, "rollback") != want {
+			t.Errorf("with topic %s: %+v", topic, r)
 		}
 	}
 }
