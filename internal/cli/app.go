@@ -74,6 +74,9 @@ func Run(ctx context.Context, env *Env, tool Tool, args []string) int {
 	app := &App{Env: env, args: args}
 	root := NewRoot(app, tool)
 	root.SetArgs(args)
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		root.SetErr(io.Discard) // cobra ends each completion with a line for debugging, which PowerShell lets through
+	}
 	err := explainFlagGroup(root.ExecuteContext(ctx))
 	code := ExitCode(err)
 	if err != nil && ctx.Err() != nil && code != ExitNo {

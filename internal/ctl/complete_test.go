@@ -82,3 +82,9 @@ func TestCompletionOffersWhatFits(t *testing.T) {
 		}
 	}
 }
+
+func TestCompletionWritesNoErrorOutput(t *testing.T) {
+	if r := (shell{}).run(t, "__complete", "top"); !strings.HasPrefix(r.out, "topic") || r.err != "" {
+		t.Errorf("%+v", r)
+	}
+}
