@@ -107,8 +107,10 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 	app.Hintf("%s", plan)
 	change := o.change
 	change.Yes = change.Yes || !app.InTTY
-	if proceed, err := app.Confirm(change, fmt.Sprintf("Add node %d?", req.NodeID), ""); err != nil || !proceed {
+	if proceed, err := app.Confirm(change, fmt.Sprintf("Add node %d?", req.NodeID), ""); err != nil {
 		return err
+	} else if !proceed {
+		return admissible(req.NodeID, found).print(app, &o.out)
 	}
 	if _, err := admitNode(ctx, app, c, req); err != nil {
 		return err
@@ -191,7 +193,13 @@ type nodeResult struct {
 	Disk string `json:"diskId"`
 	// Operation is the operation that moves data to the node, 0 if none is needed.
 	Operation int64 `json:"operation"`
+	DryRun    bool  `json:"dryRun,omitempty"`
 	text      string
+}
+
+// admissible returns the result of a dry run.
+func admissible(id int32, found *chronikapi.AddNodeResponse) *nodeResult {
+	return &nodeResult{Node: id, Disk: uuid.UUID(found.DiskID).String(), DryRun: true, text: fmt.Sprintf("node %d can join with disk %s", id, shortDisk(found.DiskID))}
 }
 
 // start starts the operation that moves data to a node that was admitted. With wait it also follows the operation.

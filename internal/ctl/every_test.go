@@ -16,7 +16,7 @@ import (
 )
 
 // forms lists every command with arguments that work, and with arguments that fail. Commands that need requests of Chronik's own only have an
-// error on the cluster of this test; other tests have goldens of their output.
+// error on the cluster of this test; TestOwnCommandsHaveGoldens and others have their output.
 var forms = []struct{ command, works, fails string }{
 	{"acl check", "anna write orders", "anna write orders*"},
 	{"acl create", "anna read,describe-configs orders-* group/billing", "anna fly orders"},

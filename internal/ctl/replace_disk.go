@@ -66,8 +66,11 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	}
 	app.Hintf("disk %s of node %d will never be accepted again with its data. Disk %s takes its place", shortDisk(found.FormerDiskID), id, shortDisk(found.DiskID))
 	proceed, err := confirmReplacement(ctx, app, c, o, id, only)
-	if err != nil || !proceed {
+	if err != nil {
 		return err
+	}
+	if !proceed {
+		return admissible(id, found).print(app, &o.out)
 	}
 	if _, err := admitNode(ctx, app, c, req); err != nil {
 		return err

@@ -77,17 +77,21 @@ func securityStatusCommand(app *cli.App) *cobra.Command {
 		Use: "status", Short: "Show whether clients need permissions, and who may do everything", Args: cobra.NoArgs,
 		Example: "  chronikctl cluster security status\n  chronikctl cluster security status -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
-				d, err := readSecurity(ctx, c)
-				if err != nil {
-					return err
-				}
-				return app.Print(&out, securityView(d))
-			})
+			return showSecurity(cmd.Context(), app, &out)
 		},
 	}
 	out.Register(cmd)
 	return cmd
+}
+
+func showSecurity(ctx context.Context, app *cli.App, out *cli.Output) error {
+	return withCluster(ctx, app, func(ctx context.Context, c *metaclient.Client) error {
+		d, err := readSecurity(ctx, c)
+		if err != nil {
+			return err
+		}
+		return app.Print(out, securityView(d))
+	})
 }
 
 func securityView(d securityDoc) cli.View {
@@ -139,8 +143,11 @@ func securityDisableCommand(app *cli.App) *cobra.Command {
 		Example: "  chronikctl cluster security disable --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			proceed, err := app.Confirm(change, "Let whoever can connect do everything?", "")
-			if err != nil || !proceed {
+			if err != nil {
 				return err
+			}
+			if !proceed {
+				return showSecurity(cmd.Context(), app, &out)
 			}
 			return changeSecurity(cmd.Context(), app, &out, &chronikapi.ChangeSecurityRequest{Mode: "disabled"})
 		},

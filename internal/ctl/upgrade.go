@@ -68,18 +68,23 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 			return err
 		}
 		app.Hintf("metadata.version %d -> %d, which all nodes support. Going back to an earlier release is not possible afterwards", now, version)
-		if proceed, err := app.Confirm(change, "Finalize the upgrade?", ""); !proceed || err != nil {
+		proceed, err := app.Confirm(change, "Finalize the upgrade?", "")
+		if err != nil {
 			return err
 		}
-		if err := request(false); err != nil {
-			return err
+		text = fmt.Sprintf("metadata.version %d can be finalized", version)
+		if proceed {
+			if err := request(false); err != nil {
+				return err
+			}
+			text = fmt.Sprintf("● finalized metadata.version %d", version)
 		}
-		text = fmt.Sprintf("● finalized metadata.version %d", version)
 	}
 	type doc struct {
 		MetadataVersion int32 `json:"metadataVersion"`
+		DryRun          bool  `json:"dryRun,omitempty"`
 	}
-	return app.Print(out, cli.View{Kind: "FinalizedVersion", Doc: doc{version}, Names: []string{fmt.Sprint(version)},
+	return app.Print(out, cli.View{Kind: "FinalizedVersion", Doc: doc{version, change.DryRun}, Names: []string{fmt.Sprint(version)},
 		Text: func(w io.Writer, _ cli.Style) error {
 			_, err := fmt.Fprintln(w, text)
 			return err
