@@ -31,6 +31,14 @@ check "kafka-consumer-groups --reset-offsets" "100" \
 check "kafka-get-offsets" "100" "$(run org.apache.kafka.tools.GetOffsetShell "${b[@]}" --topic "$topic" | awk -F: '{ n += $3 } END { print n }')"
 run org.apache.kafka.tools.ConfigCommand "${b[@]}" --alter --entity-type topics --entity-name "$topic" --add-config retention.ms=3600000 >/dev/null
 check "kafka-configs" "1" "$(run org.apache.kafka.tools.ConfigCommand "${b[@]}" --describe --entity-type topics --entity-name "$topic" | grep -c '^  retention.ms=3600000')"
+reassign() { run org.apache.kafka.tools.reassign.ReassignPartitionsCommand "${b[@]}" "$@"; }
+plan=$(mktemp)
+trap 'rm -f "$plan"' EXIT
+printf '{"version":1,"topics":[{"topic":"%s"}]}' "$topic" >"$plan"
+current=$(reassign --generate --topics-to-move-json-file "$plan" --broker-list "$(seq -s, "$nodes")" | grep '^{' | sed -n 1p)
+echo "$current" >"$plan" # it names directories, like a plan for a rollback
+reassign --execute --reassignment-json-file "$plan" --throttle 1000000 >/dev/null
+check "kafka-reassign-partitions" "3" "$(reassign --verify --reassignment-json-file "$plan" | grep -c '^Reassignment of partition .* is completed')"
 check "kafka-metadata-quorum" "1" "$(run org.apache.kafka.tools.MetadataQuorumCommand "${b[@]}" describe --status | grep -cE '^LeaderId: +[1-3]$')"
 check "kafka-cluster" "1" "$(run org.apache.kafka.tools.ClusterTool cluster-id "${b[@]}" | grep -c 'Cluster ID: ')"
 check "kafka-broker-api-versions" "$nodes" "$(run org.apache.kafka.tools.BrokerApiVersionsCommand "${b[@]}" 2>/dev/null | grep -c 'Produce(0): ')"
