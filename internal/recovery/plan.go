@@ -73,6 +73,9 @@ func Read(dir string, keep []int32) (*Plan, error) {
 // others returns the voters but self and those to keep.
 func others(voters []metadata.Voter, self metadata.Voter, keep []int32) ([]metadata.Voter, error) {
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v metadata.Voter) bool { return v == self })
+	if len(rest) == 0 { // a repetition: the nodes to keep no longer vote
+		return rest, nil
+	}
 	for _, id := range keep {
 		i := slices.Index(ids(rest), id)
 		if i < 0 {

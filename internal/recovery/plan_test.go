@@ -30,3 +30,11 @@ func TestOthers(t *testing.T) {
 		}
 	}
 }
+
+// An interrupted recovery is repeated with the same arguments.
+func TestRepetitionAcceptsKeptNodes(t *testing.T) {
+	self := metadata.Voter{NodeID: 1, DiskID: uuid.UUID{1}}
+	if got, err := others([]metadata.Voter{self}, self, []int32{2}); err != nil || len(got) != 0 {
+		t.Errorf("bars %v, %v", got, err)
+	}
+}
