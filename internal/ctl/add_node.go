@@ -205,11 +205,17 @@ func admissible(id int32, found *chronikapi.AddNodeResponse) *nodeResult {
 // start starts the operation that moves data to a node that was admitted. With wait it also follows the operation.
 func (r *nodeResult) start(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, wait bool, req *chronikapi.StartOperationRequest) error {
 	started, err := requestOperation(ctx, app, c, req, false)
+	if errors.Is(err, kerr.InvalidReplicaAssignment) && awaitBroker(ctx, app, c, r.Node) == nil { // a node counts as down until it serves
+		started, err = requestOperation(ctx, app, c, req, false)
+	}
 	switch {
 	case errors.Is(err, kerr.ReassignmentInProgress):
 		r.text += "\n  a running operation moves data to it: chronikctl operation list"
 	case err != nil:
-		app.Hintf("node %d was admitted, but no data moves to it yet", r.Node)
+		app.Hintf("node %d was admitted, but the %s has not started", r.Node, req.Kind)
+		if e := (*cli.Error)(nil); errors.As(err, &e) {
+			e.Next = "chronikctl status"
+		}
 		return err
 	case started.Needless:
 		r.text += ". There is no data to move"

@@ -176,14 +176,12 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	defer c.Close()
 	c.SetReason(o.reason)
 	ch.req.Reason = o.reason
+	ch.req.AcceptLoss = ch.req.Force // only to see what would be lost, which a refusal does not list
 	plan, err := requestOperation(ctx, app, c, ch.req, true)
-	if err != nil && plan != nil && len(plan.Lost) > 0 { // refused because of them
-		ch.req.AcceptLoss = true
-		plan, err = requestOperation(ctx, app, c, ch.req, true)
-	}
 	if err != nil {
 		return adviseTrash(ctx, app, c, err)
 	}
+	ch.req.AcceptLoss = len(plan.Lost) > 0
 	if plan.Needless && ch.needless != "" {
 		return printStart(app, &o.out, ch, plan, ch.needless)
 	}

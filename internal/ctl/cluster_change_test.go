@@ -1,0 +1,54 @@
+package ctl
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cli"
+)
+
+// Node 3 is down with the only copy of a partition, and node 4 without one. Like a server's refusal, this one contains no plan.
+func TestRemovalOfTheOnlyCopy(t *testing.T) {
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		req, ok := kreq.(*chronikapi.StartOperationRequest)
+		if !ok {
+			return acceptAll(kreq)
+		}
+		switch {
+		case req.NodeID == 3 && !req.AcceptLoss:
+			return &chronikapi.StartOperationResponse{ErrorCode: kerr.InvalidReplicaAssignment.Code}
+		case req.NodeID == 3:
+			return &chronikapi.StartOperationResponse{Lost: []string{"orders-0"}}
+		case req.AcceptLoss && !req.ValidateOnly:
+			t.Error("the request accepts a loss that nobody has confirmed")
+		}
+		return acceptAll(req)
+	})
+	for args, code := range map[string]int{"3 --yes": cli.ExitUsage, "3 --accept-data-loss c-test": 0, "4 --yes": 0} {
+		if r := sh.run(t, strings.Fields("cluster remove-node --force "+args)...); r.code != code || strings.Contains(r.err, "lost: orders-0") != (args[0] == '3') {
+			t.Errorf("%s: %+v", args, r)
+		}
+	}
+}
+
+// A repair can be refused because the node does not serve yet. If it is refused again, the disk has still been replaced.
+func TestRefusedRepair(t *testing.T) {
+	var refusals atomic.Int32
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		if req, ok := kreq.(*chronikapi.StartOperationRequest); ok && req.Kind == "repair" && refusals.Add(-1) >= 0 {
+			return &chronikapi.StartOperationResponse{ErrorCode: kerr.InvalidReplicaAssignment.Code, ErrorMessage: "too few nodes"}
+		}
+		return acceptAll(kreq)
+	})
+	for n, code := range map[int32]int{1: 0, 2: cli.ExitFailed} {
+		refusals.Store(n)
+		if r := sh.run(t, "cluster", "replace-disk", "0", "--yes"); r.code != code || strings.Contains(r.err, "nothing has changed") {
+			t.Errorf("%d refusals: %+v", n, r)
+		}
+	}
+}
