@@ -49,11 +49,17 @@ func (p saramaProducer) send(_ context.Context, topic string, messages []message
 func (p saramaProducer) close() { p.p.Close() }
 
 // saramaConsumer turns sarama's callbacks into polls.
+// saramaMessage is a message with its session. poll marks it, so that a commit right afterwards includes it.
+type saramaMessage struct {
+	*sarama.ConsumerMessage
+	session sarama.ConsumerGroupSession
+}
+
 type saramaConsumer struct {
 	g        sarama.ConsumerGroup
 	cancel   context.CancelFunc
 	done     chan struct{}
-	messages chan *sarama.ConsumerMessage
+	messages chan saramaMessage
 	session  chan sarama.ConsumerGroupSession
 	last     sarama.ConsumerGroupSession
 }
@@ -67,7 +73,7 @@ func newSaramaConsumer(t *testing.T, bootstrap []string, group, topic string) co
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &saramaConsumer{g: g, cancel: cancel, done: make(chan struct{}), messages: make(chan *sarama.ConsumerMessage), session: make(chan sarama.ConsumerGroupSession, 1)}
+	c := &saramaConsumer{g: g, cancel: cancel, done: make(chan struct{}), messages: make(chan saramaMessage), session: make(chan sarama.ConsumerGroupSession, 1)}
 	go func() {
 		defer close(c.done)
 		for ctx.Err() == nil {
@@ -98,8 +104,7 @@ func (c *saramaConsumer) ConsumeClaim(s sarama.ConsumerGroupSession, claim saram
 				return nil
 			}
 			select {
-			case c.messages <- m:
-				s.MarkMessage(m, "")
+			case c.messages <- saramaMessage{m, s}:
 			case <-s.Context().Done():
 				return nil
 			}
@@ -112,6 +117,7 @@ func (c *saramaConsumer) ConsumeClaim(s sarama.ConsumerGroupSession, claim saram
 func (c *saramaConsumer) poll(ctx context.Context) ([]message, error) {
 	select {
 	case m := <-c.messages:
+		m.session.MarkMessage(m.ConsumerMessage, "")
 		out := message{key: string(m.Key), value: string(m.Value)}
 		for _, h := range m.Headers {
 			out.header = string(h.Value)
