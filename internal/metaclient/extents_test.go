@@ -1,9 +1,11 @@
 package metaclient
 
 import (
+	"math"
 	"reflect"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -57,5 +59,21 @@ func TestRetentions(t *testing.T) {
 	want := map[string]Retention{"plain": {7 * 86_400_000, -1}, "limited": {86_400_000, 1000}, "compacted": {-1, -1}, "both": {86_400_000, -1}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%v: %+v", err, got)
+	}
+}
+
+func TestResolveClampsLargeDistances(t *testing.T) {
+	c := fakeClient(t, kfake.SeedTopics(1, "t"))
+	if err := c.Kafka().ProduceSync(t.Context(), &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Admin().DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 1}}}); err != nil {
+		t.Fatal(err)
+	}
+	for _, kind := range []positionKind{atStart, atEnd} {
+		spans, err := c.Resolve(t.Context(), Range{From: Position{kind: kind, delta: math.MaxInt64}}, "t")
+		if err != nil || spans["t"][0].Start != 2 {
+			t.Errorf("got %v, %v; want the end, offset 2", spans, err)
+		}
 	}
 }

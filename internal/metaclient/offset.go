@@ -188,9 +188,9 @@ func (c *Client) Resolve(ctx context.Context, r Range, topics ...string) (map[st
 			var o int64
 			switch p.kind {
 			case atStart:
-				o = start.Offset + p.delta
+				o = start.Offset + min(p.delta, end.Offset)
 			case atEnd:
-				o = end.Offset + p.delta
+				o = end.Offset + min(p.delta, 0)
 			case atOffset:
 				return max(p.delta, start.Offset) // an offset beyond the end is allowed: the reader waits for it
 			case atTime:

@@ -2,6 +2,7 @@ package logreader
 
 import (
 	"context"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ func ParsePoint(s string, now time.Time) (Point, error) {
 		return Point{Offset: -1, Time: t}, err
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || n < 0 {
+	if err != nil || n < 0 || n == math.MaxInt64 { // callers compute the offset after it
 		return Point{}, cli.Usagef("%q is neither an offset nor a time: use 1200, @-10m or @2026-01-02T15:04:05Z", s)
 	}
 	return Point{Offset: n}, nil

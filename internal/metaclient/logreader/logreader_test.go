@@ -207,3 +207,11 @@ func TestTailNoticesAnotherCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestParsePointRefusesOffsetsOutOfRange(t *testing.T) {
+	for _, s := range []string{"-1", "9223372036854775807"} {
+		if p, err := ParsePoint(s, time.Now()); err == nil {
+			t.Errorf("%s is accepted as %+v", s, p)
+		}
+	}
+}
