@@ -103,6 +103,9 @@ func (s *Server) namedTopic(r *request, im *metadata.Image, q *kmsg.MetadataRequ
 	fail := func(e *kerr.Error) kmsg.MetadataResponseTopic {
 		t := kmsg.NewMetadataResponseTopic()
 		t.ErrorCode, t.Topic, t.TopicID, t.AuthorizedOperations = e.Code, q.Topic, id, operationsOmitted
+		if ops && e == kerr.UnknownTopicOrPartition {
+			t.AuthorizedOperations = r.access(s).operations(metadata.ACLTopic, *q.Topic)
+		}
 		return t
 	}
 	if r.version < metadataByID && (q.Topic == nil || !id.IsZero()) {

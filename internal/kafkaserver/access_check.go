@@ -190,6 +190,21 @@ func onCluster(op metadata.ACLOperation) check {
 	}
 }
 
+// onClusterFor is onCluster for responses in which Kafka also lists the items of the refused request.
+func onClusterFor(op metadata.ACLOperation, in items) check {
+	return func(x *access, req kmsg.Request) verdict {
+		err := x.refuse(op, metadata.ACLCluster, metadata.ClusterResource)
+		if err == nil {
+			return verdict{}
+		}
+		return verdict{none: true, amend: func(resp kmsg.Response) {
+			to := reflect.ValueOf(resp).Elem()
+			setError(to, err)
+			addRefused(to.FieldByName(in.to), in.key, reflect.ValueOf(req).Elem().FieldByName(in.from), err)
+		}}
+	}
+}
+
 // all combines checks. Only the last one may remove items.
 func all(checks ...check) check {
 	return func(x *access, req kmsg.Request) (v verdict) {

@@ -24,7 +24,7 @@ func init() {
 
 		// Records.
 		kmsg.ListOffsets:          each(describe, topic, topics),
-		kmsg.OffsetForLeaderEpoch: each(describe, topic, topics),
+		kmsg.OffsetForLeaderEpoch: on(checkOffsetForLeaderEpoch),
 		kmsg.DeleteRecords:        each(deletes, topic, topics),
 		kmsg.DescribeProducers:    each(read, topic, topics),
 		kmsg.InitProducerID:       on(checkInitProducerID),
@@ -67,8 +67,8 @@ func init() {
 		kmsg.DescribeCluster:              open,
 		kmsg.DescribeLogDirs:              onCluster(describe),
 		kmsg.DescribeQuorum:               onCluster(describe),
-		kmsg.ListPartitionReassignments:   onCluster(describe),
-		kmsg.AlterPartitionAssignments:    onCluster(alter),
+		kmsg.ListPartitionReassignments:   onClusterFor(describe, topics),
+		kmsg.AlterPartitionAssignments:    onClusterFor(alter, topics),
 		kmsg.ElectLeaders:                 onCluster(alter),
 		kmsg.UpdateFeatures:               onCluster(alter),
 		kmsg.UnregisterBroker:             onCluster(alter),
@@ -79,7 +79,7 @@ func init() {
 		kmsg.DeleteACLs:                   onCluster(alter),
 		kmsg.DescribeClientQuotas:         onCluster(describeConfigs),
 		kmsg.AlterClientQuotas:            onCluster(configure),
-		kmsg.DescribeUserSCRAMCredentials: onCluster(describe),
+		kmsg.DescribeUserSCRAMCredentials: onClusterFor(describe, items{"Users", "Results", "User"}),
 		kmsg.AlterUserSCRAMCredentials:    onCluster(alter),
 
 		// Chronik's own.

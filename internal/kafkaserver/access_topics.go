@@ -86,12 +86,31 @@ func checkCreateTopics(x *access, req *kmsg.CreateTopicsRequest) verdict {
 	return v
 }
 
+// checkOffsetForLeaderEpoch requires the permission for actions of the cluster, or to describe the topics.
+func checkOffsetForLeaderEpoch(x *access, req *kmsg.OffsetForLeaderEpochRequest) verdict {
+	if x.allows(metadata.OpClusterAction, metadata.ACLCluster, metadata.ClusterResource) {
+		return verdict{}
+	}
+	return each(metadata.OpDescribe, metadata.ACLTopic, items{"Topics", "Topics", "Topic"})(x, req)
+}
+
+// checkDeleteTopics requires the permission to delete the topics. A client that may only describe a topic learns if it does not exist.
 func checkDeleteTopics(x *access, req *kmsg.DeleteTopicsRequest) verdict {
 	in := items{"Topics", "Topics", "Topic"}
 	if req.Version < 6 {
 		in.from = "TopicNames"
 	}
-	return each(metadata.OpDelete, metadata.ACLTopic, in)(x, req)
+	return eachItem(in, func(x *access, t reflect.Value) error {
+		name := x.named(t, in.key)
+		if name == "" && req.Version >= 6 {
+			return nil // the handler reports the unknown ID
+		}
+		err := x.refuse(metadata.OpDelete, metadata.ACLTopic, name)
+		if err != nil && x.im.ClientTopic(name) == nil && !reservedName(name) && x.allows(metadata.OpDescribe, metadata.ACLTopic, name) {
+			return kerr.UnknownTopicOrPartition
+		}
+		return err
+	})(x, req)
 }
 
 // eachConfig checks an operation on the settings of topics, groups and brokers. Those of brokers belong to the cluster.

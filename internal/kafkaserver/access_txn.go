@@ -29,48 +29,15 @@ func checkInitProducerID(x *access, req *kmsg.InitProducerIDRequest) verdict {
 }
 
 // checkAddPartitionsToTxn requires the permission to write with the transactional ID and to all topics. If one topic is refused, no partition is
-// added to the transaction.
+// added to the transaction. Versions from 4 on are for brokers, and require the permission for actions of the cluster instead.
 func checkAddPartitionsToTxn(x *access, req *kmsg.AddPartitionsToTxnRequest) verdict {
-	if req.Version < 4 {
-		t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID}
-		for _, topic := range req.Topics {
-			t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic.Topic, Partitions: topic.Partitions})
-		}
-		refused := x.refuseTransaction(&t)
-		if refused == nil {
-			return verdict{}
-		}
-		return verdict{none: true, amend: func(r kmsg.Response) {
-			resp := r.(*kmsg.AddPartitionsToTxnResponse)
-			for _, topic := range refused.Topics {
-				out := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
-				for _, p := range topic.Partitions {
-					out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: p.Partition, ErrorCode: p.ErrorCode})
-				}
-				resp.Topics = append(resp.Topics, out)
-			}
-		}}
+	if req.Version >= 4 {
+		return onCluster(metadata.OpClusterAction)(x, req)
 	}
-	var refused []kmsg.AddPartitionsToTxnResponseTransaction
-	req.Transactions = slices.DeleteFunc(req.Transactions, func(t kmsg.AddPartitionsToTxnRequestTransaction) bool {
-		r := x.refuseTransaction(&t)
-		if r != nil {
-			refused = append(refused, *r)
-		}
-		return r != nil
-	})
-	return verdict{amend: func(r kmsg.Response) {
-		resp := r.(*kmsg.AddPartitionsToTxnResponse)
-		resp.Transactions = append(resp.Transactions, refused...)
-	}}
-}
-
-// refuseTransaction returns the result for a transaction to which the client may not add the partitions, or nil.
-func (x *access) refuseTransaction(t *kmsg.AddPartitionsToTxnRequestTransaction) *kmsg.AddPartitionsToTxnResponseTransaction {
-	whole := x.refuse(metadata.OpWrite, metadata.ACLTransactionalID, t.TransactionalID)
+	whole := x.refuse(metadata.OpWrite, metadata.ACLTransactionalID, req.TransactionalID)
 	refused := whole != nil
-	resp := &kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
-	for _, topic := range t.Topics {
+	var topics []kmsg.AddPartitionsToTxnResponseTopic
+	for _, topic := range req.Topics {
 		err := whole
 		if err == nil {
 			err = x.refuse(metadata.OpWrite, metadata.ACLTopic, topic.Topic)
@@ -80,16 +47,16 @@ func (x *access) refuseTransaction(t *kmsg.AddPartitionsToTxnRequestTransaction)
 		} else {
 			refused = true
 		}
-		out := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
+		out := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 		for _, n := range topic.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: n, ErrorCode: errorCode(err)})
+			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: n, ErrorCode: errorCode(err)})
 		}
-		resp.Topics = append(resp.Topics, out)
+		topics = append(topics, out)
 	}
 	if !refused {
-		return nil
+		return verdict{}
 	}
-	return resp
+	return verdict{none: true, amend: func(r kmsg.Response) { r.(*kmsg.AddPartitionsToTxnResponse).Topics = topics }}
 }
 
 // checkWriteTxnMarkers requires the permission for actions of the cluster, or to alter it.
