@@ -34,7 +34,7 @@ func (c *Cluster) Join() (s *Server, ready <-chan error) {
 func (c *Cluster) Prepare() *Server {
 	c.t.Helper()
 	id := len(c.Nodes) + 1
-	s := &Server{t: c.t, o: c.o, Kafka: freeAddress(c.t), WAL: freeAddress(c.t), Raft: freeAddress(c.t), HTTP: freeAddress(c.t),
+	s := &Server{t: c.t, o: c.o, Kafka: FreeAddress(c.t), WAL: FreeAddress(c.t), Raft: FreeAddress(c.t), HTTP: FreeAddress(c.t),
 		Dir: filepath.Join(c.o.Dir, fmt.Sprintf("node%d", id))}
 	s.o.Dir = s.Dir
 	s.o.Config = fmt.Sprintf("node_id = %d\n%s%s", id, c.o.Config, c.peers)
@@ -65,7 +65,7 @@ func StartCluster(t testing.TB, n int, o Options) *Cluster {
 	}
 	var peers strings.Builder
 	c := &Cluster{t: t, o: o}
-	free := func() string { return freeAddress(t) }
+	free := func() string { return FreeAddress(t) }
 	advertise := make([]string, n)
 	for i := range n {
 		s := &Server{t: t, Kafka: free(), WAL: free(), Raft: free(), HTTP: free(), Dir: filepath.Join(o.Dir, fmt.Sprintf("node%d", i+1))}

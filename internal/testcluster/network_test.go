@@ -37,7 +37,7 @@ func proxiedEcho(t *testing.T) *Network {
 		}
 	}()
 	n := newNetwork(func() []int { return []int{0, os.Getpid()} })
-	n.add(t, [2]string{freeAddress(t), freeAddress(t)}, [2]string{l.Addr().String(), l.Addr().String()})
+	n.add(t, [2]string{FreeAddress(t), FreeAddress(t)}, [2]string{l.Addr().String(), l.Addr().String()})
 	n.up(t, 0)
 	t.Cleanup(n.Close)
 	return n

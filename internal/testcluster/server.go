@@ -129,7 +129,7 @@ func Start(t testing.TB, o Options) *Server {
 	for _, address := range []*string{&s.Kafka, &s.WAL, &s.Raft, &s.HTTP} {
 		*address = "127.0.0.1:0"
 		if !o.KernelPorts {
-			*address = freeAddress(t)
+			*address = FreeAddress(t)
 		}
 	}
 	t.Cleanup(func() {
@@ -153,8 +153,8 @@ var lastPort atomic.Int64
 
 func init() { lastPort.Store(rand.Int64N(portCount)) }
 
-// freeAddress returns an address with a free port that no other server of this process has.
-func freeAddress(t testing.TB) string {
+// FreeAddress returns an address with a free port that no other server of this process has.
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for range portCount {
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPort+lastPort.Add(1)%portCount))
