@@ -1,8 +1,10 @@
 package kafkaserver
 
 import (
+	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -377,4 +379,23 @@ func TestClusterSecurity(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantCode(t, "disabled", produce(), nil)
+}
+
+// The log names the API of every denied request, also of Chronik's own.
+func TestDenialsNameTheAPI(t *testing.T) {
+	for _, a := range apis {
+		if a == nil {
+			continue
+		}
+		for _, audit := range []bool{false, true} {
+			var log strings.Builder
+			s := &Server{log: slog.New(slog.NewTextHandler(&log, nil))}
+			s.now.Store(time.Now().UnixNano())
+			x := access{s: s, authorizer: &authz.Authorizer{Audit: audit}, im: metadata.Empty(), key: int16(a.key)}
+			_ = x.refuse(metadata.OpAlter, metadata.ACLCluster, metadata.ClusterResource)
+			if line := log.String(); !strings.Contains(line, "api=") || strings.Contains(line, "api=Unknown") {
+				t.Errorf("key %d: %q", a.key, line)
+			}
+		}
+	}
 }
