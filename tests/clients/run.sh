@@ -123,6 +123,12 @@ jars() {
   dependencies "$libs" org.apache.kafka:{kafka_2.13,kafka-tools,kafka-clients}:"$kafka" org.apache.logging.log4j:{log4j-core,log4j-slf4j-impl,log4j-1.2-api}:2.24.3
 }
 
+node_modules() {
+  js=$work/node-$kafkajs
+  command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq npm; } >/dev/null
+  [ -d "$js/node_modules/kafkajs" ] || npm install --silent --no-audit --no-fund --prefix "$js" "kafkajs@$kafkajs" >/dev/null
+}
+
 suite_java() {
   jars
   local run=(java -Dlog4j2.configurationFile="$libs/log4j2.properties" -cp "$libs/*") old=$work/libs-$old_kafka
@@ -137,12 +143,11 @@ suite_java() {
 
 # Transactional producers that are not Go's. Each is a program, which transactions_test.go runs.
 suite_transactions() {
-  local old=$work/libs-$v1_kafka js=$work/node-$kafkajs java='java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC' name # which start quickly
+  local old=$work/libs-$v1_kafka java='java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC' name # which start quickly
   jars
   dependencies "$old" org.apache.kafka:kafka-clients:"$v1_kafka" org.slf4j:slf4j-nop:1.7.36
   environment newest
-  command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq npm; } >/dev/null
-  [ -d "$js/node_modules/kafkajs" ] || npm install --silent --no-audit --no-fund --prefix "$js" "kafkajs@$kafkajs" >/dev/null
+  node_modules
   for name in "$kafka" "$v1_kafka"; do
     mkdir -p "$work/copier-$name"
     javac -d "$work/copier-$name" -cp "$work/libs-$name/*" java/Copier.java
@@ -175,7 +180,8 @@ suite_sasl() {
   command -v kcat >/dev/null || { apt-get update -qq && apt-get install -y -qq kcat; } >/dev/null
   jars
   environment newest
-  CHRONIK_LIBS=$libs CHRONIK_PYTHON=$work/python-newest/bin/python ./sasl.sh
+  node_modules
+  NODE_PATH=$js/node_modules CHRONIK_LIBS=$libs CHRONIK_PYTHON=$work/python-newest/bin/python ./sasl.sh
 }
 
 suite_apps() {

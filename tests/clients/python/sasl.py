@@ -1,8 +1,10 @@
-"""Prints the records of a topic, which has the name of the mechanism, with each client for Python. They must see the same ones.
+"""Prints the ten records of a topic, which has the name of the mechanism, with each client for Python. They must see the same ones.
 
-Arguments: address, mechanism, user, password, file with the certificate authority.
+Arguments: address, mechanism, user, password, file with the certificate authority. With the mechanism mTLS, the files with the client's
+certificate and key take the place of user and password.
 """
 
+import itertools
 import sys
 
 import confluent_kafka
@@ -10,12 +12,18 @@ import kafka
 
 address, mechanism, user, password, authority = sys.argv[1:]
 
-consumer = kafka.KafkaConsumer(mechanism, bootstrap_servers=address, security_protocol="SASL_SSL", ssl_cafile=authority, sasl_mechanism=mechanism,
-                               sasl_plain_username=user, sasl_plain_password=password, auto_offset_reset="earliest", consumer_timeout_ms=2000)
-first = [r.value.decode() for r in consumer]
+if mechanism == "mTLS":
+    login = dict(security_protocol="SSL", ssl_certfile=user, ssl_keyfile=password)
+    other_login = {"security.protocol": "ssl", "ssl.certificate.location": user, "ssl.key.location": password}
+else:
+    login = dict(security_protocol="SASL_SSL", sasl_mechanism=mechanism, sasl_plain_username=user, sasl_plain_password=password)
+    other_login = {"security.protocol": "sasl_ssl", "sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": password}
 
-other = confluent_kafka.Consumer({"bootstrap.servers": address, "security.protocol": "sasl_ssl", "ssl.ca.location": authority, "sasl.mechanism": mechanism,
-                                  "sasl.username": user, "sasl.password": password, "group.id": mechanism, "auto.offset.reset": "earliest"})
+consumer = kafka.KafkaConsumer(mechanism, bootstrap_servers=address, ssl_cafile=authority, auto_offset_reset="earliest", consumer_timeout_ms=60000, **login)
+first = [r.value.decode() for r in itertools.islice(consumer, 10)]
+consumer.close()
+
+other = confluent_kafka.Consumer({"bootstrap.servers": address, "ssl.ca.location": authority, "group.id": mechanism, "auto.offset.reset": "earliest", **other_login})
 other.subscribe([mechanism])
 second = []
 while len(second) < len(first):
