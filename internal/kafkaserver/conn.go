@@ -32,6 +32,12 @@ type conn struct {
 	listener string
 	// number is higher than that of all earlier connections.
 	number uint64
+	// began is when the connection was accepted, on the server's coarse clock.
+	began int64
+	// pending is set while the connection is in Server.pending.
+	pending bool
+	// spoke is set once the server has read data from a pending connection.
+	spoke atomic.Bool
 	// user is the principal that the connection got otherwise than by a certificate, such as User:anna; "" if there is none. It does not
 	// change once requests are served.
 	user  string
@@ -78,16 +84,17 @@ type conn struct {
 type software struct{ name, version string }
 
 func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
-	t, err := newTransport(nc, l.TLS, s.principalOf)
+	c := &conn{s: s, host: host, listener: l.Name, number: s.accepted.Add(1), began: s.now.Load(), gone: make(chan struct{})}
+	t, err := newTransport(nc, l.TLS, c)
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{s: s, nc: t, host: host, listener: l.Name, number: s.accepted.Add(1), gone: make(chan struct{})}
+	c.nc = t
 	if l.Name == AdminListener {
 		c.user = metadata.AdminSocket
 	}
 	if l.SASL {
-		c.login = &login{began: s.now.Load()}
+		c.login = &login{}
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.out.init(t, c.end)
@@ -179,6 +186,9 @@ func (c *conn) close() {
 
 // readable is the callback of transport.serve. It returns true to end the connection.
 func (c *conn) readable() (over bool) {
+	if c.pending && c.login == nil { // the TLS handshake is complete
+		c.established()
+	}
 	for {
 		if c.throttledUntil.Load() != 0 {
 			c.awaitQuota()
@@ -208,6 +218,9 @@ func (c *conn) readable() (over bool) {
 		c.s.stats.bytesIn.Add(int64(n))
 		c.lastActive.Store(c.s.now.Load())
 		c.peeked.Store(false)
+		if c.pending {
+			c.spoke.Store(true)
+		}
 		if c.headerLimited {
 			c.headerLimited = false
 			_ = c.nc.SetReadDeadline(time.Time{}) // must precede the check of ctx: see end

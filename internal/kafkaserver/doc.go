@@ -22,7 +22,8 @@
 //
 // Files: server.go (listeners, limits, Shutdown), not_ready.go (clients that connect before the node serves), conn.go (the reader), slot.go
 // (ordered responses, the writer), janitor.go (timeouts), evict.go (idle connections at the limit), frame.go and walk.go with schema.go and
-// schema_parse.go (input checks), login.go (authentication with SASL), access.go (what a client may do), access_table.go (what
+// schema_parse.go (input checks), login.go (authentication with SASL), pending.go (connections that have not authenticated),
+// access.go (what a client may do), access_table.go (what
 // each API requires) with the other access_*.go, dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go, metadata_topic.go (the metadata log as a
 // topic), topics.go (lookups), transport.go and hangup.go (what depends on the kind of a connection), admin_call.go and forward*.go (requests to the controller),

@@ -50,7 +50,7 @@ func (s *Server) connections(list []*conn) []*conn {
 
 // inspect checks one connection for the janitor.
 func (c *conn) inspect(now int64) {
-	if c.login.pending() && now-c.login.began > int64(loginTimeout) {
+	if c.login.pending() && now-c.began > int64(loginTimeout) {
 		c.end(errNoLogin)
 		return
 	}

@@ -16,10 +16,9 @@ import (
 
 // Bounds for clients that have not authenticated.
 const (
-	loginFrameBytes  = parkedBytes - 4 // an incomplete frame takes no more than a minimal buffer; see park
-	tokenFrameBytes  = 16<<10 - 4      // the same if tokens are accepted, which list what their users may do
-	loginTimeout     = 10 * time.Second
-	maxLoginsPerHost = 1000 // connections of one address that have not authenticated
+	loginFrameBytes = parkedBytes - 4 // an incomplete frame takes no more than a minimal buffer; see park
+	tokenFrameBytes = 16<<10 - 4      // the same if tokens are accepted, which list what their users may do
+	loginTimeout    = 10 * time.Second
 )
 
 // Errors that close the connection of a client that does not authenticate.
@@ -34,13 +33,11 @@ var (
 
 // login is the authentication of a connection to a listener with SASL. The connection's goroutine owns it.
 type login struct {
-	began    int64           // on the server's coarse clock
 	exchange *authn.Exchange // in progress
 	// raw is set while frames contain only messages of the mechanism: after version 0 of SaslHandshake.
 	raw     bool
 	ends    int64                       // when the session ends, on the same clock; 0: never
 	current atomic.Pointer[authn.Login] // nil until the client has authenticated. The janitor reads it
-	counted bool                        // in Server.logins; guarded by Server.mu
 }
 
 // pending reports whether the connection still has to authenticate.
@@ -125,9 +122,7 @@ func (c *conn) loggedIn(done *authn.Login) error {
 	if !done.Valid(c.s.image()) { // changed meanwhile; later changes are noticed by endOldLogins
 		return errUserChanged
 	}
-	c.s.mu.Lock()
-	defer c.s.mu.Unlock()
-	c.s.forgetLogin(c)
+	c.established()
 	return nil
 }
 
@@ -146,25 +141,6 @@ func (c *conn) serveRawLogin(frame []byte) error {
 	buf.b = finishFrame(append(append(buf.b, 0, 0, 0, 0), answer...))
 	c.respond(n, buf)
 	return nil
-}
-
-// countLogin counts a new connection that has to authenticate. The caller holds mu.
-func (s *Server) countLogin(c *conn) {
-	if c.login != nil {
-		s.logins[c.host]++
-		c.login.counted = true
-	}
-}
-
-// forgetLogin ends the count of a connection by countLogin. The caller holds mu.
-func (s *Server) forgetLogin(c *conn) {
-	if c.login == nil || !c.login.counted {
-		return
-	}
-	c.login.counted = false
-	if s.logins[c.host]--; s.logins[c.host] == 0 {
-		delete(s.logins, c.host)
-	}
 }
 
 // endOldLogins closes the connections of users that were deleted or have a new password since the image before, and those of anonymous
@@ -193,7 +169,7 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 
 // loginFailed reports whether a connection ended because its client did not authenticate, which the log says.
 func loginFailed(err error) bool {
-	for _, e := range []error{errNoLogin, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
+	for _, e := range []error{errNoLogin, errDisplaced, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -129,7 +129,7 @@ func TestRefusedLogin(t *testing.T) {
 	}
 	for counted := 1; counted > 0; time.Sleep(time.Millisecond) { // connections that have ended do not count
 		s.mu.Lock()
-		counted = len(s.logins)
+		counted = len(s.pending.byHost)
 		s.mu.Unlock()
 	}
 }
@@ -283,7 +283,7 @@ func TestLoginTimeout(t *testing.T) {
 	c := dialTo(t, s.listenSASL(t, nil), nil)
 	c.introduce("kgo")
 	for _, conn := range s.connections(nil) {
-		conn.inspect(conn.login.began + int64(loginTimeout) + 1)
+		conn.inspect(conn.began + int64(loginTimeout) + 1)
 	}
 	c.closed(5 * time.Second)
 }

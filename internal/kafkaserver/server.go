@@ -129,7 +129,7 @@ type Server struct {
 	mu       sync.Mutex // guards the rest
 	conns    map[*conn]struct{}
 	perIP    map[string]int
-	logins   map[string]int // connections that have not authenticated yet, by address
+	pending  pendingConns
 	serving  []Listener
 	closed   bool
 	full     bool           // the refusal of connections has been logged
@@ -161,7 +161,7 @@ func New(d Deps, l Limits) (*Server, error) {
 		given:       d.Config.StaticKafka(),
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes),
-		sessions:    newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}, logins: map[string]int{}}
+		sessions:    newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.authn, s.limiter = authn.New(s.image, acceptedTokens(s.given)), quota.New()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))
@@ -229,7 +229,7 @@ func (s *Server) accept(l *Listener) error {
 	}
 }
 
-// start runs a new connection in its own goroutine, or closes it if a connection limit is reached and no connection is idle. The limit for
+// start runs a new connection in its own goroutine, or closes it if a connection limit is reached and no other can be closed. The limit for
 // all connections does not keep administrators from using the admin socket.
 func (s *Server) start(l *Listener, nc net.Conn) {
 	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
@@ -238,10 +238,12 @@ func (s *Server) start(l *Listener, nc net.Conn) {
 	}
 	s.admission.Lock()
 	defer s.admission.Unlock()
+	authenticates := l.SASL || l.TLS != nil
+	s.displacePending(host, authenticates)
 	s.makeRoom(host)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.isFull() && l.Name != AdminListener || s.perIP[host] >= s.limits.MaxPerIP || l.SASL && s.logins[host] >= maxLoginsPerHost {
+	if s.closed || s.isFull() && l.Name != AdminListener || s.perIP[host] >= s.limits.MaxPerIP || authenticates && s.pending.full(host) {
 		s.stats.refused.Add(1)
 		_ = nc.Close() // a failed close needs no handling
 		return
@@ -265,7 +267,9 @@ func (s *Server) start(l *Listener, nc net.Conn) {
 	s.stats.accepted.Add(1)
 	s.conns[c] = struct{}{}
 	s.perIP[host]++
-	s.countLogin(c)
+	if authenticates {
+		s.pending.add(c)
+	}
 	s.wg.Add(1)
 	go func() {
 		defer s.wg.Done()
@@ -296,7 +300,7 @@ func (s *Server) gone(c *conn, err error) {
 	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
 		delete(s.perIP, c.host)
 	}
-	s.forgetLogin(c)
+	s.pending.remove(c)
 	s.isFull()
 	s.mu.Unlock()
 	close(c.gone)

@@ -3,7 +3,6 @@ package kafkaserver
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"net"
 	"syscall"
@@ -38,11 +37,10 @@ type transport interface {
 	Close() error
 }
 
-// newTransport returns the transport for an accepted connection, which is encrypted if config is not nil. identify returns the principal of a
-// client's certificate.
-func newTransport(nc net.Conn, config *tls.Config, identify func(*x509.Certificate) (string, error)) (transport, error) {
+// newTransport returns the transport for an accepted connection, which is encrypted if config is not nil.
+func newTransport(nc net.Conn, config *tls.Config, owner *conn) (transport, error) {
 	if config != nil {
-		return newEncrypted(nc, config, identify)
+		return newEncrypted(nc, config, owner)
 	}
 	return newTCP(nc)
 }

@@ -29,7 +29,7 @@ var errTooManyRecords = errors.New("client requests TLS messages and does not re
 type encrypted struct {
 	*tcp
 	tls       *tls.Conn
-	identify  func(*x509.Certificate) (string, error)
+	owner     *conn
 	principal string                           // by the client's certificate; "" if it has none; written before the first request
 	client    atomic.Pointer[x509.Certificate] // nil before the handshake, and if it has none
 	shaking   bool                             // during the handshake, tls.Conn reads and writes the socket directly
@@ -42,12 +42,12 @@ type encrypted struct {
 }
 
 // newEncrypted returns the transport for an accepted connection. The handshake follows in serve, on the goroutine of the connection.
-func newEncrypted(nc net.Conn, config *tls.Config, identify func(*x509.Certificate) (string, error)) (*encrypted, error) {
+func newEncrypted(nc net.Conn, config *tls.Config, owner *conn) (*encrypted, error) {
 	plain, err := newTCP(nc)
 	if err != nil {
 		return nil, err
 	}
-	t := &encrypted{tcp: plain, identify: identify}
+	t := &encrypted{tcp: plain, owner: owner}
 	t.tls = tls.Server(&recordLayer{nc, t}, config)
 	return t, nc.SetDeadline(time.Now().Add(handshakeTimeout)) // before anybody can end the connection, which sets deadlines too
 }
@@ -63,6 +63,7 @@ func (r *recordLayer) SetWriteDeadline(time.Time) error { return nil }
 
 func (r *recordLayer) Read(b []byte) (int, error) {
 	if r.t.shaking {
+		defer r.t.owner.spoke.Store(true)
 		return r.Conn.Read(b)
 	}
 	n, err := r.t.tcp.read(b)
@@ -101,7 +102,7 @@ func (t *encrypted) serve(readable func() bool) error {
 		}
 		if chain := t.tls.ConnectionState().PeerCertificates; len(chain) > 0 {
 			t.client.Store(chain[0])
-			if t.principal, err = t.identify(chain[0]); err != nil {
+			if t.principal, err = t.owner.s.principalOf(chain[0]); err != nil {
 				return &handshakeError{err}
 			}
 		}
@@ -207,6 +208,9 @@ func (t *encrypted) explainTLS(err error) {
 func (t *encrypted) lingerUnread() {
 	nc, ok := t.Conn.(interface{ CloseWrite() error })
 	if !ok || nc.CloseWrite() != nil || t.SetReadDeadline(time.Now().Add(refusalLinger)) != nil {
+		return
+	}
+	if t.owner.ctx.Err() != nil { // must follow the change of the deadline: see conn.end
 		return
 	}
 	_, _ = io.CopyN(io.Discard, t.Conn, encryptAtOnce) // until the client closes its side
