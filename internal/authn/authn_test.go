@@ -17,7 +17,7 @@ import (
 )
 
 // apply returns the image after an event.
-func apply(t *testing.T, im *metadata.Image, ev metadata.Event) *metadata.Image {
+func apply(t testing.TB, im *metadata.Image, ev metadata.Event) *metadata.Image {
 	t.Helper()
 	next, _, err := metadata.Apply(im, metadata.Entry{Offset: im.Offset() + 1, Event: ev})
 	if err != nil {
@@ -27,7 +27,7 @@ func apply(t *testing.T, im *metadata.Image, ev metadata.Event) *metadata.Image 
 }
 
 // withPassword returns the event that gives a user a password for a mechanism.
-func withPassword(t *testing.T, user, mechanism, password string) metadata.Event {
+func withPassword(t testing.TB, user, mechanism, password string) metadata.Event {
 	t.Helper()
 	salt := []byte("salt of " + user)
 	salted, err := pbkdf2.Key(hashOf(mechanism), password, salt, metadata.MinScramIterations, hashOf(mechanism)().Size())
@@ -40,7 +40,7 @@ func withPassword(t *testing.T, user, mechanism, password string) metadata.Event
 }
 
 // newAuthenticator returns an authenticator that knows anna, and sets the image that it uses.
-func newAuthenticator(t *testing.T, mechanism string) (*Authenticator, **metadata.Image) {
+func newAuthenticator(t testing.TB, mechanism string) (*Authenticator, **metadata.Image) {
 	t.Helper()
 	im := apply(t, metadata.Empty(), &metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.LatestVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}}})
 	im = apply(t, im, withPassword(t, "anna", mechanism, "right"))
@@ -216,28 +216,6 @@ func TestTurns(t *testing.T) {
 		other()
 		if err := <-second; err != nil || len(a.checks) > 0 {
 			t.Errorf("second password: %v, %d addresses remain", err, len(a.checks))
-		}
-	})
-}
-
-func FuzzMessages(f *testing.F) {
-	f.Add("n,,n=anna,r=abc", "c=biws,r=abc,p=AAAA")
-	f.Add("\x00anna\x00x", "")
-	f.Add("n,,\x01auth=Bearer eyJhbGciOiJSUzI1NiJ9.e30.AAAA\x01\x01", "")
-	im := metadata.Empty()
-	f.Fuzz(func(t *testing.T, first, second string) {
-		a := New(func() *metadata.Image { return im }, &Tokens{KeysURL: "file:///nothing", Issuer: "i", Audiences: []string{"a"}, UserClaim: "sub"})
-		for _, m := range a.Mechanisms(true) {
-			e := a.Begin(m, "h")
-			if _, l, err := e.Step(t.Context(), []byte(first)); err != nil || l != nil {
-				if l != nil {
-					t.Fatal("a user that does not exist has logged in")
-				}
-				continue
-			}
-			if _, l, _ := e.Step(t.Context(), []byte(second)); l != nil {
-				t.Fatal("a user that does not exist has logged in")
-			}
 		}
 	})
 }

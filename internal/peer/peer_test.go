@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"log/slog"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/allocs"
 	"github.com/chronik-io/chronik/internal/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -575,7 +577,16 @@ func FuzzReadGreeting(f *testing.F) {
 	_ = writeGreeting(&b, &greeting{Hello: helloOf(1, 1), Want: 2, Class: ClassControl, Refusal: &Refusal{Code: RefusedDisk}})
 	f.Add(b.Bytes())
 	f.Add([]byte(handshakeMagic))
-	f.Fuzz(func(_ *testing.T, in []byte) { _, _ = readGreeting(bytes.NewReader(in)) })
+	f.Fuzz(func(t *testing.T, in []byte) {
+		read := func() { _, _ = readGreeting(bytes.NewReader(in)) }
+		allocs.AtMost(t, 2*maxHandshake+256*len(in), read)
+		if len(in) > handshakeHeader { // again with the right length and checksum, so that the body is decoded
+			in = bytes.Clone(in)
+			binary.BigEndian.PutUint32(in[6:], uint32(len(in)-handshakeHeader))
+			binary.BigEndian.PutUint32(in[10:], crc32.Checksum(in[handshakeHeader:], castagnoli))
+			allocs.AtMost(t, 2*maxHandshake+256*len(in), read)
+		}
+	})
 }
 
 // An acceptor does not see that the dialer refuses it. So a refusal by the other side must be kept, and logged only once.
