@@ -76,6 +76,10 @@ type seekRow struct {
 func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *seekOptions, name string, some selection) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
+	// A new Kafka cluster has no coordinators until some time after the first request for one.
+	if err := metaclient.Retry(ctx, func() error { return c.Admin().FindGroupCoordinators(ctx, name).Error() }); err != nil {
+		return metaclient.Explain("find the coordinator of group "+name, err)
+	}
 	found, err := c.Groups(ctx, app.Now(), name)
 	if err != nil {
 		return err

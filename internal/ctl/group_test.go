@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
@@ -246,5 +248,22 @@ func TestSelection(t *testing.T) {
 		if got := fmt.Sprint(map[string][]int32(s)); err == nil && got != want || (err != nil) != (want == "") {
 			t.Errorf("%s: %s, %v; want %q", args, got, err, want)
 		}
+	}
+}
+
+func TestGroupSeekWaitsForTheCoordinator(t *testing.T) {
+	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	refusals := 4
+	cl.ControlKey(int16(kmsg.FindCoordinator), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		if refusals--; refusals < 0 {
+			return nil, nil, false
+		}
+		resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+		resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: "fresh", ErrorCode: kerr.CoordinatorNotAvailable.Code}}
+		return resp, nil, true
+	})
+	if r := sh.run(t, strings.Fields("group seek fresh orders --to end --yes --timeout 60s")...); r.code != 0 {
+		t.Errorf("%+v", r)
 	}
 }
