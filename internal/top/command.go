@@ -129,8 +129,9 @@ func feed(ctx context.Context, app *cli.App, o *options) (inputs <-chan Input, t
 		if err != nil {
 			return nil, "", nil, cli.Failf("record: %v", err)
 		}
-		inputs = recordTo(f, target, ch, func(err error) { app.Verbosef("%v", err) })
-		return inputs, target, func() error { return errors.Join(<-done, f.Close()) }, nil
+		var failed error // set before inputs is closed
+		inputs = recordTo(f, target, ch, func(err error) { failed = err })
+		return inputs, target, func() error { return errors.Join(<-done, failed, f.Close()) }, nil
 	}
 	return inputs, target, func() error { return <-done }, nil
 }
