@@ -33,7 +33,7 @@ func (w *world) keepAlive(id string, v2 bool, live func(*client)) {
 	w.mu.Lock()
 	if w.ledger.instances == nil {
 		w.ledger.instances, w.ledger.inits = map[string]int{}, map[string]time.Time{}
-		w.ledger.holder, w.ledger.commits, w.ledger.unsure = map[string]int{}, map[string]int{}, map[string]bool{}
+		w.ledger.holder, w.ledger.commits, w.ledger.unsure = map[string]holder{}, map[string]int{}, map[string]bool{}
 	}
 	w.mu.Unlock()
 	rng := rand.New(rand.NewPCG(w.rng.Uint64(), 0))

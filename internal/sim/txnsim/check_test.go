@@ -3,6 +3,8 @@ package txnsim
 import (
 	"fmt"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/txn"
 )
 
 // record is a record that a client has written to a topic.
@@ -43,7 +45,7 @@ type ledger struct {
 	records   []*record
 	instances map[string]int       // the newest one by transactional id
 	inits     map[string]time.Time // when the newest one got its producer
-	holder    map[string]int       // the instance that got it
+	holder    map[string]holder    // the instance that got it
 	unsure    map[string]bool      // requests may arrive late, or an older instance is still working
 	commits   map[string]int       // since the faults have ended
 	txns      []*transaction
@@ -97,19 +99,28 @@ func (w *world) ended(c *client, commit bool) {
 	}
 }
 
+// holder is the instance that has a transactional id, and what it got from InitProducerId.
+type holder struct {
+	instance int
+	producer txn.Producer
+}
+
 // took records that an instance has the transactional id. All others are fenced from then on.
 func (w *world) took(c *client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.ledger.inits[c.id], w.ledger.holder[c.id] = time.Now(), c.instance
+	if h := w.ledger.holder[c.id].producer; h.ID == c.producer.ID && h.Epoch > c.producer.Epoch {
+		return // the response to a later request has overtaken this one
+	}
+	w.ledger.inits[c.id], w.ledger.holder[c.id] = time.Now(), holder{c.instance, c.producer}
 }
 
 // accepted checks that a request that began at some time may succeed: no other instance had taken over before (T6).
 func (w *world) accepted(c *client, what string, began time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ledger.holder[c.id] != c.instance && began.After(w.ledger.inits[c.id]) {
-		w.fail("%s#%d is fenced by #%d, but %s was accepted", c.id, c.instance, w.ledger.holder[c.id], what)
+	if w.ledger.holder[c.id].instance != c.instance && began.After(w.ledger.inits[c.id]) {
+		w.fail("%s#%d is fenced by #%d, but %s was accepted", c.id, c.instance, w.ledger.holder[c.id].instance, what)
 	}
 }
 
