@@ -38,7 +38,7 @@ def measure(a, cluster):
     ctl("topic", "create", "other", "-p", "1", "-r", "1")
     ctl("topic", "create", "keyed", "-p", "1", "-r", "1", "-c", f"segment.bytes={SEGMENT}")
     p99(20)  # warms the JVM
-    loaded = bench("--topic", "keyed", "--async", "--keyed", "--keys", str(a.keys), "--messages", str(a.records))
+    loaded = bench("--topic", "keyed", "--async", "--keyed", "--keys", str(a.keys), "--messages", str(a.records), "--duration", "30m")
     print(f"{cluster.name}: loaded, {loaded['result']['recordsPerSecond']:,.0f}/s", file=sys.stderr)
     os.sync()
     before, most, latency = resident(cluster), 0, p99(20)
