@@ -50,6 +50,7 @@ type collector struct {
 
 	groups    groupFold
 	latencies latencyFold
+	past      []Activity // oldest first
 
 	cluster string // whose log the events are of
 	logs    int    // how many logs were read
@@ -123,6 +124,7 @@ func (c *collector) take(in Input) {
 		}
 	}
 	c.measureBehind()
+	c.keepActivity()
 }
 
 // measureBehind compares the received part of the log with what the quorum has committed: otherwise a stalled tail looks like an idle log.
@@ -303,9 +305,7 @@ func (c *collector) snapshot() *Snapshot {
 	s := &Snapshot{At: c.now, Target: c.target, Replay: c.replay, Status: c.status, StatusAt: c.statusAt, TopicsAt: c.topicsAt, Cluster: c.clusterErr, Offsets: c.offsetsErr, Log: c.logErr, NoLog: c.noLog,
 		Rate: c.rate, Peak: c.peak, Series: c.series, Events: c.events[:len(c.events):len(c.events)], Dropped: c.dropped, HashOffset: c.hashed,
 		Behind: c.behind, BehindSince: c.behindSince, Partitions: c.partitions, Lagging: c.lagging, Topics: c.listed, Unread: c.unread, samples: c.samples, logs: c.logs}
-	s.Groups, s.GroupsAt, s.GroupsErr, s.Retention = c.groups.rates, c.groups.at, c.groups.err, c.groups.retention
-	s.Transactions, s.TxnsAt, s.TxnsErr = c.groups.txns, c.groups.txnsAt, c.groups.txnsErr
-	s.Latencies, s.LatenciesAt = c.latencies.rates, c.latencies.at
+	s.Activity, s.past = c.activity(), c.past
 	if len(c.since) > 0 {
 		s.Span = c.offsetsAt.Sub(c.since[0])
 	}

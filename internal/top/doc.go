@@ -16,7 +16,8 @@
 // all state and emits snapshots. Bubbletea's goroutine owns the model.
 //
 // Files: input.go (the inputs), live.go and live_groups.go (read a cluster), replay.go (recordings), collector.go (from inputs to snapshots),
-// groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, snapshot.go, past.go (the cluster as of an event), model.go, list.go (tables with a selected row),
+// groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, snapshot.go, past.go (the cluster as of an event),
+// activity.go (groups and latencies as of a time), model.go, list.go (tables with a selected row),
 // topics.go (rows of topics and partitions), trail.go (from screen to screen), keys.go, filter.go, theme.go, layout.go, view.go, a view_*.go
 // for each screen, once.go, command.go.
 package top

@@ -61,7 +61,7 @@ func init() {
 		{[]string{"end", "G"}, "", "", do(func(m *model) { m.follow = true; m.toNewest() }), screenMetadata},
 		{[]string{"enter"}, "enter", "show the cluster as of the selected event", do(func(m *model) {
 			if e := m.selected(); e != nil {
-				m.follow, m.asOf, m.screen = false, e.Offset, screenOverview
+				m.follow, m.asOf, m.asOfTime, m.screen = false, e.Offset, time.Time{}, screenOverview
 			}
 		}), screenMetadata},
 		{[]string{"d"}, "d", "show or hide what the event changed", do(func(m *model) { m.diff = !m.diff }), screenMetadata},
@@ -173,7 +173,7 @@ func (m *model) goTo(s string) bool {
 		m.notice = m.logState()
 		return false
 	}
-	offset, ok := m.findOffset(s)
+	offset, at, ok := m.findOffset(s)
 	if !ok {
 		return false
 	}
@@ -184,12 +184,14 @@ func (m *model) goTo(s string) bool {
 	m.follow, m.filter = false, filter{}
 	m.cursor, m.asOf, m.scroll = offset, offset, 0
 	m.moveTo(m.at())
+	m.asOfTime = at
 	return true
 }
 
-func (m *model) findOffset(s string) (int64, bool) {
+// findOffset returns the offset that the user means, and the time if the input is one.
+func (m *model) findOffset(s string) (int64, time.Time, bool) {
 	if n, err := strconv.ParseInt(strings.ReplaceAll(s, ",", ""), 10, 64); err == nil && n >= 0 {
-		return n, true
+		return n, time.Time{}, true
 	}
 	at, err := time.ParseInLocation("15:04:05", s, m.snap.At.Location())
 	if err == nil {
@@ -197,7 +199,7 @@ func (m *model) findOffset(s string) (int64, bool) {
 		at = time.Date(y, mo, d, at.Hour(), at.Minute(), at.Second(), 0, m.snap.At.Location())
 	} else if at, err = metaclient.ParseTime(s, m.snap.At); err != nil {
 		m.notice = s + " is neither an offset nor a time"
-		return 0, false
+		return 0, at, false
 	}
 	found := int64(-1)
 	for _, e := range m.snap.Events {
@@ -207,9 +209,9 @@ func (m *model) findOffset(s string) (int64, bool) {
 	}
 	if found < 0 {
 		m.notice = "no events are available from that time"
-		return 0, false
+		return 0, at, false
 	}
-	return found, true
+	return found, at, true
 }
 
 func (m *model) togglePause() {

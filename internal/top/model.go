@@ -87,8 +87,9 @@ type model struct {
 	diff   bool
 	scroll int // of the diff
 	// asOf is the offset as of which the cluster is shown, -1 for live.
-	asOf    int64
-	command bool // show the chronikctl command for the selection
+	asOf     int64
+	asOfTime time.Time // the time that the user asked for; zero for that of the event
+	command  bool      // show the chronikctl command for the selection
 
 	shown         shownEvents
 	nodeList      list[health.Node]
@@ -262,7 +263,7 @@ func (m *model) moveTo(i int) {
 		m.cursor, m.scroll = o, 0
 	}
 	if m.asOf >= 0 {
-		m.asOf = m.cursor
+		m.asOf, m.asOfTime = m.cursor, time.Time{}
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/health"
-	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
 )
@@ -39,15 +38,8 @@ type Snapshot struct {
 	Partitions []health.Partition
 	Lagging    []ReplicaGauge
 
-	Groups       []GroupRate
-	Retention    map[string]metaclient.Retention
-	GroupsAt     time.Time                // zero before the first sample
-	GroupsErr    string                   // error reading the groups, or ""
-	Transactions []metaclient.Transaction // open for a long time, the oldest first
-	TxnsAt       time.Time
-	TxnsErr      string
-	Latencies    []NodeRates // by node
-	LatenciesAt  time.Time   // zero before the first sample
+	Activity
+	past []Activity // oldest first
 
 	Events  []Event // oldest first
 	Dropped int64   // events that were dropped to bound the memory

@@ -23,7 +23,7 @@ func newGroupList() list[GroupRate] {
 // selectGroups returns the groups that the filter selects.
 func (m *model) selectGroups() []GroupRate {
 	var out []GroupRate
-	for _, g := range m.snap.Groups {
+	for _, g := range m.activity().Groups {
 		if m.filter.empty() || m.filter.matchRow(g.Name, "state", g.State, "topic", strings.Join(g.Topics(), "\n")) {
 			out = append(out, g)
 		}
@@ -48,11 +48,11 @@ func newPositionList() list[positionRow] {
 
 // openGroup returns the open group, or nil if it is gone.
 func (m *model) openGroup() *GroupRate {
-	i, ok := slices.BinarySearchFunc(m.snap.Groups, m.item, func(g GroupRate, name string) int { return strings.Compare(g.Name, name) })
+	i, ok := slices.BinarySearchFunc(m.activity().Groups, m.item, func(g GroupRate, name string) int { return strings.Compare(g.Name, name) })
 	if !ok {
 		return nil
 	}
-	return &m.snap.Groups[i]
+	return &m.activity().Groups[i]
 }
 
 // selectPositions returns the partitions of the open group that the filter selects.
@@ -74,16 +74,18 @@ var groupTable = []column{{title: "GROUP", name: true, width: 16, grow: true, mo
 
 // groupsView shows all groups and the open transactions, or the open group.
 func (m *model) groupsView(t theme, width, height int) []string {
-	if m.asOfEvent() != nil {
-		return []string{t.section("GROUPS", "", width), " " + t.dim.Render(cut("the metadata log contains no groups (0 returns to live data)", width-1))}
-	}
-	if m.snap.GroupsAt.IsZero() && m.snap.GroupsErr == "" {
-		return []string{t.section("GROUPS", "", width), " " + t.dim.Render("reading the groups")}
+	a := m.activity()
+	if a.GroupsAt.IsZero() && a.GroupsErr == "" {
+		text := "reading the groups"
+		if m.asOfEvent() != nil {
+			text = m.notSampled()
+		}
+		return []string{t.section("GROUPS", "", width), " " + t.dim.Render(cut(text, width-1))}
 	}
 	if m.item != "" {
 		return m.groupView(t, width, height)
 	}
-	out := append([]string{t.section("GROUPS", m.groupList.note()+m.hint(t, "s sorts, enter opens"), width)}, m.groupTrouble(t, width)...)
+	out := append([]string{t.section("GROUPS"+m.sampledAt(a.GroupsAt), m.groupList.note()+m.hint(t, "s sorts, enter opens"), width)}, m.groupTrouble(t, width)...)
 	below := m.transactions(t, width, max(4, height/3))
 	if m.groupList.size() == 0 {
 		return append(append(out, " "+t.dim.Render(m.nothing("no groups"))), below...)
@@ -100,8 +102,9 @@ func (m *model) groupsView(t theme, width, height int) []string {
 
 // groupTrouble describes what could not be read, and that the groups are out of date.
 func (m *model) groupTrouble(t theme, width int) []string {
-	text := printable(m.snap.GroupsErr)
-	if age := m.snap.At.Sub(m.snap.GroupsAt); !m.snap.GroupsAt.IsZero() && age > 4*groupInterval {
+	a := m.activity()
+	text := printable(a.GroupsErr)
+	if age := a.knownAt.Sub(a.GroupsAt); !a.GroupsAt.IsZero() && age > 4*groupInterval {
 		text = strings.TrimSuffix(cli.Age(age)+" old; "+text, "; ")
 	}
 	if text == "" {
@@ -202,7 +205,7 @@ var transactionTable = []column{{title: "OPEN FOR", width: 8, right: true}, {tit
 // transactions lists those that have been open for a long time: consumers that read committed records wait for them.
 func (m *model) transactions(t theme, width, height int) []string {
 	out := []string{"", t.section("TRANSACTIONS", fmt.Sprintf("open for more than %d s", int(longOpen.Seconds())), width)}
-	s := m.snap
+	s := m.activity()
 	switch {
 	case s.TxnsErr != "":
 		return append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(s.TxnsErr), width)))
@@ -234,11 +237,9 @@ func (m *model) topicReaders(t theme, width, height int) []string {
 		lag  int64
 	}
 	var readers []reader
-	for i := range m.snap.Groups {
-		if m.asOfEvent() != nil {
-			break
-		}
-		g := &m.snap.Groups[i]
+	groups := m.activity().Groups
+	for i := range groups {
+		g := &groups[i]
 		r := reader{name: g.Name, lag: -1}
 		for _, p := range g.Group.Partitions {
 			if p.Topic == m.item {
@@ -256,9 +257,9 @@ func (m *model) topicReaders(t theme, width, height int) []string {
 	if len(readers) == 0 {
 		text := "none"
 		switch {
-		case m.asOfEvent() != nil:
-			text = "the log contains no groups"
-		case m.snap.GroupsAt.IsZero():
+		case m.asOfEvent() != nil && m.activity().GroupsAt.IsZero():
+			text = "no sample from that time"
+		case m.activity().GroupsAt.IsZero():
 			text = "reading the groups"
 		}
 		out = append(out, " "+t.dim.Render(text))

@@ -37,7 +37,7 @@ func (m *model) selectLatencies() []latencyRow {
 	var out []latencyRow
 	for _, n := range m.selectNodes() {
 		r := latencyRow{Node: n}
-		for _, l := range m.snap.Latencies {
+		for _, l := range m.activity().Latencies {
 			if l.Node == n.ID {
 				r.kinds = l.Kinds
 			}
@@ -59,18 +59,18 @@ var latencyTable = func() []column {
 // latencyView shows the latencies of all nodes, and more about the selected one.
 func (m *model) latencyView(t theme, width, height int) []string {
 	out := []string{t.section("LATENCY", "", width)}
-	if m.asOfEvent() != nil {
-		return append(out, " "+t.dim.Render(cut("the metadata log contains no latencies (0 returns to live data)", width-1)))
+	s := m.activity()
+	if m.asOfEvent() != nil && s.LatenciesAt.IsZero() {
+		return append(out, " "+t.dim.Render(cut(m.notSampled(), width-1)))
 	}
 	if m.status() == nil {
 		return m.noStatus(t)
 	}
-	s := m.snap
 	note := fmt.Sprintf("median and p99 of the last %d s, %s", int(latencyWindow.Seconds()), m.latencyList.by())
-	if age := s.At.Sub(s.LatenciesAt); !s.LatenciesAt.IsZero() && age > staleOther+m.slack {
+	if age := s.knownAt.Sub(s.LatenciesAt); !s.LatenciesAt.IsZero() && age > staleOther+m.slack {
 		note = t.warn.Render(fmt.Sprintf("%s %s old", t.glyphs.warn, cli.Age(age)))
 	}
-	out[0] = t.section("LATENCY", note, width)
+	out[0] = t.section("LATENCY"+m.sampledAt(s.LatenciesAt), note, width)
 	if !s.LatenciesAt.IsZero() && len(s.Latencies) == 0 {
 		out = append(out, t.dim.Render(cut(" these nodes do not report latencies (only Chronik's do); RTT is measured from here", width)))
 	}
@@ -90,7 +90,7 @@ func (m *model) latencyView(t theme, width, height int) []string {
 			row = append(row, t.percentile(n.kinds, k, 0.50), t.percentile(n.kinds, k, 0.99))
 		}
 		rtt := "-"
-		if n.RTTMs >= 0 {
+		if n.RTTMs >= 0 && m.asOf < 0 {
 			rtt = cli.Duration(time.Duration(n.RTTMs * float64(time.Millisecond)))
 		}
 		rows = append(rows, append(row, cell{rtt, t.dim}))
