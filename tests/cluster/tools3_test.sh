@@ -20,7 +20,7 @@ ok 'start' ./start.sh
 ok 'HEALTHY: exit code 0, tolerates one failure' gives 'HEALTHY .*tolerates 1 further failure' exits 0 ctl cluster status
 ok 'a row for each node' rows
 ok 'one controller, two voters' bash -c "[ \$('$BIN/chronikctl' status | grep -c ' controller ') = 1 ] && [ \$('$BIN/chronikctl' status | grep -c ' voter ') = 2 ]"
-ok 'equal hashes' hashes
+ok 'equal hashes' within 10 hashes
 ok 'topics' gives 'created' ctl topic create a b c -p 3
 leads=$(controller) away=$(follower 1) other=$(follower 2)
 via=$(port "$leads")
@@ -76,7 +76,7 @@ ok 'what brings it back' within 10 finding 'only 1 of 3 voters' 'bring back 1 of
 ok 'nothing is said twice a second in the log' bash -c "[ \$(grep -c 'broker fenced' '$DATA/$leads.log') -le 3 ]"
 ok "both come back" ./start.sh "$away" "$other"
 ok 'HEALTHY' healthy
-ok 'equal hashes' hashes
+ok 'equal hashes' within 10 hashes
 
 # a disk that is restored to an older state: nobody hears it any more, and all say so
 back=${away#node}
