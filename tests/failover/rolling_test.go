@@ -133,7 +133,7 @@ func (f *flood) check(t *testing.T, c *rig, topic string, partitions int32) {
 	if v.Duplicated <= floodBuffer {
 		v.Duplicated = 0
 	}
-	if !v.OK() && c.failedOver() {
+	if !v.OK() && v.Changed+v.Gap == 0 && c.failedOver() {
 		t.Skip("the machine stalled a broker until it was fenced: acks=1 promises nothing for an unplanned change of leader")
 	}
 	if !v.OK() || v.Acked == 0 || f.refused.Load() > 0 {
