@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -143,14 +144,15 @@ func (w *WAL) write(c *commit) error {
 	return nil
 }
 
+// padding fills the last block of a commit.
+var padding = bytes.Repeat([]byte{padByte}, blockSize)
+
 // finish adds the header and padding to a sealed commit, in place, and returns the bytes to write.
 func (w *WAL) finish(c *commit) []byte {
 	used := len(c.buf)
 	size := int(alignUp(int64(used)))
 	b := c.buf[:size] // the capacity is a multiple of the block size
-	for i := used; i < size; i++ {
-		b[i] = padByte
-	}
+	copy(b[used:], padding)
 	h := commitHeader{
 		Salt: c.slot.salt, Seq: c.seq, Mark: w.o.Mark(),
 		BodyLen: uint32(used - commitHeaderSize), Frames: c.frames, BodyCRC: c.sum,
