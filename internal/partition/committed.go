@@ -114,7 +114,7 @@ func (s *Store) continueSegments(l *Log, from int64) (*materializer, activeMark,
 	if l.dirty || l.cfg.Compact || l.verbatim.Load() > 0 || !l.endsInSegments(from) {
 		return nil, activeMark{}, nil
 	}
-	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.takeBuffer(), cfg: *l.cfg, next: from, gen: l.viewGen}
+	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0], cfg: *l.cfg, next: from, gen: l.viewGen}
 	return m, l.active, nil
 }
 

@@ -65,7 +65,7 @@ func (s *Store) materializeAndSeal(l *Log, seal int64) error {
 	if err != nil {
 		return err
 	}
-	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.takeBuffer()}
+	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0]}
 	defer func() { s.buffer = m.buf[:0] }()
 	l.mu.Lock()
 	m.gen = l.viewGen
@@ -109,13 +109,6 @@ func (s *Store) materializeAndSeal(l *Log, seal int64) error {
 		return m.abandon(err)
 	}
 	return nil
-}
-
-func (s *Store) takeBuffer() []byte {
-	if s.buffer == nil {
-		s.buffer = make([]byte, 0, writeBytes+128<<10)
-	}
-	return s.buffer[:0]
 }
 
 // openLast opens the last segment, if there is one, to continue it.

@@ -42,7 +42,7 @@ func (s *Store) moveTail(l *Log, last uint64) error {
 	l.mu.Lock()
 	some := append([]entry(nil), l.view[:l.needed(last)]...)
 	l.mu.Unlock()
-	buf := s.takeBuffer()
+	buf := s.buffer[:0]
 	defer func() { s.buffer = buf[:0] }()
 	for i := range some {
 		e := &some[i]
