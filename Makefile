@@ -10,12 +10,13 @@ RACE     := ./internal/wal ./internal/partition ./internal/metalog ./internal/me
 TESTFLAGS ?=
 FUZZTIME ?= 20s
 SEEDS    ?= 20000
+TXN_SEEDS ?= 1000
 ROUNDS   ?= 200
 KILLS    ?= 50
 FAULTS   ?= 100
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fuzz vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build run test race lint fuzz vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -59,9 +60,11 @@ conformance: ## every answer compared with those recorded from Apache Kafka
 conformance-cluster: ## the same with a cluster of three, as Kafka's was
 	tests/conformance/run.sh 3
 
-sim: ## the simulator: SEEDS=n
+sim: sim-transactions ## the simulators: SEEDS=n
 	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/sim -count=1 -timeout 0 -v -run 'TestSeeds|TestScorecard|TestPlaneSeeds|TestEndToEndSeeds|TestPlaneScorecard'
-	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/sim/txnsim -count=1 -timeout 0 -v
+
+sim-transactions: ## the simulator of transactions alone: TXN_SEEDS=n
+	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/sim/txnsim -count=1 -timeout 0 -v
 
 nemesis: ## three processes killed and stopped under metadata changes: ROUNDS=n, CHRONIK_SEED=n
 	CHRONIK_NEMESIS_ROUNDS=$(ROUNDS) $(GO) test ./tests/nemesis -count=1 -timeout 0 -v -run 'TestMetadataUnderFaults'

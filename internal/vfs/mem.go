@@ -35,14 +35,17 @@ type inode struct {
 
 	modified time.Time // file: time of the last write or resize
 
-	data    []byte // file: current content
-	durable []byte // file: content that survives a crash
-	// file: unsynced versions of each modified sector, oldest first; after a crash it has one of them or the durable one
-	dirty map[int64][][]byte
-	sizes []int64 // file: unsynced sizes, oldest first
+	data    []byte   // file: current content
+	durable []byte   // file: content that survives a crash
+	writes  []extent // file: unsynced writes, oldest first; after a crash a sector has the content of one of them, or the durable one
+	written []byte   // file: the content of these writes, one after the other
+	sizes   []int64  // file: unsynced sizes, oldest first
 
 	entries, durEntries map[string]*inode // directory: current entries, and those that survive a crash
 }
+
+// extent is the byte range of whole sectors that one write has changed.
+type extent struct{ from, to int64 }
 
 // nameOp is one atomic change of the namespace. Each edit sets an entry, or deletes it if the node is nil.
 type nameOp struct{ edits []nameEdit }
@@ -156,7 +159,7 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	case node == nil && flag&os.O_CREATE == 0:
 		return nil, pathErr("open", name, fs.ErrNotExist)
 	case node == nil:
-		node = &inode{mode: perm.Perm(), dirty: map[int64][][]byte{}}
+		node = &inode{mode: perm.Perm()}
 		m.apply(nameEdit{dir, base, node})
 	case flag&os.O_CREATE != 0 && flag&os.O_EXCL != 0:
 		return nil, pathErr("open", name, fs.ErrExist)
@@ -501,13 +504,25 @@ func (m *Mem) resize(n *inode, size int64) {
 // touch records the current content of the sectors in [from, to) as another version that may survive a crash.
 func (n *inode) touch(from, to int64) {
 	n.modified = time.Now()
-	first, last := from/SectorSize, (to+SectorSize-1)/SectorSize
-	span := make([]byte, (last-first)*SectorSize)
-	copy(span, n.data[first*SectorSize:])
-	for s := first; s < last; s++ {
-		n.dirty[s] = append(n.dirty[s], span[(s-first)*SectorSize:(s-first+1)*SectorSize])
-	}
+	w := extent{from / SectorSize * SectorSize, (to + SectorSize - 1) / SectorSize * SectorSize}
+	end := min(w.to, int64(len(n.data)))
+	n.writes = append(n.writes, w)
+	n.written = append(append(n.written, n.data[w.from:end]...), make([]byte, w.to-end)...)
 }
+
+// dirty returns the unsynced versions of each modified sector, oldest first.
+func (n *inode) dirty() map[int64][][]byte {
+	versions, rest := map[int64][][]byte{}, n.written
+	for _, w := range n.writes {
+		for s := w.from / SectorSize; s < w.to/SectorSize; s++ {
+			versions[s], rest = append(versions[s], rest[:SectorSize]), rest[SectorSize:]
+		}
+	}
+	return versions
+}
+
+// markClean forgets the unsynced writes.
+func (n *inode) markClean() { n.writes, n.written = n.writes[:0], n.written[:0] }
 
 // sync makes the content durable. It copies only the dirty sectors, because files are large and syncs frequent.
 func (n *inode) sync() {
@@ -518,16 +533,13 @@ func (n *inode) sync() {
 	if size < len(n.durable) {
 		n.durable = n.durable[:size]
 	} else if size > len(n.durable) {
-		old := len(n.durable)
-		n.durable = slices.Grow(n.durable, size-old)[:size]
-		clear(n.durable[old:])
+		n.durable = append(n.durable, make([]byte, size-len(n.durable))...)
 	}
-	for s := range n.dirty {
-		from := s * SectorSize
-		if from < int64(size) {
-			copy(n.durable[from:], n.data[from:min(from+SectorSize, int64(size))])
+	for _, w := range n.writes {
+		if w.from < int64(size) {
+			copy(n.durable[w.from:], n.data[w.from:min(w.to, int64(size))])
 		}
 	}
-	clear(n.dirty)
+	n.markClean()
 	n.sizes = n.sizes[:0]
 }

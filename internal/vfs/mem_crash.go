@@ -73,7 +73,7 @@ func (c *crasher) shell(n *inode) *inode {
 	if cp := c.copies[n]; cp != nil {
 		return cp
 	}
-	cp := &inode{mode: n.mode, dirty: map[int64][][]byte{}}
+	cp := &inode{mode: n.mode}
 	c.copies[n] = cp
 	return cp
 }
@@ -129,8 +129,9 @@ func (c *crasher) content(old, n *inode) {
 	}
 	n.data = make([]byte, size)
 	copy(n.data, old.durable)
-	for _, s := range slices.Sorted(maps.Keys(old.dirty)) {
-		versions := old.dirty[s]
+	dirty := old.dirty()
+	for _, s := range slices.Sorted(maps.Keys(dirty)) {
+		versions := dirty[s]
 		i := c.choose(len(versions) + 1)
 		if from := s * SectorSize; i > 0 && from < size {
 			copy(n.data[from:min(from+SectorSize, size)], versions[i-1])
@@ -148,6 +149,6 @@ func (m *Mem) LoseUnsynced(name string) error {
 	if err != nil {
 		return pathErr("lose", name, err)
 	}
-	clear(n.dirty)
+	n.markClean()
 	return nil
 }

@@ -19,6 +19,7 @@ type part struct {
 	w         *world
 	topic     topic
 	n         int32
+	name      string
 	leader    int32 // as in the newest metadata; metadata.NoLeader during an outage
 	epoch     int32
 	version   int32
@@ -56,10 +57,10 @@ type copyOf struct {
 }
 
 func newPart(w *world, t topic, n, leader int32) *part {
-	return &part{w: w, topic: t, n: n, leader: leader, last: leader, synced: true, deletes: w.p.deletes && t.name == others.name}
+	return &part{w: w, topic: t, n: n, name: fmt.Sprintf("%s-%d", t.name, n), leader: leader, last: leader, synced: true, deletes: w.p.deletes && t.name == others.name}
 }
 
-func (p *part) String() string { return fmt.Sprintf("%s-%d", p.topic.name, p.n) }
+func (p *part) String() string { return p.name }
 
 func (p *part) id() partition.ID { return partition.ID{Topic: p.topic.id, Partition: p.n} }
 

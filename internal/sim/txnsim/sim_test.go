@@ -82,9 +82,6 @@ func hunt(t *testing.T, o options, from, seeds int) (seed int, failure string, a
 	return first, failure, all
 }
 
-// seedShare is the share of CHRONIK_SEEDS that these simulations run, which take longer than those of package sim.
-const seedShare = 20
-
 // TestSeeds runs the unmodified code.
 func TestSeeds(t *testing.T) {
 	o := options{profile: os.Getenv("CHRONIK_PROFILE")}
@@ -95,7 +92,7 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
-	began, seeds := time.Now(), envInt(t, "CHRONIK_SEEDS", 16*seedShare)/seedShare
+	began, seeds := time.Now(), envInt(t, "CHRONIK_SEEDS", 16)
 	seed, failure, n := hunt(t, o, envInt(t, "CHRONIK_FROM", 0), seeds)
 	if failure != "" {
 		t.Fatalf("seed %d: %s\nreplay: CHRONIK_SEED=%d CHRONIK_PROFILE=%s go test ./internal/sim/txnsim -run '^TestSeeds$' -v", seed, failure, seed, o.profile)

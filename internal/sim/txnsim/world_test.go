@@ -54,6 +54,7 @@ type world struct {
 	began    time.Time
 	ctx      context.Context // ends with the run
 	work     sync.WaitGroup
+	spare    chan func() // idle goroutines receive work here
 	calm     atomic.Bool // there are no more faults
 	stopping atomic.Bool // clients end after their present transactions
 	clients  sync.WaitGroup
@@ -78,7 +79,7 @@ const maxLength = 5 * time.Minute
 func run(t *testing.T, o options) (failure string, n counts) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
-		w := &world{o: o, rng: rand.New(rand.NewPCG(o.seed, 1)), began: time.Now(), ctx: ctx}
+		w := &world{o: o, rng: rand.New(rand.NewPCG(o.seed, 1)), began: time.Now(), ctx: ctx, spare: make(chan func())}
 		limit := time.AfterFunc(maxLength, func() {
 			w.fail("clients still wait")
 			cancel()
@@ -98,6 +99,7 @@ func run(t *testing.T, o options) (failure string, n counts) {
 			n.stop()
 		}
 		w.work.Wait()
+		close(w.spare)
 		if f := w.failure.Load(); f != nil {
 			failure = *f
 		}
@@ -125,11 +127,26 @@ func (w *world) count(n *int64) {
 	w.mu.Unlock()
 }
 
-// spawn runs work that ends soon after the run's context.
-func (w *world) spawn(work func()) { w.work.Go(work) }
+// spawn runs work that ends soon after the run's context. It reuses goroutines, because growing new stacks would take a tenth of the time.
+func (w *world) spawn(work func()) {
+	w.work.Add(1)
+	select {
+	case w.spare <- work:
+	default:
+		go func() {
+			for ; work != nil; work = <-w.spare {
+				work()
+				w.work.Done()
+			}
+		}()
+	}
+}
 
-// sleep returns false if the run ends first.
-func (w *world) sleep(d time.Duration) bool { return sleep(w.ctx, d) }
+// sleep returns false if the run has ended meanwhile.
+func (w *world) sleep(d time.Duration) bool {
+	time.Sleep(d)
+	return w.ctx.Err() == nil
+}
 
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
