@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/metadata"
@@ -13,6 +15,10 @@ const (
 	// isrEvery is how often the ISRs of the partitions that this node leads are checked. A follower that has
 	// caught up does not wait for it.
 	isrEvery = 100 * time.Millisecond
+	// While all nodes answer and nothing is proposed, a check only looks for lag, which takes seconds to matter.
+	// It then waits calmPerReplica for each replica, but at most calmMost.
+	calmPerReplica = 200 * time.Microsecond
+	calmMost       = 500 * time.Millisecond
 	// isrTimeout bounds one call to the controller. After it the outcome is unknown.
 	isrTimeout = 2 * time.Second
 	// isrBatch bounds the number of proposals in one call.
@@ -34,20 +40,32 @@ func (s *Set) runISR(ctx context.Context) {
 	t := time.NewTicker(isrEvery)
 	defer t.Stop()
 	last := time.Now()
+	var calmUntil time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-t.C:
 		case <-s.isr:
+			calmUntil = time.Time{}
 		}
 		gap := time.Since(last)
 		if gap < ownGap {
 			gap = 0
 		}
-		s.changeISRs(ctx, gap.Milliseconds())
+		if gap > 0 || time.Now().After(calmUntil) || !s.allAnswer() {
+			calmUntil = time.Now().Add(s.changeISRs(ctx, gap.Milliseconds()))
+		}
 		last = time.Now() // the duration of the call is not a gap: acks were received meanwhile
 	}
+}
+
+// allAnswer reports whether every node with a follower has answered recently.
+func (s *Set) allAnswer() bool {
+	s.peersMu.Lock()
+	senders := slices.Collect(maps.Values(s.senders))
+	s.peersMu.Unlock()
+	return !slices.ContainsFunc(senders, (*sender).silent)
 }
 
 type proposalOf struct {
@@ -55,19 +73,22 @@ type proposalOf struct {
 	p *core.Proposal
 }
 
-func (s *Set) changeISRs(ctx context.Context, gapMs int64) {
-	now := s.nowMs()
+// changeISRs checks all ISRs and proposes their changes. It returns how long the next check may wait.
+func (s *Set) changeISRs(ctx context.Context, gapMs int64) (calm time.Duration) {
+	now, replicas := s.nowMs(), s.All()
 	var all []proposalOf
-	for _, r := range s.All() {
+	for _, r := range replicas {
 		if p := r.tick(now, gapMs); p != nil {
 			all = append(all, proposalOf{r, p})
 		}
 	}
-	for len(all) > 0 {
-		n := min(len(all), isrBatch)
-		s.propose(ctx, all[:n])
-		all = all[n:]
+	if len(all) == 0 {
+		return min(time.Duration(len(replicas))*calmPerReplica, calmMost)
 	}
+	for some := range slices.Chunk(all, isrBatch) {
+		s.propose(ctx, some)
+	}
+	return 0
 }
 
 func (s *Set) propose(ctx context.Context, some []proposalOf) {

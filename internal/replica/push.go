@@ -37,6 +37,7 @@ func (r *Replica) begin(v *core.View) error {
 	r.leading.RequireStart(r.log.Start())
 	if unusable || r.corrupt != nil {
 		r.leading.Resign(unusable)
+		r.set.kickISR()
 	}
 	if unusable {
 		return nil
@@ -124,6 +125,7 @@ func (r *Replica) disconnect(l *link, s *sender) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.leading != nil && l.lane.Load() == s {
+		r.leading.Heard(l.node, s.heardMs.Load(), r.set.nowMs())
 		r.leading.Ended(l.node)
 	}
 }
@@ -303,6 +305,9 @@ func (r *Replica) answered(s *sender, x *session, fn func(c *core.Leader, curren
 	l.last = lastPart{}
 	l.probe = true
 	r.wantRepairs()
+	if c.Lost(s.node) {
+		r.set.kickISR()
+	}
 	r.mu.Unlock()
 	l.mark()
 }

@@ -151,6 +151,13 @@ func (s *sender) idle() bool {
 	return s.class == peer.ClassCatchUp && len(s.links) == 0
 }
 
+// silent reports whether there are followers on the node, and it has missed a ping.
+func (s *sender) silent() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.links) > 0 && s.set.nowMs()-s.heardMs.Load() > 2*pingEvery.Milliseconds()
+}
+
 // run keeps a stream to the node open until ctx is done.
 func (s *sender) run(ctx context.Context) {
 	backoff := time.Duration(0)

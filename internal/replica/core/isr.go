@@ -112,6 +112,12 @@ func (c *Leader) lagging(id int32, nowMs int64) bool {
 	return nowMs-f.caughtUpMs > lagMs && f.match < c.log.End()
 }
 
+// Lost reports whether a follower must leave the ISR or ELR, because it lacks acknowledged records (R8).
+func (c *Leader) Lost(id int32) bool {
+	f := c.follower(id)
+	return f != nil && f.lost && c.view.Counts(id)
+}
+
 // Wanted reports whether a follower may join the ISR.
 func (c *Leader) Wanted(id int32) bool {
 	f := c.follower(id)
