@@ -35,7 +35,9 @@ func TestRollingRestarts(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(lag)
-		resumed := time.AfterFunc(lag/10, func() {
+		var resumed sync.WaitGroup
+		resumed.Go(func() {
+			time.Sleep(lag / 10)
 			if err := behind.Cont(); err != nil {
 				t.Error(err)
 			}
@@ -44,7 +46,7 @@ func TestRollingRestarts(t *testing.T) {
 		if err := s.Stop(); err != nil { // on a busy disk closing the logs may outlast the time of a stop: then too nothing is lost
 			t.Logf("stop %d: %v", n, err)
 		}
-		resumed.Stop()
+		resumed.Wait()
 		stops = append(stops, time.Since(began).Round(time.Millisecond))
 		s.Restart()
 	}
