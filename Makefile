@@ -8,6 +8,7 @@ BINARIES := chronik-server chronikctl chronik-bench chronik-top
 RACE     := ./internal/wal ./internal/partition ./internal/metalog ./internal/membership ./internal/replica ./internal/group ./internal/txn \
             ./internal/kafkaserver ./internal/peer ./internal/controller ./internal/node ./internal/metaclient/...
 TESTFLAGS ?=
+GOTEST    = CGO_ENABLED=0 CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
 SEEDS    ?= 20000
 TXN_SEEDS ?= 1000
@@ -16,7 +17,7 @@ KILLS    ?= 50
 FAULTS   ?= 100
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test race lint fuzz vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build run test test-all test-tools race lint fuzz vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -28,8 +29,15 @@ build: ## the four static binaries in bin/
 run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 	$(BIN)/chronik-server start
 
-test: ## all fast tests
-	CGO_ENABLED=0 $(GO) test -timeout 20m $(TESTFLAGS) ./...
+# Most tests wait more than they compute, so several packages run at once, the slowest first.
+test: test-tools ## the tests, with few rounds of faults
+	$(GOTEST) -short -p 6 ./tests/... ./internal/replica ./internal/kafkaserver ./internal/node ./...
+
+test-all: test-tools ## the same with more rounds, the seeded mistakes and the examples of the help texts
+	$(GOTEST) ./tests/... ./...
+
+test-tools:
+	CGO_ENABLED=0 $(GO) build -o $(BIN)/test/ ./cmd/...
 
 race: ## the concurrent packages under the race detector
 	$(GO) test -race -timeout 15m $(RACE)

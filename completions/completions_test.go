@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/chronik-io/chronik/internal/testcluster"
 )
 
 // files says where each shell's script of a binary lies. scripts/completions.sh writes the same paths.
@@ -21,17 +23,10 @@ var binaries = []string{"chronik-server", "chronikctl", "chronik-bench", "chroni
 
 func TestCompletionsAreWhatTheBinariesPrint(t *testing.T) {
 	watchSources(t)
-	bin := t.TempDir()
-	args := []string{"build", "-o", bin + string(filepath.Separator)}
-	for _, b := range binaries {
-		args = append(args, "../cmd/"+b)
-	}
-	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	t.Cleanup(testcluster.Cleanup)
 	for _, b := range binaries {
 		for _, f := range files {
-			want, err := exec.Command(filepath.Join(bin, b), "completion", f.shell).Output()
+			want, err := exec.Command(testcluster.Tool(t, b), "completion", f.shell).Output()
 			if err != nil {
 				t.Errorf("%s completion %s: %v", b, f.shell, err)
 				continue

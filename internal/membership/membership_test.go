@@ -19,12 +19,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-io/chronik/internal/stopwatch"
+	"github.com/chronik-io/chronik/internal/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 func listenLoopback(t *testing.T) net.Listener {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", testcluster.FreeAddress(t))
 	if err != nil {
 		t.Fatal(err)
 	}

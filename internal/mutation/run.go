@@ -12,9 +12,12 @@ import (
 
 // Run builds the package of the calling test with the mutations of the packages in dirs compiled in, and runs the same test, which must be a
 // top-level one, in that build. dirs are relative to the package.
-// The build needs the go command and nothing else. Generated files are in a temporary directory.
+// The build needs the go command and nothing else. Generated files are in a temporary directory. With -short, the test is skipped.
 func Run(t *testing.T, dirs ...string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("builds the package a second time")
+	}
 	tmp := t.TempDir()
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
 	for _, dir := range dirs {

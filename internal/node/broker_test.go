@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/metalog"
 	"github.com/chronik-io/chronik/internal/stopwatch"
+	"github.com/chronik-io/chronik/internal/testcluster"
 )
 
 // threeConfigs returns the configurations of a three-node cluster on free ports.
@@ -30,13 +30,9 @@ func threeConfigs(t *testing.T) []*config.Config {
 	for id := 1; id <= 3; id++ {
 		fmt.Fprintf(&peers, "[[peers]]\nid = %d\n", id)
 		for _, port := range []string{"kafka", "wal", "raft"} {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = l.Close() }() // all ports stay bound until the last one is known
-			fmt.Fprintf(&peers, "%s = %q\n", port, l.Addr())
-			fmt.Fprintf(&binds[id], "%s = %q\n", port, l.Addr())
+			address := testcluster.FreeAddress(t)
+			fmt.Fprintf(&peers, "%s = %q\n", port, address)
+			fmt.Fprintf(&binds[id], "%s = %q\n", port, address)
 		}
 	}
 	var all []*config.Config
@@ -195,9 +191,6 @@ func TestThreeNodesServeAsOne(t *testing.T) {
 }
 
 func TestAloneItLeadsNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes six seconds")
-	}
 	nodes := startAll(t, threeConfigs(t)...)
 	create(t, nodes[0], "t", 3)
 	for _, n := range nodes {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/allocs"
 	"github.com/chronik-io/chronik/internal/metalog"
+	"github.com/chronik-io/chronik/internal/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -56,7 +57,7 @@ func (r *rig) start(h Hello, peers []int32, change func(o *Options)) *rigNode {
 	at := r.addr[id]
 	r.mu.Unlock()
 	if at == "" {
-		at = "127.0.0.1:0"
+		at = testcluster.FreeAddress(r.t)
 	}
 	l, err := net.Listen("tcp", at)
 	if err != nil {

@@ -91,13 +91,6 @@ func (n *Network) up(t testing.TB, node int) {
 			continue
 		}
 		l, err := net.Listen("tcp", p.front[port])
-		for range 50 { // another process that looks for a free port may hold it briefly
-			if err == nil {
-				break
-			}
-			time.Sleep(20 * time.Millisecond)
-			l, err = net.Listen("tcp", p.front[port])
-		}
 		if err != nil {
 			t.Errorf("proxy of node %d: %v", node+1, err)
 			return

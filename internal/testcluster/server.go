@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -72,7 +69,11 @@ var builds = map[string]func() (string, error){
 	"chronik-top":    sync.OnceValues(func() (string, error) { return compile("chronik-top") }),
 }
 
+// compile builds a command, unless CHRONIK_TEST_TOOLS names a directory with all of them.
 func compile(name string) (string, error) {
+	if dir := os.Getenv("CHRONIK_TEST_TOOLS"); dir != "" {
+		return filepath.Join(dir, name), nil
+	}
 	dir, err := buildDir()
 	if err != nil {
 		return "", err
@@ -140,35 +141,6 @@ func Start(t testing.TB, o Options) *Server {
 	})
 	s.Restart()
 	return s
-}
-
-// Ports are below the range that the kernel uses for clients. Each is used once, because a server that is down still needs its own.
-const (
-	firstPort = 20000
-	portCount = 12000
-)
-
-// lastPort is the port that was used last, relative to firstPort. It begins at random, because packages are tested in parallel.
-var lastPort atomic.Int64
-
-func init() { lastPort.Store(rand.Int64N(portCount)) }
-
-// FreeAddress returns an address with a free port that no other server of this process has.
-func FreeAddress(t testing.TB) string {
-	t.Helper()
-	for range portCount {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", firstPort+lastPort.Add(1)%portCount))
-		if err != nil {
-			continue
-		}
-		address := l.Addr().String()
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
-		}
-		return address
-	}
-	t.Fatal("no free port")
-	return ""
 }
 
 // Restart starts the process again with the same directory and ports, and waits until it is ready.

@@ -39,6 +39,9 @@ func documented(t *testing.T) []example {
 
 // TestBenchExamples runs the examples of chronik-bench. Some of them kill a node.
 func TestBenchExamples(t *testing.T) {
+	if testing.Short() {
+		t.Skip("running every example takes a minute")
+	}
 	all := collect(cli.NewRoot(&cli.App{Env: cli.OSEnv()}, bench.Tool))
 	if len(all) < 15 {
 		t.Fatalf("found only %d examples", len(all))

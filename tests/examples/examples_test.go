@@ -89,6 +89,9 @@ type rig struct {
 }
 
 func TestExamples(t *testing.T) {
+	if testing.Short() {
+		t.Skip("running every example takes a minute")
+	}
 	all := collect(cli.NewRoot(&cli.App{Env: cli.OSEnv()}, ctl.Tool))
 	if len(all) < 60 {
 		t.Fatalf("found only %d examples", len(all))

@@ -50,7 +50,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// kills returns the number of kills of a part, by default by.
+// kills returns the number of kills of a part, by default by, and one with -short.
 func kills(t *testing.T, by int) int {
 	if v := os.Getenv("CHRONIK_FAILOVER_KILLS"); v != "" {
 		n, err := strconv.Atoi(v)
@@ -58,6 +58,9 @@ func kills(t *testing.T, by int) int {
 			t.Fatalf("CHRONIK_FAILOVER_KILLS: %v", err)
 		}
 		return n
+	}
+	if testing.Short() {
+		return 1
 	}
 	return by
 }

@@ -81,6 +81,9 @@ func (c *rig) flood(t *testing.T, topic string, partitions int32) *flood {
 	key := bytes.Repeat([]byte("k"), 1000)
 	f.wg.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
+			if testing.Short() && n%10 == 0 { // many packages are tested at once
+				time.Sleep(10 * time.Millisecond)
+			}
 			for p := range partitions {
 				f.wg.Add(1)
 				record := &kgo.Record{Topic: topic, Partition: p, Key: key, Value: testcluster.Value("f", p, n)}

@@ -194,9 +194,6 @@ func (r *memberRun) settle(voters int) *metadata.Image {
 // TestMembersChangeUnderKills grows a cluster from three nodes to five and shrinks it again, the last time by its controller. Each step is
 // interrupted by the death of the controller. No acknowledged change is lost, and all images are equal in the end.
 func TestMembersChangeUnderKills(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts five processes and kills controllers")
-	}
 	seed := number(t, "CHRONIK_SEED", rand.Uint64N(1_000_000))
 	t.Logf("CHRONIK_SEED=%d", seed)
 	r := &memberRun{t: t, cluster: testcluster.StartCluster(t, 3, testcluster.Options{}), rng: rand.New(rand.NewPCG(seed, 1)), members: []int{0, 1, 2}}

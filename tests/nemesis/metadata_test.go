@@ -95,9 +95,6 @@ func (r *run) round(ctx context.Context, f Fault) {
 // TestMetadataUnderFaults checks the guarantees of the metadata log with real processes: no acknowledged change is lost, no deleted topic
 // reappears, responses are linearizable per key, and the images of all nodes are equal.
 func TestMetadataUnderFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three processes and injects faults for several rounds")
-	}
 	rounds := int(number(t, "CHRONIK_NEMESIS_ROUNDS", defaultRounds))
 	seed := number(t, "CHRONIK_SEED", rand.Uint64N(1_000_000))
 	t.Logf("CHRONIK_SEED=%d CHRONIK_NEMESIS_ROUNDS=%d", seed, rounds)

@@ -3,7 +3,6 @@ package security
 import (
 	"bytes"
 	"context"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,14 +47,7 @@ func TestDocument(t *testing.T) {
 // typeCommands executes the commands of a text, and writes its configuration of a node.
 func typeCommands(t *testing.T, text string, least int) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	address := testcluster.FreeAddress(t)
 	dir := t.TempDir()
 	env := append(os.Environ(), "PATH="+filepath.Dir(testcluster.Tool(t, "chronikctl"))+":"+os.Getenv("PATH"), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_CACHE_HOME="+dir,
 		"CHRONIK_NEW_PASSWORD=a secret", "CHRONIK_BIND_WAL=127.0.0.1:0", "CHRONIK_BIND_RAFT=127.0.0.1:0", "CHRONIK_HTTP=off")

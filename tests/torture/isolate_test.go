@@ -53,9 +53,6 @@ type committed struct {
 // TestIsolatedLeaders isolates leaders and coordinators from the other nodes, but not from clients, until after others have taken over.
 // None of their answers may move a client back.
 func TestIsolatedLeaders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three processes, several seconds for each isolation")
-	}
 	want := defaultIsolations
 	if v := os.Getenv("CHRONIK_ISOLATIONS"); v != "" {
 		n, err := strconv.Atoi(v)

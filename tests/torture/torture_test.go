@@ -221,9 +221,6 @@ func seedOf(t *testing.T) uint64 {
 // TestTorture verifies the guarantees of replication with real processes: no acknowledged record is lost, duplicated, moved or reordered,
 // and all replicas are identical.
 func TestTorture(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three processes, several faults")
-	}
 	faults, until := budget(t)
 	seed := seedOf(t)
 	r, have := newRun(t, seed)

@@ -1,0 +1,47 @@
+package testcluster
+
+import (
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+)
+
+// Ports are below the range that the kernel uses for clients. A server that is down still needs its own, and packages are tested in
+// parallel. So each port is used once, and a process reserves a block of ports by listening on the first one until it exits.
+const (
+	firstPort = 20000
+	portCount = 12000
+	portBlock = 50
+)
+
+var pool struct {
+	sync.Mutex
+	next     int // relative to firstPort
+	reserved []net.Listener
+}
+
+// FreeAddress returns an address with a free port that no other server of any running test has.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	pool.Lock()
+	defer pool.Unlock()
+	for pool.next < portCount {
+		address, first := fmt.Sprintf("127.0.0.1:%d", firstPort+pool.next), pool.next%portBlock == 0
+		pool.next++
+		l, err := net.Listen("tcp", address)
+		switch {
+		case first && err != nil:
+			pool.next += portBlock - 1
+		case first:
+			pool.reserved = append(pool.reserved, l)
+		case err == nil:
+			if err := l.Close(); err != nil {
+				t.Fatal(err)
+			}
+			return address
+		}
+	}
+	t.Fatal("no free port")
+	return ""
+}
