@@ -140,7 +140,7 @@ func (a *accepted) shake() {
 
 // refused logs why a connection was refused, at most once per second. Connections that only probe the port are not worth a line.
 func (n *Nodes) refused(from net.Addr, err error) {
-	if timeout := net.Error(nil); errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, &timeout) && timeout.Timeout() {
+	if timeout := net.Error(nil); errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, &timeout) && timeout.Timeout() {
 		return
 	}
 	n.mu.Lock()

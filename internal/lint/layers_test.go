@@ -20,7 +20,7 @@ var layers = []struct {
 	name     string
 	packages []string
 }{
-	{"leaves", []string{"version", "uuid", "config", "vfs", "recordbatch", "chronikapi", "logging", "certs", "lint"}},
+	{"leaves", []string{"version", "uuid", "config", "vfs", "recordbatch", "chronikapi", "logging", "certs", "handshake", "lint"}},
 	{"storage", []string{"wal", "partition"}},
 	{"control", []string{"metadata", "metalog", "datadir", "membership", "placement"}},
 	{"services", []string{"controller", "peer", "founding", "controllerclient", "replica", "broker", "admission", "group", "txn", "resources", "recovery"}},

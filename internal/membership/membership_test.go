@@ -198,13 +198,13 @@ func TestHandshakeRefusesAndIsBounded(t *testing.T) {
 		}
 	}()
 	// Silent callers and callers that send garbage must not block others.
-	for i := range maxHandshakes / 2 {
+	for i := range 3 * maxHandshakes {
 		conn, err := net.Dial("tcp", o.Self.Address)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if i%2 == 0 {
+		if i < maxHandshakes/4 {
 			fmt.Fprintf(conn, "GET / HTTP/1.1\r\n\r\n")
 		}
 	}

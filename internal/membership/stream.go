@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-io/chronik/internal/certs"
+	"github.com/chronik-io/chronik/internal/handshake"
 )
 
 // Before any Raft message, a connection carries one request and one response, big endian:
@@ -47,7 +48,6 @@ type streamLayer struct {
 	self     Member
 	bans     *bans
 	accepted chan net.Conn
-	slots    chan struct{}
 	closing  context.Context // done once Close was called
 	close    context.CancelFunc
 	once     sync.Once
@@ -59,7 +59,7 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 func newStreamLayer(o Options) *streamLayer {
 	s := &streamLayer{
 		listener: o.Listener, dial: o.Dial, cluster: o.ClusterID, self: o.Self, bans: o.bans,
-		accepted: make(chan net.Conn), slots: make(chan struct{}, maxHandshakes),
+		accepted: make(chan net.Conn),
 	}
 	if s.bans == nil {
 		s.bans = newBans()
@@ -71,6 +71,7 @@ func newStreamLayer(o Options) *streamLayer {
 
 // acceptAll runs each handshake on its own goroutine, so that a silent caller does not block others.
 func (s *streamLayer) acceptAll() {
+	handshakes := handshake.NewLimiter(maxHandshakes)
 	for {
 		conn, err := s.listener.Accept()
 		if err != nil {
@@ -84,16 +85,11 @@ func (s *streamLayer) acceptAll() {
 				continue
 			}
 		}
-		select {
-		case s.slots <- struct{}{}:
-		default:
-			_ = conn.Close() // too many concurrent handshakes
-			continue
-		}
+		release := handshakes.Begin(conn)
 		s.done.Go(func() {
-			defer func() { <-s.slots }()
 			defer context.AfterFunc(s.closing, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 			from, err := s.answer(conn)
+			release()
 			if err != nil {
 				_ = conn.Close()
 				return

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/handshake"
 )
 
 // Options configures New.
@@ -176,7 +178,7 @@ func (m *Mesh) link(node int32) *link {
 
 // accept accepts connections until the listener is closed.
 func (m *Mesh) accept(ctx context.Context) error {
-	slots := make(chan struct{}, maxHandshakes)
+	handshakes := handshake.NewLimiter(maxHandshakes)
 	for {
 		nc, err := m.o.Listener.Accept()
 		switch {
@@ -191,13 +193,8 @@ func (m *Mesh) accept(ctx context.Context) error {
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
-		select {
-		case slots <- struct{}{}:
-		default:
-			_ = nc.Close() // too many concurrent handshakes
-			continue
-		}
-		m.wg.Go(func() { m.serveInbound(ctx, nc, func() { <-slots }) })
+		release := handshakes.Begin(nc)
+		m.wg.Go(func() { m.serveInbound(ctx, nc, release) })
 	}
 }
 

@@ -573,6 +573,21 @@ func FuzzReadFrame(f *testing.F) {
 	})
 }
 
+func TestSilentConnectionsDoNotBlockHandshakes(t *testing.T) {
+	r := newRig(t)
+	address := r.start(helloOf(1, 1), nil, nil).o.Listener.Addr().String()
+	for range 2 * maxHandshakes {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+	}
+	if _, err := r.start(helloOf(2, 2), nil, nil).Inspect(t.Context(), address, 1); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func FuzzReadGreeting(f *testing.F) {
 	var b bytes.Buffer
 	_ = writeGreeting(&b, &greeting{Hello: helloOf(1, 1), Want: 2, Class: ClassControl, Refusal: &Refusal{Code: RefusedDisk}})
