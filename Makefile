@@ -6,7 +6,7 @@ LDFLAGS  := -w -X github.com/chronik-io/chronik/internal/version.Version=$(VERSI
 BINARIES := chronik-server chronikctl chronik-bench chronik-top
 # Packages whose tests run again under the race detector: all that own goroutines.
 RACE     := ./internal/wal ./internal/partition ./internal/metalog ./internal/membership ./internal/replica ./internal/group ./internal/txn \
-            ./internal/kafkaserver ./internal/peer ./internal/controller ./internal/node ./internal/metaclient/...
+            ./internal/kafkaserver ./internal/peer ./internal/handshake ./internal/controller ./internal/node ./internal/metaclient/...
 TESTFLAGS ?=
 GOTEST    = CGO_ENABLED=0 CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
@@ -47,8 +47,8 @@ lint: ## gofmt, go vet, staticcheck
 	$(GO) vet ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
-vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev, or else a dated snapshot of it
+	scripts/vulnerabilities.sh
 
 fuzz: ## every fuzz target for FUZZTIME each
 	scripts/fuzz.sh $(FUZZTIME)
