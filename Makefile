@@ -17,7 +17,7 @@ KILLS    ?= 50
 FAULTS   ?= 100
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test test-all test-tools race lint fuzz vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build run test test-all test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -52,6 +52,9 @@ vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev, or el
 
 fuzz: ## every fuzz target for FUZZTIME each
 	scripts/fuzz.sh $(FUZZTIME)
+
+fuzz-login: ## 10^8 inputs for what is parsed before authentication: PERCENT=n, BATCH=n, TARGETS=...
+	scripts/fuzz-login.sh $(TARGETS)
 
 test-clients: build ## real client libraries against a real node
 	tests/clients/run.sh

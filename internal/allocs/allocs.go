@@ -10,7 +10,6 @@ const attempts = 5
 
 // AtMost calls f, and fails the test if f allocates more than limit bytes. It may call f several times.
 func AtMost(t testing.TB, limit int, f func()) {
-	t.Helper()
 	var used uint64
 	for range attempts {
 		before := allocated()
@@ -19,6 +18,7 @@ func AtMost(t testing.TB, limit int, f func()) {
 			return
 		}
 	}
+	t.Helper() // only now, because it walks the stack
 	t.Errorf("allocated %d bytes, want at most %d", used, limit)
 }
 

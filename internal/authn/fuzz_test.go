@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/allocs"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/variants"
 )
 
 // FuzzMessages checks that no messages of any mechanism log in without the password, or take much memory. A $ in the second message stands
@@ -17,9 +18,10 @@ func FuzzMessages(f *testing.F) {
 	a.tokens = newTokenVerifier(&Tokens{KeysURL: "file:///nothing", Issuer: "i", Audiences: []string{"a"}, UserClaim: "sub"})
 	mechanisms := a.Mechanisms(true)
 	for m := range uint8(len(mechanisms)) {
-		f.Add(m, "n,,n=anna,r=abc", "c=biws,r=$,p="+base64.StdEncoding.EncodeToString(make([]byte, 32)))
-		f.Add(m, "\x00anna\x00x", "")
-		f.Add(m, "n,,\x01auth=Bearer eyJhbGciOiJSUzI1NiJ9.e30.AAAA\x01\x01", "")
+		add := func(first, second string) { f.Add(m, []byte(first), []byte(second)) }
+		add("n,,n=anna,r=abc", "c=biws,r=$,p="+base64.StdEncoding.EncodeToString(make([]byte, 32)))
+		add("\x00anna\x00x", "")
+		add("n,,\x01auth=Bearer eyJhbGciOiJSUzI1NiJ9.e30.AAAA\x01\x01", "")
 	}
 	// The address's turn is taken and the context is done, so PLAIN stops before it hashes the password.
 	if _, err := a.turn(f.Context(), "h"); err != nil {
@@ -27,17 +29,19 @@ func FuzzMessages(f *testing.F) {
 	}
 	ctx, cancel := context.WithCancel(f.Context())
 	cancel()
-	f.Fuzz(func(t *testing.T, mechanism uint8, first, second string) {
-		allocs.AtMost(t, 256<<10+256*(len(first)+len(second)), func() {
-			e := a.Begin(mechanisms[int(mechanism)%len(mechanisms)], "h")
-			_, l, err := e.Step(ctx, []byte(first))
-			if err == nil && l == nil {
-				_, l, _ = e.Step(ctx, []byte(strings.Replace(second, "$", e.scram.nonce, 1)))
-			}
-			if l != nil {
-				t.Fatalf("%s has logged in", l.User)
-			}
-		})
+	f.Fuzz(func(t *testing.T, mechanism uint8, first, second []byte) {
+		variants.Each(t, func() {
+			allocs.AtMost(t, 256<<10+256*(len(first)+len(second)), func() {
+				e := a.Begin(mechanisms[int(mechanism)%len(mechanisms)], "h")
+				_, l, err := e.Step(ctx, first)
+				if err == nil && l == nil {
+					_, l, _ = e.Step(ctx, []byte(strings.Replace(string(second), "$", e.scram.nonce, 1)))
+				}
+				if l != nil {
+					t.Fatalf("%s has logged in", l.User)
+				}
+			})
+		}, &first, &second)
 	})
 }
 
@@ -49,10 +53,12 @@ func FuzzToken(f *testing.F) {
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	f.Fuzz(func(t *testing.T, header, claims []byte) {
-		allocs.AtMost(t, 256<<10+1024*(len(header)+len(claims)), func() {
-			if user, _, err := v.verify(t.Context(), encode(header)+"."+encode(claims)+".AAAA"); err == nil {
-				t.Fatalf("%s has logged in", user)
-			}
-		})
+		variants.Each(t, func() {
+			allocs.AtMost(t, 256<<10+1024*(len(header)+len(claims)), func() {
+				if user, _, err := v.verify(t.Context(), encode(header)+"."+encode(claims)+".AAAA"); err == nil {
+					t.Fatalf("%s has logged in", user)
+				}
+			})
+		}, &header, &claims)
 	})
 }

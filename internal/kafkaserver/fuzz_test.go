@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/variants"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -15,13 +16,15 @@ func FuzzFrame(f *testing.F) {
 	f.Add([]byte{0x06, 0x40, 0, 1, 0, 0})
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		n, err := s.frameSize(b)
-		if err != nil || n == 0 {
-			return
-		}
-		if n < minFrameBytes || n > s.limits.RequestMaxBytes {
-			t.Fatalf("size %d accepted", n)
-		}
+		variants.Each(t, func() {
+			n, err := s.frameSize(b)
+			if err != nil || n == 0 {
+				return
+			}
+			if n < minFrameBytes || n > s.limits.RequestMaxBytes {
+				t.Fatalf("size %d accepted", n)
+			}
+		}, &b)
 	})
 }
 
@@ -31,13 +34,15 @@ func FuzzHeader(f *testing.F) {
 	f.Add([]byte{0, 18, 0, 3, 0, 0, 0, 1, 0xff, 0xff, 1, 5, 3, 'a', 'b', 'c', 0})
 	f.Add([]byte{0, 18, 0, 3, 0, 0, 0, 1, 0x7f, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		h, body, err := parseHeader(b, flexibleHeader)
-		if err != nil {
-			return
-		}
-		if len(body)+len(h.clientID)+10 > len(b) {
-			t.Fatalf("header and body of %d bytes in a frame of %d", len(body)+len(h.clientID)+10, len(b))
-		}
+		variants.Each(t, func() {
+			h, body, err := parseHeader(b, flexibleHeader)
+			if err != nil {
+				return
+			}
+			if len(body)+len(h.clientID)+10 > len(b) {
+				t.Fatalf("header and body of %d bytes in a frame of %d", len(body)+len(h.clientID)+10, len(b))
+			}
+		}, &b)
 	})
 }
 
@@ -57,37 +62,40 @@ func FuzzRequest(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
+		if schemas[[2]int16{key, version}] == nil { // use a known request, so that no input is wasted
+			k := allRequests[int(uint16(key))%len(allRequests)]
+			key, version = k[0], k[1]+int16(uint16(version)%uint16(k[2]-k[1]+1))
+		}
 		s := schemas[[2]int16{key, version}]
-		if s == nil {
-			return
-		}
-		if _, _, err := walkRequest(s, body); err != nil {
-			return
-		}
-		req := requestForKey(key)
-		req.SetVersion(version)
-		if err := decodeRequest(req, body); err != nil {
-			t.Fatalf("walked, but kmsg says %v", err)
-		}
-		switch kmsg.Key(key) {
-		case kmsg.Produce:
-			p := produceCall{version: version}
-			if !p.parse(body) {
-				t.Fatal("walked, but the produce reader refuses it")
+		variants.Each(t, func() {
+			if _, _, err := walkRequest(s, body); err != nil {
+				return
 			}
-			want := req.(*kmsg.ProduceRequest)
-			if p.acks != want.Acks || p.timeout != want.TimeoutMillis || len(p.topics) != len(want.Topics) {
-				t.Fatalf("read as %d %d %d, kmsg has %+v", p.acks, p.timeout, len(p.topics), want)
+			req := requestForKey(key)
+			req.SetVersion(version)
+			if err := decodeRequest(req, body); err != nil {
+				t.Fatalf("walked, but kmsg says %v", err)
 			}
-		case kmsg.Fetch:
-			var q fetchQuery
-			if !q.parse(version, body) {
-				t.Fatal("walked, but the fetch reader refuses it")
+			switch kmsg.Key(key) {
+			case kmsg.Produce:
+				p := produceCall{version: version}
+				if !p.parse(body) {
+					t.Fatal("walked, but the produce reader refuses it")
+				}
+				want := req.(*kmsg.ProduceRequest)
+				if p.acks != want.Acks || p.timeout != want.TimeoutMillis || len(p.topics) != len(want.Topics) {
+					t.Fatalf("read as %d %d %d, kmsg has %+v", p.acks, p.timeout, len(p.topics), want)
+				}
+			case kmsg.Fetch:
+				var q fetchQuery
+				if !q.parse(version, body) {
+					t.Fatal("walked, but the fetch reader refuses it")
+				}
+				want := req.(*kmsg.FetchRequest)
+				if q.maxBytes != want.MaxBytes || q.sessionID != want.SessionID && version >= 7 {
+					t.Fatalf("read as %+v, kmsg has %+v", q, want)
+				}
 			}
-			want := req.(*kmsg.FetchRequest)
-			if q.maxBytes != want.MaxBytes || q.sessionID != want.SessionID && version >= 7 {
-				t.Fatalf("read as %+v, kmsg has %+v", q, want)
-			}
-		}
+		}, &body)
 	})
 }

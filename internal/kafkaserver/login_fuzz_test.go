@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/allocs"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/variants"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -57,15 +58,17 @@ func FuzzBeforeLogin(f *testing.F) {
 	f.Add(c.frame(9, kmsg.NewPtrMetadataRequest()), uint8(0))
 	f.Add([]byte{0x06, 0, 0, 0, 0, 36, 0, 2}, uint8(0))
 	f.Fuzz(func(t *testing.T, in []byte, cuts uint8) {
-		allocs.AtMost(t, 1<<20+1024*len(in), func() { // 14 bytes request the list of all APIs
-			c := &conn{s: s.Server, nc: &replayed{in: in, piece: len(in)/(1+int(cuts%8)) + 1}, login: &login{}}
-			c.req.key = int16(kmsg.ApiVersions)
-			c.ctx, c.cancel = context.WithCancel(s.ctx)
-			c.out.init(c.nc, c.end)
-			_ = c.run() // every stream ends with an error
-			if !c.login.pending() || !slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(c.req.key)) {
-				t.Fatalf("served key %d to %s", c.req.key, c.principal())
-			}
-		})
+		variants.Each(t, func() {
+			allocs.AtMost(t, 1<<20+1024*len(in), func() { // 14 bytes request the list of all APIs
+				c := &conn{s: s.Server, nc: &replayed{in: in, piece: len(in)/(1+int(cuts%8)) + 1}, login: &login{}}
+				c.req.key = int16(kmsg.ApiVersions)
+				c.ctx, c.cancel = context.WithCancel(s.ctx)
+				c.out.init(c.nc, c.end)
+				_ = c.run() // every stream ends with an error
+				if !c.login.pending() || !slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(c.req.key)) {
+					t.Fatalf("served key %d to %s", c.req.key, c.principal())
+				}
+			})
+		}, &in)
 	})
 }

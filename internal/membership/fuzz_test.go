@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/allocs"
+	"github.com/chronik-io/chronik/internal/variants"
 )
 
 // replayed is a connection that delivers its input and discards what is written.
@@ -28,10 +29,12 @@ func FuzzHandshake(f *testing.F) {
 	}
 	f.Add(request("2:disk"))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		allocs.AtMost(t, 64<<10, func() {
-			if from, err := s.answer(replayed{in: bytes.NewReader(in)}); err == nil && !bytes.HasPrefix(in, request(from)) {
-				t.Fatalf("accepted %q", from)
-			}
-		})
+		variants.Each(t, func() {
+			allocs.AtMost(t, 64<<10, func() {
+				if from, err := s.answer(replayed{in: bytes.NewReader(in)}); err == nil && !bytes.HasPrefix(in, request(from)) {
+					t.Fatalf("accepted %q", from)
+				}
+			})
+		}, &in)
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metalog"
 	"github.com/chronik-io/chronik/internal/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
+	"github.com/chronik-io/chronik/internal/variants"
 )
 
 // rig is a set of meshes that can be stopped, restarted and disconnected from each other in one direction.
@@ -594,14 +595,17 @@ func FuzzReadGreeting(f *testing.F) {
 	f.Add(b.Bytes())
 	f.Add([]byte(handshakeMagic))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		read := func() { _, _ = readGreeting(bytes.NewReader(in)) }
-		allocs.AtMost(t, 2*maxHandshake+256*len(in), read)
-		if len(in) > handshakeHeader { // again with the right length and checksum, so that the body is decoded
-			in = bytes.Clone(in)
-			binary.BigEndian.PutUint32(in[6:], uint32(len(in)-handshakeHeader))
-			binary.BigEndian.PutUint32(in[10:], crc32.Checksum(in[handshakeHeader:], castagnoli))
+		variants.Each(t, func() {
+			in := in // replaced below
+			read := func() { _, _ = readGreeting(bytes.NewReader(in)) }
 			allocs.AtMost(t, 2*maxHandshake+256*len(in), read)
-		}
+			if len(in) > handshakeHeader { // again with the right length and checksum, so that the body is decoded
+				in = bytes.Clone(in)
+				binary.BigEndian.PutUint32(in[6:], uint32(len(in)-handshakeHeader))
+				binary.BigEndian.PutUint32(in[10:], crc32.Checksum(in[handshakeHeader:], castagnoli))
+				allocs.AtMost(t, 2*maxHandshake+256*len(in), read)
+			}
+		}, &in)
 	})
 }
 
