@@ -96,6 +96,9 @@ Copy the certificate, its key and ca.crt to the node. A running node uses new fi
 				if h == "" || strings.ContainsAny(h, " /") || strings.Contains(h, ":") && net.ParseIP(h) == nil {
 					return cli.Usagef("--host %q is neither a host name nor an IP address", h)
 				}
+				if net.ParseIP(h).IsUnspecified() {
+					return cli.Usagef("--host %s is only an address to listen on: use the addresses that clients connect to", h)
+				}
 			}
 			if err := checkDays(c.days); err != nil {
 				return err
@@ -159,7 +162,7 @@ Copy ca.crl to all nodes, beside their ca.crt. Within seconds, they refuse these
 			var docs []revoked
 			v := cli.View{Kind: "Revocation", Table: &cli.Grid{Columns: []cli.Column{{Title: "NAME"}, {Title: "CERTIFICATES", Right: true}, {Title: "LIST"}}}}
 			for _, name := range args {
-				if !clientName.MatchString(name) {
+				if !clientName.MatchString(name) || name == "ca" {
 					return cli.Usagef("%q is not the name of a node or a client, such as node4 or anna", name)
 				}
 				list, n, err := certs.Revoke(c.dir, name, app.Now())

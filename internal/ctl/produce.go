@@ -108,12 +108,24 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 		if n := len(found[topic].Partitions); int(o.partition) >= n {
 			return cli.Usagef("topic %s has no partition %d, only 0 to %d", topic, o.partition, n-1)
 		}
+	} else if err := checkLogin(ctx, app, c); err != nil {
+		return err
 	}
 	if app.InTTY {
 		app.Hintf("reading records from the terminal; Ctrl-D ends")
 	}
 	p := &producing{app: app, topic: topic, stream: listStream{w: app.Out, kind: "ProduceResult", jsonl: o.out.Format == cli.JSONL}, structured: o.out.Format != textFormat}
 	return p.run(ctx, c.Kafka(), reader, o, headers)
+}
+
+// checkLogin returns an error if the broker refuses the login, which the producer would retry until its records time out.
+func checkLogin(ctx context.Context, app *cli.App, c *metaclient.Client) error {
+	ctx, cancel := app.WithTimeout(ctx)
+	defer cancel()
+	if err := c.Kafka().Ping(ctx); err != nil && metaclient.Code(err) == cli.ExitDenied {
+		return metaclient.Explain("log in", err)
+	}
+	return nil // the producer retries after other errors
 }
 
 // timestamps reports whether the input has the records' timestamps. The client library's delivery timeout counts from them, so that it cannot be

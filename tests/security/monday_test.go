@@ -143,6 +143,11 @@ func TestThreeMachines(t *testing.T) {
 	m.types("echo 1 | chronikctl --user shop produce secrets && exit 1 || exit 0", "(?i)permission|authoriz|not allowed|denied")
 	m.types("chronikctl user delete admin --yes && exit 1 || exit 0", "last super user cannot be removed")
 
+	// Mistakes are reported at once.
+	m.types("echo 1 | CHRONIK_PASSWORD=wrong chronikctl produce orders --create; test $? = 4", "refused the user name or the password")
+	m.types("! chronikctl cert revoke ca", "not the name of a node or a client")
+	m.types("! chronikctl cert create-node --id 4 --host 0.0.0.0", "only an address to listen on")
+
 	// A certificate ends soon, and the status says how to renew it.
 	m.types("chronikctl cert create-node --id 2 --host 127.0.0.2 --dir certs --days 12", "")
 	m.awaits(2, `certificate loaded`)
