@@ -2,6 +2,8 @@ module github.com/chronik-io/chronik
 
 go 1.26.0
 
+toolchain go1.26.10
+
 require (
 	charm.land/bubbletea/v2 v2.1.1 // charm.land is the import path of charmbracelet/bubbletea v2
 	charm.land/lipgloss/v2 v2.0.6 // likewise charmbracelet/lipgloss v2
