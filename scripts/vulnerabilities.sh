@@ -15,4 +15,9 @@ else
   (cd / && go mod download "golang.org/x/vulndb@$snapshot") # outside the module, so that go.sum does not change
   db=file://$(go env GOMODCACHE)/golang.org/x/vulndb@$snapshot/data/osv # govulncheck indexes a directory of reports itself
 fi
-CGO_ENABLED=0 go run "$govulncheck" -db "$db" -show version "$@" ./...
+
+# Go builds with the toolchain that go.mod names or a newer one, unless GOTOOLCHAIN forbids that.
+installed=$(go env GOVERSION)
+release=$({ echo "$installed"; sed -n 's/^toolchain //p' go.mod; } | sort -V | tail -n 1)
+[[ $release == "$installed" ]] || echo "Checking for $release, as in go.mod. Binaries built with this machine's $installed are NOT covered."
+GOVERSION=$release CGO_ENABLED=0 go run "$govulncheck" -db "$db" -show version "$@" ./...
