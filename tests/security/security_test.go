@@ -226,12 +226,12 @@ func TestRevoke(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	await(t, "certificate is revoked: CN=ben", c.Nodes[0])
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if err := ben.Ping(ctx); err == nil {
-		t.Error("a client with a revoked certificate was answered")
+	for deadline := time.Now().Add(15 * time.Second); ben.Ping(t.Context()) == nil; time.Sleep(100 * time.Millisecond) { // each node reloads on its own
+		if time.Now().After(deadline) {
+			t.Fatal("a client with a revoked certificate is still answered")
+		}
 	}
+	await(t, "certificate is revoked: CN=ben", c.Nodes[0])
 	await(t, "certificate is revoked: CN=node3", c.Nodes[0])
 	if err := produce(t.Context(), anna); err != nil { // two nodes are enough
 		t.Errorf("the other client: %v", err)
