@@ -36,6 +36,9 @@ func TestMain(m *testing.M) {
 // budget returns the number of kills and the time at which to stop.
 func budget(t *testing.T) (kills int, until time.Time) {
 	kills, until = 12, time.Now().Add(24*time.Hour)
+	if testing.Short() {
+		kills = 4
+	}
 	if v := os.Getenv("CHRONIK_KILLS"); v != "" {
 		n, err := strconv.Atoi(v)
 		if err != nil {

@@ -189,6 +189,9 @@ func victims(o *Outcome) string {
 // budget returns the number of faults, and the time at which to stop.
 func budget(t *testing.T) (faults int, until time.Time) {
 	faults, until = defaultFaults, time.Now().Add(24*time.Hour)
+	if testing.Short() {
+		faults = 2
+	}
 	if v := os.Getenv("CHRONIK_TORTURE_FAULTS"); v != "" {
 		n, err := strconv.Atoi(v)
 		if err != nil {
