@@ -5,7 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-io/chronik/internal/cli"
 )
 
 // Pauses between attempts.
@@ -28,6 +31,29 @@ func Retry(ctx context.Context, fn func() error) error {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// retryRead calls read, and repeats it for up to NodeProbeTimeout after a temporary error or a
+// failed connection. Each retry uses a new client, because the library keeps sending sharded
+// requests to a cached coordinator or leader that refuses connections.
+func (c *Client) retryRead(ctx context.Context, read func(*kadm.Client) error) error {
+	err := read(c.admin)
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
+	defer cancel()
+	for pause := firstPause; Code(err) == cli.ExitUnreachable; pause = min(2*pause, lastPause) {
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+		fresh, openErr := c.With()
+		if openErr != nil {
+			return openErr
+		}
+		err = read(kadm.NewClient(fresh))
+		fresh.Close()
+	}
+	return err
 }
 
 // Temporary reports whether Kafka calls an error retriable. An unknown topic does not count. Kafka's clients retry it, because a broker may

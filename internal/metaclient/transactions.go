@@ -55,10 +55,8 @@ const stateHanging = "Hanging"
 func (c *Client) Transactions(ctx context.Context, now time.Time, ids ...string) ([]Transaction, error) {
 	found := []Transaction{}
 	var described kadm.DescribedTransactions
-	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
-	defer cancel()
-	err := Retry(within, func() (err error) {
-		described, err = c.admin.DescribeTransactions(ctx, ids...)
+	err := c.retryRead(ctx, func(admin *kadm.Client) (err error) {
+		described, err = admin.DescribeTransactions(ctx, ids...)
 		for _, d := range described {
 			if Temporary(d.Err) {
 				return d.Err
@@ -103,12 +101,21 @@ func (c *Client) LocateTransactions(ctx context.Context, all []Transaction) erro
 	if len(where) == 0 {
 		return nil
 	}
-	described, err := c.admin.DescribeProducers(ctx, where)
+	described, err := c.describeProducers(ctx, where)
 	locate(described.SortedProducers(), all)
 	if onlyDeleted(err) {
 		return nil
 	}
 	return Explain("read the producers of partitions", err)
+}
+
+// describeProducers returns the producers of the given partitions, or of all if where is nil.
+func (c *Client) describeProducers(ctx context.Context, where kadm.TopicsSet) (described kadm.DescribedProducersTopics, err error) {
+	err = c.retryRead(ctx, func(admin *kadm.Client) (err error) {
+		described, err = admin.DescribeProducers(ctx, where)
+		return err
+	})
+	return described, err
 }
 
 // onlyDeleted reports whether an error only says that some topics were deleted meanwhile. The result is complete without them.
@@ -121,7 +128,7 @@ func onlyDeleted(err error) bool {
 // those in partitions that no coordinator knows, which nothing would ever end.
 func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer time.Duration) ([]Transaction, error) {
 	// Partitions are read first: a transaction that begins afterwards is not mistaken for an unknown one.
-	producers, err := c.admin.DescribeProducers(ctx, nil)
+	producers, err := c.describeProducers(ctx, nil)
 	if err != nil && !onlyDeleted(err) {
 		return nil, Explain("read the producers of partitions", err)
 	}
@@ -170,7 +177,7 @@ func (c *Client) stillOpen(ctx context.Context, producers []kadm.DescribedProduc
 	for _, d := range producers {
 		where.Add(d.Topic, d.Partition)
 	}
-	again, err := c.admin.DescribeProducers(ctx, where)
+	again, err := c.describeProducers(ctx, where)
 	if err != nil && !onlyDeleted(err) {
 		return nil, Explain("read the producers of partitions", err)
 	}
