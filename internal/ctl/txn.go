@@ -37,6 +37,9 @@ knows. These have no transactional id and never end by themselves; all others ar
 		Example:           "  chronikctl txn list\n  chronikctl txn list 'payments-*' -o json\n  chronikctl txn list --hanging\n  chronikctl txn list --hanging=10s",
 		ValidArgsFunction: completeTransactions(app),
 		RunE: func(cmd *cobra.Command, patterns []string) error {
+			if hanging < 0 {
+				return cli.Usagef("--hanging must not be negative")
+			}
 			for _, p := range patterns {
 				if _, err := time.ParseDuration(p); err == nil && cmd.Flags().Changed("hanging") {
 					return cli.Usagef("%s would be a pattern", p).WithNext("chronikctl txn list --hanging=%s", p)
@@ -47,7 +50,9 @@ knows. These have no transactional id and never end by themselves; all others ar
 			}
 			return withCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) (err error) {
 				var all []metaclient.Transaction
+				empty := "no transactions"
 				if cmd.Flags().Changed("hanging") {
+					empty += " open for longer than " + hanging.String()
 					all, err = c.HangingTransactions(ctx, app.Now(), hanging)
 				} else {
 					all, err = c.Transactions(ctx, app.Now())
@@ -56,7 +61,7 @@ knows. These have no transactional id and never end by themselves; all others ar
 					return err
 				}
 				all = slices.DeleteFunc(all, func(t metaclient.Transaction) bool { return !matchesAny(t.ID, patterns) })
-				if err := app.Print(&out, txnListView(all)); err != nil {
+				if err := app.Print(&out, txnListView(all, empty)); err != nil {
 					return err
 				}
 				return partly(err)
@@ -70,8 +75,8 @@ knows. These have no transactional id and never end by themselves; all others ar
 	return cmd
 }
 
-func txnListView(all []metaclient.Transaction) cli.View {
-	grid := &cli.Grid{Empty: "no transactions", Columns: []cli.Column{{Title: "TRANSACTIONAL ID"}, {Title: "STATE"}, {Title: "OPEN FOR", Right: true}, {Title: "TIMEOUT", Right: true},
+func txnListView(all []metaclient.Transaction, empty string) cli.View {
+	grid := &cli.Grid{Empty: empty, Columns: []cli.Column{{Title: "TRANSACTIONAL ID"}, {Title: "STATE"}, {Title: "OPEN FOR", Right: true}, {Title: "TIMEOUT", Right: true},
 		{Title: "PRODUCER", Right: true}, {Title: "EPOCH", Right: true}, {Title: "PARTITIONS"}, {Title: "COORDINATOR", Right: true, Wide: true}}}
 	v := cli.View{Kind: "TransactionList", Doc: all, Table: grid}
 	for i := range all {
@@ -145,6 +150,9 @@ func txnNames(args []string) []string {
 
 // requireTransactions returns the state of transactional ids, all of which must exist.
 func requireTransactions(ctx context.Context, app *cli.App, c *metaclient.Client, ids []string) ([]metaclient.Transaction, error) {
+	if slices.Contains(ids, "") {
+		return nil, cli.Usagef("the transactional id is empty").WithNext("chronikctl txn list")
+	}
 	all, err := c.Transactions(ctx, app.Now(), ids...)
 	if err != nil {
 		return nil, err

@@ -47,7 +47,7 @@ A transaction that no coordinator knows (txn list --hanging) has no transactiona
 			if err != nil {
 				return err
 			}
-			return endTransactions(cmd.Context(), app, &out, change, all, "abort", c.AbortTransaction)
+			return endTransactions(cmd.Context(), app, c, &out, change, all, "abort", c.AbortTransaction)
 		},
 	}
 	out.Register(cmd)
@@ -85,7 +85,7 @@ of the open transaction, nothing is changed.`,
 			if t := &all[0]; t.ProducerID != producer || t.ProducerEpoch != epoch {
 				return cli.Failf("the open transaction of %s is that of producer %d, epoch %d; nothing has changed", t.ID, t.ProducerID, t.ProducerEpoch)
 			}
-			return endTransactions(cmd.Context(), app, &out, change, all, "commit", c.CommitTransaction)
+			return endTransactions(cmd.Context(), app, c, &out, change, all, "commit", c.CommitTransaction)
 		},
 	}
 	out.Register(cmd)
@@ -127,8 +127,27 @@ func unknownTransaction(ctx context.Context, app *cli.App, c *metaclient.Client,
 	return all[i : i+1], nil
 }
 
+// requireUnchanged fails if a transaction has ended while the prompt was shown. Its producer may
+// have opened another one, which the user has not agreed to end.
+func requireUnchanged(ctx context.Context, app *cli.App, c *metaclient.Client, all []metaclient.Transaction) error {
+	for i := range all {
+		t := &all[i]
+		if t.ID == "" {
+			continue // no coordinator knows it, so it does not end by itself
+		}
+		now, err := requireTransactions(ctx, app, c, []string{t.ID})
+		if err != nil {
+			return err
+		}
+		if !t.Same(&now[0]) {
+			return cli.Failf("the transaction of %s has ended in the meantime; nothing was changed", t.ID).WithNext("chronikctl txn list --hanging")
+		}
+	}
+	return nil
+}
+
 // endTransactions asks for confirmation and ends transactions. verb is "abort" or "commit".
-func endTransactions(parent context.Context, app *cli.App, out *cli.Output, change cli.Change, all []metaclient.Transaction, verb string,
+func endTransactions(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, all []metaclient.Transaction, verb string,
 	end func(context.Context, *metaclient.Transaction) error) error {
 	done := map[string]string{"abort": "aborted", "commit": "committed"}[verb]
 	results := make([]itemResult, len(all))
@@ -150,6 +169,11 @@ func endTransactions(parent context.Context, app *cli.App, out *cli.Output, chan
 	if proceed {
 		ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
 		defer cancel()
+		if !change.Yes {
+			if err := requireUnchanged(ctx, app, c, all); err != nil {
+				return err
+			}
+		}
 		for i := range all {
 			if err := end(ctx, &all[i]); err != nil {
 				results[i] = itemResult{Name: results[i].Name, Result: "failed", Error: err.Error(), code: cli.ExitCode(err)}

@@ -72,3 +72,45 @@ func TestTransactionsAreFoundAndEnded(t *testing.T) {
 		}
 	}
 }
+
+// lateYes is a terminal that calls the function before it answers a prompt with yes.
+type lateYes func()
+
+func (f lateYes) Read(p []byte) (int, error) {
+	f()
+	return copy(p, "y\n"), nil
+}
+
+// The producer restarts and opens a new transaction while the prompt shows the old one.
+func TestAbortEndsOnlyTheConfirmedTransaction(t *testing.T) {
+	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	c := clientOf(t, sh)
+	openTransaction(t, c, "sink-1")
+	var out strings.Builder
+	env := &cli.Env{In: lateYes(func() { openTransaction(t, c, "sink-1") }), InTTY: true, Out: &out, Err: &out,
+		Getenv: func(string) string { return "" }, Now: time.Now, CacheDir: t.TempDir()}
+	if code := cli.Run(t.Context(), env, Tool, []string{"-b", sh.addrs[0], "txn", "abort", "sink-1"}); code != cli.ExitFailed {
+		t.Errorf("exit code %d: %s", code, &out)
+	}
+	sh.in, sh.tty = "y\n", true
+	if r := sh.run(t, "txn", "abort", "sink-1"); r.code != 0 {
+		t.Errorf("cannot abort the new transaction: %+v", r)
+	}
+}
+
+func TestTransactionArguments(t *testing.T) {
+	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	for _, c := range []struct {
+		args []string
+		code int
+		want string
+	}{
+		{[]string{"txn", "list", "--hanging"}, cli.ExitOK, "no transactions open for longer than 1m"},
+		{[]string{"txn", "list", "--hanging=-1s"}, cli.ExitUsage, "negative"},
+		{[]string{"txn", "abort", ""}, cli.ExitUsage, "empty"},
+	} {
+		if r := sh.run(t, c.args...); r.code != c.code || !strings.Contains(r.out+r.err, c.want) {
+			t.Errorf("%q: %+v", c.args, r)
+		}
+	}
+}

@@ -30,11 +30,17 @@ type Transaction struct {
 	OpenMs     int64                  `json:"openMs"`
 	Partitions []TransactionPartition `json:"partitions"`
 
+	startMs          int64 // when the transaction began, according to its coordinator
 	coordinatorEpoch int32 // of the last marker, for transactions that no coordinator knows
 }
 
 // Open reports whether consumers wait for the end of the transaction.
 func (t *Transaction) Open() bool { return t.OpenMs >= 0 }
+
+// Same reports whether other is the same transaction, read at another time.
+func (t *Transaction) Same(other *Transaction) bool {
+	return t.ProducerID == other.ProducerID && t.ProducerEpoch == other.ProducerEpoch && t.startMs == other.startMs
+}
 
 // TransactionPartition is a partition that takes part in a transaction.
 type TransactionPartition struct {
@@ -80,7 +86,7 @@ func describedTransaction(d *kadm.DescribedTransaction, now time.Time) Transacti
 	t := Transaction{ID: d.TxnID, State: d.State, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Coordinator: d.Coordinator,
 		TimeoutMs: int64(d.TimeoutMillis), OpenMs: -1, Partitions: []TransactionPartition{}}
 	if slices.Contains(openStates, d.State) {
-		t.OpenMs = max(0, now.UnixMilli()-d.StartTimestamp)
+		t.startMs, t.OpenMs = d.StartTimestamp, max(0, now.UnixMilli()-d.StartTimestamp)
 	}
 	for _, topic := range d.Topics.Sorted() {
 		for _, p := range topic.Partitions {
