@@ -93,6 +93,43 @@ func (c *Client) broker(id int32) *kgo.Broker {
 	return c.kafka.Broker(int(id))
 }
 
+// dropSilentSeeds stops using bootstrap addresses that have not responded hedgeAfter later than
+// the first one. The client library picks one at random, and would wait for a frozen node until
+// the timeout. Call it before the client is used.
+func (c *Client) dropSilentSeeds(ctx context.Context) error {
+	seeds := c.kafka.SeedBrokers()
+	if len(seeds) < 2 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
+	defer cancel()
+	responded := make(chan string, len(seeds))
+	for i, seed := range seeds {
+		go func() {
+			if _, err := seed.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil {
+				time.AfterFunc(hedgeAfter, cancel)
+			}
+			if ctx.Err() == nil { // an address that fails quickly delays nothing
+				responded <- c.Target.Bootstrap[i]
+			}
+		}()
+	}
+	var keep []string
+	for range seeds {
+		select {
+		case address := <-responded:
+			keep = append(keep, address)
+		case <-ctx.Done():
+			if len(keep) == 0 || errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return nil // no address is known to work
+			}
+			c.base = append(c.base, kgo.SeedBrokers(keep...))
+			return c.kafka.UpdateSeedBrokers(keep...)
+		}
+	}
+	return nil
+}
+
 var errNoBroker = errors.New("no broker is known")
 
 // askAny sends a request that every broker can answer, and returns the first response. If a broker does not respond within hedgeAfter or

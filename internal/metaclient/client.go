@@ -59,7 +59,10 @@ func Connect(ctx context.Context, app *cli.App, opts ...kgo.Opt) (*Client, error
 	app.Verbosef("connecting to %s (from %s)", strings.Join(c.Target.Bootstrap, ", "), c.Target.Source)
 	ctx, cancel := app.WithTimeout(ctx)
 	defer cancel()
-	if err := c.Reach(ctx); err != nil {
+	if err = c.Reach(ctx); err == nil {
+		err = c.dropSilentSeeds(ctx)
+	}
+	if err != nil {
 		c.Close()
 		return nil, err
 	}
