@@ -42,6 +42,7 @@ public class Copier {
                 ends.put(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1));
             }
             if (random.nextInt(aborts) == 0) {
+                producer.flush(); // otherwise the client discards the records, and the broker has nothing to abort
                 producer.abortTransaction();
                 for (TopicPartition p : records.partitions()) {
                     consumer.seek(p, records.records(p).get(0).offset());
