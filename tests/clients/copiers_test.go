@@ -37,12 +37,23 @@ func copiersOf(t *testing.T) map[string]copier {
 }
 
 // copyWithProgram runs a program of another language, and again if it ends. Only the loss of a node is a reason to end.
+// If CHRONIK_COPIER_PRINTS is set, the program must print that text, which proves that its planned failure has happened.
 func copyWithProgram(command []string) copier {
 	return func(ctx context.Context, t *testing.T, x copying) {
 		args := append(command[1:len(command):len(command)], os.Getenv("CHRONIK_BOOTSTRAP"), x.input, x.output, x.group, x.id, fmt.Sprint(x.aborts))
+		want, printed := os.Getenv("CHRONIK_COPIER_PRINTS"), false
+		defer func() {
+			if want != "" && !printed {
+				t.Errorf("%s never printed %q", x.id, want)
+			}
+		}()
 		for ctx.Err() == nil {
 			out, err := exec.CommandContext(ctx, command[0], args...).CombinedOutput()
+			printed = printed || strings.Contains(string(out), want)
 			if ctx.Err() != nil {
+				if t.Failed() {
+					t.Logf("last output of %s:\n%s", x.id, out[max(0, len(out)-4000):])
+				}
 				return
 			}
 			text := fmt.Sprintf("at %s: %s has ended: %v\n%.2000s", time.Now().Format(time.TimeOnly), x.id, err, out)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs real Kafka clients against one node or three: franz-go, sarama, segmentio, confluent (librdkafka), kafka-python, the Java client,
 # Kafka's console tools, and kcat; transactional producers also of aiokafka and kafkajs. On three nodes also Kafka Connect, MirrorMaker and
-# Kafka Streams.
-# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|apps]...   (one node, and all suites without an argument)
+# Kafka Streams (apps), and the exactly-once modes of Flink, Connect, Streams, Spring and syslog-ng (frameworks; FRAMEWORKS=regexp selects).
+# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|apps|frameworks]...   (one node, and all suites without an argument)
 # On three nodes each client also works on while nodes are killed (kills.sh); KILLS=only runs nothing but that.
 # It installs what it needs: Go modules, Python virtual environments, jars by their Maven coordinates, npm packages, kcat from Debian.
 # CHRONIK_BOOTSTRAP=host:port uses a server that runs already, without kills. CHRONIK_CLIENTS_DIR keeps the downloads (default
@@ -16,13 +16,16 @@ old_kafka=2.8.2
 v1_kafka=3.6.2  # uses the first transaction protocol
 kafkajs=2.2.4
 apps_kafka=4.3.1 # Connect, MirrorMaker with the cluster that it copies, and Streams
+flink=2.2.1
+flink_connector=5.0.0-2.2
+spring=4.2.0
 mkdir -p "$work"
 . ./nodes.sh
 nodes=1
 case "${1:-}" in 1|3) nodes=$1; shift ;; esac
 suites=("$@")
 [ $# -gt 0 ] || suites=(go python java transactions console kcat sasl)
-[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps)
+[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks)
 failed=()
 
 end() {
@@ -184,13 +187,60 @@ suite_sasl() {
   NODE_PATH=$js/node_modules CHRONIK_LIBS=$libs CHRONIK_PYTHON=$work/python-newest/bin/python ./sasl.sh
 }
 
-suite_apps() {
-  [ -n "${CHRONIK_NODES:-}" ] || { echo 'apps: only on three nodes'; return 1; }
-  command -v curl >/dev/null || { apt-get update -qq && apt-get install -y -qq curl; } >/dev/null
+apps_jars() {
   export CHRONIK_LIBS=$work/libs-apps-$apps_kafka
   dependencies "$CHRONIK_LIBS" org.apache.kafka:{kafka_2.13,kafka-tools,kafka-streams,connect-runtime,connect-file,connect-mirror}:"$apps_kafka" \
     org.apache.logging.log4j:{log4j-core,log4j-slf4j-impl,log4j-1.2-api}:2.24.3
+}
+
+suite_apps() {
+  [ -n "${CHRONIK_NODES:-}" ] || { echo 'apps: only on three nodes'; return 1; }
+  command -v curl >/dev/null || { apt-get update -qq && apt-get install -y -qq curl; } >/dev/null
+  apps_jars
   PORT=$((${PORT:-29600} + 9)) ./apps.sh
+}
+
+# syslog_ng DIR: unpacks Debian's packages. Installing them would replace the machine's log daemon.
+syslog_ng() {
+  local deb needs
+  [ ! -f "$1/complete" ] || return 0
+  mkdir -p "$1"
+  apt-get update -qq
+  mapfile -t needs < <(apt-cache depends syslog-ng-{core,mod-rdkafka} | awk '$1 == "Depends:" && $2 ~ /^lib/ { print $2 }')
+  apt-get install -y -qq --no-upgrade kcat "${needs[@]}" >/dev/null
+  (cd "$1" && apt-get download -qq syslog-ng-{core,mod-rdkafka})
+  for deb in "$1"/*.deb; do dpkg -x "$deb" "$1"; done
+  touch "$1/complete"
+}
+
+# Frameworks that manage transactions themselves. Each is a program as in suite_transactions. They are large, so they run one at a time.
+suite_frameworks() {
+  [ -n "${CHRONIK_NODES:-}" ] || { echo 'frameworks: only on three nodes'; return 1; }
+  local classes=$work/frameworks flink_libs=$work/libs-flink-$flink-$flink_connector spring_libs=$work/libs-spring-$spring name code=0
+  local java="java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir=$CHRONIK_NODES -Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
+  apps_jars
+  dependencies "$flink_libs" org.apache.flink:flink-{clients,streaming-java,connector-base}:"$flink" \
+    org.apache.flink:flink-connector-kafka:"$flink_connector" org.slf4j:slf4j-simple:1.7.36
+  dependencies "$spring_libs" org.springframework.kafka:spring-kafka:"$spring" org.slf4j:slf4j-simple:2.0.17
+  syslog_ng "$work/syslog-ng"
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -d "$classes" -cp "$CHRONIK_LIBS/*:$flink_libs/*:$spring_libs/*" frameworks/*.java
+  cat >"$classes/copiers" <<END
+flink-incrementing $java -cp $classes:$flink_libs/* FlinkCopier INCREMENTING
+flink-pooling $java -cp $classes:$flink_libs/* FlinkCopier POOLING
+connect $java -cp $classes:$CHRONIK_LIBS/* ConnectCopier
+streams $java -cp $classes:$CHRONIK_LIBS/* StreamsCopier
+spring $java -cp $classes:$spring_libs/* SpringCopier
+syslog-ng frameworks/syslog-ng.sh $work/syslog-ng
+END
+  local names prints
+  names=$(cut -d ' ' -f 1 "$classes/copiers" | grep -E "${FRAMEWORKS:-.}")
+  for name in $names; do
+    prints='on purpose'
+    [ "$name" != syslog-ng ] || prints=''
+    CHRONIK_COPIER_PRINTS=$prints CHRONIK_COPIERS=$classes/copiers \
+      go test -count=1 -timeout 10m -v -run "TestNodesKilledInTransactions/^$name\$" . || code=1
+  done
+  return "$code"
 }
 
 if [ -z "${CHRONIK_BOOTSTRAP:-}" ]; then
