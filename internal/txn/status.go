@@ -135,7 +135,7 @@ func (s *status) check(p producerRef) error {
 		return ErrConcurrent
 	case s == nil || s.producer != p.id:
 		return ErrUnknownProducer
-	case s.epoch != p.epoch:
+	case s.epoch != p.epoch || p.epoch > lastEpoch:
 		return ErrFenced
 	}
 	return nil
@@ -217,6 +217,9 @@ func (s *status) endV2(p producerRef, commit bool, spare, nowMs int64) (*status,
 	finished := s.state == CompleteCommit || s.state == CompleteAbort
 	preparing := s.decided()
 	if repeated && !finished && !preparing || !repeated && s.epoch != p.epoch {
+		return s, ErrFenced
+	}
+	if s.successor().epoch > lastEpoch { // T5: nothing could fence a producer that continued with this epoch
 		return s, ErrFenced
 	}
 	committed := s.state == PrepareCommit || s.state == CompleteCommit

@@ -96,3 +96,26 @@ func TestEndV2GivesTheNextEpoch(t *testing.T) {
 		}
 	}
 }
+
+// The epoch after the last one is only for fencing (T5). A producer that got it could not be fenced again, and would commit the rest of a
+// transaction whose beginning a timeout has aborted.
+func TestNobodyGetsTheFencingEpoch(t *testing.T) {
+	st := &status{producer: 7, epoch: lastEpoch, previous: noProducer, next: noProducer}
+	last, beyond := producerRef{7, lastEpoch}, producerRef{7, lastEpoch + 1}
+	open, err := st.add(last, []Partition{{"t", 0}}, true, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	timedOut := open.fence(2).complete(3)
+	for _, p := range []producerRef{last, beyond} {
+		if next, err := timedOut.endV2(p, false, 9, 4); !errors.Is(err, ErrFenced) {
+			t.Errorf("abort by %v: continues as %v, %v", p, next.successor(), err)
+		}
+		if _, err := timedOut.add(p, []Partition{{"t", 0}}, true, 4); !errors.Is(err, ErrFenced) {
+			t.Errorf("next transaction of %v: %v", p, err)
+		}
+	}
+	if next, err := timedOut.initialize(producerRef{noProducer, noEpoch}, 1000, 9, 5); err != nil || next.successor() != (producerRef{9, 0}) {
+		t.Errorf("next instance: %+v, %v", next, err)
+	}
+}
