@@ -337,8 +337,10 @@ func (c *client) recover(err error) bool {
 	if c.v2 {
 		return true
 	}
-	err = c.init(true) // batches of the old epoch may still arrive
-	return err == nil || c.fatal(err)
+	if err = c.init(true); err != nil { // batches of the old epoch may still arrive
+		c.fatal(err)
+	}
+	return err == nil
 }
 
 // fatal reports whether an error ends the instance. It checks that there is a reason for it.
