@@ -661,7 +661,7 @@ func TestAppendsLeaveRoomForRecycling(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := l.End()
-		if fill(); l.End() < before+100 {
+		if fill(); l.End() < before+64 { // 7/16 of the WAL are free, but batches count twice until they are durable
 			t.Fatalf("only %d batches were appended after the high watermark had advanced", l.End()-before)
 		}
 	}
