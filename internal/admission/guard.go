@@ -47,12 +47,13 @@ func (g *Guard) Admit(h *peer.Hello) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
-	ok, err := g.log.Handshake(ctx, h.Boots)
-	switch {
+	switch err := g.log.Handshake(ctx, h.Boots, h.Superseded); {
+	case errors.Is(err, metalog.ErrSuperseded):
+		return refuse(peer.RefusedSuperseded, "%v", err)
+	case errors.Is(err, metalog.ErrBanned):
+		return g.ban(h)
 	case err != nil:
 		return errors.Join(errors.New("the metadata log did not answer in time"), err)
-	case !ok:
-		return g.ban(h)
 	}
 	return nil
 }

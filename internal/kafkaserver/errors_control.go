@@ -77,6 +77,8 @@ func init() {
 		errorMapping{metalog.ErrVotersAway, kerr.RequestTimedOut}, // as Kafka for a voter that has not caught up
 		errorMapping{metalog.ErrTooLarge, kerr.InvalidRequest},
 		errorMapping{metalog.ErrDamaged, kerr.UnknownServerError}, // only at startup
+		errorMapping{metalog.ErrBanned, kerr.UnknownServerError},  // only between nodes
+		errorMapping{metalog.ErrSuperseded, kerr.UnknownServerError},
 		errorMapping{context.DeadlineExceeded, kerr.RequestTimedOut},
 		errorMapping{context.Canceled, kerr.RequestTimedOut},
 	)

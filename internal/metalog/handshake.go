@@ -2,6 +2,7 @@ package metalog
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 )
@@ -11,25 +12,43 @@ func (l *Log) Boots() []PeerBoot {
 	return slices.Clone(l.owner.core.Boots()) // never changes after New
 }
 
-// Handshake reports whether messages from a process of another member may be accepted, given the processes that have run on its disk; see
-// core.Consensus.Handshake. It waits for the owner goroutine, so it returns only after Start.
-func (l *Log) Handshake(ctx context.Context, boots []PeerBoot) (bool, error) {
-	answer := make(chan bool, 1)
-	ask := func(o *owner) { answer <- o.core.Handshake(boots) }
+// Errors of Handshake.
+var (
+	// ErrBanned is returned for a member that is ignored forever (M15).
+	ErrBanned = errors.New("the disk was restored to an older state, or copied")
+	// ErrSuperseded is returned for a process that may have ended since it sent its greeting. The member is not banned.
+	ErrSuperseded = errors.New("a later process has run on its disk")
+)
+
+// Handshake returns nil if messages from a process of another member may be accepted. boots are the processes that have run on its disk, at
+// least this one; see core.Consensus.Handshake. outlived is set if the process is known to have run after a later one started. Handshake
+// waits for the owner goroutine, so it returns only after Start.
+func (l *Log) Handshake(ctx context.Context, boots []PeerBoot, outlived bool) error {
+	answer := make(chan error, 1)
+	ask := func(o *owner) {
+		switch {
+		case !outlived && o.core.Superseded(boots[len(boots)-1]):
+			answer <- ErrSuperseded
+		case !o.core.Handshake(boots):
+			answer <- ErrBanned
+		default:
+			answer <- nil
+		}
+	}
 	select {
 	case l.control <- ask:
 	case <-l.quit:
-		return false, ErrClosed
+		return ErrClosed
 	case <-ctx.Done():
-		return false, ctx.Err()
+		return ctx.Err()
 	}
 	select {
-	case ok := <-answer:
-		return ok, nil
+	case err := <-answer:
+		return err
 	case <-l.quit:
-		return false, ErrClosed
+		return ErrClosed
 	case <-ctx.Done():
-		return false, ctx.Err()
+		return ctx.Err()
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/datadir"
+	"github.com/chronik-io/chronik/internal/peer"
 )
 
 // said is a log that can be read while it is being written.
@@ -152,5 +153,33 @@ func TestACopyOfADiskIsNamed(t *testing.T) {
 			stopNode(t, n)
 		}
 		copy(nodes, startAll(t, configs[0], configs[1]))
+	}
+}
+
+// The greeting of a process that has ended may be read after that of its successor, for example by a node that was paused. It is no sign
+// of a copied disk.
+func TestALateGreetingBansNobody(t *testing.T) {
+	configs := threeConfigs(t)
+	nodes := startAll(t, configs...)
+	defer func() {
+		for _, n := range nodes {
+			stopNode(t, n)
+		}
+	}()
+	hello := func() *peer.Hello {
+		in, err := nodes[0].mesh.Inspect(t.Context(), configs[2].Bind.WAL, 3)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &in.Hello
+	}
+	ended := hello()
+	stopNode(t, nodes[2])
+	nodes[2] = startAll(t, configs[2])[0]
+	running := hello()
+	for i, h := range []*peer.Hello{running, ended, ended, running} {
+		if err := nodes[0].guard.Admit(h); (err == nil) != (h == running) {
+			t.Errorf("greeting %d, of start %d: %v", i, h.Boot, err)
+		}
 	}
 }

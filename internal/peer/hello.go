@@ -56,6 +56,9 @@ type Hello struct {
 	Nonce uint64 `json:"nonce"`
 	// Boots are the processes that have run on this disk, the current one last; see core.Consensus.Handshake.
 	Boots []metalog.PeerBoot `json:"boots,omitempty"`
+	// Superseded is set by the mesh once this process was refused with RefusedSuperseded. Only this proves that it has outlived the start
+	// of a later process, so that the disk was copied or restored: a greeting without it may just have been delayed.
+	Superseded bool `json:"superseded,omitempty"`
 	// Version is the software version. It is informational.
 	Version string `json:"version"`
 	// MetadataMin and MetadataMax are the metadata versions that this process supports.
@@ -176,6 +179,7 @@ func (m *Mesh) dialHandshake(conn net.Conn, want int32, class Class) (*Hello, *H
 		return nil, nil, err
 	}
 	own := m.o.Hello()
+	own.Superseded = m.superseded.Load()
 	if err := writeGreeting(conn, &greeting{Hello: own, Want: want, Class: class}); err != nil {
 		return nil, nil, err
 	}
@@ -188,6 +192,9 @@ func (m *Mesh) dialHandshake(conn net.Conn, want int32, class Class) (*Hello, *H
 	}
 	if g.Refusal != nil {
 		g.Refusal.Remote = true
+		if g.Refusal.Code == RefusedSuperseded {
+			m.superseded.Store(true)
+		}
 		return nil, &g.Hello, g.Refusal
 	}
 	if g.Hello.Member.NodeID != want {

@@ -35,15 +35,17 @@ const maxInbound = 256
 
 // Mesh is this node's side of all connections on wal ports.
 type Mesh struct {
-	o        Options
-	gen      atomic.Uint64 // incremented by Renew, which invalidates handshakes in progress
-	calls    atomic.Uint64 // request ids
-	methods  sync.Map      // Method -> CallHandler
-	casts    sync.Map      // FrameType -> CastHandler
-	streams  sync.Map      // Class -> StreamHandler
-	watchers []func(Event)
-	events   chan Event
-	lost     atomic.Int64 // events dropped because the channel was full
+	o   Options
+	gen atomic.Uint64 // incremented by Renew, which invalidates handshakes in progress
+
+	superseded atomic.Bool   // see Hello.Superseded
+	calls      atomic.Uint64 // request ids
+	methods    sync.Map      // Method -> CallHandler
+	casts      sync.Map      // FrameType -> CastHandler
+	streams    sync.Map      // Class -> StreamHandler
+	watchers   []func(Event)
+	events     chan Event
+	lost       atomic.Int64 // events dropped because the channel was full
 
 	mu      sync.Mutex // guards the rest
 	ctx     context.Context
@@ -208,7 +210,7 @@ func (m *Mesh) serveInbound(ctx context.Context, nc net.Conn, release func()) {
 	if err != nil {
 		_ = nc.Close()
 		var r *Refusal
-		if asRefusal(err, &r) && other != nil {
+		if asRefusal(err, &r) && other != nil && r.Code != RefusedSuperseded { // the latter says nothing about the current process
 			m.refused(other.Member.NodeID, false, r)
 		}
 		return

@@ -30,20 +30,21 @@ type RefusalCode uint8
 
 // The refusal codes. They are part of the wire protocol and must never change.
 const (
-	RefusedVersion  RefusalCode = 1  // another protocol version
-	RefusedCluster  RefusalCode = 2  // another cluster
-	RefusedGenesis  RefusalCode = 3  // the same cluster id with other founders
-	RefusedNode     RefusalCode = 4  // not the node that was dialed, or the same node id on both sides
-	RefusedDisk     RefusalCode = 5  // the node is a member with another disk
-	RefusedMetadata RefusalCode = 6  // no common metadata version
-	RefusedBoot     RefusalCode = 7  // the disk was restored to an older state
-	RefusedClass    RefusalCode = 8  // a connection class that is unknown or not served at the moment
-	RefusedIdentity RefusalCode = 9  // any other problem with the identity
-	RefusedRemoved  RefusalCode = 10 // the disk was a member, and was removed for good
+	RefusedVersion    RefusalCode = 1  // another protocol version
+	RefusedCluster    RefusalCode = 2  // another cluster
+	RefusedGenesis    RefusalCode = 3  // the same cluster id with other founders
+	RefusedNode       RefusalCode = 4  // not the node that was dialed, or the same node id on both sides
+	RefusedDisk       RefusalCode = 5  // the node is a member with another disk
+	RefusedMetadata   RefusalCode = 6  // no common metadata version
+	RefusedBoot       RefusalCode = 7  // the disk was restored to an older state
+	RefusedClass      RefusalCode = 8  // a connection class that is unknown or not served at the moment
+	RefusedIdentity   RefusalCode = 9  // any other problem with the identity
+	RefusedRemoved    RefusalCode = 10 // the disk was a member, and was removed for good
+	RefusedSuperseded RefusalCode = 11 // a later process has run on the disk; see Hello.Superseded
 )
 
 func (c RefusalCode) String() string {
-	names := [...]string{"", "version", "cluster", "genesis", "node", "disk", "metadata version", "boot", "class", "identity", "removed"}
+	names := [...]string{"", "version", "cluster", "genesis", "node", "disk", "metadata version", "boot", "class", "identity", "removed", "superseded"}
 	if int(c) < len(names) && c > 0 {
 		return names[c]
 	}

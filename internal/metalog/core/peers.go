@@ -68,6 +68,11 @@ func (c *Consensus) Handshake(boots []PeerBoot) bool {
 	return true
 }
 
+// Superseded reports whether a process with a higher boot counter than p was heard from its disk, and the disk is not ignored yet.
+func (c *Consensus) Superseded(p PeerBoot) bool {
+	return slices.ContainsFunc(c.peers, func(q PeerBoot) bool { return q.Member == p.Member && q.Boot > p.Boot && q.Boot != bannedBoot })
+}
+
 // maxBoots bounds the number of own processes on record.
 const maxBoots = 32
 
