@@ -194,7 +194,7 @@ func (n *Network) each(which func(*conn) bool, do func(*conn)) (count int) {
 	n.mu.Lock()
 	var some []*conn
 	for c := range n.conns {
-		if which(c) && !c.isDeaf() {
+		if which(c) && !closed(c.deaf) && !closed(c.gone) {
 			some = append(some, c)
 		}
 	}
@@ -205,9 +205,9 @@ func (n *Network) each(which func(*conn) bool, do func(*conn)) (count int) {
 	return len(some)
 }
 
-func (c *conn) isDeaf() bool {
+func closed(c <-chan struct{}) bool {
 	select {
-	case <-c.deaf:
+	case <-c:
 		return true
 	default:
 		return false
@@ -296,7 +296,7 @@ func (n *Network) forward(c *conn, from, to *net.TCPConn, r route) {
 		}
 	}()
 	for k := range flight {
-		if c.isDeaf() {
+		if closed(c.deaf) {
 			continue // discards the end of the stream, too
 		}
 		if !n.arrives(c, r, k.at) {
@@ -311,7 +311,7 @@ func (n *Network) forward(c *conn, from, to *net.TCPConn, r route) {
 			c.reset()
 			return
 		}
-		if _, err := to.Write(k.b); err != nil && !c.isDeaf() {
+		if _, err := to.Write(k.b); err != nil && !closed(c.deaf) {
 			c.reset()
 			return
 		}
