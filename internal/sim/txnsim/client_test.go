@@ -29,7 +29,7 @@ type client struct {
 	next     map[*part]int32 // sequence numbers
 	added    map[txn.Partition]bool
 	open     *transaction
-	used     time.Time // when the coordinator has last heard from it
+	used     time.Time // when the coordinator has last stored a change for it
 }
 
 const (
@@ -308,7 +308,9 @@ func (c *client) end(commit bool) error {
 	}
 	c.w.accepted(c, "the end of a transaction", began)
 	c.w.ended(c, commit)
-	c.used = time.Now()
+	if commit { // an abort changes nothing if the timeout came first
+		c.used = time.Now()
+	}
 	if c.v2 {
 		if next.Epoch == c.producer.Epoch && next.ID == c.producer.ID {
 			c.w.fail("%s: the epoch %d stays after a transaction", c.id, next.Epoch)
