@@ -34,6 +34,9 @@ func TestThreeNodesFoundThemselvesAndFailOver(t *testing.T) {
 	}
 	first, _ := await(-1)
 	c.Nodes[first].Kill()
+	if strings.Contains(c.Nodes[first].Log(), "raft configuration changed") {
+		t.Error("the first leader has changed the voters")
+	}
 	second, took := await(first)
 	t.Logf("node %d leads %v after the kill of node %d", second+1, took, first+1)
 	c.Nodes[first].Restart()

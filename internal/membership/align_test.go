@@ -1,9 +1,13 @@
 package membership
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/metalog"
 )
 
 // align repeats Align on the leader until the configuration has the wanted members.
@@ -58,5 +62,43 @@ func TestAlign(t *testing.T) {
 		t.Fatal(err)
 	}
 	for wait(t, claims).NodeID == int32(leader+1) {
+	}
+}
+
+// newLeader is the log of a node that has just begun to lead.
+type newLeader struct {
+	image  *metadata.Image
+	commit int64
+}
+
+func (l newLeader) Status() metalog.Status {
+	return metalog.Status{Role: metalog.RoleLeader, Commit: l.commit}
+}
+func (l newLeader) Image() *metadata.Image { return l.image }
+
+func (l newLeader) WaitApplied(ctx context.Context, offset int64) error {
+	if offset > l.image.Offset() {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func TestFollowWaitsForAllMembers(t *testing.T) {
+	claims := make(chan Claim, 64)
+	nodes, _ := three(t, claims)
+	leader := nodes[wait(t, claims).NodeID-1]
+	b := metadata.NewBatch(metadata.Empty())
+	self := []metadata.Voter{{NodeID: leader.o.Self.NodeID, DiskID: leader.o.Self.DiskID}}
+	if err := b.Apply(0, &metadata.ClusterFounded{ClusterID: "test-cluster", MetadataVersion: 1, Founders: self}); err != nil {
+		t.Fatal(err)
+	}
+	alone, _ := b.Done()
+	for name, log := range map[string]newLeader{"not founded": {metadata.Empty().WithOffset(0), 1}, "not applied": {alone, 9}} {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*alignEvery)
+		err := leader.Follow(ctx, log, func(*metadata.Image, int32) string { return "" }, nil)
+		cancel()
+		if servers := leader.raft.GetConfiguration().Configuration().Servers; err != nil || len(servers) != 3 {
+			t.Fatalf("%s: %v are left, error %v", name, servers, err)
+		}
 	}
 }

@@ -12,9 +12,16 @@ import (
 // the other without.
 const alignEvery = 50 * time.Millisecond
 
+// MetadataLog is the part of *metalog.Log that Follow uses.
+type MetadataLog interface {
+	Status() metalog.Status
+	WaitApplied(ctx context.Context, offset int64) error
+	Image() *metadata.Image
+}
+
 // Follow keeps Raft's configuration equal to the nodes and voters of the metadata log while this node leads that log. It returns when ctx is
 // done. address returns the raft address of a node; for reachable see Align.
-func (m *Membership) Follow(ctx context.Context, log *metalog.Log, address func(im *metadata.Image, node int32) string, reachable func(Member) bool) error {
+func (m *Membership) Follow(ctx context.Context, log MetadataLog, address func(im *metadata.Image, node int32) string, reachable func(Member) bool) error {
 	tick := time.NewTicker(alignEvery)
 	defer tick.Stop()
 	logged := ""
@@ -24,7 +31,7 @@ func (m *Membership) Follow(ctx context.Context, log *metalog.Log, address func(
 			return nil
 		case <-tick.C:
 		}
-		if log.Status().Role != metalog.RoleLeader {
+		if !leadsWithMembers(ctx, log) {
 			continue
 		}
 		done, err := false, error(nil)
@@ -39,6 +46,13 @@ func (m *Membership) Follow(ctx context.Context, log *metalog.Log, address func(
 			m.o.Logger.Warn("raft configuration not changed yet", "error", err)
 		}
 	}
+}
+
+// leadsWithMembers reports whether this node leads the log, and its image has all members. A new leader has yet to apply what is committed,
+// and the first one has yet to record the founders.
+func leadsWithMembers(ctx context.Context, log MetadataLog) bool {
+	st := log.Status()
+	return st.Role == metalog.RoleLeader && log.WaitApplied(ctx, st.Commit-1) == nil && log.Image().Cluster().ID != ""
 }
 
 // membersOf returns the members of the election that belong to an image.
