@@ -7,11 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/partition"
 	"github.com/chronik-io/chronik/internal/recordbatch"
 	"github.com/chronik-io/chronik/internal/txn"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // profile is how often things happen. A number is the n of "one in n"; 0 means never.
@@ -184,7 +185,8 @@ func (w *world) partsOf(all []txn.Partition) (parts []*part) {
 // settle lets the clients work without faults, stops them, and checks the result.
 func (w *world) settle() {
 	idle := w.idle()
-	for end := time.Now().Add(40 * time.Second); idle != "" && time.Now().Before(end) && w.failure.Load() == nil; idle = w.idle() {
+	// Members think for longer than a rebalance waits for them, so one rebalance may cause the next many times.
+	for end := time.Now().Add(2 * time.Minute); idle != "" && time.Now().Before(end) && w.failure.Load() == nil; idle = w.idle() {
 		w.sleep(300 * time.Millisecond)
 	}
 	w.stopping.Store(true)
