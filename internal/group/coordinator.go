@@ -34,6 +34,7 @@ type Coordinator struct {
 	cleanWake   chan struct{}
 	changedWake chan struct{}
 	loadSlots   chan struct{}
+	connections connections
 }
 
 const (

@@ -39,6 +39,8 @@ var (
 	ErrStateFull = errors.New("group state is at its bound")
 	// ErrRecordTooLarge is returned when a group's metadata does not fit into one batch of the internal topic.
 	ErrRecordTooLarge = errors.New("group metadata record too large")
+	// ErrStaleConnection is returned for offsets of a transaction on a connection that their producer has replaced (T9).
+	ErrStaleConnection = errors.New("producer has used a newer connection")
 
 	// ErrLoading is returned while the group's partition is being loaded. The client retries.
 	ErrLoading = errors.New("coordinator is loading")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/recordbatch"
@@ -13,7 +14,8 @@ import (
 type Transaction struct {
 	ProducerID int64
 	Epoch      int16
-	Started    int64 // at the transaction's coordinator, in Unix milliseconds; increases with each transaction of the producer
+	Started    int64  // at the transaction's coordinator, in Unix milliseconds; increases with each transaction of the producer
+	Connection uint64 // on which the request has arrived; larger for newer ones
 }
 
 // offsetRef names an offset of a group.
@@ -35,12 +37,42 @@ type transactions struct {
 }
 
 // CommitInTransaction stores offsets that take effect when the transaction is committed. It returns when they are below the high watermark, with one
-// error (or nil) for each of r.Offsets. The caller has verified that the group's partition is part of the transaction (T14).
+// error (or nil) for each of r.Offsets. The caller has verified that the group's partition is part of the transaction (T14). It returns
+// ErrStaleConnection for a request that must not be answered.
 func (c *Coordinator) CommitInTransaction(ctx context.Context, t Transaction, r CommitRequest) ([]error, error) {
 	if err := checkGroupID(r.Group, true); err != nil {
 		return nil, err
 	}
-	return change(ctx, c, r.Group, c.cfg.CommitTimeout, func(m *machine, rep *reply[[]error]) { m.commitInTransaction(&t, &r, rep) })
+	return change(ctx, c, r.Group, c.cfg.CommitTimeout, func(m *machine, rep *reply[[]error]) {
+		if !c.connections.advance(t.ProducerID, t.Connection) {
+			rep.answer(nil, ErrStaleConnection)
+			return
+		}
+		m.commitInTransaction(&t, &r, rep)
+	})
+}
+
+// recentProducers is the number of producers whose connections are remembered, at least.
+const recentProducers = 50_000
+
+// connections holds the newest connection on which each producer has sent offsets (T9).
+type connections struct {
+	mu            sync.Mutex
+	recent, older map[int64]uint64 // by producer id; recent replaces older when it is full
+}
+
+// advance records a producer's connection. It returns false if the producer has used a newer one.
+func (c *connections) advance(producer int64, connection uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if connection < max(c.recent[producer], c.older[producer]) {
+		return false
+	}
+	if c.recent == nil || len(c.recent) >= recentProducers {
+		c.recent, c.older = map[int64]uint64{}, c.recent
+	}
+	c.recent[producer] = connection
+	return true
 }
 
 // EndTransaction appends the marker of a transaction to a partition of __consumer_offsets. The transaction's offsets take effect or are discarded,

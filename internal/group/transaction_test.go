@@ -166,3 +166,26 @@ func TestCleaningKeepsOpenTransactions(t *testing.T) {
 		}
 	})
 }
+
+// With the first protocol, a delayed copy of an earlier commit looks like a part of the open transaction (T9).
+func TestDelayedCommitDoesNotMoveOffsetsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, stop := serve(t, Config{}, newMemLog(time.Millisecond), 1)
+		defer stop()
+		open, delayed := Transaction{ProducerID: 7, Started: 101, Connection: 2}, Transaction{ProducerID: 7, Started: 101, Connection: 1}
+		if err := commitInTransaction(c, open, 5); err != nil {
+			t.Fatal(err)
+		}
+		if err := commitInTransaction(c, delayed, 3); !errors.Is(err, ErrStaleConnection) {
+			t.Errorf("delayed commit: %v", err)
+		}
+		endTransaction(t, c, open, true)
+		got, err := c.FetchOffsets(t.Context(), "g", []TopicPartitions{{Topic: "t", Partitions: []int32{0}}})
+		if err != nil || got[0].Partitions[0].Offset != 5 {
+			t.Errorf("%+v, %v", got, err)
+		}
+		if err := commitInTransaction(c, Transaction{ProducerID: 8, Started: 102, Connection: 1}, 6); err != nil {
+			t.Errorf("another producer on the older connection: %v", err)
+		}
+	})
+}

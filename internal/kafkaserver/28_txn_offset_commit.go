@@ -3,10 +3,11 @@ package kafkaserver
 import (
 	"errors"
 
-	"github.com/chronik-io/chronik/internal/group"
-	"github.com/chronik-io/chronik/internal/txn"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/group"
+	"github.com/chronik-io/chronik/internal/txn"
 )
 
 func init() {
@@ -59,6 +60,10 @@ func (s *Server) handleTxnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequ
 	if err == nil {
 		results, err = s.commitInTransaction(r, req, commit)
 	}
+	if errors.Is(err, group.ErrStaleConnection) { // as for EndTxn
+		r.conn.end(err)
+		return nil
+	}
 	for i, w := range where {
 		code := txnCommitCode(err, r.version)
 		if err == nil {
@@ -76,7 +81,7 @@ func (s *Server) commitInTransaction(r *request, req *kmsg.TxnOffsetCommitReques
 	if err != nil {
 		return nil, err
 	}
-	return s.deps.Groups.CommitInTransaction(r.ctx, group.Transaction{ProducerID: p.ID, Epoch: p.Epoch, Started: started}, commit)
+	return s.deps.Groups.CommitInTransaction(r.ctx, group.Transaction{ProducerID: p.ID, Epoch: p.Epoch, Started: started, Connection: r.conn.number}, commit)
 }
 
 func txnCommitCode(err error, version int16) int16 {

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chronik-io/chronik/internal/group"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-io/chronik/internal/group"
 )
 
 func init() {
@@ -30,6 +31,7 @@ func init() {
 		errorMapping{group.ErrLoading, kerr.CoordinatorLoadInProgress},
 		errorMapping{group.ErrNotCoordinator, kerr.NotCoordinator},
 		errorMapping{group.ErrNotAvailable, kerr.CoordinatorNotAvailable},
+		errorMapping{group.ErrStaleConnection, kerr.CoordinatorNotAvailable}, // the connection is closed instead
 		errorMapping{group.ErrStopped, kerr.CoordinatorNotAvailable},
 		errorMapping{group.ErrCorruptRecord, kerr.KafkaStorageError},
 	)

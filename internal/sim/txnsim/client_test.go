@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/group"
@@ -24,12 +25,13 @@ type client struct {
 	rng      *rand.Rand
 	timeout  time.Duration // of its transactions
 
-	conn     uint64
-	producer txn.Producer
-	next     map[*part]int32 // sequence numbers
-	added    map[txn.Partition]bool
-	open     *transaction
-	used     time.Time // when the coordinator has last stored a change for it
+	conn      uint64
+	producer  txn.Producer
+	next      map[*part]int32 // sequence numbers
+	added     map[txn.Partition]bool
+	open      *transaction
+	offsetsAt atomic.Pointer[node] // the process that has accepted its last offsets
+	used      time.Time            // when the coordinator has last stored a change for it
 }
 
 const (
@@ -120,7 +122,7 @@ func ask[T any](c *client, to int32, serve func(ctx context.Context, n *node, co
 // again reports whether a client sends its request again after an error.
 func again(err error) bool {
 	for _, e := range []error{errLost, replica.ErrNotLeader, errNotCommitted, partition.ErrWALFull, partition.ErrDropped, partition.ErrStaleLeaderEpoch, txn.ErrNotCoordinator,
-		txn.ErrLoading, txn.ErrNotAvailable, txn.ErrConcurrent, txn.ErrStaleConnection, group.ErrStopped, context.Canceled, context.DeadlineExceeded} {
+		txn.ErrLoading, txn.ErrNotAvailable, txn.ErrConcurrent, txn.ErrStaleConnection, group.ErrStaleConnection, group.ErrStopped, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -266,12 +268,19 @@ func (c *client) commitOffset(r group.CommitRequest) error {
 	}
 	producer, began := c.producer, time.Now()
 	results, err := insist(c, c.w.part(offsets, 0), fmt.Sprintf("commit offset %d of %d in generation %d", r.Offsets[0].Offset, r.Offsets[0].Partition, r.Generation),
-		func(ctx context.Context, n *node, _ uint64) ([]error, error) {
+		func(ctx context.Context, n *node, conn uint64) ([]error, error) {
 			started, err := n.client.Begin(ctx, c.id, producer, txn.Partition{Topic: offsets.name}, c.v2)
 			if err != nil {
 				return nil, err
 			}
-			return n.groups.CommitInTransaction(ctx, group.Transaction{ProducerID: producer.ID, Epoch: producer.Epoch, Started: started}, r)
+			if last := c.offsetsAt.Load(); !c.v2 && conn != c.conn && last != nil && last != n {
+				return nil, errLost // only that process can tell that this is late (T9)
+			}
+			results, err := n.groups.CommitInTransaction(ctx, group.Transaction{ProducerID: producer.ID, Epoch: producer.Epoch, Started: started, Connection: conn}, r)
+			if err == nil {
+				c.offsetsAt.Store(n)
+			}
+			return results, err
 		})
 	if err == nil {
 		err = results[0]
