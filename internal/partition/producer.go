@@ -302,16 +302,19 @@ func (t *producerTable) copyFrom(from int64, to *producerTable) {
 }
 
 // replaceProducers replaces the part of the producer table below end by that of an encoded one. Which transactions are open or
-// have ended is known from this log's own batches, which are complete from the first one of an open transaction on. The
-// caller holds mu.
+// have ended is known from this log's own batches, except for an open one whose batches were deleted before they were
+// copied (T16). The caller holds mu.
 func (l *Log) replaceProducers(b []byte, end int64) error {
 	t, err := decodeProducerTable(b)
 	if err != nil {
 		return fmt.Errorf("replace producers of %s: %w", l.id, err)
 	}
 	t.truncate(end)
+	outdated := end != l.end.Load() // this log may have the markers already
 	for _, p := range t.m {
-		p.txnStart = noTransaction
+		if outdated || p.txnStart >= l.start.Load() {
+			p.txnStart = noTransaction
+		}
 	}
 	t.ended = nil
 	if own := l.producers; own != nil {

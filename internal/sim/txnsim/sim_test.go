@@ -104,6 +104,15 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds, 0 violations, %v (%.1f seeds/s); %+v", seeds, took.Round(time.Millisecond), float64(seeds)/took.Seconds(), n)
 }
 
+// TestFormerFailures runs the seeds that have found bugs. A change of the simulation may make them ordinary seeds.
+func TestFormerFailures(t *testing.T) {
+	for _, seed := range []uint64{19425, 75418, 199552} {
+		if failure, _ := run(t, options{seed: seed}); failure != "" {
+			t.Errorf("seed %d: %s", seed, failure)
+		}
+	}
+}
+
 // mistake is a line of the scorecard: a mutation, the rule that it breaks, and the conditions under which it is found soon.
 type mistake struct {
 	name, rule, profile string
