@@ -187,6 +187,13 @@ func stableOffsets(t *testing.T, topic string) string {
 }
 
 func copyWithFranz(ctx context.Context, t *testing.T, x copying) {
+	for ctx.Err() == nil && !t.Failed() {
+		franzSession(ctx, t, x)
+	}
+}
+
+// franzSession copies until ctx ends or End fails, after which the session cannot be used.
+func franzSession(ctx context.Context, t *testing.T, x copying) {
 	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(bootstrap(t)...), kgo.TransactionalID(x.id), kgo.ConsumerGroup(x.group), kgo.ConsumeTopics(x.input),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(), kgo.DefaultProduceTopic(x.output), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
@@ -211,6 +218,9 @@ func copyWithFranz(ctx context.Context, t *testing.T, x copying) {
 		_, endErr := s.End(context.Background(), kgo.TransactionEndTry(err == nil && rand.IntN(x.aborts) > 0))
 		if err != nil || endErr != nil {
 			t.Logf("at %s: %v, %v", time.Now().Format(time.TimeOnly), err, endErr)
+		}
+		if endErr != nil {
+			return
 		}
 	}
 }
