@@ -91,6 +91,10 @@ func (n *Network) up(t testing.TB, node int) {
 			continue
 		}
 		l, err := net.Listen("tcp", p.front[port])
+		for i := 0; err != nil && i < 100; i++ { // a child process holds the previous listener between fork and exec
+			time.Sleep(20 * time.Millisecond)
+			l, err = net.Listen("tcp", p.front[port])
+		}
 		if err != nil {
 			t.Errorf("proxy of node %d: %v", node+1, err)
 			return
