@@ -168,7 +168,7 @@ func (s *Store) beginClean(l *Log) (r *cleanRun, done bool, err error) {
 		err := s.removeReplaced(l)
 		return nil, len(l.replaced) == 0, err
 	}
-	if err := s.materializeAndSeal(l, r.clean); err != nil {
+	if err := s.materializeSome(l, allBytes, r.clean); err != nil {
 		return nil, false, fmt.Errorf("clean %s: %w", l.id, err)
 	}
 	if ready, err := r.ready(); !ready || err != nil {

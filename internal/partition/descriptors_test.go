@@ -43,7 +43,7 @@ func TestMaintenanceWithoutDescriptors(t *testing.T) {
 			}
 			want = want[7*len(want)/28:]
 			rule := faulty.Inject(vfs.Rule{Ops: vfs.OpOpen | vfs.OpSyncDir | vfs.OpReadDir, Skip: skip, Err: lack})
-			err := f.s.materializeOne(l)
+			err := f.s.materializeOne(l, allBytes)
 			rule.Remove()
 			if rule.Hits() > 0 {
 				met = true
@@ -54,7 +54,7 @@ func TestMaintenanceWithoutDescriptors(t *testing.T) {
 				f.mustRead(l, want)
 				cfg.SegmentBytes = 31_000 // the segment that was being written must now end earlier
 				l.SetConfig(cfg)
-				err = f.s.materializeOne(l)
+				err = f.s.materializeOne(l, allBytes)
 			}
 			if err != nil || l.segEnd.Load() != l.End() {
 				t.Fatalf("call %d: segments end at %d of %d: %v", skip, l.segEnd.Load(), l.End(), err)

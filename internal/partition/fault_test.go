@@ -41,7 +41,7 @@ func TestFullDisk(t *testing.T) {
 	add(30)
 	rule := faulty.Inject(vfs.Rule{Ops: vfs.OpWrite, Pattern: "*.log", Skip: 0, Err: syscall.ENOSPC, Partial: 777})
 	free.Store(1000)
-	err := f.s.materializeOne(l)
+	err := f.s.materializeOne(l, allBytes)
 	if !isNoSpace(err) || rule.Hits() == 0 {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	want = want[len(want)/60:]
 	f.mustRead(l, want)
-	if err := f.s.materializeOne(l); !errors.Is(err, ErrNoSpace) {
+	if err := f.s.materializeOne(l, allBytes); !errors.Is(err, ErrNoSpace) {
 		t.Fatal(err)
 	}
 	f.s.checkSpace()
@@ -69,7 +69,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	add(1)
-	if err := f.s.materializeOne(l); err != nil {
+	if err := f.s.materializeOne(l, allBytes); err != nil {
 		t.Fatal(err)
 	}
 	if l.segEnd.Load() != l.End() {
@@ -108,13 +108,13 @@ func TestFullDiskAnywhere(t *testing.T) {
 				pattern = "0*"
 			}
 			rule := faulty.Inject(vfs.Rule{Ops: op, Pattern: pattern, Skip: skip, Times: 1, Err: syscall.ENOSPC, Partial: 100})
-			err = f.s.materializeOne(l)
+			err = f.s.materializeOne(l, allBytes)
 			rule.Remove()
 			if (err != nil) != (rule.Hits() > 0) || err != nil && !isNoSpace(err) {
 				t.Fatalf("op %b, call %d: %v after %d faults", op, skip, err, rule.Hits())
 			}
 			f.mustRead(l, want)
-			if err := f.s.materializeOne(l); err != nil {
+			if err := f.s.materializeOne(l, allBytes); err != nil {
 				t.Fatalf("op %b, call %d, second try: %v", op, skip, err)
 			}
 			f.mustRead(l, want)
@@ -145,7 +145,7 @@ func TestSyncErrorIsFatal(t *testing.T) {
 	f.append(l, makeBatch(1, 100, testTime, nil))
 	f.settle(l)
 	faulty.Inject(vfs.Rule{Ops: vfs.OpSync, Pattern: "*.log", Err: syscall.EIO})
-	f.s.failed(f.s.materializeOne(l))
+	f.s.failed(f.s.materializeOne(l, allBytes))
 	if !errors.Is(fatal, syscall.EIO) {
 		t.Fatal(fatal)
 	}

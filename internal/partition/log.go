@@ -89,7 +89,8 @@ type Log struct {
 	subGen    uint32
 	hook      atomic.Pointer[func(int64)]
 
-	noRetention atomic.Bool // another node is the leader and decides what to delete
+	follower atomic.Bool // see SetLeading
+	fetched  atomic.Bool // a snapshot was read since the last write to a segment
 
 	segMu sync.Mutex // held while the segment list is read or changed
 	segs  atomic.Pointer[[]*segment]

@@ -17,6 +17,8 @@ const (
 	spaceInterval = time.Second
 	// recyclePercent is the share of the WAL that is kept. Above it, the oldest slots are recycled.
 	recyclePercent = 50
+	// turnBytes is the least that a log writes to its segment in one turn, if it has that much. Each turn costs a sync.
+	turnBytes = 2 << 20
 )
 
 // Run writes segments, recycles WAL slots, applies retention and compacts logs until ctx ends, then returns nil. Removing
@@ -117,32 +119,29 @@ func (s *Store) failed(err error) {
 // isDamage reports whether an error concerns the data of one partition only.
 func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, errSegmentGone) }
 
-// materializeReady writes the larger tails to segments when they add up to a WAL slot, or when the index becomes too
-// large.
+// materializeReady writes the larger tails to segments in turn, but only the excess. So the disk gets a steady flow as
+// records arrive: commits would wait behind a burst of a whole slot.
 func (s *Store) materializeReady() error {
-	index := s.viewEntries.Load() * entryBytes
-	if s.uncommitted.Load() >= s.opts.WAL.SlotBytes {
-		s.countAllUncommitted()
-	}
-	if s.viewBytes.Load()-s.uncommitted.Load() < s.opts.WAL.SlotBytes && index < s.opts.MaxIndexBytes/2 {
-		return nil
+	if slot := s.opts.WAL.SlotBytes; s.viewBytes.Load() >= slot && s.uncommitted.Load() >= min(slot, turnBytes) {
+		s.countAllUncommitted() // followers do not update the count
 	}
 	s.mu.Lock()
-	logs := s.ready
-	s.ready = nil
+	turns := len(s.ready)
 	s.mu.Unlock()
 	var corrupt error
-	for i, l := range logs {
-		err := s.materializeOne(l)
+	for ; turns > 0 && s.excess() >= 0; turns-- {
+		l := s.takeReady()
+		if l == nil { // dropped in the meantime
+			break
+		}
+		err := s.materializeOne(l, max(s.excess(), turnBytes))
 		if isDamage(err) { // it does not return to the list; the others continue
 			l.setDamaged(err)
 			corrupt = errors.Join(corrupt, err)
 			continue
 		}
 		if err != nil {
-			s.mu.Lock()
-			s.ready = append(s.ready, logs[i:]...)
-			s.mu.Unlock()
+			s.addReady(l)
 			return err
 		}
 	}
@@ -153,14 +152,33 @@ func (s *Store) materializeReady() error {
 		return nil
 	}
 	for _, l := range s.All() { // many small tails: write all of them
-		if err := s.materializeOne(l); err != nil {
+		if err := s.materializeOne(l, allBytes); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Store) materializeOne(l *Log) error {
+// excess returns by how many bytes the committed tails exceed a WAL slot, or allBytes if their index is too large.
+func (s *Store) excess() int64 {
+	if s.viewEntries.Load()*entryBytes >= s.opts.MaxIndexBytes/2 {
+		return allBytes
+	}
+	return s.viewBytes.Load() - s.uncommitted.Load() - s.opts.WAL.SlotBytes
+}
+
+// takeReady removes the log that has waited longest from the list of larger tails. It returns nil if there is none.
+func (s *Store) takeReady() (l *Log) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.ready) > 0 {
+		l, s.ready[0] = s.ready[0], nil
+		s.ready = s.ready[1:]
+	}
+	return l
+}
+
+func (s *Store) materializeOne(l *Log, enough int64) error {
 	if err := s.ending(); err != nil {
 		return err
 	}
@@ -173,12 +191,12 @@ func (s *Store) materializeOne(l *Log) error {
 	if gone != nil {
 		return nil
 	}
-	err := s.materialize(l)
+	err := s.materializeSome(l, enough, noSeal)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
 		l.ready = true
-	} else if l.viewBytes >= readyBytes { // it grew, or the high watermark limited what could be written
+	} else if l.viewBytes >= readyBytes {
 		l.ready = true
 		s.addReady(l)
 	}

@@ -19,6 +19,9 @@ const (
 	writeAlign = 64 << 10
 	// materializeStep is how many entries of the view are copied before the lock is released.
 	materializeStep = 4096
+	// Arguments of materializeSome.
+	allBytes = math.MaxInt64
+	noSeal   = -1
 )
 
 // errAbandoned is returned when a change of the log has made the written data useless.
@@ -33,6 +36,7 @@ type materializer struct {
 	cfg     LogConfig
 	buf     []byte
 	at      int64 // position of buf in the file
+	left    int64 // bytes still to take from the WAL
 	created []*segment
 	done    []segmentEnd // segments sealed so far
 	next    int64        // offset after the last batch written
@@ -51,10 +55,11 @@ type segmentEnd struct {
 
 // materialize writes the log's batches below its high watermark to segments, syncs them, and removes them from the
 // view. Store.maint is held.
-func (s *Store) materialize(l *Log) error { return s.materializeAndSeal(l, -1) }
+func (s *Store) materialize(l *Log) error { return s.materializeSome(l, allBytes, noSeal) }
 
-// materializeAndSeal is materialize that also seals the last segment if it begins below offset seal. Store.maint is held.
-func (s *Store) materializeAndSeal(l *Log, seal int64) error {
+// materializeSome is materialize that stops once it has written enough bytes. It also seals the last segment if that
+// begins below offset seal. Store.maint is held.
+func (s *Store) materializeSome(l *Log, enough, seal int64) error {
 	if err := s.trimLog(l); err != nil {
 		return err
 	}
@@ -65,7 +70,7 @@ func (s *Store) materializeAndSeal(l *Log, seal int64) error {
 	if err != nil {
 		return err
 	}
-	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0]}
+	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0], left: enough}
 	defer func() { s.buffer = m.buf[:0] }()
 	l.mu.Lock()
 	m.gen = l.viewGen
@@ -80,7 +85,7 @@ func (s *Store) materializeAndSeal(l *Log, seal int64) error {
 	}
 	from := m.next
 	err = m.openLast(active)
-	for err == nil {
+	for err == nil && m.left > 0 {
 		if err = s.ending(); err != nil {
 			break
 		}
@@ -160,7 +165,7 @@ func (m *materializer) step(bound int64) (int, error) {
 	some := append([]entry(nil), l.view[i:min(len(l.view), i+materializeStep)]...)
 	l.mu.Unlock()
 	n := 0
-	for n < len(some) && some[n].last() < bound {
+	for n < len(some) && some[n].last() < bound && m.left > 0 {
 		run := n + 1
 		for some[n].carried() && run < len(some) && some[run].carried() && some[run].last() < bound {
 			run++
@@ -170,6 +175,7 @@ func (m *materializer) step(bound int64) (int, error) {
 		if m.buf, err = l.fetch(m.buf, some[n:run], m.next); err != nil {
 			return 0, fmt.Errorf("materialize %s at %d: %w", l.id, some[n].base, err)
 		}
+		m.left -= int64(len(m.buf) - before)
 		if err := m.place(before); err != nil {
 			return 0, err
 		}
@@ -321,7 +327,21 @@ func (m *materializer) finish() error {
 	if err := m.h.log.Sync(); err != nil {
 		return fmt.Errorf("sync segment %s: %w", m.h.seg.path, err)
 	}
+	m.evict()
 	return nil
+}
+
+// evict removes what a follower has just written from the page cache, unless consumers or the cleaner will read it. That
+// leaves the cache to the partitions that this node leads, and the next write reuses the pages. The first and the last
+// block of the file stay, because the next write needs them.
+func (m *materializer) evict() {
+	if m.l.fetched.Swap(false) || !m.l.follower.Load() || m.cfg.Compact {
+		return
+	}
+	from, to := max(m.h.seg.size.Load(), scanBlock)&^(writeAlign-1), m.at&^(writeAlign-1)
+	if from < to {
+		m.h.log.Evict(from, to-from)
+	}
 }
 
 // publish makes the batches in segments visible to readers and removes them from the view.

@@ -301,7 +301,8 @@ func (r *run) step() error {
 	case k < 72:
 		r.s.maint.Lock()
 		defer r.s.maint.Unlock()
-		return errors.Join(spaceIsFine(r.s.materialize(l)), r.interfered)
+		enough := []int64{allBytes, 1, 2000}[k%3]
+		return errors.Join(spaceIsFine(r.s.materializeSome(l, enough, noSeal)), r.interfered)
 	case k < 78:
 		r.s.maint.Lock()
 		defer r.s.maint.Unlock()

@@ -169,6 +169,6 @@ func (l *Log) FollowStart(n int64) error {
 	return nil
 }
 
-// SetRetention enables or disables retention. It is enabled in a new log and after a start. Only the leader deletes old
-// records; followers adopt its log start.
-func (l *Log) SetRetention(on bool) { l.noRetention.Store(!on) }
+// SetLeading tells the log whether this node leads it, which it assumes when it is new and after a start. Only the leader
+// applies retention; followers adopt its log start, and keep their segments out of the page cache.
+func (l *Log) SetLeading(leads bool) { l.follower.Store(!leads) }

@@ -387,11 +387,11 @@ func TestRetentionRunsOnlyAtTheLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	segmented(f, l, 20)
-	l.SetRetention(false)
+	l.SetLeading(false)
 	if err := f.maintain(true); err != nil || l.Start() != 0 {
 		t.Fatal(err, l.Start())
 	}
-	l.SetRetention(true)
+	l.SetLeading(true)
 	if err := f.maintain(true); err != nil || l.Start() != 20 {
 		t.Fatal(err, l.Start())
 	}

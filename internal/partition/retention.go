@@ -86,7 +86,7 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 		l.producers.expire(nowMs - cfg.ProducerExpirationMs)
 	}
 	l.mu.Unlock()
-	if err != nil || idle || l.noRetention.Load() || !cfg.Delete || cfg.RetentionBytes < 0 && cfg.RetentionMs < 0 {
+	if err != nil || idle || l.follower.Load() || !cfg.Delete || cfg.RetentionBytes < 0 && cfg.RetentionMs < 0 {
 		return err
 	}
 	s.maint.Lock()
@@ -96,7 +96,7 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 		return err
 	}
 	start := expired(pieces, &cfg, l.hw.Load(), nowMs, byTime)
-	if l.noRetention.Load() {
+	if l.follower.Load() {
 		return nil
 	}
 	moved, err := l.advanceStart(start)

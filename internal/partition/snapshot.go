@@ -45,6 +45,7 @@ func (s *Snapshot) Release() {
 
 // Read is Log.Read.
 func (s *Snapshot) Read(dst []byte, from, limit int64, maxBytes int, minOne bool) ([]byte, error) {
+	s.log.fetched.Store(true)
 	return s.log.read(s.v, dst, from, limit, maxBytes, minOne)
 }
 

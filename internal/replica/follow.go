@@ -22,7 +22,7 @@ func (r *Replica) follow(v *core.View) error {
 	if err := r.log.NoteLeaderEpoch(v.LeaderEpoch); err != nil && !errors.Is(err, partition.ErrStaleLeaderEpoch) {
 		return err
 	}
-	r.log.SetRetention(false)
+	r.log.SetLeading(false)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.disconnectAll()

@@ -19,7 +19,7 @@ func (r *Replica) begin(v *core.View) error {
 	if err != nil && !unusable {
 		return err
 	}
-	r.log.SetRetention(!unusable)
+	r.log.SetLeading(!unusable)
 	now := r.set.nowMs()
 	r.mu.Lock()
 	defer r.mu.Unlock()

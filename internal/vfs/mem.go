@@ -466,6 +466,8 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
+func (*memFile) Evict(int64, int64) {}
+
 func (f *memFile) SyncRange(int64, int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

@@ -24,6 +24,10 @@ func syncRange(f *osFile, off, n int64) error {
 	})
 }
 
+func (f *osFile) Evict(off, n int64) {
+	_ = f.call("fadvise", func(fd uintptr) error { return unix.Fadvise(int(fd), off, n, unix.FADV_DONTNEED) }) // only a hint
+}
+
 func (f *osFile) call(op string, fn func(fd uintptr) error) error {
 	var callErr error
 	err := f.raw.Control(func(fd uintptr) { callErr = fn(fd) })

@@ -12,6 +12,8 @@ func dataSync(f *osFile) error { return f.File.Sync() }
 // syncRange does nothing, which is correct because it is only a hint.
 func syncRange(*osFile, int64, int64) error { return nil }
 
+func (*osFile) Evict(int64, int64) {}
+
 // freeSpace returns an unlimited size, because there is no portable way to get it. A full disk then only shows as ENOSPC.
 func freeSpace(path string) (free, total uint64, err error) {
 	if _, err := os.Stat(path); err != nil {

@@ -63,6 +63,8 @@ type File interface {
 	Sync() error
 	// SyncRange starts writing n bytes at off to the disk without waiting. It guarantees nothing.
 	SyncRange(off, n int64) error
+	// Evict advises the system to remove n synced bytes at off from the page cache; n must be positive.
+	Evict(off, n int64)
 }
 
 // ReadFile returns the content of a file.
