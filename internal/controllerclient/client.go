@@ -84,6 +84,7 @@ func (c *Client) Serve() {
 	c.o.Mesh.HandleCast(peer.FrameHeartbeat, c.serveApplied)
 	c.o.Mesh.Handle(peer.MethodISR, c.serveISR)
 	c.o.Mesh.Handle(peer.MethodResign, c.serveResign)
+	c.o.Mesh.Handle(peer.MethodLogEnd, c.serveLogEnd)
 }
 
 // NothingDone reports whether a request failed without any effect because there was no controller for it. It can be sent again.

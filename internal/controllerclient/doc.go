@@ -24,6 +24,7 @@
 //	broker.go     registration, heartbeats, applied metadata offsets
 //	isr.go        ISR changes, among them hand-overs, that leaders propose
 //	resign.go     the resignation of a node that stops
+//	catchup.go    waiting for the metadata that the controller has
 //	admin.go      requests of clients, which the Kafka server forwards
 //
 // Each file contains both sides of its requests, so that a format has one place. Formats are shared with the previous release: during an

@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/partition"
 	"github.com/chronik-io/chronik/internal/quota"
@@ -15,8 +18,6 @@ import (
 	"github.com/chronik-io/chronik/internal/replica"
 	"github.com/chronik-io/chronik/internal/txn"
 	"github.com/chronik-io/chronik/internal/uuid"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func init() {
@@ -60,6 +61,8 @@ type produceCall struct {
 	topics             []produceTopic
 	parts              []producePart
 	leadershipDeadline time.Time    // deadline for awaitLeadership; zero: no partition has waited yet
+	askedController    bool         // see ledElsewhere
+	caughtUp           bool         // this node has the metadata that the controller had then
 	pending            atomic.Int32 // partitions without an outcome, plus one while batches are being appended
 }
 
@@ -303,7 +306,7 @@ func (p *produceCall) begin(t *produceTopic, part *producePart, batch []byte, in
 
 // awaitLeadership waits briefly for this node to learn that it leads. A leader that shuts down redirects its clients, and they may arrive here
 // before the metadata does. If such a client got NOT_LEADER_OR_FOLLOWER, it would back off for seconds. A client with stale metadata does
-// not wait; it is recognized by this node having learnt only recently that it no longer leads.
+// not wait; it is recognized by this node having learnt only recently that it no longer leads, or else by asking the controller.
 //
 // awaitLeadership also waits while this node is the leader in the metadata but has not taken over yet. A client ignores a response that names
 // this node with a leader epoch that the client already knows.
@@ -313,20 +316,27 @@ func (p *produceCall) awaitLeadership(r *replica.Replica) {
 	}
 	if p.leadershipDeadline.IsZero() {
 		p.leadershipDeadline = time.Now().Add(leadershipWait)
+		p.askedController = false
 	}
 	epoch, late := r.LeaderEpoch(), r.LeaderKnownFor() >= leaderKnownLong
 	for !r.Leads() && time.Now().Before(p.leadershipDeadline) && p.conn.ctx.Err() == nil {
-		if r.Leader() == p.s.deps.NodeID {
-			time.Sleep(becomesLeader)
-			continue
-		}
-		if !late || r.LeaderEpoch() != epoch {
+		if r.Leader() != p.s.deps.NodeID && (!late || r.LeaderEpoch() != epoch || p.ledElsewhere(r)) {
 			return
 		}
-		wait, cancel := context.WithDeadline(p.conn.ctx, p.leadershipDeadline)
-		_ = p.s.deps.Meta.WaitApplied(wait, p.s.image().Offset()+1) // until the next image or the deadline
-		cancel()
+		time.Sleep(becomesLeader)
 	}
+}
+
+// ledElsewhere reports whether the controller's metadata names another leader too. The controller is asked once per request.
+func (p *produceCall) ledElsewhere(r *replica.Replica) bool {
+	if !p.askedController {
+		ctx, cancel := context.WithDeadline(p.conn.ctx, p.leadershipDeadline)
+		defer cancel()
+		p.askedController = true
+		p.caughtUp = p.s.deps.Client.CatchUp(ctx) == nil
+	}
+	_, state := p.s.image().Partition(r.ID().Topic, r.ID().Partition)
+	return p.caughtUp && (state == nil || state.Leader != p.s.deps.NodeID)
 }
 
 // admit waits up to admitPatience for room in the WAL and for lagging followers. Delaying one producer costs less than making all producers

@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/controller"
@@ -25,8 +28,6 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/chronik-io/chronik/internal/vfs"
 	"github.com/chronik-io/chronik/internal/wal"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // trio is three servers that share a replicated metadata log, all in memory. Node 1 leads initially.
@@ -53,7 +54,7 @@ type trioNode struct {
 	lost        atomic.Pointer[[]int32]
 	forwards    atomic.Int64 // sent
 	served      atomic.Int64 // executed here for other nodes
-	handler     peer.CallHandler
+	handlers    sync.Map     // of peer.Method to peer.CallHandler
 }
 
 // Send implements metalog.Transport.
@@ -65,14 +66,18 @@ func (n *trioNode) Send(m *metalog.Message) {
 }
 
 // Call implements controllerclient.Mesh.
-func (n *trioNode) Call(ctx context.Context, node int32, _ peer.Method, payload []byte) ([]byte, error) {
+func (n *trioNode) Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error) {
 	n.forwards.Add(1)
 	to := n.trio.nodes[node-1]
 	if n.off.Load() || to.off.Load() {
 		return nil, fmt.Errorf("node %d: %w", node, peer.ErrUnreachable)
 	}
+	handler, ok := to.handlers.Load(method)
+	if !ok {
+		return nil, peer.ErrNoHandler
+	}
 	to.served.Add(1)
-	b, err := to.handler(ctx, &peer.Hello{Member: metalog.Member{NodeID: n.id}}, payload)
+	b, err := handler.(peer.CallHandler)(ctx, &peer.Hello{Member: metalog.Member{NodeID: n.id}}, payload)
 	if to.deaf.Load() {
 		<-ctx.Done()
 		return nil, fmt.Errorf("%w: %w", peer.ErrUnknown, ctx.Err())
@@ -80,7 +85,7 @@ func (n *trioNode) Call(ctx context.Context, node int32, _ peer.Method, payload 
 	return b, err
 }
 
-func (n *trioNode) Handle(_ peer.Method, fn peer.CallHandler) { n.handler = fn }
+func (n *trioNode) Handle(method peer.Method, fn peer.CallHandler) { n.handlers.Store(method, fn) }
 
 func (n *trioNode) Cast(int32, peer.Class, peer.FrameType, []byte) bool { return false }
 

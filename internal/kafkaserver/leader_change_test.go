@@ -5,10 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/metadata"
-	"github.com/chronik-io/chronik/internal/stopwatch"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/stopwatch"
 )
 
 // hint is the current leader in a response: its ID, epoch, and the rack of the endpoint that is returned with it.
@@ -393,6 +394,28 @@ func TestShutdownWaitsForTheLeaderHint(t *testing.T) {
 	}
 	if err := <-done; err != nil {
 		t.Error(err)
+	}
+}
+
+// A client that returns to a partition long after its leader has changed is redirected at once, however many requests it has in flight.
+func TestStaleProducerDoesNotWait(t *testing.T) {
+	tr := newTrio(t)
+	tr.nodes[0].deps.Client.Serve()
+	tr.topicOn("t", 3, 1, 2)
+	time.Sleep(leaderKnownLong + 50*time.Millisecond)
+	const requests = 10
+	for _, n := range tr.nodes[:2] { // the controller, and another node
+		c := tr.dial(n.id)
+		took := stopwatch.Time(func() {
+			for range requests {
+				if e, h := tr.hintOf(c.ask(10, n.produceAt(10, "t", 1))); e != kerr.NotLeaderForPartition.Code || h.leader != 3 {
+					t.Errorf("node %d: %s, %+v", n.id, code(e), h)
+				}
+			}
+		})
+		if took > requests*leadershipWait/2 {
+			t.Errorf("node %d: %d redirections took %v", n.id, requests, took)
+		}
 	}
 }
 

@@ -32,6 +32,7 @@ const (
 	MethodMarkers     Method = 23  // a transaction's coordinator to a leader: end it in some partitions
 	MethodTransaction Method = 24  // a leader to a transaction's coordinator: is the partition part of it?
 	MethodReach       Method = 25  // the controller to a node: does it reach a process that asks to join?
+	MethodLogEnd      Method = 26  // a broker to the controller: where does the metadata log end?
 	MethodFound       Method = 240 // and above, to 255: founding
 )
 
