@@ -264,7 +264,7 @@ func (c *Controller) removeLeft(ctx context.Context, im *metadata.Image) error {
 	}
 	var errs []error
 	for n := range im.Nodes() {
-		if !removable(im, n) {
+		if !removable(im, n) || redirects(im, n.ID, c.nowMs()) {
 			continue
 		}
 		errs = append(errs, c.propose(ctx, "remove node", func(d *draft) error {
@@ -282,6 +282,18 @@ func (c *Controller) removeLeft(ctx context.Context, im *metadata.Image) error {
 		}))
 	}
 	return errors.Join(errs...)
+}
+
+// redirectFor is the least time for which a running node stays after its removal has started. Its leaderships move in the first step. A
+// client that still writes to it is sent to the new leader at once, but would back off if the port were closed.
+const redirectFor = stepEvery + 5*time.Second
+
+// redirects reports whether a leaving node stays only to redirect clients.
+func redirects(im *metadata.Image, id int32, nowMs int64) bool {
+	return im.InService(id) && slices.ContainsFunc(im.Operations(), func(o *metadata.Operation) bool {
+		age := time.Duration(nowMs-o.StartedMs) * time.Millisecond // negative if the previous controller's clock was ahead
+		return isRunning(o) && o.Kind == metadata.OperationRemoveNode && o.Node == id && age.Abs() < redirectFor
+	})
 }
 
 // holdsReplicas reports whether a broker holds a replica of any partition.

@@ -265,6 +265,23 @@ func TestRemoveNode(t *testing.T) {
 	w.ended(1, metadata.OperationDone)
 }
 
+func TestEmptyNodeStaysToRedirectClients(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		w := newWorld(t, 4)
+		w.start(metadata.OperationRemoveNode, 4)
+		if down {
+			fence(t, w.c, w.log, 4)
+		}
+		for _, stays := range []bool{!down, false} {
+			expect(t, "remove", w.c.removeLeft(t.Context(), w.log.Image()), nil)
+			if got := w.log.Image().Node(4) != nil; got != stays {
+				t.Errorf("down %t: stays %t, want %t", down, got, stays)
+			}
+			w.now = w.now.Add(redirectFor)
+		}
+	}
+}
+
 func TestRemoveNodeRefusals(t *testing.T) {
 	w := newWorld(t, 3)
 	w.topic("t", 12, 3, gib)

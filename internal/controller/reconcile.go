@@ -251,6 +251,8 @@ func (c *Controller) stepOperations(ctx context.Context) error {
 	d := c.readDisks(ctx, im)
 	s := decideStep(im, d, c.nowMs())
 	c.copies.observe(im, d, c.now())
+	// Producers wait during a hand-over, so it must not compete with the start of the moves. One that fails is decided again.
+	c.handOver(ctx, s.leaders)
 	if len(s.moves)+len(s.ended) > 0 {
 		if err := c.propose(ctx, "continue operations", s.commit); err != nil {
 			return err
@@ -259,7 +261,6 @@ func (c *Controller) stepOperations(ctx context.Context) error {
 	for _, e := range s.ended {
 		c.logger.Info("operation ended", "operation", e.ID, "state", e.State, "detail", e.Detail)
 	}
-	c.handOver(ctx, s.leaders) // those that fail are decided again
 	return nil
 }
 
