@@ -37,7 +37,7 @@ type copies struct {
 func (c *copies) add(x *intake, v *receiver) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	x.granted = streamLeast
+	x.granted = copyWorth
 	c.streams[x] = v
 }
 

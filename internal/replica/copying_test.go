@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/partition"
 	"github.com/chronik-io/chronik/internal/peer"
 )
@@ -54,6 +55,32 @@ func TestCopyWhileThePartitionIsWritten(t *testing.T) {
 				t.Errorf("the catch-up stream was not used as expected: %+v", s.session)
 			}
 		})
+	}
+}
+
+// G5 also limits small replicas that move, because a hundred of them start together.
+func TestSmallMoveIsCopiedOnCredit(t *testing.T) {
+	n := newNetwork(t, 3)
+	id := n.topic("t", 7, 1, 2)
+	const batches, size = 6, 100 << 10
+	for range batches {
+		if err := ended(t, n.produce(n.replica(1, id), strings.Repeat("x", size), true)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.mu.Lock()
+	err := n.commit(&metadata.AssignPartition{Name: "t", TopicID: id, Replicas: []int32{1, 3, 2}, Adding: []int32{3}, Removing: []int32{2},
+		PartitionEpoch: n.im.Topic("t").Partitions[0].PartitionEpoch + 1})
+	n.mu.Unlock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.equal(id, batches, 1, 3)
+	s := n.nodes[1].set.sender(3, peer.ClassCatchUp)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.session == nil || s.session.pushed < batches*size {
+		t.Errorf("not all was copied on the catch-up stream: %+v", s.session)
 	}
 }
 

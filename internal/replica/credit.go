@@ -21,10 +21,12 @@ const (
 	copyMost  = 4 << 30
 	copyFirst = 32 << 20
 	copyLeast = 8 << 20
-	// quietAfter is the time without clients' records after which copying is not limited.
-	quietAfter = 200 * time.Millisecond
+	// quietAfter is the time without clients' records after which copying is not limited. Producers without keys
+	// write to one partition at a time, so a node that has had any records waits for quietAgainAfter.
+	quietAfter      = 200 * time.Millisecond
+	quietAgainAfter = time.Second
 	// waitSlack is how much longer than without copies a commit may take, in addition to twice as long.
-	waitSlack = 4 * time.Millisecond
+	waitSlack = 2 * time.Millisecond
 	// longestPeriod bounds the credit that is granted at once after this process was not running.
 	longestPeriod = 200 * time.Millisecond
 )
@@ -104,11 +106,11 @@ func (b *budget) grant(streams []*intake, period, wait time.Duration, full bool)
 
 // adjust changes the rate.
 func (b *budget) adjust(period, wait time.Duration, full bool) {
-	if b.rate == 0 || wait > 0 && b.quiet >= quietAfter {
+	if b.rate == 0 || wait > 0 && b.alone() {
 		b.rate = copyFirst
 	}
 	if wait == 0 {
-		if b.quiet += period; b.quiet >= quietAfter && !full {
+		if b.quiet += period; b.alone() && !full {
 			b.rate = copyMost
 		}
 		return
@@ -120,10 +122,15 @@ func (b *budget) adjust(period, wait time.Duration, full bool) {
 	b.wait += (wait - b.wait) / 8              // a single one says little
 	b.calm = min(b.calm+b.calm/10_000, b.wait) // the disk and its load change slowly
 	if full || b.wait > 2*b.calm+waitSlack {
-		b.rate = max(copyLeast, b.rate-b.rate/16)
+		b.rate = max(copyLeast, b.rate-b.rate/8)
 	} else {
-		b.rate = min(copyMost, b.rate+b.rate/16)
+		b.rate = min(copyMost, b.rate+b.rate/32)
 	}
+}
+
+// alone reports whether clients have stopped writing to this node.
+func (b *budget) alone() bool {
+	return b.quiet >= quietAgainAfter || b.calm == 0 && b.quiet >= quietAfter
 }
 
 func bytesIn(rate int64, d time.Duration) int64 { return int64(float64(rate) * d.Seconds()) }

@@ -112,6 +112,17 @@ func TestBudgetYieldsToClients(t *testing.T) {
 	}
 }
 
+func TestBudgetOutlastsShortPauses(t *testing.T) {
+	var b budget
+	b.adjust(creditEvery, time.Millisecond, false)
+	for pause := creditEvery; pause <= quietAgainAfter; pause += creditEvery {
+		b.adjust(creditEvery, 0, false)
+		if unlimited := b.rate == copyMost; unlimited != (pause == quietAgainAfter) {
+			t.Fatalf("%d bytes/s after a pause of %v", b.rate, pause)
+		}
+	}
+}
+
 func TestBudgetOrder(t *testing.T) {
 	stream := func(u urgency, left int64) *intake {
 		return &intake{granted: streamLeast, demand: demand{urgency: u, left: left}}

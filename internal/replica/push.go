@@ -135,6 +135,9 @@ const (
 	// nearBytes moves back to the live stream.
 	behindBytes = 4 << 20
 	nearBytes   = 1 << 20
+	// A replica that moves starts on the catch-up stream from movingBytes on. Many small ones start together, and
+	// would hold up clients' records on the live stream.
+	movingBytes = 32 << 10
 )
 
 // chooseLane moves a follower that lacks much to the catch-up stream, and one that has nearly everything back
@@ -152,11 +155,14 @@ func (r *Replica) chooseLane(l *link) (leaves bool) {
 	if !ok {
 		return false
 	}
-	to := lane.class
+	to, behind := lane.class, int64(behindBytes)
+	if l.copyTo == 0 && r.urgency() == urgentMove {
+		behind = movingBytes
+	}
 	switch lacks := r.log.SizeFrom(from, behindBytes); {
-	case lane.class == peer.ClassLive && lacks >= behindBytes:
-		to = peer.ClassCatchUp
-	case lane.class == peer.ClassCatchUp && (lacks <= nearBytes || inISR):
+	case lane.class == peer.ClassLive && lacks >= behind:
+		to, l.copyTo = peer.ClassCatchUp, r.log.End()
+	case lane.class == peer.ClassCatchUp && (lacks <= nearBytes && from >= l.copyTo || inISR):
 		if !r.leading.AllAcked(l.node) {
 			return lane.unacked(l.last.x, l.last.seq)
 		}

@@ -38,6 +38,7 @@ type link struct {
 	marked atomic.Bool            // in the lane's marks
 
 	// Guarded by r.mu.
+	copyTo     int64 // the log end when the follower last moved to the catch-up stream; 0 if it never did
 	probe      bool  // push even if there is nothing new, because the follower's end is unknown
 	sentHW     int64 // what was last sent to the follower
 	sentStart  int64

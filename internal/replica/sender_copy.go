@@ -17,10 +17,10 @@ const (
 	// copyBytes is the size from which a part is worth a file sync of its own; see partition.Log.AppendCommitted.
 	copyBytes = 512 << 10
 	// copyWorth is the room that a part waits for, so that the follower does not sync small ones all the time.
-	copyWorth = 4 << 20
+	copyWorth = 1 << 20
 	// copyMostBytes bounds a part on a catch-up stream. Parts grow as long as one is sent in quickPart, and shrink when it
 	// takes longer than slowPart, because the follower closes a stream on which a frame takes too long.
-	copyMostBytes = 16 << 20
+	copyMostBytes = 4 << 20
 	quickPart     = 100 * time.Millisecond
 	slowPart      = time.Second
 	// reportEvery is the interval of the reports to a follower's node about what there is to copy.
