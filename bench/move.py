@@ -106,15 +106,17 @@ def main():
     p.add_argument("--mib", type=int, default=500, help="size of the topic that is moved, without replicas")
     p.add_argument("--rate", type=int, default=1000, help="records of 1 KiB per second and producer")
     p.add_argument("--warm", type=int, default=90, help="seconds of load with which Kafka is warmed")
+    p.add_argument("--rounds", type=int, default=3, help="runs of Chronik, each on a new cluster; Kafka repeats the last one")
     p.add_argument("--no-kafka", action="store_true", help="measure only Chronik")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--base", type=int, default=22000, help="first port")
     a = p.parse_args()
     print("| | 3 to 5 to 3 nodes | p99 before and during, acks=all | acks=1 | records failed, lost | copy without load |\n|---|---|---|---|---|---|")
     with tempfile.TemporaryDirectory(prefix="move-") as work:
-        steps = []
-        with clusters.Chronik(work, a.base, a.bin) as c:
-            measure(a, c, change_chronik, steps)
+        for _ in range(a.rounds):
+            steps = []
+            with clusters.Chronik(work, a.base, a.bin) as c:
+                measure(a, c, change_chronik, steps)
         if not a.no_kafka:
             with clusters.Kafka(work, a.base + 200) as c:
                 measure(a, c, change_kafka, steps)
