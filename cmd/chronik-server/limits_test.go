@@ -31,19 +31,20 @@ func TestFewDescriptors(t *testing.T) {
 	const partitions, clients = 120, 300
 	s := testcluster.Start(t, testcluster.Options{Binary: wrapped(t, `ulimit -n 256; exec "$server" "$@"`)})
 	c := client(t, s, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if _, err := kadm.NewClient(c).CreateTopic(within(t, 30*time.Second), partitions, 1, nil, "many"); err != nil {
+	if _, err := kadm.NewClient(c).CreateTopic(within(t, 30*time.Second), partitions+1, 1, nil, "many"); err != nil {
 		t.Fatal(err)
 	}
-	write := func() {
+	writeTo := func(partition func(int32) int32) {
 		t.Helper()
 		var records []*kgo.Record
 		for p := range int32(partitions) {
-			records = append(records, &kgo.Record{Topic: "many", Partition: p, Value: make([]byte, 350_000)})
+			records = append(records, &kgo.Record{Topic: "many", Partition: partition(p), Value: make([]byte, 350_000)})
 		}
 		if err := c.ProduceSync(within(t, 60*time.Second), records...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
+	write := func() { writeTo(func(p int32) int32 { return p }) }
 	write()
 	for range clients {
 		nc, err := net.DialTimeout("tcp", s.Kafka, time.Second)
@@ -56,11 +57,15 @@ func TestFewDescriptors(t *testing.T) {
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	s.Restart() // now there is more than a file of the WAL, and every partition gets a segment
+	s.Restart()
+	// More than a file of the WAL in one more partition pushes the others out, and each gets a segment.
+	for range 2 {
+		writeTo(func(int32) int32 { return partitions })
+	}
 	deadline := time.Now().Add(30 * time.Second)
-	for segments := 0; segments < partitions; {
+	for segments := 0; segments <= partitions; {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d segments of %d partitions", segments, partitions)
+			t.Fatalf("%d segments of %d partitions", segments, partitions+1)
 		}
 		select {
 		case <-s.Exited():
