@@ -342,6 +342,19 @@ func TestCancelRemoval(t *testing.T) {
 	expect(t, "another", w.c.CancelOperation(t.Context(), 2), ErrUnknownOperation)
 }
 
+func TestCancelDuringAStep(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 12, 3, gib)
+	w.start(metadata.OperationRemoveNode, 3)
+	im := w.log.Image()
+	s := decideStep(im, w.c.readDisks(t.Context(), im), w.c.nowMs())
+	expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil)
+	expect(t, "commit", w.c.propose(t.Context(), "step", s.commit), nil)
+	if started := reassigning(w.log.Image()); started || len(s.moves) == 0 {
+		t.Errorf("%d moves were planned; started: %t", len(s.moves), started)
+	}
+}
+
 // A node is removed while the replicas are balanced. Cancelling the rebalance does not stop the removal.
 func TestTwoOperations(t *testing.T) {
 	w := newWorld(t, 4)

@@ -34,6 +34,8 @@ type step struct {
 	moves      []plannedMove
 	movesBytes int64
 	planned    placement.Goal
+	// running are the ids of the operations that the step was decided for.
+	running []int64
 	// ended are the operations that have reached their goals.
 	ended []metadata.OperationEnded
 	// leaders are hand-overs away from draining and leaving nodes, and to preferred leaders.
@@ -50,7 +52,10 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 	s := step{planned: -1, blocked: map[placement.Goal]*placement.Refusal{}}
 	running := map[metadata.OperationKind]bool{}
 	for _, o := range im.Operations() {
-		running[o.Kind] = running[o.Kind] || isRunning(o)
+		if isRunning(o) {
+			running[o.Kind] = true
+			s.running = append(s.running, o.ID)
+		}
 	}
 	if running[metadata.OperationDrain] || running[metadata.OperationRemoveNode] {
 		s.leaders = decideDrain(im)
@@ -205,6 +210,11 @@ func inSync(im *metadata.Image, broker int32) (synced bool, lost int) {
 // commit adds the events of a step that are still valid.
 func (s *step) commit(d *draft) error {
 	im := d.image()
+	for _, id := range s.running {
+		if o := im.Operation(id); o == nil || !isRunning(o) {
+			return nil // it was cancelled in the meantime, and nobody would undo its moves
+		}
+	}
 	for i := range s.moves {
 		m := &s.moves[i]
 		t := im.Topic(m.Topic)
@@ -226,10 +236,8 @@ func (s *step) commit(d *draft) error {
 		}
 	}
 	for i := range s.ended {
-		if o := im.Operation(s.ended[i].ID); o != nil && isRunning(o) {
-			if err := d.add(&s.ended[i]); err != nil {
-				return err
-			}
+		if err := d.add(&s.ended[i]); err != nil {
+			return err
 		}
 	}
 	return nil
