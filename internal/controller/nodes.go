@@ -91,6 +91,16 @@ func checkApplicant(im *metadata.Image, id int32, address string, a *Applicant) 
 	case max(a.ClockAheadMs, -a.ClockAheadMs) > maxClockDifference.Milliseconds():
 		return refuse(ErrNodeRefused, "The clock of node %d differs by %d ms from the controller's. Synchronize it first.", id, a.ClockAheadMs)
 	}
+	for n := range im.Nodes() {
+		if n.ID == id || !im.InService(n.ID) { // a new node may take over the host of a dead one
+			continue
+		}
+		for _, e := range EndpointsOf(im, n) {
+			if e.Listener == metadata.ListenerKafka && slices.Contains(a.Endpoints, e) {
+				return refuse(ErrNodeRefused, "Node %d already has the address %s.", n.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			}
+		}
+	}
 	return nil
 }
 

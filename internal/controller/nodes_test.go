@@ -85,6 +85,15 @@ func TestMembersRegister(t *testing.T) {
 	}
 }
 
+func TestApplicantHasItsOwnAddress(t *testing.T) {
+	w := newWorld(t, 1)
+	taken := w.log.Image().Broker(1).Endpoints
+	a := Applicant{NodeID: 5, DiskID: uuid.UUID{5}, MetadataVersion: metadata.LatestVersion, Endpoints: taken}
+	expect(t, "of a running node", checkApplicant(w.log.Image(), 5, "h:1", &a), ErrNodeRefused)
+	fence(t, w.c, w.log, 1)
+	expect(t, "of a dead node", checkApplicant(w.log.Image(), 5, "h:1", &a), nil)
+}
+
 // A node that only the controller reaches would never be in sync with the others.
 func TestApplicantIsReachedByAll(t *testing.T) {
 	im := metadata.Empty()
