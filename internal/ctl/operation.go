@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metadata"
 )
 
 func operationCommand(app *cli.App) *cobra.Command {
@@ -232,6 +233,9 @@ func cancelOperation(parent context.Context, app *cli.App, c *metaclient.Client,
 	}
 	if len(now) == 0 {
 		return unknownOperation(o.ID)
+	}
+	if proceed && o.Kind == string(metadata.OperationRemoveNode) {
+		defer app.Hintf("next: chronikctl cluster rebalance")
 	}
 	return printOperation(app, out, &now[0])
 }
