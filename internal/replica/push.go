@@ -162,7 +162,7 @@ func (r *Replica) chooseLane(l *link) (leaves bool) {
 	switch lacks := r.log.SizeFrom(from, behindBytes); {
 	case lane.class == peer.ClassLive && lacks >= behind:
 		to, l.copyTo = peer.ClassCatchUp, r.log.End()
-	case lane.class == peer.ClassCatchUp && (lacks <= nearBytes && from >= l.copyTo || inISR):
+	case lane.class == peer.ClassCatchUp && (lacks <= nearBytes && from >= l.copyTo || lacks == 0 || inISR):
 		if !r.leading.AllAcked(l.node) {
 			return lane.unacked(l.last.x, l.last.seq)
 		}

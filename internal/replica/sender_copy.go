@@ -90,7 +90,7 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 			return err
 		}
 		var again <-chan time.Time
-		if x.demand.left > 0 {
+		if x.demand.left > 0 || len(q.links) > 0 {
 			again = report.C
 		}
 		select {
