@@ -570,6 +570,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 		{"--mode consume --async", "as fast as the cluster"},
 		{"--mode e2e --async", "latency"},
 		{"--mode transactions --acks 1", "needs --acks all"},
+		{"--mode transactions --verify", "does not support --verify"},
 		{"--payload x", "random or json"},
 		{"--mode mixed --messages 5", "ends after --duration"},
 		{"--mode failover", "next: --fault"},

@@ -230,6 +230,9 @@ func (o *Options) completeLoad() error {
 	} else if o.Fault+o.Repair != "" {
 		return cli.Usagef("--fault and --repair need --mode failover")
 	}
+	if o.Verify && (o.Mode == modeTransactions || o.Mode == modeMetadata) {
+		return cli.Usagef("--mode %s does not support --verify", o.Mode)
+	}
 	if o.Mode == modeMixed && o.Messages > 0 {
 		return cli.Usagef("--mode mixed ends after --duration, not after --messages")
 	}

@@ -190,7 +190,7 @@ func (rep *Report) conclude(o *Options) {
 		rep.Verdicts = append(rep.Verdicts, Verdict{verdictCluster, true, "UNHEALTHY CLUSTER: " + rep.unhealthy})
 	}
 	if rep.ended != nil {
-		rep.Verdicts = append(rep.Verdicts, Verdict{verdictCluster, true, "CLUSTER LOST: " + rep.ended.Error()})
+		rep.Verdicts = append(rep.Verdicts, Verdict{verdictCluster, true, "ENDED EARLY: " + rep.ended.Error()})
 	}
 	if o.Mode == modeMetadata || o.Mode == modeTransactions {
 		return
