@@ -29,18 +29,20 @@ func FreeAddress(t testing.TB) string {
 	for pool.next < portCount {
 		address, first := fmt.Sprintf("127.0.0.1:%d", firstPort+pool.next), pool.next%portBlock == 0
 		pool.next++
-		l, err := net.Listen("tcp", address)
-		switch {
-		case first && err != nil:
-			pool.next += portBlock - 1
-		case first:
-			pool.reserved = append(pool.reserved, l)
-		case err == nil:
-			if err := l.Close(); err != nil {
-				t.Fatal(err)
+		if first {
+			if l, err := net.Listen("tcp", address); err == nil {
+				pool.reserved = append(pool.reserved, l)
+			} else {
+				pool.next += portBlock - 1
 			}
+			continue
+		}
+		// Do not probe by listening: a child that is being forked would keep the port open for a moment.
+		c, err := net.Dial("tcp", address)
+		if err != nil {
 			return address
 		}
+		_ = c.Close()
 	}
 	t.Fatal("no free port")
 	return ""

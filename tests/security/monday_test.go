@@ -50,13 +50,13 @@ func newMachines(t *testing.T) *machines {
 	testcluster.Tool(t, "chronik-server")
 	m.env = append(os.Environ(), "PATH="+filepath.Dir(testcluster.Tool(t, "chronikctl"))+":"+os.Getenv("PATH"), "HOME="+m.dir, "XDG_CONFIG_HOME="+m.dir, "XDG_CACHE_HOME="+m.dir,
 		"CHRONIK_HTTP=off", "CHRONIK_NEW_PASSWORD=a secret", "CHRONIK_PASSWORD=a secret")
+	l, err := net.Listen("tcp", "127.0.0.3:0")
+	if err != nil {
+		t.Skipf("this machine has only one loopback address: %v", err)
+	}
+	_ = l.Close()
 	for i := range m.ports {
-		l, err := net.Listen("tcp", "127.0.0.3:0")
-		if err != nil {
-			t.Skipf("this machine has only one loopback address: %v", err)
-		}
-		defer func() { _ = l.Close() }()
-		_, m.ports[i], _ = net.SplitHostPort(l.Addr().String())
+		_, m.ports[i], _ = net.SplitHostPort(testcluster.FreeAddress(t))
 	}
 	return m
 }
