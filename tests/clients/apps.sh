@@ -103,7 +103,13 @@ words() { # N: key:number, one each few milliseconds
 
 copied() { [ "$(sort -u "$work/in")" = "$(sort -u "$work/out")" ]; }
 mirrored() { [ "$("$bin/chronikctl" -q consume old.orders -o :end | sort -un | wc -l)" = 500 ]; }
-synced() { "$bin/chronikctl" group describe billing -o json | grep -q '"committed": *500'; }
+
+# synced: the group is at the end of the copy. That is beyond 500 if the worker was killed before it had stored its position, and copied records again.
+synced() {
+  local end
+  end=$("$bin/chronikctl" -q consume old.orders -o :end | wc -l) || return
+  "$bin/chronikctl" group describe billing -o json | grep "\"committed\": *$end," >/dev/null
+}
 
 "$bin/chronikctl" -q topic create words -p 2 >/dev/null
 worker

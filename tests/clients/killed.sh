@@ -10,8 +10,8 @@ check() { # description expected actual
     echo "ok $number - $1"
   else
     printf 'not ok %d - %s\n' "$number" "$1"
-    diff <(echo "$2") <(echo "$3") | head -n 20 | sed 's/^/# /'
-    tail -n 5 "$work"/*.err 2>/dev/null | sed 's/^/# /'
+    diff <(echo "$2") <(echo "$3") | head -n 20 | sed 's/^/# /' || true # diff fails, which would end the script
+    tail -n 15 "$work"/*.err 2>/dev/null | sed 's/^/# /'
     exit 1
   fi
 }
