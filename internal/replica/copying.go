@@ -27,7 +27,8 @@ func knowsCredits(h *peer.Hello) bool { return h.MetadataMax >= creditsSince }
 // copies are the catch-up streams on which other nodes copy partitions to this one.
 type copies struct {
 	waits commitWaits
-	wake  chan struct{} // capacity 1: there is something to copy
+	awake atomic.Bool   // runCredits needs no wake-up
+	wake  chan struct{} // capacity 1: there is something to copy, or clients have begun to write
 
 	mu      sync.Mutex // guards the rest, and the intakes
 	streams map[*intake]*receiver
@@ -65,7 +66,8 @@ func (c *copies) release(x *intake, n int) (granted int64) {
 	return x.granted
 }
 
-// runCredits grants credits while there is something to copy.
+// runCredits grants credits while there is something to copy. While clients write it also runs without copies, to learn
+// how long their records usually wait.
 func (s *Set) runCredits(ctx context.Context) {
 	for {
 		select {
@@ -73,8 +75,7 @@ func (s *Set) runCredits(ctx context.Context) {
 			return
 		case <-s.copies.wake:
 		}
-		s.copies.waits.take(s.o.Store.DurableSeq()) // a record may have been left from the last time
-		s.copies.waits.on.Store(true)
+		s.copies.awake.Store(true)
 		t := time.NewTicker(creditEvery)
 		for last := time.Now(); ctx.Err() == nil; {
 			<-t.C
@@ -85,11 +86,11 @@ func (s *Set) runCredits(ctx context.Context) {
 			last = now
 		}
 		t.Stop()
-		s.copies.waits.on.Store(false)
+		s.copies.awake.Store(false)
 	}
 }
 
-// grant grants credits for a period. It returns false if there is nothing to copy.
+// grant grants credits for a period. It returns false if there is nothing to copy and no client writes.
 func (c *copies) grant(period time.Duration, store *partition.Store) bool {
 	wait := c.waits.take(store.DurableSeq())
 	u := store.Usage()
@@ -107,7 +108,15 @@ func (c *copies) grant(period time.Duration, store *partition.Store) bool {
 			poke(v.wake)
 		}
 	}
-	return copying
+	return copying || !c.budget.alone()
+}
+
+// appended is called after each append of clients' records, of which this node may be the leader or a follower.
+func (c *copies) appended(store *partition.Store) {
+	c.waits.begin(store)
+	if !c.awake.Load() {
+		poke(c.wake)
+	}
 }
 
 // readAhead is read for a catch-up stream: it receives the next frame while the present one is written to the disk.
@@ -158,7 +167,6 @@ func (v *receiver) readAhead(ctx context.Context) error {
 
 // commitWaits measures how long clients' records wait for a commit of the WAL, one record at a time.
 type commitWaits struct {
-	on      atomic.Bool // else nothing is measured
 	running atomic.Bool // a record is being measured
 
 	mu    sync.Mutex // guards the rest
@@ -168,15 +176,16 @@ type commitWaits struct {
 	n     int
 }
 
-// appended is called after each append of clients' records, of which this node may be the leader or a follower.
-func (w *commitWaits) appended(store *partition.Store) {
-	if !w.on.Load() || w.running.Load() || !w.running.CompareAndSwap(false, true) {
+// begin measures the record that was just appended, unless another one is being measured.
+func (w *commitWaits) begin(store *partition.Store) {
+	if w.running.Load() || !w.running.CompareAndSwap(false, true) {
 		return
 	}
 	seq := store.LastSeq()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seq, w.began = seq, time.Now()
+	w.end(store.DurableSeq()) // its commit may be over already
 }
 
 // durable is called after each commit of the WAL.

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -60,8 +61,14 @@ func TestCopyWhileThePartitionIsWritten(t *testing.T) {
 
 // G5 also limits small replicas that move, because a hundred of them start together.
 func TestSmallMoveIsCopiedOnCredit(t *testing.T) {
+	for _, topic := range []string{"t", metadata.OffsetsTopic} {
+		t.Run(topic, func(t *testing.T) { smallMove(t, topic) })
+	}
+}
+
+func smallMove(t *testing.T, topic string) {
 	n := newNetwork(t, 3)
-	id := n.topic("t", 7, 1, 2)
+	id := n.topic(topic, 7, 1, 2)
 	const batches, size = 6, 100 << 10
 	for range batches {
 		if err := ended(t, n.produce(n.replica(1, id), strings.Repeat("x", size), true)); err != nil {
@@ -69,8 +76,8 @@ func TestSmallMoveIsCopiedOnCredit(t *testing.T) {
 		}
 	}
 	n.mu.Lock()
-	err := n.commit(&metadata.AssignPartition{Name: "t", TopicID: id, Replicas: []int32{1, 3, 2}, Adding: []int32{3}, Removing: []int32{2},
-		PartitionEpoch: n.im.Topic("t").Partitions[0].PartitionEpoch + 1})
+	err := n.commit(&metadata.AssignPartition{Name: topic, TopicID: id, Replicas: []int32{1, 3, 2}, Adding: []int32{3}, Removing: []int32{2},
+		PartitionEpoch: n.im.Topic(topic).Partitions[0].PartitionEpoch + 1})
 	n.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +117,44 @@ func TestCopyContinuesOnTheNextStream(t *testing.T) {
 	n.mu.Unlock()
 	credits.Unlock()
 	n.until("node 3 is in the ISR", func() bool { return slices.Contains(n.isr("t"), 3) })
+}
+
+// A new leader learns what a follower lacks from the answer to its first push. It must ask for credits for that push if an
+// earlier copy has used them up.
+func TestProbeAsksForCredits(t *testing.T) {
+	n := newNetwork(t, 3)
+	n.stop(3)
+	r := n.replica(1, n.topic("t", 7, 1, 2, 3))
+	s, x := newSender(r.set, 3, peer.ClassCatchUp), &session{brokerEpoch: n.im.Broker(3).Epoch, credits: true}
+	s.begin(x)
+	r.mu.Lock()
+	s.attach(linkTo(r.links.Load(), 3), r.set.nowMs())
+	r.mu.Unlock()
+	stream := &memStream{out: make(chan memFrame), quit: make(chan struct{}), deaf: &atomic.Bool{}}
+	var pushing sync.WaitGroup
+	defer pushing.Wait()
+	defer close(stream.quit)
+	pushing.Go(func() { _ = s.pushCopies(t.Context(), stream, x) })
+	n.until("the sender asks for credits", func() bool {
+		f := <-stream.out
+		d, err := readDemand(f.b)
+		return f.t == frameDemand && err == nil && d.left > 0
+	})
+}
+
+func TestCommitsAreMeasuredWithoutCopies(t *testing.T) {
+	n := newNetwork(t, 2)
+	if err := ended(t, n.produce(n.replica(1, n.topic("t", 7, 1, 2)), "a", true)); err != nil {
+		t.Fatal(err)
+	}
+	for _, node := range n.nodes {
+		c := &node.set.copies
+		n.until("the node knows how long a commit takes, and is idle again", func() bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.budget.calm > 0 && !c.awake.Load()
+		})
+	}
 }
 
 // pings is a stream on which pings arrive until it is closed.

@@ -21,12 +21,14 @@ const (
 	copyMost  = 4 << 30
 	copyFirst = 32 << 20
 	copyLeast = 8 << 20
+	// moveLeast is the rate of a stream with moves while other streams have their turn.
+	moveLeast = 1 << 20
 	// quietAfter is the time without clients' records after which copying is not limited. Producers without keys
 	// write to one partition at a time, so a node that has had any records waits for quietAgainAfter.
 	quietAfter      = 200 * time.Millisecond
 	quietAgainAfter = time.Second
-	// waitSlack is how much longer than without copies a commit may take, in addition to twice as long.
-	waitSlack = 2 * time.Millisecond
+	// waitSlack is a delay of commits that clients do not notice, however fast the disk is; see budget.tolerated.
+	waitSlack = 500 * time.Microsecond
 	// longestPeriod bounds the credit that is granted at once after this process was not running.
 	longestPeriod = 200 * time.Millisecond
 )
@@ -63,6 +65,17 @@ func (x *intake) inFlight() int64 { return x.granted - x.durable }
 // least returns what the stream may always have in flight.
 func (x *intake) least() int64 { return min(streamMost, max(streamLeast, bytesIn(2*x.rate, slowDisk))) }
 
+// needs returns how much the stream can use. Credit beyond that would be left over, and start its next copy with a burst.
+func (x *intake) needs() int64 { return x.demand.left + bytesIn(2*x.rate, slowDisk) + copyWorth }
+
+// slowest returns the bytes per second that the stream gets in any case.
+func (x *intake) slowest() int64 {
+	if x.demand.urgency == urgentMove {
+		return max(moveLeast, 2*x.rate)
+	}
+	return max(copyLeast, 2*x.rate)
+}
+
 // report handles a report that arrives some time after the previous one.
 func (x *intake) report(d demand, since time.Duration) {
 	x.demand = d
@@ -83,19 +96,27 @@ type budget struct {
 // as long as wait; 0 if there were none. full means that the WAL fills up.
 func (b *budget) grant(streams []*intake, period, wait time.Duration, full bool) {
 	period = min(period, longestPeriod)
-	b.adjust(period, wait, full)
 	streams = slices.DeleteFunc(streams, func(x *intake) bool { return x.demand.left == 0 })
+	slices.SortStableFunc(streams, func(x, y *intake) int {
+		return cmp.Or(cmp.Compare(x.demand.urgency, y.demand.urgency), cmp.Compare(x.demand.left, y.demand.left))
+	})
+	b.observe(period, wait, full)
+	switch {
+	case wait == 0:
+	case len(streams) == 0:
+		b.calm += (wait - b.calm) / 64
+		b.rate = copyFirst // the next copy may meet another load than the last one
+	default:
+		b.adjust(streams[0].demand.urgency, full)
+	}
 	room := int64(flightMost)
 	for _, x := range streams {
 		room -= x.inFlight()
 	}
 	free := bytesIn(b.rate, period)
-	slices.SortStableFunc(streams, func(x, y *intake) int {
-		return cmp.Or(cmp.Compare(x.demand.urgency, y.demand.urgency), cmp.Compare(x.demand.left, y.demand.left))
-	})
 	for _, x := range streams {
-		least := bytesIn(max(copyLeast, 2*x.rate), period)
-		n := min(max(free, least), max(x.least(), min(streamMost, bytesIn(b.rate, slowDisk), room+x.inFlight()))-x.inFlight())
+		window := max(x.least(), min(streamMost, bytesIn(b.rate, slowDisk), room+x.inFlight()))
+		n := min(max(free, bytesIn(x.slowest(), period)), min(window, x.needs())-x.inFlight())
 		if n <= 0 {
 			continue
 		}
@@ -104,8 +125,8 @@ func (b *budget) grant(streams []*intake, period, wait time.Duration, full bool)
 	}
 }
 
-// adjust changes the rate.
-func (b *budget) adjust(period, wait time.Duration, full bool) {
+// observe records how long clients have waited, and lifts the limit while there are none.
+func (b *budget) observe(period, wait time.Duration, full bool) {
 	if b.rate == 0 || wait > 0 && b.alone() {
 		b.rate = copyFirst
 	}
@@ -119,9 +140,21 @@ func (b *budget) adjust(period, wait time.Duration, full bool) {
 	if b.calm == 0 {
 		b.wait, b.calm = wait, wait
 	}
-	b.wait += (wait - b.wait) / 8              // a single one says little
-	b.calm = min(b.calm+b.calm/10_000, b.wait) // the disk and its load change slowly
-	if full || b.wait > 2*b.calm+waitSlack {
+	b.wait += (wait - b.wait) / 8 // a single one says little
+}
+
+// tolerated returns how long commits may take beside a copy. Restoring redundancy is worth more delay than a move.
+func (b *budget) tolerated(u urgency) time.Duration {
+	if u == urgentMove {
+		return b.calm + b.calm/4 + waitSlack
+	}
+	return 2*b.calm + 4*waitSlack
+}
+
+// adjust changes the rate after a period with clients and copies.
+func (b *budget) adjust(u urgency, full bool) {
+	b.calm = min(b.calm+b.calm/10_000, b.calm+(b.wait-b.calm)/64) // the disk and its load change slowly
+	if full || b.wait > b.tolerated(u) {
 		b.rate = max(copyLeast, b.rate-b.rate/8)
 	} else {
 		b.rate = min(copyMost, b.rate+b.rate/32)

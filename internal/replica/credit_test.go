@@ -112,11 +112,42 @@ func TestBudgetYieldsToClients(t *testing.T) {
 	}
 }
 
+// A copy that doubles the time of commits from its first moment on slows down, unless it restores redundancy.
+func TestBudgetComparesWithTheTimeBefore(t *testing.T) {
+	const usual = 2 * time.Millisecond
+	for _, u := range []urgency{urgentMove, urgentRedundant} {
+		var b budget
+		run := func(wait time.Duration, left int64) {
+			for range 200 {
+				b.grant([]*intake{{demand: demand{urgency: u, left: left}}}, creditEvery, wait, false)
+			}
+		}
+		run(usual/10, 1<<30) // an earlier copy under a lighter load
+		if run(usual, 0); b.rate != copyFirst {
+			t.Errorf("the next copy would start at %d bytes/s", b.rate)
+		}
+		if run(2*usual, 1<<30); (b.rate < copyFirst) != (u == urgentMove) {
+			t.Errorf("urgency %d: %d bytes/s", u, b.rate)
+		}
+	}
+}
+
+func TestBudgetLeavesLittleCreditOver(t *testing.T) {
+	var b budget
+	x := &intake{demand: demand{urgency: urgentMove, left: 1}}
+	for range 100 {
+		b.grant([]*intake{x}, creditEvery, 0, false)
+	}
+	if x.granted < copyWorth || x.granted > 2*copyWorth {
+		t.Errorf("%d bytes granted for one", x.granted)
+	}
+}
+
 func TestBudgetOutlastsShortPauses(t *testing.T) {
 	var b budget
-	b.adjust(creditEvery, time.Millisecond, false)
+	b.observe(creditEvery, time.Millisecond, false)
 	for pause := creditEvery; pause <= quietAgainAfter; pause += creditEvery {
-		b.adjust(creditEvery, 0, false)
+		b.observe(creditEvery, 0, false)
 		if unlimited := b.rate == copyMost; unlimited != (pause == quietAgainAfter) {
 			t.Fatalf("%d bytes/s after a pause of %v", b.rate, pause)
 		}

@@ -135,8 +135,8 @@ const (
 	// nearBytes moves back to the live stream.
 	behindBytes = 4 << 20
 	nearBytes   = 1 << 20
-	// A replica that moves starts on the catch-up stream from movingBytes on. Many small ones start together, and
-	// would hold up clients' records on the live stream.
+	// A replica that moves, or one of an internal topic with its many tiny batches, starts on the catch-up stream from
+	// movingBytes on. Many start together, and would hold up clients' records on the live stream.
 	movingBytes = 32 << 10
 )
 
@@ -156,7 +156,7 @@ func (r *Replica) chooseLane(l *link) (leaves bool) {
 		return false
 	}
 	to, behind := lane.class, int64(behindBytes)
-	if l.copyTo == 0 && r.urgency() == urgentMove {
+	if l.copyTo == 0 && r.urgency() != urgentRedundant {
 		behind = movingBytes
 	}
 	switch lacks := r.log.SizeFrom(from, behindBytes); {
@@ -206,8 +206,10 @@ func (r *Replica) appendPush(frame []byte, l *link, s *sender, x *session, maxBy
 	}
 	p.PrevEpoch = prevEpoch
 	from := p.Base
-	if h, err := recordbatch.ParseHeader(out[at+head:]); err == nil && h.BaseOffset < from { // the log starts inside a batch
-		p.Base, p.PrevEpoch = h.BaseOffset, c.PrevEpoch(h.BaseOffset)
+	if batches := out[at+head:]; len(batches) > 0 {
+		if h, err := recordbatch.ParseHeader(batches); err == nil && h.BaseOffset < from { // the log starts inside a batch
+			p.Base, p.PrevEpoch = h.BaseOffset, c.PrevEpoch(h.BaseOffset)
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

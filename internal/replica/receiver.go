@@ -144,12 +144,13 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 	v.mu.Unlock()
 	nowMs := v.set.o.Now().UnixMilli()
 	peer := v.stream.Peer()
+	records := false // else the frame only has high watermarks
 	for len(b) > 0 {
 		id, p, batches, rest, err := nextPart(b)
 		if err != nil {
 			return err
 		}
-		b = rest
+		b, records = rest, records || len(batches) > 0
 		p.Leader, p.LeaderNonce = peer.Member.NodeID, peer.Nonce
 		refusal, err := v.set.receive(ctx, id, &p, batches, nowMs)
 		if err != nil {
@@ -168,8 +169,8 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 		v.flight.add(seq, size)
 	}
 	v.mu.Unlock()
-	if v.intake == nil && size > 8+pushHead {
-		v.set.copies.waits.appended(v.set.o.Store)
+	if v.intake == nil && records {
+		v.set.copies.appended(v.set.o.Store)
 	}
 	v.set.wakes.flush()
 	poke(v.wake)

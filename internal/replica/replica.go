@@ -193,7 +193,7 @@ func (r *Replica) AppendVerified(batch []byte, info recordbatch.Info, nowMs int6
 		err = fmt.Errorf("%w: %w", ErrNotLeader, err)
 	case err == nil:
 		r.markLinks()
-		r.set.copies.waits.appended(r.set.o.Store)
+		r.set.copies.appended(r.set.o.Store)
 	}
 	return res, epoch, err
 }

@@ -68,7 +68,7 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 	var marks []*link
 	for {
 		if x.credits && time.Since(reported) >= reportEvery {
-			if err := s.reportCopies(stream, x); err != nil {
+			if err := s.reportCopies(stream, x, len(q.links) > 0); err != nil {
 				return err
 			}
 			reported = time.Now()
@@ -148,8 +148,9 @@ func (x *session) enough(left int64) int64 {
 	return max(1, min(left, copyWorth))
 }
 
-// reportCopies reports to the follower's node what there is to copy.
-func (s *sender) reportCopies(stream peer.Stream, x *session) error {
+// reportCopies reports to the follower's node what there is to copy. A push that is waiting needs credits even if nothing
+// seems to be missing: it may be the one that finds out where the follower's log ends.
+func (s *sender) reportCopies(stream peer.Stream, x *session, waiting bool) error {
 	s.mu.Lock()
 	links := s.allLinks()
 	s.mu.Unlock()
@@ -160,6 +161,9 @@ func (s *sender) reportCopies(stream peer.Stream, x *session) error {
 			d.urgency = min(d.urgency, l.r.urgency())
 		}
 		d.left, d.written = d.left+left, d.written+written
+	}
+	if waiting {
+		d.left = max(d.left, 1)
 	}
 	if d == x.demand && d.left == 0 {
 		return nil
