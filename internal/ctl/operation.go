@@ -77,13 +77,17 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 	v := cli.View{Kind: "OperationList", Doc: all, Table: g}
 	for _, o := range all {
 		left, stalled := "-", "-"
+		copied, rate := cli.Bytes(o.DoneBytes), cli.Bytes(o.BytesPerSecond)+"/s"
+		if !o.Running() && o.State != "done" { // how far it got is not recorded
+			copied, rate = "-", "-"
+		}
 		if o.Running() {
 			stalled = strconv.Itoa(o.StalledCount)
 			if o.LeftMs >= 0 {
 				left = cli.Age(o.Left())
 			}
 		}
-		g.Add(o.ID, o.Name(), cli.Cell{Text: o.State, Level: operationLevels[o.State]}, cli.Bytes(o.DoneBytes), cli.Bytes(o.PlannedBytes), cli.Bytes(o.BytesPerSecond)+"/s", left,
+		g.Add(o.ID, o.Name(), cli.Cell{Text: o.State, Level: operationLevels[o.State]}, copied, cli.Bytes(o.PlannedBytes), rate, left,
 			stalled, cli.Age(now.Sub(time.UnixMilli(o.StartedMs)))+" ago", orDash(o.Reason))
 		v.Names = append(v.Names, fmt.Sprintf("operation/%d", o.ID))
 	}
@@ -165,6 +169,9 @@ func progressText(o *health.Operation) string {
 			return fmt.Sprintf("running, %s still to move", cli.Plural(o.Waiting, "leadership"))
 		}
 		return "drained until its next start" + leadsAlone(o)
+	}
+	if o.Kind == "remove-node" && o.Moving+o.Waiting+o.Leaders == 0 && o.Blocked == "" {
+		return "running, nothing is being copied; an empty node gives up its vote and redirects clients before it leaves"
 	}
 	s := "running"
 	if o.PlannedBytes > 0 {

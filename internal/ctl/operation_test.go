@@ -106,3 +106,13 @@ func TestWatchDetaches(t *testing.T) {
 		t.Errorf("%v, %s", err, &errOut)
 	}
 }
+
+func TestRemovalSaysWhyAnEmptyNodeStays(t *testing.T) {
+	o := &sampleOperations()[0]
+	for _, empty := range []bool{false, true} {
+		if text := progressText(o); strings.Contains(text, "redirects clients") != empty {
+			t.Errorf("empty %t: %s", empty, text)
+		}
+		o.Moving, o.Waiting, o.Leaders, o.Blocked = 0, 0, 0, ""
+	}
+}
