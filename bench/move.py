@@ -68,13 +68,13 @@ def measure(a, cluster, change, steps):
         under_load(a, tools, lambda: time.sleep(5))  # creates the topic of the group on the first three nodes
         for n in (4, 5):
             cluster.add(n)
-        os.sync()
+        cluster.evict()  # old records are read from the disk, as on a real node
         under_load(a, tools, lambda: time.sleep(a.warm if change is change_kafka else 5))
-        _, before = under_load(a, tools, lambda: time.sleep(15))
+        _, before = under_load(a, tools, lambda: time.sleep(30))  # about as long as the change
         took, during = under_load(a, tools, lambda: change(tools, cluster, steps))
         if reader.poll() is not None:
             sys.exit(f"{cluster.name}: the consumer has failed")
-    waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms" for b, d in zip(before, during)]
+    waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms ({d['latency']['p99Ms'] / b['latency']['p99Ms']:.1f})" for b, d in zip(before, during)]
     failed, lost = sum(r["result"]["failed"] for r in during), sum(r["integrity"]["lost"] for r in during)
     print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {copy_rate(a, tools):.0f} MiB/s |", flush=True)
 
@@ -83,27 +83,28 @@ def copy_rate(a, tools):
     """Returns the MiB per second at which a partition moves in an idle cluster."""
     tools.ctl("topic", "create", "single", "-p", "1", "-r", "1")
     reassign(tools, {"single:0": [1]})
-    tools.bench("--topic", "single", "--async", "--messages", str(a.mib << 10))
+    tools.bench("--topic", "single", "--async", "--messages", str(a.copy_mib << 10))
     os.sync()
     begin = time.monotonic()
     reassign(tools, {"single:0": [2]})
     os.sync()  # Kafka's copy is not on the disk before
-    return a.mib / (time.monotonic() - begin)
+    return a.copy_mib / (time.monotonic() - begin)
 
 
 def disk_rate(a, folder):
     """Returns the MiB per second at which a file is written and synced."""
     block, begin = os.urandom(1 << 20), time.monotonic()
     with tempfile.TemporaryFile(dir=folder, buffering=0) as f:
-        for _ in range(a.mib):
+        for _ in range(a.copy_mib):
             f.write(block)
         os.fsync(f.fileno())
-        return a.mib / (time.monotonic() - begin)
+        return a.copy_mib / (time.monotonic() - begin)
 
 
 def main():
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--mib", type=int, default=500, help="size of the topic that is moved, without replicas")
+    p.add_argument("--copy-mib", type=int, default=2000, help="size of the partition that is copied without load")
     p.add_argument("--rate", type=int, default=1000, help="records of 1 KiB per second and producer")
     p.add_argument("--warm", type=int, default=90, help="seconds of load with which Kafka is warmed")
     p.add_argument("--rounds", type=int, default=3, help="runs of Chronik, each on a new cluster; Kafka repeats the last one")
