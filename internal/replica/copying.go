@@ -63,6 +63,9 @@ func (c *copies) release(x *intake, n int) (granted int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x.durable += int64(n)
+	if x.demand.left == 0 { // earlier builds do not ask for the credit for their first push
+		x.granted = max(x.granted, x.durable+1)
+	}
 	return x.granted
 }
 

@@ -102,12 +102,11 @@ func (b *budget) grant(streams []*intake, period, wait time.Duration, full bool)
 	})
 	b.observe(period, wait, full)
 	switch {
-	case wait == 0:
-	case len(streams) == 0:
+	case len(streams) > 0:
+		b.adjust(streams[0].demand.urgency, wait > 0, full)
+	case wait > 0:
 		b.calm += (wait - b.calm) / 64
 		b.rate = copyFirst // the next copy may meet another load than the last one
-	default:
-		b.adjust(streams[0].demand.urgency, full)
 	}
 	room := int64(flightMost)
 	for _, x := range streams {
@@ -140,7 +139,7 @@ func (b *budget) observe(period, wait time.Duration, full bool) {
 	if b.calm == 0 {
 		b.wait, b.calm = wait, wait
 	}
-	b.wait += (wait - b.wait) / 8 // a single one says little
+	b.wait += (wait - b.wait) / 16 // a single one says little
 }
 
 // tolerated returns how long commits may take beside a copy. Restoring redundancy is worth more delay than a move.
@@ -151,13 +150,20 @@ func (b *budget) tolerated(u urgency) time.Duration {
 	return 2*b.calm + 4*waitSlack
 }
 
-// adjust changes the rate after a period with clients and copies.
-func (b *budget) adjust(u urgency, full bool) {
-	b.calm = min(b.calm+b.calm/10_000, b.calm+(b.wait-b.calm)/64) // the disk and its load change slowly
-	if full || b.wait > b.tolerated(u) {
-		b.rate = max(copyLeast, b.rate-b.rate/8)
-	} else {
+// adjust changes the rate after a period with copies. written means that clients' records arrived in it.
+func (b *budget) adjust(u urgency, written, full bool) {
+	slow := full || b.wait > b.tolerated(u)
+	switch {
+	case !slow:
 		b.rate = min(copyMost, b.rate+b.rate/32)
+	case written:
+		b.rate = max(copyLeast, b.rate-b.rate/8)
+	}
+	switch {
+	case b.rate < 2*copyLeast && b.wait > b.calm: // yielding does not help, so the clients' own load has risen
+		b.calm += (b.calm + waitSlack) / 512 // a tenth per second
+	case b.wait < b.calm/2: // it has fallen, by more than noise
+		b.calm -= b.calm / 512
 	}
 }
 

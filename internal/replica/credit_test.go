@@ -143,6 +143,49 @@ func TestBudgetLeavesLittleCreditOver(t *testing.T) {
 	}
 }
 
+// Waits that a move does not cause must not keep it at the lowest rate. It begins in period 0.
+func TestBudgetIgnoresOtherCauses(t *testing.T) {
+	const ms, minute = time.Millisecond, int(time.Minute / creditEvery)
+	rng := rand.New(rand.NewPCG(1, 0))
+	either := func(first bool, a, b time.Duration) time.Duration {
+		if first {
+			return a
+		}
+		return b
+	}
+	for _, c := range []struct {
+		name string
+		from int
+		wait func(period int) time.Duration
+	}{
+		{"noise", -minute, func(int) time.Duration { return 1 + time.Duration(rng.ExpFloat64()*float64(3*ms)) }},
+		{"stalls", -minute, func(int) time.Duration { return either(rng.IntN(20) == 0, 20*ms, ms) }},
+		{"more load", -minute, func(i int) time.Duration { return either(i < 0, ms, 4*ms) }},
+		{"a quick first commit", 0, func(i int) time.Duration { return either(i == 0, time.Microsecond, 2*ms) }},
+		{"two records per second", 0, func(i int) time.Duration { return either(i%25 == 0, ms, 0) }},
+	} {
+		var b budget
+		for i := c.from; i < 0; i++ {
+			b.grant(nil, creditEvery, c.wait(i), false)
+		}
+		x := &intake{demand: demand{urgency: urgentMove, left: 1 << 50}}
+		for i := range minute {
+			b.grant([]*intake{x}, creditEvery, c.wait(i), false)
+			x.durable = x.granted
+		}
+		if rate := perSecond(x.granted, time.Minute); rate < 500<<20 {
+			t.Errorf("%s: %d MiB/s", c.name, rate>>20)
+		}
+	}
+}
+
+func TestIdleStreamHasCreditForOnePush(t *testing.T) {
+	var c copies
+	if granted := c.release(&intake{granted: copyWorth}, 2*copyWorth); granted <= 2*copyWorth {
+		t.Errorf("%d bytes granted after %d were sent", granted, 2*copyWorth)
+	}
+}
+
 func TestBudgetOutlastsShortPauses(t *testing.T) {
 	var b budget
 	b.observe(creditEvery, time.Millisecond, false)
