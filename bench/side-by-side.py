@@ -260,7 +260,7 @@ def compare(a, names, rows, sync, load, own=()):
         sys.exit("nothing was measured")
     result = "{:,} acknowledged records were read back: ".format(checked["read"]) + ", ".join(f"{k} {checked[k]:,}" for k in DAMAGE) + "."
     text = "\n".join(environment(a, names, reports, sync, load, idle)) + "\n\n" + "\n".join(lines) + "\n\n" + result + "\n"
-    if not a.write:
+    if not a.write or a.only:  # some rows must not replace the whole table
         print(text)
         return
     with open(a.write) as f:

@@ -29,16 +29,17 @@ const failoverRate = 1000
 // Failover is the result of mode failover. Times are in milliseconds since the fault command was started.
 type Failover struct {
 	Fault          string  `json:"fault"`
-	Node           int32   `json:"node"`         // the one that led most partitions, which the command learns from its environment
-	Led            int     `json:"led"`          // partitions that it led
-	AtS            float64 `json:"atSeconds"`    // since the load began
-	GapMs          float64 `json:"gapMs"`        // the longest time in which a partition acknowledged nothing, since the fault
-	GapPartition   int     `json:"gapPartition"` // the partition
-	GapFromMs      float64 `json:"gapFromMs"`    // its start
-	SilenceMs      float64 `json:"silenceMs"`    // the longest time in which no partition acknowledged anything, since the fault
-	BeforeMs       float64 `json:"beforeMs"`     // the longest gap of a partition before the fault, for comparison
-	RecoveredMs    float64 `json:"recoveredMs"`  // until every partition had acknowledged a record sent after the command; -1 if one did not
-	FirstErrorMs   float64 `json:"firstErrorMs"` // -1 if no record failed
+	Node           int32   `json:"node"`               // the one that led most partitions, which the command learns from its environment
+	Led            int     `json:"led"`                // partitions that it led
+	AtS            float64 `json:"atSeconds"`          // since the load began
+	GapMs          float64 `json:"gapMs"`              // the longest time in which a partition acknowledged nothing, since the fault
+	GapPartition   int     `json:"gapPartition"`       // the partition
+	GapFromMs      float64 `json:"gapFromMs"`          // its start
+	SilenceMs      float64 `json:"silenceMs"`          // the longest time in which no partition acknowledged anything, since the fault
+	BeforeMs       float64 `json:"beforeMs"`           // the longest gap of a partition before the fault, for comparison
+	RecoveredMs    float64 `json:"recoveredMs"`        // until every partition had acknowledged a record sent after the command; -1 if one did not
+	RepairMs       float64 `json:"repairMs,omitempty"` // when the repair command was started
+	FirstErrorMs   float64 `json:"firstErrorMs"`       // -1 if no record failed
 	FirstErrorText string  `json:"firstError,omitempty"`
 }
 
@@ -80,14 +81,14 @@ func (g *gaps) acked(partition int32, sent, at int64) {
 
 // close ends the gap of a partition, and that of all partitions.
 func (g *gaps) close(p *partitionGaps, at int64) {
-	longest := &p.before
+	longest, own := &p.before, gap{p.latest, at}
 	if begun := g.fault.begun.Load(); begun > 0 && at > begun {
-		longest = &p.since
+		longest, own.from = &p.since, max(own.from, g.from)
 		if all := (gap{g.latest, at}); all.length() > g.all.length() {
 			g.all = all
 		}
 	}
-	if own := (gap{p.latest, at}); own.from >= g.from && own.length() > longest.length() {
+	if own.from >= g.from && own.length() > longest.length() {
 		*longest = own
 	}
 	p.latest, g.latest = max(p.latest, at), max(g.latest, at)
@@ -134,6 +135,8 @@ func (f *Failover) verdict() Verdict {
 		return Verdict{verdictFailover, true, "NO FAULT: the load ended before it"}
 	case f.RecoveredMs < 0:
 		return Verdict{verdictFailover, true, "NOT RECOVERED: a partition acknowledged no record that was sent after the fault"}
+	case f.RepairMs > 0 && f.RecoveredMs > f.RepairMs:
+		return Verdict{verdictFailover, true, "ONLY AFTER --repair: the times may be those of the repair, or of the client's timeouts"}
 	}
 	return Verdict{verdictFailover, false, "every partition acknowledged new records " + msText(f.RecoveredMs) + " after the fault"}
 }
@@ -159,7 +162,7 @@ func (f *Failover) writeText(b *strings.Builder, st cli.Style) {
 type fault struct {
 	begun, done atomic.Int64
 	wg          sync.WaitGroup
-	result      Failover // written before begun
+	result      Failover // read after wg
 }
 
 // completeFailover lets one client write to all partitions in turn at a fixed rate, so that each has a gap of its own.
@@ -244,6 +247,7 @@ func (r *run) damage(ctx context.Context, f *fault) {
 		return
 	}
 	r.sleepUntil(r.clock.now() + int64(r.o.RepairAfter)) // if the load ends before, the cluster is still repaired
+	f.result.RepairMs = ms(r.clock.now() - begun)
 	if err := runCommand(context.WithoutCancel(ctx), r.o.Repair, env); err != nil {
 		r.abort(&cli.Error{Code: cli.ExitFailed, What: "--repair", Err: err})
 	}

@@ -30,6 +30,8 @@ func TestGaps(t *testing.T) {
 			Failover{GapMs: 455, GapPartition: 0, GapFromMs: 35, SilenceMs: 445, BeforeMs: 365, RecoveredMs: 45, FirstErrorMs: -1}},
 		{"a gap that began before the fault", []ack{{0, 110, 120}, {1, 110, 120}, {0, 460, 470}, {0, 510, 520}, {1, 125, 900}, {1, 901, 990}, {0, 980, 990}},
 			Failover{GapMs: 780, GapPartition: 1, GapFromMs: -380, SilenceMs: 380, BeforeMs: 350, RecoveredMs: 490, FirstErrorMs: -1}},
+		{"a gap that began in the warm-up", []ack{{0, 110, 120}, {0, 460, 470}, {0, 510, 520}, {1, 510, 900}, {0, 980, 990}},
+			Failover{GapMs: 800, GapPartition: 1, GapFromMs: -400, SilenceMs: 380, BeforeMs: 350, RecoveredMs: 400, FirstErrorMs: -1}},
 		{"a partition does not come back", []ack{{0, 110, 120}, {1, 110, 120}, {0, 470, 480}, {1, 470, 490}, {0, 510, 520}, {0, 980, 990}},
 			Failover{GapMs: 510, GapPartition: 1, GapFromMs: -10, SilenceMs: 470, BeforeMs: 370, RecoveredMs: -1, FirstErrorMs: -1}},
 	} {
@@ -77,6 +79,9 @@ func TestFailover(t *testing.T) {
 	}
 	if f.GapMs < 600 || f.GapMs > 2500 || f.RecoveredMs < 600 || f.Led != 3 || f.AtS < 0.9 || f.AtS > 2 {
 		t.Errorf("%+v", *f)
+	}
+	if v := f.verdict(); !strings.Contains(v.Text, "ONLY AFTER --repair") {
+		t.Errorf("verdict %+v", v)
 	}
 	if files, _ := filepath.Glob(down + "0-127.0.0.1:*"); len(files) != 1 {
 		t.Errorf("the command did not learn the node: %v", files)

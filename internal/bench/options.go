@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -205,7 +206,7 @@ func (o *Options) complete() error {
 	if o.Delivery < time.Second {
 		return cli.Usagef("--delivery-timeout %s: must be at least 1s", o.Delivery)
 	}
-	if o.Duration <= 0 || o.Interval < 100*time.Millisecond || o.Rate < 0 || o.Messages < 0 || o.Clients < 0 || o.Outstanding < 0 {
+	if o.Duration <= 0 || o.Interval < 100*time.Millisecond || o.Rate < 0 || math.IsNaN(o.Rate) || math.IsInf(o.Rate, 0) || o.Messages < 0 || o.Clients < 0 || o.Outstanding < 0 {
 		return cli.Usagef("--duration must be above 0, --interval at least 100ms, numbers not negative")
 	}
 	return o.completeLoad()

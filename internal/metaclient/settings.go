@@ -40,6 +40,8 @@ var settingDocs = map[string]string{
 	"ssl.certificate.location":            "PEM file of the client's certificate",
 	"ssl.key.location":                    "PEM file of the client's key",
 	"enable.ssl.certificate.verification": "false trusts any broker",
+	"request.timeout.ms":                  "how long a broker may wait for its replicas before it answers a producer",
+	"socket.timeout.ms":                   "how long to wait for a response, beyond the time that the request grants the broker",
 	"socket.connection.setup.timeout.ms":  "how long one dial may take",
 	"metadata.max.age.ms":                 "how often metadata is read again",
 }
@@ -70,6 +72,8 @@ func settingOptions(s map[string]string) ([]kgo.Opt, error) {
 		key string
 		opt func(time.Duration) kgo.Opt
 	}{
+		{"request.timeout.ms", func(d time.Duration) kgo.Opt { return kgo.ProduceRequestTimeout(d) }},
+		{"socket.timeout.ms", kgo.RequestTimeoutOverhead},
 		{"socket.connection.setup.timeout.ms", func(d time.Duration) kgo.Opt { return kgo.DialTimeout(d) }},
 		{"metadata.max.age.ms", func(d time.Duration) kgo.Opt { return kgo.MetadataMaxAge(d) }},
 	} {
