@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -282,7 +283,9 @@ func TestEveryModeAgainstABroker(t *testing.T) {
 			return r.Load.Clients == 3 && r.Load.Concurrency == 3 && r.Operations[0].Latency.P50Ms < r.Latency.P50Ms && r.Load.unit() == "transactions"
 		}},
 		{"metadata", []string{"--mode", "metadata", "--concurrency", "4", "--duration", "3s", "--interval", "3s"}, func(r *Report) bool {
-			return len(r.Operations) == len(allOps) && r.Operations[0].Latency != nil && r.Rows[0].PerSecond > 0 && r.Rows[0].MiBPerS == 0
+			return len(r.Operations) == len(allOps) && r.Operations[0].Latency != nil && slices.ContainsFunc(r.Rows, func(row Row) bool {
+				return row.PerSecond > 0 && row.MiBPerS == 0 // the warm-up may end before the first operation
+			})
 		}},
 	}
 	for _, c := range cases {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,7 +48,7 @@ func (c *rig) join(t *testing.T, name, topic, instance string, offsets *Offsets)
 	m := &member{name: name, offsets: offsets, done: make(chan struct{}), lastSeen: time.Now()}
 	opts := []kgo.Opt{kgo.WithLogger(kgo.BasicLogger(&m.log, kgo.LogLevelDebug, nil)), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(offsets.group), kgo.DisableAutoCommit(), kgo.SessionTimeout(sessionTime),
 		kgo.HeartbeatInterval(beat), kgo.RebalanceTimeout(sessionTime), kgo.FetchMaxWait(100 * time.Millisecond), kgo.ClientID(name),
-		kgo.Balancers(kgo.RangeBalancer()),
+		kgo.Balancers(kgo.RangeBalancer()), kgo.Dialer(dialRetriable),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, p map[string][]int32) { m.assigned.Add(int64(len(p))) }),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, p map[string][]int32) { m.lost.Add(int64(len(p))) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, p map[string][]int32) { m.lost.Add(int64(len(p))) })}
@@ -65,21 +67,25 @@ func (c *rig) join(t *testing.T, name, topic, instance string, offsets *Offsets)
 	return m
 }
 
+// dialRetriable reports a refused connection with an error that franz-go retries. Otherwise franz-go gives up a heartbeat whose lookup of
+// the coordinator went to the dead broker, and itself causes a rebalance, about once in fifty kills.
+func dialRetriable(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, address)
+	if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: fmt.Errorf("%s is down: %w", address, net.ErrClosed)}
+	}
+	return conn, err
+}
+
 // clientLog keeps what a client logs about its group and its retries.
 type clientLog struct {
-	mu     sync.Mutex // guards the fields below
-	lines  []string
-	gaveUp int // heartbeats that the client did not retry, after which it rejoins the group
+	mu    sync.Mutex // guards lines
+	lines []string
 }
 
 // Write implements io.Writer. Each call contains one line.
 func (l *clientLog) Write(b []byte) (int, error) {
 	line := string(b)
-	if strings.Contains(line, "heartbeat errored") && strings.Contains(line, "unable to dial") {
-		l.mu.Lock()
-		l.gaveUp++
-		l.mu.Unlock()
-	}
 	for _, about := range []string{"heartbeat errored", "rejoin", "retrying request", "joined", "session", "leaving", "error"} {
 		if strings.Contains(line, about) && !strings.Contains(line, "err: <nil>") {
 			l.mu.Lock()
@@ -158,28 +164,13 @@ func (m *member) identity() string {
 	return fmt.Sprintf("%s generation %d, revocations %d", id, generation, m.lost.Load())
 }
 
-// undisturbed checks that the members have not been rebalanced, and returns their identities. It tolerates a rebalance that the client
-// causes: franz-go does not retry a heartbeat if its lookup of the coordinator went to the dead broker, about once in fifty kills.
-func undisturbed(t *testing.T, before []string, members []*member) []string {
+// undisturbed checks that the members have not been rebalanced.
+func undisturbed(t *testing.T, before []string, members []*member) {
 	t.Helper()
 	time.Sleep(3 * beat) // time for heartbeats to reach the new coordinator
-	after := identities(members)
-	if slices.Equal(before, after) {
-		return after
-	}
-	own := 0
-	for _, m := range members {
-		m.log.mu.Lock()
-		own += m.log.gaveUp
-		m.log.gaveUp = 0
-		m.log.mu.Unlock()
-	}
-	if own == 0 {
+	if after := identities(members); !slices.Equal(before, after) {
 		t.Fatalf("the group changed from %v to %v", before, after)
 	}
-	t.Logf("a client did not retry a heartbeat: the group changed from %v to %v", before, after)
-	committing(t, 1, members...)
-	return identities(members)
 }
 
 // identities returns the identity of each member.

@@ -40,7 +40,7 @@ func coordinatorKilled(t *testing.T, c *rig) {
 		if next := c.coordinator(t, offsets.group); next == victim {
 			t.Errorf("node %d is dead but reported as the coordinator", victim)
 		}
-		before = undisturbed(t, before, members)
+		undisturbed(t, before, members)
 		c.restart(t, victim)
 	}
 	stop()
