@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/node"
 )
 
-// started is taken as early as Go allows, for the time from start to ready.
+// started is recorded during package initialization, to measure the time from start to ready.
 var started = time.Now()
 
 // stopWithin bounds a graceful stop.
@@ -50,7 +50,7 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 	return cmd
 }
 
-// serve runs the node between two signals: none and the first. A second one ends the process at once.
+// serve runs the node until the first signal. A second signal ends the process immediately.
 func serve(c *config.Config) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()

@@ -26,13 +26,13 @@ type Guard struct {
 	pending  []metalog.Member       // disks to ban from the election when it starts
 }
 
-// NewGuard returns a guard that knows the promises in a metadata log.
+// NewGuard returns a guard that checks processes against the records in a metadata log.
 func NewGuard(log *metalog.Log, mesh *peer.Mesh) *Guard { return &Guard{log: log, mesh: mesh} }
 
 // Admit implements peer.Options.Admit: it returns an error unless the process is the current one of the node id that it uses.
 func (g *Guard) Admit(h *peer.Hello) error {
 	if g.log.Image().IsRefused(h.Member) {
-		return refuse(peer.RefusedRemoved, "disk %s of node %d was removed from the cluster, or replaced, and is never accepted again with its data",
+		return refuse(peer.RefusedRemoved, "disk %s of node %d was removed from the cluster or replaced, and cannot rejoin with its data",
 			h.Member.DiskID, h.Member.NodeID)
 	}
 	behind := g.log.Commit() < h.Offset // the disk may have been replaced since; if the process leads the log, only it can say so
@@ -43,7 +43,7 @@ func (g *Guard) Admit(h *peer.Hello) error {
 		}
 	}
 	if last := len(h.Boots) - 1; last < 0 || h.Boots[last].Member != h.Member || h.Boots[last].Boot != h.Boot || h.Boots[last].Nonce != h.Nonce {
-		return refuse(peer.RefusedIdentity, "the list of its starts does not end with this one")
+		return refuse(peer.RefusedIdentity, "its boot history does not end with the current boot")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()

@@ -22,7 +22,7 @@ type reachRequest struct {
 }
 
 // Inspect returns the function with which the controller asks a process at a wal address who it is, before it adds the node to the cluster. The
-// connected nodes must reach the process as well. It also registers the method with which they are asked.
+// connected nodes must reach the process as well. It also registers the RPC handler for that check.
 func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address string) (controller.Applicant, error) {
 	mesh.Handle(peer.MethodReach, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
 		var r reachRequest

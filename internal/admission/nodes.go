@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// Nodes keeps the connections of this node equal to the members of the cluster in the metadata.
+// Nodes maintains a connection to each member of the cluster in the metadata.
 type Nodes struct {
 	self    int32
 	genesis *founding.Genesis

@@ -22,8 +22,8 @@ var ErrToken = errors.New("the token was not accepted")
 
 const (
 	keysTimeout = 5 * time.Second
-	// keysEvery is the shortest interval between two requests for the provider's keys. Without it, anybody could cause them, with tokens of
-	// unknown keys.
+	// keysEvery is the shortest interval between two requests for the provider's keys. Without it, any client could trigger requests by sending
+	// tokens with unknown keys.
 	keysEvery = 5 * time.Second
 	// clockSkew is how far the provider's clock may be ahead or behind, as in Kafka.
 	clockSkew = 30 * time.Second
@@ -107,7 +107,7 @@ func (e *Exchange) checkBearer(ctx context.Context, message []byte) (*Login, err
 	return &Login{User: user, Credential: metadata.Credential{Mechanism: Bearer}, Ends: ends}, nil
 }
 
-// seldom passes on a request only some time after the one before.
+// seldom limits the rate of requests by enforcing a minimum interval between them.
 type seldom struct {
 	http.RoundTripper
 	mu   sync.Mutex // guards last

@@ -16,8 +16,8 @@ import (
 const Plain = "PLAIN"
 
 var (
-	// ErrRefused is returned for an unknown user and for a wrong password. Clients must not get more of the error's text than that of
-	// ErrRefused.
+	// ErrRefused is returned for an unknown user and for a wrong password. Clients must only see the text of ErrRefused, not the details that
+	// wrap it.
 	ErrRefused = errors.New("wrong user name or password")
 	// ErrMalformed is returned for a message that the mechanism does not allow.
 	ErrMalformed = errors.New("malformed message")
@@ -42,7 +42,7 @@ type Login struct {
 	Ends       time.Time           // until when the token is accepted; zero for a password
 }
 
-// Valid reports whether the user still exists and has the same password. A token is valid until it ends.
+// Valid reports whether the user still exists and has the same password. A token is valid until it expires.
 func (l *Login) Valid(im *metadata.Image) bool {
 	if l.Credential.Mechanism == Bearer {
 		return true

@@ -57,7 +57,7 @@ func (a *Authenticator) digest(l *Login, password string) (sum [32]byte) {
 }
 
 // remember makes the next login of the user with this password fast. So an attacker who keeps this node busy with wrong passwords does not
-// delay those who have been here before.
+// delay users who have logged in before.
 func (a *Authenticator) remember(l *Login, password string) {
 	sum := a.digest(l, password)
 	a.mu.Lock()
@@ -76,7 +76,7 @@ func (a *Authenticator) knows(l *Login, password string) bool {
 	return ok && hmac.Equal(known[:], sum[:])
 }
 
-// hostTurn lets one goroutine after the other check a password from an address.
+// hostTurn serializes the password checks for one address.
 type hostTurn struct {
 	free  chan struct{} // capacity 1
 	users int           // guarded by Authenticator.mu

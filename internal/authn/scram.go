@@ -113,7 +113,7 @@ func (c *conversation) final(h func() hash.Hash, message string) (answer string,
 	return "v=" + base64.StdEncoding.EncodeToString(mac(h, c.secret.ServerKey, signed)), hmac.Equal(sum.Sum(nil), c.secret.StoredKey)
 }
 
-// decodeName replaces what stands for a comma and an equals sign in a name. It returns false for other uses of the equals sign.
+// decodeName unescapes commas and equals signs in a name. It returns false for other uses of the equals sign.
 func decodeName(s string) (string, bool) {
 	left := strings.NewReplacer("=2C", "", "=3D", "").Replace(s)
 	return strings.NewReplacer("=2C", ",", "=3D", "=").Replace(s), !strings.Contains(left, "=")
@@ -126,7 +126,7 @@ func credentialOf(im *metadata.Image, user, mechanism string) (metadata.Credenti
 	return metadata.Credential{}, metadata.CredentialSecret{}, false
 }
 
-// decoy returns a credential that no password fits, for a user that has none. It looks like those of other users, and is the same on every
+// decoy returns a credential that no password matches, for a user that has none. It looks like those of other users, and is the same on every
 // node and at every attempt. Its salt depends on the disk ids of the founders, which only authenticated clients can find out.
 func decoy(im *metadata.Image, user, mechanism string) (metadata.Credential, metadata.CredentialSecret) {
 	iterations, size := int32(metadata.MinScramIterations), 24

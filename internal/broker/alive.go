@@ -17,7 +17,7 @@ const (
 	slowFor = time.Second
 )
 
-// questions asks other nodes whether they are alive. When a broker dies many clients request metadata at once; they share one answer. It
+// questions sends liveness probes to other nodes. When a broker dies many clients request metadata at once; they share one answer. It
 // is safe for concurrent use.
 type questions struct {
 	mu   sync.Mutex // protects the fields below

@@ -12,12 +12,12 @@ import (
 // ResignWithin bounds Resign.
 const ResignWithin = bothWithin + leaveWithin + transferWithin + resignLinger
 
-// A node that stops has five seconds, also for its logs and its clients' last responses.
+// A stopping node has five seconds in total, including closing its logs and sending the last responses.
 const (
 	// handOversWithin bounds how long a stopping node hands over its leaderships.
 	handOversWithin = 2200 * time.Millisecond
-	// replacedWithin bounds how long it then waits for returning replicas if too few are in sync without it. bothWithin bounds the sum of
-	// the two, so that there is time left to close the logs.
+	// replacedWithin bounds how long it then waits for returning replicas if too few are in sync without it. bothWithin bounds the sum of both
+	// waits, so that there is time left to close the logs.
 	replacedWithin = time.Second
 	bothWithin     = 2400 * time.Millisecond
 	replacedPoll   = 50 * time.Millisecond
@@ -156,7 +156,7 @@ func (b *Broker) leaveRest(ctx context.Context) {
 	if left == 0 {
 		return
 	}
-	b.o.Logger.Warn("partitions get leaders that may lack records acknowledged with acks=1: no replica has caught up in time", "count", left)
+	b.o.Logger.Warn("new leaders may lack records acknowledged with acks=1: no replica caught up in time", "count", left)
 	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
 	defer cancel()
 	if err := b.o.Client.Resign(ctx, true); err != nil {

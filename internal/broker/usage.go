@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
-// The disk usage of a broker travels to the controller in big endian:
+// The disk usage of a broker is sent to the controller in big endian:
 //
 //	version 1 | capacity 8 | used 8 | per replica: topic id 16 | partition 4 | bytes 8
 const (

@@ -53,7 +53,7 @@ func CreateAuthority(dir string, now time.Time) (Created, error) {
 }
 
 // CreateNode writes nodeID.crt and nodeID.key into dir, signed by the authority there. It replaces an earlier certificate of the node.
-// hosts are the names and IP addresses under which clients reach the node.
+// hosts are the names and IP addresses at which clients reach the node.
 func CreateNode(dir string, id int32, hosts []string, days int, now time.Time) (Created, error) {
 	c := x509.Certificate{Subject: pkix.Name{CommonName: fmt.Sprintf("node%d", id)}, NotAfter: now.AddDate(0, 0, days), URIs: []*url.URL{nodeURI(id)},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
@@ -117,7 +117,7 @@ func write(dir, name string, ca *tls.Certificate, c x509.Certificate, now time.T
 	return made, replaceFile(made.Cert, 0o644, &pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// replaceFile writes a file under another name and renames it, so that no reader sees a part of it.
+// replaceFile writes a file under another name and renames it, so that no reader sees a partial file.
 func replaceFile(path string, mode os.FileMode, b *pem.Block) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new*") // mode 0600
 	if err != nil {

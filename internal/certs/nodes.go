@@ -46,7 +46,7 @@ func (s *Source) verifyRole(usage x509.ExtKeyUsage) func(tls.ConnectionState) er
 			return err
 		}
 		if _, ok := NodeID(state.PeerCertificates[0]); !ok {
-			return fmt.Errorf("%w: it is that of the client %s", ErrNotNode, state.PeerCertificates[0].Subject)
+			return fmt.Errorf("%w: it was issued to the client %s", ErrNotNode, state.PeerCertificates[0].Subject)
 		}
 		return nil
 	}
@@ -138,7 +138,7 @@ func (a *accepted) shake() {
 	a.stream = &watched{Conn: t, source: s, checked: m, wrote: m}
 }
 
-// refused logs why a connection was refused, at most once per second. Connections that only probe the port are not worth a line.
+// refused logs why a connection was refused, at most once per second. Connections that only probe the port are not logged.
 func (n *Nodes) refused(from net.Addr, err error) {
 	if timeout := net.Error(nil); errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, &timeout) && timeout.Timeout() {
 		return
@@ -151,7 +151,7 @@ func (n *Nodes) refused(from net.Addr, err error) {
 	}
 }
 
-// peeked is a connection of which the first bytes have been read.
+// peeked is a connection whose first bytes have been read.
 type peeked struct {
 	net.Conn
 	r *bufio.Reader
@@ -171,10 +171,10 @@ func VerifyNode(nc net.Conn, node int32) error {
 	}
 	chain := t.ConnectionState().PeerCertificates
 	if len(chain) == 0 {
-		return fmt.Errorf("%w %d: there is none", ErrNotNode, node)
+		return fmt.Errorf("%w %d: no certificate was presented", ErrNotNode, node)
 	}
 	if id, ok := NodeID(chain[0]); !ok || id != node {
-		return fmt.Errorf("%w %d: it is that of %s", ErrNotNode, node, chain[0].Subject)
+		return fmt.Errorf("%w %d: it was issued to %s", ErrNotNode, node, chain[0].Subject)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func parseLists(lists, authorities []byte) (map[string]bool, error) {
 	for len(strings.TrimSpace(string(lists))) > 0 {
 		b, rest := pem.Decode(lists)
 		if b == nil {
-			return nil, errors.New("the revocation list is not in PEM")
+			return nil, errors.New("the revocation list is not PEM-encoded")
 		}
 		l, err := x509.ParseRevocationList(b.Bytes)
 		if err != nil {
@@ -147,7 +147,7 @@ func readCertificate(path string) (*x509.Certificate, error) {
 	}
 	b, _ := pem.Decode(text)
 	if b == nil {
-		return nil, fmt.Errorf("%s is not a certificate in PEM", path)
+		return nil, fmt.Errorf("%s is not a PEM certificate", path)
 	}
 	return x509.ParseCertificate(b.Bytes)
 }
@@ -168,7 +168,7 @@ func Revoke(dir, name string, now time.Time) (path string, count int, err error)
 	if text, err := os.ReadFile(path); err == nil {
 		b, _ := pem.Decode(text)
 		if b == nil {
-			return "", 0, fmt.Errorf("%s is not a revocation list in PEM", path)
+			return "", 0, fmt.Errorf("%s is not a PEM revocation list", path)
 		}
 		old, err := x509.ParseRevocationList(b.Bytes)
 		if err != nil {

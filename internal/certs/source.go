@@ -17,13 +17,13 @@ import (
 const (
 	// reloadEvery is how often the files are read. They are compared by content, so replaced files and replaced links are noticed alike.
 	reloadEvery = 2 * time.Second
-	// warnBefore is how long before the end of a certificate the log begins to warn, and warnEvery how often.
+	// warnBefore is how long before a certificate expires the log begins to warn, and warnEvery how often.
 	warnBefore = 30 * 24 * time.Hour
 	warnEvery  = 24 * time.Hour
 )
 
 // ErrReadable is returned for a private key that every user of the machine can read.
-var ErrReadable = errors.New("every user of this machine can read the private key")
+var ErrReadable = errors.New("the private key is world-readable")
 
 // Files are the paths of a node's certificates, in PEM.
 type Files struct {
@@ -140,11 +140,11 @@ func (s *Source) read() (c contents, err error) {
 	return c, nil
 }
 
-// parse checks that the files fit together: the key belongs to the certificate, an authority has signed it, and it is valid now.
+// parse checks that the files are consistent: the key belongs to the certificate, an authority has signed it, and it is valid now.
 func parse(c contents, now time.Time) (*material, error) {
 	m := &material{content: c.joined(), trusted: x509.NewCertPool()}
 	if !m.trusted.AppendCertsFromPEM(c.ca) {
-		return nil, errors.New("the file of the certificate authority contains no certificate")
+		return nil, errors.New("the CA file contains no certificate")
 	}
 	var err error
 	if m.revoked, err = parseLists(c.crl, c.ca); err != nil {
@@ -181,9 +181,9 @@ func verify(m *material, chain [][]byte, usage x509.ExtKeyUsage, now time.Time) 
 	return err
 }
 
-// Server returns the configuration of a listener. Clients must present a certificate of the authority if auth says so.
+// Server returns the configuration of a listener. Clients must present a certificate of the authority if auth requires it.
 //
-// There are no session tickets: a session that is resumed would skip the check of a certificate that may have ended since.
+// There are no session tickets: a session that is resumed would skip the check of a certificate that may have expired since.
 func (s *Source) Server(auth tls.ClientAuthType) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		m := s.current.Load()

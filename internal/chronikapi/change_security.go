@@ -2,7 +2,7 @@ package chronikapi
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ChangeSecurityRequest asks the controller to change which clients need permissions, and who may do everything.
+// ChangeSecurityRequest asks the controller to change the authorization mode and the super users.
 type ChangeSecurityRequest struct {
 	versioned
 	// Mode is enabled, audit (denials are only logged), disabled, or "" to keep it.

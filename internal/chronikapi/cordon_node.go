@@ -2,7 +2,7 @@ package chronikapi
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// CordonNodeRequest asks the controller to give a node no new replicas, or to give it some again.
+// CordonNodeRequest asks the controller to stop or resume placing new replicas on a node.
 type CordonNodeRequest struct {
 	versioned
 	NodeID   int32

@@ -2,8 +2,8 @@ package chronikapi
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// DescribeOperationsRequest asks the controller for the running operations and the last that ended, and for the nodes that they or operators
-// have set apart.
+// DescribeOperationsRequest asks the controller for the running and recently ended operations, and for the nodes that are cordoned,
+// draining or leaving.
 type DescribeOperationsRequest struct {
 	versioned
 	// OperationID selects one operation; 0 for all.
@@ -58,7 +58,7 @@ type Operation struct {
 	Leaders int32
 	// Blocked is the reason why parts of the goal cannot be reached now.
 	Blocked string
-	// Stalled has at most MaxStalled partitions; StalledCount is the number of all.
+	// Stalled has at most MaxStalled partitions; StalledCount is the total number.
 	Stalled      []Stalled
 	StalledCount int32
 }
@@ -96,7 +96,7 @@ type NodeState struct {
 	Leaving  bool // it is being removed
 }
 
-// DescribeOperationsResponse contains operations in ascending order of their ids.
+// DescribeOperationsResponse contains operations sorted by id.
 type DescribeOperationsResponse struct {
 	versioned
 	ErrorCode    int16

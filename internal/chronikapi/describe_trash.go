@@ -32,7 +32,7 @@ type TrashedTopic struct {
 	DeletedMs, DeletedOffset int64
 	// DeletedBy is who deleted the topic, as far as the metadata log still contains it.
 	DeletedBy string
-	// GoneMs is when the topic will be deleted for good.
+	// GoneMs is when the topic will be deleted permanently.
 	GoneMs     int64
 	Partitions int32
 	// Bytes is the size of all replicas, or None.
@@ -64,7 +64,7 @@ type DescribeTrashResponse struct {
 	ErrorMessage string
 	// NowMs is the controller's time.
 	NowMs int64
-	// DelayMs is how long a topic that is deleted now can be restored; 0 if it is deleted for good at once.
+	// DelayMs is how long a topic that is deleted now can be restored; 0 if it is deleted permanently at once.
 	DelayMs int64
 	Topics  []TrashedTopic
 }

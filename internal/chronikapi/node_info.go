@@ -137,8 +137,8 @@ type NodeInfoResponse struct {
 
 	Behind []BehindReplica // since version 3; at most MaxBehind
 
-	// CertificateEndsMs is when the node's certificate ends, in Unix milliseconds, and CertificateHosts are the names and addresses in it. Both are
-	// tagged fields: 0 and empty if the node has no certificate or is older.
+	// CertificateEndsMs is when the node's certificate expires, in Unix milliseconds, and CertificateHosts are the names and addresses in it.
+	// Both are tagged fields: 0 and empty if the node has no certificate or is older.
 	CertificateEndsMs int64
 	CertificateHosts  []string
 }

@@ -5,7 +5,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // TopicID identifies a topic in a list.
 type TopicID struct{ ID [16]byte }
 
-// PurgeTopicsRequest asks the controller to delete topics for good, be they in the trash or not.
+// PurgeTopicsRequest asks the controller to delete topics permanently, whether or not they are in the trash.
 type PurgeTopicsRequest struct {
 	versioned
 	Topics []TopicID

@@ -6,7 +6,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 type RestoreTopicRequest struct {
 	versioned
 	TopicID [16]byte
-	// Name is the new name of the topic; "" for the one that it had.
+	// Name is the new name of the topic; "" to keep its former name.
 	Name string
 	// Replace puts the topic that has the name now in the trash.
 	Replace bool

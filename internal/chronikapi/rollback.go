@@ -12,7 +12,7 @@ type RollbackRequest struct {
 	// Only selects steps: terms separated by commas, each of which is settings, topics, placement, acls, safe, a setting, or an entity such as
 	// topic/orders.
 	Only string
-	// RecreateEmpty creates deleted topics again whose records are gone.
+	// RecreateEmpty recreates deleted topics whose records are gone.
 	RecreateEmpty bool
 	// AllowLoss permits steps that can lose records.
 	AllowLoss bool

@@ -2,7 +2,7 @@ package chronikapi
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// StartOperationRequest asks the controller to start an operation, which is a change to the cluster that takes time.
+// StartOperationRequest asks the controller to start an operation, which is a long-running change to the cluster.
 type StartOperationRequest struct {
 	versioned
 	// Kind is "rebalance", "remove-node", "drain" or "repair".

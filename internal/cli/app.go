@@ -144,7 +144,7 @@ func (a *App) check() error {
 		return Usagef("--color %s: must be auto, always or never", a.Color)
 	}
 	if a.Timeout <= 0 {
-		return Usagef("--timeout must be above zero")
+		return Usagef("--timeout must be greater than 0")
 	}
 	return nil
 }
@@ -203,7 +203,7 @@ func flagError(c *cobra.Command, err error) error {
 	return e
 }
 
-// explainArguments makes a command say which arguments it takes when it gets others.
+// explainArguments makes a command report the expected arguments when it gets wrong ones.
 func explainArguments(c *cobra.Command) {
 	check := c.Args
 	if check == nil {
@@ -245,7 +245,7 @@ func explainFlagGroup(err error) error {
 	}
 	names := "--" + strings.ReplaceAll(m[2], " ", ", --")
 	if m[1] == "at least one of" {
-		return Usagef("one of these flags is needed: %s", names)
+		return Usagef("one of these flags is required: %s", names)
 	}
 	return Usagef("these flags cannot be combined: %s", names)
 }
@@ -295,6 +295,6 @@ Commands:{{range .Commands}}{{if .IsAvailableCommand}}
 Flags:
 {{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}{{if .HasAvailableInheritedFlags}}
 
-Flags of every command:
+Global flags:
 {{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}
 `

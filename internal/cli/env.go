@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Env is everything outside its own memory that a command may access.
+// Env is the environment of a command: its only access to the outside the process.
 type Env struct {
 	In       io.Reader
 	Out, Err io.Writer

@@ -33,7 +33,7 @@ func (f *Flags) register(root *cobra.Command) {
 	fs.StringSliceVarP(&f.Bootstrap, "bootstrap", "b", nil, "brokers to connect to first, `HOST:PORT,...` (default: the profile, CHRONIK_BOOTSTRAP, localhost:9092)")
 	fs.StringVar(&f.Profile, "profile", "", "use this profile of profiles.toml")
 	fs.StringVar(&f.Config, "config", "", "take the address from a node's config `file` (node1.toml)")
-	fs.StringVar(&f.CA, "ca", "", "connect with TLS to brokers whose certificates an authority in this `file` has signed")
+	fs.StringVar(&f.CA, "ca", "", "connect with TLS, and trust the certificate authorities in this `file`")
 	fs.StringVar(&f.Cert, "cert", "", "authenticate with the certificate in this `file` (anna.crt, with its key in anna.key)")
 	fs.StringVar(&f.Socket, "socket", "", "connect to the admin socket of a node on this machine, `DATA_DIR/admin.sock`, where no login is needed")
 	fs.StringVar(&f.User, "user", "", "log in as the user `NAME`; the password comes from CHRONIK_PASSWORD, -X sasl.password=file:PATH, or a prompt")

@@ -79,7 +79,7 @@ func WriteReference(root *cobra.Command, w io.Writer) error {
 			fmt.Fprintf(&b, "* `%s`: %s\n", spelling, strings.NewReplacer("*", `\*`, "_", `\_`, "<", `\<`).Replace(usage))
 		})
 	}
-	flags("Flags of every command:", root.PersistentFlags())
+	flags("Global flags:", root.PersistentFlags())
 	for _, c := range all[1:] {
 		if c.HasAvailableSubCommands() {
 			continue

@@ -120,7 +120,7 @@ func ReadPasswordFile(path string) (string, error) {
 		return "", fmt.Errorf("read password: %w", err)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return "", Usagef("every user of this machine can read %s", path).WithNext("chmod 600 %s   (or --password-file - < %s)", path, path)
+		return "", Usagef("%s is world-readable", path).WithNext("chmod 600 %s   (or --password-file - < %s)", path, path)
 	}
 	return firstLine(f)
 }

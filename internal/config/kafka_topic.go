@@ -59,7 +59,7 @@ var topicSettings = []Setting{
 	list("leader.replication.throttled.replicas", "", nil, "Replicas whose replication is throttled on the leader's side.").checked(throttled),
 	number("local.retention.bytes", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.bytes"),
 	number("local.retention.ms", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.ms"),
-	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The longest time a record stays uncompacted.").
+	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The maximum time a record stays uncompacted.").
 		synonym("log.cleaner.max.compaction.lag.ms"),
 	number(MaxMessageBytes, TypeInt, 1048588, 0, "The largest record batch, as compressed by the producer.").synonym("message.max.bytes"),
 	number(MessageTimestampAfterMax, TypeLong, 3600000, 0, "How far a record's timestamp may be ahead of the broker's clock.").
@@ -70,7 +70,7 @@ var topicSettings = []Setting{
 		synonym("log.message.timestamp.type"),
 	{Name: "min.cleanable.dirty.ratio", Type: TypeDouble, Default: text("0.5"), max: 1, Doc: "The uncompacted share of a log at which it is compacted.",
 		Synonyms: []Synonym{{"log.cleaner.min.cleanable.ratio", 1}}},
-	number("min.compaction.lag.ms", TypeLong, 0, 0, "The shortest time a record stays uncompacted.").synonym("log.cleaner.min.compaction.lag.ms"),
+	number("min.compaction.lag.ms", TypeLong, 0, 0, "The minimum time a record stays uncompacted.").synonym("log.cleaner.min.compaction.lag.ms"),
 	number(MinInsyncReplicas, TypeInt, 1, 1, "In-sync replicas that must have a record before it is acknowledged to a producer with acks=all.").
 		synonym("min.insync.replicas"),
 	boolean("preallocate", false, "Whether segments are preallocated; the write-ahead log always is.").synonym("log.preallocate"),

@@ -49,7 +49,7 @@ var keys = []key{
 	textKey("http", "http", DefaultHTTPAddress, "listen address for metrics, health and profiles; off disables it", func(c *Config) *string { return &c.HTTP }),
 	textKey("log_format", "log-format", "text", "text or json", func(c *Config) *string { return &c.LogFormat }),
 	textKey("log_level", "log-level", "info", "debug, info, warn or error", func(c *Config) *string { return &c.LogLevel }),
-	{"insecure", "", []string{}, "listeners that may bind other addresses than loopback without TLS and authentication: kafka, wal, raft, http; key allows a private key that every user can read",
+	{"insecure", "", []string{}, "listeners that may bind non-loopback addresses without TLS and authentication: kafka, wal, raft, http; key allows a private key that every user can read",
 		func(c *Config) string { return strings.Join(c.Insecure, ",") }, func(c *Config, v any) { c.Insecure = v.([]string) }},
 	{"wal_max_bytes", "", defaultWALBytes, "maximum total size of the node WAL in bytes",
 		func(c *Config) string { return strconv.FormatInt(c.WALBytes, 10) }, func(c *Config, v any) { c.WALBytes = int64(v.(int)) }},

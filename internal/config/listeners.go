@@ -42,7 +42,7 @@ func (c *Config) Listeners() []Listener {
 	return all
 }
 
-// TLSFiles are the paths of the node's certificate files, all of them or none.
+// TLSFiles are the paths of the node's certificate files. Either all are set or none.
 type TLSFiles struct {
 	CA, Cert, Key string
 }
@@ -148,7 +148,7 @@ func (c *Config) listenerProtocols() (map[string]Protocol, error) {
 	for _, pair := range SplitList(c.Kafka[ListenerProtocols]) {
 		name, protocol, _ := strings.Cut(pair, ":")
 		if protocol = strings.ToUpper(strings.TrimSpace(protocol)); !slices.Contains(protocols, protocol) {
-			return nil, c.where(kafkaPrefix+ListenerProtocols, fmt.Errorf("%w: %q is not NAME:PROTOCOL with one of %s", ErrInvalidValue, pair, strings.Join(protocols, ", ")))
+			return nil, c.where(kafkaPrefix+ListenerProtocols, fmt.Errorf("%w: %q must be NAME:PROTOCOL, where PROTOCOL is one of %s", ErrInvalidValue, pair, strings.Join(protocols, ", ")))
 		}
 		mapped[strings.ToUpper(strings.TrimSpace(name))] = Protocol(protocol)
 	}
@@ -173,7 +173,7 @@ func (c *Config) BeginsClosed() bool {
 // ClientCertificates reports whether clients of TLS listeners must present a certificate.
 func (c *Config) ClientCertificates() bool { return c.Kafka[SSLClientAuth] == "required" }
 
-// protects reports whether a listener may leave loopback: it is encrypted, and its clients are authenticated.
+// protects reports whether a listener may bind a non-loopback address: it is encrypted, and its clients are authenticated.
 func (c *Config) protects(l Listener) bool {
 	return l.Protocol == SASLSSL || l.Protocol == SSL && c.ClientCertificates()
 }

@@ -85,7 +85,7 @@ func (c *Config) checkIdentity() error {
 	return nil
 }
 
-// checkTokens refuses a configuration that would accept any token of an issuer, or that of any issuer.
+// checkTokens refuses a configuration that would accept tokens for any audience or from any issuer.
 func (c *Config) checkTokens() error {
 	all := [...]string{TokenKeysURL, TokenIssuer, TokenAudience}
 	for _, set := range all {
@@ -167,7 +167,7 @@ func (c *Config) checkAddresses() error {
 				return c.where(l.advertiseKey, fmt.Errorf("%s: %w", l.advertiseKey, err))
 			}
 		} else if host, _, _ := net.SplitHostPort(l.address); l.name != "http" && isUnspecified(host) && (len(c.Peers) == 0 || c.Joins()) {
-			return c.where(l.key, fmt.Errorf("%w: %s binds all addresses, so set the one that others should use: %s = \"host:port\" (or %s)",
+			return c.where(l.key, fmt.Errorf("%w: %s binds all addresses, so set the address to advertise: %s = \"host:port\" (or %s)",
 				ErrContradiction, l.key, l.advertiseKey, envName(l.advertiseKey)))
 		}
 		if _, port, _ := net.SplitHostPort(l.address); port != "0" {

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// CreateACLs adds ACLs in one proposal. Those that exist already are no error. The results are in the order of the
+// CreateACLs adds ACLs in one proposal. It succeeds for ACLs that already exist. The results are in the order of the
 // request.
 func (c *Controller) CreateACLs(ctx context.Context, acls []metadata.ACL) ([]error, error) {
 	var results []error

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ShownWithin bounds how long a response waits until brokers show the change that it reports. A slower broker
+// ShownWithin bounds how long a response waits until brokers have applied the change that it reports. A slower broker
 // is skipped until it has caught up.
 const ShownWithin = 100 * time.Millisecond
 
@@ -28,8 +28,7 @@ type waiter struct {
 	shown   chan struct{} // closed when they have
 }
 
-// lag measures a broker that is too slow. It has caught up when it reaches the largest offset wanted at some
-// time soon after that time.
+// lag tracks a slow broker. The broker has caught up once it applies the largest awaited offset shortly after that offset was requested.
 type lag struct {
 	offset int64
 	since  time.Time

@@ -57,7 +57,7 @@ func TestAwaitAppliedUnderLoad(t *testing.T) {
 			a.report(2, i, time.Now())
 		}
 		if _, lags := a.lagging[2]; lags {
-			t.Error("a broker that is a millisecond behind is skipped for good")
+			t.Error("a broker that is a millisecond behind is skipped permanently")
 		}
 	})
 }

@@ -193,7 +193,7 @@ func (c *Controller) AllocateProducerIDs(ctx context.Context, broker int32, epoc
 		}
 		first = d.image().NextProducerID()
 		if count < 1 || first > math.MaxInt64-int64(count) {
-			return refuse(ErrProducerIDsExhausted, "No %d producer ids are left after %d.", count, first)
+			return refuse(ErrProducerIDsExhausted, "Cannot allocate %d producer ids after %d: the ids are exhausted.", count, first)
 		}
 		next = first + int64(count)
 		return d.add(&metadata.ProducerIDsAllocated{BrokerID: broker, BrokerEpoch: epoch, First: first, Next: next})

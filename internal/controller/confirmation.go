@@ -22,7 +22,7 @@ import (
 // ended. If a firewall resets the connections of a live broker instead of dropping packets, the broker may be
 // replaced before its confirmation expires.
 
-// LeastSilence is the shortest silence after which a controller fences a broker whose process has not ended.
+// LeastSilence is the minimum time without contact after which a controller fences a broker whose process has not ended.
 const LeastSilence = silenceCalm
 
 // ConfirmedFor is how long a confirmation lasts. The difference to LeastSilence exceeds the clock drift in

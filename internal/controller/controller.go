@@ -53,7 +53,7 @@ type Options struct {
 	StepDown func(ctx context.Context)
 	// Usage returns the disk usage of a broker. If it is nil, all sizes are unknown, and operations move nothing.
 	Usage func(ctx context.Context, broker int32) (Usage, error)
-	// History is the past of Log. If it is nil, nothing can be rolled back.
+	// History provides past states of Log. If it is nil, nothing can be rolled back.
 	History History
 	// Now and NewID return the time and new topic ids; nil for the defaults.
 	Now   func() time.Time

@@ -14,7 +14,7 @@ type TopicRef struct {
 	ID   uuid.UUID
 }
 
-// DeletedTopic is the outcome for one topic of a request. Name and ID are set as far as they are known, or as
+// DeletedTopic is the outcome for one topic of a request. Name and ID are set if known, or as
 // given if the topic was refused as a duplicate.
 type DeletedTopic struct {
 	Name string
@@ -93,7 +93,7 @@ func (c *Controller) deleteTopic(d *draft, ref, full TopicRef, remove func(d *dr
 	return remove(d, t)
 }
 
-// destroy deletes a topic for good, be it in the trash or not: its tombstone lets all nodes delete its data (B10).
+// destroy deletes a topic permanently, whether or not it is in the trash: its tombstone lets all nodes delete its data (B10).
 func (c *Controller) destroy(d *draft, t *metadata.Topic) error {
 	if n := d.image().TombstoneCount(); n >= c.limits.Tombstones {
 		return refuse(ErrInvalidRequest, "Too many deleted topics are waiting for their data to be removed everywhere (%d).", n)

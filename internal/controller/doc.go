@@ -27,7 +27,7 @@
 //	layers.go         where the value of a setting comes from
 //	create_topics.go  CreateTopics and automatic creation
 //	delete_topics.go  DeleteTopics and the removal of tombstones
-//	trash.go          deleted topics that can be restored, and when they are deleted for good (topic.delete.delay.ms)
+//	trash.go          deleted topics that can be restored, and when they are deleted permanently (topic.delete.delay.ms)
 //	trash_requests.go what users do with the trash
 //	partitions.go     CreatePartitions and checks of manual assignments
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// assumedRate is how many bytes per second a node receives, as long as no operation has shown it.
+	// assumedRate is the copy rate to a node in bytes per second that is used until an operation has measured it.
 	assumedRate = 100 << 20
-	// tellingBytes is what an operation must have copied to show the rate.
+	// tellingBytes is the minimum number of bytes that an operation must copy to measure the rate.
 	tellingBytes = 256 << 20
 )
 

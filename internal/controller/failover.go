@@ -62,7 +62,7 @@ func (x *transition) lose(id int32) {
 	x.isr = isr
 }
 
-// elect chooses a leader if there is none that can lead; gone cannot. It prefers replicas in the order of the
+// elect chooses a new leader, other than gone, if the current one cannot lead. It prefers replicas in the order of the
 // assignment. Eligible leader replicas can lead only when the ISR is empty, because its members may have more
 // records.
 func (x *transition) elect(gone int32) {
@@ -217,9 +217,8 @@ func registered(im *metadata.Image, r *Registration) []metadata.Event {
 
 // DecideResign prepares a broker's shutdown. The broker gets no more leaderships. It leaves the ISRs that
 // remain large enough, so that no record waits for it after it has stopped. It hands over the partitions that
-// it leads (G20). Only with leave set, when the time for that is over, do other replicas lead at once where
-// they can; records that only this broker has are then lost. It keeps the partitions that no other replica
-// can lead.
+// it leads (G20). If leave is set, because the time for hand-overs is up, other replicas take over immediately where they can; records that
+// only this broker has are then lost. It keeps the partitions that no other replica can lead.
 func DecideResign(im *metadata.Image, id int32, epoch int64, leave bool) ([]metadata.Event, error) {
 	b, err := incarnation(im, id, epoch)
 	if err != nil {

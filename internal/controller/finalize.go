@@ -10,7 +10,7 @@ import (
 )
 
 // FinalizeVersion raises the metadata.version of the cluster, after which earlier builds can no longer run in it. It refuses unless every
-// node answers and supports the version. With validateOnly it only checks that. It succeeds if the version is finalized already.
+// node answers and supports the version. With validateOnly it only checks that. It succeeds if the version is already finalized.
 func (c *Controller) FinalizeVersion(ctx context.Context, version int32, validateOnly bool) error {
 	if version < 0 || version > metadata.LatestVersion {
 		return refuse(ErrInvalidVersion, "This release supports metadata.version 0 to %d, not %d.", metadata.LatestVersion, version)

@@ -19,7 +19,7 @@ const (
 	handOverWithin = 4 * time.Second
 )
 
-var errNoWay = errors.New("this controller cannot ask leaders")
+var errNoWay = errors.New("this controller cannot request hand-overs")
 
 // handOver asks leaders to hand partitions over and returns the outcome of each. It asks different leaders
 // concurrently.

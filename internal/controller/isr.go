@@ -81,7 +81,7 @@ func decideResign(im *metadata.Image, t *metadata.Topic, p *metadata.Partition, 
 		}
 	}
 	if leader == metadata.NoLeader {
-		return nil, refuse(ErrEligibleLeadersNotUp, "None of %v can lead instead of broker %d.", c.ISR, from)
+		return nil, refuse(ErrEligibleLeadersNotUp, "None of the brokers %v can take over from broker %d.", c.ISR, from)
 	}
 	elr := withoutAll(nextELR(p.ISR, p.ELR, c.ISR, minISR), append([]int32{from}, c.Lost...))
 	return &metadata.SetLeader{Name: t.Name, TopicID: t.ID, Partition: c.Partition, Leader: leader, ISR: c.ISR, ELR: elr,
@@ -126,7 +126,7 @@ func checkProposer(im *metadata.Image, from int32, fromEpoch int64, p *metadata.
 	case c.PartitionEpoch < p.PartitionEpoch:
 		return refuse(ErrStalePartitionEpoch, "The partition epoch is %d, not %d.", p.PartitionEpoch, c.PartitionEpoch)
 	case slices.Contains(c.ISR, from) == c.Resign:
-		return refuse(ErrInvalidISRChange, "The ISR %v of leader %d; it resigns: %t.", c.ISR, from, c.Resign)
+		return refuse(ErrInvalidISRChange, "Invalid ISR %v for leader %d (resigning: %t).", c.ISR, from, c.Resign)
 	}
 	for _, id := range c.Lost {
 		if slices.Contains(c.ISR, id) {

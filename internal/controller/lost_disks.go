@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// DecideLostDisks returns the events after which the disks of the given nodes are refused for good, although no empty disk takes their place yet.
+// DecideLostDisks returns the events after which the disks of the given nodes are refused permanently, although no empty disk takes their place yet.
 // The nodes stay members, each with a disk id that no disk has, until an operator replaces the disk or removes the node. Partitions whose
 // in-sync replicas are all on lost disks have no leader afterwards; an unclean election can give them one.
 func DecideLostDisks(im *metadata.Image, nodes []int32, nowMs int64) ([]metadata.Event, error) {

@@ -77,7 +77,7 @@ func TestCancelKeepsTheMovesOfUsers(t *testing.T) {
 	}
 }
 
-// The disks of two nodes are lost for good. Their partitions are led by the third, where it has the data, and no process with these disks can
+// The disks of two nodes are lost permanently. Their partitions are led by the third, where it has the data, and no process with these disks can
 // register.
 func TestLostDisks(t *testing.T) {
 	w := newWorld(t, 3)

@@ -58,7 +58,7 @@ func (c *Controller) InspectNode(ctx context.Context, id int32, endpoints []meta
 	}
 	address := net.JoinHostPort(endpoints[i].Host, strconv.Itoa(int(endpoints[i].Port)))
 	if c.inspect == nil {
-		return Applicant{}, refuse(ErrNodeUnreachable, "This node cannot reach others.")
+		return Applicant{}, refuse(ErrNodeUnreachable, "This node cannot reach other nodes.")
 	}
 	a, err := c.inspect(ctx, id, address)
 	if err != nil {
@@ -86,7 +86,7 @@ func checkApplicant(im *metadata.Image, id int32, address string, a *Applicant) 
 		return refuse(ErrNodeRefused, "Node %d runs version %s, which supports metadata.version %d; the cluster has %d. Upgrade the node first.",
 			id, a.Version, a.MetadataVersion, im.Cluster().MetadataVersion)
 	case len(a.UnreachedBy) > 0:
-		return refuse(ErrNodeRefused, "Node %d answers at %s, but not to all nodes of the cluster. These do not reach it: %v. Check names, routes and firewalls there.",
+		return refuse(ErrNodeRefused, "Node %d answers at %s, but these nodes cannot reach it: %v. Check names, routes and firewalls there.",
 			id, address, a.UnreachedBy)
 	case max(a.ClockAheadMs, -a.ClockAheadMs) > maxClockDifference.Milliseconds():
 		return refuse(ErrNodeRefused, "The clock of node %d differs by %d ms from the controller's. Synchronize it first.", id, a.ClockAheadMs)
@@ -134,9 +134,8 @@ func (c *Controller) AddNode(ctx context.Context, id int32, endpoints []metadata
 	})
 }
 
-// ReplaceDisk accepts the empty disk on which a node waits in place of the one that it had, which is refused
-// from then on. The node keeps its replicas, which it copies from the others. endpoints are its addresses; nil
-// if they have not changed.
+// ReplaceDisk replaces a node's disk with the empty one on which the node is waiting. The old disk is refused from then on. The node keeps
+// its replica assignments and copies the data from other nodes. endpoints are its addresses; nil if they have not changed.
 func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []metadata.Endpoint) (Applicant, error) {
 	im := c.log.Image()
 	node := im.Node(id)
@@ -164,7 +163,7 @@ func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []meta
 	}
 }
 
-// errVotes is returned for a disk that is still a voter, or again: keepMembers may have seen it answer a moment ago.
+// errVotes is returned for a disk that is still a voter, or has become one again: keepMembers may have seen it answer a moment ago.
 var errVotes = errors.New("the disk is a voter")
 
 // EndpointsOf returns the last known addresses of a node.
@@ -234,9 +233,8 @@ func checkLeaves(im *metadata.Image, id int32) error {
 }
 
 // RemoveNode removes a node that has no replicas. Its disk is refused from then on. If the node is a voter, another
-// one takes its place first; if it is the controller, another node becomes the controller. Both continue after
-// an error, and whichever node is the controller then: see keepMembers. RemoveNode returns nil when the node is
-// removed.
+// one takes its place first; if it is the controller, another node becomes the controller. Both steps continue after an error, on whichever
+// node is then the controller; see keepMembers. RemoveNode returns nil when the node is removed.
 func (c *Controller) RemoveNode(ctx context.Context, id int32) error {
 	im := c.log.Image()
 	switch {
@@ -255,7 +253,7 @@ func (c *Controller) RemoveNode(ctx context.Context, id int32) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return refuse(ErrNodeLeaves, "Node %d is leaving, and not removed yet.", id)
+			return refuse(ErrNodeLeaves, "Node %d is leaving and has not been removed yet.", id)
 		case <-time.After(votersInterval / 10):
 		}
 		if c.log.Image().Node(id) == nil {
@@ -267,7 +265,7 @@ func (c *Controller) RemoveNode(ctx context.Context, id int32) error {
 	}
 }
 
-// removeLeft removes the nodes that leave and have neither replicas nor a vote.
+// removeLeft removes the nodes that are leaving and have neither replicas nor a vote.
 func (c *Controller) removeLeft(ctx context.Context, im *metadata.Image) error {
 	removable := func(im *metadata.Image, n *metadata.Node) bool {
 		return n != nil && n.Leaving && !slices.Contains(im.Voters(), n.Member()) && !holdsReplicas(im, n.ID)
@@ -294,7 +292,7 @@ func (c *Controller) removeLeft(ctx context.Context, im *metadata.Image) error {
 	return errors.Join(errs...)
 }
 
-// redirectFor is the least time for which a running node stays after its removal has started. Its leaderships move in the first step. A
+// redirectFor is the minimum time for which a running node stays after its removal has started. Its leaderships move in the first step. A
 // client that still writes to it is sent to the new leader at once, but would back off if the port were closed.
 const redirectFor = stepEvery + 5*time.Second
 

@@ -43,7 +43,7 @@ type OperationPlan struct {
 	placement.Report
 	// Leaders is the number of partitions whose leader changes.
 	Leaders int
-	// Needless is set if the cluster is in the wanted state already. No operation starts then.
+	// Needless is set if the cluster is already in the desired state. No operation starts then.
 	Needless bool
 	// Lost are the partitions that lose records, as topic-partition.
 	Lost []string
@@ -54,8 +54,8 @@ type OperationPlan struct {
 // StartOperation plans an operation and starts it. With dryRun it only plans. It returns a refusal, and changes nothing, if the goal cannot
 // be reached now.
 //
-// Plans take too long for the goroutine that orders the proposals. So the proposal checks that what two operators could change at the same
-// time, the nodes and operations, is as it was planned with. Otherwise it plans again.
+// Planning is too slow for the goroutine that orders the proposals, so it runs before the proposal. The proposal checks that nodes and
+// operations have not changed since. If they have, StartOperation plans again.
 func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun bool) (OperationPlan, error) {
 	for attempt := range planAttempts {
 		if err := c.propose(ctx, "start operation", func(*draft) error { return nil }); err != nil { // until this node has the latest image
@@ -96,7 +96,7 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 			return plan, err
 		}
 	}
-	return OperationPlan{}, refuse(ErrOperationConflict, "Nodes and operations change too often for a plan. Retry later.")
+	return OperationPlan{}, refuse(ErrOperationConflict, "Nodes or operations kept changing during planning. Retry later.")
 }
 
 // sameNodes reports whether two images have the same nodes in the same states.
@@ -223,7 +223,7 @@ func checkOperation(im *metadata.Image, r *NewOperation) error {
 	}
 	for _, o := range im.Operations() {
 		if isRunning(o) && o.Kind == r.Kind && (o.Node == r.Node || r.Kind == metadata.OperationDrain) {
-			return refuse(ErrOperationConflict, "Operation %d (%s) is running already.", o.ID, OperationName(o.Kind, o.Node))
+			return refuse(ErrOperationConflict, "Operation %d (%s) is already running.", o.ID, OperationName(o.Kind, o.Node))
 		}
 	}
 	switch r.Kind {
@@ -242,7 +242,7 @@ func checkOperation(im *metadata.Image, r *NewOperation) error {
 	}
 	if r.Kind == metadata.OperationRemoveNode {
 		if !im.InService(r.Node) && !r.Force {
-			return refuse(ErrNodeDown, "Node %d is down. Start it, or remove it as it is with --force.", r.Node)
+			return refuse(ErrNodeDown, "Node %d is down. Start it, or remove it anyway with --force.", r.Node)
 		}
 		return checkLeaves(im, r.Node)
 	}
@@ -289,7 +289,7 @@ func (c *Controller) CancelOperation(ctx context.Context, id int64) error {
 
 // movesOf returns the reassignments in progress that serve only the given operation. A rebalance decides about all replicas, so that
 // reassignments which no other operation needs count as its own. Those that a user has started belong to no operation; below plannedVersion
-// they cannot be told apart.
+// they cannot be distinguished.
 func movesOf(im *metadata.Image, o *metadata.Operation) []TopicPartition {
 	moves := []TopicPartition{}
 	restores := slices.ContainsFunc(im.Operations(), func(o *metadata.Operation) bool { return isRunning(o) && o.Kind == metadata.OperationRepair })

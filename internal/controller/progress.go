@@ -42,7 +42,7 @@ type copies struct {
 	all map[replicaKey]growth
 }
 
-// growth is the size that a replica had at the given time, and has had since.
+// growth is the size of a replica and the time at which it last changed.
 type growth struct {
 	bytes int64
 	since time.Time

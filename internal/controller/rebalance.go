@@ -8,9 +8,8 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// imbalancePercent is the share of the partitions that prefer a broker which others may lead before the
-// broker gets them back. It was the default of Kafka's leader.imbalance.per.broker.percentage, which Kafka 4
-// has removed.
+// imbalancePercent is the threshold for a leader rebalance: the share of a broker's preferred partitions that other brokers may lead. It
+// was the default of Kafka's leader.imbalance.per.broker.percentage, which Kafka 4 has removed.
 const imbalancePercent = 10
 
 // settling records which incarnation of each broker was in service at the last check of the balance. A broker

@@ -155,7 +155,7 @@ func outcome(im *metadata.Image, o *metadata.Operation, reached map[placement.Go
 		case node == nil:
 			return metadata.OperationDone, fmt.Sprintf("node %d has left. You may stop it; its data is still in its data directory", o.Node)
 		case !node.Leaving:
-			return metadata.OperationCancelled, fmt.Sprintf("node %d no longer leaves", o.Node)
+			return metadata.OperationCancelled, fmt.Sprintf("node %d is no longer leaving", o.Node)
 		}
 	case metadata.OperationDrain:
 		switch {

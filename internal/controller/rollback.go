@@ -23,7 +23,7 @@ type Rollback struct {
 	By string
 	// Only selects steps; see metadata.CheckUndoSelector.
 	Only []string
-	// RecreateEmpty creates deleted topics again whose records are gone.
+	// RecreateEmpty recreates deleted topics whose records are gone.
 	RecreateEmpty bool
 	// ValidateOnly only returns the plan.
 	ValidateOnly bool
@@ -34,7 +34,7 @@ type Rollback struct {
 	At     int64
 }
 
-// KeptChange is a change that is not undone, because somebody else made it or changed the field again.
+// KeptChange is a change that is not undone, because another author made it or changed the field again.
 type KeptChange struct {
 	metadata.UndoStep
 	By metadata.Author // of the last change of the field, if it is known
@@ -49,7 +49,7 @@ type RollbackPlan struct {
 	Digest string
 	Steps  []metadata.UndoStep
 	Kept   []KeptChange
-	// First and Last are the offsets of the events that carried it out, -1 if there are none.
+	// First and Last are the offsets of the events that applied it, -1 if there are none.
 	First, Last int64
 }
 
@@ -82,7 +82,7 @@ func (c *Controller) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, e
 	case errors.Is(err, ErrRollbackOutdated):
 		return nil, c.whoWasFaster(ctx, &r, s)
 	case errors.Is(err, metalog.ErrTooLarge):
-		return nil, refuse(ErrRollbackTooLarge, "The plan has %d steps, which do not fit into one change. Undo a part of it first: fewer offsets, or only some "+
+		return nil, refuse(ErrRollbackTooLarge, "The plan has %d steps, too many for one change. Undo a part of it first: fewer offsets, or only some "+
 			"topics or settings.", len(plan.Steps))
 	case err != nil:
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metalog"
 )
 
-// History is the past of the metadata log; *metalog.Log is one.
+// History provides past states of the metadata log; *metalog.Log is one.
 type History interface {
 	// PastImage returns the image at an offset, and Advance a later one, given an image of the log.
 	PastImage(ctx context.Context, offset int64) (*metadata.Image, error)
@@ -153,7 +153,7 @@ func (c *Controller) readHistory(ctx context.Context, from, to int64, fn func(e 
 	return nil
 }
 
-// changesBy returns the changes of one author in a range. They are the sum of the runs of entries between changes of others.
+// changesBy returns the changes of one author in a range. It combines the runs of entries between other authors' changes.
 func (c *Controller) changesBy(ctx context.Context, name string, s *rollbackScope) (*metadata.Changes, error) {
 	type run struct{ first, last int64 }
 	var runs []run
@@ -200,7 +200,7 @@ func (c *Controller) changesBy(ctx context.Context, name string, s *rollbackScop
 	return sum, nil
 }
 
-// nameAuthors finds out who has last changed the fields that a rollback keeps.
+// nameAuthors finds out who last changed the fields that a rollback keeps.
 func (c *Controller) nameAuthors(ctx context.Context, p *RollbackPlan) error {
 	if len(p.Kept) == 0 {
 		return nil
@@ -286,7 +286,7 @@ func (c *Controller) whoWasFaster(ctx context.Context, r *Rollback, s *rollbackS
 	case more > 0:
 		text += fmt.Sprintf("; and %d more changes", more)
 	case text == "":
-		text = "the cluster itself has changed what the plan concerns"
+		text = "the cluster itself has changed entities in the plan"
 	}
 	return refuse(ErrRollbackOutdated, "Nothing was changed, because the plan is outdated: %s.", text)
 }

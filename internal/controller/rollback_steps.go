@@ -94,7 +94,7 @@ func (c *Controller) takeStep(d *draft, steps []metadata.UndoStep) error {
 	return nil
 }
 
-// trashOnly puts a topic in the trash, and refuses where it would be deleted for good.
+// trashOnly puts a topic in the trash, and refuses where it would be deleted permanently.
 func (c *Controller) trashOnly(d *draft, t *metadata.Topic) error {
 	if !c.keepsDeleted(d.image(), t) {
 		return refuse(ErrInvalidRequest, "The cluster does not keep this topic after its deletion, so a rollback does not delete it.")

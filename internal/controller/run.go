@@ -20,7 +20,7 @@ const (
 	tombstoneAgeShort = time.Minute
 )
 
-// Run keeps the right voters, empties the trash, purges old tombstones, ends reassignments, works on operations, and moves
+// Run maintains the voter set, empties the trash, purges old tombstones, ends reassignments, works on operations, and moves
 // leaderships back to preferred leaders while this node is the controller, until ctx is done.
 func (c *Controller) Run(ctx context.Context) error {
 	var running sync.WaitGroup

@@ -32,11 +32,11 @@ const (
 // SecurityChange changes the security of the cluster.
 type SecurityChange struct {
 	Mode SecurityMode
-	// Add and Remove are principals that become super users, or are none any more.
+	// Add and Remove are principals that become super users, or stop being super users.
 	Add, Remove []string
 }
 
-// ChangeSecurity changes which clients need permissions, and the super users. Permissions are turned on only at the request of a super user who
+// ChangeSecurity changes the authorization mode and the super users. Permissions are turned on only at the request of a super user who
 // has logged in, which proves that one can. The last super user cannot be removed while they are on.
 //
 // The state is in the settings of all brokers, so that it applies at once and DescribeConfigs shows it. Requests to change settings cannot change
@@ -65,7 +65,7 @@ func (c *Controller) ChangeSecurity(ctx context.Context, ch SecurityChange) erro
 		case SecurityOn:
 			by := metalog.AuthorOf(ctx).Principal
 			if !slices.Contains(c.superUsers(settings), by) || by == metadata.Anonymous {
-				return refuse(ErrNoSuperUser, "Permissions can be turned on only by a super user who has logged in, and this is %s.", by)
+				return refuse(ErrNoSuperUser, "Only an authenticated super user can enable authorization, but the client is %s.", by)
 			}
 			ch.Add = append(slices.Clone(ch.Add), by) // other nodes may not be configured with it
 			settings[config.AuthorizerClass] = config.StandardAuthorizer
@@ -97,7 +97,7 @@ func (c *Controller) setSuperUsers(d *draft, settings map[string]string, add, re
 	}
 	closed := settings[config.AuthorizerClass] != "" && settings[config.AuthorizerAudit] != "true"
 	if closed && len(c.superUsers(settings)) == 0 && len(c.superUsers(before)) > 0 {
-		return refuse(ErrLastSuperUser, "The last super user cannot be removed: make another one first.")
+		return refuse(ErrLastSuperUser, "The last super user cannot be removed: add another one first.")
 	}
 	if ev := difference(metadata.Resource{Type: metadata.ResourceBroker}, before, settings); ev != nil {
 		return d.add(ev)

@@ -109,13 +109,12 @@ type sessions struct {
 
 func newSessions(self int32) *sessions { return &sessions{self: self, all: map[int32]*session{}} }
 
-// begin resets the state, because this node has just become the leader. Every broker starts with the initial
-// patience. former is the previous leader, or 0, and silent is how long it has been silent as observed by
-// this node.
+// begin resets the state, because this node has just become the leader. Every broker starts with the initial session timeout. former is the
+// previous leader, or 0, and silent is how long it has been silent as observed by this node.
 //
 // A broker that lost the leadership because of its silence was already observed, by this node and by every
 // voter that elected it: voters do not elect another leader while they receive from the current one. Its
-// silence therefore counts from when it started, and against the shorter patience.
+// silence therefore counts from when it started, and against the shorter timeout.
 func (s *sessions) begin(now time.Duration, im *metadata.Image, former int32, silent time.Duration) {
 	*s = sessions{self: s.self, all: map[int32]*session{}, lastTick: now, fencedAt: now - fenceEvery, handedAt: now - handOverEvery}
 	s.follow(now, im)
@@ -214,7 +213,7 @@ func (s *sessions) considerUnfence(now time.Duration, x *session) {
 	}
 }
 
-// judge increases the patience with a broker that was fenced for silence and has returned, unless its process
+// judge increases the session timeout of a broker that was fenced for silence and has returned, unless its process
 // was paused for so long that the fence was justified.
 func (s *sessions) judge(now time.Duration, x *session) {
 	if x.blamed && x.paused < silence {
@@ -240,7 +239,7 @@ func (x *session) factorAt(now time.Duration) float64 {
 	return 1 + (x.factor-1)*max(left, 0)
 }
 
-// patience returns the silence after which the broker is fenced.
+// patience returns the session timeout: the time without contact after which the broker is fenced.
 func (x *session) patience(now time.Duration) time.Duration {
 	limit := silence
 	if x.deposed || now-x.late >= calmAfter {

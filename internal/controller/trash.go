@@ -15,11 +15,11 @@ import (
 const (
 	// trashVersion is the first metadata.version with a trash.
 	trashVersion = 2
-	// trashEvery is how often the controller looks for topics to delete for good, and trashDisksEvery how often
+	// trashEvery is how often the controller looks for topics to delete permanently, and trashDisksEvery how often
 	// it compares the disks with their limit.
 	trashEvery      = time.Second
 	trashDisksEvery = 20 * time.Second
-	// trashBatch bounds the topics that one proposal deletes for good.
+	// trashBatch bounds the topics that one proposal deletes permanently.
 	trashBatch = 1000
 )
 
@@ -71,7 +71,7 @@ func (c *Controller) restoreTopic(d *draft, t *metadata.Topic, name string) erro
 	return d.add(&metadata.TopicRestored{TopicID: t.ID, Name: name, TimestampMs: c.nowMs()})
 }
 
-// shrinkTrash deletes the oldest topics for good while the trash holds more partitions than Limits allows. It
+// shrinkTrash deletes the oldest topics permanently while the trash holds more partitions than Limits allows. It
 // then deletes a tenth more, so that a long list of deletions does not sort the trash each time.
 func (c *Controller) shrinkTrash(d *draft) error {
 	size := d.image().TrashSize().Partitions
@@ -111,7 +111,7 @@ func expiredTrash(im *metadata.Image, delay time.Duration, nowMs int64) []*metad
 	return expired
 }
 
-// crowdedTrash returns the topics that must be deleted for good because a disk with a copy is fuller than the
+// crowdedTrash returns the topics that must be deleted permanently because a disk with a copy is fuller than the
 // limit of G9, oldest first. Topics without data on such a disk would free nothing, so they stay.
 func crowdedTrash(im *metadata.Image, d *disks) []*metadata.Topic {
 	excess := map[int32]int64{}
@@ -143,7 +143,7 @@ func crowdedTrash(im *metadata.Image, d *disks) []*metadata.Topic {
 	})
 }
 
-// runTrash deletes topics in the trash for good, while this node is the controller.
+// runTrash deletes topics in the trash permanently, while this node is the controller.
 func (c *Controller) runTrash(ctx context.Context) {
 	tick := time.NewTicker(trashEvery)
 	defer tick.Stop()
@@ -159,17 +159,17 @@ func (c *Controller) runTrash(ctx context.Context) {
 			continue
 		}
 		n, err := c.destroyTrash(ctx, expiredTrash(im, c.trashDelay(im), c.nowMs()))
-		c.report(n, err, "topics in the trash deleted for good", "cannot delete topics in the trash for good")
+		c.report(n, err, "topics in the trash deleted permanently", "cannot delete topics in the trash permanently")
 		if time.Since(looked) >= trashDisksEvery {
 			looked = time.Now()
 			im = c.log.Image()
 			n, err := c.destroyTrash(ctx, crowdedTrash(im, c.readDisks(ctx, im)))
-			c.report(n, err, "topics in the trash deleted for good, because a disk is nearly full", "cannot free space by deleting topics in the trash")
+			c.report(n, err, "topics in the trash deleted permanently, because a disk is nearly full", "cannot free space by deleting topics in the trash")
 		}
 	}
 }
 
-// destroyTrash deletes topics for good that are in the trash since the same deletion, and returns their number.
+// destroyTrash permanently deletes the given topics unless they were restored in the meantime, and returns their number.
 func (c *Controller) destroyTrash(ctx context.Context, topics []*metadata.Topic) (n int, err error) {
 	for some := range slices.Chunk(topics, trashBatch) {
 		done := 0
@@ -178,7 +178,7 @@ func (c *Controller) destroyTrash(ctx context.Context, topics []*metadata.Topic)
 			for _, was := range some {
 				t := d.image().TopicByID(was.ID)
 				if t == nil || !t.InTrash() || t.TrashedOffset != was.TrashedOffset {
-					continue // restored, or deleted for good by somebody else
+					continue // restored, or deleted permanently by somebody else
 				}
 				if err := c.destroy(d, t); err != nil {
 					return err

@@ -15,13 +15,13 @@ type TrashedTopic struct {
 	*metadata.Topic
 	// Bytes is the size of all its replicas, -1 if it is unknown.
 	Bytes int64
-	// GoneMs is when it will be deleted for good, in Unix milliseconds, unless its space is needed earlier.
+	// GoneMs is when it will be deleted permanently, in Unix milliseconds, unless its space is needed earlier.
 	GoneMs int64
 	// Successor is the topic that has its former name now, or nil.
 	Successor *metadata.Topic
 }
 
-// TrashDelay returns how long deleted topics can be restored, 0 if they are deleted for good at once.
+// TrashDelay returns how long deleted topics can be restored, 0 if they are deleted permanently at once.
 func (c *Controller) TrashDelay() time.Duration {
 	if im := c.log.Image(); im.Cluster().MetadataVersion >= trashVersion {
 		return c.trashDelay(im)
@@ -77,8 +77,8 @@ type RestoredTopic struct {
 	Replaced *metadata.Topic
 }
 
-// RestoreTopic restores a deleted topic with its records, settings and committed offsets (B8). It is one proposal, so
-// that either both topics of a replacement change their names or none. With validateOnly nothing changes.
+// RestoreTopic restores a deleted topic with its records, settings and committed offsets (B8). It is one proposal, so that a replacement
+// renames both topics or neither. With validateOnly nothing changes.
 func (c *Controller) RestoreTopic(ctx context.Context, r Restoration, validateOnly bool) (RestoredTopic, error) {
 	var out RestoredTopic
 	err := c.propose(ctx, "restore topic", func(d *draft) error {
@@ -115,10 +115,10 @@ func (c *Controller) RestoreTopic(ctx context.Context, r Restoration, validateOn
 	return out, err
 }
 
-// PurgeTopics deletes topics for good, be they in the trash or not. The results are in the order of the request.
+// PurgeTopics deletes topics permanently, whether or not they are in the trash. The results are in the order of the request.
 func (c *Controller) PurgeTopics(ctx context.Context, ids []uuid.UUID) ([]DeletedTopic, error) {
 	var results []DeletedTopic
-	err := c.propose(ctx, "delete topics for good", func(d *draft) error {
+	err := c.propose(ctx, "delete topics permanently", func(d *draft) error {
 		results = make([]DeletedTopic, 0, len(ids))
 		for _, id := range ids {
 			r := DeletedTopic{ID: id}

@@ -96,7 +96,7 @@ func TestRestoreTopic(t *testing.T) {
 	}
 }
 
-// Topics in the trash have a limit of their own: the oldest are deleted for good, but never the one that is being restored or deleted.
+// Topics in the trash have a limit of their own: the oldest are deleted permanently, but never the one that is being restored or deleted.
 func TestTrashIsBounded(t *testing.T) {
 	ms := int64(1000)
 	c, log := trashCluster(t, Limits{Partitions: 20, Trash: 10}, nil, &ms)
@@ -141,7 +141,7 @@ func TestTrashExpires(t *testing.T) {
 	ms = 1500
 	old := expiredTrash(log.Image(), c.trashDelay(log.Image()), ms)
 	if n, err := c.destroyTrash(t.Context(), old); n != 1 || err != nil || inTrash(log.Image()) != "b c" || log.Image().Tombstone(all[0].ID).Name != "a" {
-		t.Errorf("%d deleted for good, %v, the trash has %s", n, err, inTrash(log.Image()))
+		t.Errorf("%d deleted permanently, %v, the trash has %s", n, err, inTrash(log.Image()))
 	}
 	b, keep := all[1].ID, log.Image().Topic("kept").ID
 	results, err := c.PurgeTopics(t.Context(), []uuid.UUID{b, log.Image().Topic("now").ID, all[0].ID, b})
@@ -150,7 +150,7 @@ func TestTrashExpires(t *testing.T) {
 	}
 	expect(t, "in the trash", results[0].Err, nil)
 	expect(t, "not in the trash", results[1].Err, nil)
-	expect(t, "deleted for good before", results[2].Err, ErrUnknownTopicID)
+	expect(t, "deleted permanently before", results[2].Err, ErrUnknownTopicID)
 	expect(t, "named twice", results[3].Err, ErrUnknownTopicID)
 	if inTrash(log.Image()) != "c" || log.Image().TopicByID(keep) == nil || log.Image().TombstoneCount() != 3 {
 		t.Errorf("the trash has %s", inTrash(log.Image()))
@@ -162,7 +162,7 @@ func TestTrashExpires(t *testing.T) {
 	}
 	mustDelete(t, c, "c")
 	if n, err := c.destroyTrash(t.Context(), was); n != 0 || err != nil || inTrash(log.Image()) != "c" {
-		t.Errorf("%d deleted for good, %v", n, err)
+		t.Errorf("%d deleted permanently, %v", n, err)
 	}
 	atOnce, log := trashCluster(t, Limits{}, map[string]string{"topic.delete.delay.ms": "0"}, &ms)
 	mustCreate(t, atOnce, topic("a", 1, 1))

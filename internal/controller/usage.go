@@ -194,7 +194,7 @@ func arriving(im *metadata.Image, d *disks) map[int32]arrivals {
 	return all
 }
 
-// remaining returns how many bytes a replica still has to copy, as far as they are known.
+// remaining returns how many bytes a replica still has to copy, if known.
 func remaining(d *disks, topic uuid.UUID, n int32, p *metadata.Partition, broker int32) int64 {
 	return max(0, d.size(topic, n, p)-max(0, d.replica(topic, n, broker)))
 }

@@ -27,7 +27,7 @@ type CredentialChange struct {
 }
 
 // AlterCredentials changes credentials of users, one of each. It returns one result for each distinct user, in the order of the request. A
-// user without credentials does not exist any more, and is no super user.
+// user without credentials no longer exists, and is no longer a super user.
 func (c *Controller) AlterCredentials(ctx context.Context, changes []CredentialChange) ([]ItemResult, error) {
 	var results []ItemResult
 	err := c.propose(ctx, "alter credentials", func(d *draft) error {
@@ -82,7 +82,7 @@ func (c *Controller) alterUser(d *draft, ch CredentialChange) error {
 
 func checkCredential(ch CredentialChange) error {
 	if err := metadata.CheckUserName(ch.User); err != nil {
-		return refuse(ErrUnacceptableCredential, "Cannot use %q as the name of a user: %v.", ch.User, err)
+		return refuse(ErrUnacceptableCredential, "Invalid user name %q: %v.", ch.User, err)
 	}
 	switch {
 	case ch.Mechanism != metadata.ScramSHA256 && ch.Mechanism != metadata.ScramSHA512:

@@ -18,8 +18,7 @@ type Quorum interface {
 
 const (
 	votersInterval = 500 * time.Millisecond
-	// answersWithin is how recently a member must have answered, and caughtUpWithin how recently it must have
-	// had the whole log, to become a voter.
+	// A member can become a voter only if it has responded within answersWithin and has had the whole log within caughtUpWithin.
 	answersWithin  = 2 * time.Second
 	caughtUpWithin = 10 * time.Second
 	// voterDeadAfter is the silence after which an observer replaces a voter. Restarts take less.
@@ -34,7 +33,7 @@ type candidate struct {
 	dead    bool // it has not answered for a long time
 }
 
-// targetVoters returns how many voters a cluster has at rest: 1, 3 or 5.
+// targetVoters returns how many voters a cluster has in the steady state: 1, 3 or 5.
 func targetVoters(nodes int) int {
 	switch {
 	case nodes >= 5:
@@ -138,7 +137,7 @@ func (m *members) candidates(im *metadata.Image, st *metalog.Status, now time.Ti
 	return all
 }
 
-// keepMembers takes the next step towards the right voters, and removes nodes that have nothing left to do.
+// keepMembers takes the next step towards the target voter set, and removes nodes that have nothing left to do.
 func (c *Controller) keepMembers(ctx context.Context, m *members) error {
 	im, st := c.log.Image(), c.quorum.Status()
 	if st.Role != metalog.RoleLeader || im.Cluster().MetadataVersion < nodesVersion {
@@ -186,8 +185,8 @@ func (c *Controller) AddVoter(ctx context.Context, v metadata.Voter, endpoints [
 	return err
 }
 
-// RemoveVoter makes an observer of a voter after another observer has taken its place. The disk id may be zero. It succeeds if the node only
-// observes already: if the controller itself is to be removed, the next one completes the request.
+// RemoveVoter demotes a voter to an observer after another observer has taken its place. The disk id may be zero. It succeeds if the node
+// is already an observer: if the controller itself is to be removed, the next one completes the request.
 func (c *Controller) RemoveVoter(ctx context.Context, v metadata.Voter) error {
 	if c.quorum == nil {
 		return refuse(ErrInvalidRequest, "The voters of this cluster cannot change.")

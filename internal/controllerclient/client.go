@@ -28,8 +28,8 @@ var (
 	ErrNotServed = errors.New("the controller does not serve this request")
 	// ErrNotRegistered is returned when this process is not the registered incarnation of the broker. Nothing was done.
 	ErrNotRegistered = errors.New("this process is not the registered incarnation of the broker")
-	// ErrSender is returned to a node that sends a request in the name of another one.
-	ErrSender = errors.New("request in the name of another node")
+	// ErrSender is returned to a node that sends a request on behalf of another one.
+	ErrSender = errors.New("request on behalf of another node")
 )
 
 // Log is the metadata log as this package uses it; *metalog.Log is one.

@@ -17,7 +17,7 @@ import (
 // aclHelp describes the arguments of the commands for ACLs.
 const aclHelp = `USER is a name such as anna or CN=anna, or '*' for everyone. OPERATION is one or more of read, write, create, delete, alter, describe,
 describe-configs, alter-configs, cluster-action, idempotent-write and all, separated by commas.
-RESOURCE is a topic (orders, topic/orders), group/NAME, txn/TRANSACTIONAL-ID or cluster. A * at the end matches all names with that beginning.`
+RESOURCE is a topic (orders, topic/orders), group/NAME, txn/TRANSACTIONAL-ID or cluster. A * at the end matches all names with that prefix.`
 
 func aclCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "acl", Aliases: []string{"acls"}, Short: "List, create, delete and check the permissions of clients"}
@@ -69,10 +69,10 @@ func parseACLs(user, operations string, resources []string, host string, permiss
 func aclListCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
-		Use: "list [USER]", Aliases: []string{"ls"}, Short: "List ACLs, all or those of a user", Args: cobra.MaximumNArgs(1),
-		Long: `List ACLs, all or those of a user.
+		Use: "list [USER]", Aliases: []string{"ls"}, Short: "List all ACLs, or those of a user", Args: cobra.MaximumNArgs(1),
+		Long: `List all ACLs, or those of a user.
 
-An ACL allows or denies an operation on resources. What no ACL allows is denied, except to super users.`,
+An ACL allows or denies an operation on resources. Operations that no ACL allows are denied, except to super users.`,
 		Example: "  chronikctl acl list\n  chronikctl acl list anna -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return withCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
@@ -118,7 +118,7 @@ func aclCreateCommand(app *cli.App) *cobra.Command {
 
 ` + aclHelp + `
 
-Read, write, delete and alter include describe. A denial wins over everything that allows the operation.`,
+Read, write, delete and alter include describe. A deny ACL takes precedence over allow ACLs.`,
 		Example: "  chronikctl acl create anna write orders\n  chronikctl acl create anna read 'orders-*' group/billing\n  chronikctl acl create '*' read secret --deny",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			permission := metadata.PermissionAllow

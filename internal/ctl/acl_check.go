@@ -51,7 +51,7 @@ The exit code is 0 if the operation is allowed, and 10 if it is denied.`,
 	return cmd
 }
 
-// decide answers as the cluster does, with its ACLs and the settings of one of its nodes.
+// decide makes the same authorization decision as the cluster, from its ACLs and the settings of one of its nodes.
 func decide(ctx context.Context, c *metaclient.Client, q metadata.ACL) (authz.Decision, error) {
 	acls, err := c.ACLs(ctx)
 	if err != nil {

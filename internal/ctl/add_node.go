@@ -142,7 +142,7 @@ func findNode(ctx context.Context, app *cli.App, c *metaclient.Client, req *chro
 			return nil, err
 		case !said:
 			said = true
-			app.Hintf("%s\n    chronik-server start --config FILE          waiting, Ctrl-C changes nothing ...", resp.ErrorMessage)
+			app.Hintf("%s\n    chronik-server start --config FILE          waiting, safe to cancel with Ctrl-C ...", resp.ErrorMessage)
 		}
 		_ = cli.Sleep(ctx, time.Second) // the next round reports that ctx is done
 	}
@@ -155,7 +155,7 @@ func admitNode(parent context.Context, app *cli.App, c *metaclient.Client, req *
 	return resp, refusedChange(err, req.NodeID)
 }
 
-// expectedShare describes what a new node will get, as far as it is known.
+// expectedShare describes what a new node will get, if known.
 func expectedShare(ctx context.Context, app *cli.App, c *metaclient.Client) string {
 	r, err := requestOperation(ctx, app, c, &chronikapi.StartOperationRequest{Kind: "rebalance", NodeID: -1}, true)
 	if err != nil || len(r.Nodes) == 0 {
@@ -197,7 +197,7 @@ type nodeResult struct {
 	text      string
 }
 
-// admissible returns the result of a dry run.
+// admissible returns the result of a dry run in which the node can join.
 func admissible(id int32, found *chronikapi.AddNodeResponse) *nodeResult {
 	return &nodeResult{Node: id, Disk: uuid.UUID(found.DiskID).String(), DryRun: true, text: fmt.Sprintf("node %d can join with disk %s", id, shortDisk(found.DiskID))}
 }

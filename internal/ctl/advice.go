@@ -32,7 +32,7 @@ func nextStep(s *health.Status, f *health.Finding) string {
 	case health.MetadataDiverged:
 		return "chronikctl metadata verify"
 	case health.NoQuorum:
-		const alone = "the disks of a majority are lost for good: stop the other nodes and run: chronikctl unsafe-recover --dir DIR"
+		const alone = "the disks of a majority are lost permanently: stop the other nodes and run: chronikctl unsafe-recover --dir DIR"
 		if len(f.Nodes) < f.Missing {
 			return alone
 		}

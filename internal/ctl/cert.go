@@ -131,7 +131,7 @@ func certClientCommand(app *cli.App) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := args[0]
 			if !clientName.MatchString(name) || reservedFiles.MatchString(name) {
-				return cli.Usagef("%q cannot be the name of a client: use letters, digits and ._-@, but not ca or node1", name)
+				return cli.Usagef("%q is not a valid client name: use letters, digits and ._-@, but not ca or node1", name)
 			}
 			if err := checkDays(c.days); err != nil {
 				return err

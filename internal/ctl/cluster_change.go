@@ -30,7 +30,7 @@ func (o *changeOptions) register(cmd *cobra.Command) {
 	o.out.Register(cmd)
 	o.change.Register(cmd)
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "show the progress until the operation ends")
-	cmd.Flags().StringVar(&o.reason, "reason", "", "why, for the list of operations and the history of the metadata")
+	cmd.Flags().StringVar(&o.reason, "reason", "", "reason to record in the list of operations and the metadata history")
 }
 
 // change is an operation to start, with the words for it.
@@ -72,15 +72,15 @@ the cluster's name: the records are lost.`,
 	o.register(cmd)
 	o.loss.register(cmd)
 	cmd.Flags().BoolVar(&force, "force", false, "remove the node although it is down")
-	cmd.Flags().BoolVar(&purgeTrash, "purge-trash", false, "first delete all deleted topics for good, instead of moving them")
+	cmd.Flags().BoolVar(&purgeTrash, "purge-trash", false, "first delete all deleted topics permanently, instead of moving them")
 	return cmd
 }
 
 func drainCommand(app *cli.App) *cobra.Command {
 	var o changeOptions
 	cmd := &cobra.Command{
-		Use: "drain ID", Short: "Move leaderships off a node, such as before a restart",
-		Long: `Move leaderships off a node, such as before a restart.
+		Use: "drain ID", Short: "Move leaderships off a node, for example before a restart",
+		Long: `Move leaderships off a node, for example before a restart.
 
 Its replicas stay. Until its next start, the node leads only partitions that no other node can lead. One node can be drained at a time.`,
 		Example: "  chronikctl cluster drain 2 --yes --wait\n  chronikctl operation cancel 14   # if the node is not restarted after all",
@@ -151,7 +151,7 @@ func movesPlan(r *chronikapi.StartOperationResponse) []string {
 		}
 	}
 	if fullest != nil {
-		lines = append(lines, fmt.Sprintf("fullest disk on the way: node %d, %.0f %% (limit 85 %%)", fullest.NodeID, 100*diskShare(fullest)))
+		lines = append(lines, fmt.Sprintf("peak disk usage: node %d, %.0f %% (limit 85 %%)", fullest.NodeID, 100*diskShare(fullest)))
 	}
 	if r.OnCordoned > 0 {
 		lines = append(lines, fmt.Sprintf("%s to cordoned nodes, because there is no other way", moving(int(r.OnCordoned), "replica")))
@@ -187,7 +187,7 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	}
 	lines := ch.plan(plan)
 	if ch.purgeTrash {
-		lines = append(lines, "topics in the trash are counted here, but are deleted for good instead of moved")
+		lines = append(lines, "topics in the trash are counted here, but are deleted permanently instead of moved")
 	}
 	if o.change.DryRun {
 		return printStart(app, &o.out, ch, plan, strings.Join(append(lines, "dry run: nothing was changed"), "\n"))
@@ -208,7 +208,7 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 		return err
 	}
 	if started.Needless {
-		return printStart(app, &o.out, ch, started, "nothing to do any more")
+		return printStart(app, &o.out, ch, started, "nothing left to do")
 	}
 	if o.wait {
 		return watchOperation(ctx, app, c, &o.out, started.OperationID)
@@ -294,7 +294,7 @@ type nodePlan struct {
 	PeakBytes      int64 `json:"peakBytes"`
 }
 
-// printStart prints a plan or a started operation. text is shown to people; -o wide adds what each node holds before and after.
+// printStart prints a plan or a started operation. text is the human-readable output; -o wide adds what each node holds before and after.
 func printStart(app *cli.App, out *cli.Output, ch *change, r *chronikapi.StartOperationResponse, text string) error {
 	doc := startResult{Operation: r.OperationID, Kind: ch.req.Kind, Node: ch.req.NodeID, Needless: r.Needless, Replicas: r.Replicas, Bytes: r.Bytes, Leaders: r.Leaders,
 		Unmet: r.Unmet, EstimateMs: r.EstimateMs, Lost: r.Lost, Nodes: []nodePlan{}}
@@ -321,11 +321,11 @@ func printStart(app *cli.App, out *cli.Output, ch *change, r *chronikapi.StartOp
 	return app.Print(out, v)
 }
 
-// nodeID reads the id of a node.
+// nodeID reads a node id.
 func nodeID(s string) (int32, error) {
 	id, err := strconv.ParseInt(s, 10, 32)
 	if err != nil || id < 0 {
-		return 0, cli.Usagef("%q is not the id of a node: it must be a whole number", s).WithNext("chronikctl status   (lists the nodes)")
+		return 0, cli.Usagef("%q is not a node id: it must be a whole number", s).WithNext("chronikctl status   (lists the nodes)")
 	}
 	return int32(id), nil
 }

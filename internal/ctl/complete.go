@@ -94,7 +94,7 @@ func completeList(f cobra.CompletionFunc) cobra.CompletionFunc {
 	}
 }
 
-// completeNodes completes the id of a node as the first argument.
+// completeNodes completes a node id as the first argument.
 func completeNodes(app *cli.App) cobra.CompletionFunc { return completeFirst(completeNodeIDs(app)) }
 
 func completeNodeIDs(app *cli.App) cobra.CompletionFunc {
@@ -111,7 +111,7 @@ func completeNodeIDs(app *cli.App) cobra.CompletionFunc {
 	})
 }
 
-// completeEntities completes an entity of the metadata as the first argument. It only offers partitions when their names have begun.
+// completeEntities completes an entity of the metadata as the first argument. It offers partitions only after their prefix was typed.
 func completeEntities(app *cli.App) cobra.CompletionFunc {
 	all := completeNames(app, "entities", func(ctx context.Context, c *metaclient.Client) ([]string, error) {
 		r, err := logreader.ImageAt(ctx, c, -1)
@@ -140,7 +140,7 @@ func completeEntities(app *cli.App) cobra.CompletionFunc {
 // authorsWithin is how many of the latest changes are searched for authors.
 const authorsWithin = 1000
 
-// completeAuthors completes the name of somebody who has recently changed the metadata.
+// completeAuthors completes the author of a recent metadata change.
 func completeAuthors(app *cli.App) cobra.CompletionFunc {
 	return completeFlag(completeNames(app, "authors", func(ctx context.Context, c *metaclient.Client) ([]string, error) {
 		start, end, err := c.LogBounds(ctx)
@@ -185,7 +185,7 @@ func completeUndoSelectors(app *cli.App) cobra.CompletionFunc {
 	})
 }
 
-// completeOperations completes the id of an operation, or only of a running one.
+// completeOperations completes an operation id, or only of a running one.
 func completeOperations(app *cli.App, running bool) cobra.CompletionFunc {
 	what := "operations"
 	if running {

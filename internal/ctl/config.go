@@ -123,7 +123,7 @@ func inUnits(name string, value *string) string {
 	return ""
 }
 
-// fromUnits converts 7d or 1GiB to the number that a setting expects. It returns other values unchanged, for the cluster to judge.
+// fromUnits converts 7d or 1GiB to the number that a setting expects. It returns other values unchanged, for the cluster to validate.
 func fromUnits(name, value string) string {
 	if _, err := strconv.ParseInt(value, 10, 64); err == nil {
 		return value
@@ -187,7 +187,7 @@ func completeSettings(app *cli.App, suffix string) cobra.CompletionFunc {
 	}
 }
 
-// checkSettingNames returns an error for a name that the resource does not have, with the most similar one.
+// checkSettingNames returns an error for an unknown setting. The error suggests the most similar name.
 func checkSettingNames(ctx context.Context, c *metaclient.Client, r *metaclient.ResourceConfig, names []string) error {
 	known := []string{}
 	for _, v := range r.Values {

@@ -72,7 +72,7 @@ func settingDocs() []settingDoc {
 		d := settingDoc{Name: s.Name, Of: "node", Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc}
 		switch {
 		case s.Derived:
-			d.Changes = "never: it is only shown"
+			d.Changes = "never: it is read-only"
 		case s.ReadOnly:
 			d.Changes = "in [kafka] of the config file, after a restart"
 		}

@@ -222,7 +222,7 @@ func diffView(found []metaclient.ResourceConfig) ([]configDifference, cli.View) 
 	return rows, v
 }
 
-// withUnits returns a value, and in brackets the same in units.
+// withUnits returns a value, followed by its human-readable form in brackets.
 func withUnits(name string, value *string) string {
 	text := valueText(value, false)
 	if u := inUnits(name, value); u != "" {

@@ -54,8 +54,8 @@ func configUnsetCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var change cli.Change
 	cmd := &cobra.Command{
-		Use: "unset RESOURCE SETTING...", Short: "Return settings to the values that they inherit",
-		Long: `Return settings to the values that they inherit: topics from the cluster, and nodes from their config files.
+		Use: "unset RESOURCE SETTING...", Short: "Reset settings to their inherited values",
+		Long: `Reset settings to their inherited values: topics from the cluster, and nodes from their config files.
 
 ` + resourceHelp + `
 ` + changeHelp,
@@ -87,7 +87,7 @@ type configChange struct {
 	Error    string  `json:"error,omitempty"`
 	own      bool    // From was set on the resource itself
 	inherits bool    // the setting returns to what it inherits, which To has if it is known
-	// files are the values in the config files of the nodes, which hold where From or To is nil. A nil value stands for the default.
+	// files are the values in the config files of the nodes, which apply where From or To is nil. A nil value stands for the default.
 	files []*string
 }
 
@@ -216,9 +216,9 @@ const deleteDelay = "topic.delete.delay.ms"
 func lossOf(setting string) string {
 	switch {
 	case setting == deleteDelay:
-		return "deleted topics that can be restored until now may be deleted for good"
+		return "topics in the trash may be deleted permanently"
 	case strings.HasSuffix(setting, "cleanup.policy"):
-		return "another cleanup policy deletes other records"
+		return "a different cleanup policy deletes different records"
 	}
 	return "records beyond the new " + setting + " will be deleted"
 }
@@ -250,7 +250,7 @@ func (r *configChange) deletesWith(file *string) bool {
 	return limit(to) < limit(from)
 }
 
-// effective returns a value, or Kafka's default if the cluster does not tell which value holds.
+// effective returns a value, or Kafka's default if the cluster does not report the effective value.
 func (r *configChange) effective(v *string) string {
 	switch {
 	case v != nil:

@@ -67,7 +67,7 @@ func TestConfigErrors(t *testing.T) {
 		{"get ordres", 1, "did you mean orders?"},
 		{"get orders retenton.ms", 1, "did you mean retention.ms?"},
 		{"get acl/x", 2, "is not a resource"},
-		{"get node/x", 2, "is not the id of a node"},
+		{"get node/x", 2, "is not a node id"},
 		{"get 'x*'", 1, "no topic matches"},
 		{"set orders retention.ms", 2, "next: chronikctl config unset orders retention.ms"},
 		{"set orders retentio.ms=1", 1, "did you mean retention.ms?"},

@@ -200,7 +200,7 @@ func sortedTopics[V any](m map[string]V) []string {
 	return names
 }
 
-// done reports whether every partition with an end was read to it.
+// done reports whether every partition with an end offset was read up to that offset.
 func (r *consuming) done() bool {
 	if !r.bounded {
 		return false
@@ -223,14 +223,14 @@ func (r *consuming) asGroup(ctx context.Context, c *metaclient.Client, topics []
 		if !errors.Is(err, errTopicGone) {
 			return err
 		}
-		r.app.Hintf("%v; waiting until it exists again, Ctrl-C ends", err)
+		r.app.Hintf("%v; waiting until it exists again, press Ctrl-C to stop", err)
 		if err := r.awaitTopics(ctx, c, topics); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitTopics waits until topics exist. It returns errors that waiting does not help against, such as a missing permission.
+// awaitTopics waits until topics exist. It returns errors that waiting cannot resolve, such as a missing permission.
 func (r *consuming) awaitTopics(ctx context.Context, c *metaclient.Client, topics []string) error {
 	for {
 		if err := cli.Sleep(ctx, lookInterval); err != nil {

@@ -22,7 +22,7 @@ func (id partitionID) name() string { return fmt.Sprintf("%s-%d", id.topic, id.p
 // String returns the name as --output name prints it.
 func (id partitionID) String() string { return "partition/" + id.name() }
 
-// storagePatience is the time that a storage error may last if there are other replicas, one of which should become the leader.
+// storagePatience is how long a storage error is tolerated if there are other replicas, one of which should become the leader.
 const storagePatience = 10 * time.Second
 
 // stays reports whether a leader's storage error is permanent, because there is no other replica or none has become the leader for a while.

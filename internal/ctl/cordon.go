@@ -10,9 +10,9 @@ import (
 )
 
 func cordonCommand(app *cli.App, cordoned bool) *cobra.Command {
-	use, short, done := "cordon", "Give a node no new replicas", "node %d gets no new replicas. To undo: chronikctl cluster uncordon %d"
+	use, short, done := "cordon", "Stop placing new replicas on a node", "node %d gets no new replicas. To undo: chronikctl cluster uncordon %d"
 	if !cordoned {
-		use, short, done = "uncordon", "Let a node get new replicas again", "node %d gets new replicas again. To use it now: chronikctl cluster rebalance"
+		use, short, done = "uncordon", "Allow new replicas on a node again", "node %d gets new replicas again. To use it now: chronikctl cluster rebalance"
 	}
 	var out cli.Output
 	cmd := &cobra.Command{

@@ -408,7 +408,7 @@ func TestMetadataTailFindsAContradiction(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, metaclient.MetadataTopic))
 	writeLog(t, sh.addrs)
 	writeLog(t, sh.addrs) // Apply rejects founding the cluster twice
-	if r := sh.run(t, "metadata", "tail", "--diff"); r.code != cli.ExitNo || !strings.Contains(r.err, "cannot be folded") {
+	if r := sh.run(t, "metadata", "tail", "--diff"); r.code != cli.ExitNo || !strings.Contains(r.err, "cannot apply the metadata log") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -469,7 +469,7 @@ func TestConsumeEndsAtDamage(t *testing.T) {
 func TestWordsForRefusals(t *testing.T) {
 	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
 	for _, command := range [][]string{{"topic", "create", ""}, {"topic", "delete", "", "--yes"}, {"topic", "describe", ""}, {"consume", ""}} {
-		if r := sh.run(t, command...); r.code != cli.ExitUsage || !strings.Contains(r.err, "a topic's name must not be empty") {
+		if r := sh.run(t, command...); r.code != cli.ExitUsage || !strings.Contains(r.err, "the topic name must not be empty") {
 			t.Errorf("%q: %+v", command, r)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 // bundledEntries is the number of metadata entries in a bundle. They have no values, because these could be secret.
 const bundledEntries = 1000
 
-// writeBundle writes what a bug report needs. Files of what could not be read are missing.
+// writeBundle writes what a bug report needs. Files are omitted if their data could not be read.
 func writeBundle(parent context.Context, app *cli.App, x *examination, doc doctorDoc, path string) error {
 	files := map[string]any{"doctor.json": doc, "client.json": describeClient(x)}
 	if x.status != nil {
@@ -40,7 +40,7 @@ func writeBundle(parent context.Context, app *cli.App, x *examination, doc docto
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return cli.Failf("%s exists", path).WithNext("remove it, or give another name")
+		return cli.Failf("%s exists", path).WithNext("remove it, or choose another name")
 	}
 	if err != nil {
 		return cli.Failf("write the bundle: %v", err)

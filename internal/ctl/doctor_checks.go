@@ -31,7 +31,7 @@ var doctorChecks = []struct {
 	{"profile-readable", false, checkProfileFile},
 }
 
-// judge returns a diagnosis with a result if there is evidence, else ok.
+// judge returns a diagnosis with the given result if there is evidence, and with the result ok otherwise.
 func judge(result, next string, evidence []string) diagnosis {
 	if len(evidence) == 0 {
 		return diagnosis{Result: checkOK}
@@ -39,7 +39,7 @@ func judge(result, next string, evidence []string) diagnosis {
 	return diagnosis{Result: result, Evidence: evidence, Next: next}
 }
 
-// loopback reports whether an address is one of the machine itself.
+// loopback reports whether an address is a loopback address.
 func loopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
@@ -122,7 +122,7 @@ func checkLeaders(x *examination) diagnosis {
 	return judge(checkNote, "chronikctl partition elect   (the cluster does it itself within minutes)", found)
 }
 
-// checkOffsetsTopic finds a cluster of several nodes whose groups lose their coordinator with one of them.
+// checkOffsetsTopic finds a cluster of several nodes whose groups lose their coordinator if a single node fails.
 func checkOffsetsTopic(x *examination) diagnosis {
 	const topic = "__consumer_offsets"
 	want, fewest := min(3, len(x.status.Nodes)), math.MaxInt
@@ -170,7 +170,7 @@ func checkMissed(x *examination) diagnosis {
 	for i := range x.groups {
 		for _, p := range x.groups[i].Partitions {
 			if p.DeletedUnread > 0 {
-				found = append(found, fmt.Sprintf("group %s has not read %s of %s-%d that are deleted now", x.groups[i].Name, cli.Plural(p.DeletedUnread, "record"), p.Topic, p.Partition))
+				found = append(found, fmt.Sprintf("group %s has not read %s of %s-%d that have since been deleted", x.groups[i].Name, cli.Plural(p.DeletedUnread, "record"), p.Topic, p.Partition))
 			}
 		}
 	}

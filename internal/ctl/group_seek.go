@@ -43,7 +43,7 @@ The members of the group must be stopped first, because their next commit would 
 				return err
 			}
 			if (o.to == "") == (o.toGroup == "") {
-				return cli.Usagef("give either --to or --to-group").WithNext("chronikctl group seek %s --to start --dry-run", args[0])
+				return cli.Usagef("specify either --to or --to-group").WithNext("chronikctl group seek %s --to start --dry-run", args[0])
 			}
 			c, err := connect(cmd.Context(), app)
 			if err != nil {
@@ -197,7 +197,7 @@ func newSeekRow(id partitionID, committed map[partitionID]metaclient.GroupPartit
 // relative reports whether a position counts from the committed offset.
 func relative(to string) bool { return to[0] == '+' || to[0] == '-' }
 
-// seekTarget returns a function with the new offset of a partition. Offsets outside of a partition become its start or end.
+// seekTarget returns a function with the new offset of a partition. Offsets outside a partition become its start or end.
 func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to string, committed map[partitionID]metaclient.GroupPartition, topics []string) (func(partitionID) int64, error) {
 	ends, err := c.Resolve(ctx, metaclient.Range{From: metaclient.AtEnd}, topics...)
 	if err != nil {

@@ -42,7 +42,7 @@ func groupWatchCommand(app *cli.App) *cobra.Command {
 	return cmd
 }
 
-// groupSample is the progress of a group in a topic between two looks. Rates are per second, -1 before the second look.
+// groupSample is the progress of a group in a topic between two samples. Rates are per second, -1 before the second sample.
 type groupSample struct {
 	Topic       string  `json:"topic"`
 	Lag         int64   `json:"lag"`

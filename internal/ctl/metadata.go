@@ -44,7 +44,7 @@ Every change to the cluster is one entry: topics, partitions, leaders, in-sync r
 	}
 	o.output.Register(cmd)
 	f := cmd.Flags()
-	f.Int64VarP(&o.last, "num", "n", 20, "begin this many entries before the end; 0 only shows what comes")
+	f.Int64VarP(&o.last, "num", "n", 20, "begin this many entries before the end; 0 shows only new entries")
 	f.BoolVarP(&o.follow, "follow", "f", false, "keep printing entries as they are committed")
 	f.StringVar(&o.from, "from", "", "begin at this `offset`, or at @TIME such as @-10m")
 	f.StringSliceVar(&o.types, "type", nil, "only these event `types` (TopicCreated,...)")
@@ -216,7 +216,7 @@ func (t *tailing) foldError() error {
 	if t.fold.Err == nil {
 		return nil
 	}
-	return &cli.Error{Code: cli.ExitNo, What: "the log cannot be folded", Err: t.fold.Err}
+	return &cli.Error{Code: cli.ExitNo, What: "cannot apply the metadata log", Err: t.fold.Err}
 }
 
 func (t *tailing) take(e logreader.Entry) error {
@@ -258,7 +258,7 @@ func selectsEntity(pattern, key string) bool {
 	return ok && (matchesPart("partition/"+topic, key) || matchesPart("config/topic/"+topic, key))
 }
 
-// matchesPart compares a pattern with as many segments of a key as the pattern has.
+// matchesPart reports whether a pattern matches the leading segments of a key.
 func matchesPart(pattern, key string) bool {
 	segments := strings.Split(key, "/")
 	ok, _ := path.Match(pattern, strings.Join(segments[:min(len(segments), strings.Count(pattern, "/")+1)], "/"))

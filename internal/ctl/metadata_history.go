@@ -120,7 +120,7 @@ func newHistoryItem(s logreader.Step, former *metadata.Topic) historyItem {
 	case restored && former != nil && e.Key != "topic/"+former.FormerName:
 		item.What = fmt.Sprintf("topic %s restored as %s", former.FormerName, strings.TrimPrefix(e.Key, "topic/"))
 	case !restored && former != nil:
-		item.What, item.Entity = fmt.Sprintf("topic %s deleted for good", former.FormerName), "topic/"+former.FormerName
+		item.What, item.Entity = fmt.Sprintf("topic %s deleted permanently", former.FormerName), "topic/"+former.FormerName
 	case item.What == "":
 		item.What = logreader.Describe(e)
 	}
@@ -133,7 +133,7 @@ func newHistoryItem(s logreader.Step, former *metadata.Topic) historyItem {
 	return item
 }
 
-// hasTopicID reports whether a pattern is topic/ and the beginning of the id of the topic that a step has changed, as the trash shows it.
+// hasTopicID reports whether a pattern is topic/ and a prefix of the id of the topic that a step has changed, as the trash shows it.
 func hasTopicID(pattern string, s logreader.Step, t *metadata.Topic) bool {
 	id, ok := strings.CutPrefix(pattern, "topic/")
 	id = strings.TrimPrefix(id, "~") // as the metadata names topics in the trash

@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// past reads the metadata of the past, from the cluster or from the data directory of a stopped node (B12).
+// past reads historical metadata, from the cluster or from the data directory of a stopped node (B12).
 type past struct {
 	app *cli.App
 	out cli.Output
@@ -179,7 +179,7 @@ func dump(ctx context.Context, p *past, pattern, at string) error {
 	}
 	p.app.Hintf("image at offset %d, hash %s", d.Offset, d.Hash)
 	if len(r.Problems) > 0 {
-		return &cli.Error{Code: cli.ExitNo, What: "the metadata is not sound", Err: errors.New(r.Problems[0]), Next: "chronikctl metadata verify"}
+		return &cli.Error{Code: cli.ExitNo, What: "the metadata is inconsistent", Err: errors.New(r.Problems[0]), Next: "chronikctl metadata verify"}
 	}
 	return nil
 }

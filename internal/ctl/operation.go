@@ -97,7 +97,7 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 func operationID(s string) (int64, error) {
 	id, err := strconv.ParseInt(strings.TrimPrefix(s, "operation/"), 10, 64)
 	if err != nil || id < 1 {
-		return 0, cli.Usagef("%q is not the id of an operation", s).WithNext("chronikctl operation list")
+		return 0, cli.Usagef("%q is not an operation id", s).WithNext("chronikctl operation list")
 	}
 	return id, nil
 }
@@ -105,7 +105,7 @@ func operationID(s string) (int64, error) {
 func operationShowCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
-		Use: "show ID", Short: "Show the progress of an operation, and what does not progress", Example: "  chronikctl operation show 12",
+		Use: "show ID", Short: "Show the progress of an operation and its stalled moves", Example: "  chronikctl operation show 12",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: completeOperations(app, false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := operationID(args[0])
@@ -128,7 +128,7 @@ func printOperation(app *cli.App, out *cli.Output, o *health.Operation) error {
 	return app.Print(out, v)
 }
 
-// writeOperation writes the state of an operation and what hinders it.
+// writeOperation writes the state of an operation and what blocks it.
 func writeOperation(w io.Writer, st cli.Style, o *health.Operation) error {
 	var b strings.Builder
 	state := o.State

@@ -75,10 +75,10 @@ func TestChangesAreRefused(t *testing.T) {
 		args, text string
 		code       int
 	}{
-		{"cluster remove-node three", `"three" is not the id of a node`, cli.ExitUsage},
+		{"cluster remove-node three", `"three" is not a node id`, cli.ExitUsage},
 		{"cluster add-node 4 --kafka h:1 --wal h:2", "--raft is missing", cli.ExitUsage},
 		{"cluster add-node 4 --kafka h:1 --wal h --raft h:3", `--wal: "h" is not a HOST:PORT address`, cli.ExitUsage},
-		{"operation cancel x", `"x" is not the id of an operation`, cli.ExitUsage},
+		{"operation cancel x", `"x" is not an operation id`, cli.ExitUsage},
 		{"cluster rebalance --yes", "the cluster does not support this request", cli.ExitFailed},
 		{"operation list", "the cluster does not support this request", cli.ExitFailed},
 	} {

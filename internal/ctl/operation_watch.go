@@ -24,7 +24,7 @@ func operationWatchCommand(app *cli.App) *cobra.Command {
 		Use: "watch ID", Short: "Show the progress of an operation until it ends",
 		Long: `Show the progress of an operation until it ends.
 
-Ctrl-C ends only the command: the operation continues on the server. The exit code is 0 if the operation has reached its goal, and 10 if
+Ctrl-C stops only the command: the operation continues on the server. The exit code is 0 if the operation has reached its goal, and 10 if
 it was cancelled or has failed.`,
 		Example: "  chronikctl operation watch 12",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeOperations(app, true),

@@ -20,10 +20,10 @@ type partitionFilter struct {
 }
 
 func (f *partitionFilter) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.underReplicated, "under-replicated", false, "fewer live replicas in sync than replicas")
-	cmd.Flags().BoolVar(&f.offline, "offline", false, "no leader: can be neither read nor written")
-	cmd.Flags().BoolVar(&f.atMin, "at-min-isr", false, "as few live replicas in sync as min.insync.replicas allows")
-	cmd.Flags().BoolVar(&f.underMin, "under-min-isr", false, "fewer than that: acks=all is refused")
+	cmd.Flags().BoolVar(&f.underReplicated, "under-replicated", false, "some replicas are down or out of sync")
+	cmd.Flags().BoolVar(&f.offline, "offline", false, "no leader: cannot be read or written")
+	cmd.Flags().BoolVar(&f.atMin, "at-min-isr", false, "exactly min.insync.replicas live in-sync replicas")
+	cmd.Flags().BoolVar(&f.underMin, "under-min-isr", false, "fewer than min.insync.replicas live in-sync replicas: acks=all is refused")
 	cmd.Flags().BoolVar(&f.damaged, "damaged", false, "a node has found its own replica damaged")
 }
 
@@ -36,7 +36,7 @@ func partitionListCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var f partitionFilter
 	cmd := &cobra.Command{
-		Use: "list [TOPIC...]", Short: "List partitions with their leaders and replicas in sync",
+		Use: "list [TOPIC...]", Short: "List partitions with their leaders and in-sync replicas",
 		Example:           "  chronikctl partition list\n  chronikctl partition list orders -o wide\n  chronikctl partition list --under-replicated -o name",
 		ValidArgsFunction: completeTopics(app),
 		RunE: func(cmd *cobra.Command, topics []string) error {
@@ -57,7 +57,7 @@ func partitionStatusCommand(app *cli.App) *cobra.Command {
 	var f partitionFilter
 	cmd := &cobra.Command{
 		Use: "status [TOPIC...]", Short: "List unhealthy partitions",
-		Long: `List unhealthy partitions: without a leader, with fewer live replicas in sync than replicas, with a damaged
+		Long: `List unhealthy partitions: without a leader, with replicas that are down or out of sync, with a damaged
 replica, or with a leader that rejects records because its disk is full.
 
 The exit code is 0 if no partition is listed, 10 otherwise. Flags limit the list to some kinds of problems.`,

@@ -21,7 +21,7 @@ func partitionElectCommand(app *cli.App) *cobra.Command {
 		Use: "elect [TOPIC[:PARTITIONS]...]", Short: "Make the preferred replicas the leaders of their partitions",
 		Long: `Make the preferred replicas the leaders of their partitions, for the given ones or for all. ` + selectionHelp + `
 
---unclean elects a replica that is not in sync for partitions without a leader, when no replica in sync will return. Records that it lacks
+--unclean elects a replica that is not in sync for partitions without a leader, when no in-sync replica will return. Records that it lacks
 are lost. The command asks for the cluster's name.`,
 		Example:           "  chronikctl partition elect\n  chronikctl partition elect orders:0 --dry-run\n  chronikctl partition elect orders:0 --unclean --dry-run",
 		ValidArgsFunction: completeTopics(app),
@@ -31,7 +31,7 @@ are lost. The command asks for the cluster's name.`,
 				return err
 			}
 			if unclean && len(some) == 0 {
-				return cli.Usagef("--unclean needs the partitions").WithNext("chronikctl partition status --offline")
+				return cli.Usagef("--unclean requires a topic or partitions as arguments").WithNext("chronikctl partition status --offline")
 			}
 			c, err := connect(cmd.Context(), app)
 			if err != nil {
@@ -91,7 +91,7 @@ func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		r, ok := resp[id.topic][id.partition]
 		switch {
 		case !ok:
-			results = append(results, itemResult{Name: id.name(), Result: "failed", Error: "the cluster did not answer for it", code: cli.ExitFailed})
+			results = append(results, itemResult{Name: id.name(), Result: "failed", Error: "missing from the cluster's response", code: cli.ExitFailed})
 		case errors.Is(r.Err, kerr.ElectionNotNeeded):
 			results = append(results, itemResult{Name: id.name(), Result: "unchanged"})
 		case r.Err != nil:

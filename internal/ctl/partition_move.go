@@ -28,7 +28,7 @@ func partitionMoveCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "move [TOPIC[:PARTITIONS]...] (--replicas ID,... | --from ID --to ID | --cancel)", Short: "Move replicas of partitions to other nodes",
 		Long: `Move replicas of partitions to other nodes: to exactly the given ones, of which the first is the preferred leader, or from one node to
-another. Clients continue meanwhile, and so does the move if the command ends. ` + selectionHelp + `
+another. Clients are not interrupted, and the move continues if the command exits. ` + selectionHelp + `
 Without a topic, --from moves all replicas of the node, and --cancel ends all moves. To balance a cluster, use chronikctl cluster rebalance.`,
 		Example: `  chronikctl partition move orders:0 --replicas 2,3,1 --dry-run
   chronikctl partition move orders --from 1 --to 4 --yes --wait
@@ -47,9 +47,9 @@ Without a topic, --from moves all replicas of the node, and --cancel ends all mo
 			}
 			switch {
 			case kinds != 1 || (o.from < 0) != (o.to < 0):
-				return cli.Usagef("give either --replicas, or --from and --to, or --cancel").WithNext("chronikctl partition move --help")
+				return cli.Usagef("specify either --replicas, or --from and --to, or --cancel").WithNext("chronikctl partition move --help")
 			case len(o.replicas) > 0 && len(some) == 0:
-				return cli.Usagef("--replicas needs the partitions to move").WithNext("chronikctl partition move TOPIC:0 --replicas 2,3,1 --dry-run")
+				return cli.Usagef("--replicas requires a topic or partitions as arguments").WithNext("chronikctl partition move TOPIC:0 --replicas 2,3,1 --dry-run")
 			}
 			c, err := connect(cmd.Context(), app)
 			if err != nil {
@@ -249,7 +249,7 @@ func startMoves(ctx context.Context, c *metaclient.Client, rows []moveRow) (fail
 		a, ok := resp[r.Topic][r.Partition]
 		switch {
 		case !ok:
-			r.Result, r.Error, failed, code = "failed", "the cluster did not answer for it", failed+1, max(code, cli.ExitFailed)
+			r.Result, r.Error, failed, code = "failed", "missing from the cluster's response", failed+1, max(code, cli.ExitFailed)
 		case a.Err != nil:
 			item := failedItem("", a.Err, a.ErrMessage)
 			r.Result, r.Error, failed, code = "failed", item.Error, failed+1, max(code, item.code)
@@ -293,7 +293,7 @@ func awaitMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows []
 	}
 }
 
-// finishMoves checks that the partitions have the replicas that were requested. Somebody may have cancelled a move.
+// finishMoves checks that the partitions have the replicas that were requested. A move may have been cancelled.
 func finishMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows []moveRow) error {
 	ctx, cancel := app.WithTimeout(ctx)
 	defer cancel()

@@ -23,7 +23,7 @@ func partitionVerifyCommand(app *cli.App) *cobra.Command {
 		Use: "verify [TOPIC...]", Short: "Compare the logs of all replicas",
 		Long: `Compare the logs of all replicas, for the given topics or for all.
 
-Without --dir, each node reads and verifies its own log below the high watermark. A replica in sync must have all committed records. One
+Without --dir, each node reads and verifies its own log below the high watermark. An in-sync replica must have all committed records. One
 that is not in sync is compared up to the high watermark that it has received. Of a compacted topic, the records are compared where all
 replicas have compacted them, and nothing where only some have.
 With --dir, given once for each node, the command reads the data directories of stopped nodes with the server's recovery code, without
@@ -171,7 +171,7 @@ func comparedLine(r *replicacheck.Report) string {
 	case missing == 0:
 		return line + ", each on every replica"
 	}
-	return fmt.Sprintf("%s; %d of %s compared on every replica, %s not or not to the end", line, whole, cli.Plural(len(r.Partitions), "partition"), cli.Plural(missing, "replica"))
+	return fmt.Sprintf("%s; %d of %s compared on every replica, %s compared partly or not at all", line, whole, cli.Plural(len(r.Partitions), "partition"), cli.Plural(missing, "replica"))
 }
 
 func writeReplicaTrouble(b *strings.Builder, st cli.Style, r *replicacheck.Report) {

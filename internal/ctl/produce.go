@@ -45,7 +45,7 @@ func produceCommand(app *cli.App) *cobra.Command {
 		Long: `Write records from standard input, by default one per line.
 
 The format of the input: %v value, %k key, %t topic, %p partition, %h headers, %d timestamp (ms),
-%K %V %T sizes before what they size, and text between them as delimiters. All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordReader
+%K %V %T length prefixes of key, value and topic, and text between them as delimiters. All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordReader
 Exit code 0 means that every record was acknowledged.`,
 		Example: `  echo hello | chronikctl produce orders
   chronikctl produce orders -f '%k=%v\n' < pairs.txt
@@ -62,9 +62,9 @@ Exit code 0 means that every record was acknowledged.`,
 	}
 	o.out.Register(cmd)
 	f := cmd.Flags()
-	f.StringVarP(&o.format, "format", "f", `%v\n`, "how input becomes records")
+	f.StringVarP(&o.format, "format", "f", `%v\n`, "format of the input")
 	f.StringVarP(&o.key, "key", "k", "", "key of every record, when the format has none")
-	f.StringArrayVarP(&o.headers, "header", "H", nil, "header of every record, `key=value`; may be given again")
+	f.StringArrayVarP(&o.headers, "header", "H", nil, "header of every record, `key=value`; can be repeated")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 lets the key decide")
 	f.StringVar(&o.acks, "acks", "all", "required `acks`: all in-sync replicas (all), the leader (1) or none (0)")
 	f.StringVarP(&o.compression, "compression", "z", "none", "`codec`: none, gzip, snappy, lz4 or zstd")
@@ -75,7 +75,7 @@ Exit code 0 means that every record was acknowledged.`,
 
 func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic string) error {
 	if topic == "" && !strings.Contains(o.format, "%t") {
-		return cli.Usagef("no topic: give one, or a format with %%t").WithNext("chronikctl produce TOPIC")
+		return cli.Usagef("no topic: specify one, or a format with %%t").WithNext("chronikctl produce TOPIC")
 	}
 	in := app.In
 	if strings.HasSuffix(o.format, `\n`) || strings.HasSuffix(o.format, "\n") {
@@ -112,7 +112,7 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 		return err
 	}
 	if app.InTTY {
-		app.Hintf("reading records from the terminal; Ctrl-D ends")
+		app.Hintf("reading records from the terminal; press Ctrl-D to finish")
 	}
 	p := &producing{app: app, topic: topic, stream: listStream{w: app.Out, kind: "ProduceResult", jsonl: o.out.Format == cli.JSONL}, structured: o.out.Format != textFormat}
 	return p.run(ctx, c.Kafka(), reader, o, headers)
@@ -128,8 +128,8 @@ func checkLogin(ctx context.Context, app *cli.App, c *metaclient.Client) error {
 	return nil // the producer retries after other errors
 }
 
-// timestamps reports whether the input has the records' timestamps. The client library's delivery timeout counts from them, so that it cannot be
-// used for old records.
+// timestamps reports whether the input format includes timestamps. The client library's delivery timeout counts from a record's timestamp,
+// so it cannot be used for old records.
 func (o *produceOptions) timestamps() bool { return strings.Contains(o.format, "%d") }
 
 func createHint(err error, topic string) error {

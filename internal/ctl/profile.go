@@ -108,7 +108,7 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if args[0] == "" || strings.ContainsAny(args[0], " /\n") {
-				return cli.Usagef("%q cannot be the name of a profile", args[0])
+				return cli.Usagef("%q is not a valid profile name", args[0])
 			}
 			if len(app.Bootstrap) == 0 && app.Config == "" {
 				return cli.Usagef("-b is missing: the addresses of the cluster").WithNext("chronikctl profile add %s -b localhost:9092", args[0])
@@ -139,7 +139,7 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 		},
 	}
 	out.Register(cmd)
-	cmd.Flags().BoolVar(&replace, "replace", false, "replace a profile that exists")
+	cmd.Flags().BoolVar(&replace, "replace", false, "replace an existing profile")
 	return cmd
 }
 
@@ -161,7 +161,7 @@ func profileUseCommand(app *cli.App) *cobra.Command {
 			}
 			for _, name := range []string{"CHRONIK_PROFILE", "CHRONIK_BOOTSTRAP"} {
 				if v := app.Getenv(name); v != "" {
-					app.Hintf("%s=%s has precedence over the current profile", name, cli.Printable(v))
+					app.Hintf("%s=%s takes precedence over the current profile", name, cli.Printable(v))
 				}
 			}
 			return nil

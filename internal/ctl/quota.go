@@ -29,12 +29,12 @@ var quotaParts = [...]struct {
 }
 
 func quotaCommand(app *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "quota", Aliases: []string{"quotas"}, Short: "Limit what clients use"}
+	cmd := &cobra.Command{Use: "quota", Aliases: []string{"quotas"}, Short: "List, set and remove client quotas"}
 	cmd.AddCommand(quotaListCommand(app), quotaSetCommand(app), quotaUnsetCommand(app))
 	return cmd
 }
 
-// quotaDoc are the quotas of an entity in documents. A part is <default> for all that have no quota of their own.
+// quotaDoc holds the quotas of an entity in documents. A part is <default> for all that have no quota of their own.
 type quotaDoc struct {
 	User     string             `json:"user,omitempty"`
 	ClientID string             `json:"clientId,omitempty"`
@@ -123,7 +123,7 @@ func quotaListCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
 		Use: "list [WHO]", Aliases: []string{"ls", "get"}, Short: "List quotas", Args: cobra.MaximumNArgs(2),
-		Long:    "List quotas, all or those of a user, a client ID or an address. Each node applies them separately.\n\n" + quotaHelp,
+		Long:    "List all quotas, or those of a user, a client ID or an address. Each node applies them separately.\n\n" + quotaHelp,
 		Example: "  chronikctl quota list\n  chronikctl quota list user/anna -o json", ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var of []kadm.DescribeClientQuotaComponent
@@ -263,8 +263,8 @@ A client may use ten seconds' worth of its quota in one burst. Then it has to wa
 func quotaUnsetCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
-		Use: "unset WHO [QUOTA...]", Short: "Remove quotas, all or some", Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeQuotas(""),
-		Long:    "Remove quotas, all or some. Then the next less specific quota applies, if there is one.\n\n" + quotaHelp,
+		Use: "unset WHO [QUOTA...]", Short: "Remove some or all quotas", Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeQuotas(""),
+		Long:    "Remove some or all quotas. The next most specific quota then applies, if there is one.\n\n" + quotaHelp,
 		Example: "  chronikctl quota unset user/anna\n  chronikctl quota unset user/anna client/web producer_byte_rate",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			e, rest, err := takeEntity(args)

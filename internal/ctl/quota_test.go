@@ -21,10 +21,10 @@ func TestQuotaArguments(t *testing.T) {
 		{"set user/anna client/web", "no QUOTA=VALUE for user/anna client/web"},
 		{"set user/anna producer_byte_rate", "must be QUOTA=VALUE"},
 		{"set user/anna producer_byte_rate=fast", "not a size"},
-		{"set user/anna produce=1", "there is no quota produce here, but producer_byte_rate"},
-		{"set ip producer_byte_rate=1", "there is no quota producer_byte_rate here, but connection_creation_rate"},
+		{"set user/anna produce=1", "unknown quota produce for this entity; valid quotas: producer_byte_rate"},
+		{"set ip producer_byte_rate=1", "unknown quota producer_byte_rate for this entity; valid quotas: connection_creation_rate"},
 		{"set user/anna request_percentage=0%", "greater than 0"},
-		{"unset user/anna producer_byte_rate=1", "there is no quota producer_byte_rate=1"},
+		{"unset user/anna producer_byte_rate=1", "unknown quota producer_byte_rate=1"},
 		{"list user/anna orders", `"orders": must be user/NAME`},
 	} {
 		if r := sh.run(t, strings.Fields("quota "+tt.args)...); r.code != 2 || !strings.Contains(r.err, tt.want) {

@@ -25,8 +25,8 @@ type replaceOptions struct {
 func replaceDiskCommand(app *cli.App) *cobra.Command {
 	var o replaceOptions
 	cmd := &cobra.Command{
-		Use: "replace-disk ID", Short: "Accept an empty disk in place of one that is lost",
-		Long: `Accept an empty disk in place of one that is lost.
+		Use: "replace-disk ID", Short: "Replace the lost disk of a node with an empty one",
+		Long: `Replace the lost disk of a node with an empty one.
 
 Start the node on an empty directory first, or while the command waits. The cluster never accepts the old disk with its data again. The node
 keeps its replicas and copies them from the others. If the old disk may have the only copy of some partitions, the command lists them and

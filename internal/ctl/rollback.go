@@ -62,11 +62,11 @@ acl/topic/literal/orders, which may contain wildcards.`,
 	f.StringVar(&o.toTime, "to-time", "", "undo everything after this `time`, such as -10m or 2026-01-02T15:04:05Z")
 	f.StringVar(&o.by, "by", "", "only changes by this `author`: a principal, client id or address")
 	f.StringSliceVar(&o.only, "only", nil, "only these `steps`: settings, topics, placement, acls, safe, retention.ms, topic/orders")
-	f.StringVar(&o.planOut, "plan-out", "", "write the plan to this `file` instead of carrying it out")
-	f.StringVar(&o.apply, "apply", "", "carry out the plan in this `file`")
+	f.StringVar(&o.planOut, "plan-out", "", "write the plan to this `file` instead of applying it")
+	f.StringVar(&o.apply, "apply", "", "apply the plan in this `file`")
 	f.BoolVar(&o.allow, "allow-data-loss", false, "permit steps that can lose records")
-	f.BoolVar(&o.recreate, "recreate-empty", false, "create deleted topics again whose records are gone")
-	f.StringVar(&o.reason, "reason", "", "why, for the history of the metadata")
+	f.BoolVar(&o.recreate, "recreate-empty", false, "recreate deleted topics whose records are gone")
+	f.StringVar(&o.reason, "reason", "", "reason to record in the metadata history")
 	_ = cmd.RegisterFlagCompletionFunc("by", completeAuthors(app))
 	_ = cmd.RegisterFlagCompletionFunc("only", completeUndoSelectors(app))
 	cmd.MarkFlagsOneRequired("undo", "to-offset", "to-time", "apply")
@@ -122,7 +122,7 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		if o.allow {
 			again += " --allow-data-loss"
 		}
-		app.Hintf("plan written; to carry it out: chronikctl cluster rollback %s", again)
+		app.Hintf("plan written; to apply it: chronikctl cluster rollback %s", again)
 		return view.print(app, &o.out, "")
 	case o.change.DryRun:
 		return view.print(app, &o.out, "dry run: nothing was changed")

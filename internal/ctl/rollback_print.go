@@ -13,10 +13,10 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// rollbackTimeout is the least time that a rollback gets: the controller may have to read a long history first.
+// rollbackTimeout is the minimum time that a rollback gets: the controller may have to read a long history first.
 const rollbackTimeout = 30 * time.Second
 
-// rollbackDoc is the document of a plan, or of a rollback that was carried out.
+// rollbackDoc is the document of a plan, or of a rollback that was applied.
 type rollbackDoc struct {
 	From   int64          `json:"from"`
 	To     int64          `json:"to"`

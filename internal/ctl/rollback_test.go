@@ -26,7 +26,7 @@ func samplePlan() *chronikapi.RollbackResponse {
 	r.Steps = []chronikapi.RollbackStep{
 		{Kind: "delete-topic", Class: "lossy", Entity: "topic/new", Field: "name", Now: text("new"), Reason: "the topic did not exist; it goes to the trash with its records"},
 		{Kind: "restore-topic", Class: "safe", Entity: "topic/old", Field: "name", Before: text("old")},
-		{Kind: "none", Class: "impossible", Entity: "topic/clicks", Field: "partitions", Now: text("6"), Before: text("3"), Reason: "partitions are never taken away"},
+		{Kind: "none", Class: "impossible", Entity: "topic/clicks", Field: "partitions", Now: text("6"), Before: text("3"), Reason: "partitions are never removed"},
 		{Kind: "setting", Class: "safe", Entity: "config/broker/<default>", Field: "log.cleaner.threads", Now: text("2"), Before: text("1")},
 		{Kind: "replicas", Class: "safe", Entity: "partition/clicks/0", Field: "replicas", Now: text("1,2"), Before: text("2,3")},
 		{Kind: "none", Class: "never", Entity: "node/4", Field: "member", Now: text("disk x"), Reason: "nodes have their own commands: chronikctl cluster --help"},
@@ -192,7 +192,7 @@ func TestSelectsEntity(t *testing.T) {
 func TestRollbackRefusesWrongFlags(t *testing.T) {
 	_, sh := newShell(t)
 	for args, want := range map[string]string{
-		"":                                "one of these flags is needed",
+		"":                                "one of these flags is required",
 		"--undo 5 --to-offset 4":          "these flags cannot be combined",
 		"--undo 9..5":                     "must be FROM..TO or one offset",
 		"--undo 5 --only setings":         `--only "setings" selects nothing`,

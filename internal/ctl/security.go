@@ -18,7 +18,7 @@ import (
 )
 
 func securityCommand(app *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "security", Short: "Show and change whether clients need permissions, and who may do everything"}
+	cmd := &cobra.Command{Use: "security", Short: "Manage authorization and super users"}
 	cmd.AddCommand(securityStatusCommand(app), securityEnableCommand(app), securityDisableCommand(app), superUserCommand(app, true), superUserCommand(app, false))
 	return cmd
 }
@@ -74,7 +74,7 @@ func superUsersOf(r *metaclient.ResourceConfig) []string {
 func securityStatusCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show whether clients need permissions, and who may do everything", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the authorization mode and the super users", Args: cobra.NoArgs,
 		Example: "  chronikctl cluster security status\n  chronikctl cluster security status -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return showSecurity(cmd.Context(), app, &out)
@@ -99,7 +99,7 @@ func securityView(d securityDoc) cli.View {
 		line := map[string]string{
 			"enabled":  st.Mark(cli.LevelGood, "enabled: clients may do what an ACL allows"),
 			"audit":    st.Mark(cli.LevelWarn, "audit: clients may do everything; the logs of the nodes say what would be denied"),
-			"disabled": st.Mark(cli.LevelWarn, "disabled: whoever can connect may do everything"),
+			"disabled": st.Mark(cli.LevelWarn, "disabled: every client has full access"),
 		}[d.Mode]
 		users := strings.Join(d.SuperUsers, ", ")
 		if users == "" {
@@ -114,8 +114,8 @@ func securityEnableCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var audit bool
 	cmd := &cobra.Command{
-		Use: "enable", Short: "Let clients do only what an ACL allows", Args: cobra.NoArgs,
-		Long: `Let clients do only what an ACL allows, on all nodes at once and without restarts.
+		Use: "enable", Short: "Enforce ACLs", Args: cobra.NoArgs,
+		Long: `Enforce ACLs, on all nodes at once and without restarts.
 
 With --audit, everything stays allowed, and the logs of the nodes say "access would be denied" for what needs an ACL.
 
@@ -138,11 +138,11 @@ func securityDisableCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var change cli.Change
 	cmd := &cobra.Command{
-		Use: "disable", Short: "Let whoever can connect do everything", Args: cobra.NoArgs,
-		Long:    "Let whoever can connect do everything. ACLs, users and super users are kept.",
+		Use: "disable", Short: "Stop enforcing ACLs", Args: cobra.NoArgs,
+		Long:    "Stop enforcing ACLs, which gives every client full access. ACLs, users and super users are kept.",
 		Example: "  chronikctl cluster security disable --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			proceed, err := app.Confirm(change, "Let whoever can connect do everything?", "")
+			proceed, err := app.Confirm(change, "Disable authorization and give every client full access?", "")
 			if err != nil {
 				return err
 			}
@@ -160,14 +160,14 @@ func securityDisableCommand(app *cli.App) *cobra.Command {
 func superUserCommand(app *cli.App, add bool) *cobra.Command {
 	var out cli.Output
 	cmd := &cobra.Command{
-		Use: "add-superuser USER...", Short: "Let users do everything", Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeUsers(app),
-		Long: `Let users do everything. Clients with a certificate are named like CN=anna, clients with a password like anna.
+		Use: "add-superuser USER...", Short: "Add super users", Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeUsers(app),
+		Long: `Add super users, who bypass all ACLs. Clients with a certificate are named like CN=anna, clients with a password like anna.
 
 chronikctl user create --superuser does it for a new user.`,
 		Example: "  chronikctl cluster security add-superuser anna\n  chronikctl cluster security add-superuser CN=admin",
 	}
 	if !add {
-		cmd.Use, cmd.Short, cmd.Long = "remove-superuser USER...", "Let super users do only what an ACL allows", "Let super users do only what an ACL allows. The last one cannot be removed."
+		cmd.Use, cmd.Short, cmd.Long = "remove-superuser USER...", "Remove super users", "Remove super users, so that ACLs apply to them. The last one cannot be removed."
 		cmd.Example = "  chronikctl cluster security remove-superuser anna"
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -185,7 +185,7 @@ chronikctl user create --superuser does it for a new user.`,
 	return cmd
 }
 
-// changeSecurity changes the security of the cluster and shows the result.
+// changeSecurity changes the authorization mode or the super users, and shows the result.
 func changeSecurity(ctx context.Context, app *cli.App, out *cli.Output, req *chronikapi.ChangeSecurityRequest) error {
 	return withCluster(ctx, app, func(ctx context.Context, c *metaclient.Client) error {
 		before, err := readSecurity(ctx, c)

@@ -29,7 +29,7 @@ func parseSelection(args []string) (selection, error) {
 			topic, numbers, some = rest[:dash], rest[dash+1:], true
 		}
 		if topic == "" {
-			return nil, cli.Usagef("%q: a topic's name must not be empty", arg)
+			return nil, cli.Usagef("%q: the topic name must not be empty", arg)
 		}
 		before, known := s[topic]
 		if !some || known && before == nil {

@@ -34,8 +34,8 @@ HEALTHY: all nodes and replicas are available. DEGRADED: all partitions are avai
 partitions or the metadata are unavailable.
 The exit code is 0 if healthy, 10 if not, 3 if no node could be reached, and 4 if access is denied.
 
---can-stop ID answers only whether the cluster can spare a node, such as for a restart: all partitions keep a leader and enough in-sync
-replicas, and the metadata a majority. The exit code is 0 if it can, and 10 with the reason if not. What is not known yet means no.`,
+--can-stop ID answers only whether the cluster can spare a node, for example for a restart: all partitions keep a leader and enough in-sync
+replicas, and the metadata a majority. The exit code is 0 if it can, and 10 with the reason if not. If the state is not known yet, the answer is no.`,
 		Example: "  chronikctl status\n  chronikctl status --watch\n  chronikctl status --exit-when-healthy --timeout 60s\n  chronikctl cluster status --can-stop 2 --wait\n  chronikctl status -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

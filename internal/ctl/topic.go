@@ -159,7 +159,7 @@ func finishItems(app *cli.App, out *cli.Output, kind string, results []itemResul
 	return finishNamed(app, out, kind, "topic", results)
 }
 
-// finishNamed prints the results for items, of which noun says what they are. It returns an error with the exit code: 5 if some items
+// finishNamed prints the results for items; noun names their kind. It returns an error with the exit code: 5 if some items
 // failed, and the highest code of the items if all failed.
 func finishNamed(app *cli.App, out *cli.Output, kind, noun string, results []itemResult) error {
 	g := &cli.Grid{Empty: "nothing has changed", Columns: []cli.Column{{Title: strings.ToUpper(noun)}, {Title: "RESULT"}, {Title: "DETAIL"}}}

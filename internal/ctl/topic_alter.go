@@ -40,7 +40,7 @@ with the fewest, over all racks, and copied while clients continue. The settings
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.partitions < 1 && o.replication < 1 && len(o.configs) == 0 && len(o.unset) == 0 {
-				return cli.Usagef("nothing to change: give -p, -r, -c or --unset").WithNext("chronikctl topic alter --help")
+				return cli.Usagef("nothing to change: specify -p, -r, -c or --unset").WithNext("chronikctl topic alter --help")
 			}
 			return alterTopics(cmd.Context(), app, &o, topicNames(args))
 		},
@@ -50,8 +50,8 @@ with the fewest, over all racks, and copied while clients continue. The settings
 	f := cmd.Flags()
 	f.IntVarP(&o.partitions, "partitions", "p", 0, "the new number of partitions of each topic, which must not be lower")
 	f.IntVarP(&o.replication, "replication-factor", "r", 0, "the new number of replicas of each partition")
-	f.StringArrayVarP(&o.configs, "topic-config", "c", nil, "a topic setting, `key=value`; may be given again")
-	f.StringArrayVar(&o.unset, "unset", nil, "return a topic `setting` to its default; may be given again")
+	f.StringArrayVarP(&o.configs, "topic-config", "c", nil, "a topic setting, `key=value`; can be repeated")
+	f.StringArrayVar(&o.unset, "unset", nil, "reset a topic `setting` to its default; can be repeated")
 	_ = cmd.RegisterFlagCompletionFunc("topic-config", completeTopicSettings("="))
 	_ = cmd.RegisterFlagCompletionFunc("unset", completeTopicSettings(""))
 	return cmd
@@ -177,7 +177,7 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 	return finishItems(app, &o.out, "TopicAlterResult", results)
 }
 
-// settings returns the changes of -c and --unset.
+// settings returns the changes requested with -c and --unset.
 func (o *alterOptions) settings() ([]kadm.AlterConfig, error) {
 	set, err := parseConfigs(o.configs)
 	if err != nil {
@@ -260,7 +260,7 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int) ([]moveRow, 
 		}
 	}
 	if factor > len(open) {
-		return nil, cli.Failf("%s are not possible: %s can get replicas", cli.Plural(factor, "replica"), cli.Plural(len(open), "node")).WithNext("chronikctl status")
+		return nil, cli.Failf("%s are not possible: only %s can get replicas", cli.Plural(factor, "replica"), cli.Plural(len(open), "node")).WithNext("chronikctl status")
 	}
 	var rows []moveRow
 	for _, p := range t.Partitions.Sorted() {

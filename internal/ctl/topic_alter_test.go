@@ -95,7 +95,7 @@ func TestTopicOffsetsAndTrim(t *testing.T) {
 	}
 	asked := sh
 	asked.tty, asked.in = true, "y\n"
-	if r := asked.run(t, "topic", "trim", "orders", "--before", "4"); r.code != cli.ExitDeclined || !strings.Contains(r.err, "Delete 4 records for good?\nType c-test") {
+	if r := asked.run(t, "topic", "trim", "orders", "--before", "4"); r.code != cli.ExitDeclined || !strings.Contains(r.err, "Delete 4 records permanently?\nType c-test") {
 		t.Errorf("%+v", r)
 	}
 	if r := sh.run(t, "topic", "trim", "orders:0", "--before", "4", "--yes"); r.code != 0 || !strings.Contains(r.out, "● deleted") {
@@ -107,7 +107,7 @@ func TestTopicOffsetsAndTrim(t *testing.T) {
 	if r := sh.run(t, "topic", "trim", "orders", "--before", "4", "--yes"); r.code != 0 || !strings.Contains(r.err, "no records before it") {
 		t.Errorf("%+v", r)
 	}
-	for args, want := range map[string]string{"trim orders": "--before is missing", "trim orders --before x": "is not an offset", "trim ordres --before end": "did you mean orders?",
+	for args, want := range map[string]string{"trim orders": "--before is required", "trim orders --before x": "is not an offset", "trim ordres --before end": "did you mean orders?",
 		"trim orders --before end": "without a terminal", "offsets orders:5": "has no partition 5", "offsets ordres": "did you mean orders?", "offsets orders --at x": "is not an offset"} {
 		if r := sh.run(t, append([]string{"topic"}, strings.Fields(args)...)...); r.code == 0 || !strings.Contains(r.err, want) || r.out != "" {
 			t.Errorf("%s: %+v, want %q", args, r, want)
@@ -128,8 +128,8 @@ func TestPartitionMove(t *testing.T) {
 	if r := sh.run(t, "partition", "move", "--cancel"); r.code != 0 || !strings.Contains(r.err, "no partitions are being moved") {
 		t.Errorf("%+v", r)
 	}
-	for args, want := range map[string]string{"move orders": "give either", "move --replicas 1": "needs the partitions", "move orders --from 1": "give either", "move orders:0 --replicas 7": "without a terminal",
-		"move ordres --replicas 1": "did you mean orders?", "elect ordres": "did you mean orders?", "elect --unclean": "needs the partitions"} {
+	for args, want := range map[string]string{"move orders": "specify either", "move --replicas 1": "requires a topic or partitions", "move orders --from 1": "specify either", "move orders:0 --replicas 7": "without a terminal",
+		"move ordres --replicas 1": "did you mean orders?", "elect ordres": "did you mean orders?", "elect --unclean": "requires a topic or partitions"} {
 		if r := sh.run(t, append([]string{"partition"}, strings.Fields(args)...)...); r.code == 0 || !strings.Contains(r.err, want) || r.out != "" {
 			t.Errorf("%s: %+v, want %q", args, r, want)
 		}

@@ -47,7 +47,7 @@ func topicCreateCommand(app *cli.App) *cobra.Command {
 	f := cmd.Flags()
 	f.Int32VarP(&o.partitions, "partitions", "p", -1, "partitions of each topic; -1 for the cluster's default")
 	f.Int16VarP(&o.replication, "replication-factor", "r", -1, "replicas of each partition; -1 for the cluster's default")
-	f.StringArrayVarP(&o.configs, "topic-config", "c", nil, "a topic setting, `key=value`; may be given again")
+	f.StringArrayVarP(&o.configs, "topic-config", "c", nil, "a topic setting, `key=value`; can be repeated")
 	_ = cmd.RegisterFlagCompletionFunc("topic-config", completeTopicSettings("="))
 	f.BoolVar(&o.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	f.BoolVar(&o.dryRun, "dry-run", false, "validate the request without creating the topics")
@@ -60,10 +60,10 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 		return err
 	}
 	if o.partitions == 0 || o.partitions < -1 || o.replication == 0 || o.replication < -1 {
-		return cli.Usagef("--partitions and --replication-factor must be above 0, or -1 for the cluster's default")
+		return cli.Usagef("--partitions and --replication-factor must be greater than 0, or -1 for the cluster's default")
 	}
 	if slices.Contains(names, "") {
-		return cli.Usagef("a topic's name must not be empty")
+		return cli.Usagef("the topic name must not be empty")
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
@@ -88,7 +88,7 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 func createResult(name string, r kadm.CreateTopicResponse, o createOptions) itemResult {
 	switch {
 	case r.Topic == "":
-		return itemResult{Name: name, Result: "failed", Error: "the cluster did not answer for it", code: cli.ExitFailed}
+		return itemResult{Name: name, Result: "failed", Error: "missing from the cluster's response", code: cli.ExitFailed}
 	case errors.Is(r.Err, kerr.TopicAlreadyExists) && o.ifNotExists:
 		return itemResult{Name: name, Result: "exists"}
 	case r.Err != nil:

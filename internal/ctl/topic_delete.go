@@ -31,7 +31,7 @@ func topicDeleteCommand(app *cli.App) *cobra.Command {
 
 Shows what will be deleted and asks for confirmation. Without a terminal --yes or --dry-run is required.
 A deleted topic can be restored for some time (topic.delete.delay.ms, 24 hours by default) with topic restore. Where that is not possible,
-the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, and in clusters of other products.`,
+the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, and in other Kafka-compatible clusters.`,
 		Example: `  chronikctl topic delete orders
   chronikctl topic delete orders payments --dry-run
   chronikctl topic delete orders --now --yes
@@ -68,8 +68,8 @@ the prompt asks for the cluster's name (the profile's name, else the cluster id)
 	o.out.Register(cmd)
 	o.change.Register(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.now, "now", false, "delete the topics for good, so that they cannot be restored")
-	f.BoolVar(&o.trash, "trash", false, "delete deleted topics for good, named by name or id")
+	f.BoolVar(&o.now, "now", false, "delete the topics permanently, so that they cannot be restored")
+	f.BoolVar(&o.trash, "trash", false, "permanently delete topics in the trash, by name or id")
 	f.BoolVar(&o.all, "all", false, "with --trash: all deleted topics")
 	cmd.MarkFlagsMutuallyExclusive("now", "trash")
 	return cmd
@@ -137,7 +137,7 @@ func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client,
 		r, ok := resp[n]
 		switch {
 		case !ok:
-			results = append(results, itemResult{Name: n, Result: "failed", Error: "the cluster did not answer for it", code: cli.ExitFailed})
+			results = append(results, itemResult{Name: n, Result: "failed", Error: "missing from the cluster's response", code: cli.ExitFailed})
 		case r.Err != nil:
 			results = append(results, failedItem(n, r.Err, r.ErrMessage))
 		default:
@@ -163,7 +163,7 @@ func showDeletePlan(ctx context.Context, app *cli.App, c *metaclient.Client, top
 	}
 }
 
-// countRecords estimates the numbers of records in topics from their offsets. The result is nil if they are unavailable.
+// countRecords estimates the record counts in topics from their offsets. The result is nil if they are unavailable.
 func countRecords(ctx context.Context, c *metaclient.Client, names ...string) map[string]int64 {
 	starts, errStart := c.Admin().ListStartOffsets(ctx, names...)
 	ends, errEnd := c.Admin().ListEndOffsets(ctx, names...)
@@ -179,7 +179,7 @@ func countRecords(ctx context.Context, c *metaclient.Client, names ...string) ma
 	return records
 }
 
-// clusterName returns the name that must be typed to confirm the loss of data.
+// clusterName returns the name that must be typed to confirm data loss.
 func clusterName(ctx context.Context, app *cli.App, c *metaclient.Client) (string, error) {
 	if name, ok := strings.CutPrefix(c.Target.Source, "profile "); ok {
 		return name, nil

@@ -131,7 +131,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 // mostGroups bounds the groups whose offsets are counted.
 const mostGroups = 1000
 
-// groupsOf returns how many groups have committed offsets of a topic, as far as that is quickly known.
+// groupsOf returns how many groups have committed offsets of a topic, if that can be determined quickly.
 func groupsOf(ctx context.Context, c *metaclient.Client, topic string) (n int) {
 	groups, err := c.Admin().ListGroups(ctx)
 	if err != nil || len(groups) > mostGroups {

@@ -35,7 +35,7 @@ type successor struct {
 	Partitions int32  `json:"partitions"`
 }
 
-// shownID is how many characters of a topic id are shown to people. Commands accept any unique beginning of an id with at least shortestID
+// shownID is how many characters of a topic id are displayed. Commands accept any unique prefix of an id with at least shortestID
 // characters.
 const (
 	shownID    = 6
@@ -87,7 +87,7 @@ func trashView(trash *chronikapi.DescribeTrashResponse, patterns []string) cli.V
 	return v
 }
 
-// findTrashed returns the deleted topics with the given former name or beginning of their id, the newest first.
+// findTrashed returns the deleted topics with the given former name or id prefix, the newest first.
 func findTrashed(trash *chronikapi.DescribeTrashResponse, arg string) ([]*chronikapi.TrashedTopic, error) {
 	var named, byID []*chronikapi.TrashedTopic
 	for i := len(trash.Topics) - 1; i >= 0; i-- {
@@ -128,7 +128,7 @@ func onlyTrashed(trash *chronikapi.DescribeTrashResponse, arg string) (*chronika
 	return nil, cli.Failf("%d deleted topics match %s: %s", len(found), arg, strings.Join(ids, ", ")).WithNext("name one by its id: chronikctl topic list --trash %s", found[0].Name)
 }
 
-// purgeTrash deletes topics in the trash for good: those named by args, or all.
+// purgeTrash deletes topics in the trash permanently: those named by args, or all.
 func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, args []string, all bool) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
@@ -165,14 +165,14 @@ func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out 
 	if err != nil {
 		return err
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", cli.Plural(len(ids), "topic")), name)
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s permanently?", cli.Plural(len(ids), "topic")), name)
 	if err != nil {
 		return err
 	}
 	if !proceed {
 		results := make([]itemResult, len(names))
 		for i, n := range names {
-			results[i] = itemResult{Name: n, Result: "would be deleted for good"}
+			results[i] = itemResult{Name: n, Result: "would be deleted permanently"}
 		}
 		return finishItems(app, out, "TopicDeleteResult", results)
 	}
@@ -195,7 +195,7 @@ func sizeText(bytes int64) string {
 	return ", " + cli.Bytes(bytes)
 }
 
-// purge deletes topics for good and prints the results.
+// purge deletes topics permanently and prints the results.
 func purge(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, ids []uuid.UUID) error {
 	ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
@@ -205,7 +205,7 @@ func purge(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.
 	}
 	results := make([]itemResult, len(purged))
 	for i, t := range purged {
-		results[i] = itemResult{Name: t.Name, Result: "deleted for good"}
+		results[i] = itemResult{Name: t.Name, Result: "deleted permanently"}
 		if t.ErrorCode != 0 {
 			results[i] = itemResult{Name: t.Name, Result: "failed", Error: t.ErrorMessage, code: cli.ExitFailed}
 		}
@@ -213,7 +213,7 @@ func purge(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.
 	return finishItems(app, out, "TopicDeleteResult", results)
 }
 
-// emptyTrash deletes all topics in the trash for good, before another change.
+// emptyTrash deletes all topics in the trash permanently, before another change.
 func emptyTrash(parent context.Context, app *cli.App, c *metaclient.Client, change cli.Change) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
@@ -230,7 +230,7 @@ func emptyTrash(parent context.Context, app *cli.App, c *metaclient.Client, chan
 		return err
 	}
 	count := cli.Plural(len(ids), "deleted topic")
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", count), name)
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s permanently?", count), name)
 	if err != nil || !proceed {
 		return err
 	}
@@ -242,10 +242,10 @@ func emptyTrash(parent context.Context, app *cli.App, c *metaclient.Client, chan
 	}
 	for _, t := range purged {
 		if t.ErrorCode != 0 {
-			return cli.Failf("delete topic %s for good: %s", t.Name, t.ErrorMessage)
+			return cli.Failf("delete topic %s permanently: %s", t.Name, t.ErrorMessage)
 		}
 	}
-	app.Hintf("deleted for good: %s", count)
+	app.Hintf("deleted permanently: %s", count)
 	return nil
 }
 

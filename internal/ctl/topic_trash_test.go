@@ -82,7 +82,7 @@ func TestClustersWithoutTrash(t *testing.T) {
 	}
 	sh.tty, sh.in = true, "y\n"
 	if r := sh.run(t, "topic", "delete", "orders"); r.code != cli.ExitDeclined || !strings.Contains(r.err, "Type c-test to continue") {
-		t.Errorf("a deletion for good: %+v", r)
+		t.Errorf("a permanent deletion: %+v", r)
 	}
 	sh.tty = false
 	if r := sh.run(t, "topic", "delete", "orders", "--now", "--yes"); r.code != 0 || !strings.Contains(r.out, "deleted") {

@@ -29,7 +29,7 @@ Positions: end (all records), N (offset), @TIME, start+N, end-N. TIME is -1h, a 
 				return err
 			}
 			if before == "" {
-				return cli.Usagef("--before is missing: up to where records are deleted").WithNext("chronikctl topic trim %s --before @-7d --dry-run", args[0])
+				return cli.Usagef("--before is required: the position before which records are deleted").WithNext("chronikctl topic trim %s --before @-7d --dry-run", args[0])
 			}
 			pos, err := metaclient.ParsePosition(before, app.Now())
 			if err != nil {
@@ -80,7 +80,7 @@ func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out 
 			return err
 		}
 	}
-	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s for good?", cli.Plural(total, "record")), word)
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s permanently?", cli.Plural(total, "record")), word)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func txnCommand(app *cli.App) *cobra.Command {
 	return cmd
 }
 
-// hangingDefault is the value of `txn list --hanging` without one.
+// hangingDefault is the duration of `txn list --hanging` if none is given.
 const hangingDefault = time.Minute
 
 func txnListCommand(app *cli.App) *cobra.Command {
@@ -42,7 +42,7 @@ knows. These have no transactional id and never end by themselves; all others ar
 			}
 			for _, p := range patterns {
 				if _, err := time.ParseDuration(p); err == nil && cmd.Flags().Changed("hanging") {
-					return cli.Usagef("%s would be a pattern", p).WithNext("chronikctl txn list --hanging=%s", p)
+					return cli.Usagef("%s would be read as a pattern", p).WithNext("chronikctl txn list --hanging=%s", p)
 				}
 				if _, err := path.Match(p, ""); err != nil {
 					return cli.Usagef("pattern %q: %v", p, err)

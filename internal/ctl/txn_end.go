@@ -25,7 +25,7 @@ A transaction that no coordinator knows (txn list --hanging) has no transactiona
 		Example: "  chronikctl txn abort payments-1 --dry-run\n  chronikctl txn abort payments-1 --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("producer") == (len(args) > 0) {
-				return cli.Usagef("give either transactional ids or --producer").WithNext("chronikctl txn list --hanging")
+				return cli.Usagef("specify either transactional ids or --producer").WithNext("chronikctl txn list --hanging")
 			}
 			return nil
 		},

@@ -23,8 +23,8 @@ func unsafeRecoverCommand(app *cli.App) *cobra.Command {
 	var dir string
 	var keep []int32
 	cmd := &cobra.Command{
-		Use: "unsafe-recover --dir DIR", Short: "Continue with one node when a majority of the voters is lost for good",
-		Long: `Continue with one node when a majority of the voters is lost for good.
+		Use: "unsafe-recover --dir DIR", Short: "Continue with one node when a majority of the voters is lost permanently",
+		Long: `Continue with one node when a majority of the voters is lost permanently.
 
 The command works on the data directory of a stopped node. It makes the node the only voter on the metadata. The disks of the other voters
 are never accepted again with their data, because the cluster continues without them. Changes that only they have are lost.
@@ -81,7 +81,7 @@ func recoveryPlan(p *recovery.Plan) []string {
 	if len(p.Barred) == 0 {
 		return append(lines, "there is no other voter to bar")
 	}
-	return append(lines, "bars "+votersText(p.Barred)+" for good")
+	return append(lines, "bars "+votersText(p.Barred)+" permanently")
 }
 
 func votersText(voters []metadata.Voter) string {
@@ -95,7 +95,7 @@ func votersText(voters []metadata.Voter) string {
 	return "nodes " + strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-// shorten lists at most that many names, and how many more there are.
+// shorten lists a limited number of names, followed by the number of omitted ones.
 func shorten(names []string, most int) string {
 	if len(names) <= most {
 		return strings.Join(names, ", ")

@@ -61,7 +61,7 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("● metadata.version %d is finalized already", version)
+	text := fmt.Sprintf("● metadata.version %d is already finalized", version)
 	if now != version {
 		if err := request(true); err != nil {
 			app.Hintf("metadata.version %d cannot be finalized. Nothing has changed", version)

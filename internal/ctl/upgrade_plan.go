@@ -87,7 +87,7 @@ func newUpgradePlan(s *health.Status, finalized int32, release string) *upgradeP
 func (p *upgradePlan) text() string {
 	const finalize = "    chronikctl cluster upgrade --finalize\n"
 	if p.Finalize {
-		return fmt.Sprintf("All nodes run this release. What is new in it is off until you finalize the upgrade (metadata.version %d -> %d):\n%s", p.MetadataVersion, p.Latest, finalize)
+		return fmt.Sprintf("All nodes run this release. Its new features are disabled until you finalize the upgrade (metadata.version %d -> %d):\n%s", p.MetadataVersion, p.Latest, finalize)
 	}
 	var b strings.Builder
 	order := make([]string, len(p.Restarts))
@@ -105,6 +105,6 @@ func (p *upgradePlan) text() string {
 	for _, r := range p.Restarts {
 		fmt.Fprintf(&b, "  node %d, which runs %s:\n    %s\n", r.Node, orDash(r.Version), strings.Join(r.Run, "\n    "))
 	}
-	b.WriteString("Until you finalize, each node can go back to the release that it runs now, and what is new is off. When all nodes run the new release:\n" + finalize)
+	b.WriteString("Until you finalize, each node can go back to the release that it runs now, and new features are disabled. When all nodes run the new release:\n" + finalize)
 	return b.String()
 }

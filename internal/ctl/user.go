@@ -86,7 +86,7 @@ func userCreateCommand(app *cli.App) *cobra.Command {
 	}
 	out.Register(cmd)
 	password.Register(cmd)
-	cmd.Flags().BoolVar(&super, "superuser", false, "the user may do everything")
+	cmd.Flags().BoolVar(&super, "superuser", false, "make the user a super user")
 	return cmd
 }
 

@@ -11,7 +11,7 @@ import (
 const (
 	// lookInterval is the interval at which a command that waits for records checks whether the cluster responds.
 	lookInterval = time.Second
-	// silentAfter is the time without a response after which this is reported. A long poll takes half a second.
+	// silentAfter is how long the cluster may be unresponsive before a warning is printed. A long poll takes half a second.
 	silentAfter = 3 * time.Second
 	// silentAtMost applies instead while no request has failed, because a broker may be slow or a group may be rebalancing.
 	silentAtMost = 15 * time.Second
@@ -38,10 +38,10 @@ func (w *waiting) look() {
 	if cause == "" {
 		cause = "no error so far"
 	}
-	w.app.Hintf("the cluster has not answered for %s (%s); waiting for it, Ctrl-C ends", d.Round(time.Second), cause)
+	w.app.Hintf("the cluster has not answered for %s (%s); waiting for it, press Ctrl-C to stop", d.Round(time.Second), cause)
 }
 
-// err returns the error of a command that has waited for the time patience. last is the last reported error and may be nil.
+// err returns the error of a command that has waited for the duration patience. last is the last reported error and may be nil.
 func (w *waiting) err(what string, patience time.Duration, last error) error {
 	_, cause := w.contact.Silence()
 	switch {

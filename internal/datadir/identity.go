@@ -38,7 +38,7 @@ func (id Identity) Member() metadata.Voter {
 }
 
 // Open reads the identity of a directory, or creates one on first use. It increments the boot counter and makes both durable. It fails if
-// the directory belongs to another node, or to another cluster than clusterID unless that is empty, or if any subdirectory holds a
+// the directory belongs to another node, or to a cluster other than a non-empty clusterID, or if any subdirectory holds a
 // different identity.
 func Open(fsys vfs.FS, dir string, nodeID int32, clusterID string) (Identity, error) {
 	id, err := ReadIdentity(fsys, dir)
@@ -125,7 +125,7 @@ func checkCopy(fsys vfs.FS, dir string, id Identity) error {
 		return err
 	}
 	if id.Boot > 0 {
-		return fmt.Errorf("%w: %s is missing, and what the directory held with it: restore it, or start on an empty data directory",
+		return fmt.Errorf("%w: %s is missing, along with the directory's contents: restore it, or start on an empty data directory",
 			ErrIdentity, filepath.Join(dir, IdentityFile))
 	}
 	entries, err := fsys.ReadDir(dir)

@@ -11,7 +11,7 @@ const (
 // IdentityFile identifies the node and disk that a directory belongs to. The data directory has one, and each subdirectory a copy.
 const IdentityFile = "meta.properties"
 
-// AdminSocket is the socket on which a running node serves those who may read its files.
+// AdminSocket is the socket on which a running node serves local users who can read its files.
 const AdminSocket = "admin.sock"
 
 var subdirectories = []string{Raft, Metadata, WAL, Topics}

@@ -23,7 +23,7 @@ const (
 // write writes a meta.properties file. Only that of the data directory itself has a boot counter.
 func write(fsys vfs.FS, dir string, id Identity, boot bool) error {
 	var b bytes.Buffer
-	b.WriteString("# Whose directory this is. Chronik refuses to start when it does not match; do not edit.\n")
+	b.WriteString("# Identity of this directory. Chronik refuses to start if it does not match. Do not edit.\n")
 	fmt.Fprintf(&b, "version=%d\ncluster.id=%s\nnode.id=%d\ndisk.id=%s\n", identityVersion, id.ClusterID, id.NodeID, id.DiskID)
 	if id.Genesis != [32]byte{} {
 		fmt.Fprintf(&b, "genesis=%x\n", id.Genesis)

@@ -80,7 +80,7 @@ func (n *Node) pledge(to metadata.Voter, list string) (state, error) {
 	case n.genesis != nil:
 		return st, nil // it contains the genesis
 	case list != n.list:
-		return st, fmt.Errorf("pledge: node %d lists other founders than node %d", n.o.NodeID, to.NodeID)
+		return st, fmt.Errorf("pledge: node %d lists different founders than node %d", n.o.NodeID, to.NodeID)
 	case to.NodeID != n.o.Peers[0].ID:
 		return st, fmt.Errorf("pledge: node %d is not the lowest of the founders", to.NodeID)
 	case n.draft.Pledged == to && n.draft.List == list:

@@ -63,7 +63,7 @@ func (g *Genesis) Find(nodeID int32) *Founder {
 	return nil
 }
 
-// Has reports whether a disk is that of a founder.
+// Has reports whether a disk belongs to a founder.
 func (g *Genesis) Has(m metadata.Voter) bool {
 	f := g.Find(m.NodeID)
 	return f != nil && f.DiskID == m.DiskID

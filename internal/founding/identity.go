@@ -72,7 +72,7 @@ func genesisOf(fsys vfs.FS, dir string, id datadir.Identity) (*Genesis, error) {
 	case g == nil:
 		return genesisOfOne(id), nil
 	case !founded || g.Hash() != id.Genesis || g.ClusterID != id.ClusterID:
-		return nil, fmt.Errorf("%w: %s is not of cluster %s", datadir.ErrIdentity, filepath.Join(dir, datadir.GenesisFile), id.ClusterID)
+		return nil, fmt.Errorf("%w: %s does not belong to cluster %s", datadir.ErrIdentity, filepath.Join(dir, datadir.GenesisFile), id.ClusterID)
 	}
 	return g, nil
 }

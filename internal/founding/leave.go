@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
-// Leave records that the cluster refuses the disk of this directory for good. From the next start on, the node waits to be admitted with a
+// Leave records that the cluster refuses the disk of this directory permanently. From the next start on, the node waits to be admitted with a
 // new disk id. Its data stays where it is until then.
 func Leave(fsys vfs.FS, dir string, id datadir.Identity) error {
 	d, err := readDraft(fsys, dir)

@@ -38,7 +38,7 @@ type Options struct {
 	NodeID int32  // of this node
 	// Peers are all founders, in any order. If this node is not among them, it waits until the cluster admits it.
 	Peers []config.Peer
-	// Addresses are those under which other nodes reach this one. They only complete the command that is logged for the operator.
+	// Addresses are this node's advertised addresses. They are only used in the add-node command that is logged for the operator.
 	Addresses config.Addresses
 	// Call sends a request to another founder and returns its answer, or peer.ErrUnreachable if it is not running.
 	Call   func(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
@@ -92,7 +92,7 @@ func Open(o Options) (*Node, error) {
 		return nil, fmt.Errorf("%w: %s holds %s, but %s is missing: restore the file, or start on an empty directory",
 			datadir.ErrIdentity, o.Dir, datadir.GenesisFile, datadir.IdentityFile)
 	case n.draft != nil && n.draft.NodeID != o.NodeID:
-		return nil, fmt.Errorf("%w: %s was begun by node %d, this is node %d", datadir.ErrIdentity, o.Dir, n.draft.NodeID, o.NodeID)
+		return nil, fmt.Errorf("%w: %s was created by node %d, this is node %d", datadir.ErrIdentity, o.Dir, n.draft.NodeID, o.NodeID)
 	case n.draft != nil:
 		n.disk = n.draft.DiskID
 		return n, nil
@@ -156,7 +156,7 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 		case st.Genesis != nil:
 			return n.admission(&st), nil
 		case st.List != n.list && n.founds:
-			return fmt.Sprintf("a change to the configuration: node %d lists other founders in [[peers]] than node %d; give all nodes the same [[peers]] and restart them", st.Member.NodeID, n.o.NodeID), nil
+			return fmt.Sprintf("a change to the configuration: node %d lists different founders in [[peers]] than node %d; give all nodes the same [[peers]] and restart them", st.Member.NodeID, n.o.NodeID), nil
 		}
 	}
 	if !n.founds {

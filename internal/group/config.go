@@ -30,7 +30,7 @@ type Config struct {
 	CleanBytes   int64 // 8 MiB
 	CleanRecords int64 // 100,000
 
-	// Image returns the metadata of this node, which tells to which topics offsets belong. [no topics]
+	// Image returns the metadata of this node, which identifies the topics of offsets. [no topics]
 	Image func() *metadata.Image
 
 	Logger *slog.Logger

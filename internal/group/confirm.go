@@ -11,13 +11,13 @@ import (
 // returned only while no other node can be the coordinator (R18). The answer to a request that stored something needs no confirmation: it
 // is already committed.
 
-// change runs fn like call. Its answer is either a refusal or depends on what fn has stored.
+// change is like call, for requests that write to the log. It confirms the leadership before it returns a refusal.
 func change[T any](ctx context.Context, c *Coordinator, group string, timeout time.Duration, fn func(*machine, *reply[T])) (T, error) {
 	v, in, err := call(ctx, c, group, timeout, fn)
 	return v, c.confirmRefusal(ctx, group, in, err)
 }
 
-// read runs fn like call. Its answer depends on the state in memory.
+// read is like call, for requests that are answered from memory, which may be stale.
 func read[T any](ctx context.Context, c *Coordinator, group string, timeout time.Duration, fn func(*machine, *reply[T])) (T, error) {
 	v, in, err := call(ctx, c, group, timeout, fn)
 	if err == nil {

@@ -36,7 +36,7 @@ var (
 	// ErrMetadataTooLarge is returned when the commit metadata exceeds offset.metadata.max.bytes.
 	ErrMetadataTooLarge = errors.New("offset metadata too large")
 	// ErrStateFull is returned when the node has reached its limit on groups or on bytes of group state.
-	ErrStateFull = errors.New("group state is at its bound")
+	ErrStateFull = errors.New("group state has reached its size limit")
 	// ErrRecordTooLarge is returned when a group's metadata does not fit into one batch of the internal topic.
 	ErrRecordTooLarge = errors.New("group metadata record too large")
 	// ErrStaleConnection is returned for offsets of a transaction on a connection that their producer has replaced (T9).

@@ -35,7 +35,7 @@ func Replay(ctx context.Context, log Log, partition, leaderEpoch int32, from, en
 			next = max(next, b.LastOffset()+1)
 		}
 		if next <= from {
-			return fmt.Errorf("read from offset %d gave nothing below %d: %w", from, end, ErrCorruptRecord)
+			return fmt.Errorf("read from offset %d returned no records below %d: %w", from, end, ErrCorruptRecord)
 		}
 		from = next
 	}

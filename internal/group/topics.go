@@ -20,7 +20,7 @@ type TopicChange struct {
 	ID uuid.UUID
 	// Name is the topic's name before the change, which is hidden if the topic was in the trash.
 	Name string
-	// Deleted is set if the topic was deleted for good.
+	// Deleted is set if the topic was deleted permanently.
 	Deleted bool
 }
 

@@ -176,7 +176,7 @@ func TestOffsetsInTheTrashDoNotExpire(t *testing.T) {
 	r.commit("g", "", -1, "t", 0, 3)
 	r.change(&metadata.TopicDeleted{Name: metadata.TrashName(idA), TopicID: idA, TimestampMs: 1})
 	r.notify(TopicChange{ID: idA, Name: "t", Deleted: true})
-	r.wantCommitted("after the old topic was deleted for good", "t", 3)
+	r.wantCommitted("after the old topic was deleted permanently", "t", 3)
 	if n := r.m.groups["g"].countOffsets(); n != 1 {
 		t.Errorf("%d offsets are stored, want 1", n)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // StopCheck reports whether the cluster can spare a node: whether, without it, all partitions have a leader and acknowledge records, and the metadata
-// can change. What is not known counts as no.
+// can change. If that is unknown, the answer is no.
 type StopCheck struct {
 	Node    int32 `json:"node"`
 	CanStop bool  `json:"canStop"`
@@ -34,7 +34,7 @@ func (c *StopCheck) add(lasting bool, format string, args ...any) {
 // spareVoter checks that a majority of the voters remains.
 func (s *Status) spareVoter(c *StopCheck) {
 	if s.Quorum == nil || len(s.Quorum.Voters) == 0 {
-		c.add(false, "the voters on the metadata are not known yet")
+		c.add(false, "the metadata voters are not known yet")
 		return
 	}
 	left, need := 0, len(s.Quorum.Voters)/2+1

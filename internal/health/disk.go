@@ -44,7 +44,7 @@ func space(i *chronikapi.NodeInfoResponse) string {
 	return fmt.Sprintf(" (%s free, min_free_bytes %s)", cli.Bytes(i.FreeBytes), cli.Bytes(i.MinFreeBytes))
 }
 
-// nearlyFullPercent is the use of a disk from which on the space of deleted topics matters. The cluster itself deletes them for good at 85 %.
+// nearlyFullPercent is the disk usage above which the size of the trash is reported. The cluster itself deletes them permanently at 85 %.
 const nearlyFullPercent = 75
 
 // NearlyFull reports whether little space is left on the node's disk.
@@ -52,7 +52,7 @@ func (n *Node) NearlyFull() bool {
 	return n.TotalBytes > 0 && n.FreeBytes >= 0 && n.TotalBytes-n.FreeBytes >= n.TotalBytes/100*nearlyFullPercent
 }
 
-// judgeTrash reports how much space deleted topics use, if a disk is nearly full and they have a share in that worth the loss of the way back.
+// judgeTrash reports how much space deleted topics use, if a disk is nearly full and they use enough of it to justify emptying the trash.
 func (s *Status) judgeTrash(f *Facts) {
 	var nodes []int32
 	var size int64

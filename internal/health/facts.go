@@ -29,7 +29,7 @@ type Facts struct {
 	}
 }
 
-// NewFacts returns facts of a cluster of which nothing is known.
+// NewFacts returns empty facts.
 func NewFacts() *Facts { return &Facts{Now: time.Now(), Controller: -1, Nodes: map[int32]*Node{}} }
 
 // Node returns the entry of a node, and creates one in state Missing if there is none.

@@ -113,7 +113,7 @@ func (s *Status) judgeHashes(f *Facts) {
 	}
 }
 
-// groups lists which nodes have which hash.
+// groups formats the hashes, each with the nodes that report it.
 func groups(byHash map[string][]int32) string {
 	var parts []string
 	for _, h := range slices.Sorted(maps.Keys(byHash)) {

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
-// Operation is a change to the cluster that takes time, with its progress.
+// Operation is a long-running change to the cluster, with its progress.
 type Operation struct {
 	ID     int64  `json:"id"`
 	Kind   string `json:"kind"`

@@ -141,11 +141,11 @@ func (t *troubled) report(s *Status, f *Facts) {
 		nodes      []int32
 		strict     []StrictTopic
 	}{
-		{PartitionOffline, Unavailable, t.offline, "no live leader, neither read nor written", slices.Sorted(maps.Keys(t.offlineNodes)), nil},
+		{PartitionOffline, Unavailable, t.offline, "no live leader and cannot be read or written", slices.Sorted(maps.Keys(t.offlineNodes)), nil},
 		{PartitionUnderMinISR, Unavailable, t.underMinISR, "fewer live replicas than min.insync.replicas, acks=all is refused", away, strict},
 		{PartitionUnreadable, Unavailable, t.unreadable, "damaged data on its leader, damaged records cannot be read", nil, nil},
 		{PartitionRepairing, Degraded, t.repairing, "a damaged replica, which is being rebuilt", nil, nil},
-		{PartitionUnderReplicated, Degraded, t.underReplicated, "a replica that is not in sync, all are served", down, nil},
+		{PartitionUnderReplicated, Degraded, t.underReplicated, "a replica that is not in sync, but no outage", down, nil},
 	} {
 		if n := len(r.partitions); n > 0 {
 			verb := "partitions have"

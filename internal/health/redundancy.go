@@ -2,7 +2,7 @@ package health
 
 import "fmt"
 
-// judgeRedundancy explains why a cluster with all nodes up tolerates no failure: it is the topics' own settings.
+// judgeRedundancy explains which topic settings keep a cluster with all nodes up from tolerating a failure.
 func (s *Status) judgeRedundancy(f *Facts) {
 	if strict := f.strict(); len(strict) > 0 {
 		names := make([]string, len(strict))

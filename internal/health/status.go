@@ -50,7 +50,8 @@ type Partition struct {
 // State is the verdict on a cluster, and the severity of a finding.
 type State string
 
-// Healthy: nothing is missing. Degraded: everything is served, with less in reserve. Unavailable: something is not served.
+// Healthy: all nodes and replicas are available. Degraded: all partitions are available, with reduced redundancy. Unavailable: some
+// partitions or the metadata are unavailable.
 const (
 	Healthy     State = "HEALTHY"
 	Degraded    State = "DEGRADED"
@@ -90,11 +91,11 @@ type Node struct {
 	Leaving        bool      `json:"leaving,omitempty"`  // it is being removed
 	Error          string    `json:"error,omitempty"`
 
-	// What only Chronik's nodes say; "" and -1 if it is not known, or 0 where it can be omitted.
+	// Fields that only Chronik nodes report; "" and -1 if it is not known, or 0 where it can be omitted.
 	Version  string `json:"version,omitempty"`
 	Disk     string `json:"diskId,omitempty"`
 	UptimeMs int64  `json:"uptimeMs"`
-	// CertificateDays is for how many days the node's certificate is valid.
+	// CertificateDays is the number of days until the node's certificate expires.
 	CertificateDays int `json:"certificateDays,omitempty"`
 	// LogRole is the node's role in the metadata log: follower, fencing, adopting, opening or leader.
 	LogRole string `json:"metadataRole,omitempty"`
@@ -107,11 +108,11 @@ type Node struct {
 
 	// Sizes are the bytes of the node's replicas by topic and partition, nil if they are not known.
 	Sizes map[string]map[int32]int64 `json:"-"`
-	// Info is the node's full answer, nil if it is not a node of Chronik.
+	// Info is the node's full answer, nil if it is not a Chronik node.
 	Info *chronikapi.NodeInfoResponse `json:"-"`
 }
 
-// SetInfo fills in what a node of Chronik reports about itself.
+// SetInfo fills in what a Chronik node reports about itself.
 func (n *Node) SetInfo(info *chronikapi.NodeInfoResponse) {
 	n.Info = info
 	n.Version, n.Disk, n.UptimeMs = info.SoftwareVersion, hex.EncodeToString(info.DiskID[:]), info.UptimeMs

@@ -36,8 +36,8 @@ const (
 	// admitPatience is how long a producer waits while the WAL is full, before it gets an error.
 	admitPatience = 5 * time.Second
 	admitRetry    = 5 * time.Millisecond
-	// leadershipWait is how long a producer waits that may know about a leader change before this node does. If this node learnt of the
-	// current leader less than leaderKnownLong ago, it is the producer whose metadata is stale.
+	// leadershipWait is how long a produce request waits in case the producer has learned of a leader change before this node. If this node
+	// learnt of the current leader less than leaderKnownLong ago, it is the producer whose metadata is stale.
 	leadershipWait  = 100 * time.Millisecond
 	leaderKnownLong = time.Second
 	becomesLeader   = time.Millisecond // between checks whether a designated leader has taken over
@@ -327,7 +327,7 @@ func (p *produceCall) awaitLeadership(r *replica.Replica) {
 	}
 }
 
-// ledElsewhere reports whether the controller's metadata names another leader too. The controller is asked once per request.
+// ledElsewhere reports whether the controller confirms that another node leads the partition. The controller is asked once per request.
 func (p *produceCall) ledElsewhere(r *replica.Replica) bool {
 	if !p.askedController {
 		ctx, cancel := context.WithDeadline(p.conn.ctx, p.leadershipDeadline)

@@ -4,7 +4,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// authorize refuses the topics that the client may not write to. Whether they exist makes no difference to it.
+// authorize refuses the topics that the client may not write to. The result does not reveal whether they exist.
 func (p *produceCall) authorize(x *access) {
 	for i := range p.topics {
 		t := &p.topics[i]

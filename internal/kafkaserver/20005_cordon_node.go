@@ -12,7 +12,7 @@ func init() {
 	registerAdmin(&api{key: kmsg.Key(chronikapi.CordonNode), private: true}, (*Server).cordonNode, (*Server).cordonNodeResponse)
 }
 
-// cordonNode decides whether a node gets new replicas.
+// cordonNode stops or resumes the placement of new replicas on a node.
 func (s *Server) cordonNode(ctx context.Context, req *chronikapi.CordonNodeRequest) (struct{}, error) {
 	return struct{}{}, s.deps.Controller.SetNodeState(ctx, req.NodeID, func(n *controller.NodeState) { n.Cordoned = req.Cordoned })
 }

@@ -13,7 +13,7 @@ func init() {
 	registerAdmin(&api{key: kmsg.Key(chronikapi.PurgeTopics), private: true}, (*Server).purgeTopics, (*Server).purgeTopicsResponse)
 }
 
-// purgeTopics deletes topics for good.
+// purgeTopics deletes topics permanently.
 func (s *Server) purgeTopics(ctx context.Context, req *chronikapi.PurgeTopicsRequest) ([]controller.DeletedTopic, error) {
 	ids := make([]uuid.UUID, len(req.Topics))
 	for i := range req.Topics {

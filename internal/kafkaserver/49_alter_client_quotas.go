@@ -63,7 +63,7 @@ func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (metadata.Quo
 		part := partOf(&e, p.Type)
 		switch {
 		case part == nil:
-			return refuse("there is no entity of type " + p.Type + ", but " + quotaUser + ", " + quotaClientID + " and " + quotaAddress)
+			return refuse("unknown entity type " + p.Type + "; valid types: " + quotaUser + ", " + quotaClientID + " and " + quotaAddress)
 		case *part != "":
 			return refuse("more than one " + p.Type)
 		case p.Name == nil:

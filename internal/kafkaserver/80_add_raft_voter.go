@@ -14,8 +14,8 @@ func init() {
 	registerAdmin(&api{key: kmsg.AddRaftVoter, min: 0, max: 0}, (*Server).addRaftVoter, (*Server).addRaftVoterResponse)
 }
 
-// addRaftVoter admits a node that waits for it. In Kafka the node would become a voter at once; here the cluster chooses the voters, and the
-// node observes until they are more.
+// addRaftVoter admits a node that waits for it. In Kafka the node would become a voter at once; here the cluster chooses the voters, and
+// the node is an observer until more voters are needed.
 func (s *Server) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) (struct{}, error) {
 	if err := s.sameCluster(req.ClusterID); err != nil {
 		return struct{}{}, err
@@ -23,7 +23,7 @@ func (s *Server) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest
 	return struct{}{}, s.deps.Controller.AddVoter(ctx, metadata.Voter{NodeID: req.VoterID, DiskID: req.VoterDirectoryID}, voterEndpoints(req.Listeners))
 }
 
-// voterEndpoints converts the listeners of a new voter. Kafka's controllers have one with a name of their own, which is the wal port here.
+// voterEndpoints converts the listeners of a new voter. Kafka's controller listener corresponds to the wal port.
 func voterEndpoints(listeners []kmsg.AddRaftVoterRequestListener) []metadata.Endpoint {
 	all := []metadata.Endpoint{} // nil would stand for the known ones
 	for _, l := range listeners {
@@ -44,7 +44,7 @@ func (s *Server) addRaftVoterResponse(_ *kmsg.AddRaftVoterRequest, _ struct{}, e
 	return resp
 }
 
-// sameCluster returns an error if a request is for another cluster. Requests without a cluster id are for any.
+// sameCluster returns an error if a request is for another cluster. Requests without a cluster id are accepted.
 func (s *Server) sameCluster(id *string) error {
 	if id != nil && *id != s.deps.ClusterID {
 		return &controller.Refusal{Reason: kerr.InconsistentClusterID, Message: "This is cluster " + s.deps.ClusterID + "."}

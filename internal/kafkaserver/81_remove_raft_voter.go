@@ -13,7 +13,7 @@ func init() {
 	registerAdmin(&api{key: kmsg.RemoveRaftVoter, min: 0, max: 0}, (*Server).removeRaftVoter, (*Server).removeRaftVoterResponse)
 }
 
-// removeRaftVoter makes an observer of a voter, if another observer can take its place. The node stays in the cluster, as in Kafka.
+// removeRaftVoter demotes a voter to an observer, if another observer can take its place. The node stays in the cluster, as in Kafka.
 func (s *Server) removeRaftVoter(ctx context.Context, req *kmsg.RemoveRaftVoterRequest) (struct{}, error) {
 	if err := s.sameCluster(req.ClusterID); err != nil {
 		return struct{}{}, err

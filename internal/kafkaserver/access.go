@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// access answers what the client of a request may do. A nil access allows everything: there is no authorizer.
+// access makes the authorization decisions for the client of a request. A nil access allows everything: there is no authorizer.
 type access struct {
 	s          *Server
 	authorizer *authz.Authorizer

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// check decides about a decoded request, before it is executed. It removes the items that the client may not use.
+// check authorizes a decoded request before it is executed. It removes the items that the client may not use.
 type check func(x *access, req kmsg.Request) verdict
 
 // verdict is the outcome of a check. The zero value means that the request is executed unchanged.

@@ -104,5 +104,5 @@ func init() {
 // open is the check of APIs that everyone may use.
 func open(*access, kmsg.Request) verdict { return verdict{} }
 
-// byHandler is the check of APIs whose handlers check what they do.
+// byHandler is the check of APIs whose handlers authorize requests themselves.
 func byHandler(*access, kmsg.Request) verdict { return verdict{} }

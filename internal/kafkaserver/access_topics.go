@@ -86,7 +86,7 @@ func checkCreateTopics(x *access, req *kmsg.CreateTopicsRequest) verdict {
 	return v
 }
 
-// checkOffsetForLeaderEpoch requires the permission for actions of the cluster, or to describe the topics.
+// checkOffsetForLeaderEpoch requires the ClusterAction permission, or the permission to describe the topics.
 func checkOffsetForLeaderEpoch(x *access, req *kmsg.OffsetForLeaderEpochRequest) verdict {
 	if x.allows(metadata.OpClusterAction, metadata.ACLCluster, metadata.ClusterResource) {
 		return verdict{}

@@ -29,7 +29,7 @@ func checkInitProducerID(x *access, req *kmsg.InitProducerIDRequest) verdict {
 }
 
 // checkAddPartitionsToTxn requires the permission to write with the transactional ID and to all topics. If one topic is refused, no partition is
-// added to the transaction. Versions from 4 on are for brokers, and require the permission for actions of the cluster instead.
+// added to the transaction. Versions from 4 on are for brokers, and require the ClusterAction permission instead.
 func checkAddPartitionsToTxn(x *access, req *kmsg.AddPartitionsToTxnRequest) verdict {
 	if req.Version >= 4 {
 		return onCluster(metadata.OpClusterAction)(x, req)
@@ -59,7 +59,7 @@ func checkAddPartitionsToTxn(x *access, req *kmsg.AddPartitionsToTxnRequest) ver
 	return verdict{none: true, amend: func(r kmsg.Response) { r.(*kmsg.AddPartitionsToTxnResponse).Topics = topics }}
 }
 
-// checkWriteTxnMarkers requires the permission for actions of the cluster, or to alter it.
+// checkWriteTxnMarkers requires the ClusterAction permission, or the permission to alter it.
 func checkWriteTxnMarkers(x *access, req *kmsg.WriteTxnMarkersRequest) verdict {
 	if x.allows(metadata.OpClusterAction, metadata.ACLCluster, metadata.ClusterResource) {
 		return verdict{}

@@ -31,8 +31,8 @@ const (
 
 var (
 	// errStreamBroken closes a connection in the middle of a response.
-	errStreamBroken   = errors.New("kafkaserver: records of a response that had begun could not be read")
-	errRecordsChanged = errors.New("the records are not those that were measured")
+	errStreamBroken   = errors.New("kafkaserver: cannot read the records of a partly sent response")
+	errRecordsChanged = errors.New("the records changed after their size was computed")
 
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )

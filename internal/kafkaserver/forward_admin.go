@@ -13,7 +13,7 @@ import (
 
 // This file contains the requests that the server itself sends to the controller.
 
-// createMissing creates topics with default settings on the controller, in the name of the author of ctx.
+// createMissing creates topics with default settings on the controller, on behalf of the author of ctx.
 func (s *Server) createMissing(ctx context.Context, names []string) (results []controller.TopicResult, err error) {
 	err = s.deps.Client.Admin(ctx, &controllerclient.AdminRequest{
 		Here: func(ctx context.Context) (err error) {

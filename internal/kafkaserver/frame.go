@@ -8,7 +8,7 @@ import (
 // Errors that close the connection, as in Kafka.
 var (
 	errFrameSize   = errors.New("frame size out of bounds")
-	errTLSOnPlain  = errors.New("client uses TLS, which this listener does not")
+	errTLSOnPlain  = errors.New("client uses TLS on a plaintext listener")
 	errHeader      = errors.New("malformed request header")
 	errUnknownKey  = errors.New("API key not served")
 	errVersion     = errors.New("API version not served")
@@ -21,7 +21,7 @@ var (
 	errStalled     = errors.New("client stalled while others waited for its memory")
 	errNoMemory    = errors.New("timed out waiting for memory")
 	errAcksZero    = errors.New("produce with acks=0 failed") // closing the connection is the only way to report this
-	errServerStops = errors.New("server stops")
+	errServerStops = errors.New("server is shutting down")
 )
 
 // tlsHandshake are the first three bytes of a TLS connection: a handshake record of version 3.1.

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// resetAfter is how long a client has, once this server has closed its side of an idle connection at a stop, to close the other one.
+// resetAfter is how long a client has to close an idle connection after the server has closed its side during a shutdown.
 const resetAfter = 25 * time.Millisecond
 
-// hangUp closes the socket at a stop of the server, so that the client notices before it sends its next request.
+// hangUp closes the socket when the server shuts down, so that the client notices before it sends its next request.
 //
 // Some clients, franz-go among them, do not read from a connection without requests in flight, and so do not see that it was closed. The
 // next request, which may be for the restarted broker, is then lost, and the client backs off for 250 ms or more. If the connection is

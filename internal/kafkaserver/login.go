@@ -23,12 +23,12 @@ const (
 
 // Errors that close the connection of a client that does not authenticate.
 var (
-	errNoLogin      = errors.New("client does not authenticate, which this listener requires")
-	errLoginState   = errors.New("message of SASL at the wrong time")
-	errSessionEnded = errors.New("client has not authenticated again before its session ended")
+	errNoLogin      = errors.New("this listener requires authentication")
+	errLoginState   = errors.New("unexpected SASL message")
+	errSessionEnded = errors.New("client did not reauthenticate before its session expired")
 	errUserChanged  = errors.New("the user was deleted or has a new password")
-	errAnonymous    = errors.New("clients need permissions from now on, and this one has not authenticated")
-	errOtherUser    = errors.New("client authenticates again as another user or with another mechanism")
+	errAnonymous    = errors.New("authorization was enabled, and this client has not authenticated")
+	errOtherUser    = errors.New("client reauthenticated as a different user or with a different mechanism")
 )
 
 // login is the authentication of a connection to a listener with SASL. The connection's goroutine owns it.
@@ -78,7 +78,7 @@ func (c *conn) frameSize(b []byte) (int, error) {
 }
 
 // authenticate processes a message of the client's mechanism. It returns the answer, and an error that closes the connection after the
-// response. The client has authenticated when no exchange is in progress any more.
+// response. The client has authenticated when the exchange is complete.
 func (c *conn) authenticate(message []byte) (answer []byte, err error) {
 	l := c.login
 	if l == nil || l.exchange == nil {
@@ -167,7 +167,7 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 	return im
 }
 
-// loginFailed reports whether a connection ended because its client did not authenticate, which the log says.
+// loginFailed reports whether a connection ended because its client did not authenticate. Such connections are logged.
 func loginFailed(err error) bool {
 	for _, e := range []error{errNoLogin, errDisplaced, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
 		if errors.Is(err, e) {

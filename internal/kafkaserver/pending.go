@@ -13,7 +13,7 @@ const (
 	loginGrace = 2 * time.Second
 )
 
-var errDisplaced = errors.New("client has not authenticated, and a new connection needs its place")
+var errDisplaced = errors.New("unauthenticated connection closed to make room for a new one")
 
 // pendingConns are the connections that have not completed their TLS handshake or their SASL login. Anyone can open them, so at a limit they
 // are closed in favor of new ones. Server.mu guards it.

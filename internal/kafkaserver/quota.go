@@ -87,21 +87,21 @@ func (c *conn) awaitQuota() {
 	}
 }
 
-// useTime counts the time since began as the node's time for the request, and returns the time to wait.
+// useTime charges the time since began to the client's request quota, and returns the throttle time.
 func useTime(q *quota.Client, began time.Time) time.Duration {
 	now := time.Now()
 	return q.Use(quota.Requests, now.Sub(began).Seconds(), now)
 }
 
-// answeredAtOnce are the APIs whose handlers do not wait for a log, another node or other clients, so that the time that they take is the
-// node's. Produce and Fetch count it themselves.
+// answeredAtOnce are the APIs whose handlers do not wait for a log, another node or other clients, so that their whole duration counts as
+// processing time. Produce and Fetch count it themselves.
 var answeredAtOnce = map[kmsg.Key]bool{
 	kmsg.Metadata: true, kmsg.DescribeTopicPartitions: true, kmsg.DescribeCluster: true, kmsg.ListOffsets: true, kmsg.OffsetForLeaderEpoch: true,
 	kmsg.FindCoordinator: true, kmsg.OffsetFetch: true, kmsg.DescribeGroups: true, kmsg.ListGroups: true, kmsg.DescribeConfigs: true,
 	kmsg.ListConfigResources: true, kmsg.DescribeACLs: true, kmsg.DescribeClientQuotas: true, kmsg.DescribeProducers: true,
 }
 
-// chargeTime counts the time for a request and sets the time to wait in its response.
+// chargeTime counts the time for a request and sets the throttle time in its response.
 func (c *conn) chargeTime(a *api, resp kmsg.Response, began time.Time) {
 	if !answeredAtOnce[a.key] {
 		return
@@ -113,7 +113,7 @@ func (c *conn) chargeTime(a *api, resp kmsg.Response, began time.Time) {
 	}
 }
 
-// chargeFetch counts the records in an encoded response, and sets the time to wait in it.
+// chargeFetch counts the records in an encoded response, and sets the throttle time in it.
 func (s *Server) chargeFetch(r *request, f *fetcher, resp []byte) {
 	q := r.quotas(s)
 	if q == nil {
@@ -124,7 +124,7 @@ func (s *Server) chargeFetch(r *request, f *fetcher, resp []byte) {
 	}
 }
 
-// throttleAt returns the position of the time to wait in a response frame that begins with it, after its length, correlation ID and tags.
+// throttleAt returns the position of the throttle time in a response frame that begins with it, after its length, correlation ID and tags.
 func throttleAt(flex bool) int {
 	if flex {
 		return 9
@@ -134,12 +134,12 @@ func throttleAt(flex bool) int {
 
 // Changes to topics are limited where they are made, on the controller.
 
-// createsOrDeletes reports whether a request creates or deletes partitions. The responses of these APIs begin with the time to wait.
+// createsOrDeletes reports whether a request creates or deletes partitions. The responses of these APIs begin with the throttle time.
 func createsOrDeletes(k kmsg.Key) bool {
 	return k == kmsg.CreateTopics || k == kmsg.CreatePartitions || k == kmsg.DeleteTopics
 }
 
-// mutated are the results of a request that creates or deletes partitions.
+// mutated holds the results of a request that creates or deletes partitions.
 type mutated[R any] struct {
 	results    []R
 	throttleMs int32
@@ -174,7 +174,7 @@ func mutate[R any](ctx context.Context, s *Server, refusable bool, do func() ([]
 	return mutated[R]{results, milliseconds(q.Use(quota.Mutations, float64(n), time.Now()))}, nil
 }
 
-// mutationThrottle returns the time to wait for the response to a request that creates or deletes partitions.
+// mutationThrottle returns the throttle time for the response to a request that creates or deletes partitions.
 func mutationThrottle(throttleMs int32, err error) int32 {
 	if e, ok := err.(*overQuota); ok {
 		return milliseconds(e.wait)

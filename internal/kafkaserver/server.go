@@ -58,8 +58,8 @@ type Deps struct {
 	Certs *certs.Source
 }
 
-// AdminListener is the name of the listener on a node's admin socket. Its clients may do everything: only who may read the node's files can
-// connect. The names of other listeners have no lower-case letters.
+// AdminListener is the name of the listener on a node's admin socket. Its clients may do everything: only users who can read the node's
+// files can connect. The names of other listeners have no lower-case letters.
 const AdminListener = "admin"
 
 // Listener is one bound address. The addresses advertised to its clients are in the registrations of the brokers, under its name.
@@ -151,7 +151,7 @@ var ErrServerClosed = errors.New("kafka server closed")
 // New creates a server. It accepts no connections until Serve.
 func New(d Deps, l Limits) (*Server, error) {
 	if d.Logger == nil || d.Config == nil {
-		return nil, errors.New("make kafka server: no logger or no config")
+		return nil, errors.New("create kafka server: logger and config are required")
 	}
 	l = l.withDefaults()
 	if d.Started.IsZero() {

@@ -32,7 +32,7 @@ type transport interface {
 	unacked() int
 	SetReadDeadline(t time.Time) error
 	SetWriteDeadline(t time.Time) error
-	// hangUp closes the connection at a stop of the server; see tcp.hangUp.
+	// hangUp closes the connection when the server shuts down; see tcp.hangUp.
 	hangUp()
 	Close() error
 }

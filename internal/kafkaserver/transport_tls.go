@@ -176,7 +176,7 @@ func (t *encrypted) buffered() bool {
 	return len(t.sending)+len(t.records) > 0
 }
 
-// Close tells the client that the stream ends here, if the socket takes it at once.
+// Close notifies the client of the end of the stream, if that is possible without blocking.
 func (t *encrypted) Close() error {
 	t.sayEnd()
 	return t.tcp.Close()
@@ -196,7 +196,7 @@ func (t *encrypted) sayEnd() {
 	}
 }
 
-// explainTLS sends a client that does not use TLS what clients recognize as the reason: an alert. crypto/tls sends none in this case.
+// explainTLS sends a TLS alert to a plaintext client, so that it can report the cause. crypto/tls sends none in this case.
 func (t *encrypted) explainTLS(err error) {
 	var record tls.RecordHeaderError
 	if errors.As(err, &record) && record.Conn != nil {

@@ -129,6 +129,6 @@ func TestDeletedTopicIsUnknown(t *testing.T) {
 	purge := &chronikapi.PurgeTopicsRequest{Topics: []chronikapi.TopicID{{ID: id}, {ID: uuid.UUID{1}}}}
 	if got := c.ask(0, purge).(*chronikapi.PurgeTopicsResponse); len(got.Topics) != 2 || got.Topics[0].ErrorCode != 0 || got.Topics[1].ErrorCode != kerr.UnknownTopicID.Code ||
 		s.image().Tombstone(id) == nil {
-		t.Errorf("deleted for good: %+v", got)
+		t.Errorf("deleted permanently: %+v", got)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-io/chronik/internal/metalog"
 )
 
-// alignEvery is how soon the election follows the voters of the metadata log. Until it does, the loss of a node can leave the one with a majority and
-// the other without.
+// alignEvery is the interval at which Raft's configuration is aligned with the voters of the metadata log. While they differ, the loss of a
+// node can cost one of them its majority.
 const alignEvery = 50 * time.Millisecond
 
 // MetadataLog is the part of *metalog.Log that Follow uses.
@@ -55,7 +55,7 @@ func leadsWithMembers(ctx context.Context, log MetadataLog) bool {
 	return st.Role == metalog.RoleLeader && log.WaitApplied(ctx, st.Commit-1) == nil && log.Image().Cluster().ID != ""
 }
 
-// membersOf returns the members of the election that belong to an image.
+// membersOf returns the Raft members for an image.
 func membersOf(im *metadata.Image, address func(im *metadata.Image, node int32) string) []Member {
 	var all []Member
 	for n := range im.Nodes() {

@@ -18,7 +18,7 @@ const (
 	saidMost = 256
 )
 
-// sink passes Raft's log lines to slog, one level lower: what is information for Raft is a detail for Chronik.
+// sink passes Raft's log lines to slog, one level lower: Raft's info messages become debug messages.
 type sink struct {
 	logger *slog.Logger
 	now    func() time.Time

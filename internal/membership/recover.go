@@ -12,7 +12,7 @@ import (
 // keyCurrentTerm is the key under which Raft stores its term.
 var keyCurrentTerm = []byte("CurrentTerm")
 
-// Recover makes self the only member of the election, and raises the term of its next one above term. No process may use the directory. After
+// Recover makes self the only Raft member, and raises the term of its next one above term. No process may use the directory. After
 // a crash it can be repeated. The other members must be kept from voting by other means: they still count each other.
 func Recover(dir string, self Member, term uint64) (err error) {
 	self.Voter = true

@@ -44,7 +44,7 @@ func (c *Client) ACLs(ctx context.Context) ([]metadata.ACL, error) {
 	return all, nil
 }
 
-// CreateACLs adds ACLs, and returns an error or nil for each. Those that exist already are no error.
+// CreateACLs adds ACLs, and returns an error or nil for each. It succeeds for ACLs that already exist.
 func (c *Client) CreateACLs(ctx context.Context, acls []metadata.ACL) ([]error, error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for i := range acls {
@@ -64,7 +64,7 @@ func (c *Client) CreateACLs(ctx context.Context, acls []metadata.ACL) ([]error, 
 	return errs, nil
 }
 
-// DeleteACLs removes ACLs, and returns an error or nil for each. Those that do not exist are no error.
+// DeleteACLs removes ACLs, and returns an error or nil for each. It succeeds for ACLs that do not exist.
 func (c *Client) DeleteACLs(ctx context.Context, acls []metadata.ACL) ([]error, error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for i := range acls {

@@ -53,7 +53,7 @@ type ConfigValue struct {
 	Via     string  `json:"via,omitempty"` // the setting of the source, if it has another name
 	Default *string `json:"default"`       // the built-in default
 	Secret  bool    `json:"secret,omitempty"`
-	// Own reports whether the value is set on the resource itself. Inherited is the value that holds without it.
+	// Own reports whether the value is set on the resource itself. Inherited is the value that applies without it.
 	Own       bool    `json:"own"`
 	Inherited *string `json:"-"`
 	// File is the value in the node's config file, in the unit of this setting.
@@ -137,7 +137,7 @@ func (c *Client) Configs(ctx context.Context, resources ...Resource) ([]Resource
 		}
 		switch {
 		case !ok:
-			return nil, cli.Failf("read the settings of %s: the cluster did not answer for it", r)
+			return nil, cli.Failf("read the settings of %s: missing from the cluster's response", r)
 		case errors.Is(found.Err, kerr.UnknownTopicOrPartition):
 			return nil, c.UnknownTopic(ctx, r.Topic)
 		case found.Err != nil:
@@ -224,7 +224,7 @@ func (c *Client) AlterConfigs(ctx context.Context, r Resource, changes []kadm.Al
 	case err != nil:
 		return err
 	case len(resp) != 1:
-		return errors.New("the cluster did not answer for it")
+		return errors.New("missing from the cluster's response")
 	case resp[0].Err != nil && resp[0].ErrMessage != "":
 		return &cli.Error{Code: Code(resp[0].Err), What: Cause(resp[0].Err) + ": " + resp[0].ErrMessage}
 	}

@@ -53,7 +53,7 @@ func Explain(what string, err error) error {
 // refusedToken begins the broker's message about a token, which says what is wrong with it.
 const refusedToken = "the token was not accepted"
 
-// loginCause describes an error of SASL to users; "" for other errors.
+// loginCause describes a SASL error for users; "" for other errors.
 func loginCause(err error) string {
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):

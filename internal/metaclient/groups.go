@@ -50,7 +50,7 @@ type GroupPartition struct {
 	// Lag counts from the start of the partition if the group has committed no offset in it.
 	Lag      int64 `json:"lag"`
 	BehindMs int64 `json:"behindMs"`
-	// DeletedUnread is the number of offsets that were deleted before the group has read them.
+	// DeletedUnread is the number of offsets that were deleted before the group read them.
 	DeletedUnread int64  `json:"deletedUnread"`
 	ClientID      string `json:"clientId,omitempty"` // of the member that reads the partition
 	Host          string `json:"host,omitempty"`
@@ -77,7 +77,7 @@ func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 	return listed.Groups(), Explain("list groups", err)
 }
 
-// Groups returns groups with their lag at a time, sorted by name; all groups if no names are given. A group that does not exist has the
+// Groups returns the named groups, or all if no names are given, with their lag as of now, sorted by name. A group that does not exist has the
 // state Dead. If some nodes do not respond, the groups of the others are returned with an error.
 func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]Group, error) {
 	var partial error
@@ -272,7 +272,7 @@ func (g *Group) sum() {
 // RequireGroup returns a group that exists. Otherwise the error suggests the most similar name.
 func (c *Client) RequireGroup(ctx context.Context, now time.Time, name string) (*Group, error) {
 	if name == "" {
-		return nil, cli.Usagef("a group's name must not be empty")
+		return nil, cli.Usagef("the group name must not be empty")
 	}
 	found, err := c.Groups(ctx, now, name)
 	if err != nil {
@@ -288,7 +288,7 @@ func (c *Client) RequireGroup(ctx context.Context, now time.Time, name string) (
 	return g, nil
 }
 
-// UnknownGroup returns the error for a group that does not exist, with the most similar name as a suggestion.
+// UnknownGroup returns the error for a group that does not exist, and suggests the most similar name.
 func (c *Client) UnknownGroup(ctx context.Context, name string) *cli.Error {
 	known, _ := c.GroupNames(ctx) // without names there is no suggestion
 	if s := cli.Nearest(name, known); s != "" && s != name {

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// Operations returns the operations of the cluster in ascending order of their ids, or only the one with the given id if it is not 0.
+// Operations returns the operations of the cluster sorted by id, or only the one with the given id if it is not 0.
 func (c *Client) Operations(ctx context.Context, id int64) ([]health.Operation, error) {
 	resp, err := c.describeOperations(ctx, id)
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) describeOperations(ctx context.Context, id int64) (*chronikapi.
 	return r, refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// StartOperation starts an operation, or only returns its plan if the request says so.
+// StartOperation starts an operation, or only returns its plan if the request asks for that.
 func (c *Client) StartOperation(ctx context.Context, req *chronikapi.StartOperationRequest) (*chronikapi.StartOperationResponse, error) {
 	resp, err := c.control(ctx, "start "+req.Kind, req)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *Client) CordonNode(ctx context.Context, id int32, cordoned bool) error 
 	return refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// ChangeSecurity changes which clients need permissions, and the super users.
+// ChangeSecurity changes the authorization mode and the super users.
 func (c *Client) ChangeSecurity(ctx context.Context, req *chronikapi.ChangeSecurityRequest) error {
 	resp, err := c.control(ctx, "change the security of the cluster", req)
 	if err != nil {

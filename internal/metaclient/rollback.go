@@ -11,7 +11,7 @@ import (
 // SetReason sets the reason that the cluster records with rollbacks, operations and changes of nodes by this client.
 func (c *Client) SetReason(reason string) { c.reason = reason }
 
-// Rollback undoes changes to the metadata, or returns the plan if the request says so.
+// Rollback undoes changes to the metadata, or returns the plan if the request asks for that.
 func (c *Client) Rollback(ctx context.Context, req *chronikapi.RollbackRequest) (*chronikapi.RollbackResponse, error) {
 	resp, err := c.control(ctx, "roll back", req)
 	r, _ := resp.(*chronikapi.RollbackResponse)
@@ -19,7 +19,7 @@ func (c *Client) Rollback(ctx context.Context, req *chronikapi.RollbackRequest) 
 		err = refusal(r.ErrorCode, r.ErrorMessage)
 	}
 	if !req.ValidateOnly && Code(err) == cli.ExitUnreachable {
-		err = &cli.Error{Code: cli.ExitUnreachable, What: "roll back", Err: errors.New("the controller did not answer; either everything was done or nothing"),
+		err = &cli.Error{Code: cli.ExitUnreachable, What: "roll back", Err: errors.New("the controller did not answer; the rollback was applied either completely or not at all"),
 			Next: "chronikctl metadata tail   (shows whether it was done)"}
 	}
 	return r, err

@@ -80,7 +80,7 @@ func settingOptions(s map[string]string) ([]kgo.Opt, error) {
 		if v, ok := s[d.key]; ok {
 			ms, err := strconv.Atoi(v)
 			if err != nil || ms <= 0 || ms > 24*3600*1000 {
-				return nil, cli.Usagef("-X %s=%s: must be milliseconds above 0", d.key, v)
+				return nil, cli.Usagef("-X %s=%s: must be a positive number of milliseconds", d.key, v)
 			}
 			opts = append(opts, d.opt(time.Duration(ms)*time.Millisecond))
 		}
@@ -191,7 +191,7 @@ func mechanisms(s map[string]string, encrypted bool) ([]sasl.Mechanism, error) {
 	return all, nil
 }
 
-// secret returns a secret that is given itself, or as file:PATH.
+// secret returns a secret that is given literally or as file:PATH.
 func secret(v string) (string, error) {
 	path, ok := strings.CutPrefix(v, "file:")
 	if !ok {

@@ -26,7 +26,8 @@ type Target struct {
 }
 
 // ResolveTarget returns the target. The order of precedence is --socket, -b, --config, --profile or CHRONIK_PROFILE, CHRONIK_BOOTSTRAP, the current
-// profile, localhost:9092. The settings of the current profile hold for its own addresses, those of a named profile always. -X overrides them.
+// profile, localhost:9092. The settings of the current profile apply only to its own addresses; those of a named profile always apply. -X
+// overrides them.
 func ResolveTarget(app *cli.App) (Target, error) {
 	t := Target{Settings: map[string]string{}}
 	p, name, err := chosenProfile(app)

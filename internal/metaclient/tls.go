@@ -28,7 +28,7 @@ func handshake(ctx context.Context, conn net.Conn, address string, config *tls.C
 	return tls.Client(conn, config).HandshakeContext(ctx)
 }
 
-// tlsCause describes an error of TLS to users; "" for other errors.
+// tlsCause describes a TLS error for users; "" for other errors.
 func tlsCause(err error) string {
 	var unknown x509.UnknownAuthorityError
 	var invalid x509.CertificateInvalidError

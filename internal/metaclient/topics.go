@@ -40,7 +40,7 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 func (c *Client) RequireTopics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
 	for _, n := range names {
 		if n == "" {
-			return nil, cli.Usagef("a topic's name must not be empty")
+			return nil, cli.Usagef("the topic name must not be empty")
 		}
 		if strings.ContainsAny(n, "*?[") {
 			return nil, cli.Usagef("%s is a pattern, but this command takes the names of topics", n).WithNext("chronikctl topic list '%s' -o csv", n)
@@ -74,7 +74,7 @@ func (c *Client) RequireTopics(ctx context.Context, names ...string) (kadm.Topic
 	return found, nil
 }
 
-// UnknownTopic returns the error for a topic that does not exist, with the most similar name as a suggestion.
+// UnknownTopic returns the error for a topic that does not exist, and suggests the most similar name.
 func (c *Client) UnknownTopic(ctx context.Context, name string) *cli.Error {
 	e := cli.Failf("topic %s does not exist", name)
 	known, err := c.TopicNames(ctx)

@@ -26,7 +26,7 @@ type Transaction struct {
 	ProducerEpoch int16  `json:"producerEpoch"`
 	Coordinator   int32  `json:"coordinator"` // -1 if no coordinator knows the transaction
 	TimeoutMs     int64  `json:"timeoutMs"`   // -1 if it is unknown
-	// OpenMs is for how long the transaction has been open, -1 if none is.
+	// OpenMs is how long the transaction has been open, -1 if none is.
 	OpenMs     int64                  `json:"openMs"`
 	Partitions []TransactionPartition `json:"partitions"`
 
@@ -222,7 +222,7 @@ func (c *Client) AbortTransaction(ctx context.Context, t *Transaction) error {
 	})
 }
 
-// CommitTransaction commits an open transaction whose producer has stopped. The producer's id and epoch must be the present ones. They do not
+// CommitTransaction commits an open transaction whose producer has stopped. The producer's id and epoch must be the current ones. They do not
 // change, so that the producer can repeat the commit when it is back.
 func (c *Client) CommitTransaction(ctx context.Context, t *Transaction) error {
 	versions := kversion.Stable()

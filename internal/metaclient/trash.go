@@ -30,13 +30,13 @@ func (c *Client) RestoreTopic(ctx context.Context, req *chronikapi.RestoreTopicR
 	return r, refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// PurgeTopics deletes topics for good, be they in the trash or not.
+// PurgeTopics deletes topics permanently, whether or not they are in the trash.
 func (c *Client) PurgeTopics(ctx context.Context, ids []uuid.UUID) ([]chronikapi.PurgedTopic, error) {
 	req := &chronikapi.PurgeTopicsRequest{}
 	for _, id := range ids {
 		req.Topics = append(req.Topics, chronikapi.TopicID{ID: id})
 	}
-	resp, err := c.control(ctx, "delete topics for good", req)
+	resp, err := c.control(ctx, "delete topics permanently", req)
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +44,8 @@ func (c *Client) PurgeTopics(ctx context.Context, ids []uuid.UUID) ([]chronikapi
 	return r.Topics, refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// PurgeDeleted deletes those topics in the trash for good that mine selects, such as topics of a test. It has nothing to do in clusters without
-// a trash.
+// PurgeDeleted permanently deletes the topics in the trash for which mine returns true, such as topics of a test. It has nothing to do in
+// clusters without a trash.
 func (c *Client) PurgeDeleted(ctx context.Context, mine func(name string, id uuid.UUID) bool) error {
 	resp, err := c.kafka.Request(ctx, &chronikapi.DescribeTrashRequest{})
 	if Unsupported(err) {

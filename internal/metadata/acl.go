@@ -110,9 +110,9 @@ func (a *ACL) Check() error {
 	kind, name, typed := strings.Cut(a.Principal, ":")
 	switch {
 	case !ok:
-		return fmt.Errorf("%q is not a type of resource", a.Resource)
+		return fmt.Errorf("%q is not a resource type", a.Resource)
 	case a.Type != PatternLiteral && a.Type != PatternPrefixed:
-		return fmt.Errorf("%q is not a type of pattern", a.Type)
+		return fmt.Errorf("%q is not a pattern type", a.Type)
 	case a.Name == "":
 		return errors.New("the name of the resource is empty")
 	case a.Resource == ACLCluster && a.Name != ClusterResource && (a.Name != Wildcard || a.Type != PatternLiteral):
@@ -145,7 +145,7 @@ type ACLSet struct {
 	hash Hash
 }
 
-// ACLsChanged adds and removes ACLs of one pattern. No entry to add exists, and all entries to remove do.
+// ACLsChanged adds and removes ACLs of one pattern. Entries to add must not exist, and entries to remove must exist.
 type ACLsChanged struct {
 	ACLPattern
 	Add    []ACLEntry `json:"add"`
@@ -237,7 +237,7 @@ func appendACLKey(b []byte, r ACLResource, t PatternType, name string) []byte {
 	return append(b, name...)
 }
 
-// ACLs returns the ACLs of all patterns in the order of their keys.
+// ACLs returns the ACLs of all patterns sorted by key.
 func (im *Image) ACLs() iter.Seq[*ACLSet] { return walk(im.acls) }
 
 // ACLsFor returns the ACLs whose pattern matches a resource.
@@ -270,7 +270,7 @@ func (p ACLPattern) Matches(name string) bool {
 	return p.Name == name || p.Name == Wildcard
 }
 
-// ImageWithACLs returns an image that contains only ACLs, to decide with them outside of a cluster.
+// ImageWithACLs returns an image that contains only ACLs, to decide with them outside a cluster.
 func ImageWithACLs(acls []ACL) (*Image, error) {
 	b := NewBatch(emptyImage)
 	b.next.cluster = &Cluster{MetadataVersion: ACLVersion}

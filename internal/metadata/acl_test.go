@@ -43,7 +43,7 @@ func TestRefusedACLs(t *testing.T) {
 		{"the ACL exists", topicACL(PatternLiteral, "u", e, e)},
 		{"no such ACL", &ACLsChanged{ACLPattern{ACLTopic, PatternPrefixed, "t"}, nil, []ACLEntry{e}}},
 		{"no ACL to add", topicACL(PatternLiteral, "t")},
-		{"not a type of pattern", topicACL("glob", "t", e)},
+		{"not a pattern type", topicACL("glob", "t", e)},
 		{"name of the resource is empty", topicACL(PatternPrefixed, "", e)},
 		{"not a principal", topicACL(PatternLiteral, "u", ACLEntry{"anna", Wildcard, OpRead, PermissionAllow})},
 		{"host is empty", topicACL(PatternLiteral, "u", ACLEntry{"User:a", "", OpRead, PermissionAllow})},

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// NodeAdded admits a node, as an observer of the metadata log. Its id is free, and its disk was never part of the cluster.
+// NodeAdded admits a node, as an observer of the metadata log. Its id must be unused, and its disk must be new to the cluster.
 type NodeAdded struct {
 	NodeID      int32      `json:"nodeId"`
 	DiskID      uuid.UUID  `json:"diskId"`
@@ -134,8 +134,8 @@ func (b *Batch) checkNoVoter(v Voter) error {
 	return nil
 }
 
-// checkMember returns an error unless the node may register with the disk. Clusters below metadata.version 1 had no nodes but founders,
-// and did not check them here.
+// checkMember returns an error unless the node may register with the disk. Below metadata.version 1 all nodes are founders, and the check
+// is skipped.
 func (b *Batch) checkMember(id int32, disk uuid.UUID) error {
 	if b.next.cluster.MetadataVersion < 1 {
 		return nil

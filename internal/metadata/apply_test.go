@@ -61,7 +61,7 @@ func TestApplyRefuses(t *testing.T) {
 		{"holds a replica", &BrokerUnregistered{2, 1}},
 		{"exists", create("t", idC, ok)},
 		{"in use", create("u", idA, ok)},
-		{"deleted topic's", create("u", idB, ok)},
+		{"belongs to a deleted topic", create("u", idB, ok)},
 		{"name is invalid", create("a/b", idC, ok)},
 		{"no partitions", create("u", idC)},
 		{"zero", create("u", uuid.UUID{}, ok)},

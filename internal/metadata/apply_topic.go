@@ -53,7 +53,7 @@ func (e *TopicCreated) apply(b *Batch) error {
 		return fmt.Errorf("topic id %s is in use", e.TopicID)
 	}
 	if _, ok := b.tombstones.get(idIndex(e.TopicID)); ok {
-		return fmt.Errorf("topic id %s is a deleted topic's", e.TopicID)
+		return fmt.Errorf("topic id %s belongs to a deleted topic", e.TopicID)
 	}
 	if err := checkStrings(e.Configs); err != nil {
 		return err

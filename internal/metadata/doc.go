@@ -16,7 +16,7 @@
 //  5. A topic id is never reused: a deleted topic leaves a tombstone that blocks it.
 //  6. Images with equal content have equal hashes, whatever their history; the hash is the sum of the hashes of the entities.
 //  7. From metadata.version 1 on, only nodes register as brokers, with the disk that they were admitted with. A disk that was removed or
-//     replaced is refused for good.
+//     replaced is refused permanently.
 //  8. A topic in the trash has a name that no client can use. What answers clients uses ClientTopic, ClientTopicByID and ClientTopics;
 //     everything that cares for replicas uses all topics (B7, B9).
 //  9. An event or entity whose type or version this build does not support is an error. The reader must stop, never skip it.

@@ -84,8 +84,8 @@ type Partition struct {
 	Leader         int32 `json:"leader"`
 	LeaderEpoch    int32 `json:"leaderEpoch"`
 	PartitionEpoch int32 `json:"partitionEpoch"`
-	// UncleanEpoch is the leader epoch of the last unclean election, 0 for none. A replica may truncate below its own high watermark only
-	// on the way to this epoch, where the data loss was ordered.
+	// UncleanEpoch is the leader epoch of the last unclean election, 0 for none. A replica may truncate below its own high watermark only to
+	// reach this epoch, for which an operator accepted the data loss.
 	UncleanEpoch int32 `json:"unclean,omitempty"`
 	// Original are the replicas before the reassignment in progress, in their order; see OriginalReplicas.
 	Original []int32 `json:"original,omitempty"`

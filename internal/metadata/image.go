@@ -107,10 +107,10 @@ func (im *Image) Partition(id uuid.UUID, n int32) (*Topic, *Partition) {
 	return t, t.Partition(n)
 }
 
-// Topics returns all topics in the order of their names, including those in the trash: they have replicas like all others. See ClientTopics.
+// Topics returns all topics sorted by name, including those in the trash: they have replicas like all others. See ClientTopics.
 func (im *Image) Topics() iter.Seq[*Topic] { return walk(im.topics) }
 
-// topicsFrom returns the topics whose name is at or after from, in the order of their names.
+// topicsFrom returns the topics whose name is at or after from, sorted by name.
 func (im *Image) topicsFrom(from string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		it := im.topics.Root().Iterator()
@@ -135,7 +135,7 @@ func (im *Image) Tombstone(id uuid.UUID) *Tombstone {
 	return t
 }
 
-// Tombstones returns all tombstones in the order of their ids.
+// Tombstones returns all tombstones sorted by id.
 func (im *Image) Tombstones() iter.Seq[*Tombstone] { return walk(im.tombstones) }
 
 // TombstoneCount returns the number of tombstones.
@@ -147,7 +147,7 @@ func (im *Image) Broker(id int32) *Broker {
 	return b
 }
 
-// Brokers returns the registered brokers in ascending order of their ids.
+// Brokers returns the registered brokers sorted by id.
 func (im *Image) Brokers() iter.Seq[*Broker] { return walk(im.brokers) }
 
 // BrokerCount returns the number of registered brokers, including fenced ones.
@@ -163,7 +163,7 @@ func (im *Image) Config(t ResourceType, name string) map[string]string {
 	return c.values
 }
 
-// Configs returns all resources that have settings, in the order of their keys. The maps are read-only.
+// Configs returns all resources that have settings, sorted by key. The maps are read-only.
 func (im *Image) Configs() iter.Seq2[Resource, map[string]string] {
 	return func(yield func(Resource, map[string]string) bool) {
 		for c := range walk(im.configs) {

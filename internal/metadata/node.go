@@ -15,7 +15,7 @@ type Node struct {
 	ID int32 `json:"id"`
 	// DiskID is zero in the entity of a node that was removed.
 	DiskID uuid.UUID `json:"diskId"`
-	// Endpoints are the addresses under which the node was admitted. Founders have none: their addresses are in the genesis. A
+	// Endpoints are the addresses at which the node was admitted. Founders have none: their addresses are in the genesis. A
 	// registered broker has its current addresses in Broker.Endpoints.
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 	// AddedMs is the time of the admission in Unix milliseconds, 0 for founders.
@@ -26,7 +26,7 @@ type Node struct {
 	Draining bool `json:"draining,omitempty"`
 	// Leaving nodes are being removed: they get no new replicas at all, and lead like draining ones.
 	Leaving bool `json:"leaving,omitempty"`
-	// RefusedDisks are the disks that this id had before. They stay refused, because the cluster has gone on without their data.
+	// RefusedDisks are the disks that this id had before. They stay refused, because the cluster has continued without their data.
 	RefusedDisks []uuid.UUID `json:"refusedDisks,omitempty"`
 
 	hash Hash
@@ -47,7 +47,7 @@ func (im *Image) Node(id int32) *Node {
 	return n
 }
 
-// Nodes returns the members of the cluster in ascending order of their ids.
+// Nodes returns the members of the cluster sorted by id.
 func (im *Image) Nodes() iter.Seq[*Node] {
 	var all []*Node
 	for n := range walk(im.nodes) {
@@ -64,7 +64,7 @@ func (im *Image) Nodes() iter.Seq[*Node] {
 	return slices.Values(all)
 }
 
-// IsRefused reports whether the member was removed, or its disk replaced. It stays refused for good.
+// IsRefused reports whether the member was removed, or its disk replaced. It stays refused permanently.
 func (im *Image) IsRefused(v Voter) bool {
 	n, ok := im.nodes.Get(brokerIndex(v.NodeID))
 	return ok && slices.Contains(n.RefusedDisks, v.DiskID)

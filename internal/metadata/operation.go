@@ -36,7 +36,7 @@ const (
 	OperationFailed    OperationState = "failed"
 )
 
-// Operation is a change to the cluster that takes time. It contains the goal, not a plan: the controller compares the image with the goal
+// Operation is a long-running change to the cluster. It contains the goal, not a plan: the controller compares the image with the goal
 // and starts the next moves, so that any later controller can continue. Operations are immutable.
 type Operation struct {
 	// ID numbers the operations of a cluster from 1.
@@ -44,7 +44,7 @@ type Operation struct {
 	Kind OperationKind `json:"kind"`
 	// Node is the node that the operation removes or drains, -1 for none.
 	Node int32 `json:"node"`
-	// Author is the name of who started the operation; see Author.Name.
+	// Author identifies who started the operation; see Author.Name.
 	Author string `json:"author"`
 	Reason string `json:"reason"`
 	// PlannedBytes is what the operation had to copy according to the plan at its start.
@@ -53,7 +53,7 @@ type Operation struct {
 	StartedMs int64          `json:"startedMs"`
 	EndedMs   int64          `json:"endedMs"`
 	State     OperationState `json:"state"`
-	// Detail explains the final state, such as the reason of a failure.
+	// Detail explains the final state, such as the reason for a failure.
 	Detail string `json:"detail"`
 
 	hash Hash
@@ -82,7 +82,7 @@ type OperationEnded struct {
 func (*OperationStarted) since() int32 { return 1 }
 func (*OperationEnded) since() int32   { return 1 }
 
-// Operations returns the running operations and the last that ended, in ascending order of their ids. The slice is read-only.
+// Operations returns the running operations and the recently ended ones, sorted by id. The slice is read-only.
 func (im *Image) Operations() []*Operation { return im.operations }
 
 // Operation returns the operation with the given id, or nil.

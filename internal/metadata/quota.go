@@ -35,7 +35,7 @@ var (
 // QuotaDefault stands for every user, client ID or address that has no quota of its own.
 const QuotaDefault = "<default>"
 
-// QuotaEntity is whom a quota limits: a user, a client ID, a client ID of a user, or an address. Each part is "" if the entity does not
+// QuotaEntity is the subject of a quota: a user, a client ID, a client ID of a user, or an address. Each part is "" if the entity does not
 // have it.
 type QuotaEntity struct {
 	User, ClientID, Address string
@@ -79,7 +79,7 @@ func ParseQuotaEntity(name string) (QuotaEntity, error) {
 		}
 	}
 	if e.Name() != name {
-		return e, fmt.Errorf("%q is not the name of a quota's entity", name)
+		return e, fmt.Errorf("%q is not a quota entity", name)
 	}
 	return e, e.Check()
 }
@@ -122,10 +122,10 @@ func (e QuotaEntity) CheckQuota(quota string, v float64) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("there is no quota %s here, but %s", quota, strings.Join(known, ", "))
+	return fmt.Errorf("unknown quota %s for this entity; valid quotas: %s", quota, strings.Join(known, ", "))
 }
 
-// Quotas returns the quotas of all entities that have some, in the order of their names. The maps are read-only.
+// Quotas returns the quotas of all entities that have some, sorted by name. The maps are read-only.
 func (im *Image) Quotas() iter.Seq2[QuotaEntity, map[string]string] {
 	return func(yield func(QuotaEntity, map[string]string) bool) {
 		im.configs.Root().WalkPrefix([]byte("config/"+ResourceQuota+"/"), func(_ []byte, c *configResource) bool {

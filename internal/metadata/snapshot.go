@@ -99,7 +99,7 @@ func Decode(r io.Reader) (*Image, error) {
 		return nil, fmt.Errorf("read snapshot checksum: %w: %w", ErrSnapshot, err)
 	}
 	if binary.BigEndian.Uint32(tail[:]) != sum {
-		return nil, fmt.Errorf("read snapshot: %w: checksum differs", ErrSnapshot)
+		return nil, fmt.Errorf("read snapshot: %w: checksum mismatch", ErrSnapshot)
 	}
 	im, err := ld.image()
 	if err != nil {

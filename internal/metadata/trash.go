@@ -28,7 +28,7 @@ type TopicTrashed struct {
 	TimestampMs int64  `json:"timestampMs"`
 }
 
-// TopicRestored takes a topic out of the trash. Name is free; it may differ from the former name.
+// TopicRestored takes a topic out of the trash. Name must be unused; it may differ from the former name.
 type TopicRestored struct {
 	TopicID     uuid.UUID `json:"topicId"`
 	Name        string    `json:"name"`
@@ -147,7 +147,7 @@ func (b *Batch) rename(t *Topic, name string, edit func(t *Topic)) {
 // InTrash reports whether the topic was deleted for clients and can be restored. Its Name is then hidden.
 func (t *Topic) InTrash() bool { return IsTrashName(t.Name) }
 
-// Label returns the name under which people know the topic: the former name of a topic in the trash, otherwise its name.
+// Label returns the name under which users know the topic: the former name of a topic in the trash, otherwise its name.
 func (t *Topic) Label() string {
 	if t.InTrash() {
 		return t.FormerName
@@ -155,7 +155,7 @@ func (t *Topic) Label() string {
 	return t.Name
 }
 
-// LabelOf returns the name under which people know the topic with an id, which may be in the trash, and "" if there is none.
+// LabelOf returns the name under which users know the topic with an id, which may be in the trash, and "" if there is none.
 func (im *Image) LabelOf(id uuid.UUID) string {
 	if t := im.TopicByID(id); t != nil {
 		return t.Label()
@@ -169,16 +169,16 @@ type TrashSize struct{ Topics, Partitions int }
 // TrashSize returns the size of the trash. TopicCount and PartitionCount include it.
 func (im *Image) TrashSize() TrashSize { return im.trash }
 
-// TrashUsedMs returns when a topic was last put in the trash or restored, in Unix milliseconds. Topics that do not exist any more may not count.
+// TrashUsedMs returns when a topic was last put in the trash or restored, in Unix milliseconds. Topics that no longer exist may not count.
 func (im *Image) TrashUsedMs() int64 { return im.renamedMs }
 
 // Trash returns the topics in the trash in the order of their hidden names.
 func (im *Image) Trash() iter.Seq[*Topic] { return im.topicsFrom(trashPrefix) }
 
-// ClientTopics returns the topics that clients can see, which are all but those in the trash, in the order of their names.
+// ClientTopics returns the topics that clients can see, which are all but those in the trash, sorted by name.
 func (im *Image) ClientTopics() iter.Seq[*Topic] { return im.ClientTopicsFrom("") }
 
-// ClientTopicsFrom returns the topics that clients can see and whose name is at or after from, in the order of their names.
+// ClientTopicsFrom returns the topics that clients can see and whose name is at or after from, sorted by name.
 func (im *Image) ClientTopicsFrom(from string) iter.Seq[*Topic] {
 	return func(yield func(*Topic) bool) {
 		for t := range im.topicsFrom(from) {

@@ -73,7 +73,7 @@ func TestTrashAndRestore(t *testing.T) {
 	}
 	im = mustApply(t, im, &TopicTrashed{"a.b", idB, hidden, 3000}, &TopicDeleted{hidden, idB, 3001})
 	if tomb := im.Tombstone(idB); tomb.Name != "a.b" || im.TrashSize() != (TrashSize{}) {
-		t.Errorf("deleted for good: %+v, the trash has %+v", tomb, im.TrashSize())
+		t.Errorf("deleted permanently: %+v, the trash has %+v", tomb, im.TrashSize())
 	}
 }
 

@@ -68,7 +68,7 @@ type UndoPlan struct {
 type UndoOptions struct {
 	// Only selects steps; empty for all but those that move replicas or change ACLs. See CheckUndoSelector.
 	Only []string
-	// RecreateEmpty creates deleted topics again whose records are gone.
+	// RecreateEmpty recreates deleted topics whose records are gone.
 	RecreateEmpty bool
 	// Default returns the value of a setting that a resource does not set itself, and false if it is unknown.
 	Default func(r Resource, setting string) (string, bool)
@@ -137,7 +137,7 @@ func (u *undoing) field(f field, ch change) {
 	case fieldName:
 		u.topic(&s, ch)
 	case fieldPartitions:
-		s.Kind, s.Class, s.Field, s.Reason = UndoNothing, UndoImpossible, "partitions", "partitions are never taken away"
+		s.Kind, s.Class, s.Field, s.Reason = UndoNothing, UndoImpossible, "partitions", "partitions are never removed"
 	case fieldSetting:
 		s.Kind, s.Class, s.Resource = UndoSetting, UndoSafe, f.resource
 		if !f.topic.IsZero() {

@@ -73,7 +73,7 @@ type lossySetting struct {
 
 var (
 	shorterRetention = lossySetting{lower, "records beyond the shorter retention are deleted"}
-	otherCleanup     = lossySetting{func(from, to string) bool { return from != to }, "another cleanup policy deletes other records"}
+	otherCleanup     = lossySetting{func(from, to string) bool { return from != to }, "a different cleanup policy deletes different records"}
 	fewerReplicas    = lossySetting{lower, "fewer replicas have a record when it is acknowledged"}
 	uncleanElection  = lossySetting{func(from, to string) bool { return from != to && to != "false" }, "a replica without the latest records can become leader"}
 )
@@ -85,7 +85,7 @@ var lossySettings = map[string]lossySetting{
 	"cleanup.policy": otherCleanup, "log.cleanup.policy": otherCleanup,
 	minISRConfig:                     fewerReplicas,
 	"unclean.leader.election.enable": uncleanElection,
-	"topic.delete.delay.ms":          {lower, "deleted topics are deleted for good earlier"},
+	"topic.delete.delay.ms":          {lower, "deleted topics leave the trash earlier"},
 }
 
 // securitySettings are the settings of the cluster that decide who needs permissions.

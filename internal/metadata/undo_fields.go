@@ -221,7 +221,7 @@ func nodeIn(n *Node) value {
 	return value{true, "disk " + n.DiskID.String()}
 }
 
-// userIn describes a user by the beginning of its hash, which changes with each password.
+// userIn describes a user by a prefix of its hash, which changes with each password.
 func userIn(u *User) value {
 	if u == nil {
 		return value{}
@@ -293,7 +293,7 @@ func (f field) in(im *Image) (v value, ok bool) {
 	return replicasIn(p.TargetReplicas()), true
 }
 
-// Then adds later changes by the same author. Where somebody else has changed a field in between, only the later change counts: undoing it
+// Then adds later changes by the same author. Where another author has changed a field in between, only the later change counts: undoing it
 // restores what the other one has set.
 func (c *Changes) Then(later *Changes) {
 	for f, next := range later.fields {

@@ -250,7 +250,7 @@ func TestUndoSteps(t *testing.T) {
 			nil, UndoOptions{Only: []string{"safe"}}, ""},
 		{"a similar name", []Event{&TopicTrashed{"orders", uuid.UUID{1}, TrashName(uuid.UUID{1}), 5}}, []Event{&TopicCreated{Name: "orders", TopicID: uuid.UUID{3}, Partitions: one}},
 			UndoOptions{}, "impossible none topic/orders name: - to orders\n"},
-		{"deleted for good", []Event{&TopicDeleted{"orders", uuid.UUID{1}, 5}}, nil, UndoOptions{}, "impossible none topic/orders name: - to orders\n"},
+		{"deleted permanently", []Event{&TopicDeleted{"orders", uuid.UUID{1}, 5}}, nil, UndoOptions{}, "impossible none topic/orders name: - to orders\n"},
 		{"recreated", []Event{&TopicDeleted{"orders", uuid.UUID{1}, 5}}, nil, UndoOptions{RecreateEmpty: true}, "safe recreate-topic topic/orders name: - to orders\n"},
 		{"restored under another name", []Event{&TopicTrashed{"orders", uuid.UUID{1}, TrashName(uuid.UUID{1}), 5}, &TopicRestored{uuid.UUID{1}, "other", 6}}, nil, UndoOptions{},
 			"safe rename-topic topic/orders name: other to orders\n"},

@@ -73,7 +73,7 @@ func (u *User) Credential(mechanism string) (Credential, CredentialSecret, bool)
 	return u.Credentials[i], u.Secrets[i], true
 }
 
-// UserChanged creates a user, replaces all of its credentials, or removes it if it has no credentials any more.
+// UserChanged creates a user, replaces all of its credentials, or removes it if it has no credentials left.
 type UserChanged struct {
 	Name        string             `json:"name"`
 	Credentials []Credential       `json:"credentials"`
@@ -163,7 +163,7 @@ func (e *UserChanged) apply(b *Batch) error {
 		case c.Iterations < MinScramIterations || c.Iterations > MaxScramIterations:
 			return fmt.Errorf("%d iterations", c.Iterations)
 		case len(e.Secrets) > 0 && !bytes.Equal(e.Secrets[i].Digest(), c.Digest):
-			return errors.New("the digest is that of another secret")
+			return errors.New("the digest does not match the secret")
 		}
 	}
 	if _, ok := b.users.get([]byte(e.Name)); !ok && len(e.Credentials) == 0 {
@@ -201,7 +201,7 @@ func (im *Image) User(name string) *User {
 // SameUsers reports whether no user has changed between the images. It may return false although none has.
 func (im *Image) SameUsers(o *Image) bool { return im.users == o.users }
 
-// Users returns all users in the order of their names.
+// Users returns all users sorted by name.
 func (im *Image) Users() iter.Seq[*User] { return walk(im.users) }
 
 // shown returns the user's record without secrets, or nil if there is no user.

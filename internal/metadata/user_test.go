@@ -36,7 +36,7 @@ func TestUserChanges(t *testing.T) {
 	weak.Credentials[0].Iterations = 1
 	anonymous := anna("1")
 	anonymous.Name = "ANONYMOUS"
-	for name, ev := range map[string]Event{"no such user": &UserChanged{Name: "ben"}, "another secret": other, "1 iterations": weak, "reserved": anonymous} {
+	for name, ev := range map[string]Event{"no such user": &UserChanged{Name: "ben"}, "does not match the secret": other, "1 iterations": weak, "reserved": anonymous} {
 		if _, _, err := Apply(im, Entry{im.Offset() + 1, ev}); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)
 		}

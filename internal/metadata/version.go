@@ -21,7 +21,7 @@ type versioned interface {
 	since() int32
 }
 
-// VersionFinalized raises the cluster's metadata.version. Every member has to support it, because builds that do not stop here.
+// VersionFinalized raises the cluster's metadata.version. Every member has to support it, because older builds stop at this event.
 type VersionFinalized struct {
 	MetadataVersion int32 `json:"metadataVersion"`
 }

@@ -250,7 +250,7 @@ func (c *testCluster) changeVoters(l *Log, members []Member) {
 	}
 }
 
-// A change of voters that could not be committed would stop the metadata log for good: it is in force at once and cannot be undone.
+// A change of voters that could not be committed would stop the metadata log permanently: it is in force at once and cannot be undone.
 // Node 3 is dead, so neither may node 2 leave, nor may node 4 join while it does not run.
 func TestVotersKeepAMajority(t *testing.T) {
 	c := newTestCluster(t, 4, 3)

@@ -24,7 +24,7 @@ func (r *fieldReader) position() core.Position {
 	return p
 }
 
-// voters decodes a set of voters and the offset from which on it applies.
+// voters decodes a set of voters and the offset from which it applies.
 func (r *fieldReader) voters() (v core.VoterSet) {
 	v.Offset = r.Int64()
 	for range r.count(20, maxVoters) {

@@ -157,7 +157,7 @@ func metaOf(f *core.ImageFile) *core.ImageMeta {
 	return &f.Meta
 }
 
-// pruneImages removes the image files that are not needed any more, and returns the end offsets of the others, newest first. The caller
+// pruneImages removes the image files that are no longer needed, and returns the end offsets of the others, newest first. The caller
 // holds imageMu.
 func (s *storage) pruneImages() ([]int64, error) {
 	ends, err := listImages(s.fs, s.dir)

@@ -187,7 +187,7 @@ func (o *owner) fail(err error) {
 }
 
 // handOver passes newly committed entries to the applier, with the resulting image if this node proposed them. Readers of the log see them
-// before that: who knows that a change is applied can read its entry.
+// first, so the entry of an applied change can always be read.
 func (o *owner) handOver() {
 	to := o.core.Commit()
 	if to > o.l.commit.get() {
@@ -250,7 +250,7 @@ func (o *owner) serve() {
 	o.again()
 }
 
-// again makes the owner run another step, for entries that were appended outside of one.
+// again makes the owner run another step, for entries that were appended outside one.
 func (o *owner) again() {
 	select {
 	case o.l.durable <- struct{}{}:

@@ -145,7 +145,7 @@ func (o *owner) append(p *proposal) error {
 }
 
 // confirm delays the answers to proposals without events until an entry appended after them is committed. That proves that the image they
-// saw was current. Without it this node could answer from a stale image, because it may not know that another node leads, above all after
+// saw was current. Without it this node could answer from a stale image, because it may not know that another node leads, especially after
 // the process was suspended. One entry confirms all waiting proposals. A log with one voter needs none.
 func (o *owner) confirm() {
 	waiting := o.unconfirmed

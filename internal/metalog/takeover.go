@@ -70,7 +70,7 @@ func applyRest(im *metadata.Image, r *core.Recovered) (*metadata.Image, error) {
 // returns (G21). decide gets the image after all entries that Self has. TakeOver returns the new epoch when everything is durable and
 // committed.
 //
-// No process may use the directory, and a majority of the voters must be lost for good: entries that only they have are lost, and if they
+// No process may use the directory, and a majority of the voters must be lost permanently: entries that only they have are lost, and if they
 // came back, there would be two clusters. After a crash, TakeOver can be repeated.
 func TakeOver(o Options, decide Proposal) (epoch uint64, err error) {
 	o.defaults()
@@ -82,24 +82,24 @@ func TakeOver(o Options, decide Proposal) (epoch uint64, err error) {
 	defer func() { err = errors.Join(err, s.close()) }()
 	c := core.New(core.Config{Self: o.Self, Boot: o.Boot, Nonce: o.Nonce, TailBytes: o.TailBytes}, r)
 	if im, err = applyRest(im, &r); err != nil {
-		return 0, fmt.Errorf("take the metadata log over: %w", err)
+		return 0, fmt.Errorf("take over the metadata log: %w", err)
 	}
 	events, err := decide(im)
 	if err != nil {
 		return 0, err
 	}
 	if epoch, err = c.TakeOver(groups(im, events)); err != nil {
-		return 0, fmt.Errorf("take the metadata log over: %w", err)
+		return 0, fmt.Errorf("take over the metadata log: %w", err)
 	}
 	for out := c.Take(); len(out.Frames) > 0; out = c.Take() {
 		if im, err = applyFrames(im, out.Frames); err != nil { // before they are written
-			return 0, fmt.Errorf("take the metadata log over: %w", err)
+			return 0, fmt.Errorf("take over the metadata log: %w", err)
 		}
 		if err := s.write(out.Batch, out.Frames); err != nil {
 			return 0, err
 		}
 		if err := durable.wait(context.Background(), out.Batch); err != nil {
-			return 0, fmt.Errorf("take the metadata log over: write to %s: %w", o.Dir, err)
+			return 0, fmt.Errorf("take over the metadata log: write to %s: %w", o.Dir, err)
 		}
 		c.Persisted(out.Batch)
 		c.CommitAlone()

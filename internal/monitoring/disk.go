@@ -58,7 +58,7 @@ func (f *measuredFile) Sync() error {
 	return err
 }
 
-// SyncLatency returns the sync times of the node WAL. Those above the last bound of the metric count as twice that.
+// SyncLatency returns the sync times of the node WAL. Times above the metric's highest bucket count as twice its bound.
 func (d *Disk) SyncLatency() chronikapi.Latency {
 	l := chronikapi.Latency{Name: chronikapi.LatencySync}
 	metric, isMetric := d.syncs.WithLabelValues(datadir.WAL).(prometheus.Metric)

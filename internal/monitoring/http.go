@@ -100,7 +100,7 @@ func probe(check func() error) http.HandlerFunc {
 	}
 }
 
-// Stop closes the port and waits for stopWithin for requests in progress; a profile that is being taken ends with it.
+// Stop closes the port and waits up to stopWithin for requests in progress; a profile that is being taken ends with it.
 func (h *Server) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopWithin)
 	defer cancel()

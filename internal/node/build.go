@@ -219,7 +219,7 @@ func (n *Node) startMetadata(ctx context.Context) error {
 	return n.register(ctx)
 }
 
-// alignElection keeps the members of the election equal to those in the metadata.
+// alignElection keeps Raft's configuration in sync with the members in the metadata.
 func (n *Node) alignElection(ctx context.Context) error {
 	address := func(im *metadata.Image, node int32) string { return n.nodes.Address(im, node, metadata.ListenerRaft) }
 	return n.members.Follow(ctx, n.meta, address, func(m membership.Member) bool { return n.mesh.Peer(m.NodeID).Out })

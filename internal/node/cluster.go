@@ -120,7 +120,7 @@ func (n *Node) onPeer(e peer.Event) {
 	}
 }
 
-// leave ends this node's membership, because another node refuses its disk for good. The data stays; see founding.Leave.
+// leave ends this node's membership, because another node refuses its disk permanently. The data stays; see founding.Leave.
 func (n *Node) leave(r *peer.Refusal) {
 	n.leaving.Do(func() {
 		if err := founding.Leave(n.disk, n.c.DataDir, n.id); err != nil {

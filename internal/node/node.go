@@ -311,8 +311,8 @@ func (n *Node) ReadyAttrs() []any {
 	return attrs
 }
 
-// FirstStep returns the command that opens a new cluster to clients, or "" if that is not needed: with permissions and without a super user, only
-// the admin socket can be used.
+// FirstStep returns the command that creates the first super user of a new cluster, or "" if that is not needed: with permissions and
+// without a super user, only the admin socket can be used.
 func (n *Node) FirstStep() string {
 	if !n.kafka.Closed() {
 		return ""
@@ -320,7 +320,7 @@ func (n *Node) FirstStep() string {
 	return "chronikctl --socket " + filepath.Join(n.c.DataDir, datadir.AdminSocket) + " user create NAME --superuser"
 }
 
-// closeWithin is the part of the time for a stop that is kept for closing the logs.
+// closeWithin is the part of the shutdown time that is reserved for closing the logs.
 const closeWithin = 1200 * time.Millisecond
 
 // Stop ends the node gracefully, in the opposite order of its start. The context of each step ends closeWithin before ctx does: clients and

@@ -38,7 +38,7 @@ func (n *Node) registration() (controller.Registration, error) {
 		Endpoints: endpoints, Fenced: n.fencedAtFirst()}, nil
 }
 
-// endpoints returns the addresses under which others reach this node.
+// endpoints returns the addresses at which others reach this node.
 func (n *Node) endpoints() ([]metadata.Endpoint, error) {
 	type listener struct {
 		name, configured string

@@ -174,7 +174,8 @@ func (s *state) level(load func(h int) (int64, band), pick func(a, b int) int) b
 	}
 }
 
-// pickBytes returns the largest partition of which every byte counts, else the smallest larger one that gains at least half of its size.
+// pickBytes returns the largest partition whose whole size improves the balance, else the smallest larger one that gains at least half of
+// its size.
 func (s *state) pickBytes(a, b int) int {
 	x, y := s.share[a].bytes, s.share[b].bytes
 	from, to := s.hosts[a].Bytes, s.hosts[b].Bytes

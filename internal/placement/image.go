@@ -8,7 +8,7 @@ import (
 )
 
 // Partitions returns the partitions of an image as input for Plan. size returns the bytes of one replica, or a negative number if they are
-// unknown. The caller sets Factor where it differs from the present number of replicas, and adds replicas on replaced disks to Copying.
+// unknown. The caller sets Factor where it differs from the current number of replicas, and adds replicas on replaced disks to Copying.
 func Partitions(im *metadata.Image, size func(topic uuid.UUID, partition int32) int64) []Partition {
 	all := make([]Partition, 0, im.PartitionCount())
 	for t := range im.Topics() {

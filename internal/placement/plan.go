@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// DiskLimitPercent is the share of a disk that no plan passes, neither on the way nor afterwards.
+// DiskLimitPercent is the disk usage that a plan must not exceed, during or after its moves.
 const DiskLimitPercent = 85
 
 // Goal is the purpose of a plan.

@@ -15,8 +15,8 @@ type Refusal struct {
 	// topics, sorted.
 	TooFewNodes []Shortage
 	Topics      []string
-	// Remaining is the number of nodes that can hold replicas. Down nodes cannot because they are not live, and Unknown ones because the
-	// use of their disks is not known yet.
+	// Remaining is the number of nodes that can hold replicas. Down nodes cannot because they are not live, and Unknown ones because their disk
+	// usage is not known yet.
 	Remaining     int
 	Down, Unknown []int32
 	// Full are the disks that would exceed DiskLimitPercent, and MissingBytes is what would have to be freed on them.
@@ -171,7 +171,7 @@ func nodes(ids []int32) string {
 	return "nodes " + strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-// list returns at most that many names, and how many more there are.
+// list returns a limited number of names, followed by the number of omitted ones.
 func list(names []string, most int) string {
 	if len(names) <= most {
 		return strings.Join(names, ", ")

@@ -17,7 +17,7 @@ type NodeReport struct {
 	Capacity, Peak int64
 }
 
-// PeakPercent returns the highest use of the disk while the plan runs, rounded up, or 0 if its capacity is unknown.
+// PeakPercent returns the peak disk usage while the plan runs, rounded up, or 0 if its capacity is unknown.
 func (n NodeReport) PeakPercent() int { return percent(n.Peak, n.Capacity) }
 
 // Report describes the effect of a plan.
@@ -26,7 +26,7 @@ type Report struct {
 	// Replicas is the number of replicas to copy, and Copy their size in bytes.
 	Replicas int
 	Copy     int64
-	// LeastCopy is what every plan must copy that leaves each node with as many bytes as this one.
+	// LeastCopy is the minimum number of bytes that any plan must copy to reach the same bytes per node.
 	LeastCopy int64
 	// SharedRacks is the number of partitions whose replicas are in fewer racks than they could be.
 	SharedRacks int

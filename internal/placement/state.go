@@ -12,7 +12,7 @@ type host struct {
 	rack  int   // number of the rack
 	held  []int // indexes of the partitions with a replica here, ascending: the largest first
 	limit int64 // of the disk's use, in bytes
-	// The use of the disk is disk when the stage begins, at most disk+arriving while it runs, and disk+arriving-leaving when it ends.
+	// The disk usage is disk when the stage begins, at most disk+arriving while it runs, and disk+arriving-leaving when it ends.
 	disk, arriving, leaving int64
 	promised                int64 // bytes that a host without room gets in the next stage
 	refused                 int64 // bytes that it should get and cannot
@@ -28,7 +28,7 @@ func (h *host) fits(bytes int64) bool {
 	return h.disk+h.arriving+bytes <= h.limit && h.ahead()+bytes <= 0
 }
 
-// ahead returns by how many bytes the use passes the limit when the stage has ended and the promised replicas have arrived.
+// ahead returns by how many bytes the usage exceeds the limit when the stage has ended and the promised replicas have arrived.
 func (h *host) ahead() int64 { return h.disk + h.arriving - h.leaving + h.promised - h.limit }
 
 // excess returns by how many bytes the use would exceed the limit if nothing were refused.
@@ -52,7 +52,7 @@ func (p *part) has(host int) bool {
 	return slices.Contains(p.replicas, host)
 }
 
-// state is the cluster while it is planned. Hosts are in the order of their ids, partitions in descending order of their sizes.
+// state is the cluster while it is planned. Hosts are sorted by id, partitions in descending order of their sizes.
 type state struct {
 	goal  Goal
 	hosts []host

@@ -53,7 +53,7 @@ func (b *bucket) use(n float64, now time.Time) time.Duration {
 	return time.Duration(-b.tokens / b.rate * float64(time.Second))
 }
 
-// setRate changes the rate. A client that is waiting waits for longer or shorter from now on.
+// setRate changes the rate. The new rate also applies to tokens that the client already owes.
 func (b *bucket) setRate(rate float64, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -52,7 +52,7 @@ type key struct {
 // New returns a limiter.
 func New() *Limiter { return &Limiter{buckets: map[key]*bucket{}} }
 
-// Client are the buckets of a client. Those without a quota are nil, and so is a client without any.
+// Client holds the token buckets of a client. A bucket without a quota is nil. A client without quotas is nil.
 type Client [kinds]*bucket
 
 // Client returns the buckets of a user's client at the quotas of an image. They are valid for half a minute.

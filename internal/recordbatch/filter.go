@@ -7,7 +7,7 @@ import (
 )
 
 // Filter appends the whole batch b to dst with only the records for which keep returns true, and returns their number. These records stay
-// byte for byte as they are. The batch keeps its first and last offset, its producer and its codec; its max timestamp becomes that of the
+// unchanged byte for byte. The batch keeps its first and last offset, its producer and its codec; its max timestamp becomes that of the
 // remaining records. A batch that loses nothing is copied unchanged; one that loses everything is omitted. It does not verify the CRC.
 func Filter(dst, b []byte, keep func(Record) bool) (out []byte, kept int, err error) {
 	h, err := ParseHeader(b)

@@ -1,4 +1,4 @@
-// Package recovery lets a cluster continue that has lost a majority of its voters for good (G21): it makes a stopped node the only voter.
+// Package recovery lets a cluster continue that has lost a majority of its voters permanently (G21): it makes a stopped node the only voter.
 //
 // Why it exists: without a majority the metadata cannot change, so that no command to the cluster can help. Only an operator knows that the
 // other disks will not come back. The package works on the data directory of a node that does not run, with the functions of the packages

@@ -27,7 +27,7 @@ type Plan struct {
 	// cluster has changed afterwards is lost.
 	Offset, LastMs int64
 	Epoch          uint64
-	// FaultFrom is the offset from which on entries may be missing because of damage, -1 for none.
+	// FaultFrom is the offset from which entries may be missing because of damage, -1 for none.
 	FaultFrom int64
 	// Barred are the other voters. Their disks are refused from then on.
 	Barred []metadata.Voter

@@ -38,7 +38,7 @@ const (
 )
 
 // ErrDescriptors is returned when the limit on open files is too low for a node to work.
-var ErrDescriptors = errors.New("too few open files are allowed")
+var ErrDescriptors = errors.New("open file limit is too low")
 
 // Descriptors is the allocation of the process's file descriptors. Clients get what the disk and the other nodes do not need, so that no
 // number of connections prevents the node from opening a file.
@@ -78,7 +78,7 @@ func AllocateDescriptors(c *config.Config, disk vfs.FS, limit int, logger *slog.
 	walFiles := max(wal.MostFiles(c.WALBytes), countSlots(disk, filepath.Join(c.DataDir, datadir.WAL)))
 	d, err := shareDescriptors(limit, walFiles, countSlots(disk, filepath.Join(c.DataDir, datadir.Metadata, "log")), c.Nodes()-1)
 	if err == nil && d.Segments < mostSegments {
-		logger.Warn("low limit of open files: fewer connections and open segments", "limit", limit, "connections", d.Clients, "segments", d.Segments)
+		logger.Warn("low open file limit: allowing fewer connections and open segments", "limit", limit, "connections", d.Clients, "segments", d.Segments)
 	}
 	return d, err
 }

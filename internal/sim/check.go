@@ -65,7 +65,7 @@ func (w *World) checkChain(n *node, e *core.Entry) {
 		return // the first entry, or the first after an image
 	}
 	if i < 0 || i >= int64(len(n.mirror)) {
-		w.fail("I4: node %d puts offset %d behind a log that ends at %d", n.id, e.Offset, n.mirrorAt+int64(len(n.mirror)))
+		w.fail("I4: node %d appends offset %d to a log that ends at %d", n.id, e.Offset, n.mirrorAt+int64(len(n.mirror)))
 		return
 	}
 	if last := &n.mirror[i]; last.Hash != e.PrevHash || last.Epoch > e.Epoch {

@@ -24,7 +24,7 @@ func (w *World) crash(n *node) {
 	}
 }
 
-// die ends a machine for good, with everything that it has sent and nobody has received. At most two of six die.
+// die ends a machine permanently, with everything that it has sent and nobody has received. At most two of six die.
 func (w *World) die(n *node) {
 	dead := 0
 	for _, o := range w.nodes {

@@ -143,7 +143,7 @@ func (w *plane) checkAdvance(r *preplica, from, to int64) {
 			c.values[rc.val] = i
 			w.Some.Committed++
 		case i > n:
-			w.fail("node %d partition %d commits %d; only %d are known", r.m.id, r.p, i, n)
+			w.fail("node %d partition %d commits offset %d, but only %d committed records are known", r.m.id, r.p, i, n)
 			return
 		}
 	}
@@ -187,7 +187,7 @@ func (l *plog) has(offset int64, want rec) bool {
 	return ok && (r == want || r.gap() && r.epoch == want.epoch && offset < l.verbatim)
 }
 
-// equalAt reports whether two logs agree about the record at an offset: both have it, or one has a gap that it may have.
+// equalAt reports whether two logs agree about the record at an offset: both have it, or one has a gap that compaction explains.
 func equalAt(a, b *plog, offset int64) bool {
 	r := mustAt(b, offset)
 	if r.gap() && offset < b.verbatim {

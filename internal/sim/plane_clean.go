@@ -132,7 +132,7 @@ func (w *plane) checkTable(r *preplica) {
 		have.add(mustAt(l, i))
 	}
 	if want := c.written(l.start, l.hw); have != want {
-		w.fail("K2: node %d shows %v of partition %d between %d and %d (cleaned to %d, purged to %d); written was %v", r.m.id, have, r.p, l.start, l.hw,
+		w.fail("K2: node %d shows %v of partition %d between %d and %d (cleaned to %d, purged to %d); expected %v", r.m.id, have, r.p, l.start, l.hw,
 			l.clean, l.purge, want)
 		return
 	}

@@ -29,7 +29,7 @@ func (w *plane) one() {
 	w.sweep()
 }
 
-// streamEvent executes an event on a stream that has work for it, if there is one.
+// streamEvent executes an event on a stream for which it is applicable. It does nothing if there is no such stream.
 func (w *plane) streamEvent(k int) {
 	if len(w.open) == 0 {
 		return

@@ -86,7 +86,7 @@ func (w *plane) checkVersion(n int, old, v *replicacore.View) {
 	case v.LeaderEpoch < old.LeaderEpoch || v.LeaderEpoch == old.LeaderEpoch && v.Leader != old.Leader:
 		w.fail("partition %d goes from leader %d in epoch %d to %d in %d", n, old.Leader, old.LeaderEpoch, v.Leader, v.LeaderEpoch)
 	case v.PartitionEpoch < old.PartitionEpoch || v.PartitionEpoch == old.PartitionEpoch && !same:
-		w.fail("partition %d goes from partition epoch %d to %d, with another state", n, old.PartitionEpoch, v.PartitionEpoch)
+		w.fail("partition %d went from partition epoch %d to %d: the epoch must increase with every change", n, old.PartitionEpoch, v.PartitionEpoch)
 	}
 	if v.Leader != noLeader && v.LeaderEpoch > old.LeaderEpoch {
 		w.noteElection(n, c, old, v)

@@ -133,7 +133,7 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds of %d steps, 0 violations, %v (%.0f seeds/s); %+v", ran, o.Steps, took.Round(time.Millisecond), float64(ran)/took.Seconds(), some)
 }
 
-// TestDeaths changes the voters while machines die for good.
+// TestDeaths changes the voters while machines die permanently.
 func TestDeaths(t *testing.T) {
 	seed, failure, some, _ := hunt(Options{Steps: defaultSteps, Profile: "deaths"}, 300)
 	if failure != "" {

@@ -45,7 +45,7 @@ type node struct {
 	restored  bool
 	banned    bool  // set by findBanned
 	ticked    int   // ticks of this node's clock so far
-	dead      bool  // the machine is gone for good; see World.die
+	dead      bool  // the machine is gone permanently; see World.die
 	diedAt    []int // when it died, by the clock of each node
 }
 

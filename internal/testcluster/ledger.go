@@ -16,7 +16,7 @@ import (
 //
 // It is safe for concurrent use.
 type Ledger struct {
-	// MayRepeat reports whether a writer is not idempotent, so that copies of its records are counted but are no violation. The first
+	// MayRepeat reports whether a writer is not idempotent, so that copies of its records are counted but are not a violation. The first
 	// copies must still be in order. If it is nil, no writer may repeat. Set it before using the ledger.
 	MayRepeat func(writer string) bool
 

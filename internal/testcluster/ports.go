@@ -21,7 +21,7 @@ var pool struct {
 	reserved []net.Listener
 }
 
-// FreeAddress returns an address with a free port that no other server of any running test has.
+// FreeAddress returns an address with a free port that no other running test uses.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	pool.Lock()

@@ -31,7 +31,7 @@ type Options struct {
 	Args   []string // additional flags of the start command
 	Env    []string // additional environment variables
 	Binary string   // path of the server; built from this repository if empty
-	// KernelPorts lets the kernel choose the ports. By default they are outside of the range that the kernel uses for clients. A client
+	// KernelPorts lets the kernel choose the ports. By default they are outside the range that the kernel uses for clients. A client
 	// that dials a stopped server on a port in that range may get this very port, connect to itself, and prevent the server from starting.
 	KernelPorts bool
 	// NodeConfig returns what follows Config in the configuration of the node at an index, where KAFKA stands for the node's address for

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient"
 )
 
-// The metadata log has no groups and no latencies, so their past consists of samples that the collector keeps.
+// The metadata log has no groups and no latencies, so their history consists of samples that the collector keeps.
 const (
 	activitySpacing = 5 * time.Second
 	activityKept    = time.Hour
@@ -36,7 +36,7 @@ func (c *collector) activity() Activity {
 		Latencies: c.latencies.rates, LatenciesAt: c.latencies.at, knownAt: c.now}
 }
 
-// keepActivity adds the present activity to the past if it is due, and drops the oldest beyond the bounds.
+// keepActivity adds the current activity to the history if a sample is due, and drops the oldest samples beyond the limits.
 func (c *collector) keepActivity() {
 	if n := len(c.past); n > 0 && c.now.Sub(c.past[n-1].knownAt) < activitySpacing || c.groups.at.IsZero() && c.latencies.at.IsZero() {
 		return

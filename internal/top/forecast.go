@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient"
 )
 
-// forecast is where the lag of a group leads if its rates stay as they are.
+// forecast predicts the lag of a group, assuming constant rates.
 type forecast struct {
 	read, written float64 // records per second, -1 if they are not known yet
 	// left is the time until the group has caught up, 0 if it has, -1 if it does not.

@@ -32,7 +32,7 @@ type selector interface {
 	reverse()
 }
 
-// show replaces the rows and sorts them. It keeps rows, which must not be shared.
+// show replaces the rows and sorts them. It takes ownership of rows.
 func (l *list[T]) show(rows []T) {
 	by := l.orders[l.sort].cmp
 	slices.SortFunc(rows, func(a, b T) int {
@@ -65,7 +65,7 @@ func (l *list[T]) size() int { return len(l.rows) }
 
 func (l *list[T]) step(by int) { l.moveTo(l.at() + by) }
 
-// moveTo selects a row by its index. The first row is selected by its place, so that the top of the list stays selected.
+// moveTo selects a row by its index. A selection on the first row stays at the top when the order changes.
 func (l *list[T]) moveTo(i int) {
 	l.selected = ""
 	if i = min(i, len(l.rows)-1); i > 0 {

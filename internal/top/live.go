@@ -254,13 +254,13 @@ func gaugesOf(partitions []health.Partition, read, last metaclient.Extents) []To
 	return out
 }
 
-// place is where the metadata log was read to, and of which cluster.
+// place is the read position in the metadata log, with the id of its cluster.
 type place struct {
 	next    int64
 	cluster string
 }
 
-// log follows the metadata log and continues after every interruption where it was; if another cluster answers, from the start.
+// log follows the metadata log and resumes after every interruption. If another cluster answers, it restarts from the beginning.
 func (l *live) log(ctx context.Context) {
 	at, bound := place{}, min(partTimeout, l.app.Timeout)
 	for {

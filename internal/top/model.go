@@ -28,7 +28,7 @@ type screenInfo struct {
 	help   string
 }
 
-// screens are all screens in the order of their keys.
+// screens are all screens sorted by key.
 var screens = []screenInfo{
 	{screenOverview, "overview", "overview"},
 	{screenNodes, "nodes", "nodes, disks and operations"},

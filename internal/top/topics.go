@@ -89,7 +89,7 @@ func (m *model) partitions() []health.Partition {
 	return m.snap.Partitions
 }
 
-// ratesOf returns what was sampled of a topic. The past has no samples.
+// ratesOf returns what was sampled of a topic. Past states have no samples.
 func (m *model) ratesOf(topic string) *TopicRate {
 	i, ok := slices.BinarySearchFunc(m.snap.Topics, topic, func(t TopicRate, name string) int { return strings.Compare(t.Name, name) })
 	if !ok || m.asOfEvent() != nil {

@@ -19,7 +19,7 @@ func (m *model) open(s screen) {
 	m.screen, m.item, m.trail = s, "", nil
 }
 
-// visit shows a screen with another filter, and remembers the present place.
+// visit shows a screen with another filter, and remembers the current place.
 func (m *model) visit(s screen, item string, f filter) {
 	m.trail = append(m.trail, crumb{m.screen, m.item, m.filter, f.text})
 	m.screen, m.item, m.filter = s, item, f

@@ -85,7 +85,7 @@ func wrapWords(s string, width int) []string {
 	return append(lines, line)
 }
 
-// header returns the headline, and below it what limits the validity of the screen: time travel and errors.
+// header returns the headline, followed by notices about time travel and errors.
 func (m *model) header(t theme) []string {
 	s := m.snap
 	out := []string{m.headline(t)}

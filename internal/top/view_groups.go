@@ -125,7 +125,7 @@ func (t theme) groupState(g *metaclient.Group) cell {
 	return cell{t.glyphs.warn + " " + strings.TrimSuffix(g.State, "Rebalance"), t.warn}
 }
 
-// deleted returns the number of offsets that were deleted before the group has read them.
+// deleted returns the number of offsets that were deleted before the group read them.
 func (g *GroupRate) deleted() (n int64) {
 	for i := range g.Group.Partitions {
 		n += g.Group.Partitions[i].DeletedUnread

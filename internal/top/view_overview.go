@@ -67,7 +67,7 @@ func (m *model) throughput(t theme, width, rows int) []string {
 	return out
 }
 
-// offsetsNote returns what, or a warning if the offsets are incomplete or out of date.
+// offsetsNote returns a warning if the offsets are incomplete or out of date, and otherwise the text what.
 func (m *model) offsetsNote(t theme, what string) string {
 	s := m.snap
 	age := s.At.Sub(s.TopicsAt)

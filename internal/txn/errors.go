@@ -19,7 +19,7 @@ var (
 	// ErrConcurrent is returned while another change of the same transactional id is in progress. The client retries.
 	ErrConcurrent = errors.New("another change of the transactional id is in progress")
 	// ErrState is returned for a request that does not fit the state of the transaction.
-	ErrState = errors.New("request does not fit the state of the transaction")
+	ErrState = errors.New("request is invalid in the current transaction state")
 	// ErrNotAdded is returned for a partition that is not part of the transaction. The client has to abort.
 	ErrNotAdded = errors.New("partition is not part of the transaction")
 	// ErrNotFound is returned when the transactional id does not exist.

@@ -127,10 +127,10 @@ func (s *shard) sendMarkers(st *status, partitions []Partition) (left []Partitio
 	return left
 }
 
-// clockSkew is by how much the clocks of the controller and of this node may differ.
+// clockSkew is how much the clocks of the controller and of this node may differ.
 const clockSkew = time.Minute
 
-// topicsOf returns the topics in which a transaction may have records that knows a topic by name: the present one, those in the trash that had
+// topicsOf returns the topics that may hold records of a transaction, given a topic name: the current one, those in the trash that had
 // the name, and those that were restored since the transaction began, perhaps under another name. A marker in a topic that the transaction did
 // not touch is harmless, and a topic that comes back from the trash must not have an open transaction (T2). A deleted topic needs no marker.
 func topicsOf(im *metadata.Image, name string, startedMs int64) (topics []*metadata.Topic) {

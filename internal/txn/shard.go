@@ -32,7 +32,7 @@ type transaction struct {
 	status *status // as committed; nil while the first record is being written
 	size   int64   // of the last record
 	busy   bool    // a change is being written
-	// connection is the newest one on which the producer has sent something for the present transaction (T9).
+	// connection is the newest one on which the producer has sent something for the current transaction (T9).
 	connection uint64
 }
 
@@ -98,7 +98,7 @@ func (s *shard) loaded(key, value []byte) error {
 // error is then returned when the status is committed.
 type decision func(t *transaction, now *status) (*status, error)
 
-// change lets a decision change a transactional id, and returns its status when that is committed (T1). create allows a new id.
+// change applies a decision to a transactional id, and returns its status when that is committed (T1). create allows a new id.
 func (s *shard) change(id string, create bool, decide decision) (*status, error) {
 	s.mu.Lock()
 	t := s.txns[id]
@@ -187,7 +187,7 @@ func (s *shard) written(t *transaction, next *status, err error) error {
 		return nil
 	case errors.Is(err, ErrNotCoordinator):
 	case !errors.As(err, &not):
-		s.c.o.Logger.Error("loading transactions again: the outcome of a write is unknown", "partition", s.partition, "error", err)
+		s.c.o.Logger.Error("reloading transactions: the outcome of a write is unknown", "partition", s.partition, "error", err)
 	}
 	if !errors.As(err, &not) {
 		s.c.begin(s, s.partition, s.epoch, loadRetryMin)

@@ -45,7 +45,7 @@ func comparePartitions(a, b Partition) int {
 const (
 	noProducer int64 = -1
 	noEpoch    int16 = -1
-	// lastEpoch is the highest epoch that a client gets. One more is left to fence it with.
+	// lastEpoch is the highest epoch that a client gets. The next higher one is reserved for fencing.
 	lastEpoch = math.MaxInt16 - 1
 )
 
@@ -128,7 +128,7 @@ func (s *status) initialize(known producerRef, timeoutMs int32, spare, nowMs int
 	return next, nil
 }
 
-// check returns an error unless the producer has the transactional id.
+// check returns an error unless the producer owns the transactional id.
 func (s *status) check(p producerRef) error {
 	switch {
 	case s.succeededBy(p):
@@ -141,7 +141,7 @@ func (s *status) check(p producerRef) error {
 	return nil
 }
 
-// succeededBy reports whether the client continues as this producer, with a new id, and does so before the present transaction is complete.
+// succeededBy reports whether the client continues as this producer, with a new id, and does so before the current transaction is complete.
 func (s *status) succeededBy(p producerRef) bool {
 	return s != nil && s.next >= 0 && p == s.successor()
 }

@@ -25,7 +25,7 @@ ok "the line runs for $DURATION" bench
 speed=$(figure 'round(r["result"]["recordsPerSecond"])')
 echo "# $speed msg/s, $(figure '"p50 %.2f ms, p99 %.2f ms, max %.1f ms, machine %.2f of %d cores, client %.2f" % (r["latency"]["p50Ms"], r["latency"]["p99Ms"], r["latency"]["maxMs"], r["usage"]["machineCores"], r["usage"]["cores"], r["usage"]["clientCores"])')"
 ok 'every acknowledged record was read back, once, in order' whole
-ok 'healthy: nobody fell out of the ISR for good' healthy
+ok 'healthy: nobody fell out of the ISR permanently' healthy
 ok "strict: each replica's own log is equal" replicas_equal "$(figure 'r["result"]["records"] // 4')" perf
 if [ -n "${CHRONIK_STRICT_FIGURES:-}" ]; then
   ok "more than $MSGS msg/s" test "$speed" -gt "$MSGS"

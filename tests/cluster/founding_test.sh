@@ -78,7 +78,7 @@ ok 'two founders' env WAIT=0 ./start.sh node1 node3
 "$BIN/chronik-server" start --config "$WORK/node2.toml" --data-dir "$DATA/node2" >/dev/null 2>"$WORK/other.log" &
 other=$!
 background+=("$other")
-ok 'another list says so' within 10 grep -q 'lists other founders in \[\[peers\]\] than node 2; give all nodes the same' "$WORK/other.log"
+ok 'another list says so' within 10 grep -q 'lists different founders in \[\[peers\]\] than node 2; give all nodes the same' "$WORK/other.log"
 sleep 1
 ok 'nothing is founded' test ! -e "$DATA/node1/genesis.json" -a ! -e "$DATA/node2/genesis.json" -a ! -e "$DATA/node3/genesis.json"
 kill -9 "$other"; wait "$other" 2>/dev/null

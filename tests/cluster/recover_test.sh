@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A majority of the voters is lost for good: one node continues alone, the lost disks stay refused, and the cluster becomes three again.
+# A majority of the voters is lost permanently: one node continues alone, the lost disks stay refused, and the cluster becomes three again.
 set -uo pipefail
 cd "$(dirname "$0")"
 . ./tap.sh
@@ -34,7 +34,7 @@ ok 'the log records it' gives 'unsafe-recover' ctl operation list
 # the lost disk of node 2 turns up, and is refused
 mv "$WORK/lost/node2" "$DATA/node2"
 env WAIT=0 ./start.sh node2 >/dev/null
-ok 'an old voter is refused for good' within 15 grep -q 'removed from the cluster, closing to clients' "$DATA/node2.log"
+ok 'an old voter is refused permanently' within 15 grep -q 'removed from the cluster, closing to clients' "$DATA/node2.log"
 ok 'and takes no clients' within 5 gives 'closed the connection|refused' ctl status -b 127.0.0.1:9093 --timeout 2s
 
 env WAIT=0 ./start.sh node3 >/dev/null

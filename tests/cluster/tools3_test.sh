@@ -34,7 +34,7 @@ ok 'nor does chronik-top' reads_only "$BIN/chronik-top" --once -b "$via"
 ok 'metadata verify: SOUND, all three nodes' gives 'node 3: image at offset' exits 0 ctl metadata verify
 
 ok "kill -9 of $away" killed "$away"
-ok 'within 10 s it is fenced; all partitions are served, with a replica less' within 10 finding 'partitions have a replica that is not in sync, all are served' 'they catch up automatically once the node is back'
+ok 'within 10 s it is fenced; all partitions are served, with a replica less' within 10 finding 'partitions have a replica that is not in sync, but no outage' 'they catch up automatically once the node is back'
 ok 'what to do' finding "node ${away#node} is fenced" "start node ${away#node} again"
 ok 'partition status: all at min ISR, exit code 10' gives '^a +0 .* ▲ at min ISR' exits 10 ctl partition status
 ok 'none is offline: exit code 0' exits 0 ctl partition status --offline --under-min-isr

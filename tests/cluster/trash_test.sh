@@ -85,8 +85,8 @@ dead "$old"
 wait $restoring
 ok 'the controller dies during a replacement' ./start.sh "$old"
 ok 'one topic has the name, one is in the trash' test "$(ctl topic list swap -o name | wc -l) $(trashed swap)" = '1 1'
-ok 'the trash is emptied' gives 'deleted for good' ctl topic delete --trash --all --yes
-ok 'the history says so' gives 'topic swap deleted for good' ctl metadata history topic/swap
+ok 'the trash is emptied' gives 'deleted permanently' ctl topic delete --trash --all --yes
+ok 'the history says so' gives 'topic swap deleted permanently' ctl metadata history topic/swap
 ok 'and stays empty' gives 'the trash is empty' ctl topic list --trash
 
 ok 'the group has worked to the end' wait $worker

@@ -21,7 +21,7 @@ background+=($!)
 ok 'it is admitted when it runs' types y -- chronikctl cluster add-node 4 --kafka 127.0.0.1:9095 --wal 127.0.0.1:9294 --raft 127.0.0.1:5004
 cp "$WORK/out" "$WORK/tuesday"
 ok 'the command has waited for it' gives 'Node 4 does not answer at 127.0.0.1:9294' cat "$WORK/tuesday"
-ok 'and said how to start it' gives 'chronik-server start --config .* waiting, Ctrl-C changes nothing' cat "$WORK/tuesday"
+ok 'and said how to start it' gives 'chronik-server start --config .* waiting, safe to cancel with Ctrl-C' cat "$WORK/tuesday"
 ok 'it says what it has found' gives 'node 4 found: empty disk .*, version .*, clock .* ms off, reached by the controller and by 2 other nodes' cat "$WORK/tuesday"
 ok 'the plan' gives 'plan: node 4 joins as an observer.*replicas move to it' cat "$WORK/tuesday"
 ok 'the operation' gives 'chronikctl operation watch [0-9]+' cat "$WORK/tuesday"
@@ -39,7 +39,7 @@ ok 'and why' within 5 gives 'node 2 runs on an empty directory' ctl cluster stat
 ok 'and what to do' gives 'is the disk of node 2 mounted. If the old disk is lost: chronikctl cluster replace-disk 2' ctl cluster status
 ok 'one command' types y -- chronikctl cluster replace-disk 2
 cp "$WORK/out" "$WORK/wednesday"
-ok 'the old disk is refused for good' gives 'disk .* of node 2 will never be accepted again with its data. Disk .* takes its place' cat "$WORK/wednesday"
+ok 'the old disk is refused permanently' gives 'disk .* of node 2 will never be accepted again with its data. Disk .* takes its place' cat "$WORK/wednesday"
 ok 'nothing is lost' gives 'only copy on the lost disk: none' cat "$WORK/wednesday"
 ok 'the repair' gives 'done' ctl operation watch "$(running_operation)"
 ok 'healthy' within 20 healthy
@@ -50,7 +50,7 @@ node=$(follower)
 ok 'the cluster can spare a node' gives 'can stop' ctl cluster status --can-stop "${node#node}" --wait
 ok 'it is restarted' bash -c "./stop.sh $node && ./start.sh $node"
 ok 'the others wait until it has caught up' gives 'can stop' ctl cluster status --can-stop "$(status controller)" --wait
-ok 'a new cluster has nothing to finalize' gives 'is finalized already' ctl cluster upgrade --finalize
+ok 'a new cluster has nothing to finalize' gives 'is already finalized' ctl cluster upgrade --finalize
 ok 'healthy' healthy
 
 day 'Friday: a script sets retention.ms to 1 hour on 50 topics'
@@ -88,7 +88,7 @@ other=$(ctl topic list --trash orders -o name)
 ok 'the others are kept, to copy by hand' types y -- chronikctl topic restore "${other#topic/}" --as orders-0914
 ok 'all of them' test "$(ctl consume orders-0914 -o :end | wc -l)" = 812
 ctl topic delete orders-0914 --yes >/dev/null
-ok 'the trash is emptied after the name of the cluster is typed' gives 'deleted for good' types "$(status clusterId)" -- chronikctl topic delete --trash --all
+ok 'the trash is emptied after the name of the cluster is typed' gives 'deleted permanently' types "$(status clusterId)" -- chronikctl topic delete --trash --all
 
 day 'Sunday: node 3 leaves'
 ok 'a declined question changes nothing' gives 'nothing was changed' exits 6 types n -- chronikctl cluster remove-node 3

@@ -76,7 +76,7 @@ func generate(dir string) ([]byte, error) {
 	return format.Source(b.Bytes())
 }
 
-// handledKeys returns the API keys with which the names of files begin, in order.
+// handledKeys returns the API keys of the handlers, in order. It takes them from the prefixes of the file names.
 func handledKeys(dir string) ([]int16, error) {
 	files, err := os.ReadDir(dir)
 	var keys []int16

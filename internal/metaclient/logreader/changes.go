@@ -219,7 +219,7 @@ func Describe(e Entry) string {
 	return ""
 }
 
-// Former returns the topic that an event restores from the trash or deletes for good, with the name that it had for clients; else nil.
+// Former returns the topic that an event restores from the trash or deletes permanently, with the name that it had for clients; else nil.
 func (s *Step) Former() *metadata.Topic {
 	var t *metadata.Topic
 	switch ev := s.Entry.Event.(type) {

@@ -21,7 +21,7 @@ func RequireDataDirectory(dir string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return cli.Failf("directory %s does not exist", dir)
 	case errors.Is(err, fs.ErrPermission):
-		return cli.Failf("directory %s may not be read by this user", dir)
+		return cli.Failf("directory %s is not readable by this user", dir)
 	case err != nil:
 		return &cli.Error{Code: cli.ExitFailed, What: "read directory " + dir, Err: err}
 	case !info.IsDir():

@@ -16,13 +16,13 @@ import (
 // maxPollEntries is the maximum number of entries that Poll returns.
 const maxPollEntries = 5000
 
-// tailSilence is the time by which a tail's timeout exceeds the wait time of a fetch.
+// tailSilence is the margin by which a tail's timeout exceeds the wait time of a fetch.
 const tailSilence = 2 * time.Second
 
 // retryPause is the time that Next waits after a temporary error.
 const retryPause = 50 * time.Millisecond
 
-// ErrOtherCluster is returned when the addresses lead to another cluster than the one whose log was read so far.
+// ErrOtherCluster is returned when the addresses lead to a different cluster than the one whose log was read so far.
 var ErrOtherCluster = errors.New("another cluster answers at this address now")
 
 // Tail reads the metadata log from an offset on, and then follows it.

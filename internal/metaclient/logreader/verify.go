@@ -132,7 +132,7 @@ func ImageAt(ctx context.Context, c *metaclient.Client, at int64) (*Replay, erro
 	r := newReplay(strings.Join(c.Target.Bootstrap, ","), b.Image)
 	r.Start, r.Commit = start, end
 	if b.Redacted > 0 {
-		r.note("%d secrets are redacted, so the hash differs from that of the nodes", b.Redacted)
+		r.note("%d secrets are redacted, so the hash differs from the nodes' hash", b.Redacted)
 		r.fold.Complete = false
 	}
 	return r, read(ctx, c, r, at)

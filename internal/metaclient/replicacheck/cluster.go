@@ -94,7 +94,7 @@ const (
 )
 
 // Cluster compares the replicas of the given topics, or of all, below the high watermark. It asks each node for a checksum of its own
-// log. A replica in sync must have all committed records. Another one is compared up to the high watermark that it has received.
+// log. An in-sync replica must have all committed records. Another one is compared up to the high watermark that it has received.
 func Cluster(ctx context.Context, c *metaclient.Client, topics ...string) (*Report, error) {
 	if len(topics) == 0 {
 		names, err := c.TopicNames(ctx)

@@ -51,12 +51,12 @@ func Directories(dirs []string, topics ...string) (*Report, error) {
 			return nil, err
 		}
 		if cluster != "" && cluster != held.Identity.ClusterID {
-			return nil, cli.Failf("%s is of cluster %s, and %s of %s", dirs[0], cluster, dir, held.Identity.ClusterID)
+			return nil, cli.Failf("%s belongs to cluster %s, and %s to %s", dirs[0], cluster, dir, held.Identity.ClusterID)
 		}
 		cluster, n.node = held.Identity.ClusterID, held.Identity.NodeID
 		for _, other := range nodes {
 			if other.node == n.node {
-				return nil, cli.Failf("%s and %s are both of node %d", other.dir, dir, n.node)
+				return nil, cli.Failf("%s and %s both belong to node %d", other.dir, dir, n.node)
 			}
 		}
 		if held.Torn {

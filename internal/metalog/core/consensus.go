@@ -20,8 +20,8 @@ type Config struct {
 	TailBytes int64
 	// ResendTicks is the number of ticks after which an unanswered message is sent again [3].
 	ResendTicks int64
-	// GiveUpTicks is the number of ticks without progress after which a new leader fences again and may choose another log, and after
-	// which a member that has not answered is no reason to change the voters [20].
+	// GiveUpTicks is the number of ticks without progress after which a new leader fences again and may choose another log, and after which a
+	// member that has not answered no longer counts for a change of the voters [20].
 	GiveUpTicks int64
 }
 
@@ -70,7 +70,7 @@ type Output struct {
 	Installed *ImageMeta
 	// Changed is set if the ballot, the role or the leader changed since the last Take.
 	Changed bool
-	// Halt is the reason why the core stopped for good. It is set once.
+	// Halt is the reason why the core stopped permanently. It is set once.
 	Halt error
 }
 
@@ -184,7 +184,7 @@ func (c *Consensus) Take() *Output {
 	return &c.spare
 }
 
-// halt stops the core for good: it found an invariant broken, and any further step could do more damage.
+// halt stops the core permanently: it found an invariant broken, and any further step could do more damage.
 func (c *Consensus) halt(format string, args ...any) {
 	if c.halted != nil {
 		return
@@ -197,7 +197,7 @@ func (c *Consensus) halt(format string, args ...any) {
 	c.out.Changed = true
 }
 
-// Halt stops the core for good because its owner cannot do the work that the core requires.
+// Halt stops the core permanently because its owner cannot do the work that the core requires.
 func (c *Consensus) Halt(err error) { c.halt("%v", err) }
 
 // Halted returns the reason why the core stopped, or nil.

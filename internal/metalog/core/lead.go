@@ -42,8 +42,8 @@ type progress struct {
 	caughtUpTick int64
 }
 
-// Claim tries to lead in a term. It does nothing if this member has promised that term or a higher one to anybody, itself included (M4), or
-// if it may have lost entries (M16).
+// Claim tries to lead in a term. It does nothing if this member has promised that term or a higher one to any member, including itself
+// (M4), or if it may have lost entries (M16).
 func (c *Consensus) Claim(term uint64) {
 	if c.halted != nil || c.fault >= 0 || term <= c.promised.Term {
 		return

@@ -65,7 +65,7 @@ func (c *Consensus) promise(b Ballot) {
 		return
 	}
 	if b.Term < c.promised.Term {
-		c.halt("I1: promise would fall to %s", b)
+		c.halt("I1: promise would decrease to %s", b)
 		return
 	}
 	c.promised = b
@@ -110,7 +110,7 @@ func (c *Consensus) Persisted(batch int64) {
 	c.leadPersisted()
 }
 
-// secondCopy writes the promise a second time, in another commit than the first, which is durable now (M2).
+// secondCopy writes the promise a second time, in a different commit than the first, which is durable now (M2).
 func (c *Consensus) secondCopy() {
 	c.copyDue = false
 	if !c.promised.IsZero() {

@@ -281,7 +281,7 @@ func (r *Rebuilder) Finish(mark int64) (Recovered, error) {
 		imageEnd, out.Image = r.image.At.End, r.image.At
 	}
 	if r.start < imageEnd && r.log.End() >= imageEnd && r.atImage != r.image.At.Hash {
-		return Recovered{}, fmt.Errorf("image at %d is not of this log: %w", imageEnd, ErrChain)
+		return Recovered{}, fmt.Errorf("image at %d does not belong to this log: %w", imageEnd, ErrChain)
 	}
 	if r.log.End() < imageEnd {
 		// If there are no entries and no gap, all were recycled. Otherwise some are missing.

@@ -7,7 +7,7 @@ import "slices"
 const generation = 1 << 20
 
 // TakeOver makes this member the only voter, although no majority has agreed, and returns the new epoch (G21). It is for a member whose
-// process does not run, when a majority of the voters is lost for good. Call CommitAlone when the entries are durable.
+// process does not run, when a majority of the voters is lost permanently. Call CommitAlone when the entries are durable.
 //
 // The epoch begins with one group that contains the changes of the voters, one by one, because every member verifies them. groups follow.
 // The promise comes last: without the entries it would only keep this member from following the former voters.

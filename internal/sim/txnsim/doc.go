@@ -21,7 +21,7 @@
 //   - Each input of the group is in the output once, and the group has committed the position behind the last one.
 //   - The last stable offset never goes back, and reaches the log end after the faults.
 //   - Nothing is accepted from a producer after another instance has taken over.
-//   - No producer is fenced, and no request refused for good, without a reason.
+//   - No producer is fenced, and no request refused permanently, without a reason.
 //   - An unavailable partition delays only its own transactions, and all clients make progress after the faults.
 //
 // TestScorecard breaks one of the rules T1 to T19 (internal/txn/README.md) at a time, and requires that it is found. The mutations are in
