@@ -82,8 +82,7 @@ func (c *Controller) DeleteACLs(ctx context.Context, filters []func(metadata.ACL
 
 func checkACLVersion(im *metadata.Image) error {
 	if v := im.Cluster().MetadataVersion; v < metadata.ACLVersion {
-		return refuse(metadata.ErrVersion, "ACLs are not available at metadata.version %d. When all nodes run the new release, "+
-			"run: chronikctl cluster upgrade --finalize", v)
+		return refuse(metadata.ErrVersion, "ACLs are not available at metadata.version %d."+finalizeHint, v)
 	}
 	return nil
 }

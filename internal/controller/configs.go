@@ -137,8 +137,7 @@ func checkCompaction(im *metadata.Image, configs map[string]string) error {
 	}
 	for _, name := range [...]string{config.CleanupPolicy, "log." + config.CleanupPolicy} {
 		if slices.Contains(config.SplitList(configs[name]), "compact") {
-			return refuse(ErrInvalidConfig, "%s=%s is not available at metadata.version %d. When all nodes run the new release, "+
-				"run: chronikctl cluster upgrade --finalize", name, configs[name], v)
+			return refuse(ErrInvalidConfig, "%s=%s is not available at metadata.version %d."+finalizeHint, name, configs[name], v)
 		}
 	}
 	return nil
@@ -211,8 +210,7 @@ func checkResource(im *metadata.Image, r metadata.Resource) error {
 		}
 	case metadata.ResourceQuota:
 		if v := im.Cluster().MetadataVersion; v < metadata.QuotaVersion {
-			return refuse(metadata.ErrVersion, "Quotas are not available at metadata.version %d. When all nodes run the new release, "+
-				"run: chronikctl cluster upgrade --finalize", v)
+			return refuse(metadata.ErrVersion, "Quotas are not available at metadata.version %d."+finalizeHint, v)
 		}
 		if _, err := metadata.ParseQuotaEntity(r.Name); err != nil {
 			return refuse(ErrInvalidRequest, "Invalid quota: %s", err)

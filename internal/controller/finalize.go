@@ -9,6 +9,9 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
+// finalizeHint ends the refusal of a feature that needs a later metadata.version.
+const finalizeHint = " When all nodes run the new release, run: chronikctl cluster upgrade --finalize"
+
 // FinalizeVersion raises the metadata.version of the cluster, after which earlier builds can no longer run in it. It refuses unless every
 // node answers and supports the version. With validateOnly it only checks that. It succeeds if the version is already finalized.
 func (c *Controller) FinalizeVersion(ctx context.Context, version int32, validateOnly bool) error {

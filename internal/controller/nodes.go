@@ -42,8 +42,7 @@ type Applicant struct {
 func (c *Controller) InspectNode(ctx context.Context, id int32, endpoints []metadata.Endpoint) (Applicant, error) {
 	im := c.log.Image()
 	if v := im.Cluster().MetadataVersion; v < nodesVersion {
-		return Applicant{}, refuse(metadata.ErrVersion, "Nodes cannot join or leave at metadata.version %d. When all nodes run the new release, "+
-			"run: chronikctl cluster upgrade --finalize", v)
+		return Applicant{}, refuse(metadata.ErrVersion, "Nodes cannot join or leave at metadata.version %d."+finalizeHint, v)
 	}
 	if endpoints == nil {
 		n := im.Node(id)

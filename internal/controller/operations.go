@@ -218,8 +218,7 @@ func rebuilding(im *metadata.Image, d *disks, r *NewOperation) (a arrivals) {
 // checkOperation refuses operations that contradict the running ones, or the state of their node.
 func checkOperation(im *metadata.Image, r *NewOperation) error {
 	if v := im.Cluster().MetadataVersion; v < reassignVersion {
-		return refuse(metadata.ErrVersion, "Operations are not available at metadata.version %d. When all nodes run the new release, "+
-			"run: chronikctl cluster upgrade --finalize", v)
+		return refuse(metadata.ErrVersion, "Operations are not available at metadata.version %d."+finalizeHint, v)
 	}
 	for _, o := range im.Operations() {
 		if isRunning(o) && o.Kind == r.Kind && (o.Node == r.Node || r.Kind == metadata.OperationDrain) {

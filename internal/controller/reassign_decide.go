@@ -32,8 +32,7 @@ func DecideReassignment(im *metadata.Image, topic string, n int32, target []int3
 		return nil, err
 	}
 	if v := im.Cluster().MetadataVersion; v < reassignVersion {
-		return nil, refuse(metadata.ErrVersion, "Replicas cannot be reassigned at metadata.version %d. When all nodes run the new release, "+
-			"run: chronikctl cluster upgrade --finalize", v)
+		return nil, refuse(metadata.ErrVersion, "Replicas cannot be reassigned at metadata.version %d."+finalizeHint, v)
 	}
 	if slices.Equal(target, p.TargetReplicas()) {
 		return nil, nil
