@@ -1,6 +1,9 @@
 package kafkaserver
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Bounds that are not configurable.
 const (
@@ -41,26 +44,19 @@ var defaultLimits = Limits{
 // withDefaults replaces zero fields by their defaults.
 func (l Limits) withDefaults() Limits {
 	d := defaultLimits
-	setDefault(&l.RequestMaxBytes, d.RequestMaxBytes)
-	setDefault(&l.MaxConnections, d.MaxConnections)
+	l.RequestMaxBytes = cmp.Or(l.RequestMaxBytes, d.RequestMaxBytes)
+	l.MaxConnections = cmp.Or(l.MaxConnections, d.MaxConnections)
 	if l.Descriptors > 0 {
 		l.MaxConnections = min(l.MaxConnections, l.Descriptors)
 	}
-	setDefault(&l.MaxPerIP, d.MaxPerIP)
-	setDefault(&l.IdleTimeout, d.IdleTimeout)
-	setDefault(&l.FrameBytes, d.FrameBytes)
-	setDefault(&l.LargeFrameBytes, max(d.LargeFrameBytes, int64(l.RequestMaxBytes)+4))
-	setDefault(&l.ChunkBytes, d.ChunkBytes)
-	setDefault(&l.FetchBytes, d.FetchBytes)
-	setDefault(&l.MaxInFlight, d.MaxInFlight)
-	setDefault(&l.LoginFailureDelay, d.LoginFailureDelay)
-	setDefault(&l.MaxResponseBytes, d.MaxResponseBytes)
+	l.MaxPerIP = cmp.Or(l.MaxPerIP, d.MaxPerIP)
+	l.IdleTimeout = cmp.Or(l.IdleTimeout, d.IdleTimeout)
+	l.FrameBytes = cmp.Or(l.FrameBytes, d.FrameBytes)
+	l.LargeFrameBytes = cmp.Or(l.LargeFrameBytes, max(d.LargeFrameBytes, int64(l.RequestMaxBytes)+4))
+	l.ChunkBytes = cmp.Or(l.ChunkBytes, d.ChunkBytes)
+	l.FetchBytes = cmp.Or(l.FetchBytes, d.FetchBytes)
+	l.MaxInFlight = cmp.Or(l.MaxInFlight, d.MaxInFlight)
+	l.LoginFailureDelay = cmp.Or(l.LoginFailureDelay, d.LoginFailureDelay)
+	l.MaxResponseBytes = cmp.Or(l.MaxResponseBytes, d.MaxResponseBytes)
 	return l
-}
-
-func setDefault[T comparable](p *T, d T) {
-	var zero T
-	if *p == zero {
-		*p = d
-	}
 }

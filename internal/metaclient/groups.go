@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -104,7 +105,7 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 		}
 	}
 	if len(topics) > 0 {
-		if err := c.measureLag(ctx, now, groups, sortedKeys(topics)); err != nil {
+		if err := c.measureLag(ctx, now, groups, slices.Sorted(maps.Keys(topics))); err != nil {
 			return nil, err
 		}
 	}
@@ -112,15 +113,6 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 		groups[i].sum()
 	}
 	return groups, partial
-}
-
-func sortedKeys(set map[string]bool) []string {
-	keys := make([]string, 0, len(set))
-	for k := range set {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 // describeGroups reads states and members. Groups of the protocol of KIP-848 have a request of their own.
@@ -252,7 +244,7 @@ func (g *Group) Topics() []string {
 			set[t] = true
 		}
 	}
-	return sortedKeys(set)
+	return slices.Sorted(maps.Keys(set))
 }
 
 // sum sets the totals of the group.
