@@ -58,11 +58,15 @@ func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	resp.FinalizedFeaturesEpoch = im.Offset()
 	v := im.Cluster().MetadataVersion
 	addFeature(resp, metadata.VersionFeature, metadata.LatestVersion, v)
-	if v < txn.MetadataVersion {
-		addFeature(resp, transactionFeature, txn.Version, 0)
-	} else {
-		addFeature(resp, transactionFeature, txn.Version, txn.Version)
+	addFeature(resp, transactionFeature, txn.Version, transactionVersion(v))
+}
+
+// transactionVersion returns the transaction.version that follows from a metadata.version.
+func transactionVersion(metadataVersion int32) int32 {
+	if metadataVersion < txn.MetadataVersion {
+		return 0
 	}
+	return txn.Version
 }
 
 // addFeature adds a feature of which all versions up to the latest are supported. It is not finalized if the finalized version is 0.

@@ -2,7 +2,7 @@ package kafkaserver
 
 import (
 	"context"
-	"errors"
+	"fmt"
 
 	"github.com/chronik-io/chronik/internal/controller"
 	"github.com/chronik-io/chronik/internal/metadata"
@@ -13,40 +13,50 @@ func init() {
 	registerAdmin(&api{key: kmsg.UpdateFeatures, min: 0, max: 2}, (*Server).updateFeatures, (*Server).updateFeaturesResponse)
 }
 
-// updateFeatures finalizes versions, and returns an error for each feature in the order of the request. The only one
-// that can be set is metadata.version, and it can only rise.
-func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) ([]error, error) {
-	errs := make([]error, len(req.FeatureUpdates))
-	for i, f := range req.FeatureUpdates {
-		if f.Feature == transactionFeature {
-			errs[i] = &controller.Refusal{Reason: controller.ErrInvalidVersion, Message: "transaction.version follows the metadata.version and cannot be set by itself."}
-			continue
+// updateFeatures finalizes the metadata.version, which can only rise. Other features can only be named with the level that they have
+// afterwards. As in Kafka, a request with one update that is refused changes nothing: finalizing cannot be undone.
+func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (struct{}, error) {
+	version, finalize := s.image().Cluster().MetadataVersion, false
+	for _, f := range req.FeatureUpdates {
+		if f.Feature == metadata.VersionFeature {
+			version, finalize = int32(f.MaxVersionLevel), true
 		}
-		if f.Feature != metadata.VersionFeature {
-			errs[i] = &controller.Refusal{Reason: controller.ErrInvalidVersion, Message: "This cluster has no feature " + f.Feature + "."}
-			continue
-		}
-		err := s.deps.Controller.FinalizeVersion(ctx, int32(f.MaxVersionLevel), req.ValidateOnly)
-		if refusal := (*controller.Refusal)(nil); err != nil && !errors.As(err, &refusal) {
-			return nil, err
-		}
-		errs[i] = err
 	}
-	return errs, nil
+	if version > metadata.LatestVersion { // Kafka's levels, which kafka-features.sh --release-version sends, begin at 7
+		return struct{}{}, refuseFeature("This release has no metadata.version %d: its levels are not those of Kafka's releases.", version)
+	}
+	for _, f := range req.FeatureUpdates {
+		switch level := int32(f.MaxVersionLevel); {
+		case f.Feature == metadata.VersionFeature:
+		case f.Feature == transactionFeature:
+			if level != transactionVersion(version) {
+				return struct{}{}, refuseFeature("transaction.version follows the metadata.version and cannot be set by itself.")
+			}
+		case level != 0:
+			return struct{}{}, refuseFeature("This cluster has no feature %s.", f.Feature)
+		}
+	}
+	if !finalize {
+		return struct{}{}, nil
+	}
+	return struct{}{}, s.deps.Controller.FinalizeVersion(ctx, version, req.ValidateOnly)
 }
 
-func (s *Server) updateFeaturesResponse(req *kmsg.UpdateFeaturesRequest, errs []error, err error) kmsg.Response {
+// refuseFeature returns a refusal that ends with the command that finalizes an upgrade.
+func refuseFeature(format string, args ...any) error {
+	next := fmt.Sprintf(" To finalize an upgrade: kafka-features.sh upgrade --feature metadata.version=%d", metadata.LatestVersion)
+	return &controller.Refusal{Reason: controller.ErrInvalidVersion, Message: fmt.Sprintf(format, args...) + next}
+}
+
+func (s *Server) updateFeaturesResponse(req *kmsg.UpdateFeaturesRequest, _ struct{}, err error) kmsg.Response {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), refusalText(err)
-	for i, e := range errs {
-		if req.Version >= 2 { // has no results for single features
-			if e != nil && resp.ErrorCode == 0 {
-				resp.ErrorCode, resp.ErrorMessage = errorCode(e), refusalText(e)
-			}
-			continue
-		}
+	if err != nil {
+		return resp
+	}
+	for _, f := range req.FeatureUpdates { // not encoded from version 2 on
 		r := kmsg.NewUpdateFeaturesResponseResult()
-		r.Feature, r.ErrorCode, r.ErrorMessage = req.FeatureUpdates[i].Feature, errorCode(e), refusalText(e)
+		r.Feature = f.Feature
 		resp.Results = append(resp.Results, r)
 	}
 	return resp
