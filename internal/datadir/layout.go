@@ -22,4 +22,6 @@ const (
 	GenesisFile = "genesis.json"
 	// FoundingFile is the state of a node that is in no cluster yet. It is removed when the node has an identity.
 	FoundingFile = "founding.json"
+	// AddController is a directory with the files that kafka-metadata-quorum.sh add-controller reads, while the node waits for its admission.
+	AddController = "add-controller"
 )

@@ -19,5 +19,6 @@
 // Concurrency: Run is called once. The RPC handlers may run at any time; Node.mu protects what they share with Run.
 //
 // Files: genesis.go (what a cluster was founded as), node.go (Node: the steps of founding), answer.go (the RPC methods that founders call on
-// each other), files.go (genesis.json and founding.json), identity.go (the identity that follows from a genesis), leave.go (a disk that its cluster refuses).
+// each other), files.go (genesis.json and founding.json), identity.go (the identity that follows from a genesis), leave.go (a disk that its cluster refuses),
+// tool.go (the files with which Kafka's tool admits a node).
 package founding

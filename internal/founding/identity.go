@@ -53,6 +53,9 @@ func ReadIdentity(fsys vfs.FS, dir string) (datadir.Identity, *Genesis, error) {
 func (n *Node) identify() error {
 	g, m := n.state().Genesis, n.Member()
 	id := datadir.Identity{ClusterID: g.ClusterID, NodeID: m.NodeID, DiskID: m.DiskID, Genesis: g.Hash()}
+	if err := n.dropToolFiles(); err != nil {
+		return err
+	}
 	if err := datadir.Assign(n.o.FS, n.o.Dir, id); err != nil {
 		return err
 	}

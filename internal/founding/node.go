@@ -154,7 +154,11 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 	for _, st := range states {
 		switch {
 		case st.Genesis != nil:
-			return n.admission(&st), nil
+			why = n.admission(&st)
+			if why != n.said && st.Known.IsZero() { // once, before the reason is logged
+				err = n.writeToolFiles(st.Genesis.ClusterID)
+			}
+			return why, err
 		case st.List != n.list && n.founds:
 			return fmt.Sprintf("a change to the configuration: node %d lists different founders in [[peers]] than node %d; give all nodes the same [[peers]] and restart them", st.Member.NodeID, n.o.NodeID), nil
 		}
