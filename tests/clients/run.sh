@@ -15,6 +15,9 @@ kafka=4.4.0     # the Java client and the console tools
 old_kafka=2.8.2
 v1_kafka=3.6.2  # uses the first transaction protocol
 kafkajs=2.2.4
+old_kafkajs=1.16.0
+old_aiokafka=0.10.0
+old_confluent=2.3.0 # for Python
 apps_kafka=4.3.1 # Connect, MirrorMaker with the cluster that it copies, and Streams
 flink=2.2.1
 flink_connector=5.0.0-2.2
@@ -86,6 +89,8 @@ environment() {
   echo "$want" >"$dir/installed"
 }
 
+old_environment() { environment old "confluent-kafka==$old_confluent" "aiokafka==$old_aiokafka"; }
+
 suite_python() {
   local old core=(codecs group_resumes_at_its_commit offsets_and_times admin)
   environment newest
@@ -97,6 +102,9 @@ suite_python() {
       environment "$old" "kafka-python==$old"
       "$work/python-$old/bin/python" python/test_kafka_python.py "${core[@]/#/KafkaPython.test_}"
     done
+    echo "# confluent-kafka $old_confluent"
+    old_environment
+    "$work/python-old/bin/python" python/test_confluent.py
   fi
   [ -z "${CHRONIK_NODES:-}" ] || "$work/python-newest/bin/python" python/test_killed.py
 }
@@ -126,10 +134,12 @@ jars() {
   dependencies "$libs" org.apache.kafka:{kafka_2.13,kafka-tools,kafka-clients}:"$kafka" org.apache.logging.log4j:{log4j-core,log4j-slf4j-impl,log4j-1.2-api}:2.24.3
 }
 
+# node_modules [VERSION]: installs kafkajs in the directory $js.
 node_modules() {
-  js=$work/node-$kafkajs
+  local version=${1:-$kafkajs}
+  js=$work/node-$version
   command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq npm; } >/dev/null
-  [ -d "$js/node_modules/kafkajs" ] || npm install --silent --no-audit --no-fund --prefix "$js" "kafkajs@$kafkajs" >/dev/null
+  [ -d "$js/node_modules/kafkajs" ] || npm install --silent --no-audit --no-fund --prefix "$js" "kafkajs@$version" >/dev/null
 }
 
 suite_java() {
@@ -150,6 +160,8 @@ suite_transactions() {
   jars
   dependencies "$old" org.apache.kafka:kafka-clients:"$v1_kafka" org.slf4j:slf4j-nop:1.7.36
   environment newest
+  old_environment
+  node_modules "$old_kafkajs"
   node_modules
   for name in "$kafka" "$v1_kafka"; do
     mkdir -p "$work/copier-$name"
@@ -161,7 +173,11 @@ java-$v1_kafka $java -cp $work/copier-$v1_kafka:$old/* Copier
 aiokafka $work/python-newest/bin/python python/copier.py
 kafkajs env NODE_PATH=$js/node_modules KAFKAJS_NO_PARTITIONER_WARNING=1 node node/copier.js
 END
-  [ -n "$kills" ] || CHRONIK_COPIERS=$work/copiers go test -count=1 -parallel 8 -timeout 5m -run TestTransactionsCopyExactlyOnce .
+  cat "$work/copiers" - >"$work/copiers-all" <<END
+aiokafka-$old_aiokafka $work/python-old/bin/python python/copier.py
+kafkajs-$old_kafkajs env NODE_PATH=$work/node-$old_kafkajs/node_modules node node/copier.js
+END
+  [ -n "$kills" ] || CHRONIK_COPIERS=$work/copiers-all go test -count=1 -parallel 8 -timeout 5m -run TestTransactionsCopyExactlyOnce .
   [ -z "${CHRONIK_NODES:-}" ] || CHRONIK_COPIERS=$work/copiers go test -count=1 -parallel 8 -timeout 5m -v -run TestNodesKilledInTransactions .
 }
 
