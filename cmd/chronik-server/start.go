@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/logging"
 	"github.com/chronik-io/chronik/internal/node"
+	"github.com/chronik-io/chronik/internal/resources"
 )
 
 // started is recorded during package initialization, to measure the time from start to ready.
@@ -58,6 +59,9 @@ func serve(c *config.Config) error {
 	log := logging.NewWriter(os.Stderr, c.LogFormat)
 	defer log.Flush(flushWithin)
 	logger := logging.New(log, c.LogFormat, c.LogLevel)
+	if err := resources.CoalesceTimers(); err != nil {
+		logger.Debug("cannot set the timer slack", "error", err)
+	}
 	exit := func(code int) {
 		log.Flush(flushWithin)
 		os.Exit(code)
