@@ -118,7 +118,7 @@ func (s *Set) removeReceiver(v *receiver) {
 func (s *Set) storeTold() {
 	s.peersMu.Lock()
 	for v := range s.receivers {
-		poke(v.wake)
+		v.wakeIfDue()
 	}
 	s.peersMu.Unlock()
 	s.copies.waits.durable(s.o.Store.DurableSeq())

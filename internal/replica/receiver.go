@@ -173,8 +173,19 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 		v.set.copies.appended(v.set.o.Store)
 	}
 	v.set.wakes.flush()
-	poke(v.wake)
+	v.wakeIfDue()
 	return nil
+}
+
+// wakeIfDue wakes the goroutine that answers if there is a refusal to send, or a durable frame to acknowledge. It is called
+// after each frame and after each commit of the WAL, so whichever comes last finds the frame durable.
+func (v *receiver) wakeIfDue() {
+	v.mu.Lock()
+	due := len(v.refusals) > 0 || v.queue.Due(v.set.o.Store.DurableSeq())
+	v.mu.Unlock()
+	if due {
+		poke(v.wake)
+	}
 }
 
 // receive passes a part to its replica.

@@ -108,8 +108,11 @@ func (s *sender) enqueue(l *link) {
 func (s *sender) enqueueMark(l *link) {
 	s.mu.Lock()
 	s.marks = append(s.marks, l)
+	first := len(s.marks) == 1
 	s.mu.Unlock()
-	poke(s.wake)
+	if first { // otherwise the timer for the marks is already running, or about to start
+		poke(s.wake)
+	}
 }
 
 func poke(c chan struct{}) {

@@ -92,6 +92,9 @@ func (q *AckQueue) Received(wal uint64) {
 // Last returns the sequence of the last frame begun.
 func (q *AckQueue) Last() uint64 { return q.last }
 
+// Due reports whether a frame is durable with the WAL's commit wal.
+func (q *AckQueue) Due(wal uint64) bool { return len(q.frames) > 0 && q.frames[0].wal <= wal }
+
 // Durable removes the frames that are durable with the WAL's commit wal, and returns the newest; false if
 // there is none.
 func (q *AckQueue) Durable(wal uint64) (upTo uint64, ok bool) {
