@@ -12,7 +12,7 @@ import (
 // The largest batch size in tools and documentation is the one that a WAL with default file sizes accepts.
 func TestLargestBatch(t *testing.T) {
 	f := newFixture(t, vfs.NewMem(), func(o *StoreOptions) {
-		o.WAL = wal.Options{SlotBytes: defaultSlotBytes, MaxBytes: 4 * defaultSlotBytes, SealAfter: -1, OnFatal: func(err error) { t.Error(err) }}
+		o.WAL = wal.Options{SlotBytes: wal.DefaultSlotBytes, MaxBytes: 4 * wal.DefaultSlotBytes, SealAfter: -1, OnFatal: func(err error) { t.Error(err) }}
 	})
 	if got := f.s.wal.MaxRecord() - prefixSize; got != config.LargestBatch {
 		t.Errorf("a batch may have %d bytes, config.LargestBatch is %d", got, config.LargestBatch)

@@ -199,16 +199,11 @@ func (l *Log) fetchCarried(dst []byte, entries []entry) ([]byte, error) {
 // trim truncates dst to complete batches of at most maxBytes from begin on, except for the first one if minOne.
 func (l *Log) trim(dst []byte, begin, maxBytes int, minOne bool) []byte {
 	at := begin
-	for at < len(dst) {
-		h, err := recordbatch.ParseHeader(dst[at:])
-		if err != nil {
+	for b, err := range recordbatch.Batches(dst[begin:]) {
+		if err != nil || at+b.Size()-begin > maxBytes && !(minOne && at == begin) {
 			break
 		}
-		if next := at + h.Size(); next-begin <= maxBytes || minOne && at == begin {
-			at = next
-			continue
-		}
-		break
+		at += b.Size()
 	}
 	return dst[:at]
 }

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"errors"
@@ -23,7 +24,6 @@ const (
 	defaultRetentionInterval = 5 * time.Minute
 	defaultMaxOpenSegments   = 512
 	defaultMaxProducers      = 16384
-	defaultSlotBytes         = 64 << 20
 	defaultWALBytes          = 1 << 30
 	defaultMaxUncommitted    = 64 << 20
 	// admitPercent is the share of the WAL for client appends. The rest is for replication and States.
@@ -104,12 +104,12 @@ func newStore(o StoreOptions) *Store {
 	if o.DefaultConfig == (LogConfig{}) {
 		o.DefaultConfig = DefaultLogConfig()
 	}
-	setDefault(&o.MaxIndexBytes, defaultMaxIndexBytes)
-	setDefault(&o.CarryBytes, defaultCarryBytes)
-	setDefault(&o.RetentionInterval, defaultRetentionInterval)
-	setDefault(&o.MaxOpenSegments, defaultMaxOpenSegments)
-	setDefault(&o.MaxProducers, defaultMaxProducers)
-	setDefault(&o.CleanerDedupeBytes, defaultDedupeBytes)
+	o.MaxIndexBytes = cmp.Or(o.MaxIndexBytes, defaultMaxIndexBytes)
+	o.CarryBytes = cmp.Or(o.CarryBytes, defaultCarryBytes)
+	o.RetentionInterval = cmp.Or(o.RetentionInterval, defaultRetentionInterval)
+	o.MaxOpenSegments = cmp.Or(o.MaxOpenSegments, defaultMaxOpenSegments)
+	o.MaxProducers = cmp.Or(o.MaxProducers, defaultMaxProducers)
+	o.CleanerDedupeBytes = cmp.Or(o.CleanerDedupeBytes, defaultDedupeBytes)
 	if o.WAL.FS == nil {
 		o.WAL.FS = o.FS
 	}
@@ -119,11 +119,11 @@ func newStore(o StoreOptions) *Store {
 	if o.WAL.Logger == nil {
 		o.WAL.Logger = o.Logger
 	}
-	setDefault(&o.WAL.SlotBytes, defaultSlotBytes)
-	setDefault(&o.WAL.MaxBytes, defaultWALBytes)
-	setDefault(&o.MaxNodeUncommittedBytes, o.WAL.MaxBytes/4)
-	setDefault(&o.MaxUncommittedBytes, min(defaultMaxUncommitted, o.MaxNodeUncommittedBytes))
-	setDefault(&o.MinFreeBytes, uint64(2*o.WAL.SlotBytes)+64<<20)
+	o.WAL.SlotBytes = cmp.Or(o.WAL.SlotBytes, wal.DefaultSlotBytes)
+	o.WAL.MaxBytes = cmp.Or(o.WAL.MaxBytes, defaultWALBytes)
+	o.MaxNodeUncommittedBytes = cmp.Or(o.MaxNodeUncommittedBytes, o.WAL.MaxBytes/4)
+	o.MaxUncommittedBytes = cmp.Or(o.MaxUncommittedBytes, min(defaultMaxUncommitted, o.MaxNodeUncommittedBytes))
+	o.MinFreeBytes = cmp.Or(o.MinFreeBytes, uint64(2*o.WAL.SlotBytes)+64<<20)
 	s := &Store{opts: o, fs: o.FS, topicsDir: filepath.Join(o.Dir, "topics"), logger: o.Logger, logs: map[ID]*Log{},
 		configs: map[LogConfig]*LogConfig{}, wake: make(chan struct{}, 1), cleanup: make(chan struct{}, 1),
 		compact: make(chan struct{}, 1), fatal: o.WAL.OnFatal}
@@ -136,13 +136,6 @@ func newStore(o StoreOptions) *Store {
 	s.files = newFileCache(s.fs, o.MaxOpenSegments)
 	s.clock.start(o.Now())
 	return s
-}
-
-func setDefault[T comparable](v *T, def T) {
-	var zero T
-	if *v == zero {
-		*v = def
-	}
 }
 
 // Create creates an empty log. On disk this is only a record in the WAL. residency is the partition epoch in which this

@@ -106,12 +106,11 @@ func (r *Replica) take(ctx context.Context, p *core.Push, batches []byte, nowMs 
 		case !errors.Is(err, partition.ErrWALFull) && !errors.Is(err, partition.ErrNoSpace) || r.set.closed() || ctx.Err() != nil || time.Since(began) > answerSilence:
 			return 0, nil, fmt.Errorf("append what leader %d pushed: %w", p.Leader, err)
 		}
-		for len(batches) > 0 { // some may have been appended
-			h, err := recordbatch.ParseHeader(batches)
-			if err != nil || h.BaseOffset >= r.log.End() {
+		for b, err := range recordbatch.Batches(batches) { // some may have been appended
+			if err != nil || b.BaseOffset >= r.log.End() {
 				break
 			}
-			batches = batches[h.Size():]
+			batches = batches[b.Size():]
 		}
 		if len(batches) == 0 {
 			return r.log.End(), nil, nil

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -66,8 +67,10 @@ type WAL struct {
 	background  sync.WaitGroup // filler, completion
 }
 
+// DefaultSlotBytes is the default of Options.SlotBytes, and the size of the node WAL's slots.
+const DefaultSlotBytes = 64 << 20
+
 const (
-	defaultSlotBytes  = 64 << 20
 	defaultMaxBytes   = 1 << 30
 	defaultZeroStep   = 4 << 20
 	defaultRingBytes  = 128 << 20
@@ -80,12 +83,12 @@ const (
 
 // withDefaults sets defaults for zero fields and checks the rest.
 func (o Options) withDefaults() (Options, error) {
-	setDefault(&o.SlotBytes, defaultSlotBytes)
-	setDefault(&o.MaxBytes, defaultMaxBytes)
-	setDefault(&o.ZeroStep, defaultZeroStep)
-	setDefault(&o.RingBytes, defaultRingBytes)
-	setDefault(&o.MaxPendingBytes, defaultMaxPending)
-	setDefault(&o.ChunkBytes, max(blockSize, min(defaultChunkBytes, o.SlotBytes, o.RingBytes/4)&^(blockSize-1)))
+	o.SlotBytes = cmp.Or(o.SlotBytes, DefaultSlotBytes)
+	o.MaxBytes = cmp.Or(o.MaxBytes, defaultMaxBytes)
+	o.ZeroStep = cmp.Or(o.ZeroStep, defaultZeroStep)
+	o.RingBytes = cmp.Or(o.RingBytes, defaultRingBytes)
+	o.MaxPendingBytes = cmp.Or(o.MaxPendingBytes, defaultMaxPending)
+	o.ChunkBytes = cmp.Or(o.ChunkBytes, max(blockSize, min(defaultChunkBytes, o.SlotBytes, o.RingBytes/4)&^(blockSize-1)))
 	if o.SealAfter == 0 {
 		o.SealAfter = defaultSealAfter
 	}
@@ -114,14 +117,8 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-func setDefault(v *int64, d int64) {
-	if *v == 0 {
-		*v = d
-	}
-}
-
 // MostFiles returns the number of slot files of the default size in a log of maxBytes. All are open.
-func MostFiles(maxBytes int64) int { return int(maxBytes / defaultSlotBytes) }
+func MostFiles(maxBytes int64) int { return int(maxBytes / DefaultSlotBytes) }
 
 // maxSlots returns the number of slot files that MaxBytes allows.
 func (w *WAL) maxSlots() int { return int(w.o.MaxBytes / w.o.SlotBytes) }
