@@ -170,7 +170,7 @@ func lineNames(lines []series, log bool, y func(float64) float64) string {
 		}
 		labels = append(labels[:at], append([]label{l}, labels[at:]...)...)
 	}
-	for i := len(labels) - 2; i >= 0; i-- { // lines above one another: the lowest keeps its place
+	for i := len(labels) - 2; i >= 0; i-- { // overlapping labels: the lowest stays in place
 		labels[i].at = min(labels[i].at, labels[i+1].at-apart)
 	}
 	var b strings.Builder

@@ -40,8 +40,8 @@ func (r *run) latestKeys() latestKeys {
 	return all
 }
 
-// lostKeys returns the number of keys whose latest acknowledged record was not found, nor a later one with the same key, which may be there
-// without an acknowledgement.
+// lostKeys returns the number of keys whose latest acknowledged record is missing and was not superseded by a later,
+// possibly unacknowledged, record with the same key.
 func (c *checker) lostKeys(latest latestKeys) (lost int64) {
 	for key, r := range latest {
 		if r.end > 0 && !c.seen[r.producer].has(r.seq) && c.keys[string(keyName(key))] <= r.end {

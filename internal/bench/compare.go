@@ -15,7 +15,7 @@ import (
 // significant is the p-value below which two sets differ.
 const significant = 0.05
 
-// What the values of a comparison are.
+// The kinds of samples that a comparison is based on.
 const (
 	basisRuns      = "runs"      // one value per run
 	basisIntervals = "intervals" // one value per interval, because there are too few runs

@@ -24,7 +24,7 @@ func (c *Comparison) numbers() *cli.Grid {
 	return g
 }
 
-// grid returns the figures as a table for people.
+// grid returns the figures as a human-readable table.
 func (c *Comparison) grid() *cli.Grid {
 	g := &cli.Grid{Columns: []cli.Column{{Title: "FIGURE"}, {Title: "BEFORE", Right: true}, {Title: "AFTER", Right: true}, {Title: "CHANGE", Right: true}, {Title: "95 % INTERVAL", Right: true},
 		{Title: "P", Right: true}, {Title: "VERDICT"}}}

@@ -22,14 +22,14 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient"
 )
 
-// failoverRate is the default rate of mode failover in records per second: often enough to measure gaps of all partitions, and few enough for a
-// cluster of two nodes.
+// failoverRate is the default rate of mode failover in records per second: high enough to measure gaps of all partitions,
+// and low enough for a cluster of two nodes.
 const failoverRate = 1000
 
 // Failover is the result of mode failover. Times are in milliseconds since the fault command was started.
 type Failover struct {
 	Fault          string  `json:"fault"`
-	Node           int32   `json:"node"`               // the one that led most partitions, which the command learns from its environment
+	Node           int32   `json:"node"`               // led the most partitions; passed to the command in its environment
 	Led            int     `json:"led"`                // partitions that it led
 	AtS            float64 `json:"atSeconds"`          // since the load began
 	GapMs          float64 `json:"gapMs"`              // the longest time in which a partition acknowledged nothing, since the fault
@@ -165,7 +165,8 @@ type fault struct {
 	result      Failover // read after wg
 }
 
-// completeFailover lets one client write to all partitions in turn at a fixed rate, so that each has a gap of its own.
+// completeFailover configures one client to write to all partitions in turn at a fixed rate, so that each has a gap of
+// its own.
 func (o *Options) completeFailover() error {
 	switch {
 	case o.Fault == "":

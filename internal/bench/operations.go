@@ -265,7 +265,8 @@ func (o *operations) clean(leftover []string) {
 	}
 	own := fmt.Sprintf("chronik-bench-%08x-", uint32(o.run.id))
 	if err := o.run.meta.PurgeDeleted(ctx, func(name string, _ uuid.UUID) bool { return strings.HasPrefix(name, own) }); err != nil {
-		o.run.app.Hintf("could not remove the run's topics for good: %s   (chronikctl topic list --trash 'chronik-bench-*')", metaclient.Cause(err))
+		o.run.app.Hintf("could not permanently delete the run's topics: %s   (chronikctl topic list --trash 'chronik-bench-*')",
+			metaclient.Cause(err))
 	}
 	if slices.Contains(o.run.o.Ops, opCommit) {
 		var groups []string

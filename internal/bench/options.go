@@ -276,7 +276,7 @@ func (o *Options) completeLoad() error {
 	return o.checkSave()
 }
 
-// completeTransactions lets each client have one transaction outstanding.
+// completeTransactions configures one outstanding transaction per client.
 func (o *Options) completeTransactions() error {
 	switch {
 	case o.model() != modelClosed:

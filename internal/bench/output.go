@@ -13,7 +13,7 @@ import (
 
 // Output formats besides those of all tools.
 const (
-	textFormat  cli.Format = "text" // the default, a report for people
+	textFormat  cli.Format = "text" // the default, a human-readable report
 	htmlFormat  cli.Format = "html" // one self-contained page with plots
 	hdrFormat   cli.Format = "hdr"  // HdrHistogram's log format, one histogram per interval
 	benchFormat cli.Format = "go"   // lines as `go test -bench` writes them, for benchstat

@@ -16,7 +16,7 @@ var pageText string
 
 var pageTemplate = template.Must(template.New("page").Parse(pageText))
 
-// page is a report as one HTML file that needs nothing else.
+// page is a report as one self-contained HTML file.
 type page struct {
 	Title    string
 	Subtitle []string
@@ -108,7 +108,7 @@ func (rep *Report) latencyChart() chart {
 func (rep *Report) distributionChart() chart {
 	s := series{}
 	for _, p := range rep.Distribution {
-		if p.Percentile < 100 { // the maximum has no place on this axis
+		if p.Percentile < 100 { // the maximum cannot be shown on this axis
 			s.Points = append(s.Points, [2]float64{1 / (1 - p.Percentile/100), p.Ms})
 		}
 	}

@@ -181,7 +181,7 @@ func (rep *Report) measure(r *run, s *sampler, u usageBetween) {
 // conclude adds the verdicts.
 func (rep *Report) conclude(o *Options) {
 	rep.Verdicts = []Verdict{rep.saturation()}
-	if o.Mode == modeFailover { // which is not steady on purpose
+	if o.Mode == modeFailover { // throughput is not expected to be steady
 		rep.Verdicts = append(rep.Verdicts, rep.Failover.verdict())
 	} else {
 		rep.Verdicts = append(rep.Verdicts, rep.steadyThroughput())

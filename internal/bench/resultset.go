@@ -82,7 +82,8 @@ func readReports(file string) ([]*Report, error) {
 	}
 }
 
-// check returns an error if the runs had different loads, because then their differences are not those between runs.
+// check returns an error if the runs had different loads, because their differences would then not reflect
+// run-to-run variation.
 func (s *resultSet) check() error {
 	for _, r := range s.reports[1:] {
 		if d := s.reports[0].Load.differences(r.Load); len(d) > 0 {

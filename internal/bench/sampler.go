@@ -41,7 +41,7 @@ type sampler struct {
 	total     *shard
 	carry     *shard // samples added just after the end of a row of the warm-up
 	rows      []Row
-	log       *histogramLog // nil if nobody wants it
+	log       *histogramLog // nil unless requested
 	begin     int64
 	last      int64
 	lastUsage usage

@@ -121,7 +121,7 @@ func (r *run) removeTopic() {
 	if err == nil {
 		err = resp.Err
 	}
-	if err == nil { // nobody wants to restore it
+	if err == nil { // no need to keep it in the trash
 		err = r.meta.PurgeDeleted(ctx, func(_ string, id uuid.UUID) bool { return id == uuid.UUID(resp.ID) })
 	}
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {

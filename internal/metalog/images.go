@@ -51,7 +51,7 @@ func (a *applier) save(meta core.ImageMeta) {
 
 func (o *owner) imageSaved(at core.Position, size int64, ends []int64, err error) {
 	o.imaging = false
-	if passes(err) { // the log still has the entries; the next attempt is due after as many again
+	if passes(err) { // the log still has the entries; the next attempt is due after the same amount of new entries
 		o.l.o.Logger.Warn("cannot save metadata image", "end", at.End, "error", err)
 		return
 	}
@@ -119,7 +119,7 @@ func (o *owner) readImage(r core.ImageRequest) {
 	}()
 }
 
-// passes reports whether err is a shortage that can end without a restart: of disk space or file descriptors.
+// passes reports whether err is transient: a shortage of disk space or file descriptors, which can end without a restart.
 func passes(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || vfs.OutOfDescriptors(err)
 }

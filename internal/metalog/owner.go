@@ -258,7 +258,7 @@ func (o *owner) again() {
 	}
 }
 
-// found appends the first entries of a new cluster: its voters and its ID.
+// found bootstraps a new cluster by appending its first entries: its voters and its ID.
 func (o *owner) found() {
 	g := &o.l.o.Genesis
 	if o.core.Founding() {
@@ -274,7 +274,7 @@ func (o *owner) found() {
 func (o *owner) foundBy(p *proposal) {
 	p.done = make(chan struct{})
 	if o.propose(p); p.err != nil {
-		o.core.Halt(fmt.Errorf("found the cluster: %w", p.err))
+		o.core.Halt(fmt.Errorf("bootstrap the cluster: %w", p.err))
 	}
 }
 

@@ -71,7 +71,7 @@ func (l *Log) PastImage(ctx context.Context, offset int64) (*metadata.Image, err
 	return l.Advance(ctx, im, offset)
 }
 
-// farEntries is the number of entries from which reading a stored image is faster than applying them.
+// farEntries is the number of entries above which reading a stored image is faster than applying them.
 const farEntries = 10_000
 
 // Advance returns a later image, given one of this log. It applies the committed entries in between, or those since a stored image.

@@ -92,7 +92,8 @@ func (o *owner) append(p *proposal) error {
 	var events []metadata.Event
 	var err error
 	if p.voters != nil {
-		// The caller chose the voters from an older image. Had a refused disk a vote, its node could not join with another one.
+		// The caller chose the voters from an older image. If a refused disk became a voter, its node could not rejoin with
+		// another disk.
 		if i := slices.IndexFunc(p.voters, o.working.IsRefused); i >= 0 {
 			return fmt.Errorf("change voters: %w: disk %s of node %d was removed", ErrVotersChange, p.voters[i].DiskID, p.voters[i].NodeID)
 		}

@@ -169,7 +169,7 @@ func abortedFrom(fsys vfs.FS, s *segment, from int64) (all []endedTxn, err error
 	return all, err
 }
 
-// cutAborted removes the entries from offset end on, which an interrupted attempt has left.
+// cutAborted removes the entries from offset end on, which are left over from an interrupted attempt.
 func cutAborted(fsys vfs.FS, s *segment, end int64) error {
 	f, err := fsys.OpenFile(s.path+abortedSuffix, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {

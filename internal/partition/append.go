@@ -42,7 +42,7 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 	}
 	h := o.Info.Header
 	if h.Size() != len(batch) {
-		return res, fmt.Errorf("append to %s, batch of %d bytes in %d: %w", l.id, h.Size(), len(batch), recordbatch.ErrNoBatch)
+		return res, fmt.Errorf("append to %s, batch of %d bytes in a buffer of %d: %w", l.id, h.Size(), len(batch), recordbatch.ErrNoBatch)
 	}
 	if n := int64(len(batch)); n > l.cfg.SegmentBytes || prefixSize+n > l.store.wal.MaxRecord() {
 		return res, fmt.Errorf("append to %s, batch of %d bytes: %w", l.id, len(batch), ErrTooLarge)
@@ -51,7 +51,7 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 		o.LeaderEpoch = h.LeaderEpoch
 	}
 	if o.LeaderEpoch < l.leaderEpoch {
-		return res, fmt.Errorf("append to %s, epoch %d, now %d: %w", l.id, o.LeaderEpoch, l.leaderEpoch, ErrStaleLeaderEpoch)
+		return res, fmt.Errorf("append to %s, epoch %d, current epoch %d: %w", l.id, o.LeaderEpoch, l.leaderEpoch, ErrStaleLeaderEpoch)
 	}
 	if l.held && !o.Replicated && !o.Internal {
 		return res, fmt.Errorf("append to %s: %w", l.id, ErrHeld)
@@ -59,14 +59,14 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 	base := l.end.Load()
 	if o.Replicated {
 		if h.BaseOffset != base {
-			return res, fmt.Errorf("append to %s at %d, batch is for %d: %w", l.id, base, h.BaseOffset, ErrOutOfRange)
+			return res, fmt.Errorf("append to %s at %d, batch has base offset %d: %w", l.id, base, h.BaseOffset, ErrOutOfRange)
 		}
 	} else if h.HasProducer() {
 		if done, err := l.checkProducer(batch, &h, &o, &res); done || err != nil {
 			return res, err
 		}
 	}
-	if !l.store.fitsWAL(len(batch), 0) { // others may have been admitted at the same moment
+	if !l.store.fitsWAL(len(batch), 0) { // other appends may have been admitted concurrently
 		l.store.poke()
 		return res, fmt.Errorf("append to %s: %w", l.id, ErrWALFull)
 	}

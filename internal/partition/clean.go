@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// cleanRetry is the interval for logs that could not be cleaned, for example because the high watermark lags.
+	// cleanRetry is the retry interval for logs that could not be cleaned, for example because the high watermark lags.
 	cleanRetry = time.Second
 	// cleanBytes is the number of bytes that the cleaner reads at once.
 	cleanBytes = 1 << 20
@@ -32,7 +32,7 @@ type CompactionStats struct {
 
 type compactionCounters struct {
 	runs, records, bytes atomic.Int64
-	left                 atomic.Int64 // logs that the current round of the cleaner has still to do
+	left                 atomic.Int64 // logs that the current round of the cleaner has yet to process
 }
 
 // CompactionStats returns what the cleaner has done since the start.
@@ -44,13 +44,13 @@ func (s *Store) CompactionStats() CompactionStats {
 	return CompactionStats{Runs: c.runs.Load(), RemovedRecords: c.records.Load(), RemovedBytes: c.bytes.Load(), Waiting: waiting + int(c.left.Load())}
 }
 
-// needClean registers a log whose goal is not reached.
+// needClean queues a log that has not reached its clean goal, and wakes the cleaner.
 func (s *Store) needClean(l *Log) {
 	s.deferClean(l)
 	signal(s.compact)
 }
 
-// deferClean is needClean for the next round of the cleaner.
+// deferClean queues a log for the cleaner's next round without waking the cleaner.
 func (s *Store) deferClean(l *Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +136,7 @@ func (s *Store) cleanLog(l *Log) (done bool, err error) {
 	return done, nil
 }
 
-// outcome returns nil if the log has changed in a way that makes the run useless. The next one begins again.
+// outcome wraps the error of a run. It returns nil if a change of the log has invalidated the run; the next run starts over.
 func (r *cleanRun) outcome(err error) error {
 	if errors.Is(err, errAbandoned) || errors.Is(err, errMoved) || errors.Is(err, ErrOutOfRange) || r.setPoints(func() {}) != nil {
 		return nil
@@ -144,8 +144,8 @@ func (r *cleanRun) outcome(err error) error {
 	return fmt.Errorf("clean %s: %w", r.l.id, err)
 }
 
-// beginClean writes everything below the log's goal to segments and seals them. It returns nil if there is nothing to do,
-// now (done is false) or at all.
+// beginClean writes everything below the log's goal to segments and seals them. It returns nil if there is nothing to
+// clean (done is true), or if cleaning has to wait (done is false).
 func (s *Store) beginClean(l *Log) (r *cleanRun, done bool, err error) {
 	l.mu.Lock()
 	start := l.start.Load()

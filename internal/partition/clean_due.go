@@ -20,7 +20,7 @@ func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
 	if !cfg.Compact || idle || from >= stable || timed && !l.store.clockSteady() {
 		return 0, false
 	}
-	clean, err := l.newestBatch(stable) // stays, so that every reader reaches its end offset by a batch
+	clean, err := l.newestBatch(stable) // this batch is kept, so that every reader finds a batch that reaches its end offset
 	if err == nil && cfg.MinCompactionLagMs > 0 {
 		young := now.UnixMilli() - cfg.MinCompactionLagMs
 		var at int64

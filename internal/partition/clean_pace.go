@@ -2,8 +2,9 @@ package partition
 
 import "time"
 
-// pacer limits the cleaner (K11): its disk traffic, and its share of the time to one half while records are appended. It
-// stops the cleaner while the WAL fills up, because producers then wait for segments to be written.
+// pacer throttles the cleaner (K11). It limits disk traffic, and lets the cleaner run at most half of the time while
+// records are appended. It stops the cleaner while the WAL fills up, because producers then wait for segments to be
+// written.
 type pacer struct {
 	s       *Store
 	due     time.Time // when the bytes so far are within the limit

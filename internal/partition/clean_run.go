@@ -111,8 +111,8 @@ func (r *cleanRun) aborted(b *recordbatch.Batch) (bool, error) {
 	return slices.ContainsFunc(r.aborts[b.ProducerID], func(a AbortedTransaction) bool { return a.FirstOffset <= b.BaseOffset && b.BaseOffset < a.marker }), nil
 }
 
-// raiseVerbatim raises the verbatim point before the first segment is replaced, so that what was read for a follower is
-// never below a verbatim point that is not known yet. The next State contains it.
+// raiseVerbatim raises the verbatim point before the first segment is replaced, so that compacted batches are never
+// read for a follower before the point covers them. The next State contains the point.
 func (r *cleanRun) raiseVerbatim() error {
 	l := r.l
 	l.mu.Lock()
@@ -124,8 +124,8 @@ func (r *cleanRun) raiseVerbatim() error {
 	return nil
 }
 
-// survives implements K2: of the records of a key below the clean point, only the latest is left, and below the purge point
-// not even that if it has no value.
+// survives implements K2: below the clean point, only the latest record of each key is kept. Below the purge point,
+// tombstones are removed too.
 func (r *cleanRun) survives(rec recordbatch.Record) bool {
 	if rec.Key == nil || rec.Value == nil && rec.Offset < r.purge {
 		return false

@@ -21,11 +21,10 @@ type cleanedSegment struct {
 	synced   int64 // bytes that are on the disk
 }
 
-// syncBytes is how much the cleaner writes between two syncs. With more on its way to the disk, commits of the WAL would
-// wait longer.
+// syncBytes is how much the cleaner writes between two syncs. More unsynced data would delay WAL commits.
 const syncBytes = 4 << 20
 
-// create creates the segment that replaces old and maybe the ones after it.
+// create creates the segment that replaces old and possibly the ones after it.
 func (r *cleanRun) create(old *segment) (*cleanedSegment, error) {
 	seg := segmentName{base: old.base, gen: old.gen + 1}.segment(r.l.dir())
 	seg.openedMs = old.openedMs
@@ -35,7 +34,7 @@ func (r *cleanRun) create(old *segment) (*cleanedSegment, error) {
 	if err := r.setPoints(func() {}); err != nil {
 		return nil, err
 	}
-	// A crash may have left this file alone, and a start finds segments by their .log files.
+	// A crash may have orphaned this file: recovery finds segments only by their .log files.
 	if err := r.s.fs.Remove(seg.path + abortedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("create segment %s: %w", seg.path, err)
 	}
@@ -195,7 +194,7 @@ func (r *cleanRun) copyBatch(w *cleanedSegment, b *recordbatch.Batch) error {
 		return nil
 	}
 	out, kept, err := recordbatch.Filter(r.rest[:0], b.Bytes, r.survives)
-	if err != nil { // K12: the batch is intact, but its records cannot be read, by consumers neither
+	if err != nil { // K12: the batch is intact, but neither the cleaner nor consumers can read its records
 		r.s.logger.Warn("cannot compact batch", "partition", r.l.id.String(), "offset", b.BaseOffset, "error", err)
 		return w.add(b.Bytes)
 	}

@@ -58,7 +58,7 @@ func (l *Log) AppendCommitted(leaderEpoch int32, batches []byte, nowMs int64) (a
 	return true, nil
 }
 
-// appendFailed handles an error while segments are written as the maintenance does, and returns it for the caller.
+// appendFailed handles a failed segment write in the same way as the maintenance, and returns the error for the caller.
 func (s *Store) appendFailed(l *Log, err error) error {
 	if err == nil {
 		return nil

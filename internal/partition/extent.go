@@ -17,9 +17,9 @@ type Extent struct {
 
 // Extent returns how much there is to read, without reading records: the batches that repeated calls of Read(.., End,
 // ..) return from offset from on, with limit, maxBytes and minOne as in Read. The result stays valid until the log start
-// passes from, even if the batches move to segments, unless the cleaner replaces them: see Snapshot. It may be less than
-// there is. Unlike Read, it
-// continues from segments into the WAL. It returns ErrOutOfRange or ErrCorrupt.
+// passes from, even if the batches move to segments, unless the cleaner replaces them: see Snapshot. It may cover only a
+// part of the available batches. Unlike Read, it continues from segments into the WAL. It returns ErrOutOfRange or
+// ErrCorrupt.
 func (l *Log) Extent(from, limit int64, maxBytes int, minOne bool) (Extent, error) {
 	return l.extent(nil, from, limit, maxBytes, minOne)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
-// segmentFiles are the open files of a segment. They stay open while in use, and afterwards until fileCache needs their
-// place.
+// segmentFiles are the open files of a segment. They stay open while in use, and afterwards until fileCache evicts
+// them.
 type segmentFiles struct {
 	seg   *segment
 	log   vfs.File

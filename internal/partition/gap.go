@@ -12,8 +12,8 @@ import (
 var pushBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // fillGaps inserts an empty batch for each gap between offset from and the batches in dst[at:], which Read returned below
-// end (K1). If there are none, the gap reaches up to end. Of what no longer fits into maxBytes, only the first batch is
-// kept.
+// end (K1). If there are none, the gap reaches up to end. Batches that no longer fit into maxBytes are dropped, except
+// for the first batch.
 func (l *Log) fillGaps(dst []byte, at int, from, end int64, maxBytes int) ([]byte, error) {
 	buf := pushBuffers.Get().(*[]byte)
 	defer pushBuffers.Put(buf)

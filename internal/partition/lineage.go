@@ -43,7 +43,7 @@ func (l *Log) SetLeaderEpoch(epoch int32) error {
 		return err
 	}
 	if epoch < l.leaderEpoch {
-		return fmt.Errorf("set epoch of %s to %d, now %d: %w", l.id, epoch, l.leaderEpoch, ErrStaleLeaderEpoch)
+		return fmt.Errorf("set epoch of %s to %d, current epoch %d: %w", l.id, epoch, l.leaderEpoch, ErrStaleLeaderEpoch)
 	}
 	l.startEpoch(epoch, l.end.Load())
 	return nil
@@ -59,7 +59,7 @@ func (l *Log) NoteLeaderEpoch(epoch int32) error {
 		return l.gone
 	}
 	if epoch < l.leaderEpoch {
-		return fmt.Errorf("note epoch %d of %s, now %d: %w", epoch, l.id, l.leaderEpoch, ErrStaleLeaderEpoch)
+		return fmt.Errorf("note epoch %d of %s, current epoch %d: %w", epoch, l.id, l.leaderEpoch, ErrStaleLeaderEpoch)
 	}
 	l.leaderEpoch = epoch
 	return nil
@@ -108,7 +108,7 @@ func (l *Log) Lineage() []EpochStart {
 }
 
 // startEpoch records that epoch starts at offset start, unless it is the current one. It replaces entries without
-// records, which leaders that never appended have left. The caller holds mu.
+// records, left by leaders that never appended. The caller holds mu.
 func (l *Log) startEpoch(epoch int32, start int64) {
 	l.leaderEpoch = max(l.leaderEpoch, epoch)
 	n := len(l.epochs)

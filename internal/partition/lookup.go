@@ -118,7 +118,7 @@ func (l *Log) largestTime(start int64) (int64, error) {
 func (l *Log) scanMaxTs(s *segment, start int64) (int64, error) {
 	h, err := l.store.files.open(s)
 	if err != nil {
-		return 0, fmt.Errorf("find times of %s: %w", l.id, err)
+		return 0, fmt.Errorf("read timestamps of %s: %w", l.id, err)
 	}
 	defer l.store.files.release(h)
 	if start <= s.base {
@@ -145,7 +145,7 @@ func (l *Log) segmentMaxTs(s *segment) (int64, error) {
 	}
 	h, err := l.store.files.open(s)
 	if err != nil {
-		return 0, fmt.Errorf("find times of %s: %w", l.id, err)
+		return 0, fmt.Errorf("read timestamps of %s: %w", l.id, err)
 	}
 	defer l.store.files.release(h)
 	return s.maxTs.Load(), nil

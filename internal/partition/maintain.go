@@ -17,7 +17,7 @@ const (
 	spaceInterval = time.Second
 	// recyclePercent is the share of the WAL that is kept. Above it, the oldest slots are recycled.
 	recyclePercent = 50
-	// turnBytes is the least that a log writes to its segment in one turn, if it has that much. Each turn costs a sync.
+	// turnBytes is the minimum that a log writes to its segment in one turn, if it has that much. Each turn costs a sync.
 	turnBytes = 2 << 20
 )
 
@@ -119,8 +119,8 @@ func (s *Store) failed(err error) {
 // isDamage reports whether an error concerns the data of one partition only.
 func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, errSegmentGone) }
 
-// materializeReady writes the larger tails to segments in turn, but only the excess. So the disk gets a steady flow as
-// records arrive: commits would wait behind a burst of a whole slot.
+// materializeReady writes the larger tails to segments in turn, but only as much as excess returns. This keeps disk
+// writes steady as records arrive; writing a whole slot at once would delay commits.
 func (s *Store) materializeReady() error {
 	if slot := s.opts.WAL.SlotBytes; s.viewBytes.Load() >= slot && s.uncommitted.Load() >= min(slot, turnBytes) {
 		s.countAllUncommitted() // followers do not update the count

@@ -24,7 +24,7 @@ const (
 	noSeal   = -1
 )
 
-// errAbandoned is returned when a change of the log has made the written data useless.
+// errAbandoned is returned when a change of the log has invalidated the written data.
 var errAbandoned = errors.New("partition: log changed while a segment was written")
 
 // materializer moves the batches of one log from the WAL to its segments. Store.maint is held during its lifetime.
@@ -137,7 +137,8 @@ func (m *materializer) openLast(active activeMark) (err error) {
 	return err
 }
 
-// cutRest removes what an abandoned attempt has left after the last batch because it could not open the file again.
+// cutRest truncates the segment after its last batch. An abandoned attempt leaves extra bytes there if it cannot
+// reopen the file.
 func (m *materializer) cutRest() error {
 	size, err := m.h.log.Size()
 	if err == nil && size > m.at {
@@ -149,7 +150,7 @@ func (m *materializer) cutRest() error {
 	return nil
 }
 
-// step writes some batches from m.next on that end below bound, and returns their number.
+// step writes the next batches, starting at m.next, and returns how many it wrote. All of them end below bound.
 func (m *materializer) step(bound int64) (int, error) {
 	l := m.l
 	l.mu.Lock()
@@ -233,7 +234,7 @@ func (m *materializer) mustRoll(hdr *recordbatch.Header, position int64) bool {
 		m.cfg.SegmentMs > 0 && m.age(hdr) > m.cfg.SegmentMs
 }
 
-// age returns how much younger the batch is than the first one of the last segment, in ms. If that batch has no
+// age returns how much newer the batch is than the first one of the last segment, in ms. If that batch has no
 // timestamp, it returns how long the segment has been open.
 func (m *materializer) age(hdr *recordbatch.Header) int64 {
 	if m.firstTs >= 0 {
@@ -363,7 +364,7 @@ func (m *materializer) publish() error {
 	return nil
 }
 
-// show makes what was written part of the log's segments. The caller holds the log's segMu and mu.
+// show adds the written data to the log's segments. The caller holds the log's segMu and mu.
 func (m *materializer) show() {
 	for _, d := range append(m.done, segmentEnd{seg: m.h.seg, size: m.at, end: m.next, gaps: m.gaps}) {
 		d.seg.end.Store(d.end) // first, because no batch may end above it

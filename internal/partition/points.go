@@ -61,8 +61,8 @@ func (l *Log) RaiseVerbatim(v int64) error {
 	return nil
 }
 
-// sealedFile describes a sealed segment that may have gaps. Its end and size are recorded, so that a lost tail does not
-// pass for a gap (K1).
+// sealedFile describes a sealed segment that may have gaps. Its end and size are recorded, so that a lost tail is not
+// mistaken for a gap (K1).
 type sealedFile struct {
 	segmentName
 	end   int64 // exclusive
@@ -107,7 +107,7 @@ func (l *Log) encodeClean() []byte {
 	return b
 }
 
-// applySections replaces what the log knows about compaction by the sections of a State.
+// applySections replaces the log's compaction state with the sections of a State.
 func (l *Log) applySections(sections []section) error {
 	l.forgetClean()
 	for _, s := range sections {
@@ -137,7 +137,7 @@ func (l *Log) applySections(sections []section) error {
 	return nil
 }
 
-// forgetClean removes everything about compaction from a log that was reset. The caller holds mu.
+// forgetClean clears the compaction state of a log that was reset. The caller holds mu.
 func (l *Log) forgetClean() {
 	l.points, l.reached, l.recorded = cleanPair{}, cleanPair{}, nil
 	l.verbatim.Store(0)

@@ -59,7 +59,7 @@ func (t *producerTable) check(h *recordbatch.Header) (dup *producerBatch, err er
 		return nil, nil // unknown: accept any sequence, because retention may have removed the state
 	}
 	if h.ProducerEpoch < p.epoch {
-		return nil, fmt.Errorf("append batch of producer %d, epoch %d, known %d: %w", h.ProducerID, h.ProducerEpoch, p.epoch,
+		return nil, fmt.Errorf("append batch of producer %d, epoch %d, current epoch %d: %w", h.ProducerID, h.ProducerEpoch, p.epoch,
 			ErrInvalidProducerEpoch)
 	}
 	if h.Control() || h.BaseSequence == recordbatch.NoSequence { // batches of the cluster itself have no sequences
@@ -257,13 +257,13 @@ func decodeProducerTable(b []byte) (*producerTable, error) {
 	return t, err
 }
 
-// TakeProducerTable replaces the state of all producers by the leader's below end, up to which the two logs are equal. This
+// TakeProducerTable replaces the state of all producers below end with the leader's. The two logs are equal up to end. This
 // log's own batches from there on are kept: it may still become the leader with them. A follower has not seen the batches
 // that were deleted or cleaned before it copied the log, and would append a retry of them as leader. The record is in the
 // WAL when it returns. ErrCorrupt means that b is not a producer table.
 func (l *Log) TakeProducerTable(b []byte, end int64) error {
 	if _, err := decodeProducerTable(b); err != nil {
-		return fmt.Errorf("take producers of %s: %w", l.id, err)
+		return fmt.Errorf("adopt producer table of %s: %w", l.id, err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -271,7 +271,7 @@ func (l *Log) TakeProducerTable(b []byte, end int64) error {
 		return err
 	}
 	if _, err := l.store.appendSmall(kindProducers, prefix{id: l.id, epoch: l.leaderEpoch, offset: end}, b, nil, 0); err != nil {
-		return fmt.Errorf("take producers of %s: %w", l.id, mapWALError(err))
+		return fmt.Errorf("adopt producer table of %s: %w", l.id, mapWALError(err))
 	}
 	return l.replaceProducers(b, end)
 }

@@ -24,8 +24,8 @@ var errMoved = errors.New("partition: batches moved")
 
 // Read appends complete batches to dst. The first one contains from, all end below limit (a high watermark), and all
 // fit into maxBytes, except the first if minOne. Nothing is appended if from is the end or limit. It may return less
-// than there is, because a read does not continue from segments into the WAL. Where compaction has left gaps, the first
-// batch may begin after from; empty batches are never returned (K1). It returns ErrOutOfRange or ErrCorrupt.
+// than is available, because a read does not continue from segments into the WAL. Where compaction has left gaps, the
+// first batch may begin after from; empty batches are never returned (K1). It returns ErrOutOfRange or ErrCorrupt.
 func (l *Log) Read(dst []byte, from, limit int64, maxBytes int, minOne bool) ([]byte, error) {
 	return l.read(nil, dst, from, limit, maxBytes, minOne)
 }

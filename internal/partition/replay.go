@@ -19,7 +19,7 @@ type replayer struct {
 	dropped map[ID]struct{}    // of these; their directories may still exist
 }
 
-var errNoAnchor = fmt.Errorf("neither reset nor state in the WAL: %w", ErrCorrupt)
+var errNoAnchor = fmt.Errorf("the WAL has no Reset or State record for the partition: %w", ErrCorrupt)
 
 func newReplayer(s *Store) (*replayer, error) {
 	onDisk, err := s.topicsOnDisk()

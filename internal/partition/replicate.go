@@ -41,9 +41,9 @@ func (l *Log) AppendReplicated(leaderEpoch int32, batches []byte, nowMs int64) (
 	case l.damaged != nil:
 		return end - 1, l.damaged
 	case leaderEpoch < l.leaderEpoch:
-		return end - 1, fmt.Errorf("append to %s, epoch %d, now %d: %w", l.id, leaderEpoch, l.leaderEpoch, ErrStaleLeaderEpoch)
+		return end - 1, fmt.Errorf("append to %s, epoch %d, current epoch %d: %w", l.id, leaderEpoch, l.leaderEpoch, ErrStaleLeaderEpoch)
 	case first.BaseOffset != end:
-		return end - 1, fmt.Errorf("append to %s at %d, batch is for %d: %w", l.id, end, first.BaseOffset, ErrOutOfRange)
+		return end - 1, fmt.Errorf("append to %s at %d, batch has base offset %d: %w", l.id, end, first.BaseOffset, ErrOutOfRange)
 	case first.LeaderEpoch < l.lastEpoch():
 		return end - 1, fmt.Errorf("append to %s, batch of epoch %d after epoch %d: %w", l.id, first.LeaderEpoch, l.lastEpoch(), ErrBadBatch)
 	}
@@ -62,7 +62,7 @@ func (l *Log) AppendReplicated(leaderEpoch int32, batches []byte, nowMs int64) (
 // checkReplicated verifies batches and returns the header of the first.
 func (l *Log) checkReplicated(leaderEpoch int32, batches []byte) (first recordbatch.Header, err error) {
 	if len(batches) == 0 {
-		return first, fmt.Errorf("append nothing to %s: %w", l.id, ErrBadBatch)
+		return first, fmt.Errorf("append to %s, no batches: %w", l.id, ErrBadBatch)
 	}
 	var prev recordbatch.Header
 	for rest := batches; len(rest) > 0; {
@@ -169,6 +169,6 @@ func (l *Log) FollowStart(n int64) error {
 	return nil
 }
 
-// SetLeading tells the log whether this node leads it, which it assumes when it is new and after a start. Only the leader
+// SetLeading sets whether this node leads the partition. The default for new and recovered logs is true. Only the leader
 // applies retention; followers adopt its log start, and keep their segments out of the page cache.
 func (l *Log) SetLeading(leads bool) { l.follower.Store(!leads) }

@@ -33,7 +33,8 @@ const (
 // errSegmentGone is returned when retention has removed the file.
 var errSegmentGone = errors.New("partition: segment removed")
 
-// segmentName is what the name of a segment's files says. The cleaner replaces a segment by one of the next generation.
+// segmentName holds the fields encoded in a segment's file name. The cleaner replaces a segment by one of the next
+// generation.
 type segmentName struct {
 	base int64
 	gen  uint32
@@ -63,7 +64,7 @@ type segment struct {
 
 const noMaxTs = math.MinInt64
 
-// readHint is where the last read ended. It saves the next read of the same consumer a search.
+// readHint is where the last read ended. It lets the same consumer's next read skip the search.
 type readHint struct{ offset, position int64 }
 
 func newSegment(dir string, base int64) *segment { return segmentName{base: base}.segment(dir) }
@@ -260,7 +261,7 @@ func parseSegmentName(file string) (name segmentName, ok bool) {
 	return segmentName{base: base, gen: uint32(gen)}, true
 }
 
-// removeSegment deletes the files of a segment. The log is last, so that an interrupted removal is detected.
+// removeSegment deletes the files of a segment. The .log file is removed last, so that an interrupted removal is detected.
 func removeSegment(fsys vfs.FS, path string) error {
 	for _, suffix := range []string{abortedSuffix, timeSuffix, indexSuffix, logSuffix} {
 		if err := fsys.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -336,16 +337,17 @@ func (h *segmentFiles) locate(offset int64) (hdr recordbatch.Header, position in
 	return hdr, position, err
 }
 
-// errGap is returned when a segment has no batch from an offset on because compaction removed them. The next segment, or
+// errGap is returned when compaction has removed all batches from an offset to the end of the segment. The next segment, or
 // the WAL, has the next batch.
-var errGap = errors.New("partition: only a gap up to the end of the segment")
+var errGap = errors.New("partition: compaction removed the remaining batches of the segment")
 
 // first finds the first batch whose last offset is >= from. It returns errGap if compaction left none in this segment,
 // and ErrCorrupt if records are missing that compaction cannot have removed (K1).
 func (l *Log) first(h *segmentFiles, from int64) (hdr recordbatch.Header, position int64, err error) {
 	hdr, position, err = h.locate(from)
 	if err == nil && position >= 0 && hdr.LastOffset() >= h.seg.end.Load() { // a reader would wait for the rest of it
-		err = fmt.Errorf("segment %s has a batch up to offset %d, it ends at %d: %w", h.seg.path, hdr.LastOffset(), h.seg.end.Load(), ErrCorrupt)
+		err = fmt.Errorf("segment %s has a batch up to offset %d, but the segment ends at %d: %w",
+			h.seg.path, hdr.LastOffset(), h.seg.end.Load(), ErrCorrupt)
 	}
 	if err != nil || position >= 0 && hdr.BaseOffset <= from {
 		return hdr, position, err
@@ -387,7 +389,7 @@ func (l *Log) readSegment(s *segment, dst []byte, from, limit int64, maxBytes in
 		n = int64(first.Size())
 	}
 	if int64(first.Size()) > n/2 {
-		n = int64(first.Size()) // a second batch hardly fits, so do not read part of it
+		n = int64(first.Size()) // a second batch is unlikely to fit, so do not read part of it
 	}
 	n = min(n, s.size.Load()-pos)
 	begin := len(dst)

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// version is the time between two replacements of segments by the cleaner. Batches do not change within it, and neither
+// version is the period between two replacements of segments by the cleaner. Batches do not change within it, and neither
 // do those that snapshots of it see later (K8).
 type version struct {
 	snapshots atomic.Int64

@@ -50,7 +50,7 @@ type endedTxn struct {
 
 // checkTransaction returns an error unless the batch of a client may be appended. verified is the start time of the transaction that the
 // coordinator has verified for it; 0 for none. A marker of that transaction may have arrived in the meantime: a late batch would then open it
-// again, and nobody would end it (T14).
+// again, and it would never end (T14).
 func (t *producerTable) checkTransaction(h *recordbatch.Header, verified int64) error {
 	var p *producer
 	if t != nil {
@@ -108,7 +108,7 @@ func (t *producerTable) end(p *producer, h *recordbatch.Header, m *recordbatch.M
 	p.last = lastMarker{started: max(m.Started, p.last.started), producerEpoch: h.ProducerEpoch, coordinatorEpoch: m.CoordinatorEpoch}
 }
 
-// reopen opens the transactions again whose markers are at or above offset to, which are being truncated (T11).
+// reopen reopens the transactions whose markers are at or above offset to, which are being truncated (T11).
 func (t *producerTable) reopen(to int64) {
 	for _, o := range t.open {
 		if o.first >= to {
@@ -232,7 +232,7 @@ func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
 	return slices.Compact(out), nil
 }
 
-// sectionTransactions is the tag of the section of a State with what a producerTable's own encoding lacks.
+// sectionTransactions is the tag of the State section that holds the transaction state that producerTable.encode omits.
 const sectionTransactions = 2
 
 // encodeTransactions returns the content of the section, all varints: the number of producers with a marker, per producer {id, marker}; the number

@@ -10,8 +10,8 @@ const countInterval = 10 * time.Millisecond
 
 // AdmitUncommitted returns nil if a client may append n bytes, or ErrUncommitted if too many bytes are above the high
 // watermark. Those cannot go to segments and have to be moved within the WAL. MaxUncommittedBytes limits them for this
-// log, except for a single batch, and MaxNodeUncommittedBytes for all logs. A log with few of them is not refused
-// because of the others. Replicated batches are counted but not refused, because their leader limits them.
+// log, except for a single batch, and MaxNodeUncommittedBytes for all logs. A log with few uncommitted bytes is not
+// refused because of other logs. Replicated batches are counted but not refused, because their leader limits them.
 func (l *Log) AdmitUncommitted(n int) error {
 	s := l.store
 	l.mu.Lock()

@@ -68,7 +68,8 @@ type Hello struct {
 	Founding bool `json:"founding,omitempty"`
 	// Endpoints are the addresses of a process that waits to join a cluster.
 	Endpoints []metadata.Endpoint `json:"endpoints,omitempty"`
-	// Offset is the end of the committed metadata log on this process. One that has less of it cannot know who is a member.
+	// Offset is the end of the committed metadata log on this process. A process with a lower offset may have an outdated
+	// list of members.
 	Offset int64 `json:"offset,omitempty"`
 	// TimeMs is the clock of the process that answers a handshake, in Unix milliseconds.
 	TimeMs int64 `json:"timeMs,omitempty"`

@@ -14,8 +14,8 @@ type Inspection struct {
 	RoundTrip    time.Duration
 }
 
-// Inspect asks the process at the address of a wal port who it is. The process may belong to no cluster or to another one. Connections to
-// the node are not affected.
+// Inspect returns the identity of the process that listens on a wal port. The process may belong to no cluster or to another
+// one. Connections to the node are not affected.
 func (m *Mesh) Inspect(ctx context.Context, address string, node int32) (Inspection, error) {
 	nc, err := m.o.Dial(ctx, address)
 	if err != nil {
@@ -31,7 +31,7 @@ func (m *Mesh) Inspect(ctx context.Context, address string, node int32) (Inspect
 	if err := writeGreeting(nc, &greeting{Hello: m.o.Hello(), Want: node, Class: ClassInspect}); err != nil {
 		return Inspection{}, err
 	}
-	g, err := readGreeting(nc) // a refusal also says who refuses
+	g, err := readGreeting(nc) // a refusal also identifies its sender
 	if err != nil {
 		return Inspection{}, err
 	}

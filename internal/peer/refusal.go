@@ -39,7 +39,7 @@ const (
 	RefusedBoot       RefusalCode = 7  // the disk was restored to an older state
 	RefusedClass      RefusalCode = 8  // a connection class that is unknown or not served at the moment
 	RefusedIdentity   RefusalCode = 9  // any other problem with the identity
-	RefusedRemoved    RefusalCode = 10 // the disk was a member, and was removed for good
+	RefusedRemoved    RefusalCode = 10 // the disk was a member, and was removed permanently
 	RefusedSuperseded RefusalCode = 11 // a later process has run on the disk; see Hello.Superseded
 )
 

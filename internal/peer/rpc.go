@@ -17,22 +17,22 @@ type Method uint16
 // The methods and the starts of their ranges.
 const (
 	MethodHeartbeat   Method = 1   // a broker to the controller: its session
-	MethodSuspect     Method = 2   // among voters: is the process that leads gone?
+	MethodSuspect     Method = 2   // among voters: check whether the leader's process is gone
 	MethodISR         Method = 3   // a leader of partitions to the controller: changes of ISRs
-	MethodAlive       Method = 4   // is the process there?
-	MethodFollows     Method = 5   // a controller to the voters: do they follow it still?
+	MethodAlive       Method = 4   // liveness check
+	MethodFollows     Method = 5   // a controller to the voters: confirm that they still follow it
 	MethodOther       Method = 16  // and above: behind the heartbeats
-	MethodRegister    Method = 16  // a broker to the controller: an incarnation
+	MethodRegister    Method = 16  // a broker to the controller: register an incarnation
 	MethodForward     Method = 17  // a client's request, to the controller
-	MethodResign      Method = 19  // a broker to the controller: it stops
-	MethodApplied     Method = 18  // which metadata offset a broker shows
+	MethodResign      Method = 19  // a broker to the controller: announce its shutdown
+	MethodApplied     Method = 18  // the metadata offset that a broker has applied
 	MethodCompare     Method = 20  // a leader to a follower: the checksum of a range
-	MethodHandOver    Method = 21  // the controller to a leader: another replica is to lead
+	MethodHandOver    Method = 21  // the controller to a leader: hand leadership over to another replica
 	MethodUsage       Method = 22  // the controller to a broker: the sizes of its disk and replicas
 	MethodMarkers     Method = 23  // a transaction's coordinator to a leader: end it in some partitions
-	MethodTransaction Method = 24  // a leader to a transaction's coordinator: is the partition part of it?
-	MethodReach       Method = 25  // the controller to a node: does it reach a process that asks to join?
-	MethodLogEnd      Method = 26  // a broker to the controller: where does the metadata log end?
+	MethodTransaction Method = 24  // a leader to a transaction's coordinator: verify that the transaction includes the partition
+	MethodReach       Method = 25  // the controller to a node: check that a joining process is reachable
+	MethodLogEnd      Method = 26  // a broker to the controller: get the end of the metadata log
 	MethodFound       Method = 240 // and above, to 255: founding
 )
 

@@ -138,7 +138,7 @@ func gunzip(dst, src []byte, limit int) ([]byte, error) {
 	return readAll(dst, z, limit)
 }
 
-// maxZstdWindow is the largest window that libzstd, and so every client but those in Go, accepts by default.
+// maxZstdWindow is the largest window that libzstd accepts by default. All clients except the Go ones use libzstd.
 const maxZstdWindow = 128 << 20
 
 func unzstd(dst, src []byte, limit int) ([]byte, error) {

@@ -144,7 +144,7 @@ func VerifyCRC(b []byte) (Header, error) {
 		return h, err
 	}
 	if h.Size() > len(b) {
-		return h, fmt.Errorf("verify batch of %d bytes in %d: %w", h.Size(), len(b), ErrNoBatch)
+		return h, fmt.Errorf("verify batch of %d bytes in a buffer of %d: %w", h.Size(), len(b), ErrNoBatch)
 	}
 	if Checksum(b[:h.Size()]) != h.CRC {
 		return h, fmt.Errorf("verify batch at offset %d: %w", h.BaseOffset, ErrCRC)

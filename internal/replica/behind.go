@@ -11,26 +11,27 @@ import (
 
 const (
 	chaseEvery = time.Second
-	// behindAfter is how long a follower may get no closer to its leader before it is reported.
+	// behindAfter is how long a follower may fail to reduce its lag before it is reported.
 	behindAfter = 30 * time.Second
 )
 
-// Behind is a follower that is not in sync and gets no closer to this node, its leader.
+// Behind is a follower that is out of sync and is not catching up with its leader, this node.
 type Behind struct {
 	Topic     string
 	Partition partition.ID
 	Node      int32
-	Left      int64 // the bytes that it lacked when it was closest
+	Left      int64 // its smallest lag so far, in bytes
 	For       time.Duration
 }
 
-// chase records how close a follower that is not in sync has come.
+// chase tracks the smallest lag of an out-of-sync follower.
 type chase struct {
 	left    int64
 	sinceMs int64 // 0: it is in sync, or nothing can be pushed to it
 }
 
-// closer updates the record. Less than one percent is no progress: it would take too long.
+// closer records the current lag. A decrease of less than one percent does not count as progress: catching up
+// would take too long.
 func (c *chase) closer(left, nowMs int64) {
 	if c.sinceMs == 0 || left < c.left-c.left/100 {
 		c.left, c.sinceMs = left, nowMs
@@ -48,7 +49,7 @@ func (s *Set) runChase(ctx context.Context) {
 	})
 }
 
-// chaseFollowers measures what the followers lack that are not in sync.
+// chaseFollowers measures the lag of the out-of-sync followers.
 func (r *Replica) chaseFollowers(nowMs int64) {
 	for _, l := range r.outOfSync() {
 		r.mu.Lock()
@@ -89,7 +90,7 @@ func (r *Replica) outOfSync() (some []*link) {
 	return some
 }
 
-// Behind returns followers of the partitions that this node leads that do not catch up, at most limit of them.
+// Behind returns up to limit followers that are not catching up, for the partitions that this node leads.
 func (s *Set) Behind(limit int) []Behind {
 	now := s.nowMs()
 	var all []Behind

@@ -26,8 +26,8 @@ func (r *Replica) setCompacts(compacts bool) {
 	}
 }
 
-// runCompaction moves the points of compaction of the partitions that this node leads, and reports to other
-// leaders what the logs of the others have reached.
+// runCompaction advances the compaction points of the partitions that this node leads. For the other
+// partitions, it reports the local log's progress to the leader.
 func (s *Set) runCompaction(ctx context.Context) {
 	every(ctx, s.o.CompactEvery, func() {
 		for _, r := range s.All() {
@@ -84,15 +84,15 @@ func (r *Replica) warnOfLate(nodes []int32, waitedMs int64) {
 	}
 }
 
-// points returns what a push says about compaction. mu is held.
+// points returns the compaction points to include in a push. mu is held.
 func (r *Replica) points() core.Points {
 	p := r.leading.Points(r.set.nowMs())
 	p.Verbatim = r.log.CleanPoints().Verbatim
 	return p
 }
 
-// prepareCopy raises the verbatim point of the log before it gets batches that continue it, if the leader has
-// them from a part of its log that may have gaps (K1).
+// prepareCopy raises the verbatim point of the log before batches are appended, if they come from a part of
+// the leader's log that may have gaps (K1).
 func (r *Replica) prepareCopy(p *core.Push) error {
 	if !p.Compacted || !p.RaisesVerbatim(r.log.End()) {
 		return nil
@@ -104,7 +104,7 @@ func (r *Replica) prepareCopy(p *core.Push) error {
 	return nil
 }
 
-// adopt takes over what a push says about compaction, and the producer table (K6). The log equals the leader's
+// adopt applies the compaction points and the producer table of a push (K6). The log equals the leader's
 // up to end. mu is held.
 func (r *Replica) adopt(p *core.Push, end int64) error {
 	if p.Compacted {
@@ -136,7 +136,7 @@ type reachedOf struct {
 }
 
 // reportReached reports to the leader that this node's log has reached the next purge point. It is repeated
-// until the leader says that all replicas have reached it.
+// until the leader confirms that all replicas have reached it.
 func (s *Set) reportReached(r *Replica, next int64) {
 	for _, v := range s.allReceivers() {
 		epoch, _, ok := v.readiness(r)

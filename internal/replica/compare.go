@@ -248,7 +248,7 @@ func (r *Replica) followers() []int32 {
 	return ids
 }
 
-// processes returns the sum of the broker epochs of the replicas.
+// processes returns the sum of the broker epochs of all replicas. The sum changes when one of their brokers restarts.
 func (r *Replica) processes() (sum int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

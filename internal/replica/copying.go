@@ -13,7 +13,7 @@ import (
 // This file grants credits to the nodes that copy partitions to this one. credit.go decides how much.
 
 const (
-	// creditsSince is the first metadata.version whose builds know credits.
+	// creditsSince is the first metadata.version that supports credits.
 	creditsSince = 2
 	// creditEvery is the time between two grants.
 	creditEvery = 20 * time.Millisecond
@@ -122,7 +122,7 @@ func (c *copies) appended(store *partition.Store) {
 	}
 }
 
-// readAhead is read for a catch-up stream: it receives the next frame while the present one is written to the disk.
+// readAhead replaces read on a catch-up stream: it receives the next frame while the current one is written to disk.
 func (v *receiver) readAhead(ctx context.Context) error {
 	type frame struct {
 		t       peer.FrameType
@@ -188,7 +188,7 @@ func (w *commitWaits) begin(store *partition.Store) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seq, w.began = seq, time.Now()
-	w.end(store.DurableSeq()) // its commit may be over already
+	w.end(store.DurableSeq()) // its commit may have completed already
 }
 
 // durable is called after each commit of the WAL.
@@ -212,7 +212,8 @@ func (w *commitWaits) end(seq uint64) {
 	w.running.Store(false)
 }
 
-// take returns the average since the last call, or 0 without any record. One that still waits counts if that is longer.
+// take returns the average wait since the last call, or 0 if there were no records. If a record is still waiting and
+// has waited longer, take returns its wait instead.
 func (w *commitWaits) take(seq uint64) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -21,7 +21,7 @@ const (
 	copyMost  = 4 << 30
 	copyFirst = 32 << 20
 	copyLeast = 8 << 20
-	// moveLeast is the rate of a stream with moves while other streams have their turn.
+	// moveLeast is the rate guaranteed to a stream that moves replicas while other streams take priority.
 	moveLeast = 1 << 20
 	// quietAfter is the time without clients' records after which copying is not limited. Producers without keys
 	// write to one partition at a time, so a node that has had any records waits for quietAgainAfter.
@@ -65,10 +65,11 @@ func (x *intake) inFlight() int64 { return x.granted - x.durable }
 // least returns what the stream may always have in flight.
 func (x *intake) least() int64 { return min(streamMost, max(streamLeast, bytesIn(2*x.rate, slowDisk))) }
 
-// needs returns how much the stream can use. Credit beyond that would be left over, and start its next copy with a burst.
+// needs returns how much the stream can use. Credit beyond that would remain unused and cause a burst at the start of the
+// next copy.
 func (x *intake) needs() int64 { return x.demand.left + bytesIn(2*x.rate, slowDisk) + copyWorth }
 
-// slowest returns the bytes per second that the stream gets in any case.
+// slowest returns the stream's guaranteed minimum rate in bytes per second.
 func (x *intake) slowest() int64 {
 	if x.demand.urgency == urgentMove {
 		return max(moveLeast, 2*x.rate)
@@ -82,18 +83,18 @@ func (x *intake) report(d demand, since time.Duration) {
 	x.rate = perSecond(d.written, max(since, time.Millisecond))
 }
 
-// budget divides what this node can take in among the catch-up streams. While clients write, copying yields to them:
-// its rate falls when their records wait longer for a commit, and rises when they do not. But each copy remains faster
-// than its partition is written, or it would never end.
+// budget divides this node's inbound bandwidth among the catch-up streams. While clients write, copying yields to them:
+// its rate falls when their records wait longer for a commit, and rises when they do not. Each copy still outpaces the
+// writes to its partition; otherwise it would never finish.
 type budget struct {
 	rate  int64         // bytes per second for all streams together
 	wait  time.Duration // how long clients' records wait for a commit, on average
-	calm  time.Duration // the same without copies, as far as is known
+	calm  time.Duration // estimate of that wait without copies
 	quiet time.Duration // since the last record of a client
 }
 
-// grant raises what the streams may send, for a period of time in which clients' records waited for commits on average
-// as long as wait; 0 if there were none. full means that the WAL fills up.
+// grant gives the streams credit for one period. wait is the average commit latency of client records in that period,
+// or 0 if there were none. full means that the WAL is filling up.
 func (b *budget) grant(streams []*intake, period, wait time.Duration, full bool) {
 	period = min(period, longestPeriod)
 	streams = slices.DeleteFunc(streams, func(x *intake) bool { return x.demand.left == 0 })
@@ -106,7 +107,7 @@ func (b *budget) grant(streams []*intake, period, wait time.Duration, full bool)
 		b.adjust(streams[0].demand.urgency, wait > 0, full)
 	case wait > 0:
 		b.calm += (wait - b.calm) / 64
-		b.rate = copyFirst // the next copy may meet another load than the last one
+		b.rate = copyFirst // the next copy may run under a different load
 	}
 	room := int64(flightMost)
 	for _, x := range streams {
@@ -139,10 +140,11 @@ func (b *budget) observe(period, wait time.Duration, full bool) {
 	if b.calm == 0 {
 		b.wait, b.calm = wait, wait
 	}
-	b.wait += (wait - b.wait) / 16 // a single one says little
+	b.wait += (wait - b.wait) / 16 // moving average: single samples are noisy
 }
 
-// tolerated returns how long commits may take beside a copy. Restoring redundancy is worth more delay than a move.
+// tolerated returns the acceptable commit latency during a copy. The limit is higher for restoring redundancy than
+// for moving a replica.
 func (b *budget) tolerated(u urgency) time.Duration {
 	if u == urgentMove {
 		return b.calm + b.calm/4 + waitSlack

@@ -96,7 +96,7 @@ func (r *Replica) reread(at int64) {
 	defer r.reported.Store(false)
 	time.Sleep(rereadAfter)
 	generation := r.renewals.Load()
-	to := r.log.End() // not the high watermark: a follower is also pushed what is above it
+	to := r.log.End() // not the high watermark: records above it are pushed to followers too
 	if at = max(at, r.log.Start()); at >= to {
 		return
 	}
@@ -181,7 +181,7 @@ func (r *Replica) wantRepairs() {
 }
 
 // repair makes a follower reset its log. It first reads the local log from its start to the high watermark,
-// because the follower gives up everything that it has.
+// because the follower discards its whole log.
 func (r *Replica) repair(ctx context.Context, node int32) {
 	l := linkTo(r.links.Load(), node)
 	if l == nil {
@@ -189,7 +189,8 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 	}
 	defer l.repairing.Store(false)
 	if err := r.verify(ctx); err != nil {
-		r.set.log.Warn("cannot rebuild damaged follower: this log is not readable as a whole", "partition", r.id.String(), "topic", r.Topic(), "node", node, "error", err)
+		r.set.log.Warn("cannot rebuild damaged follower: the local log is not fully readable",
+			"partition", r.id.String(), "topic", r.Topic(), "node", node, "error", err)
 		return
 	}
 	r.mu.Lock()

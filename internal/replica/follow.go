@@ -104,7 +104,7 @@ func (r *Replica) take(ctx context.Context, p *core.Push, batches []byte, nowMs 
 			r.halt(p, err)
 			return 0, &core.Refusal{NotReady: true}, nil
 		case !errors.Is(err, partition.ErrWALFull) && !errors.Is(err, partition.ErrNoSpace) || r.set.closed() || ctx.Err() != nil || time.Since(began) > answerSilence:
-			return 0, nil, fmt.Errorf("append what leader %d pushed: %w", p.Leader, err)
+			return 0, nil, fmt.Errorf("append batches from leader %d: %w", p.Leader, err)
 		}
 		for b, err := range recordbatch.Batches(batches) { // some may have been appended
 			if err != nil || b.BaseOffset >= r.log.End() {
@@ -134,7 +134,8 @@ func (r *Replica) appendPushed(p *core.Push, batches []byte, nowMs int64) (last 
 // halt halts this partition for the push's leader epoch, because the leader's batches are invalid here.
 // The leader removes this node from the ISR. The other partitions of the stream continue (R16).
 func (r *Replica) halt(p *core.Push, err error) {
-	r.set.log.Error("follower halted: cannot append what its leader pushes", "partition", r.id.String(), "topic", r.Topic(), "leader", p.Leader,
+	r.set.log.Error("follower halted: cannot append the leader's batches",
+		"partition", r.id.String(), "topic", r.Topic(), "leader", p.Leader,
 		"epoch", p.LeaderEpoch, "error", err)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,7 +26,7 @@ var (
 	errNoSuccessor = errors.New("no other in-sync replica can lead")
 	// errNotHandedOver is returned when the target did not reach the log's end in time, or the controller did
 	// not answer.
-	errNotHandedOver = errors.New("the next leader did not have the whole log in time")
+	errNotHandedOver = errors.New("the next leader did not catch up in time")
 )
 
 // Leaderships returns a hand-over to AnyReplica for each partition that this node leads and that another
@@ -193,7 +193,7 @@ func (r *Replica) resume() {
 	}
 }
 
-// handed is how much the next leader has of the records that this node appended in an epoch; end is 0 if that
+// handed records how far the next leader has replicated this node's appends of an epoch; end is 0 if that
 // is unknown.
 type handed struct {
 	epoch          int32

@@ -23,8 +23,8 @@ const (
 	isrTimeout = 2 * time.Second
 	// isrBatch bounds the number of proposals in one call.
 	isrBatch = 2000
-	// ownGap is the time between two checks from which on followers may seem silent because this process was
-	// not running.
+	// ownGap is the delay between two checks that indicates that this process was paused, which can make
+	// followers seem silent.
 	ownGap = 200 * time.Millisecond
 )
 

@@ -135,12 +135,13 @@ const (
 	// nearBytes moves back to the live stream.
 	behindBytes = 4 << 20
 	nearBytes   = 1 << 20
-	// A replica that moves, or one of an internal topic with its many tiny batches, starts on the catch-up stream from
-	// movingBytes on. Many start together, and would hold up clients' records on the live stream.
+	// A replica that is being moved, or that belongs to an internal topic (many tiny batches), starts on the catch-up
+	// stream if it lacks movingBytes or more. Many start together, and would hold up clients' records on the live
+	// stream.
 	movingBytes = 32 << 10
 )
 
-// chooseLane moves a follower that lacks much to the catch-up stream, and one that has nearly everything back
+// chooseLane moves a follower that is far behind to the catch-up stream, and one that has nearly caught up back
 // to the live stream. The latter waits until everything sent on the catch-up stream is acknowledged, so that
 // the live stream cannot overtake it; until then nothing more is pushed, or a partition that is written
 // without pause would never move back (G6). It returns whether to push nothing on the present stream. mu is

@@ -43,7 +43,7 @@ var (
 // Replica is this node's replica of one partition.
 type Replica struct {
 	id    partition.ID
-	topic atomic.Pointer[string] // the name under which people know the topic
+	topic atomic.Pointer[string] // the topic's user-visible name
 	set   *Set
 	log   *partition.Log // nil if the replica is offline
 

@@ -17,7 +17,7 @@ const (
 	frameBytes = 1 << 20
 	// turnBytes is how much of one partition is put into a frame while others wait.
 	turnBytes = 256 << 10
-	// markDelay bounds how long a new high watermark waits for records to be sent with.
+	// markDelay bounds how long a new high watermark waits for records to piggyback on.
 	markDelay = 5 * time.Millisecond
 	// pingEvery is the interval of pings on an idle stream. The leader closes a stream after answerSilence
 	// without an answer, the follower after streamSilence without a frame: the other end may have failed
@@ -33,7 +33,7 @@ const (
 type link struct {
 	r      *Replica
 	node   int32
-	lane   atomic.Pointer[sender] // changed with r.mu held: live, or catch-up while the follower lacks much
+	lane   atomic.Pointer[sender] // changed with r.mu held: live, or catch-up while the follower is far behind
 	queued atomic.Bool            // in the lane's dirty list
 	marked atomic.Bool            // in the lane's marks
 
@@ -198,7 +198,7 @@ func (s *sender) run(ctx context.Context) {
 	}
 }
 
-var errNotRegistered = errors.New("the node's process is not the registered one, as far as is known here")
+var errNotRegistered = errors.New("the node's process is not registered in the local metadata")
 
 // once opens a stream and serves it until it ends.
 func (s *sender) once(ctx context.Context) error {

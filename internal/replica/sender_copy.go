@@ -14,9 +14,10 @@ import (
 // granted credits (G5).
 
 const (
-	// copyBytes is the size from which a part is worth a file sync of its own; see partition.Log.AppendCommitted.
+	// copyBytes is the minimum size of a part that justifies its own file sync; see partition.Log.AppendCommitted.
 	copyBytes = 512 << 10
-	// copyWorth is the room that a part waits for, so that the follower does not sync small ones all the time.
+	// copyWorth is the credit that the sender waits for before it sends a part, so that the follower does not
+	// sync many small parts.
 	copyWorth = 1 << 20
 	// copyMostBytes bounds a part on a catch-up stream. Parts grow as long as one is sent in quickPart, and shrink when it
 	// takes longer than slowPart, because the follower closes a stream on which a frame takes too long.
@@ -25,7 +26,7 @@ const (
 	slowPart      = time.Second
 	// reportEvery is the interval of the reports to a follower's node about what there is to copy.
 	reportEvery = 100 * time.Millisecond
-	// turnOfOldest is how many parts are pushed until it is the turn of the copy that has waited longest.
+	// turnOfOldest prevents starvation: one in this many parts goes to the copy that has waited longest.
 	turnOfOldest = 4
 	// fixedFlight bounds the bytes in flight to a process that grants no credits.
 	fixedFlight = 2 << 20
@@ -140,7 +141,7 @@ func (s *sender) room(x *session) int64 {
 	return x.granted - x.pushed
 }
 
-// enough returns how much room is worth a part of a copy that lacks left bytes.
+// enough returns the minimum credit for sending a part of a copy with left bytes remaining.
 func (x *session) enough(left int64) int64 {
 	if !x.credits {
 		return 1

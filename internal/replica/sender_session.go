@@ -63,7 +63,7 @@ func (s *sender) markInFlight(x *session, n int) {
 	x.pushed += int64(n)
 }
 
-// credited raises what may be sent on a catch-up stream.
+// credited raises the send limit of a catch-up stream.
 func (s *sender) credited(x *session, granted int64) {
 	s.mu.Lock()
 	x.granted = max(x.granted, granted)

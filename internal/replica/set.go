@@ -310,7 +310,7 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 	s.mu.RUnlock()
 	settings := s.settings(im, t)
 	if settings.Log.Compact && !t.Internal && im.Cluster().MetadataVersion < metadata.CompactionVersion {
-		settings.Log.Compact, settings.Log.Delete = false, true // the node's default, which does not count yet
+		settings.Log.Compact, settings.Log.Delete = false, true // the node's default, which does not apply yet
 	}
 	next := &topicReplicas{name: t.Name, partitions: make([]*Replica, len(t.Partitions))}
 	var errs []error
@@ -432,7 +432,7 @@ func (s *Set) dropTopic(t *metadata.Topic) {
 	}
 }
 
-// queueDrop has the partition's present log dropped in the background, but not one that replaces it.
+// queueDrop schedules the partition's current log to be dropped in the background. A log that replaces it is not affected.
 func (s *Set) queueDrop(id partition.ID) {
 	l := s.o.Store.Get(id)
 	if l == nil {
@@ -510,7 +510,7 @@ func (s *Set) dropQueued(ctx context.Context) {
 	s.drops = map[partition.ID]*partition.Log{}
 	s.mu.Unlock()
 	maps.DeleteFunc(drops, func(id partition.ID, l *partition.Log) bool {
-		return s.o.Store.Get(id) != l // else it stays the present one, because only this goroutine drops logs
+		return s.o.Store.Get(id) != l // otherwise it remains the current log, because only this goroutine drops logs
 	})
 	failed := false
 	for ids := range slices.Chunk(slices.Collect(maps.Keys(drops)), dropBatch) {

@@ -47,7 +47,7 @@ type FS interface {
 	FreeSpace(path string) (free, total uint64, err error)
 }
 
-// File is an open file without a current position: reads and writes state theirs.
+// File is an open file without a current position: every read and write takes an offset.
 type File interface {
 	io.ReaderAt
 	io.WriterAt

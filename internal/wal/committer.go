@@ -94,7 +94,7 @@ func (w *WAL) cleanSeal() *commit {
 }
 
 // makeSeal builds a Seal commit. It returns nil if the Seal would use the space reserved for the Roll, or if memory is
-// short. Without a Seal the last commit is only less well protected.
+// short. Without a Seal the last commit is still durable, but less well protected.
 func (w *WAL) makeSeal(clean bool) *commit {
 	a := w.active()
 	if a.end+blockSize+rollRoom(len(a.positions)+1) > a.filled {

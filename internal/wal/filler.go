@@ -103,7 +103,7 @@ func (w *WAL) spaceTaken() {
 	w.wake()
 }
 
-// errSpace marks errors of a full disk that lose nothing, because what was written is not needed yet.
+// errSpace marks disk-full errors that lose no data, because the bytes being written are not needed yet.
 var errSpace = errors.New("no space to fill")
 
 // spaceError marks temporary errors with errSpace. A lack of file descriptors is one of them: clients must not be able

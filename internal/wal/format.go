@@ -236,7 +236,7 @@ func rollRoom(commits int) int64 {
 func countZeroSectors(b []byte) uint32 {
 	var n uint32
 	for ; len(b) >= sectorSize; b = b[sectorSize:] {
-		// The first bytes decide for nearly every sector.
+		// Checking the first bytes rules out nearly every sector.
 		if binary.LittleEndian.Uint64(b) == 0 && allZero(b[:sectorSize]) {
 			n++
 		}

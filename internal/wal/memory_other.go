@@ -2,7 +2,7 @@
 
 package wal
 
-// allocMemory falls back to the Go heap where anonymous mappings are not at hand.
+// allocMemory falls back to the Go heap where anonymous mappings are not available.
 func allocMemory(size int) ([]byte, error) { return make([]byte, size), nil }
 
 func freeMemory([]byte) {}

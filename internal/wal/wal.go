@@ -110,9 +110,11 @@ func (o Options) withDefaults() (Options, error) {
 	case o.ChunkBytes%blockSize != 0 || o.ChunkBytes < blockSize || o.ZeroStep < blockSize:
 		return o, fmt.Errorf("chunk size %d, zero step %d: %w", o.ChunkBytes, o.ZeroStep, ErrOptions)
 	case o.MaxBytes/o.SlotBytes < 2+int64(o.Reserve) || o.Reserve < 0:
-		return o, fmt.Errorf("%d bytes hold fewer than two slots of %d and %d in reserve: %w", o.MaxBytes, o.SlotBytes, o.Reserve, ErrOptions)
+		return o, fmt.Errorf("size limit %d is too small for two slots of %d bytes plus %d reserve slots: %w",
+			o.MaxBytes, o.SlotBytes, o.Reserve, ErrOptions)
 	case o.RingBytes < o.ChunkBytes || o.MaxPendingBytes < 0:
-		return o, fmt.Errorf("ring %d, pending %d bytes: %w", o.RingBytes, o.MaxPendingBytes, ErrOptions)
+		return o, fmt.Errorf("ring size %d is below the chunk size, or pending limit %d is negative: %w",
+			o.RingBytes, o.MaxPendingBytes, ErrOptions)
 	}
 	return o, nil
 }

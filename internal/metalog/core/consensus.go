@@ -184,7 +184,7 @@ func (c *Consensus) Take() *Output {
 	return &c.spare
 }
 
-// halt stops the core permanently: it found an invariant broken, and any further step could do more damage.
+// halt stops the core permanently: an invariant is violated, and any further step could do more damage.
 func (c *Consensus) halt(format string, args ...any) {
 	if c.halted != nil {
 		return

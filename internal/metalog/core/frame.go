@@ -17,7 +17,7 @@ const (
 	FrameClear FrameKind = 20
 	// FrameReset: the image at At replaces the log.
 	FrameReset FrameKind = 21
-	// FramePeer: the last process of another member that was heard.
+	// FramePeer: the latest known process of another member.
 	FramePeer FrameKind = 22
 	// FrameBoot: a process of this member.
 	FrameBoot FrameKind = 23

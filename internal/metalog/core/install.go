@@ -8,8 +8,8 @@ func (c *Consensus) onInstall(m *Message) {
 	c.considerImage(&storingImage{ballot: m.Ballot, from: m.From, file: m.Image})
 }
 
-// considerImage rejects an image below the commit (M20), keeps a log that contains the image's last entry (M20), and otherwise has the image
-// stored.
+// considerImage rejects an image below the commit (M20), keeps a log that contains the image's last entry (M20), and
+// otherwise asks the owner to store the image.
 func (c *Consensus) considerImage(s *storingImage) {
 	at := s.file.Meta.At
 	own, known := c.log.at(at.End)

@@ -6,7 +6,7 @@ import "slices"
 type lead struct {
 	ballot   Ballot
 	phase    Role
-	selfNeed int64 // the batch with which the own promise and log are durable
+	selfNeed int64 // the batch that makes this member's promise and log durable
 	replies  []reply
 	source   reply // of the member whose log is adopted
 	lastTick int64 // the last progress
@@ -207,7 +207,7 @@ func (c *Consensus) onFetched(m *Message) {
 		return // a duplicate, or damaged in transit
 	}
 	if m.Prev != c.log.last() {
-		c.halt("I3: %v has another entry %d than this log, though the epochs agree", m.From, m.Prev.End-1)
+		c.halt("I3: %v has a different entry at offset %d, although the epochs match", m.From, m.Prev.End-1)
 		return
 	}
 	for i := range m.Entries {

@@ -7,8 +7,9 @@ func (c *Consensus) addressed(m *Message) bool {
 	return m.To == c.cfg.Self && m.From != c.cfg.Self
 }
 
-// hears reports whether messages of the sender's process count, and remembers the process. It rejects a process that is older than the last
-// one heard, or a second one with the same boot counter: the disk was restored to an older state and lacks later promises and acks (M15).
+// hears reports whether messages from the sender's process are accepted, and records the process. It rejects a process that
+// is older than the last one heard, or a second one with the same boot counter: the disk was restored to an older state and
+// lacks later promises and acks (M15).
 func (c *Consensus) hears(m *Message) bool {
 	seen := PeerBoot{m.From, m.FromBoot, m.FromNonce}
 	for i := range c.peers {
@@ -68,7 +69,8 @@ func (c *Consensus) Handshake(boots []PeerBoot) bool {
 	return true
 }
 
-// Superseded reports whether a process with a higher boot counter than p was heard from its disk, and the disk is not ignored yet.
+// Superseded reports whether a process with a higher boot counter than p has been seen on the same disk, and that disk is
+// not banned.
 func (c *Consensus) Superseded(p PeerBoot) bool {
 	return slices.ContainsFunc(c.peers, func(q PeerBoot) bool { return q.Member == p.Member && q.Boot > p.Boot && q.Boot != bannedBoot })
 }

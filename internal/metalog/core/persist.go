@@ -26,7 +26,8 @@ func (c *Consensus) message(t MessageType, to Member) *Message {
 // maxOutbox bounds the messages that wait for the disk. Further ones are dropped, as the network may drop them.
 const maxOutbox = 4096
 
-// send sends a message that does not depend on the disk. Until the record of this process is durable, it waits nevertheless (M14).
+// send sends a message that does not depend on the disk. Until the record of this process is durable, the message is still
+// held back (M14).
 func (c *Consensus) send(m *Message) {
 	if c.booted {
 		c.out.Messages = append(c.out.Messages, m)

@@ -246,7 +246,7 @@ func (r *Rebuilder) entry(e *Entry) (bool, error) {
 	}
 	r.log.append(*e)
 	if r.image != nil && e.Offset+1 == r.image.At.End {
-		r.atImage = e.Hash // of an entry that may be truncated yet
+		r.atImage = e.Hash // of an entry that may still be truncated
 	}
 	return true, nil
 }

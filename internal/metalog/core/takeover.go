@@ -32,7 +32,7 @@ func (c *Consensus) TakeOver(groups [][]NewEntry) (epoch uint64, err error) {
 			c.appendEntry(e)
 		}
 	}
-	if c.fault >= 0 { // nobody has the entries that may be lost
+	if c.fault >= 0 { // no remaining member has the entries that may be lost
 		c.fault = -1
 		c.emit(Frame{Kind: FrameClear})
 	}

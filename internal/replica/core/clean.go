@@ -14,7 +14,7 @@ type Points struct {
 	// NextPurge is the clean point of the leader's log that becomes the purge point next. The followers report
 	// when their logs have reached it as well. At most Purge if there is none.
 	NextPurge int64
-	// WaitedMs is how long ago the last replica has reached NextPurge; -1 if some replica has not.
+	// WaitedMs is how long ago the last replica reached NextPurge; -1 if some replica has not.
 	WaitedMs int64
 }
 
@@ -43,7 +43,7 @@ func (k *compaction) points(nowMs int64) Points {
 	return p
 }
 
-// Points returns what pushes tell followers about compaction, except for Verbatim, which the log determines.
+// Points returns the compaction points that pushes carry, except for Verbatim, which the log determines.
 func (c *Leader) Points(nowMs int64) Points { return c.compaction.points(nowMs) }
 
 // Inherit continues the compaction of the previous leader, as this replica knows it from its pushes. After an

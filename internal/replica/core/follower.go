@@ -19,7 +19,7 @@ type Follower struct {
 	// first push that fits.
 	verified int64
 	faulty   bool // the log is damaged
-	// compaction is what the leader's pushes said about it.
+	// compaction is the compaction state received in the leader's pushes.
 	compaction compaction
 }
 
@@ -106,7 +106,7 @@ func (f *Follower) Check(p *Push, hw int64) (fits bool, r Refusal, err error) {
 	return false, r, nil
 }
 
-// overruled reports whether an unclean election has given up records of this log. The log must then be reset
+// overruled reports whether an unclean election has discarded records of this log. The log must then be reset
 // before anything is acknowledged: the high watermark of those records is void, and segments can only be
 // removed as a whole. An election may even move a partition back to before the local log start.
 func (f *Follower) overruled(p *Push) bool {
@@ -144,8 +144,8 @@ func (f *Follower) checkReset(p *Push, hw int64) error {
 	if min(hw, end) <= p.Base || !f.view.Counts(f.self) || f.view.UncleanEpoch > epochBefore(f.log, end) {
 		return nil
 	}
-	return fmt.Errorf("leader %d in epoch %d has a log from %d on, this one ends at %d, has the high watermark %d and is in sync: %w", p.Leader, p.LeaderEpoch,
-		p.Base, end, hw, ErrDiverged)
+	return fmt.Errorf("leader %d in epoch %d requests a reset to offset %d, but this in-sync log ends at %d with high watermark %d: %w",
+		p.Leader, p.LeaderEpoch, p.Base, end, hw, ErrDiverged)
 }
 
 // Placement is what to do with a batch of a push.
@@ -170,15 +170,17 @@ func (f *Follower) Place(base int64, epoch int32, hw int64) (Placement, error) {
 	case ok && have == epoch:
 		return PlaceSkip, nil
 	case !ok:
-		return 0, fmt.Errorf("batch at %d does not fit into a log of %d to %d: %w", base, f.log.Start(), f.log.End(), ErrDiverged)
+		return 0, fmt.Errorf("batch at %d is outside the local log (%d to %d): %w", base, f.log.Start(), f.log.End(), ErrDiverged)
 	case base < f.verified:
-		return 0, fmt.Errorf("record %d is of epoch %d here and of %d at the leader, in epoch %d verified to %d: %w", base, have, epoch, f.view.LeaderEpoch, f.verified, ErrDiverged)
+		return 0, fmt.Errorf("record %d has epoch %d locally but %d on the leader, although the log was verified in epoch %d up to %d: %w",
+			base, have, epoch, f.view.LeaderEpoch, f.verified, ErrDiverged)
 	case base >= hw:
 		return PlaceTruncate, nil
 	case f.view.UncleanEpoch > have:
 		return PlaceUnclean, nil
 	}
-	return 0, fmt.Errorf("record %d is of epoch %d here and of %d at the leader, below the high watermark %d: %w", base, have, epoch, hw, ErrDiverged)
+	return 0, fmt.Errorf("record %d has epoch %d locally but %d on the leader, below the high watermark %d: %w",
+		base, have, epoch, hw, ErrDiverged)
 }
 
 // Verify records that the log up to end matches the leader's, and returns the high watermark that the

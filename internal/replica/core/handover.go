@@ -82,8 +82,8 @@ func (c *Leader) successor(nowMs int64) int32 {
 	return best
 }
 
-// retarget chooses another replica for a hand-over whose target lacks records that this one has. Without it, a target that became slow
-// would cost records that another replica has.
+// retarget chooses another replica for a hand-over whose target lacks records that this one has. Otherwise a slow target
+// could cause the loss of records that another replica has.
 func (c *Leader) retarget() {
 	h := c.handOver
 	if c.mayLead(h.to) && c.counted(h.to) >= h.end {

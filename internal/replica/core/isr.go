@@ -2,7 +2,7 @@ package core
 
 // Timing of the ISR. Removing a member is always safe, so it is quick.
 const (
-	// silentMs is how long a follower without a stream, or that sends nothing on it, stays in the ISR.
+	// silentMs is how long a disconnected or silent follower stays in the ISR.
 	silentMs = 1500
 	// lagMs is how long a responsive follower may lag behind the leader's log. It corresponds to Kafka's replica.lag.time.max.ms.
 	lagMs = 5000

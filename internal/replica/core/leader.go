@@ -239,7 +239,7 @@ func (c *Leader) noteCaughtUp(f *followerState, nowMs int64) {
 
 // Refusal is a follower's answer to a push that does not fit.
 type Refusal struct {
-	// NotReady: the follower's metadata does not show this leader and epoch, yet or any more. The follower
+	// NotReady: the follower's metadata does not yet show this leader and epoch, or no longer does. The follower
 	// sends Ready when it does.
 	NotReady bool
 	// Faulty: the follower's log is damaged. It accepts nothing until it may be rebuilt, which is when it is

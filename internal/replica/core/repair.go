@@ -11,7 +11,7 @@ func (f *followerState) fault(repair bool) {
 	f.reset, f.lost, f.faulty, f.repair = false, true, true, repair
 }
 
-// Repairs returns the followers that wait to be rebuilt and may be: they are in neither ISR nor ELR.
+// Repairs returns the followers that are waiting to be rebuilt and are eligible: they are in neither ISR nor ELR.
 func (c *Leader) Repairs() []int32 {
 	var ids []int32
 	for i := range c.followers {
@@ -24,7 +24,7 @@ func (c *Leader) Repairs() []int32 {
 
 // Repair makes a follower reset its log to the leader's log start; current is the last frame begun on its
 // stream. The caller must have read the local log from there to the high watermark, to verify that it has
-// everything that the follower gives up.
+// everything that the follower discards.
 func (c *Leader) Repair(id int32, current uint64) bool {
 	if !slices.Contains(c.Repairs(), id) {
 		return false
@@ -42,7 +42,7 @@ func (c *Leader) Resign(unusable bool) { c.resign, c.unusable = true, c.unusable
 // Unusable reports whether this leader can only resign.
 func (c *Leader) Unusable() bool { return c.unusable }
 
-// resignation returns the proposal that another replica leads; nil if none is needed or no replica can.
+// resignation returns a proposal to make another replica the leader; nil if none is needed or no replica can.
 func (c *Leader) resignation() *Proposal {
 	v := c.view
 	if !c.resign || c.resignRefused == v {

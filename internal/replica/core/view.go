@@ -24,7 +24,7 @@ type View struct {
 	// Members are the replicas in the order of the assignment.
 	Members []Member
 	// HandsProducers: followers take over the leader's producer table before they join the ISR (K6). Replicas of
-	// clusters below metadata.version 2 do not know the frames.
+	// clusters below metadata.version 2 do not support these frames.
 	HandsProducers bool
 	// MinISR is min.insync.replicas of the topic, at most the number of replicas.
 	MinISR int
