@@ -12,17 +12,18 @@ import (
 	"github.com/chronik-io/chronik/internal/peer"
 )
 
-// reachWithin bounds how long another node may try to reach a node that asks to join.
+// reachWithin bounds how long another node may try to reach a joining node.
 const reachWithin = 2 * time.Second
 
-// reachRequest asks a node whether it reaches the process of a node at a wal address. The answer is the reason if it does not, else empty.
+// reachRequest asks a node whether it can reach another node's process at a wal address. The answer is empty on
+// success, and otherwise the reason.
 type reachRequest struct {
 	Node    int32  `json:"node"`
 	Address string `json:"address"`
 }
 
-// Inspect returns the function with which the controller asks a process at a wal address who it is, before it adds the node to the cluster. The
-// connected nodes must reach the process as well. It also registers the RPC handler for that check.
+// Inspect returns the function that the controller uses to identify the process at a wal address before it adds the node to the cluster.
+// The connected nodes must reach the process as well. It also registers the RPC handler for that check.
 func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address string) (controller.Applicant, error) {
 	mesh.Handle(peer.MethodReach, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
 		var r reachRequest

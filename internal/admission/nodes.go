@@ -20,7 +20,7 @@ type Nodes struct {
 	mesh    *peer.Mesh
 }
 
-// NewNodes returns the nodes of the cluster of which self is a member.
+// NewNodes returns a Nodes for the cluster that self belongs to.
 func NewNodes(self int32, genesis *founding.Genesis, log *metalog.Log, mesh *peer.Mesh) *Nodes {
 	return &Nodes{self: self, genesis: genesis, log: log, mesh: mesh}
 }
@@ -122,7 +122,7 @@ func (n *Nodes) Address(im *metadata.Image, id int32, listener string) string {
 	return ""
 }
 
-// Disk returns the disk with which the cluster knows a node, zero if it does not.
+// Disk returns the disk recorded for a node, or zero if the node is unknown.
 func (n *Nodes) Disk(id int32) uuid.UUID {
 	if m := n.log.Image().Node(id); m != nil {
 		return m.DiskID

@@ -14,7 +14,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 )
 
-// Bearer is the mechanism that sends a token, which a provider of OpenID Connect has signed (RFC 7628).
+// Bearer is the mechanism that sends a token signed by an OpenID Connect provider (RFC 7628).
 const Bearer = "OAUTHBEARER"
 
 // ErrToken is returned for a token that is not accepted. Clients may see the error's text.
@@ -34,7 +34,7 @@ type Tokens struct {
 	// KeysURL is where the provider publishes its keys, as a JWK set: with the scheme https, http or file.
 	KeysURL string
 	Issuer  string
-	// Audiences are those that a token may be for; one is enough.
+	// Audiences are the accepted audiences. A token must match at least one.
 	Audiences []string
 	// UserClaim is the claim with the name of the user, such as sub.
 	UserClaim string

@@ -71,7 +71,7 @@ func New(image func() *metadata.Image, t *Tokens) *Authenticator {
 	return a
 }
 
-// Exchange is the conversation with one client that authenticates.
+// Exchange is the SASL exchange with one client.
 type Exchange struct {
 	Mechanism string
 

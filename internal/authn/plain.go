@@ -56,8 +56,8 @@ func (a *Authenticator) digest(l *Login, password string) (sum [32]byte) {
 	return sum
 }
 
-// remember makes the next login of the user with this password fast. So an attacker who keeps this node busy with wrong passwords does not
-// delay users who have logged in before.
+// remember caches a verified password, so that the user's next login is fast. An attacker who keeps this node busy with wrong passwords
+// then cannot delay users who have logged in before.
 func (a *Authenticator) remember(l *Login, password string) {
 	sum := a.digest(l, password)
 	a.mu.Lock()

@@ -44,7 +44,8 @@ func matches(c metadata.Credential, s *metadata.CredentialSecret, password strin
 	return err == nil && hmac.Equal(NewSecret(c.Mechanism, s.Salt, salted).StoredKey, s.StoredKey)
 }
 
-// conversation is the server's side of SCRAM (RFC 5802), without channel binding. Libraries for it refuse librdkafka; see final.
+// conversation is the server's side of SCRAM (RFC 5802), without channel binding. Existing SCRAM libraries reject
+// librdkafka's messages; see final.
 type conversation struct {
 	secret metadata.CredentialSecret
 	header string // of the client's first message, in base64

@@ -9,7 +9,7 @@ import (
 // anyUser is the principal of ACLs that apply to all users.
 const anyUser = "User:" + metadata.Wildcard
 
-// Authorizer decides about operations. The zero value has no super users and denies what no ACL allows.
+// Authorizer decides whether operations are allowed. The zero value has no super users and denies what no ACL allows.
 type Authorizer struct {
 	// SuperUsers are principals that may do everything, such as User:admin.
 	SuperUsers []string
@@ -39,7 +39,7 @@ const (
 	WithoutACL // no ACL applies to the resource, which is therefore open
 )
 
-// Decision is the answer to one question.
+// Decision is the result of one authorization check.
 type Decision struct {
 	Allowed bool
 	Reason  Reason

@@ -188,7 +188,7 @@ func (b *Broker) pausedMs() int64 {
 // clock returns the time since this broker was created, in nanoseconds.
 func (b *Broker) clock() int64 { return int64(time.Since(b.began)) }
 
-// raise sets at to to unless it is already later.
+// raise sets at to the time to, unless at is already later.
 func raise(at *atomic.Int64, to int64) {
 	for {
 		last := at.Load()

@@ -19,12 +19,12 @@ type DetectorOptions struct {
 	Self metadata.Voter
 	Log  *metalog.Log
 	Mesh *peer.Mesh
-	// Suspected receives a value when a process of another node may have ended. Without it the detector only looks periodically.
+	// Suspected receives a value when a process of another node may have ended. Without it the detector only polls.
 	Suspected <-chan struct{}
 	Logger    *slog.Logger
 }
 
-// Detector finds out which processes of other nodes have ended or are silent, and whether a majority of the voters agrees. Its methods may
+// Detector determines which processes of other nodes have ended or are silent, and whether a majority of the voters agrees. Its methods may
 // be called from any goroutine.
 type Detector struct {
 	o         DetectorOptions
@@ -38,7 +38,7 @@ type Detector struct {
 // NewDetector returns a detector for this node.
 func NewDetector(o DetectorOptions) *Detector { return &Detector{o: o, began: time.Now()} }
 
-// Serve starts to answer the questions of other nodes' detectors.
+// Serve starts answering queries from the detectors of other nodes.
 func (d *Detector) Serve() {
 	d.o.Mesh.Handle(peer.MethodFollows, d.handleFollows)
 	d.o.Mesh.Handle(peer.MethodSuspect, d.handleSuspect)

@@ -109,7 +109,7 @@ func (w *leaderWatch) tick(now time.Time) {
 	w.lastTick = now
 }
 
-// silent reports whether a leader from which nothing was received for since counts as silent. Pauses of this process do not count.
+// silent reports whether the leader counts as silent, given the time since its last message. Pauses of this process do not count.
 func (w *leaderWatch) silent(now time.Time, since time.Duration) bool {
 	return min(since, now.Sub(w.resumed)) >= leaderSilence
 }
@@ -127,7 +127,7 @@ func (w *leaderWatch) yield(another bool, term uint64, now time.Time) bool {
 	return now.Sub(w.yields) < electionWait
 }
 
-// considerFirst starts the first election of a cluster as soon as all founders are connected. There is no leader that it could depose.
+// considerFirst starts the first election of a cluster as soon as all founders are connected. There is no leader to disrupt yet.
 func (w *leaderWatch) considerFirst() {
 	d, members := w.d, w.d.members.Load()
 	if _, ok := members.Leader(); ok || d.rank(noNode) != 0 || !w.began.IsZero() {

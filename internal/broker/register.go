@@ -57,8 +57,8 @@ func (b *Broker) Register(ctx context.Context, r controller.Registration) error 
 	}
 }
 
-// waitsFor describes what has to happen before this node can register, after an attempt has failed with err. never is set if this cannot
-// happen without an operator, because a voter refuses the disk.
+// waitsFor describes what has to happen before this node can register, after an attempt has failed with err. never is set if an operator
+// has to intervene, because a voter refuses the disk.
 func (b *Broker) waitsFor(err error) (why string, never bool) {
 	voters := b.o.Log.Status().Voters.Members
 	var away []string

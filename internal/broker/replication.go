@@ -15,7 +15,7 @@ import (
 // handOverFor is how long a leader tries to complete a handover that the controller has requested. The controller waits slightly longer.
 const handOverFor = 3 * time.Second
 
-// Serve connects this node's replicas with those of other nodes: data that they push is accepted from now on.
+// Serve connects this node's replicas with those of other nodes: from now on it accepts the data that they push.
 func (b *Broker) Serve() {
 	b.o.Mesh.HandleStream(peer.ClassLive, b.o.Replicas.Serve)
 	b.o.Mesh.HandleStream(peer.ClassCatchUp, b.o.Replicas.ServeCatchUp)

@@ -20,11 +20,11 @@ const dialTimeout = 2 * time.Second
 // ErrNotNode is returned when the other side of a connection does not have the certificate of the expected node.
 var ErrNotNode = errors.New("certificate does not belong to the node")
 
-// Nodes connects nodes with mutual TLS: both sides need a node's certificate of a trusted authority. The caller compares the node's id with
+// Nodes connects nodes with mutual TLS: both sides need a node certificate from a trusted authority. The caller compares the node's id with
 // VerifyNode, once the other side has sent it.
 type Nodes struct {
 	source *Source
-	// plain also accepts connections without TLS, and dials them if TLS fails. It is set while TLS is introduced in a running cluster.
+	// plain also accepts connections without TLS, and dials them if TLS fails. It is set while a running cluster migrates to TLS.
 	plain     bool
 	mu        sync.Mutex // guards the rest
 	refusedAt time.Time  // when a refusal was last logged
@@ -116,7 +116,7 @@ func (a *accepted) Write(b []byte) (int, error) {
 	return a.stream.Write(b)
 }
 
-// shake performs the handshake, unless the other node does not use TLS and need not.
+// shake performs the handshake, unless the other node uses plaintext and that is allowed.
 func (a *accepted) shake() {
 	const handshakeRecord = 22 // the first byte of every TLS connection
 	a.stream = a.Conn

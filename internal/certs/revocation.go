@@ -31,7 +31,7 @@ func listOf(authorities string) string {
 // serial identifies a certificate.
 func serial(issuer []byte, number *big.Int) string { return string(issuer) + number.String() }
 
-// parseLists returns the certificates in the revocation lists of a file, each of which one of the authorities must have signed.
+// parseLists returns the certificates in a file's revocation lists. Each list must be signed by one of the authorities.
 func parseLists(lists, authorities []byte) (map[string]bool, error) {
 	var trusted []*x509.Certificate
 	for b, rest := pem.Decode(authorities); b != nil; b, rest = pem.Decode(rest) {

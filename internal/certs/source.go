@@ -109,7 +109,7 @@ func (s *Source) reload(now time.Time) {
 	}
 }
 
-// contents are the contents of the files. There need not be a revocation list.
+// contents are the contents of the files. The revocation list is optional.
 type contents struct{ ca, cert, key, crl []byte }
 
 func (c contents) joined() []byte { return bytes.Join([][]byte{c.ca, c.cert, c.key, c.crl}, []byte{0}) }

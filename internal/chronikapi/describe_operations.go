@@ -52,7 +52,8 @@ type Operation struct {
 	StartedMs, EndedMs int64
 	// PlannedBytes is what had to be copied according to the first plan, and LeftBytes what is still to copy.
 	PlannedBytes, LeftBytes int64
-	// Moving is the number of partitions that are being copied, and Waiting that of moves that have not started: leaderships for a drain.
+	// Moving is the number of partitions that are being copied, and Waiting the number of moves that have not started or, for a drain, of
+	// leaderships left to move.
 	Moving, Waiting int32
 	// Leaders is the number of partitions that the operation's node leads.
 	Leaders int32
@@ -88,7 +89,7 @@ func (o *Operation) fields(w *wire) {
 	w.i32(&o.StalledCount)
 }
 
-// NodeState is what an operator has decided about a node.
+// NodeState is the administrative state of a node, as set by an operator.
 type NodeState struct {
 	NodeID   int32
 	Cordoned bool // it gets no new replicas

@@ -70,7 +70,7 @@ func RequestForKey(key int16) kmsg.Request {
 	return nil
 }
 
-// Name returns the name of a key, of Kafka's too, or "Unknown".
+// Name returns the name of a Chronik or Kafka API key, or "Unknown".
 func Name(key int16) string {
 	switch key {
 	case NodeInfo:

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Latency is a histogram of durations since the start of a node. To look at a period, subtract the histogram from its beginning with Since.
+// Latency is a histogram of durations since the start of a node. To measure a period, use Since to subtract the
+// histogram taken at its start.
 type Latency struct {
 	Name    string          `json:"name"`
 	Buckets []LatencyBucket `json:"buckets"` // ascending; empty ones are omitted

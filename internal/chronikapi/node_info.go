@@ -74,7 +74,7 @@ type DamagedReplica struct {
 // MaxDamaged bounds NodeInfoResponse.Damaged.
 const MaxDamaged = 1000
 
-// BehindReplica is a follower of a partition that the node leads. It is connected and not in sync, and gets no closer to its leader.
+// BehindReplica is a follower of a partition that the node leads. It is connected but out of sync, and is not catching up.
 type BehindReplica struct {
 	Topic     string
 	Partition int32

@@ -51,7 +51,7 @@ func (r *RollbackRequest) ReadFrom(b []byte) error {
 	return readMessage("Rollback request", b, r.Version, r)
 }
 
-// OptionalText is a text that may not exist.
+// OptionalText is a string that may be absent.
 type OptionalText struct {
 	Exists bool
 	Text   string

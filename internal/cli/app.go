@@ -109,7 +109,7 @@ func (a *App) report(err error) {
 	}
 }
 
-// CommandLine returns the command that runs, as it can be typed in a shell. Secret values of -X are masked.
+// CommandLine returns the running command, as it can be typed in a shell. Secret values of -X are masked.
 func (a *App) CommandLine() string {
 	words := []string{a.Name}
 	for _, arg := range a.args {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Env is the environment of a command: its only access to the outside the process.
+// Env is the environment of a command: its only access to anything outside the process.
 type Env struct {
 	In       io.Reader
 	Out, Err io.Writer

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// NewPassword is the source of a new password for a command. It is never an argument, because other users of the machine can see those.
+// NewPassword is the source of a new password for a command. It is never an argument, because other users of the machine can see arguments.
 type NewPassword struct {
 	file string
 }
@@ -72,7 +72,7 @@ func (a *App) Password(ctx context.Context, user string) (string, error) {
 	return a.password, nil
 }
 
-// ask reads a password from the terminal, which does not show it. in replaces the terminal in tests.
+// ask reads a password from the terminal without echo. in replaces the terminal in tests.
 func (a *App) ask(ctx context.Context, in *bufio.Reader, prompt string) (string, error) {
 	fmt.Fprint(a.Err, prompt)
 	defer fmt.Fprintln(a.Err)
@@ -82,7 +82,7 @@ func (a *App) ask(ctx context.Context, in *bufio.Reader, prompt string) (string,
 	return firstLine(in)
 }
 
-// readHidden reads a line from a terminal without showing it. When ctx ends, as with Ctrl-C, it makes the terminal show its input again.
+// readHidden reads a line from a terminal without echo. When ctx ends, as with Ctrl-C, it restores the echo.
 func readHidden(ctx context.Context, terminal uintptr) (string, error) {
 	before, err := term.GetState(terminal)
 	if err != nil {

@@ -164,7 +164,8 @@ func (c *Config) find(listener string) *Listener {
 	return nil
 }
 
-// BeginsClosed reports whether a cluster that this node founds requires permissions from the start. An empty authorizer.class.name opens it.
+// BeginsClosed reports whether a cluster that this node founds starts with authorization enabled. An empty
+// authorizer.class.name disables it.
 func (c *Config) BeginsClosed() bool {
 	_, given := c.Kafka[AuthorizerClass]
 	return c.TLS.Enabled() && !given

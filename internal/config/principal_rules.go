@@ -65,8 +65,8 @@ func ParsePrincipalRules(text string) (PrincipalRules, error) {
 	return rules, nil
 }
 
-// parseReplacement parses a replacement in the syntax of Java: $1 and ${name} are groups, and a backslash precedes other dollars. The number of a
-// group has as many digits as there are groups, and a group that does not exist is text.
+// parseReplacement parses a replacement in the syntax of Java: $1 and ${name} are groups, and a backslash escapes a literal dollar sign.
+// The number of a group has as many digits as there are groups, and a group that does not exist is text.
 func parseReplacement(s string, re *regexp.Regexp) (parts []replacement, err error) {
 	text := func(s string) { parts = append(parts, replacement{s, -1}) }
 	for i := 0; i < len(s); i++ {

@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// abandon returns the partitions whose latest records only the given node has, which is down and does not come back, and the events that give each
-// a leader elsewhere: a replica that lacks records, or else a new, empty one.
+// abandon gives up on a node that is permanently down. It returns the partitions whose latest records exist only on that node, and the
+// events that elect a new leader for each: an out-of-sync replica, or else a new, empty one.
 func abandon(im *metadata.Image, id int32) (evs []metadata.Event, lost []string) {
 	held := map[int32]int{} // replicas by broker, so that the new ones are spread
 	for t := range im.Topics() {
@@ -52,7 +52,7 @@ func uncleanLeader(t *metadata.Topic, n int32, p *metadata.Partition, leader int
 	return ev
 }
 
-// emptiest returns the broker with the fewest replicas that can get one of p, preferably one that is not cordoned.
+// emptiest returns the broker with the fewest replicas that can take a replica of p, preferably one that is not cordoned.
 func emptiest(im *metadata.Image, held map[int32]int, p *metadata.Partition) (broker int32, ok bool) {
 	var open []int32
 	for b := range im.Brokers() {

@@ -57,7 +57,7 @@ func (a *applied) report(broker int32, offset int64, now time.Time) {
 	a.wake()
 }
 
-// reset removes a broker's state, because a new incarnation has an image of its own.
+// reset removes a broker's state, because a new incarnation starts with its own image.
 func (a *applied) reset(broker int32) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -59,7 +59,7 @@ func isRegistered(im *metadata.Image, r *Registration) bool {
 	return b != nil && b.Incarnation == r.Incarnation
 }
 
-// checkMember returns an error if the disk is not the one with which the cluster knows the node.
+// checkMember returns an error if the disk is not the one recorded for the node.
 func checkMember(im *metadata.Image, r *Registration) error {
 	if im.Cluster().MetadataVersion < nodesVersion {
 		return nil
@@ -155,8 +155,8 @@ func (c *Controller) proposeParts(ctx context.Context, what string, decide func(
 	}
 }
 
-// fitting returns how many of the events fit into one proposal; it reserves some room for headers. It does
-// not separate the removal of replicas from the leader epoch that begins before it; see newEpoch.
+// fitting returns how many of the events fit into one proposal, leaving room for headers. It never separates the removal of replicas from
+// the leader epoch change that precedes it; see newEpoch.
 func fitting(evs []metadata.Event) int {
 	const perEntry = 64
 	var scratch []byte

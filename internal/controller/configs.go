@@ -128,8 +128,8 @@ func difference(r metadata.Resource, before, after map[string]string) *metadata.
 	return ev
 }
 
-// checkCompaction refuses a cleanup policy that compacts users' topics while replicas of the previous release may
-// run, which do not know gaps in offsets.
+// checkCompaction refuses to enable compaction for user topics while replicas may still run the previous release, which
+// does not support gaps in offsets.
 func checkCompaction(im *metadata.Image, configs map[string]string) error {
 	v := im.Cluster().MetadataVersion
 	if v >= metadata.CompactionVersion {

@@ -25,8 +25,8 @@ import (
 // LeastSilence is the minimum time without contact after which a controller fences a broker whose process has not ended.
 const LeastSilence = silenceCalm
 
-// ConfirmedFor is how long a confirmation lasts. The difference to LeastSilence exceeds the clock drift in
-// that time, and ConfirmedFor is longer than two heartbeats take.
+// ConfirmedFor is how long a confirmation lasts. It is shorter than LeastSilence by more than the clock drift, and
+// longer than two heartbeats.
 const ConfirmedFor = LeastSilence - 500*time.Millisecond
 
 // Confirmation is a broker's proof that no other broker leads the partitions that its metadata says it leads.

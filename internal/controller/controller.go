@@ -38,7 +38,7 @@ type Options struct {
 	// Static are the Kafka broker settings that this node was started with, by their Kafka names; see
 	// Config.StaticKafka.
 	Static map[string]string
-	// Closed makes a new cluster begin with permissions, so that clients can do nothing before there is a super user.
+	// Closed makes a new cluster start with authorization enabled, so that clients can do nothing until a super user exists.
 	Closed bool
 	Limits Limits
 	Logger *slog.Logger
@@ -47,7 +47,7 @@ type Options struct {
 	HandOver func(ctx context.Context, leader int32, moves []metadata.HandOver) ([]error, error)
 	// Quorum changes the voters of Log. If it is nil, they never change, and no node is removed.
 	Quorum Quorum
-	// Inspect asks the process at the wal address of a node who it is. If it is nil, no node can join.
+	// Inspect queries the identity of the process at a node's wal address. If it is nil, no node can join.
 	Inspect func(ctx context.Context, node int32, address string) (Applicant, error)
 	// StepDown makes another voter the controller; nil if there is no other node.
 	StepDown func(ctx context.Context)

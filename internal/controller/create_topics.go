@@ -251,8 +251,8 @@ func place(im *metadata.Image, partitions, replicas int) ([]metadata.PartitionSt
 	return parts, nil
 }
 
-// brokersFor returns the brokers that may get replicas of a new partition: not those that leave, and those that
-// are cordoned only if there are too few others in service.
+// brokersFor returns the brokers that may get replicas of a new partition. It excludes leaving brokers, and includes cordoned ones only if
+// too few others are in service.
 func brokersFor(im *metadata.Image, replicas int) []placement.Broker {
 	brokers := make([]placement.Broker, 0, im.BrokerCount())
 	var cordoned []placement.Broker

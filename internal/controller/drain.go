@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// retiring returns the brokers that are drained or leave the cluster. They lead only what no other broker can.
+// retiring returns the brokers that are draining or leaving the cluster. They lead only partitions that no other broker can lead.
 func retiring(im *metadata.Image) []int32 {
 	var ids []int32
 	for n := range im.Nodes() {
@@ -17,7 +17,7 @@ func retiring(im *metadata.Image) []int32 {
 	return ids
 }
 
-// lastOf returns the replicas in their order, but with the given ones last.
+// lastOf returns the replicas with those in last moved to the end. The order is otherwise preserved.
 func lastOf(replicas, last []int32) []int32 {
 	if !slices.ContainsFunc(replicas, func(id int32) bool { return slices.Contains(last, id) }) {
 		return replicas

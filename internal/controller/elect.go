@@ -73,7 +73,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind Election, partitions
 	return e.results, nil
 }
 
-// elections contains the results of one request, and the hand-overs that leaders are asked for.
+// elections contains the results of one request, and the hand-overs to request from leaders.
 type elections struct {
 	results []ElectionResult
 	moves   []metadata.HandOver

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// assumedRate is the copy rate to a node in bytes per second that is used until an operation has measured it.
+	// assumedRate is the assumed copy rate to a node, in bytes per second, until an operation has measured the actual rate.
 	assumedRate = 100 << 20
 	// tellingBytes is the minimum number of bytes that an operation must copy to measure the rate.
 	tellingBytes = 256 << 20
 )
 
-// estimate returns how long a plan will take: at the rate of the last operation that has copied enough, or else at assumedRate for the node that
-// receives the most.
+// estimate returns how long a plan will take. It uses the rate of the last operation that copied at least tellingBytes, or else applies
+// assumedRate to the node that receives the most data.
 func estimate(im *metadata.Image, plan *OperationPlan) time.Duration {
 	bytes, rate := plan.Copy, int64(0)
 	for _, o := range im.Operations() {

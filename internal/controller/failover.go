@@ -158,8 +158,7 @@ func DecideUnfence(im *metadata.Image, id int32, epoch int64) ([]metadata.Event,
 	return append(out, comes(after, id)...), nil
 }
 
-// comes returns the elections of partitions that have no usable leader and that this broker, which is now in
-// service, can lead.
+// comes returns the events that elect a newly unfenced broker in the partitions that have no usable leader and that it can lead.
 func comes(im *metadata.Image, id int32) []metadata.Event {
 	xs := transitions(im, func(p *metadata.Partition) bool {
 		return p.InISR(id) || len(p.ISR) == 0 && p.InELR(id)

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// finalizeHint ends the refusal of a feature that needs a later metadata.version.
+// finalizeHint is appended to the error message for a feature that needs a later metadata.version.
 const finalizeHint = " When all nodes run the new release, run: chronikctl cluster upgrade --finalize"
 
 // FinalizeVersion raises the metadata.version of the cluster, after which earlier builds can no longer run in it. It refuses unless every
@@ -47,7 +47,7 @@ func checkRaise(im *metadata.Image, version int32) error {
 	return nil
 }
 
-// supports returns an error if a node does not answer, or runs a build without the version.
+// supports returns an error if a node does not answer, or runs a build that does not support the version.
 func (c *Controller) supports(ctx context.Context, im *metadata.Image, n *metadata.Node, version int32) error {
 	if n.ID == c.nodeID {
 		return nil

@@ -58,7 +58,7 @@ func withSpace(brokers map[int32]bool, full []int32) map[int32]bool {
 	return brokers
 }
 
-// moveLeaders returns the hand-overs of all partitions that one of the brokers in from leads and one that is not in avoid can lead.
+// moveLeaders returns hand-overs for all partitions that are led by a broker in from and can be led by a broker not in avoid.
 func moveLeaders(im *metadata.Image, from, avoid []int32) []metadata.HandOver {
 	var moves []metadata.HandOver
 	for t := range im.Topics() {

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// Layers returns the sources of a setting's value, for a topic ("" for a broker's own settings) as a broker
-// sees it. static are the settings that the broker was started with.
+// Layers returns the sources of a setting's value, as seen by a broker, for a topic or, if the topic is "", for the broker itself. static
+// are the settings that the broker was started with.
 func Layers(im *metadata.Image, static map[string]string, broker int32, topic string) config.Layers {
 	l := config.Layers{
 		Broker:  im.Config(metadata.ResourceBroker, strconv.Itoa(int(broker))),

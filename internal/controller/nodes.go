@@ -20,11 +20,11 @@ const nodesVersion = 1
 // timestamps of records depend on it.
 const maxClockDifference = 5 * time.Second
 
-// Applicant is a process that may join the cluster, as it answers at its wal port.
+// Applicant describes a process that wants to join the cluster, as reported on its wal port.
 type Applicant struct {
 	NodeID int32
 	DiskID uuid.UUID
-	// ClusterID is empty if the process waits for its admission.
+	// ClusterID is empty if the process is waiting to be admitted.
 	ClusterID string
 	Version   string
 	// MetadataVersion is the highest metadata.version that it supports.
@@ -37,8 +37,8 @@ type Applicant struct {
 	ReachedBy, UnreachedBy []int32
 }
 
-// InspectNode asks the process at the wal address of a node who it is, and returns the reason if it cannot
-// join. It changes nothing. endpoints may be nil for a member of the cluster whose addresses have not changed.
+// InspectNode queries the identity of the process at a node's wal address, and returns an error if it cannot join. It changes nothing.
+// endpoints may be nil for a member of the cluster whose addresses have not changed.
 func (c *Controller) InspectNode(ctx context.Context, id int32, endpoints []metadata.Endpoint) (Applicant, error) {
 	im := c.log.Image()
 	if v := im.Cluster().MetadataVersion; v < nodesVersion {
@@ -115,8 +115,8 @@ func memberExists(n *metadata.Node) error {
 	return refuse(ErrNodeExists, "Node %d is a member with disk %s. If that disk is lost: chronikctl cluster replace-disk %d", n.ID, n.DiskID, n.ID)
 }
 
-// AddNode admits a node that waits at the given addresses, of which only the one of the wal port is required, as an observer of the metadata log. It can become a
-// voter later; see nextVoters. Nothing is committed before the node has answered.
+// AddNode admits a waiting node as an observer of the metadata log. Of its addresses, only the wal address is required. The node can become
+// a voter later; see nextVoters. Nothing is committed until the node has responded.
 func (c *Controller) AddNode(ctx context.Context, id int32, endpoints []metadata.Endpoint) (Applicant, error) {
 	a, err := c.InspectNewNode(ctx, id, endpoints)
 	if err != nil {
@@ -197,7 +197,7 @@ func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, ev *metadata
 	return append(events(xs), ev), nil
 }
 
-// NodeState is what an operator has decided about a node.
+// NodeState is the administrative state of a node, as set by an operator.
 type NodeState struct{ Cordoned, Draining, Leaving bool }
 
 // SetNodeState changes the state of a node. change receives the current state.
@@ -221,7 +221,7 @@ func (c *Controller) SetNodeState(ctx context.Context, id int32, change func(s *
 	})
 }
 
-// checkLeaves returns an error if no other node would stay.
+// checkLeaves returns an error if the node is the last one that is not leaving.
 func checkLeaves(im *metadata.Image, id int32) error {
 	for n := range im.Nodes() {
 		if n.ID != id && !n.Leaving {

@@ -12,10 +12,10 @@ import (
 	"github.com/chronik-io/chronik/internal/placement"
 )
 
-// planAttempts bounds how often a plan is made, if nodes or operations change meanwhile, or a disk usage is missing.
+// planAttempts bounds how often planning is attempted when nodes or operations change concurrently or a broker's disk usage is missing.
 const planAttempts = 10
 
-// usageRetry is the delay before a plan for which a broker's disk usage was missing is made again.
+// usageRetry is the delay before planning is retried because a broker's disk usage was missing.
 const usageRetry = 100 * time.Millisecond
 
 // plannedVersion is the first metadata.version that records which reassignments belong to operations.
@@ -31,7 +31,7 @@ type NewOperation struct {
 	Node int32
 	// Force permits the removal of a node that is down.
 	Force bool
-	// AcceptLoss permits the loss of records that only a node which is down has.
+	// AcceptLoss permits losing records that exist only on a node that is down.
 	AcceptLoss     bool
 	Author, Reason string
 }
@@ -116,7 +116,7 @@ func sameNodes(a, b *metadata.Image) bool {
 	return maps.Equal(states(a), states(b))
 }
 
-// nodeFlags returns the event that gives a node the state which an operation needs, or undoes it.
+// nodeFlags returns the event that sets or clears the node state that an operation requires.
 func nodeFlags(im *metadata.Image, kind metadata.OperationKind, id int32, on bool) []metadata.Event {
 	n := im.Node(id)
 	if n == nil {
@@ -134,8 +134,8 @@ func nodeFlags(im *metadata.Image, kind metadata.OperationKind, id int32, on boo
 	return []metadata.Event{ev}
 }
 
-// beginning returns the events with which an operation starts: the new state of its node, and new leaders for the partitions that only this node has,
-// which are also returned as lost. Without NewOperation.AcceptLoss these are a reason to refuse.
+// beginning returns the events that start an operation: the new state of its node, and new leaders for the partitions whose latest records
+// exist only on that node. It returns these partitions as lost, and refuses to lose any unless NewOperation.AcceptLoss is set.
 func beginning(im *metadata.Image, r *NewOperation) (evs []metadata.Event, lost []string, err error) {
 	evs = nodeFlags(im, r.Kind, r.Node, true)
 	if r.Kind != metadata.OperationRemoveNode || im.InService(r.Node) {
@@ -215,7 +215,7 @@ func rebuilding(im *metadata.Image, d *disks, r *NewOperation) (a arrivals) {
 	return a
 }
 
-// checkOperation refuses operations that contradict the running ones, or the state of their node.
+// checkOperation refuses operations that conflict with a running operation or with the state of their node.
 func checkOperation(im *metadata.Image, r *NewOperation) error {
 	if v := im.Cluster().MetadataVersion; v < reassignVersion {
 		return refuse(metadata.ErrVersion, "Operations are not available at metadata.version %d."+finalizeHint, v)

@@ -104,7 +104,7 @@ func assignedPartitions(im *metadata.Image, lists [][]int32, first int32, more, 
 	return parts, nil
 }
 
-// checkReplicas refuses a list of replicas that is empty, or names a broker twice or that is not registered.
+// checkReplicas refuses a list of replicas that is empty, contains a duplicate, or names an unregistered broker.
 func checkReplicas(im *metadata.Image, replicas []int32) error {
 	if len(replicas) == 0 {
 		return refuse(ErrInvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")

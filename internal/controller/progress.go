@@ -17,10 +17,10 @@ const stalledAfter = 10 * time.Second
 
 // Progress is the progress of a running operation.
 type Progress struct {
-	// Moving is the number of partitions that are being reassigned or rebuilt. Waiting is the number of moves that have not started, of
-	// leaderships for a drain.
+	// Moving is the number of partitions that are being reassigned or rebuilt. Waiting is the number of moves that have not started or, for
+	// a drain, of leaderships left to move.
 	Moving, Waiting int
-	// LeftBytes is what is still to copy.
+	// LeftBytes is the number of bytes left to copy.
 	LeftBytes int64
 	// Leaders is the number of partitions that the operation's node leads.
 	Leaders int
@@ -71,7 +71,7 @@ func (c *copies) observe(im *metadata.Image, d *disks, now time.Time) {
 	c.all = next
 }
 
-// still returns for how long a replica has not grown.
+// still returns the time since a replica last grew.
 func (c *copies) still(topic uuid.UUID, n, broker int32, now time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +147,7 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	return p
 }
 
-// stalled returns why a partition that is copied makes no progress, and the broker that it waits for; "" if it does.
+// stalled returns the broker that the copy of a partition is waiting for, and the reason why the copy is stalled, or "" if it is not.
 func (c *Controller) stalled(im *metadata.Image, d *disks, t *metadata.Topic, n int32, p *metadata.Partition) (int32, string) {
 	if p.Leader == metadata.NoLeader {
 		return p.Replicas[0], "the partition has no leader"

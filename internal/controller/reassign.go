@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// reassignBatch bounds the partitions that one proposal reassigns: their events fit into one with some
-	// hundred replicas each.
+	// reassignBatch bounds the partitions reassigned in one proposal. Their events fit even with a few hundred replicas per partition.
 	reassignBatch = 1000
 	// reassignRetry is the time until leaders that did not hand over a partition are asked again.
 	reassignRetry = time.Second
@@ -87,8 +86,8 @@ func (c *Controller) wakeEndings() {
 	}
 }
 
-// runEndings ends reassignments whose last change was not an ISR change by a leader (see FollowUp), and asks
-// leaders that are to be removed to hand over.
+// runEndings ends reassignments whose last change was not an ISR change by a leader (see FollowUp), and requests
+// hand-overs from leaders that are being removed.
 func (c *Controller) runEndings(ctx context.Context) {
 	retry := time.NewTimer(0)
 	defer retry.Stop()

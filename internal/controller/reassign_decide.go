@@ -151,8 +151,8 @@ func ended(t *metadata.Topic, n int32, p *metadata.Partition) metadata.Event {
 	return assign(t, n, &last)
 }
 
-// FollowUp returns an event of DecideISR together with the end of the partition's reassignment, if the event
-// makes it possible. A hand-over to the next leader and the end are one leader epoch.
+// FollowUp returns an event of DecideISR together with the end of the partition's reassignment, if the event makes it possible. A hand-over
+// and the end of the reassignment share one leader epoch.
 func FollowUp(im *metadata.Image, ev metadata.Event) []metadata.Event {
 	switch ev := ev.(type) {
 	case *metadata.UpdateISR:

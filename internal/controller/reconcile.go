@@ -15,8 +15,8 @@ import (
 const (
 	// stepEvery is the time between two steps of the running operations.
 	stepEvery = time.Second
-	// copiesPerNode bounds the replicas that are copied to a broker at a time. While they are small, there may be more: up to smallCopies,
-	// with at most smallBytes together.
+	// copiesPerNode bounds the replicas that are copied to a broker at a time. Small replicas may exceed it, up to
+	// smallCopies replicas and smallBytes in total.
 	copiesPerNode = 4
 	smallCopies   = 100
 	smallBytes    = 64 << 20
@@ -30,7 +30,7 @@ type plannedMove struct {
 
 // step is what the running operations need next. It was decided on an image that may have changed since.
 type step struct {
-	// moves start now. They copy movesBytes, and serve the goal planned; it is -1 if there are no moves.
+	// moves are the moves to start now, movesBytes the bytes that they copy, and planned their goal, or -1 if there are no moves.
 	moves      []plannedMove
 	movesBytes int64
 	planned    placement.Goal
@@ -90,7 +90,7 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 	return s
 }
 
-// plan adds the moves that a goal needs now, and returns whether it needs none.
+// plan adds the moves that a goal needs now, and reports whether no moves are needed.
 func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached bool) {
 	moves, report, err := placement.Plan(planInput(im, d, goal == placement.Restore), goal)
 	var refusal *placement.Refusal
@@ -189,8 +189,8 @@ func reassigning(im *metadata.Image) bool {
 	return false
 }
 
-// inSync reports whether all replicas on a broker are in sync; -1 for those on all brokers. Partitions without any in-sync replica are counted instead:
-// only an operator can end their loss.
+// inSync reports whether all replicas on a broker, or on all brokers for -1, are in sync. Partitions with an empty ISR are counted in lost
+// instead, because only an operator can recover them.
 func inSync(im *metadata.Image, broker int32) (synced bool, lost int) {
 	synced = true
 	for t := range im.Topics() {

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metalog"
 )
 
-// Rollback selects changes to undo, and contains what the user has agreed to.
+// Rollback selects changes to undo, and records what the user has confirmed.
 type Rollback struct {
 	// From and To are the offsets of the first and the last change. To is -1 for everything since From. Changes of
 	// one proposal are undone together.

@@ -200,7 +200,7 @@ func (c *Controller) changesBy(ctx context.Context, name string, s *rollbackScop
 	return sum, nil
 }
 
-// nameAuthors finds out who last changed the fields that a rollback keeps.
+// nameAuthors determines who last changed the fields that a rollback keeps.
 func (c *Controller) nameAuthors(ctx context.Context, p *RollbackPlan) error {
 	if len(p.Kept) == 0 {
 		return nil
@@ -245,7 +245,7 @@ func changedFields(ev metadata.Event) []string {
 	return []string{"name"}
 }
 
-// whoWasFaster returns the refusal of a rollback whose plan is outdated, with the changes that are the reason.
+// whoWasFaster returns the error for an outdated rollback plan. It names the changes that invalidated the plan.
 func (c *Controller) whoWasFaster(ctx context.Context, r *Rollback, s *rollbackScope) error {
 	if err := c.propose(ctx, "roll back", func(*draft) error { return nil }); err != nil { // until the changes are committed
 		return err

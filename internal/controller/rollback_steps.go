@@ -6,8 +6,8 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// takeSteps adds the events of a rollback's steps. A step that would be refused as a request is left out: it becomes an impossible one with
-// the reason (B4).
+// takeSteps adds the events of a rollback's steps. A step that would be refused as a request is left out: it is marked
+// as impossible, with the reason (B4).
 func (c *Controller) takeSteps(d *draft, steps []metadata.UndoStep) error {
 	deletes := false
 	for len(steps) > 0 {
@@ -45,7 +45,8 @@ func (c *Controller) leaveOut(s *metadata.UndoStep, err error) error {
 	return nil
 }
 
-// takeTogether adds the events of steps that are settings of one resource, or of one other step. It adds all of them or none.
+// takeTogether adds the events of a group of steps, all or none. A group is the setting changes of one resource, or a
+// single step of another kind.
 func (c *Controller) takeTogether(d *draft, steps []metadata.UndoStep) error {
 	before := *d
 	before.events = slices.Clip(d.events)

@@ -18,7 +18,7 @@ var (
 	ErrLastSuperUser = errors.New("last super user")
 )
 
-// SecurityMode says whether clients of all nodes need permissions.
+// SecurityMode is the cluster-wide authorization mode.
 type SecurityMode string
 
 // The modes.
@@ -82,7 +82,7 @@ func (c *Controller) superUsers(settings map[string]string) []string {
 	return append(config.SplitPrincipals(settings[config.SuperUsers]), config.SplitPrincipals(c.static[config.SuperUsers])...)
 }
 
-// setSuperUsers adds and removes super users in the new settings of all brokers, and proposes what has changed in them.
+// setSuperUsers adds and removes super users in the new cluster-wide broker settings, and proposes the settings that changed.
 func (c *Controller) setSuperUsers(d *draft, settings map[string]string, add, remove []string) error {
 	before := d.image().Config(metadata.ResourceBroker, "")
 	all := config.SplitPrincipals(settings[config.SuperUsers])
@@ -105,7 +105,7 @@ func (c *Controller) setSuperUsers(d *draft, settings map[string]string, add, re
 	return nil
 }
 
-// firstSecurity turns permissions on when the first broker of a new cluster registers, if the cluster begins closed.
+// firstSecurity enables authorization when the first broker of a new cluster registers, if Options.Closed is set.
 func (c *Controller) firstSecurity(im *metadata.Image) []metadata.Event {
 	if !c.closed || im.BrokerCount() > 0 || im.Cluster().MetadataVersion < metadata.ACLVersion {
 		return nil

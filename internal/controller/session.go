@@ -123,8 +123,7 @@ func (s *sessions) begin(now time.Duration, im *metadata.Image, former int32, si
 	}
 }
 
-// heardOf reports how long ago a broker last sent anything, heartbeat or not: a deposed leader that sends
-// anything is not silent.
+// heardOf records how long ago a broker last sent anything, heartbeat or not: a deposed leader that sends anything is not silent.
 func (s *sessions) heardOf(now time.Duration, id int32, silent time.Duration) {
 	if x := s.all[id]; x != nil && x.deposed {
 		x.heard = max(x.heard, now-silent)
@@ -233,7 +232,7 @@ func (s *sessions) ended(id int32, nonce uint64) {
 // waits reports whether a decision about the broker is pending.
 func (x *session) waits(now time.Duration) bool { return x.asked != 0 && now-x.asked < decisionLasts }
 
-// factorAt returns the factor by which false fences have extended the allowed silence.
+// factorAt returns the factor by which the session timeout is extended because the broker was fenced by mistake. It decays over time.
 func (x *session) factorAt(now time.Duration) float64 {
 	left := 1 - float64(now-x.since)/float64(forgiveAfter)
 	return 1 + (x.factor-1)*max(left, 0)

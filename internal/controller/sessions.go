@@ -61,7 +61,7 @@ type Sessions struct {
 	core  *sessions
 	wg    sync.WaitGroup // proposals in progress; at most one per broker
 
-	// prior is the former leader, until the other voters were asked whether it is silent; 0 if none.
+	// prior is the former leader, kept until the other voters have been asked whether it is silent; 0 if none.
 	prior int32
 }
 

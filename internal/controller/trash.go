@@ -111,8 +111,8 @@ func expiredTrash(im *metadata.Image, delay time.Duration, nowMs int64) []*metad
 	return expired
 }
 
-// crowdedTrash returns the topics that must be deleted permanently because a disk with a copy is fuller than the
-// limit of G9, oldest first. Topics without data on such a disk would free nothing, so they stay.
+// crowdedTrash returns the topics that must be deleted permanently because a disk that holds one of their replicas exceeds the limit of G9,
+// oldest first. Topics without data on such a disk would free nothing, so they stay.
 func crowdedTrash(im *metadata.Image, d *disks) []*metadata.Topic {
 	excess := map[int32]int64{}
 	for id, u := range d.brokers {
@@ -203,7 +203,7 @@ func trashed(im *metadata.Image, id uuid.UUID) (*metadata.Topic, error) {
 	return nil, refuse(ErrUnknownTopicID, "No topic with id %s is in the trash.", id)
 }
 
-// inTrashNote explains a message about a topic that users have deleted.
+// inTrashNote returns a note to add to a message about a topic in the trash.
 func inTrashNote(t *metadata.Topic) string {
 	if t.InTrash() {
 		return ", which was deleted and can be restored"

@@ -97,7 +97,8 @@ func (d *disks) replica(topic uuid.UUID, n, broker int32) int64 {
 	return max(d.bytes[replicaKey{topic, n, broker}], -1)
 }
 
-// size returns the size of one complete replica of a partition, or -1 if it is unknown: that of the leader, else of the largest in sync.
+// size returns the size of one complete replica of a partition, or -1 if it is unknown. It uses the leader's replica,
+// or else the largest in-sync replica.
 func (d *disks) size(topic uuid.UUID, n int32, p *metadata.Partition) int64 {
 	size := int64(-1)
 	if p.Leader != metadata.NoLeader {

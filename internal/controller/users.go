@@ -26,7 +26,7 @@ type CredentialChange struct {
 	Secret          *metadata.CredentialSecret // nil deletes the credential
 }
 
-// AlterCredentials changes credentials of users, one of each. It returns one result for each distinct user, in the order of the request. A
+// AlterCredentials changes at most one credential per user. It returns one result for each distinct user, in the order of the request. A
 // user without credentials no longer exists, and is no longer a super user.
 func (c *Controller) AlterCredentials(ctx context.Context, changes []CredentialChange) ([]ItemResult, error) {
 	var results []ItemResult

@@ -25,7 +25,7 @@ const (
 	voterDeadAfter = time.Minute
 )
 
-// candidate is a node as the choice of voters sees it.
+// candidate describes a node for the selection of voters.
 type candidate struct {
 	member  metadata.Voter
 	leaving bool // it is removed as soon as it is no voter
@@ -104,7 +104,7 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 	return slices.Delete(slices.Clone(voters), remove, remove+1), false
 }
 
-// members follows the members of the metadata log while this node is the controller.
+// members tracks the members of the metadata log while this node is the controller.
 type members struct {
 	silentSince map[metadata.Voter]time.Time
 	said        string // the last refusal that was logged
@@ -164,8 +164,8 @@ func (c *Controller) keepMembers(ctx context.Context, m *members) error {
 	return c.removeLeft(ctx, im)
 }
 
-// AddVoter admits a node for a client that knows only voters. The disk id may be zero. A member of the cluster is not made a voter: observers
-// become voters when the cluster needs them.
+// AddVoter admits a node on behalf of a client that has no concept of observers. The disk id may be zero. It does not promote an existing
+// member: observers become voters when the cluster needs them.
 func (c *Controller) AddVoter(ctx context.Context, v metadata.Voter, endpoints []metadata.Endpoint) error {
 	im := c.log.Image()
 	if n := im.Node(v.NodeID); n != nil && (v.DiskID.IsZero() || n.DiskID == v.DiskID) {

@@ -75,8 +75,8 @@ func (c *Client) Admin(ctx context.Context, r *AdminRequest) error {
 	})
 }
 
-// ServeAdmin answers the admin requests of other nodes with fn, which gets what Encode returned there and returns what Decode gets. It runs
-// only while this node leads the metadata log. It returns ErrNotServed for a request that it does not know.
+// ServeAdmin answers the admin requests of other nodes with fn, which receives the output of the sender's Encode and returns the input of
+// its Decode. It runs only while this node leads the metadata log. It returns ErrNotServed for a request that it does not know.
 func (c *Client) ServeAdmin(fn func(ctx context.Context, payload []byte) ([]byte, error)) {
 	c.o.Mesh.Handle(peer.MethodForward, func(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
 		if _, here, err := c.leader(); err != nil || !here {

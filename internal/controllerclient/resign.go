@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/peer"
 )
 
-// resignStays follows the broker epoch in a resignation that moves no leadership.
+// resignStays is appended after the broker epoch in a resignation that moves no leaderships.
 const resignStays = 1
 
 // Resign notifies the controller that this node stops. If leave is set, the node's remaining leaderships move immediately. It repeats the

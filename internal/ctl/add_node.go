@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// serveWithin is how long a node that was admitted may take until it serves clients.
+// serveWithin is how long an admitted node may take to start serving clients.
 const serveWithin = time.Minute
 
 type addNodeOptions struct {

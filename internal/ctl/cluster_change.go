@@ -33,7 +33,7 @@ func (o *changeOptions) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.reason, "reason", "", "reason to record in the list of operations and the metadata history")
 }
 
-// change is an operation to start, with the words for it.
+// change is an operation to start, with its user-facing messages.
 type change struct {
 	req *chronikapi.StartOperationRequest
 	// question is asked before the start.
@@ -216,7 +216,7 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	return printStart(app, &o.out, ch, started, startedText(ch.req, started.OperationID))
 }
 
-// confirmChange asks whether to start an operation. If it loses records, the answer is the cluster's name.
+// confirmChange asks whether to start an operation. If it loses records, the user must type the cluster's name.
 func confirmChange(ctx context.Context, app *cli.App, c *metaclient.Client, o *changeOptions, ch *change) error {
 	if !ch.req.AcceptLoss {
 		_, err := app.Confirm(o.change, ch.question, "")

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// completeNames completes arguments with what read returns, without those that are arguments already. what identifies the names in the cache.
+// completeNames completes arguments with what read returns, omitting names that were already given. what identifies the names in the cache.
 func completeNames(app *cli.App, what string, read func(ctx context.Context, c *metaclient.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(_ *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		target, err := metaclient.ResolveTarget(app)
@@ -185,7 +185,7 @@ func completeUndoSelectors(app *cli.App) cobra.CompletionFunc {
 	})
 }
 
-// completeOperations completes an operation id, or only of a running one.
+// completeOperations completes an operation id, optionally only of running operations.
 func completeOperations(app *cli.App, running bool) cobra.CompletionFunc {
 	what := "operations"
 	if running {

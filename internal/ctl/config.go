@@ -89,7 +89,7 @@ func sourceText(v *metaclient.ConfigValue) string {
 	return s
 }
 
-// valueText returns a value as people read it.
+// valueText returns a value in human-readable form.
 func valueText(v *string, secret bool) string {
 	switch {
 	case secret:

@@ -63,7 +63,7 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter`,
 }
 
 // offsetOrFormat is the value of -o. It accepts an offset range, as other Kafka tools do, and an output format, as the other commands here
-// do. No format has the name of an offset.
+// do. Format names and offset names do not overlap.
 type offsetOrFormat struct{ o *consumeOptions }
 
 func (v offsetOrFormat) String() string {

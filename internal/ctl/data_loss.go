@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 )
 
-// dataLoss is the flag of commands that may have to lose records to do what they are asked. --yes alone does not confirm that.
+// dataLoss is the flag that confirms data loss, for commands that may lose records. --yes alone does not confirm it.
 type dataLoss struct{ name string }
 
 func (d *dataLoss) register(cmd *cobra.Command) {

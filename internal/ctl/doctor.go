@@ -82,7 +82,7 @@ The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node 
 	return cmd
 }
 
-// examination is what the checks look at. Fields that could not be read are nil.
+// examination is the input of the checks. Fields that could not be read are nil.
 type examination struct {
 	app     *cli.App
 	cluster *metaclient.Client

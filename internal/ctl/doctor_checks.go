@@ -46,7 +46,7 @@ func loopback(address string) bool {
 	return err == nil && (host == "localhost" || ip != nil && ip.IsLoopback())
 }
 
-// checkLoopback finds nodes that send clients of other machines to the client's own machine.
+// checkLoopback finds nodes that advertise a loopback address, which remote clients cannot reach.
 func checkLoopback(x *examination) diagnosis {
 	if slices.ContainsFunc(x.cluster.Target.Bootstrap, loopback) {
 		return diagnosis{Result: checkOK} // the client is on the same machine

@@ -60,7 +60,7 @@ LAG is the number of records that a group has not read, and BEHIND the age of th
 	return cmd
 }
 
-// partly returns an error with the exit code for a partial result, after the part was printed.
+// partly returns an error with the exit code for a partial result, which the caller has already printed.
 func partly(err error) error {
 	if err == nil {
 		return nil

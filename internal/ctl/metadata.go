@@ -248,7 +248,7 @@ func (t *tailing) wanted(e logreader.Entry) bool {
 	return t.o.entity == "" || selectsEntity(t.o.entity, e.Key)
 }
 
-// selectsEntity reports whether a pattern selects an entity or what it is a part of: config/* selects all settings, and topic/orders also the
+// selectsEntity reports whether a pattern selects an entity or its parent: config/* selects all settings, and topic/orders also the
 // partitions and settings of the topic.
 func selectsEntity(pattern, key string) bool {
 	if matchesPart(pattern, key) {

@@ -112,7 +112,7 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 	return p.app.Print(&p.out, historyView(items, p.app.Now().Location()))
 }
 
-// newHistoryItem describes a step. former is that of the step.
+// newHistoryItem describes a step. former is the step's restored or purged topic, if any.
 func newHistoryItem(s logreader.Step, former *metadata.Topic) historyItem {
 	e := s.Entry
 	item := historyItem{Offset: e.Offset, Type: e.Type, Entity: e.Key, What: strings.Join(settingChanges(s), ", "), Change: logreader.DiffImages(s.Before, s.After), by: authorOf(s)}

@@ -45,7 +45,7 @@ func (p *past) close() {
 	}
 }
 
-// offset converts an offset or @TIME. It says which offset a time stands for (B13).
+// offset converts an offset or @TIME. It prints which offset a time stands for (B13).
 func (p *past) offset(parent context.Context, text string) (int64, error) {
 	point, err := logreader.ParsePoint(text, p.app.Now())
 	if err != nil || point.Time.IsZero() {

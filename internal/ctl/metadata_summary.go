@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// summaryPause is the time without an equal change after which the next one gets a line of its own.
+// summaryPause is the gap after which a repeated change starts a new line.
 const summaryPause = time.Minute
 
 // summary combines entries that made equal changes to different entities, by the same author and at about the same time.

@@ -219,7 +219,7 @@ func movesInProgress(ctx context.Context, c *metaclient.Client, set kadm.TopicsS
 	return rows, nil
 }
 
-// partitionSizes returns the size of the largest replica of each partition, as far as the nodes respond. A nil set stands for all.
+// partitionSizes returns the size of the largest replica of each partition, among the nodes that respond. A nil set stands for all.
 func partitionSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[partitionID]int64 {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

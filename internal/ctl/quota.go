@@ -34,7 +34,7 @@ func quotaCommand(app *cli.App) *cobra.Command {
 	return cmd
 }
 
-// quotaDoc holds the quotas of an entity in documents. A part is <default> for all that have no quota of their own.
+// quotaDoc holds the quotas of an entity in documents. A part is <default> for the default entity.
 type quotaDoc struct {
 	User     string             `json:"user,omitempty"`
 	ClientID string             `json:"clientId,omitempty"`

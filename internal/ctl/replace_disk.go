@@ -79,7 +79,7 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	return result.start(ctx, app, c, &o.out, o.wait, &chronikapi.StartOperationRequest{Kind: "repair", NodeID: id, Reason: fmt.Sprintf("replace-disk %d", id)})
 }
 
-// confirmReplacement asks whether to replace a disk. If only that disk has some partitions, the answer is the cluster's name.
+// confirmReplacement asks whether to replace a disk. If some partitions exist only on that disk, the user must type the cluster's name.
 func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client, o *replaceOptions, id int32, only []string) (proceed bool, err error) {
 	question := fmt.Sprintf("Replace the disk of node %d?", id)
 	if len(only) == 0 {
@@ -108,7 +108,7 @@ func toCopy(ctx context.Context, app *cli.App, c *metaclient.Client, id int32) s
 	return ""
 }
 
-// copying returns a size, and how long a node takes to receive it while its disk and network have nothing else to do.
+// copying returns a size, and how long a node takes to receive it if its disk and network are otherwise idle.
 func copying(bytes int64) string {
 	text := cli.Bytes(bytes)
 	if d := time.Duration(float64(bytes) / (100 << 20) * float64(time.Second)); d >= time.Minute {

@@ -150,7 +150,7 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 	return cli.SilentExit(cli.ExitPartial)
 }
 
-// confirmRollback asks, for the cluster's name if records can be lost.
+// confirmRollback asks for confirmation. If records can be lost, the user must type the cluster's name.
 func confirmRollback(ctx context.Context, app *cli.App, c *metaclient.Client, o *rollbackOptions, view *rollbackView) error {
 	word := ""
 	if view.lossy > 0 {

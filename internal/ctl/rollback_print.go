@@ -54,7 +54,7 @@ func newRollbackItem(s *chronikapi.RollbackStep) rollbackItem {
 // rollbackView shows a plan.
 type rollbackView struct {
 	doc *rollbackDoc
-	// steps is the number of steps that are taken, lossy that of those which can lose records, and leftOut that of impossible ones.
+	// steps counts the steps that are taken, lossy those that can lose records, and leftOut the impossible ones.
 	steps, lossy, leftOut int
 }
 

@@ -122,7 +122,7 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	return deleteConfirmed(parent, app, c, &o.out, topics, keep)
 }
 
-// deleteConfirmed deletes the topics, and says until when they can be restored.
+// deleteConfirmed deletes the topics, and prints until when they can be restored.
 func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, topics kadm.TopicDetails, keep time.Duration) error {
 	ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()

@@ -111,7 +111,7 @@ func openTransactions(ctx context.Context, app *cli.App, c *metaclient.Client, i
 	return all, nil
 }
 
-// unknownTransaction returns the open transaction of a producer that no coordinator knows.
+// unknownTransaction returns a producer's open transaction that is unknown to any coordinator.
 func unknownTransaction(ctx context.Context, app *cli.App, c *metaclient.Client, producer int64) ([]metaclient.Transaction, error) {
 	all, err := c.HangingTransactions(ctx, app.Now(), 0)
 	if err != nil {

@@ -22,7 +22,7 @@ type upgradePlan struct {
 	Latest          int32         `json:"latestMetadataVersion"`
 	Controller      int32         `json:"controller"`
 	Restarts        []restartStep `json:"restarts"` // in order
-	// Done are the nodes that run the release of this tool, if others do not.
+	// Done are the nodes that already run this tool's release, while other nodes do not yet.
 	Done []int32 `json:"done"`
 	// Finalize is set if all nodes run the release of this tool, and it can be finalized.
 	Finalize bool `json:"finalize"`
@@ -35,7 +35,8 @@ type restartStep struct {
 	Run     []string `json:"run"`
 }
 
-// planUpgrade shows which nodes to restart in which order. Changing the controller interrupts changes to the metadata for a moment, so it comes last.
+// planUpgrade shows which nodes to restart in which order. Changing the controller interrupts changes to the metadata for a moment, so the
+// controller is restarted last.
 func planUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
@@ -58,7 +59,8 @@ func planUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out
 	return app.Print(out, v)
 }
 
-// newUpgradePlan plans the restarts of the nodes that do not run a release yet. If all run it, the plan is for the release after it.
+// newUpgradePlan plans the restarts of the nodes that do not yet run the given release. If all run it, the plan is for
+// the release after it.
 func newUpgradePlan(s *health.Status, finalized int32, release string) *upgradePlan {
 	p := &upgradePlan{MetadataVersion: finalized, Latest: metadata.LatestVersion, Controller: s.Controller, Restarts: []restartStep{}, Done: []int32{}}
 	for i := range s.Nodes {

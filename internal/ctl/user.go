@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient"
 )
 
-// passwordIterations makes guessing a password from the files of a node slower. Kafka allows 4,096 to 16,384.
+// passwordIterations slows down offline password guessing from a node's files. Kafka allows 4,096 to 16,384.
 const passwordIterations = 8192
 
 func userCommand(app *cli.App) *cobra.Command {
@@ -168,8 +168,8 @@ func credentialsOf(ctx context.Context, c *metaclient.Client, name string) ([]ka
 	return all, nil
 }
 
-// alterUsers changes credentials and prints the results, which contain the outcome of a success. A request can change only one credential of
-// each user.
+// alterUsers changes credentials and prints the results, using the given outcome for each success. A request can change
+// only one credential of each user.
 func alterUsers(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, results []itemResult, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
 	for len(del)+len(set) > 0 {
 		users := map[string]bool{}

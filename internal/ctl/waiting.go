@@ -41,7 +41,7 @@ func (w *waiting) look() {
 	w.app.Hintf("the cluster has not answered for %s (%s); waiting for it, press Ctrl-C to stop", d.Round(time.Second), cause)
 }
 
-// err returns the error of a command that has waited for the duration patience. last is the last reported error and may be nil.
+// err returns the error of a command that has waited for patience without a record. last is the last reported error and may be nil.
 func (w *waiting) err(what string, patience time.Duration, last error) error {
 	_, cause := w.contact.Silence()
 	switch {

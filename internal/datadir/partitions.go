@@ -28,7 +28,7 @@ type Log struct {
 	Digest uint64 // of the records with a value from Start to the clean point
 }
 
-// Partitions is what a data directory holds of partitions.
+// Partitions is the partition data in a data directory.
 type Partitions struct {
 	Identity Identity
 	Torn     bool // the last write is incomplete; nothing in it was acknowledged

@@ -30,9 +30,9 @@ type state struct {
 	Member  metadata.Voter `json:"member"`
 	List    string         `json:"list"`
 	Genesis *Genesis       `json:"genesis,omitempty"`
-	// Admitted is set if the cluster has admitted the disk of the node that asks.
+	// Admitted is set if the cluster has admitted the disk of the requesting node.
 	Admitted bool `json:"admitted,omitempty"`
-	// Known is the disk with which the cluster knows the node that asks, zero if it does not know the node.
+	// Known is the disk recorded for the requesting node, or zero if the node is unknown.
 	Known uuid.UUID `json:"known"`
 }
 

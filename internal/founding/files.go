@@ -17,14 +17,14 @@ import (
 // maxFile is the maximum size of genesis.json and founding.json in bytes.
 const maxFile = 64 << 10
 
-// draft is the founding state of a node that belongs to no cluster yet: its disk id, and the disk to which it has pledged it.
+// draft is the founding state of a node that belongs to no cluster yet: its disk id, and the founder to which it has pledged that disk.
 type draft struct {
 	Version int            `json:"version"`
 	NodeID  int32          `json:"node"`
 	DiskID  uuid.UUID      `json:"disk"`
 	Pledged metadata.Voter `json:"pledged"` // zero if not pledged
 	List    string         `json:"list"`    // hash of the list of founders for which the pledge was made
-	// Replaces is the disk id of the identity that this directory has and may no longer use; see Leave. It is zero if there is none.
+	// Replaces is the disk id of this directory's former identity, which may no longer be used; see Leave. It is zero if there is none.
 	Replaces uuid.UUID `json:"replaces,omitzero"`
 }
 

@@ -22,7 +22,8 @@ func Leave(fsys vfs.FS, dir string, id datadir.Identity) error {
 		&draft{Version: genesisVersion, NodeID: id.NodeID, DiskID: uuid.New(), Replaces: id.DiskID})
 }
 
-// Outside reports whether the node of a directory is in no cluster: the directory has no identity, or one that the cluster refuses.
+// Outside reports whether the node of a directory does not belong to a cluster: the directory has no identity, or one
+// that the cluster refuses.
 func Outside(fsys vfs.FS, dir string) (bool, error) {
 	_, err := datadir.ReadIdentity(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -50,7 +51,7 @@ func (d *draft) left(fsys vfs.FS, dir string) (bool, error) {
 	return id.DiskID == d.Replaces, err
 }
 
-// setAside moves the data of the disk that this node had before. It continues where a crash has interrupted it.
+// setAside moves aside the data of this node's former disk. After a crash it resumes where it was interrupted.
 func (n *Node) setAside() error {
 	left, err := n.draft.left(n.o.FS, n.o.Dir)
 	if err != nil || !left {

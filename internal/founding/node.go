@@ -22,7 +22,7 @@ import (
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
-// ErrNotSupported is returned by Open for a number of founders that cannot vote.
+// ErrNotSupported is returned by Open for an unsupported number of founders.
 var ErrNotSupported = errors.New("not supported by this version")
 
 const (
@@ -52,7 +52,7 @@ type Node struct {
 	list   string    // hash of o.Peers
 	founds bool      // this node is one of o.Peers
 	disk   uuid.UUID // of this node; set before the node is used, never changed
-	// known returns the disk with which the cluster knows a node, zero if it does not; nil before this node is in a cluster.
+	// known returns the disk recorded for a node, or zero if the node is unknown. It is nil until this node belongs to a cluster.
 	known func(node int32) uuid.UUID
 
 	// mu protects draft and genesis. Both are written to disk first, while mu is held, so that an answer never contains anything that is not
@@ -108,8 +108,8 @@ func Open(o Options) (*Node, error) {
 	return n, nil
 }
 
-// Founded returns the part of a node that already belongs to a cluster: it answers founders that were absent and nodes that wait for
-// their admission. known returns the disk with which the cluster knows a node, zero if it does not.
+// Founded returns the Node for a node that already belongs to a cluster: it answers founders that were absent and nodes that are waiting to
+// be admitted. known returns the disk recorded for a node, or zero if the node is unknown.
 func Founded(id datadir.Identity, g *Genesis, known func(node int32) uuid.UUID) *Node {
 	return &Node{o: Options{NodeID: id.NodeID}, disk: id.DiskID, genesis: g, known: known}
 }

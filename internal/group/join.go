@@ -145,7 +145,8 @@ func (m *machine) rejoin(g *group, mem *member, r *JoinRequest, rep *reply[JoinR
 	m.rebalance(g, "member "+mem.id+" rejoins in state "+g.state.String())
 }
 
-// change updates a member's metadata and makes its join wait. A join of this member that already waited came over an abandoned connection.
+// change updates a member's metadata and makes its join wait. If an earlier join of this member is still waiting, it
+// came from an abandoned connection.
 func (m *machine) change(g *group, mem *member, r *JoinRequest, rep *reply[JoinResult]) {
 	g.answerJoin(mem, JoinResult{MemberID: mem.id}, ErrRebalanceInProgress)
 	g.count(mem.protocols, -1)

@@ -29,7 +29,7 @@ type Log interface {
 	Read(partition, leaderEpoch int32, dst []byte, from int64, maxBytes int) ([]byte, error)
 	// AdvanceStart moves the log start to offset: records below it are no longer needed. It returns when the new log start is durable.
 	AdvanceStart(partition, leaderEpoch int32, offset int64) error
-	// Confirm returns nil if no other node can lead the partition yet, so that the coordinator's memory is up to date. It waits briefly
-	// for this and then returns ErrNotCoordinator.
+	// Confirm returns nil if no other node can lead the partition yet, which means that the coordinator's in-memory state is current. If
+	// that is not confirmed after a short wait, it returns ErrNotCoordinator.
 	Confirm(ctx context.Context, partition, leaderEpoch int32) error
 }

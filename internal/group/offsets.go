@@ -63,8 +63,8 @@ func (m *machine) commit(r *CommitRequest, rep *reply[[]error]) {
 	}
 }
 
-// checkCommit returns an error unless the caller may commit. A member of the current generation that has its assignment may; so may a
-// caller without a generation while the group has no members.
+// checkCommit returns an error unless the caller may commit. Commits are accepted from a member of the current generation that has its
+// assignment, and from a caller without a generation if the group is empty.
 func (g *group) checkCommit(r *CommitRequest) error {
 	if r.Generation < 0 && g.state == Empty {
 		return nil

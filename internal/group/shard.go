@@ -241,8 +241,8 @@ func (s *shard) build(t *term, txn *Transaction, records []record) ([]byte, erro
 	return batch, nil
 }
 
-// settle waits until the high watermark has reached the log end offset of the term's beginning; the records up to there are to be loaded.
-// Absent followers can delay this for long. It fails when the term ends.
+// settle waits until the high watermark reaches the log end offset at the start of the term, and returns the range to load. Unavailable
+// followers can delay this for a long time. It fails when the term ends.
 func (s *shard) settle(t *term) (start, end int64, err error) {
 	if _, end, err = s.c.store.Bounds(s.partition, t.epoch); err != nil {
 		return 0, 0, fmt.Errorf("load group partition %d: %w", s.partition, err)

@@ -65,7 +65,7 @@ func (m *machine) placeAll() {
 	}
 }
 
-// identify gives the offsets without a topic id that are stored under a name the id of the topic that they belong to, in memory only.
+// identify sets the topic id of the offsets stored under a name that have none. It changes only the in-memory state.
 func (m *machine) identify(g *group, name string) {
 	for partition, o := range g.offsets[name] {
 		if !o.topic.IsZero() {
@@ -87,8 +87,8 @@ func (m *machine) identify(g *group, name string) {
 	}
 }
 
-// place moves the offsets that are stored under a name to the current names of their topics, and drops those of topics that were deleted for
-// good. change is the change that causes it, or nil. Offsets of topics that the metadata does not contain yet stay.
+// place moves the offsets that are stored under a name to the current names of their topics, and drops those of topics that were deleted
+// permanently. change is the change that causes it, or nil. Offsets of topics that the metadata does not contain yet stay.
 func (m *machine) place(g *group, stored string, change *TopicChange) error {
 	moves := map[uuid.UUID]string{} // by topic; "" drops the offsets
 	im := m.image()
@@ -129,8 +129,8 @@ func (m *machine) place(g *group, stored string, change *TopicChange) error {
 	return nil
 }
 
-// settle makes the offsets that are stored under a name those of the topic that has it, before a request uses them. It returns
-// ErrUnknownTopic if the topic with this id no longer has the name. Requests that do not know the id pass none.
+// settle ensures that the offsets stored under a name belong to the topic that currently has that name, before a request uses them. It
+// returns ErrUnknownTopic if the topic with this id no longer has the name. Requests without a topic id pass the zero id.
 func (m *machine) settle(g *group, name string, id uuid.UUID) error {
 	if id.IsZero() {
 		return nil
@@ -255,7 +255,7 @@ func (m *machine) ofDeletedTopic(o *offset) bool {
 	return t != nil && t.InTrash()
 }
 
-// deleted reports whether nothing is left of a group but its offsets in deleted topics. For clients such a group does not exist.
+// deleted reports whether nothing is left of a group but its offsets in deleted topics. Such a group is invisible to clients.
 func (m *machine) deleted(g *group) bool {
 	if g.state != Empty || len(g.members) > 0 || len(g.pending) > 0 || g.stored != nil || len(g.offsets) == 0 {
 		return false
@@ -270,7 +270,7 @@ func (m *machine) deleted(g *group) bool {
 	return true
 }
 
-// find returns a group that exists for clients, or nil.
+// find returns a group that is visible to clients, or nil.
 func (m *machine) find(id string) *group {
 	if g := m.groups[id]; g != nil && !m.deleted(g) {
 		return g

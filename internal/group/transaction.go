@@ -24,7 +24,7 @@ type offsetRef struct {
 	partition    int32
 }
 
-// pendingOffset is an offset that takes effect when the transaction is committed in which it was stored (T17).
+// pendingOffset is an offset that takes effect when its transaction commits (T17).
 type pendingOffset struct {
 	offsetRef
 	offset offset
@@ -52,7 +52,7 @@ func (c *Coordinator) CommitInTransaction(ctx context.Context, t Transaction, r 
 	})
 }
 
-// recentProducers is the number of producers whose connections are remembered, at least.
+// recentProducers is the minimum number of producers whose connections are remembered.
 const recentProducers = 50_000
 
 // connections holds the newest connection on which each producer has sent offsets (T9).
@@ -118,8 +118,8 @@ func (m *machine) commitInTransaction(t *Transaction, r *CommitRequest, rep *rep
 	}
 }
 
-// checkInTransaction returns an error unless the caller may commit in a transaction (T19). Clients before KIP-447 name no member. A nil group does not
-// exist.
+// checkInTransaction returns an error unless the caller may commit in a transaction (T19). Clients before KIP-447 send no member id. The
+// group is nil if it does not exist.
 func (g *group) checkInTransaction(r *CommitRequest) error {
 	named := r.Generation >= 0 || r.MemberID != "" || r.InstanceID != ""
 	switch {

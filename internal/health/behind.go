@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// judgeBehind names the nodes that are connected to the leaders of their partitions and do not catch up with them.
+// judgeBehind reports nodes that are connected to their partition leaders but are not catching up.
 func (s *Status) judgeBehind(f *Facts) {
 	partitions := map[int32][]partitionName{}
 	longest := map[int32]int64{}

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// StopCheck reports whether the cluster can spare a node: whether, without it, all partitions have a leader and acknowledge records, and the metadata
-// can change. If that is unknown, the answer is no.
+// StopCheck reports whether the cluster can spare a node: whether, without it, all partitions have a leader and accept writes, and the
+// metadata can change. If that is unknown, the answer is no.
 type StopCheck struct {
 	Node    int32 `json:"node"`
 	CanStop bool  `json:"canStop"`
 	// Reasons describe what the cluster lacks.
 	Reasons []string `json:"reasons"`
-	// Lasting is set if waiting does not help, because of how topics or the cluster are set up.
+	// Lasting is set if waiting will not help, because the cause is the configuration of the topics or the cluster.
 	Lasting bool `json:"lasting"`
 }
 

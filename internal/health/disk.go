@@ -31,7 +31,7 @@ func (s *Status) judgeDisks(f *Facts) {
 	}
 }
 
-// space says in brackets how full a disk is, as far as its node reports it.
+// space returns the usage of a disk in brackets, if its node reports it.
 func space(i *chronikapi.NodeInfoResponse) string {
 	switch {
 	case i == nil:
@@ -44,7 +44,7 @@ func space(i *chronikapi.NodeInfoResponse) string {
 	return fmt.Sprintf(" (%s free, min_free_bytes %s)", cli.Bytes(i.FreeBytes), cli.Bytes(i.MinFreeBytes))
 }
 
-// nearlyFullPercent is the disk usage above which the size of the trash is reported. The cluster itself deletes them permanently at 85 %.
+// nearlyFullPercent is the disk usage above which the size of the trash is reported. The cluster itself purges the trash at 85 %.
 const nearlyFullPercent = 75
 
 // NearlyFull reports whether little space is left on the node's disk.

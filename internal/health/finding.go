@@ -58,7 +58,7 @@ type Finding struct {
 	// Operation is the id of the operation that the finding is about, 0 for none.
 	Operation int64 `json:"operation,omitempty"`
 
-	// TransactionalID is that of the transaction that the finding is about.
+	// TransactionalID identifies the transaction that the finding is about.
 	TransactionalID string `json:"transactionalId,omitempty"`
 
 	// Missing is how many of Nodes have to return for a quorum (NoQuorum).

@@ -9,7 +9,8 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
-// lagTolerated is how many entries of the metadata log a node may lack without a finding: entries arrive while nodes are asked.
+// lagTolerated is how many entries of the metadata log a node may lack without a finding: new entries may arrive while
+// the nodes are being queried.
 const lagTolerated = 1000
 
 // judgeNodes gives each node its role and lag, and reports those that are not up or lack metadata.

@@ -27,7 +27,7 @@ func (p *Partition) Assess(up func(node int32) bool, minISR int) {
 	p.AtMinISR = p.MinISR >= 0 && replicas > p.MinISR && live == p.MinISR
 }
 
-// AnyNode is for Assess where only the metadata is known: the nodes that it names as leaders and in-sync replicas count as up.
+// AnyNode is the up function for Assess when only the metadata is known: all leaders and in-sync replicas count as up.
 func AnyNode(int32) bool { return true }
 
 // partitionName is a partition in a finding.
@@ -36,7 +36,7 @@ type partitionName struct {
 	internal bool
 }
 
-// troubled are the partitions with trouble, by kind.
+// troubled are the unhealthy partitions, by kind of problem.
 type troubled struct {
 	offline, underReplicated, underMinISR, unreadable, repairing []partitionName
 	offlineNodes                                                 map[int32]bool // nodes that are not up and hold replicas of offline partitions
@@ -124,7 +124,7 @@ func (f *Facts) damaged() map[string][]int32 {
 	return by
 }
 
-// report adds a finding for each kind of trouble.
+// report adds a finding for each kind of problem.
 func (t *troubled) report(s *Status, f *Facts) {
 	var down []int32
 	for _, id := range f.ids() {

@@ -18,7 +18,7 @@ func (s *Status) judgeRedundancy(f *Facts) {
 	}
 }
 
-// strict returns the topics with partitions of several replicas, all of which acks=all waits for.
+// strict returns the topics with replicated partitions for which acks=all requires every replica.
 func (f *Facts) strict() (topics []StrictTopic) {
 	for i := range f.Partitions {
 		p := &f.Partitions[i]

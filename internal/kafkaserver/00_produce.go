@@ -37,7 +37,7 @@ const (
 	admitPatience = 5 * time.Second
 	admitRetry    = 5 * time.Millisecond
 	// leadershipWait is how long a produce request waits in case the producer has learned of a leader change before this node. If this node
-	// learnt of the current leader less than leaderKnownLong ago, it is the producer whose metadata is stale.
+	// learned of the current leader less than leaderKnownLong ago, the producer's metadata is the stale one.
 	leadershipWait  = 100 * time.Millisecond
 	leaderKnownLong = time.Second
 	becomesLeader   = time.Millisecond // between checks whether a designated leader has taken over

@@ -125,7 +125,8 @@ func (p *produceCall) kmsgPart(topic uuid.UUID, part *producePart, leaders map[i
 	return rp
 }
 
-// awaitsLeader reports whether a partition was rejected because this node does not lead it, and its new leader is about to be known.
+// awaitsLeader reports whether a partition was rejected because this node does not lead it, and the new leader is
+// expected to be known soon.
 func (p *produceCall) awaitsLeader() bool {
 	if !p.s.forwards() {
 		return false

@@ -14,7 +14,7 @@ func init() {
 	register(&api{key: kmsg.ApiVersions, min: 0, max: 4}, (*Server).handleAPIVersions)
 }
 
-// transactionFeature tells clients which protocol of transactions to speak. It follows the metadata.version and is not set by itself.
+// transactionFeature tells clients which transaction protocol to use. It is derived from the metadata.version and cannot be set directly.
 const transactionFeature = "transaction.version"
 
 // softwareName is Kafka's rule for the name and version of client software (KIP-511).
@@ -69,7 +69,7 @@ func transactionVersion(metadataVersion int32) int32 {
 	return txn.Version
 }
 
-// addFeature adds a feature of which all versions up to the latest are supported. It is not finalized if the finalized version is 0.
+// addFeature adds a feature that supports all versions up to the latest. It is not finalized if the finalized version is 0.
 func addFeature(resp *kmsg.ApiVersionsResponse, name string, latest, finalized int32) {
 	f := kmsg.NewApiVersionsResponseSupportedFeature()
 	f.Name, f.MinVersion, f.MaxVersion = name, 1, int16(latest)

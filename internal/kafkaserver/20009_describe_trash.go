@@ -36,7 +36,7 @@ func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, top
 	return resp
 }
 
-// authorOf returns the author of a metadata change, or "" if the log no longer contains it or the cluster made it by itself.
+// authorOf returns the author of a metadata change, or "" if the log no longer contains it or the cluster itself made the change.
 func (s *Server) authorOf(offset int64) string {
 	entries, _, err := s.deps.Meta.ReadEntries(offset, 1)
 	if err != nil || len(entries) == 0 {

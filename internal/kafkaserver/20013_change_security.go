@@ -14,7 +14,7 @@ func init() {
 	mapErrors(errorMapping{controller.ErrNoSuperUser, kerr.PolicyViolation}, errorMapping{controller.ErrLastSuperUser, kerr.PolicyViolation})
 }
 
-// changeSecurity changes who needs permissions on all nodes.
+// changeSecurity changes the cluster's authorization mode and super users.
 func (s *Server) changeSecurity(ctx context.Context, req *chronikapi.ChangeSecurityRequest) (struct{}, error) {
 	return struct{}{}, s.deps.Controller.ChangeSecurity(ctx, controller.SecurityChange{Mode: controller.SecurityMode(req.Mode), Add: req.Add, Remove: req.Remove})
 }

@@ -12,7 +12,7 @@ func init() {
 	register(&api{key: kmsg.AddPartitionsToTxn, min: 0, max: 5}, (*Server).handleAddPartitionsToTxn)
 }
 
-// handleAddPartitionsToTxn adds partitions to transactions. Clients send one transaction, from version 4 on in a list.
+// handleAddPartitionsToTxn adds partitions to transactions. Clients send a single transaction; from version 4 on, the request holds a list.
 func (s *Server) handleAddPartitionsToTxn(r *request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.version < 4 {

@@ -12,8 +12,8 @@ func init() {
 	register(&api{key: kmsg.WriteTxnMarkers, min: 1, max: 2}, (*Server).handleWriteTxnMarkers)
 }
 
-// handleWriteTxnMarkers ends transactions in partitions that this node leads. Brokers do this over another port; tools use this request to abort a
-// transaction that hangs, because its coordinator has forgotten it.
+// handleWriteTxnMarkers ends transactions in partitions that this node leads. Brokers do this over another port; tools use this request to
+// abort a hanging transaction that its coordinator no longer tracks.
 func (s *Server) handleWriteTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	for i := range req.Markers {

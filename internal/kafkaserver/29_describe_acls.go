@@ -12,7 +12,7 @@ func init() {
 	register(&api{key: kmsg.DescribeACLs, min: 1, max: 3}, (*Server).handleDescribeACLs)
 }
 
-// errNoAuthorizer is returned for requests about ACLs, which would have no effect.
+// errNoAuthorizer is returned for ACL requests if there is no authorizer, because the ACLs would have no effect.
 var errNoAuthorizer = errors.New("the cluster has no authorizer: chronikctl cluster security enable --audit, or authorizer.class.name")
 
 func init() { mapErrors(errorMapping{errNoAuthorizer, kerr.SecurityDisabled}) }

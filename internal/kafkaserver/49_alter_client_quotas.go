@@ -53,7 +53,7 @@ func (s *Server) alterClientQuotas(ctx context.Context, req *kmsg.AlterClientQuo
 	return errs, err
 }
 
-// quotaEntity returns the entity of a request. A null name stands for all that have no quota of their own.
+// quotaEntity returns the entity of a request. A null name selects the default entity.
 func quotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) (metadata.QuotaEntity, error) {
 	var e metadata.QuotaEntity
 	refuse := func(text string) (metadata.QuotaEntity, error) {

@@ -13,7 +13,7 @@ func init() {
 // scramMechanisms are the mechanisms by their number in requests.
 var scramMechanisms = map[int8]string{1: metadata.ScramSHA256, 2: metadata.ScramSHA512}
 
-// handleDescribeUserSCRAMCredentials lists how users authenticate: those that are named, or all.
+// handleDescribeUserSCRAMCredentials lists the SCRAM credentials of the named users, or of all users.
 func (s *Server) handleDescribeUserSCRAMCredentials(_ *request, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string) // not null, as in Kafka

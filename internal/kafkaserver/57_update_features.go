@@ -13,8 +13,8 @@ func init() {
 	registerAdmin(&api{key: kmsg.UpdateFeatures, min: 0, max: 2}, (*Server).updateFeatures, (*Server).updateFeaturesResponse)
 }
 
-// updateFeatures finalizes the metadata.version, which can only rise. Other features can only be named with the level that they have
-// afterwards. As in Kafka, a request with one update that is refused changes nothing: finalizing cannot be undone.
+// updateFeatures finalizes the metadata.version, which can only increase. Other features are accepted only at the level that they will have
+// afterwards. As in Kafka, if one update is refused, nothing changes: finalizing cannot be undone.
 func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (struct{}, error) {
 	version, finalize := s.image().Cluster().MetadataVersion, false
 	for _, f := range req.FeatureUpdates {

@@ -14,8 +14,8 @@ func init() {
 	registerAdmin(&api{key: kmsg.AddRaftVoter, min: 0, max: 0}, (*Server).addRaftVoter, (*Server).addRaftVoterResponse)
 }
 
-// addRaftVoter admits a node that waits for it. In Kafka the node would become a voter at once; here the cluster chooses the voters, and
-// the node is an observer until more voters are needed.
+// addRaftVoter admits a node that is waiting to join. In Kafka the node would become a voter at once; here the cluster chooses the voters,
+// and the node is an observer until more voters are needed.
 func (s *Server) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) (struct{}, error) {
 	if err := s.sameCluster(req.ClusterID); err != nil {
 		return struct{}{}, err

@@ -27,7 +27,7 @@ type policy struct {
 	authorizer *authz.Authorizer
 }
 
-// authorizerAt returns the authorizer that the settings of this node and of the cluster ask for, nil for none.
+// authorizerAt returns the authorizer configured by the settings of this node and of the cluster, nil for none.
 func (s *Server) authorizerAt(im *metadata.Image) *authz.Authorizer {
 	p := s.policy.Load()
 	if p == nil || p.im != im {
@@ -48,10 +48,10 @@ func newAuthorizer(l config.Layers) *authz.Authorizer {
 	return &authz.Authorizer{SuperUsers: all, OpenWithoutACL: config.BrokerBool(config.AllowWithoutACL, l), Audit: config.BrokerBool(config.AuthorizerAudit, l)}
 }
 
-// enforces reports whether an authorizer does more than log.
+// enforces reports whether an authorizer enforces its decisions instead of only logging them.
 func enforces(a *authz.Authorizer) bool { return a != nil && !a.Audit }
 
-// Closed reports whether clients need permissions and there is no super user who could give them any.
+// Closed reports whether authorization is enforced and there is no super user to grant permissions.
 func (s *Server) Closed() bool {
 	a := s.authorizerAt(s.image())
 	return enforces(a) && len(a.SuperUsers) == 1 // the admin socket
@@ -72,7 +72,7 @@ func (r *request) access(s *Server) *access {
 	return s.accessFor(r.key, authz.Client{Principal: r.principal(), Host: r.host})
 }
 
-// sees reports whether the client may use a resource, for resources that it has not named: the others are left out of the response.
+// sees reports whether the client may use a resource that it did not name. Resources that it may not use are omitted from the response.
 func (x *access) sees(op metadata.ACLOperation, t metadata.ACLResource, name string) bool {
 	return x == nil || x.authorizer.Audit || x.allows(op, t, name)
 }

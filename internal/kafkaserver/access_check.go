@@ -81,8 +81,8 @@ func setError(v reflect.Value, err error) bool {
 	return true
 }
 
-// addRefused appends a result with an error to a list in a response, for each of the items of a request. key is the field that identifies an item
-// if the request has only its name.
+// addRefused appends a result with an error to a list in a response, for each of the items of a request. key is the result field that
+// receives the name if the request's items are plain names.
 func addRefused(list reflect.Value, key string, refused reflect.Value, err error) {
 	for i := range refused.Len() {
 		p := reflect.New(list.Type().Elem())

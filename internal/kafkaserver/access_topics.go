@@ -31,7 +31,7 @@ func (x *access) refuseFetch(p *fetchPart) error {
 	return nil
 }
 
-// checkMetadata lets clients see the topics that they may describe. A topic that the request would create must be allowed too.
+// checkMetadata lets clients see the topics that they may describe. Auto-creating a topic also requires the permission to create it.
 func checkMetadata(x *access, req *kmsg.MetadataRequest) verdict {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		return visible(metadata.OpDescribe, metadata.ACLTopic, items{to: "Topics", key: "Topic"})(x, req)

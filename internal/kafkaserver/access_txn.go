@@ -59,7 +59,7 @@ func checkAddPartitionsToTxn(x *access, req *kmsg.AddPartitionsToTxnRequest) ver
 	return verdict{none: true, amend: func(r kmsg.Response) { r.(*kmsg.AddPartitionsToTxnResponse).Topics = topics }}
 }
 
-// checkWriteTxnMarkers requires the ClusterAction permission, or the permission to alter it.
+// checkWriteTxnMarkers requires the ClusterAction or the Alter permission on the cluster.
 func checkWriteTxnMarkers(x *access, req *kmsg.WriteTxnMarkersRequest) verdict {
 	if x.allows(metadata.OpClusterAction, metadata.ACLCluster, metadata.ClusterResource) {
 		return verdict{}

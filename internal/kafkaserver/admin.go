@@ -34,8 +34,8 @@ func (s *Server) controllerID() int32 {
 	return -1
 }
 
-// controllerFor returns the node to which a client sends requests for the controller. Those of the admin socket reach only this node, which
-// forwards them.
+// controllerFor returns the node to which a client sends requests for the controller. Clients of the admin socket reach
+// only this node, which forwards them.
 func (s *Server) controllerFor(r *request) int32 {
 	if r.listener() == AdminListener {
 		return s.deps.NodeID

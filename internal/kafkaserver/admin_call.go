@@ -25,7 +25,7 @@ type adminCall struct {
 	render func(err error) kmsg.Response
 }
 
-// refusal returns the response to a request that the client's permissions do not allow at all, or nil.
+// refusal returns the response to a request that is denied as a whole, or nil.
 func (c *adminCall) refusal(v *verdict) kmsg.Response {
 	if v.err != nil {
 		return c.render(v.err)

@@ -12,8 +12,7 @@ const (
 	auditBound = 10_000    // how many denials are remembered
 )
 
-// audit logs what clients would not be allowed to do if ACLs were enforced. Each client, operation and resource is logged once per
-// hour.
+// audit logs the operations that would be denied if ACLs were enforced. Each client, operation and resource is logged once per hour.
 type audit struct {
 	mu   sync.Mutex // guards the rest
 	seen map[denial]int64

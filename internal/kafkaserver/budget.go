@@ -102,7 +102,7 @@ func (b *byteBudget) wakeLocked() {
 	}
 }
 
-// shortage returns how many bytes are missing to serve all waiters and to return to the limit; 0 if none are.
+// shortage returns how many bytes must be freed to serve all waiters within the limit, or 0.
 func (b *byteBudget) shortage() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

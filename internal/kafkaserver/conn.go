@@ -38,8 +38,8 @@ type conn struct {
 	pending bool
 	// spoke is set once the server has read data from a pending connection.
 	spoke atomic.Bool
-	// user is the principal that the connection got otherwise than by a certificate, such as User:anna; "" if there is none. It does not
-	// change once requests are served.
+	// user is the principal established by means other than a certificate, such as User:anna; "" if there is none. It
+	// does not change once requests are served.
 	user  string
 	login *login // nil if the listener has no SASL
 	out   responder
@@ -116,7 +116,7 @@ func (s *Server) principalOf(c *x509.Certificate) (string, error) {
 	return "User:" + name, nil
 }
 
-// principal returns who uses the connection: see request.principal.
+// principal returns the connection's principal; see request.principal.
 func (c *conn) principal() string {
 	if c.user != "" {
 		return c.user

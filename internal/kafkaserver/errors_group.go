@@ -37,8 +37,9 @@ func init() {
 	)
 }
 
-// groupCode returns the error code for an error of the group coordinator. A wait that is cancelled by a shutdown is retriable. A retriable error of the
-// coordinator may wrap its cause, such as too few in-sync replicas, whose own code is a fatal one to members of groups and transactional producers.
+// groupCode returns the error code for an error of the group coordinator. A wait that is cancelled by a shutdown is
+// retriable. A retriable error of the coordinator may wrap its cause, such as too few in-sync replicas, whose own code
+// is fatal to group members and transactional producers.
 func groupCode(err error) int16 {
 	for _, own := range []error{group.ErrNotCoordinator, group.ErrLoading, group.ErrNotAvailable} {
 		if errors.Is(err, own) {

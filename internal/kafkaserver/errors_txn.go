@@ -24,7 +24,7 @@ func init() {
 	)
 }
 
-// fencedSince is the first version of the transactional requests whose clients know PRODUCER_FENCED.
+// fencedSince is the first version of the transactional requests whose clients support PRODUCER_FENCED.
 const fencedSince = 2
 
 // txnCode returns the error code for an error of the transaction coordinator in a request of some version (T6).

@@ -73,7 +73,7 @@ func (p *fetchPart) checkPosition(log *partition.Log, hw, start int64) (diverged
 }
 
 // unreached returns the error for an offset beyond the end of this node's log. Only the leader can tell that an offset is out of range. If
-// a follower returned that error, the client would reset its offset and might skip records.
+// a follower returned OFFSET_OUT_OF_RANGE, the client would reset its offset and might skip records.
 func (p *fetchPart) unreached() error {
 	if p.follows {
 		return kerr.OffsetNotAvailable

@@ -157,7 +157,7 @@ func (t *stream) send() error {
 }
 
 // pause releases the buffer until the client reads again. It returns the refilled content from position begin. The part that has already
-// been sent must be unchanged; otherwise the client would get a batch made of two.
+// been sent must be unchanged; otherwise the client would get a batch spliced from two different ones.
 func (t *stream) pause(begin streamPosition, sent []byte) ([]byte, error) {
 	size, sum, n := cap(t.buf.b), crc32.Checksum(sent, castagnoli), len(sent)
 	t.drop()

@@ -26,7 +26,7 @@ const (
 	responseOverhead  = 64              // bytes charged for a queued response in addition to its body
 )
 
-// defaultLimits are the default limits. Those that Kafka has too have Kafka's defaults.
+// defaultLimits are the default limits. Limits that also exist in Kafka use Kafka's defaults.
 var defaultLimits = Limits{
 	RequestMaxBytes:   100 << 20,
 	MaxConnections:    10_000,

@@ -143,8 +143,8 @@ func (c *conn) serveRawLogin(frame []byte) error {
 	return nil
 }
 
-// endOldLogins closes the connections of users that were deleted or have a new password since the image before, and those of anonymous
-// clients if clients need permissions since then.
+// endOldLogins closes the connections of users that were deleted or changed their password since the image before. If authorization has
+// been enabled since then, it also closes those of anonymous clients.
 func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 	im := s.image()
 	if im == before {

@@ -22,7 +22,7 @@ type NotReadyServer struct {
 	once sync.Once
 }
 
-// NewNotReadyServer starts to close the connections to a port, after a second in which most nodes become ready.
+// NewNotReadyServer starts closing connections to a port after a delay of one second, within which most nodes become ready.
 func NewNotReadyServer(port net.Listener) *NotReadyServer {
 	return newNotReadyServer(port, notReadyAfter)
 }
@@ -69,7 +69,7 @@ func resetConn(c net.Conn) {
 	_ = c.Close() // nothing was read or written
 }
 
-// Stop returns when no further connection is closed. Afterwards the listener belongs to the server.
+// Stop stops closing connections and waits until that has taken effect. Afterwards the listener belongs to the server.
 func (r *NotReadyServer) Stop(context.Context) error {
 	r.once.Do(func() {
 		close(r.stop)

@@ -46,7 +46,7 @@ func (p *pendingConns) remove(c *conn) {
 
 func (p *pendingConns) full(host string) bool { return len(p.byHost[host]) >= maxPendingPerHost }
 
-// busiest returns the connections of the address that has the most, and among equals the oldest.
+// busiest returns the connections of the address with the most pending connections. Ties go to the address with the oldest one.
 func (p *pendingConns) busiest() (most []*conn) {
 	for _, list := range p.byHost {
 		if len(list) > len(most) || len(list) == len(most) && list[0].number < most[0].number {

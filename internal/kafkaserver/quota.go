@@ -124,7 +124,8 @@ func (s *Server) chargeFetch(r *request, f *fetcher, resp []byte) {
 	}
 }
 
-// throttleAt returns the position of the throttle time in a response frame that begins with it, after its length, correlation ID and tags.
+// throttleAt returns the position of the throttle time in a response frame whose body begins with it: after the length,
+// the correlation ID and the tags.
 func throttleAt(flex bool) int {
 	if flex {
 		return 9
@@ -156,7 +157,7 @@ func (e *overQuota) Error() string {
 func (e *overQuota) Unwrap() error { return kerr.ThrottlingQuotaExceeded }
 
 // mutate executes a request that creates or deletes partitions, and counts them. If the client is over its quota, the request is refused,
-// unless it is of a version whose clients do not know the error. A request that has begun is completed.
+// unless its version predates that error. A request that has begun is completed.
 func mutate[R any](ctx context.Context, s *Server, refusable bool, do func() ([]R, error), partitions func(*R) int) (mutated[R], error) {
 	by := metalog.AuthorOf(ctx)
 	q := s.quotasOf(s.image(), by.Principal, by.ClientID)

@@ -349,7 +349,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// clientsFault reports whether a connection ended because of an error of its client, rather than a normal close by either side.
+// clientsFault reports whether a connection ended because of a client error, rather than a normal close by either side.
 func clientsFault(err error) bool {
 	for _, e := range []error{errFrameSize, errHeader, errUnknownKey, errVersion, errBody, errBodyTooBig, errNoHeader, errStalled,
 		errNoMemory, errAcksZero} {

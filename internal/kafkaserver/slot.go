@@ -123,7 +123,7 @@ func (w *responder) becomeWriter(n uint64) bool {
 }
 
 // send writes b, waiting for the socket, and returns the number of bytes sent. If it is less than len(b), the error is not nil and may be
-// errInterrupted. The caller must have called seize.
+// errInterrupted. The caller must have called becomeWriter.
 func (w *responder) send(b []byte) (int, error) {
 	sent := 0
 	defer func() { clear(w.iovecs) }()
@@ -154,7 +154,7 @@ func (w *responder) awaitRoom() error {
 	}
 }
 
-// yield ends a seize: it marks slot n as sent and sends the ready responses behind it.
+// yield gives up the writer role taken by becomeWriter: it marks slot n as sent and sends the ready responses behind it.
 func (w *responder) yield(n uint64) {
 	w.mu.Lock()
 	if !w.failed {
@@ -372,7 +372,7 @@ func (w *responder) outstanding() int {
 	return w.slots.len() + len(w.out)
 }
 
-// readyConns are the connections with responses that became ready to send by a commit or a follower's ack.
+// readyConns are the connections with responses that a commit or a follower's ack has made ready to send.
 type readyConns struct {
 	mu    sync.Mutex   // guards both
 	list  []*responder // each has writing set

@@ -49,7 +49,7 @@ func (s *Server) nodeEndpoint(id int32, listener string) (endpoint, bool) {
 	return s.brokerEndpoint(b, listener)
 }
 
-// brokerEndpoint returns a registered broker's address for the clients of a listener. Those of the admin socket reach only this node.
+// brokerEndpoint returns a registered broker's address for the clients of a listener. Clients of the admin socket reach only this node.
 func (s *Server) brokerEndpoint(b *metadata.Broker, listener string) (endpoint, bool) {
 	e, ok := b.Endpoint(listener)
 	if listener == AdminListener && b.ID == s.deps.NodeID {

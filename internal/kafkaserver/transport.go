@@ -18,7 +18,7 @@ type transport interface {
 	// serve calls readable when it begins, and each time that data has arrived, until readable returns true. Readable must read until a
 	// call of read returns less than was asked for.
 	serve(readable func() (over bool)) error
-	// read reads what has arrived without waiting. It returns EAGAIN if that is nothing, and 0 bytes or io.EOF at the end of the stream.
+	// read reads the available data without blocking. It returns EAGAIN if there is none, and 0 bytes or io.EOF at the end of the stream.
 	read(b []byte) (int, error)
 	// write writes bufs once and returns how many bytes it has accepted. If it can accept none, it waits or returns EAGAIN.
 	write(bufs [][]byte, wait bool) (int, error)

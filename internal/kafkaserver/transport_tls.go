@@ -17,8 +17,8 @@ const (
 	refusalLinger    = time.Second
 	// encryptAtOnce is how many bytes of responses one write encrypts before it sends them.
 	encryptAtOnce = 64 << 10
-	// maxRecords bounds the encrypted bytes that wait to be sent. They exceed encryptAtOnce only if a client makes the server send
-	// messages of the protocol itself, such as new keys, and does not read them.
+	// maxRecords bounds the encrypted bytes that wait to be sent. They exceed encryptAtOnce only if a client makes the server send TLS
+	// protocol messages, such as key updates, and does not read them.
 	maxRecords = 4 * encryptAtOnce
 )
 
@@ -114,7 +114,7 @@ func (t *encrypted) serve(readable func() bool) error {
 	return t.tcp.serve(readable)
 }
 
-// read fills b as far as records have arrived: data that tls.Conn holds back causes no further event of the socket.
+// read fills b from all records that have arrived, because data buffered in tls.Conn triggers no further socket event.
 func (t *encrypted) read(b []byte) (n int, err error) {
 	for n < len(b) {
 		var more int
@@ -149,7 +149,7 @@ func (t *encrypted) write(bufs [][]byte, wait bool) (int, error) {
 	return n, nil
 }
 
-// send sends the records that wait. The caller holds writer.
+// send sends the pending records. The caller holds writer.
 func (t *encrypted) send(wait bool) error {
 	for {
 		if len(t.sending) == 0 {
@@ -216,7 +216,7 @@ func (t *encrypted) lingerUnread() {
 	_, _ = io.CopyN(io.Discard, t.Conn, encryptAtOnce) // until the client closes its side
 }
 
-// handshakeError is the reason why a client did not get a TLS connection.
+// handshakeError is the reason why a client's TLS handshake failed.
 type handshakeError struct{ err error }
 
 func (e *handshakeError) Error() string {

@@ -9,7 +9,7 @@ import (
 )
 
 // alignEvery is the interval at which Raft's configuration is aligned with the voters of the metadata log. While they differ, the loss of a
-// node can cost one of them its majority.
+// node can leave one of the two without a majority.
 const alignEvery = 50 * time.Millisecond
 
 // MetadataLog is the part of *metalog.Log that Follow uses.

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// saidAgain is the minimum interval between equal lines about a member. Raft logs one with every attempt to reach it.
+	// saidAgain is the minimum interval between identical log lines about a member. Raft logs one with every attempt to reach it.
 	saidAgain = time.Minute
 	// saidMost bounds the lines that are remembered to detect repetitions.
 	saidMost = 256

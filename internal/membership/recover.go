@@ -12,8 +12,8 @@ import (
 // keyCurrentTerm is the key under which Raft stores its term.
 var keyCurrentTerm = []byte("CurrentTerm")
 
-// Recover makes self the only Raft member, and raises the term of its next one above term. No process may use the directory. After
-// a crash it can be repeated. The other members must be kept from voting by other means: they still count each other.
+// Recover makes self the only Raft member and ensures that its next term is above term. The directory must not be in use. Recover can be
+// repeated after a crash. The other members must be kept from voting by other means: they still count each other.
 func Recover(dir string, self Member, term uint64) (err error) {
 	self.Voter = true
 	s, err := openStore(filepath.Join(dir, "raft.db"), func(error) {}) // errors are returned too

@@ -100,7 +100,7 @@ func term[T ~string](v interface{ String() string }) T {
 	return T(strings.ReplaceAll(strings.ToLower(v.String()), "_", "-"))
 }
 
-// aclCodes is the reverse of term. Terms that Kafka does not have get the code 0, which the cluster refuses.
+// aclCodes is the reverse of term. Terms unknown to Kafka get the code 0, which the cluster refuses.
 func aclCodes(a *metadata.ACL) (r kmsg.ACLResourceType, p kmsg.ACLResourcePatternType, op kmsg.ACLOperation, permission kmsg.ACLPermissionType) {
 	r, _ = kmsg.ParseACLResourceType(string(a.Resource))
 	p, _ = kmsg.ParseACLResourcePatternType(string(a.Type))

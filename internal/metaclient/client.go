@@ -30,8 +30,8 @@ type Client struct {
 	admin  *kadm.Client
 	base   []kgo.Opt
 	nodes  nodeClients
-	// relays are for requests that nodes forward to the controller. A node answers the requests of a connection in order, so its own state
-	// would wait behind them while the controller is silent.
+	// relays are for requests that nodes forward to the controller. A node answers the requests of a connection in order, so requests for
+	// its own state would queue behind them while the controller is unresponsive.
 	relays nodeClients
 	reason string // see SetReason
 }

@@ -62,7 +62,7 @@ type ConfigValue struct {
 	All []string `json:"-"`
 }
 
-// IsDefault reports whether nobody has set the value.
+// IsDefault reports whether the value is not set anywhere.
 func (v *ConfigValue) IsDefault() bool { return v.Source == "default" }
 
 // ResourceConfig is a resource with its settings, sorted by name.

@@ -174,7 +174,7 @@ func consumerGroup(d kadm.DescribedConsumerGroup) Group {
 	return g
 }
 
-// place sets the partitions of the group: those that it has committed and those that are assigned to a member.
+// place sets the partitions of the group: those with a committed offset and those that are assigned to a member.
 func (g *Group) place(committed kadm.OffsetResponses) {
 	g.Partitions = []GroupPartition{}
 	type id struct {

@@ -77,7 +77,7 @@ func (p *GroupPartition) measure(starts, ends kadm.ListedOffsets) {
 	}
 }
 
-// listSome lists offsets, and retries for a moment while partitions have temporary errors. After that it returns the others.
+// listSome lists offsets, and retries for a moment while partitions have temporary errors. After that it returns the offsets that it has.
 func (c *Client) listSome(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
 	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()

@@ -67,7 +67,7 @@ func (c *Client) AddNode(ctx context.Context, req *chronikapi.AddNodeRequest) (*
 	return r, refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// CordonNode decides whether a node gets new replicas.
+// CordonNode cordons or uncordons a node.
 func (c *Client) CordonNode(ctx context.Context, id int32, cordoned bool) error {
 	resp, err := c.control(ctx, "change the node", &chronikapi.CordonNodeRequest{NodeID: id, Cordoned: cordoned})
 	if err != nil {
@@ -146,13 +146,13 @@ func (c *Client) control(ctx context.Context, what string, req kmsg.Request) (km
 	return resp, Explain(what, err)
 }
 
-// NotSupported returns the error for an action that needs a request which the cluster does not know.
+// NotSupported returns the error for an action that needs a request that the cluster does not support.
 func NotSupported(what string) error {
 	return &cli.Error{Code: cli.ExitFailed, What: what, Err: errors.New("the cluster does not support this request"),
 		Next: "upgrade all nodes to the release of this tool; other Kafka-compatible clusters do not have it"}
 }
 
-// Unsupported reports whether a broker does not know a request.
+// Unsupported reports whether a broker does not support a request.
 func Unsupported(err error) bool {
 	return errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.HasPrefix(err.Error(), "broker is too old") // the library has no type for it
 }
@@ -169,7 +169,7 @@ func refusal(code int16, message string) error {
 	return &cli.Error{Code: Code(err), Err: &NodeError{message, err}}
 }
 
-// readOperations adds the operations, and what they and operators have decided about nodes.
+// readOperations adds the operations and the administrative states of the nodes.
 func (c *Client) readOperations(ctx context.Context, f *health.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()

@@ -157,8 +157,8 @@ func (c *Client) describeCluster(ctx context.Context) *kmsg.DescribeClusterRespo
 	return nil
 }
 
-// probeNodes asks every registered node directly to check that it responds, how fast, and how full its disks are. It reports whether the client
-// is not allowed to know that.
+// probeNodes asks every registered node directly to check that it responds, how fast, and how full its disks are. It reports whether the
+// client was denied access to this information.
 func (c *Client) probeNodes(ctx context.Context, f *health.Facts) bool {
 	var wg sync.WaitGroup
 	var denied atomic.Bool

@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/health"
 )
 
-// Transaction is the state of a transactional id, or an open transaction in partitions that no coordinator knows.
+// Transaction is the state of a transactional id, or an open transaction that exists in partitions but is unknown to any coordinator.
 type Transaction struct {
 	ID            string `json:"transactionalId"` // "" if no coordinator knows the transaction
 	State         string `json:"state"`           // Kafka's word: Ongoing, CompleteCommit, ...
@@ -53,7 +53,7 @@ type TransactionPartition struct {
 // The states in which a transaction is open.
 var openStates = []string{"Ongoing", "PrepareCommit", "PrepareAbort"}
 
-// stateHanging is the state of a transaction that no coordinator knows.
+// stateHanging is the state of a transaction that is unknown to any coordinator.
 const stateHanging = "Hanging"
 
 // Transactions returns transactional ids, sorted; all if none are given. If some nodes do not respond, those of the others are returned with an
@@ -130,8 +130,8 @@ func onlyDeleted(err error) bool {
 	return errors.As(err, &parts) && !slices.ContainsFunc(parts.Errs, func(e kadm.ShardError) bool { return !errors.Is(e.Err, kerr.UnknownTopicOrPartition) })
 }
 
-// HangingTransactions returns the transactions that have been open for longer than a duration, the oldest first: those of transactional ids, and
-// those in partitions that no coordinator knows, which nothing would ever end.
+// HangingTransactions returns the transactions that have been open for longer than a duration, oldest first. It includes those that exist
+// only in partitions: no coordinator would ever end them.
 func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer time.Duration) ([]Transaction, error) {
 	// Partitions are read first: a transaction that begins afterwards is not mistaken for an unknown one.
 	producers, err := c.describeProducers(ctx, nil)
@@ -154,7 +154,7 @@ func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer 
 	return all, nil
 }
 
-// locate fills in where the transactions begin in their partitions, and returns the producers with an open transaction that is not among them.
+// locate fills in where the transactions begin in their partitions, and returns the producers that have any other open transaction.
 func locate(producers []kadm.DescribedProducer, all []Transaction) (unknown []kadm.DescribedProducer) {
 	places := map[int64]map[TransactionPartition]*TransactionPartition{}
 	for i := range all {
@@ -326,8 +326,8 @@ func (c *Client) readTransactions(ctx context.Context, f *health.Facts) {
 	}
 }
 
-// longTransactions returns the ids of transactions that have been open for a long time, from all nodes that respond within half of NodeProbeTimeout: the
-// rest of it is for their details. Nodes of earlier versions do not filter by duration.
+// longTransactions returns the ids of transactions that have been open for a long time, from all nodes that respond within half of
+// NodeProbeTimeout: the other half is reserved for reading their details. Nodes of earlier versions do not filter by duration.
 func (c *Client) longTransactions(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
 	defer cancel()

@@ -18,7 +18,7 @@ type NodeAdded struct {
 	TimestampMs int64      `json:"timestampMs"`
 }
 
-// NodeChanged replaces an operator's decisions about a node.
+// NodeChanged replaces the administrative state of a node.
 type NodeChanged struct {
 	NodeID   int32 `json:"nodeId"`
 	Cordoned bool  `json:"cordoned"`

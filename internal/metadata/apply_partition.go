@@ -90,7 +90,7 @@ func (b *Batch) changing(name string, id uuid.UUID, n, epoch int32) (*Topic, *Pa
 	return t, c, nil
 }
 
-// since returns the first version with the field Planned if it is set.
+// since returns the first metadata.version that supports the event. It is later if Planned is set.
 func (e *AssignPartition) since() int32 {
 	if e.Planned {
 		return 2

@@ -36,7 +36,7 @@ func CheckTopicName(name string) error {
 // canCollide reports whether metric systems, which replace '.' with '_', may confuse the name with another one.
 func canCollide(name string) bool { return strings.ContainsAny(name, "._") && !IsTrashName(name) }
 
-// unify returns the form that all names colliding with this one share.
+// unify returns the canonical form of a name, which is the same for all names that collide.
 func unify(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 func (e *TopicCreated) apply(b *Batch) error {

@@ -17,14 +17,14 @@ const (
 	AdminSocket = "Socket:admin"
 )
 
-// Author identifies the client that caused a change, and its reason (B11). It only informs readers of the log: it affects no decision and is in no image. The zero
-// value stands for the cluster itself.
+// Author identifies the client that caused a change, and its reason (B11). It is informational: it affects no decision and is not stored in
+// images. The zero value stands for the cluster itself.
 type Author struct {
 	Principal string `json:"principal"`
 	// ClientID is the client id that the client has chosen, and Address its host.
 	ClientID string `json:"clientId,omitempty"`
 	Address  string `json:"address,omitempty"`
-	// Reason is what the author gave as the reason of the change.
+	// Reason is the author's stated reason for the change.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -65,7 +65,7 @@ func (a Author) Is(name string) bool {
 	return name != "" && (name == a.Principal || name == a.ClientID || name == a.Address || name == a.String())
 }
 
-// NamesAuthors reports whether the log may name the authors of changes that are proposed on this image.
+// NamesAuthors reports whether changes proposed on this image may record their author in the log.
 func (im *Image) NamesAuthors() bool { return im.cluster.MetadataVersion >= authorVersion }
 
 func (a *Author) appendTo(dst []byte) []byte {

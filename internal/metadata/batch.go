@@ -58,8 +58,8 @@ func Apply(im *Image, e Entry) (*Image, *Delta, error) {
 	return next, d, nil
 }
 
-// Batch applies many events to an image in one step, which saves the copies between them. A refused event leaves the batch unchanged;
-// the events before it remain in the batch.
+// Batch applies many events to an image in one step, which avoids intermediate copies. A refused event leaves the batch unchanged; the
+// events before it remain in the batch.
 type Batch struct {
 	next        Image
 	topics      table[*Topic]

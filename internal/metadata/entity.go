@@ -21,7 +21,7 @@ const (
 // MetadataTopicID is the fixed id of the topic through which clients read the metadata log. No image contains this topic.
 var MetadataTopicID = uuid.UUID{15: 1}
 
-// Listener names of a broker's endpoints. Those for clients have the names that Kafka's settings give them.
+// Listener names of a broker's endpoints. Client listeners take their names from Kafka's settings.
 const (
 	ListenerKafka = "PLAINTEXT" // unless the configuration names others
 	ListenerWAL   = "wal"
@@ -92,7 +92,7 @@ type Partition struct {
 	// Added are the partition epochs in which the replicas were added, in the order of Replicas; see AddedIn. It is empty while all replicas
 	// are those that the partition was created with.
 	Added []int32 `json:"added,omitempty"`
-	// Planned is set if an operation has started the reassignment in progress, and not a user.
+	// Planned is set if the reassignment in progress was started by an operation rather than by a user.
 	Planned bool `json:"planned,omitempty"`
 
 	hash Hash

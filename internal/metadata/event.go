@@ -127,7 +127,7 @@ type AssignPartition struct {
 	Removing  []int32   `json:"removing"`
 	// PartitionEpoch is the partition's current epoch plus one.
 	PartitionEpoch int32 `json:"partitionEpoch"`
-	// Planned is set if an operation reassigns the partition, not a user; from version 2 on.
+	// Planned is set if an operation rather than a user reassigns the partition; from version 2 on.
 	Planned bool `json:"planned,omitempty"`
 }
 

@@ -9,8 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// Node is a member of the cluster: a node id with the disk that it has now, and what an operator has decided about it. Only nodes can
-// register as brokers.
+// Node is a member of the cluster: a node id with its current disk and its administrative state. Only nodes can register as brokers.
 type Node struct {
 	ID int32 `json:"id"`
 	// DiskID is zero in the entity of a node that was removed.
@@ -20,7 +19,7 @@ type Node struct {
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 	// AddedMs is the time of the admission in Unix milliseconds, 0 for founders.
 	AddedMs int64 `json:"addedMs,omitempty"`
-	// Cordoned nodes get no new replicas, if others can have them.
+	// Cordoned nodes get new replicas only if no other node can take them.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Draining nodes lead only partitions that no other replica can lead.
 	Draining bool `json:"draining,omitempty"`
@@ -70,13 +69,13 @@ func (im *Image) IsRefused(v Voter) bool {
 	return ok && slices.Contains(n.RefusedDisks, v.DiskID)
 }
 
-// WasRemoved reports whether the id belonged to a node that was removed, and to no other since.
+// WasRemoved reports whether the id belonged to a removed node and has not been reused.
 func (im *Image) WasRemoved(id int32) bool {
 	n, ok := im.nodes.Get(brokerIndex(id))
 	return ok && n.DiskID.IsZero()
 }
 
-// founder returns the node of a founder that no event has changed, or nil.
+// founder returns the node for a founder whose state no event has changed, or nil.
 func (c *Cluster) founder(id int32) *Node {
 	for _, f := range c.Founders {
 		if f.NodeID == id {

@@ -146,7 +146,7 @@ func (e *OperationEnded) apply(b *Batch) error {
 	return nil
 }
 
-// dropOldest removes the oldest ended operations beyond keptOperations, but never the newest operation, whose id the next one follows.
+// dropOldest removes the oldest ended operations beyond keptOperations, but never the newest operation, from which the next id is derived.
 func dropOldest(all []*Operation) []*Operation {
 	ended := 0
 	for _, o := range all {

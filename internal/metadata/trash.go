@@ -100,7 +100,7 @@ func (e *TopicRestored) apply(b *Batch) error {
 	return nil
 }
 
-// checkFreeName returns an error unless a topic can get the name.
+// checkFreeName returns an error unless the name is available for a topic.
 func (b *Batch) checkFreeName(name string) error {
 	if err := CheckTopicName(name); err != nil {
 		return err
@@ -114,8 +114,8 @@ func (b *Batch) checkFreeName(name string) error {
 	return nil
 }
 
-// rename gives a topic another name, which is free, and makes the other changes of edit. The records of the partitions and settings contain
-// the name, so that all of them change.
+// rename gives a topic a new, unused name and applies edit. The records of its partitions and settings contain the
+// name, so they all change too.
 func (b *Batch) rename(t *Topic, name string, edit func(t *Topic)) {
 	t = b.own(t, 0)
 	old := Resource{ResourceTopic, t.Name}

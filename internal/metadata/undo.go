@@ -57,7 +57,7 @@ type UndoStep struct {
 	ACLs      *ACLsChanged // of UndoACLs
 }
 
-// UndoPlan is how changes are undone.
+// UndoPlan is a plan to undo changes.
 type UndoPlan struct {
 	Steps []UndoStep // in the order in which they are taken
 	// Kept are changed fields that were changed again since, and therefore stay as they are.

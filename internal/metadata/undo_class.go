@@ -30,14 +30,14 @@ func CheckUndoSelector(term string) error {
 	return fmt.Errorf("%q selects nothing: use settings, topics, placement, acls, safe, a setting such as retention.ms, or an entity such as topic/orders", term)
 }
 
-// namesACLs reports whether one of the terms names the ACLs of a pattern, which otherwise stay as they are (B3).
+// namesACLs reports whether one of the terms explicitly selects the ACLs of a pattern. Otherwise they are not undone (B3).
 func namesACLs(only []string, key string) bool {
 	return slices.ContainsFunc(only, func(term string) bool {
 		return term == onlyACLs || strings.HasPrefix(term, "acl/") && matches(term, key)
 	})
 }
 
-// selects reports whether one of the terms selects a step. Placement must be selected by its word (B5).
+// selects reports whether one of the terms selects a step. Placement must be selected explicitly, by its keyword (B5).
 func selects(only []string, s *UndoStep) bool {
 	if s.Kind == UndoReplicas {
 		return slices.Contains(only, onlyPlacement)
@@ -98,8 +98,8 @@ func lower(from, to string) bool {
 	return errA != nil || errB != nil || uint64(b) < uint64(a)
 }
 
-// loses returns why changing a setting from one value to another can lose records, or "". It can, if the value that applies without the setting
-// is unknown.
+// loses returns why changing a setting from one value to another can lose records, or "". A change counts as lossy if
+// the default that would apply is unknown.
 func (o *UndoOptions) loses(r Resource, setting string, from, to value) string {
 	l, ok := lossySettings[setting]
 	if !ok {

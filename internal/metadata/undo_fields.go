@@ -13,8 +13,8 @@ import (
 
 type fieldKind uint8
 
-// The kinds of fields, in the order in which steps are taken: names become free before they are used, and topics return before they are
-// changed.
+// The kinds of fields, in the order in which steps are taken: names are freed before they are reused, and topics are
+// restored before they are changed.
 const (
 	fieldName       fieldKind = iota // of a topic; topics that do not exist or are in the trash have none
 	fieldPartitions                  // the number of partitions of a topic
@@ -147,7 +147,7 @@ func (c *Changes) topic(id uuid.UUID, before, after *Image) {
 	}
 }
 
-// members adds what changed about the nodes of the cluster, its users, its version and its ACLs.
+// members adds the changes to the cluster's nodes, users, version and ACLs.
 func (c *Changes) members(before, after *Image) {
 	merge(slices.Collect(before.Nodes()), slices.Collect(after.Nodes()),
 		func(x, y *Node) int { return cmp.Compare(x.ID, y.ID) },
@@ -312,7 +312,7 @@ func (c *Changes) Then(later *Changes) {
 	}
 }
 
-// Concerns reports whether a change of an entity, by its key in the log, can be one of these changes.
+// Concerns reports whether these changes may involve the entity with the given log key.
 func (c *Changes) Concerns(key string) bool {
 	for f := range c.fields {
 		if f.key(c.names[f.topic]) == key || !f.topic.IsZero() && topicKey(c.names[f.topic]) == key {
@@ -344,7 +344,7 @@ func (f field) key(topic string) string {
 	return Resource{ResourceTopic, topic}.Key()
 }
 
-// Without returns the changes to fields that others do not contain.
+// Without returns a copy of the changes without the fields that occur in others.
 func (c *Changes) Without(others *Changes) *Changes {
 	rest := &Changes{fields: maps.Clone(c.fields), names: c.names, lost: c.lost, acls: c.acls}
 	maps.DeleteFunc(rest.fields, func(f field, _ change) bool {

@@ -34,7 +34,7 @@ type User struct {
 	Name string `json:"name"`
 	// Credentials has one element for each mechanism, sorted by mechanism.
 	Credentials []Credential `json:"credentials"`
-	// Secrets belong to the credentials of the same index. They are omitted where the user is only shown.
+	// Secrets is parallel to Credentials. It is omitted when the user is only displayed.
 	Secrets []CredentialSecret `json:"secrets,omitempty"`
 
 	hash Hash // does not cover Secrets, so images with and without them have equal hashes
@@ -198,7 +198,7 @@ func (im *Image) User(name string) *User {
 	return u
 }
 
-// SameUsers reports whether no user has changed between the images. It may return false although none has.
+// SameUsers reports whether no user has changed between the images. False negatives are possible.
 func (im *Image) SameUsers(o *Image) bool { return im.users == o.users }
 
 // Users returns all users sorted by name.

@@ -9,7 +9,7 @@ import (
 // comment for what each version adds.
 const LatestVersion int32 = 3
 
-// CompactionVersion is the first metadata.version with compacted topics. Replicas of earlier builds do not know the gaps in their logs.
+// CompactionVersion is the first metadata.version with compacted topics. Replicas of earlier builds do not support gaps in their logs.
 const CompactionVersion int32 = 2
 
 // VersionFeature is the name under which Kafka's tools see the version.

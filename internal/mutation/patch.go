@@ -90,7 +90,7 @@ func parsePatch(path, text string) (patch, error) {
 	return p, nil
 }
 
-// add takes one line of a hunk.
+// add appends one line of a hunk.
 func (h *hunk) add(line string) error {
 	switch {
 	case line == "":

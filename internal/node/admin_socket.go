@@ -14,7 +14,7 @@ import (
 )
 
 // adminSocket opens the admin socket, which only the user of this process can use. Without it the node still serves, so a failure is logged
-// and nil returned. The lock of the data directory protects a socket that is in use.
+// and nil returned. The data directory lock ensures that a socket in use is not replaced.
 func (n *Node) adminSocket() net.Listener {
 	path := filepath.Join(n.c.DataDir, datadir.AdminSocket)
 	l, err := listenPrivately(path)

@@ -166,7 +166,7 @@ func (n *Node) refreshCoordinators() {
 	n.txnLeadership.Refresh(im)
 }
 
-// buildTransactions creates the coordinator of transactions, and the parts that leaders of partitions need.
+// buildTransactions creates the transaction coordinator and the components that partition leaders use for transactions.
 func (n *Node) buildTransactions() {
 	ms := func(name string) time.Duration { return time.Duration(n.setting(name)) * time.Millisecond }
 	n.txnEnds = &txn.Participant{NodeID: n.id.NodeID, Replicas: n.replicas, Groups: n.groups, Image: n.meta.Image, Mesh: n.mesh}

@@ -29,7 +29,7 @@ func (n *Node) newMesh() *peer.Mesh {
 	return m
 }
 
-// identity returns how this process introduces itself to other nodes.
+// identity returns the identity that this process presents to other nodes.
 func (n *Node) identity() peer.Hello {
 	h := *n.hello.Load()
 	if !h.Founding { // n.meta is set from then on
@@ -134,6 +134,6 @@ func (n *Node) leave(r *peer.Refusal) {
 	})
 }
 
-// Removed returns a channel that is closed when the cluster has removed this node. Stop the node then, and start it again: it waits for its
-// admission.
+// Removed returns a channel that is closed when the cluster has removed this node. The caller should then restart the
+// node, which waits to be admitted again.
 func (n *Node) Removed() <-chan struct{} { return n.removed }

@@ -270,7 +270,7 @@ func (n *Node) fatal(err error) {
 	n.o.Exit(ExitFatal)
 }
 
-// healthy returns nil unless the node has met a fatal error.
+// healthy returns nil unless the node has encountered a fatal error.
 func (n *Node) healthy() error {
 	if err := n.broken.Load(); err != nil {
 		return *err
@@ -311,8 +311,8 @@ func (n *Node) ReadyAttrs() []any {
 	return attrs
 }
 
-// FirstStep returns the command that creates the first super user of a new cluster, or "" if that is not needed: with permissions and
-// without a super user, only the admin socket can be used.
+// FirstStep returns the command that creates the first super user of a new cluster, or "" if that is not needed: with authorization enabled
+// and no super user, only the admin socket can be used.
 func (n *Node) FirstStep() string {
 	if !n.kafka.Closed() {
 		return ""

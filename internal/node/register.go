@@ -64,7 +64,7 @@ func (n *Node) endpoints() ([]metadata.Endpoint, error) {
 	return all, nil
 }
 
-// fencedAtFirst reports whether this broker registers fenced, until clients can reach it. A single node registers unfenced.
+// fencedAtFirst reports whether this broker registers as fenced and stays so until clients can reach it. A single node registers unfenced.
 func (n *Node) fencedAtFirst() bool {
 	return !n.single() || n.meta.Image().BrokerCount() > 1
 }

@@ -38,8 +38,8 @@ func (n *Node) clientTLS(p config.Protocol) *tls.Config {
 	return n.certs.Server(auth[n.c.Kafka[config.SSLClientAuth]])
 }
 
-// nodeTLS returns what connects the ports of nodes with TLS, or nil without a certificate. While TLS is introduced, a port that is listed in
-// insecure accepts both.
+// nodeTLS returns the TLS connector for the ports between nodes, or nil without a certificate. During a migration to TLS, a port that is
+// listed in insecure accepts both TLS and plaintext.
 func (n *Node) nodeTLS(port string) *certs.Nodes {
 	if n.certs == nil {
 		return nil

@@ -30,7 +30,7 @@ type share struct{ bytes, replicas band }
 // balanced reports whether the host takes part in balancing.
 func (h *host) balanced() bool { return h.open() && !h.Cordoned }
 
-// shares divides what the balanced hosts hold, and the given replicas and bytes besides, between them.
+// shares divides the load of the balanced hosts, plus the given replicas and bytes, among these hosts in proportion to their capacity.
 func (s *state) shares(replicas, bytes int64) []share {
 	var capacity int64
 	for i := range s.hosts {
@@ -72,8 +72,8 @@ func (s *state) may(i, a, b int) bool {
 	return h.balanced() && !p.busy && p.movable() && !p.has(b) && h.fits(p.size) && s.sharing(p, b, a) <= s.sharing(p, a, none)
 }
 
-// balance improves racks, then bytes, then replicas, none at the cost of an earlier one, until no single move does. The result depends on
-// the state only, and so the same procedure finds nothing to do when it starts from there.
+// balance improves racks, then bytes, then replicas, none at the cost of an earlier one, until no single move helps. The result depends
+// only on the state, so a second run finds nothing to do.
 func (s *state) balance() {
 	for {
 		s.share = s.shares(0, 0)

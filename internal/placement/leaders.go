@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// evenLeaders reorders replicas until the numbers of partitions that prefer each host as leader are as even as the replicas allow. It finds
-// chains: if host 1 leads too many and shares no partition with host 3, host 2 may take one from host 1 and give one to host 3.
+// evenLeaders reorders replicas until preferred leaders are spread over the hosts as evenly as the assignment allows. It finds chains: if
+// host 1 leads too many and shares no partition with host 3, host 2 may take one from host 1 and give one to host 3.
 func (s *state) evenLeaders() {
 	n := len(s.hosts)
 	// edges[a*n+b] are partitions that host a leads and host b could. Entries stay when the leader changes, and are then skipped.
@@ -84,7 +84,7 @@ func (s *state) leaderChain(edges [][]int) []int {
 	return nil
 }
 
-// leads reports whether host a leads the last of the partitions, after it has removed those that have another leader by now.
+// leads drops the trailing partitions of edge that host a no longer leads, and reports whether any partition remains.
 func (s *state) leads(edge *[]int, a int) bool {
 	for k := len(*edge); k > 0; k-- {
 		if s.parts[(*edge)[k-1]].replicas[0] == a {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// place gives a replica to every partition that needs one for the goal, the largest first, and returns what is impossible in this stage.
+// place gives a replica to every partition that needs one for the goal, the largest first, and returns what cannot be placed in this stage.
 func (s *state) place() *Refusal {
 	s.share = s.shares(s.needed())
 	var refused *Refusal
@@ -47,7 +47,7 @@ func (s *state) needed() (replicas, bytes int64) {
 	return replicas, bytes
 }
 
-// replace finds a host for a replica of partition i, instead of the one on host a. If there is none, it adds the cause to the refusal.
+// replace finds a host for the replacement of partition i's replica on host a. If there is none, it adds the cause to the refusal.
 func (s *state) replace(i, a int, r *Refusal) *Refusal {
 	p := &s.parts[i]
 	b := none
@@ -81,8 +81,8 @@ func (s *state) spare(p *part, a int) bool {
 	})
 }
 
-// choose returns the best host for a new replica of a partition instead of the one on host a, or none if every open host has a replica.
-// The result lacks space only if all others do.
+// choose returns the best host for a new replica of a partition instead of the one on host a, or none if every open host has a replica. It
+// returns a host without enough space only if no host has enough.
 func (s *state) choose(p *part, a int) int {
 	best := none
 	for b := range s.hosts {
@@ -163,8 +163,8 @@ func (s *state) makeRoom(p *part) bool {
 	return false
 }
 
-// clear moves partitions away from host a until that many bytes more fit on its disk when the stage has ended. If that is impossible, it
-// returns false and changes nothing.
+// clear moves partitions away from host a until its disk will have room for the given bytes at the end of the stage. If that is impossible,
+// it returns false and changes nothing.
 func (s *state) clear(a int, bytes int64) bool {
 	type step struct{ i, b int }
 	var done []step
@@ -185,7 +185,8 @@ func (s *state) clear(a int, bytes int64) bool {
 	}
 }
 
-// evict returns the partition that should leave host a to free that many bytes, and where to: the smallest that suffices, else the largest.
+// evict returns the partition that should leave host a to free the given bytes, and its destination. It picks the smallest partition that
+// suffices, or else the largest.
 func (s *state) evict(a int, bytes int64) (i, b int) {
 	held := s.hosts[a].held
 	enough, _ := slices.BinarySearchFunc(held, bytes, func(i int, bytes int64) int {

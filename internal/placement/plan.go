@@ -21,7 +21,7 @@ const (
 	Rebalance
 )
 
-// Node is a node as a plan sees it.
+// Node describes a node for planning.
 type Node struct {
 	Broker
 	// Cordoned nodes get new replicas only if there is no other way.
@@ -32,7 +32,7 @@ type Node struct {
 	Capacity, Used int64
 }
 
-// Partition is a partition as a plan sees it.
+// Partition describes a partition for planning.
 type Partition struct {
 	Topic    string
 	Number   int32
@@ -41,13 +41,13 @@ type Partition struct {
 	Replicas, Removing []int32
 	// Copying are the replicas that do not have all data yet: those being added, and those on a replaced disk.
 	Copying []int32
-	// Factor is the number of replicas that the partition should have, 0 for as many as it has.
+	// Factor is the number of replicas that the partition should have, or 0 to keep the current number.
 	Factor int
 	// Size is the size of one replica in bytes, or negative if it is unknown. Partitions of unknown size are not moved.
 	Size int64
 }
 
-// Cluster is the input of a plan. Replicas on nodes that are not in Nodes are treated as on a dead node that leaves.
+// Cluster is the input of a plan. Replicas on nodes that are not in Nodes are treated as if their node were down and leaving.
 type Cluster struct {
 	Nodes      []Node
 	Partitions []Partition

@@ -33,13 +33,13 @@ type Refusal struct {
 // Shortage is a number of partitions that need Factor replicas.
 type Shortage struct{ Factor, Partitions int }
 
-// FullDisk is a disk with the share of it that would be in use.
+// FullDisk is a disk with its projected usage.
 type FullDisk struct {
 	Node    int32
 	Percent int
 }
 
-// add records that a replica of p has no place. b is the host that lacks only space, or none. It reports whether space is the cause.
+// add records that a replica of p cannot be placed. b is the host that lacks only space, or none. It reports whether space is the cause.
 func (r *Refusal) add(p *part, b int) bool {
 	again := r.last == p.Partition
 	r.last = p.Partition
@@ -136,7 +136,7 @@ func (r *Refusal) subject() string {
 	return nodes(r.Leaving) + " cannot leave"
 }
 
-// start returns the advice to use the nodes that are registered, but cannot hold replicas now.
+// start returns advice on how to make the nodes usable that are registered but cannot hold replicas now.
 func (r *Refusal) start() string {
 	advice := ""
 	if len(r.Down) > 0 {

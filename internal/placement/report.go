@@ -56,7 +56,7 @@ func (s *state) newReport() Report {
 	return r
 }
 
-// addTo adds the moves of a stage, which has not been left yet.
+// addTo adds the moves of the current stage to the report. It must be called before the next stage begins.
 func (s *state) addTo(r *Report, moves []Move) {
 	for i := range r.Nodes {
 		r.Nodes[i].Peak = max(r.Nodes[i].Peak, s.hosts[i].disk+s.hosts[i].arriving)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// host is a node with what it holds in the state that a plan has reached.
+// host is a node with its load at the current point of the plan.
 type host struct {
 	Node
 	Load
@@ -23,7 +23,7 @@ func (h *host) open() bool {
 	return h.Live && !h.Leaving && h.Capacity > 0
 }
 
-// fits reports whether the disk has room for that many bytes more while the stage runs, and keeps room for what is promised.
+// fits reports whether the disk has room for the given bytes during this stage, in addition to the space already promised.
 func (h *host) fits(bytes int64) bool {
 	return h.disk+h.arriving+bytes <= h.limit && h.ahead()+bytes <= 0
 }
@@ -31,10 +31,10 @@ func (h *host) fits(bytes int64) bool {
 // ahead returns by how many bytes the usage exceeds the limit when the stage has ended and the promised replicas have arrived.
 func (h *host) ahead() int64 { return h.disk + h.arriving - h.leaving + h.promised - h.limit }
 
-// excess returns by how many bytes the use would exceed the limit if nothing were refused.
+// excess returns by how many bytes the disk usage would exceed the limit if nothing were refused.
 func (h *host) excess() int64 { return h.disk + h.arriving + h.refused - h.limit }
 
-// part is a partition in the state that a plan has reached. Its lists contain indexes of hosts.
+// part is a partition at the current point of the plan. Its lists contain indexes of hosts.
 type part struct {
 	*Partition
 	size     int64 // 0 if unknown
@@ -52,7 +52,7 @@ func (p *part) has(host int) bool {
 	return slices.Contains(p.replicas, host)
 }
 
-// state is the cluster while it is planned. Hosts are sorted by id, partitions in descending order of their sizes.
+// state is the model of the cluster during planning. Hosts are sorted by id, partitions in descending order of their sizes.
 type state struct {
 	goal  Goal
 	hosts []host
@@ -95,7 +95,7 @@ func newState(c Cluster, goal Goal) *state {
 	return s
 }
 
-// load adds a partition as it is when the reassignment in progress has ended.
+// load adds a partition as it will be after the reassignment in progress has ended.
 func (s *state) load(i int, in *Partition, find func(int32) int) {
 	p := &s.parts[i]
 	*p = part{Partition: in, size: max(in.Size, 0), replicas: make([]int, 0, len(in.Replicas)+1)}
@@ -124,7 +124,7 @@ func (s *state) load(i int, in *Partition, find func(int32) int) {
 	}
 }
 
-// begin starts a stage, in which all moves before have ended.
+// begin starts a stage. All earlier moves count as complete.
 func (s *state) begin(stage int) {
 	if stage > 0 {
 		s.busy = 0
@@ -154,7 +154,7 @@ func (s *state) count(i, h, n int) {
 	}
 }
 
-// none is the host that a replica comes from if it is added, and goes to if it is dropped.
+// none is the source host of a replica that is added, and the destination of one that is dropped.
 const none = -1
 
 // move replaces the replica of partition i on host a by one on host b, which takes its place in the list.

@@ -10,7 +10,7 @@ import (
 // Kind is what a quota limits.
 type Kind uint8
 
-// The kinds of quotas of clients, with the unit of a use.
+// The kinds of quotas of clients, with their units.
 const (
 	Produce   Kind = iota // bytes of requests
 	Fetch                 // bytes of records
@@ -55,7 +55,7 @@ func New() *Limiter { return &Limiter{buckets: map[key]*bucket{}} }
 // Client holds the token buckets of a client. A bucket without a quota is nil. A client without quotas is nil.
 type Client [kinds]*bucket
 
-// Client returns the buckets of a user's client at the quotas of an image. They are valid for half a minute.
+// Client returns the buckets of a user's client under the quotas in an image. They are valid for half a minute.
 func (l *Limiter) Client(im *metadata.Image, user, clientID string, now time.Time) *Client {
 	c, limited := &Client{}, false
 	for _, e := range entities(user, clientID) {

@@ -19,7 +19,7 @@ import (
 // ErrNotVoter is returned for a node to keep that is not another voter.
 var ErrNotVoter = errors.New("not another voter")
 
-// Plan is what a recovery of a node's directory does.
+// Plan describes the recovery of a node's directory.
 type Plan struct {
 	Self      metadata.Voter
 	ClusterID string
@@ -70,7 +70,7 @@ func Read(dir string, keep []int32) (*Plan, error) {
 	return p, nil
 }
 
-// others returns the voters but self and those to keep.
+// others returns all voters except self and those to keep.
 func others(voters []metadata.Voter, self metadata.Voter, keep []int32) ([]metadata.Voter, error) {
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v metadata.Voter) bool { return v == self })
 	if len(rest) == 0 { // a repetition: the nodes to keep no longer vote

@@ -245,8 +245,8 @@ func (f *fullMeta) settle() bool {
 	return f.w.Some.Lively > 0 && f.w.failure == ""
 }
 
-// informed reports whether a node receives the metadata: it is in the last committed voter set, and not refused because damage has cost it
-// the record of a start.
+// informed reports whether a node receives the metadata: it is in the last committed voter set, and not refused for
+// having lost the record of a start to damage.
 func (f *fullMeta) informed(id int32) bool {
 	return present(f.w.nodes[id]) && slices.ContainsFunc(f.w.check.voters, func(m core.Member) bool { return m.NodeID == id })
 }

@@ -42,7 +42,7 @@ func (c *Cluster) Prepare() *Server {
 	return s
 }
 
-// cleanup ends a process with the test.
+// cleanup stops a process when the test ends.
 func (c *Cluster) cleanup(id int, s *Server) {
 	c.t.Cleanup(func() {
 		_ = s.Cont() // the process may have exited

@@ -235,7 +235,7 @@ func partitionRates(old, next *TopicRate, known bool, seconds float64) []float64
 // steadySamples is the number of samples over which lists are sorted.
 const steadySamples = 10
 
-// average returns the average of the last values, or otherwise if there are none.
+// average returns the average of the last values, or the given fallback if there are none.
 func average(values []float64, otherwise float64) float64 {
 	values = values[max(0, len(values)-steadySamples):]
 	if len(values) == 0 {
@@ -320,7 +320,7 @@ func (c *collector) snapshot() *Snapshot {
 	return s
 }
 
-// forgetUntil removes events from those of the last minute, up to the first one that is recent.
+// forgetUntil drops events from the last minute's list, up to the first recent one.
 func (c *collector) forgetUntil(recent func(i int) bool) {
 	for ; c.recent < len(c.events) && !recent(c.recent); c.recent++ {
 		if !c.events[c.recent].Time.IsZero() {

@@ -10,7 +10,7 @@ import (
 // forecast predicts the lag of a group, assuming constant rates.
 type forecast struct {
 	read, written float64 // records per second, -1 if they are not known yet
-	// left is the time until the group has caught up, 0 if it has, -1 if it does not.
+	// left is the time until the group has caught up, 0 if it already has, or -1 if it is not catching up.
 	left time.Duration
 	// atRisk is the number of unread records that retention deletes before the group reads them, and lossIn the time until the first.
 	atRisk int64
@@ -31,7 +31,7 @@ func caughtUpIn(lag, behindMs int64, read, written float64) time.Duration {
 	return seconds(float64(lag) / (read - written))
 }
 
-// seconds returns a duration, at most the longest one.
+// seconds converts seconds to a duration, capped at the maximum duration.
 func seconds(s float64) time.Duration {
 	return time.Duration(min(s*float64(time.Second), math.MaxInt64/2))
 }

@@ -75,7 +75,7 @@ func findGroup(groups []metaclient.Group, name string) *metaclient.Group {
 	return nil
 }
 
-// predict sets the rates since an older sample, which is nil if there is none, and what follows from them.
+// predict sets the rates since an older sample, which is nil if there is none, and the resulting forecast.
 func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retention map[string]metaclient.Retention, topics map[string]*TopicRate) {
 	r.forecasts = make([]forecast, len(r.Group.Partitions))
 	r.forecast = forecast{lossIn: -1}

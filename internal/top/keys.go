@@ -188,7 +188,7 @@ func (m *model) goTo(s string) bool {
 	return true
 }
 
-// findOffset returns the offset that the user means, and the time if the input is one.
+// findOffset returns the offset that the input refers to, and the time if the input is one.
 func (m *model) findOffset(s string) (int64, time.Time, bool) {
 	if n, err := strconv.ParseInt(strings.ReplaceAll(s, ",", ""), 10, 64); err == nil && n >= 0 {
 		return n, time.Time{}, true
@@ -236,7 +236,7 @@ func (m *model) history() {
 	m.filterEntity(e.Key)
 }
 
-// filterEntity shows only the events of an entity. That of a partition includes its whole topic.
+// filterEntity shows only the events of an entity. For a partition, it shows those of the whole topic.
 func (m *model) filterEntity(name string) {
 	if rest, ok := strings.CutPrefix(name, "partition/"); ok {
 		name = "topic/" + rest[:max(0, strings.LastIndexByte(rest, '/'))]

@@ -23,7 +23,7 @@ type list[T any] struct {
 	reversed bool
 }
 
-// selector is what the keys need of a list.
+// selector is the part of a list that the key bindings use.
 type selector interface {
 	step(by int)
 	moveTo(i int)

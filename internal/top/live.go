@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 )
 
-// partTimeout bounds each read of status, offsets or log, so that a silent broker only delays the data that it alone has.
+// partTimeout bounds each read of status, offsets or log, so that a silent broker only delays its own data.
 const partTimeout = 2 * time.Second
 
 // live reads the status, the topics' offsets and the metadata log of a cluster, each at its own pace, and sends them as inputs. It returns

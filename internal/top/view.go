@@ -314,7 +314,8 @@ func (m *model) hint(t theme, keys string) string {
 	return " " + t.glyphs.dot + " " + keys
 }
 
-// commandLine returns the chronikctl command for what is on the screen. For the change of a user it is the one that undoes it (B12).
+// commandLine returns the chronikctl command for what is on the screen. For a change made by a user, it returns the
+// command that undoes the change (B12).
 func (m *model) commandLine() string {
 	command := "status"
 	switch m.screen {

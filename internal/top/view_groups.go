@@ -153,7 +153,8 @@ func (t theme) caughtUp(lag int64, f *forecast) cell {
 	return cell{"in " + cli.Age(f.left), t.plain}
 }
 
-// risk shows how many records are deleted before they are read: those that are gone already, or else those that will be, and when the first is.
+// risk shows how many records are lost to retention before they are read: those already deleted, or else the forecast
+// and the time until the first loss.
 func (t theme) risk(deleted int64, f *forecast) cell {
 	switch {
 	case deleted > 0:
@@ -202,7 +203,7 @@ func (m *model) groupView(t theme, width, height int) []string {
 var transactionTable = []column{{title: "OPEN FOR", width: 8, right: true}, {title: "TRANSACTIONAL ID", width: 16, grow: true, most: 50}, {title: "STATE", width: 13, priority: 1}, {title: "PRODUCER", width: 10, right: true, priority: 3},
 	{title: "PARTITIONS", width: 30, priority: 2}}
 
-// transactions lists those that have been open for a long time: consumers that read committed records wait for them.
+// transactions lists the transactions that have been open for a long time: consumers that read committed records wait for them.
 func (m *model) transactions(t theme, width, height int) []string {
 	out := []string{"", t.section("TRANSACTIONS", fmt.Sprintf("open for more than %d s", int(longOpen.Seconds())), width)}
 	s := m.activity()

@@ -53,7 +53,7 @@ func (t theme) rate(v float64, unread bool) cell {
 	return cell{cli.Count(int64(v + 0.5)), t.plain}
 }
 
-// nothing explains an empty table.
+// nothing returns the message for an empty table.
 func (m *model) nothing(text string) string {
 	if m.filter.empty() {
 		return text

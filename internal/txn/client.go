@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/peer"
 )
 
-// Client asks the coordinator of a transactional id, on this node or another one, on behalf of a leader of partitions.
+// Client sends requests from a partition leader to the coordinator of a transactional id, on this node or another one.
 type Client struct {
 	NodeID      int32
 	Coordinator *Coordinator
@@ -83,8 +83,9 @@ const (
 	concurrentLook = 2 * time.Millisecond
 )
 
-// Begin returns the start time of a producer's open transaction, of which the partition must be a part (T14). With add, the partition becomes part of it,
-// and the transaction begins if necessary. While the previous transaction is being completed, Begin waits briefly, then it returns ErrConcurrent.
+// Begin returns the start time of a producer's open transaction, which must include the partition (T14). With add, the
+// partition is added, and the transaction begins if necessary. While the previous transaction is being completed, Begin
+// waits briefly, then it returns ErrConcurrent.
 func (c *Client) Begin(ctx context.Context, id string, p Producer, partition Partition, add bool) (started int64, err error) {
 	q := question{Add: add, ID: id, Producer: p, Partitions: []Partition{partition}}
 	return whenFree(ctx, func() (int64, error) { return c.ask(ctx, &q) })

@@ -144,7 +144,7 @@ func (c *Coordinator) Resigned(partition int32) {
 	}
 }
 
-// begin replaces a shard by one that loads the partition after a delay.
+// begin replaces a shard with one that loads the partition after a delay.
 func (c *Coordinator) begin(old *shard, partition, leaderEpoch int32, delay time.Duration) {
 	s := &shard{c: c, partition: partition, epoch: leaderEpoch, ready: make(chan struct{}), txns: map[string]*transaction{}}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)

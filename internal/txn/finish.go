@@ -31,7 +31,7 @@ const (
 	markerTimeout = 10 * time.Second
 )
 
-// resume finishes the transactions whose outcome was decided before this shard began.
+// resume finishes the transactions whose outcome was decided before this shard was created.
 func (s *shard) resume() {
 	s.mu.Lock()
 	decided := map[string]*status{}

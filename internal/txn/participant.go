@@ -26,8 +26,8 @@ type Participant struct {
 
 // Replicas are the partitions of a node. replica.Set implements it.
 type Replicas interface {
-	// AppendMarker appends the marker of a transaction that began at started, unless the partition has it. done is called when it is committed or
-	// cannot be, unless AppendMarker returns an error.
+	// AppendMarker appends the marker of a transaction that began at started, unless the partition already has it. done is called when the
+	// marker is committed or has failed, unless AppendMarker returns an error.
 	AppendMarker(topic uuid.UUID, partition int32, batch []byte, started int64, done func(error)) error
 }
 
@@ -98,7 +98,7 @@ func (p *Participant) End(ctx context.Context, m *Markers) []error {
 	return errs
 }
 
-// end appends the marker to one partition. done is called when it is committed or cannot be, unless end returns an error.
+// end appends the marker to one partition. done is called when the marker is committed or has failed, unless end returns an error.
 func (p *Participant) end(ctx context.Context, m *Markers, at *MarkerPartition, done func(error)) error {
 	batch, err := recordbatch.BuildMarker(m.Producer.ID, m.Producer.Epoch, m.Marker, time.Now().UnixMilli())
 	if err != nil {

@@ -16,7 +16,7 @@ const TopicName = metadata.TransactionsTopic
 // MetadataVersion is the first metadata.version of clusters with transactions.
 const MetadataVersion = 2
 
-// Version is the transaction.version of those clusters: clients may use the second protocol, in which each transaction has its own epoch.
+// Version is the transaction.version of those clusters: clients may use protocol version 2, in which each transaction has its own epoch.
 const Version = 2
 
 // The records have Kafka's format, so that its tools can print them.

@@ -36,8 +36,8 @@ func checkID(id string) error {
 	return nil
 }
 
-// Init gives a transactional id to a producer and fences the previous one. If that has left a transaction open, Init aborts it and returns
-// ErrConcurrent until it has ended.
+// Init gives a transactional id to a producer and fences the previous one. If the previous producer left a transaction open, Init aborts it
+// and returns ErrConcurrent until it has ended.
 func (c *Coordinator) Init(ctx context.Context, r InitRequest) (Producer, error) {
 	if err := checkID(r.ID); err != nil {
 		return Producer{}, err
@@ -113,8 +113,8 @@ type EndRequest struct {
 	Connection uint64 // as in AddRequest
 }
 
-// End decides the outcome of the transaction. The markers follow in the background. With the second protocol it returns the producer id and epoch to continue
-// with. It returns ErrStaleConnection for a request that must not be answered.
+// End decides the outcome of the transaction. The markers follow in the background. With protocol version 2 it returns the producer id and
+// epoch to continue with. It returns ErrStaleConnection for a request that must not be answered.
 func (c *Coordinator) End(ctx context.Context, r EndRequest) (Producer, error) {
 	if err := checkID(r.ID); err != nil {
 		return Producer{}, err

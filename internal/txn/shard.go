@@ -32,7 +32,7 @@ type transaction struct {
 	status *status // as committed; nil while the first record is being written
 	size   int64   // of the last record
 	busy   bool    // a change is being written
-	// connection is the newest one on which the producer has sent something for the current transaction (T9).
+	// connection is the newest connection on which the producer has sent a request for the current transaction (T9).
 	connection uint64
 }
 
@@ -50,7 +50,7 @@ func (s *shard) end() {
 	}
 }
 
-// load reads the partition up to where it ended when the leader epoch began.
+// load reads the partition up to the log end offset at the start of the leader epoch.
 func (s *shard) load() error {
 	log, began := s.c.o.Log, time.Now()
 	_, end, err := log.Bounds(s.partition, s.epoch)

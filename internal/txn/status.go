@@ -9,7 +9,7 @@ import (
 // State is the state of a transactional id. The values are Kafka's.
 type State int8
 
-// The states of a transactional id. In the Prepare states the outcome is decided, and markers are on their way.
+// The states of a transactional id. In the Prepare states the outcome is decided, and markers are in flight.
 const (
 	Empty State = iota
 	Ongoing
@@ -49,8 +49,8 @@ const (
 	lastEpoch = math.MaxInt16 - 1
 )
 
-// status is what is stored of a transactional id. It is immutable: the functions below return the next one, and the same one if nothing is to
-// be changed. They read no clock, and do no I/O.
+// status is the stored state of a transactional id. It is immutable: the functions below return the next status, or the same one if nothing
+// changes. They read no clock and do no I/O.
 type status struct {
 	producer      int64
 	epoch         int16
@@ -78,7 +78,7 @@ type errSpare struct{}
 
 func (errSpare) Error() string { return "a new producer id is needed" }
 
-// touch returns a copy to be changed.
+// touch returns a copy for the caller to modify.
 func (s *status) touch(nowMs int64) *status {
 	next := *s
 	next.updatedMs = max(nowMs, s.updatedMs)
@@ -141,7 +141,8 @@ func (s *status) check(p producerRef) error {
 	return nil
 }
 
-// succeededBy reports whether the client continues as this producer, with a new id, and does so before the current transaction is complete.
+// succeededBy reports whether p is the successor with a new producer id, which the client may use before the current
+// transaction is complete.
 func (s *status) succeededBy(p producerRef) bool {
 	return s != nil && s.next >= 0 && p == s.successor()
 }
@@ -184,7 +185,7 @@ func (s *status) verify(p producerRef, partition Partition) error {
 	return nil
 }
 
-// end decides the outcome of the transaction at the request of a client of the first protocol, in which the epoch stays (T4).
+// end decides the outcome of the transaction for a client of protocol version 1, in which the epoch does not change (T4).
 func (s *status) end(p producerRef, commit bool, nowMs int64) (*status, error) {
 	if err := s.check(p); err != nil {
 		return s, err
@@ -204,7 +205,7 @@ func (s *status) end(p producerRef, commit bool, nowMs int64) (*status, error) {
 	return s, ErrState
 }
 
-// endV2 decides the outcome of the transaction at the request of a client of the second protocol, in which each end raises the epoch (T4). A
+// endV2 decides the outcome of the transaction for a client of protocol version 2, in which ending a transaction bumps the epoch (T4). A
 // repeated request therefore has the previous epoch.
 func (s *status) endV2(p producerRef, commit bool, spare, nowMs int64) (*status, error) {
 	if s.succeededBy(p) {

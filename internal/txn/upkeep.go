@@ -106,7 +106,7 @@ func (s *shard) clean(ctx context.Context) error {
 // rewriteIDs is how many ids are written at once. They cannot change until their records are committed.
 const rewriteIDs = 500
 
-// rewrite appends the current records of some ids again. It returns those with a change in progress.
+// rewrite appends the current records of the given ids again. It returns the ids that have a change in progress.
 func (s *shard) rewrite(ids []string) (busy []string, err error) {
 	type record struct {
 		t         *transaction

@@ -80,7 +80,7 @@ func (l Log) StableOffset(n, epoch int32) (int64, error) {
 	return r.LastStableOffset(), nil
 }
 
-// notCoordinator converts an error that means that another node leads to group.ErrNotCoordinator.
+// notCoordinator converts errors that indicate another leader to group.ErrNotCoordinator.
 func notCoordinator(err error) error {
 	if errors.Is(err, replica.ErrNotLeader) || errors.Is(err, partition.ErrStaleLeaderEpoch) || errors.Is(err, partition.ErrDropped) {
 		return fmt.Errorf("%w: %w", group.ErrNotCoordinator, err)

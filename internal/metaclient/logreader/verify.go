@@ -20,7 +20,7 @@ type Replay struct {
 	// Entries is the number of applied entries, Hashes the number of image hashes in the log that were compared with the image.
 	Entries int64 `json:"entries"`
 	Hashes  int64 `json:"imageHashesCompared"`
-	// Problems are errors in the log, Notes are not.
+	// Problems are errors in the log. Notes are informational.
 	Problems []string `json:"problems"`
 	Notes    []string `json:"notes"`
 
