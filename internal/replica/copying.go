@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/peer"
 )
 
-// This file grants credits to the nodes that copy partitions to this one. credit.go decides how much.
+// This file grants credits to the catch-up streams to and from this node. credit.go decides how much.
 
 const (
 	// creditsSince is the first metadata.version that supports credits.
@@ -24,22 +24,23 @@ const (
 // knowsCredits reports whether a process handles the frames of credits.
 func knowsCredits(h *peer.Hello) bool { return h.MetadataMax >= creditsSince }
 
-// copies are the catch-up streams on which other nodes copy partitions to this one.
+// copies are the catch-up streams of this node. A stream needs credits from both of its ends: a new node has no clients to
+// yield to, but the nodes that it copies from do.
 type copies struct {
 	waits commitWaits
 	awake atomic.Bool   // runCredits needs no wake-up
 	wake  chan struct{} // capacity 1: there is something to copy, or clients have begun to write
 
-	mu      sync.Mutex // guards the rest, and the intakes
-	streams map[*intake]*receiver
+	mu      sync.Mutex                // guards the rest, and the intakes
+	streams map[*intake]chan struct{} // each with the channel that is poked when it has new credit
 	budget  budget
 }
 
-func (c *copies) add(x *intake, v *receiver) {
+func (c *copies) add(x *intake, wake chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	x.granted = copyWorth
-	c.streams[x] = v
+	c.streams[x] = wake
 }
 
 func (c *copies) remove(x *intake) {
@@ -106,9 +107,9 @@ func (c *copies) grant(period time.Duration, store *partition.Store) bool {
 		copying = copying || x.demand.left > 0
 	}
 	c.budget.grant(all, period, wait, u.UsedBytes > u.MaxBytes/100*fullPercent)
-	for x, v := range c.streams {
+	for x, wake := range c.streams {
 		if x.demand.left > 0 {
-			poke(v.wake)
+			poke(wake)
 		}
 	}
 	return copying || !c.budget.alone()

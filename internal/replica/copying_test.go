@@ -119,6 +119,32 @@ func TestCopyContinuesOnTheNextStream(t *testing.T) {
 	n.until("node 3 is in the ISR", func() bool { return slices.Contains(n.isr("t"), 3) })
 }
 
+// A new node has no clients and grants as much as it can take. The node that it copies from must still yield to its own.
+func TestCopyNeedsCreditsFromBothNodes(t *testing.T) {
+	n := newNetwork(t, 3)
+	id := n.topic("t", 7, 1, 2)
+	r := n.replica(1, id)
+	const batches, size = 50, 100 << 10
+	for range batches {
+		if err := ended(t, n.produce(r, strings.Repeat("x", size), true)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := r.set.sender(3, peer.ClassCatchUp)
+	n.assign("t", []int32{1, 2}, 1, 2, 3)
+	n.equal(id, batches, 1, 3)
+	s.mu.Lock()
+	x := s.session
+	pushed := x.pushed
+	s.mu.Unlock()
+	r.set.copies.mu.Lock()
+	granted := x.local.granted
+	r.set.copies.mu.Unlock()
+	if pushed < batches*size-nearBytes || granted < pushed-size {
+		t.Errorf("%d bytes were copied, but the leader's node has granted %d", pushed, granted)
+	}
+}
+
 // A new leader learns what a follower lacks from the answer to its first push. It must ask for credits for that push if an
 // earlier copy has used them up.
 func TestProbeAsksForCredits(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file decides how much other nodes may send to this node on catch-up streams (G5). It does no I/O and reads no
+// This file decides how much may be sent on the catch-up streams of this node (G5). It does no I/O and reads no
 // clock.
 
 const (
@@ -19,7 +19,7 @@ const (
 	// copyMost, copyFirst and copyLeast are the highest, the first and the lowest rate of copying in bytes per second
 	// while clients are served.
 	copyMost  = 4 << 30
-	copyFirst = 32 << 20
+	copyFirst = 16 << 20
 	copyLeast = 8 << 20
 	// moveLeast is the rate guaranteed to a stream that moves replicas while other streams take priority.
 	moveLeast = 1 << 20
@@ -49,7 +49,7 @@ type demand struct {
 	written int64   // bytes appended to the copied partitions since the last report
 }
 
-// intake is the receiving end of a catch-up stream. Bytes are counted from the beginning of the stream.
+// intake is one node's account of a catch-up stream. Bytes are counted from the beginning of the stream.
 type intake struct {
 	demand  demand
 	rate    int64 // bytes per second that are written to the copied partitions
@@ -156,6 +156,8 @@ func (b *budget) tolerated(u urgency) time.Duration {
 func (b *budget) adjust(u urgency, written, full bool) {
 	slow := full || b.wait > b.tolerated(u)
 	switch {
+	case !slow && u == urgentMove: // slowly, because b.wait lags by a third of a second
+		b.rate = min(copyMost, b.rate+b.rate/128)
 	case !slow:
 		b.rate = min(copyMost, b.rate+b.rate/32)
 	case written:

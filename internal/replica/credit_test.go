@@ -173,7 +173,7 @@ func TestBudgetIgnoresOtherCauses(t *testing.T) {
 			b.grant([]*intake{x}, creditEvery, c.wait(i), false)
 			x.durable = x.granted
 		}
-		if rate := perSecond(x.granted, time.Minute); rate < 500<<20 {
+		if rate := perSecond(x.granted, time.Minute); rate < 10*copyLeast {
 			t.Errorf("%s: %d MiB/s", c.name, rate>>20)
 		}
 	}

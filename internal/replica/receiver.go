@@ -49,7 +49,7 @@ func (s *Set) ServeCatchUp(ctx context.Context, stream peer.Stream) { s.serve(ct
 func (s *Set) serve(ctx context.Context, stream peer.Stream, x *intake) {
 	v := &receiver{set: s, stream: stream, node: stream.Peer().Member.NodeID, wake: make(chan struct{}, 1), intake: x}
 	if x != nil {
-		s.copies.add(x, v)
+		s.copies.add(x, v.wake)
 		defer s.copies.remove(x)
 		poke(v.wake) // for the first credit
 	}

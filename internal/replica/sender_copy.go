@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-io/chronik/internal/peer"
 )
 
-// This file writes pushes to a catch-up stream: large parts, the most urgent copy first, as far as the follower has
-// granted credits (G5).
+// This file writes pushes to a catch-up stream: large parts, the most urgent copy first, as far as the follower and
+// this node have granted credits (G5).
 
 const (
 	// copyBytes is the minimum size of a part that justifies its own file sync; see partition.Log.AppendCommitted.
@@ -63,6 +63,8 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 	defer ping.Stop()
 	report := time.NewTicker(reportEvery)
 	defer report.Stop()
+	s.set.copies.add(&x.local, s.wake)
+	defer s.set.copies.remove(&x.local)
 	var q copyQueue
 	var buf []byte
 	var reported time.Time
@@ -134,11 +136,15 @@ func (s *sender) pushCopy(stream peer.Stream, x *session, l *link, buf []byte) (
 // room returns how many bytes may be sent now.
 func (s *sender) room(x *session) int64 {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	inFlight, granted, pushed := int64(x.flight.bytes), x.granted, x.pushed
+	s.mu.Unlock()
 	if !x.credits {
-		return int64(fixedFlight - x.flight.bytes)
+		return fixedFlight - inFlight
 	}
-	return x.granted - x.pushed
+	acked := pushed - inFlight
+	local := s.set.copies.release(&x.local, int(acked-x.released))
+	x.released = acked
+	return min(granted, local) - pushed
 }
 
 // enough returns the minimum credit for sending a part of a copy with left bytes remaining.
@@ -149,7 +155,7 @@ func (x *session) enough(left int64) int64 {
 	return max(1, min(left, copyWorth))
 }
 
-// reportCopies reports to the follower's node what there is to copy. A push that is waiting needs credits even if nothing
+// reportCopies reports to both nodes what there is to copy. A push that is waiting needs credits even if nothing
 // seems to be missing: it may be the one that finds out where the follower's log ends.
 func (s *sender) reportCopies(stream peer.Stream, x *session, waiting bool) error {
 	s.mu.Lock()
@@ -170,6 +176,7 @@ func (s *sender) reportCopies(stream peer.Stream, x *session, waiting bool) erro
 		return nil
 	}
 	x.demand = d
+	s.set.copies.report(&x.local, d, time.Now())
 	if err := stream.WriteFrame(frameDemand, demandFrame(&d)); err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"github.com/chronik-io/chronik/internal/replica/core"
 )
 
-// session is one stream to one incarnation of the follower's node. sender.mu guards all fields but the constants and
-// demand.
+// session is one stream to one incarnation of the follower's node. sender.mu guards all fields unless noted
+// otherwise.
 type session struct {
 	brokerEpoch int64 // constant
 	credits     bool  // constant: the follower's process grants credits
@@ -15,9 +15,12 @@ type session struct {
 	granted     int64  // bytes that may be sent, counted from the beginning of the stream
 	pushed      int64  // bytes sent
 
+	local intake // this node's credits for a catch-up stream; guarded by Set.copies
+
 	// Owned by the goroutine that writes to the stream.
-	demand demand // reported last
-	part   int    // the largest part of a copy
+	released int64  // acknowledged bytes that local knows of
+	demand   demand // reported last
+	part     int    // the largest part of a copy
 }
 
 // flight contains the sizes of the frames that are not acknowledged.

@@ -125,7 +125,7 @@ func NewSet(o Options) *Set {
 	}
 	s := &Set{o: o, log: o.Logger, topics: map[uuid.UUID]*topicReplicas{}, drops: map[partition.ID]*partition.Log{},
 		wake: make(chan struct{}, 1), started: time.Now(), isr: make(chan struct{}, 1), reports: make(chan report, maxReports), senders: map[senderID]*sender{}, receivers: map[*receiver]struct{}{}}
-	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]*receiver{}
+	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]chan struct{}{}
 	o.Store.OnNotified(s.storeTold)
 	return s
 }
