@@ -3,7 +3,7 @@
 
 Chronik plans the moves itself (add-node, remove-node). Kafka gets the same replicas by reassignments without a throttle, and its two new brokers
 run from the beginning. Producers write with acks=all and acks=1, and a consumer group reads. Finally, one partition is copied without any load."""
-import argparse, contextlib, json, os, signal, subprocess, sys, tempfile, time
+import argparse, contextlib, json, os, shutil, signal, subprocess, sys, tempfile, time
 
 import clusters
 
@@ -76,29 +76,36 @@ def measure(a, cluster, change, steps):
             sys.exit(f"{cluster.name}: the consumer has failed")
     waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms ({d['latency']['p99Ms'] / b['latency']['p99Ms']:.1f})" for b, d in zip(before, during)]
     failed, lost = sum(r["result"]["failed"] for r in during), sum(r["integrity"]["lost"] for r in during)
-    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {copy_rate(a, tools):.0f} MiB/s |", flush=True)
+    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {copy_rate(a, tools, cluster):.0f} MiB/s |", flush=True)
 
 
-def copy_rate(a, tools):
-    """Returns the MiB per second at which a partition moves in an idle cluster."""
+def copy_rate(a, tools, cluster):
+    """Returns the MiB per second at which a partition that is not in the page cache moves in an idle cluster."""
     tools.ctl("topic", "create", "single", "-p", "1", "-r", "1")
     reassign(tools, {"single:0": [1]})
     tools.bench("--topic", "single", "--async", "--messages", str(a.copy_mib << 10))
-    os.sync()
+    cluster.evict()
+    time.sleep(1)  # until the cluster counts as idle
     begin = time.monotonic()
     reassign(tools, {"single:0": [2]})
     os.sync()  # Kafka's copy is not on the disk before
     return a.copy_mib / (time.monotonic() - begin)
 
 
-def disk_rate(a, folder):
-    """Returns the MiB per second at which a file is written and synced."""
+def disk_rates(a, folder):
+    """Returns the MiB per second at which a file is written and synced, and at which it is then copied. Like the nodes, both files share a disk."""
     block, begin = os.urandom(1 << 20), time.monotonic()
-    with tempfile.TemporaryFile(dir=folder, buffering=0) as f:
+    with tempfile.TemporaryFile(dir=folder, buffering=0) as f, tempfile.TemporaryFile(dir=folder, buffering=0) as copy:
         for _ in range(a.copy_mib):
             f.write(block)
         os.fsync(f.fileno())
-        return a.copy_mib / (time.monotonic() - begin)
+        writing = time.monotonic() - begin
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        f.seek(0)
+        begin = time.monotonic()
+        shutil.copyfileobj(f, copy, len(block))
+        os.fsync(copy.fileno())
+        return a.copy_mib / writing, a.copy_mib / (time.monotonic() - begin)
 
 
 def main():
@@ -121,7 +128,7 @@ def main():
         if not a.no_kafka:
             with clusters.Kafka(work, a.base + 200) as c:
                 measure(a, c, change_kafka, steps)
-        print(f"\nThe disk writes and syncs a file of that size at {disk_rate(a, work):.0f} MiB/s.")
+        print("\nThe disk writes and syncs a file of that size at {:.0f} MiB/s, and copies it at {:.0f} MiB/s.".format(*disk_rates(a, work)))
 
 
 if __name__ == "__main__":
