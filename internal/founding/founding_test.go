@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/datadir"
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/peer"
+	"github.com/chronik-io/chronik/internal/rounds"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/chronik-io/chronik/internal/vfs"
 )
@@ -243,7 +244,7 @@ func TestWipedFounderWaits(t *testing.T) {
 // After every step of founding, one node or all nodes lose power, and unsynced data may be lost. The result is always one cluster that
 // contains the disks of all nodes.
 func TestFoundingSurvivesCrashesAtEachStep(t *testing.T) {
-	for seed := range uint64(400) {
+	for seed := range rounds.Of(uint64(400)) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		c := newFounders(t)
 		for id := int32(1); id <= 3; id++ {

@@ -27,7 +27,7 @@ var layers = []struct {
 	{"policy", []string{"authn", "authz", "quota"}},
 	{"server", []string{"kafkaserver", "monitoring", "node"}},
 	{"tools", []string{"metaclient", "health", "cli", "ctl", "bench", "top"}},
-	{"tests", []string{"allocs", "mutation", "sim", "stopwatch", "testcluster", "variants"}},
+	{"tests", []string{"allocs", "mutation", "rounds", "sim", "stopwatch", "testcluster", "variants"}},
 }
 
 // siblings lists the arrows allowed inside a layer.

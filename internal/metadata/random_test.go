@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/rounds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -188,7 +189,7 @@ func recomputed(im *Image) Hash {
 // event decoded from its JSON gives the same image, that earlier images are unchanged, and that the delta lists exactly the differences.
 // Then it applies the same events in batches and through a snapshot in the middle, which must give the same image.
 func TestRandomHistories(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range rounds.Of(uint64(30)) {
 		s := newSource(seed)
 		im, kept := Empty(), []*Image{Empty()}
 		var history []Event

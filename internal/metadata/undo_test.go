@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/rounds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -128,7 +129,7 @@ func differing(a, b map[string]string, except map[string]bool) []string {
 // undo restores the present; and undoing a part of the history leaves alone what was changed since.
 func TestUndoRandomHistories(t *testing.T) {
 	kinds, kept := map[UndoKind]int{}, 0
-	for seed := range uint64(300) {
+	for seed := range rounds.Of(uint64(300)) {
 		all := history(seed, 200)
 		s := newSource(seed + 1_000_000)
 		a := s.pick(len(all) - 20)

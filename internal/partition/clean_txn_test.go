@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/recordbatch"
+	"github.com/chronik-io/chronik/internal/rounds"
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
@@ -86,7 +87,7 @@ func finalValues(all []txnRecord, below int64) map[string]string {
 // Transactions commit and abort while the log is compacted and purged, restarted and copied. A read_committed consumer that
 // starts at the beginning always gets the last committed value of each key, and no deleted key.
 func TestCompactTransactions(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range rounds.Of(uint64(40)) {
 		if err := compactTransactions(t, seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/rounds"
 )
 
 // copier is a sender that uses all its credit, and a disk that takes a while.
@@ -34,7 +36,7 @@ func (c *copier) step(period time.Duration, report bool) {
 // than its partition is written, however long clients wait.
 func TestBudget(t *testing.T) {
 	const period = 20 * time.Millisecond
-	for seed := range uint64(500) {
+	for seed := range rounds.Of(uint64(500)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var b budget
 		var copies []*copier

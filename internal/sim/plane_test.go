@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/mutation"
+	"github.com/chronik-io/chronik/internal/rounds"
 )
 
 // Events per run. End to end, three of five events belong to the metadata log.
@@ -82,10 +83,12 @@ func huntPlane(o PlaneOptions, seeds int) (seed int, failure string, some PlaneS
 }
 
 // TestPlaneSeeds runs the unmodified data plane on metadata that is one history, seen with a delay.
-func TestPlaneSeeds(t *testing.T) { planeSeeds(t, false, envInt(t, "CHRONIK_SEEDS", 1000)) }
+func TestPlaneSeeds(t *testing.T) { planeSeeds(t, false, envInt(t, "CHRONIK_SEEDS", rounds.Of(1000))) }
 
 // TestEndToEndSeeds runs the data plane together with the metadata log.
-func TestEndToEndSeeds(t *testing.T) { planeSeeds(t, true, envInt(t, "CHRONIK_SEEDS", 3000)/10) }
+func TestEndToEndSeeds(t *testing.T) {
+	planeSeeds(t, true, envInt(t, "CHRONIK_SEEDS", rounds.Of(3000))/10)
+}
 
 func planeSeeds(t *testing.T, full bool, seeds int) {
 	steps := planeSteps

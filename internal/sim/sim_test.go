@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/mutation"
+	"github.com/chronik-io/chronik/internal/rounds"
 )
 
 const defaultSteps = 1000
@@ -120,7 +121,7 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
-	seeds := envInt(t, "CHRONIK_SEEDS", 2000)
+	seeds := envInt(t, "CHRONIK_SEEDS", rounds.Of(2000))
 	start := time.Now()
 	seed, failure, some, ran := hunt(o, seeds)
 	if failure != "" {

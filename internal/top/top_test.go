@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/metaclient/logreader"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/rounds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -273,7 +274,7 @@ func TestDisconnectedKeepsTheLastData(t *testing.T) {
 func TestEverySizeFits(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	keys := []string{"1", "2", "3", "4", "c", "5", "6", "?", "esc", "d", "[", "]", "up", "pgdown", "home", "enter", "h", "0", "t", "!", "space", "s", "S", "J", "f", "tab", "end"}
-	for range 3000 {
+	for range rounds.Of(3000) {
 		w, h := 1+r.IntN(240), 1+r.IntN(80)
 		m := testModelShared()
 		m.width, m.height, m.themeName, m.ascii = w, h, themeNames[r.IntN(len(themeNames))], r.IntN(3) == 0

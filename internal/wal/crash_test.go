@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/mutation"
+	"github.com/chronik-io/chronik/internal/rounds"
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
@@ -282,7 +283,7 @@ func seeds(def uint64) uint64 {
 }
 
 func TestCrash(t *testing.T) {
-	for seed := range seeds(16) {
+	for seed := range seeds(rounds.Of[uint64](16)) {
 		if err := crashSeed(seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

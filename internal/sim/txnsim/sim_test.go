@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/mutation"
+	"github.com/chronik-io/chronik/internal/rounds"
 )
 
 func (n *counts) add(o counts) {
@@ -92,7 +93,7 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
-	began, seeds := time.Now(), envInt(t, "CHRONIK_SEEDS", 16)
+	began, seeds := time.Now(), envInt(t, "CHRONIK_SEEDS", rounds.Of(16))
 	seed, failure, n := hunt(t, o, envInt(t, "CHRONIK_FROM", 0), seeds)
 	if failure != "" {
 		t.Fatalf("seed %d: %s\nreplay: CHRONIK_SEED=%d CHRONIK_PROFILE=%s go test ./internal/sim/txnsim -run '^TestSeeds$' -v", seed, failure, seed, o.profile)
