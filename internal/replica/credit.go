@@ -83,7 +83,7 @@ func (x *intake) report(d demand, since time.Duration) {
 	x.rate = perSecond(d.written, max(since, time.Millisecond))
 }
 
-// budget divides this node's inbound bandwidth among the catch-up streams. While clients write, copying yields to them:
+// budget divides this node's bandwidth among its catch-up streams. While clients write, copying yields to them:
 // its rate falls when their records wait longer for a commit, and rises when they do not. Each copy still outpaces the
 // writes to its partition; otherwise it would never finish.
 type budget struct {

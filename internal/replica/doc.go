@@ -60,8 +60,8 @@
 //
 // Lock order: Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
 // receiver.mu, commitWakes.mu, copies.mu and the log's locks. No other lock is acquired while one of the last
-// group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so the log does not call it during a
-// change of the log.
+// group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so
+// the log does not call it during a change of the log.
 //
 // Goroutines. Set.Run starts one goroutine each for expired waits, dropped logs, offline logs, ISRs, repairs,
 // credits and comparisons. Per other node and stream class it runs one sender, plus one goroutine that reads

@@ -18,7 +18,7 @@ type session struct {
 	local intake // this node's credits for a catch-up stream; guarded by Set.copies
 
 	// Owned by the goroutine that writes to the stream.
-	released int64  // acknowledged bytes that local knows of
+	released int64  // acknowledged bytes that were reported to local
 	demand   demand // reported last
 	part     int    // the largest part of a copy
 }
