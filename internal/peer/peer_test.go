@@ -655,7 +655,7 @@ func TestHangUpEndsAllButOneProcess(t *testing.T) {
 	a := r.start(helloOf(1, 1), []int32{2}, nil)
 	b := r.start(helloOf(2, 22), []int32{1}, nil)
 	both := func() bool { p := a.Peer(2); return p.Out && p.In }
-	until(t, "connected", both)
+	until(t, "connected", func() bool { return both() && a.Peer(2).Connects >= 2 }) // a connection is visible before it is counted
 	connects := a.Peer(2).Connects
 	a.HangUp(Member{NodeID: 2, DiskID: disk(77)}, 0)
 	a.HangUp(helloOf(2, 0).Member, 22)
