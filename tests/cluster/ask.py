@@ -11,7 +11,7 @@ must be one node's own view: a client library would ask whichever broker it like
     ask.py settings HOST:PORT CLIENT KEY=VALUE[,...] TOPIC...
                                                  replace the settings of topics in one request, as a client with this id
     ask.py read HOST:PORT PREFIX N             read back what auto has written
-    ask.py load HOST:PORT,... PREFIX SECONDS   create and delete topics without pause; prints "+name" or "-name" for each acknowledged one,
+    ask.py load HOST:PORT,... PREFIX FILE      create and delete topics until FILE exists; prints "+name" or "-name" for each acknowledged one,
                                                  and "?name" before a deletion
     ask.py same HOST:PORT... [--has FILE] [--factor N] [--leaders] [--count N]
         each port's own Metadata answer: equal names, ids, partitions, replicas and leaders within 10 s. --has: the lines that load has
@@ -331,15 +331,19 @@ def read(port, prefix, n):
         fail(f"{len(got)} of {n} records read, or others: {sorted(got)[:3]}")
 
 
-def load(ports, prefix, seconds, factor):
+def load(ports, prefix, stop, factor):
     """What had no answer is not printed as done: it may or may not be, and its name is not used again."""
-    until, n, there = time.monotonic() + seconds, 0, []
+    until, n, there = time.monotonic() + 120, 0, []
     rng = random.Random(prefix)
-    while time.monotonic() < until:
+
+    def running():
+        return not os.path.exists(stop) and time.monotonic() < until
+
+    while running():
         admin = None
         try:
             admin = KafkaAdminClient(bootstrap_servers=[rng.choice(ports)], request_timeout_ms=3000)
-            while time.monotonic() < until:
+            while running():
                 if len(there) > 20 and rng.random() < 0.5:
                     name = there.pop(rng.randrange(len(there)))
                     print("?" + name, flush=True)
@@ -380,7 +384,7 @@ def main(args):
     elif what == "read":
         read(rest[0], rest[1], int(rest[2]))
     elif what == "load":
-        load(rest[0].split(","), rest[1], float(rest[2]), factor)
+        load(rest[0].split(","), rest[1], rest[2], factor)
     elif what == "same":
         option = lambda name: rest[rest.index(name) + 1] if name in rest else None
         ports = [r for r in rest if ":" in r]

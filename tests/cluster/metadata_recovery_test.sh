@@ -40,19 +40,23 @@ ok 'another node leads' test "$(controller)" != "$leads"
 
 # strict: a load through all nodes, and kill -9 in the midst of it, of a follower, the controller, and all three at once.
 : >"$WORK/load"
+acknowledged() { grep -c '^[+-]' "$WORK/load"; }
+more_than() { [ "$(acknowledged)" -gt "$1" ]; }
 for victims in "$(follower 1)" "$(controller)" "node1 node2 node3"; do
-  ask load "$(IFS=,; echo "${PORTS[*]}")" "load-${victims// /}-" 4 >>"$WORK/load" &
+  rm -f "$WORK/stop"
+  before=$(acknowledged)
+  ask load "$(IFS=,; echo "${PORTS[*]}")" "load-${victims// /}-" "$WORK/stop" >>"$WORK/load" &
   background+=($!)
   loader=$!
-  sleep 1.5
-  before=$(grep -c '^[+-]' "$WORK/load")
+  ok 'strict: changes are acknowledged before the kill' within 30 more_than $((before + 100))
   ok "strict: kill -9 of $victims under load" killed $victims
   sleep 0.5
   ok "strict: $victims back" ./start.sh $victims
+  ok 'strict: changes are acknowledged after it' within 30 more_than $(($(acknowledged) + 10))
+  touch "$WORK/stop"
   wait $loader
-  ok "strict: changes were acknowledged before and after" test "$before" -gt 10 -a "$(grep -c '^[+-]' "$WORK/load")" -gt $((before + 10))
   cat "$WORK/has" "$WORK/load" >"$WORK/all"
-  ok "strict: $(grep -c '^[+-]' "$WORK/load") acknowledged changes, all there, nothing came back, ids equal" ask same "${PORTS[@]}" --has "$WORK/all" --factor --leaders
+  ok "strict: $(acknowledged) acknowledged changes, all there, nothing came back, ids equal" ask same "${PORTS[@]}" --has "$WORK/all" --factor --leaders
   ok 'strict: healthy, hashes equal' healthy
 done
 
