@@ -36,6 +36,7 @@ type member struct {
 	ctx                     context.Context
 	cancel                  context.CancelFunc
 	done                    chan struct{}
+	revoking                sync.Mutex // a test holds it to keep the member from rejoining
 
 	mu       sync.Mutex
 	lastSeen time.Time
@@ -50,7 +51,11 @@ func (c *rig) join(t *testing.T, name, topic, instance string, offsets *Offsets)
 		kgo.HeartbeatInterval(beat), kgo.RebalanceTimeout(sessionTime), kgo.FetchMaxWait(100 * time.Millisecond), kgo.ClientID(name),
 		kgo.Balancers(kgo.RangeBalancer()), kgo.Dialer(dialRetriable),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, p map[string][]int32) { m.assigned.Add(int64(len(p))) }),
-		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, p map[string][]int32) { m.lost.Add(int64(len(p))) }),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, p map[string][]int32) {
+			m.revoking.Lock()
+			defer m.revoking.Unlock()
+			m.lost.Add(int64(len(p)))
+		}),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, p map[string][]int32) { m.lost.Add(int64(len(p))) })}
 	if instance != "" {
 		opts = append(opts, kgo.InstanceID(instance))

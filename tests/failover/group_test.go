@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -58,6 +59,9 @@ func killedInRebalance(t *testing.T, c *rig) {
 	committing(t, 3, members...)
 	stop := c.watch(t, offsets)
 	c.whole(t, topic, groupsTopic)
+	members[0].revoking.Lock() // the rebalance must last until the kill
+	rejoin := sync.OnceFunc(members[0].revoking.Unlock)
+	defer rejoin()
 	members = append(members, c.join(t, "c", topic, "", offsets))
 	until(t, "the group rebalances", func(ctx context.Context) bool {
 		return c.ask(func(k *kadm.Client) bool {
@@ -67,6 +71,7 @@ func killedInRebalance(t *testing.T, c *rig) {
 	})
 	first := c.coordinator(t, offsets.group)
 	c.kill(first)
+	rejoin()
 	c.stable(t, offsets.group, len(members))
 	committing(t, 3, members...)
 	c.restart(t, first)
