@@ -8,13 +8,16 @@ BINARIES := chronik-server chronikctl chronik-bench chronik-top
 RACE     := ./internal/wal ./internal/partition ./internal/metalog ./internal/membership ./internal/replica ./internal/group ./internal/txn \
             ./internal/kafkaserver ./internal/peer ./internal/handshake ./internal/controller ./internal/node ./internal/metaclient/...
 TESTFLAGS ?=
-GOTEST    = CGO_ENABLED=0 CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
+GOTEST    = CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
 SEEDS    ?= 20000
 TXN_SEEDS ?= 1000
 ROUNDS   ?= 200
 KILLS    ?= 50
 FAULTS   ?= 100
+
+# All targets but race compile with the same settings, so that they share Go's build cache. Each other set would compile everything again.
+export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test test-all test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
@@ -24,7 +27,7 @@ help: ## list the targets
 
 build: ## the four static binaries in bin/
 	@mkdir -p $(BIN)
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/ $(BINARIES:%=./cmd/%)
+	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(BINARIES:%=./cmd/%)
 
 run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 	$(BIN)/chronik-server start
@@ -37,10 +40,10 @@ test-all: test-tools ## the same with more rounds, the seeded mistakes and the e
 	$(GOTEST) ./tests/... ./...
 
 test-tools:
-	CGO_ENABLED=0 $(GO) build -o $(BIN)/test/ ./cmd/...
+	$(GO) build -o $(BIN)/test/ ./cmd/...
 
 race: ## the concurrent packages under the race detector
-	$(GO) test -race -timeout 15m $(RACE)
+	CGO_ENABLED=1 $(GO) test -race -timeout 15m $(RACE)
 
 lint: ## gofmt, go vet, staticcheck
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }

@@ -9,6 +9,7 @@
 # .venv/clients). PORT is the first of the nine ports of three nodes (29600). KEEP=dir keeps the nodes' directories when a suite fails.
 set -euo pipefail
 cd "$(dirname "$0")"
+export CGO_ENABLED=1 # for librdkafka
 root=$(cd ../.. && pwd)
 work=${CHRONIK_CLIENTS_DIR:-$root/.venv/clients}
 kafka=4.4.0     # the Java client and the console tools
@@ -73,8 +74,8 @@ ready() {
 
 # The newest release of each library runs everything, an old one what every application needs: all codecs, groups, offsets, topics.
 suite_go() {
-  go vet ./... && CGO_ENABLED=1 go test -count=1 -parallel 8 -timeout 15m ${kills:+-v -run TestNodesKilled} ./...
-  [ -n "$kills" ] || CGO_ENABLED=1 go test -tags old -modfile=old.mod -count=1 -parallel 8 -timeout 5m -run 'TestCodecs|TestGroupResumesAtItsCommit|TestAdministration' ./...
+  go vet ./... && go test -count=1 -parallel 8 -timeout 15m ${kills:+-v -run TestNodesKilled} ./...
+  [ -n "$kills" ] || go test -tags old -modfile=old.mod -count=1 -parallel 8 -timeout 5m -run 'TestCodecs|TestGroupResumesAtItsCommit|TestAdministration' ./...
 }
 
 # environment NAME PACKAGE==VERSION...: a virtual environment of Python with these and the codecs.

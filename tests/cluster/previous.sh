@@ -7,7 +7,7 @@ if commit=$(git rev-parse --quiet --verify "$release^{commit}" 2>/dev/null); the
   if [ ! -x "$cache/chronik-server" ]; then
     rm -rf "$cache.tmp" && mkdir -p "$cache.tmp/source" "$cache"
     if git -C "$(git rev-parse --show-toplevel)" archive --prefix=source/ "$commit" | tar -x -C "$cache.tmp" &&
-      out=$(cd "$cache.tmp" && pwd) && (cd "$out/source" && CGO_ENABLED=0 go build -trimpath -buildvcs=false \
+      out=$(cd "$cache.tmp" && pwd) && (cd "$out/source" && CGO_ENABLED=0 go build -buildvcs=false \
         -ldflags "-s -w -X github.com/chronik-io/chronik/internal/version.Version=$release" -o "$out/" ./cmd/chronik-server) >"$cache.tmp/build" 2>&1; then
       mv "$cache.tmp/chronik-server" "$cache/"
     else
