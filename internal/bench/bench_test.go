@@ -162,11 +162,12 @@ func TestWindowDecidesWhatCounts(t *testing.T) {
 	w.start.Store(100)
 	w.end.Store(200)
 	r := newRecorder(&w, false)
-	r.ok(99, 99, 150, 1)                  // started in the warm-up
+	r.ok(50, 50, 99, 1)                   // in the warm-up
+	r.ok(99, 99, 150, 1)                  // started in the warm-up: counts for the throughput, not for the latencies
 	r.ok(100, 100, 200, 1)                // within the measured time
 	r.ok(199, 199, 201, 1)                // ended later: counts for the latencies, not for the throughput
 	r.ok(150, 150, 150+2*histogramMax, 1) // above the histogram's range: counted, not dropped
-	if s := r.cur.Load(); s.discard != 1 || s.done != 1 || s.late != 2 || s.response.TotalCount() != 3 || s.overflow != 1 {
+	if s := r.cur.Load(); s.discard != 1 || s.done != 2 || s.late != 2 || s.response.TotalCount() != 3 || s.overflow != 1 {
 		t.Errorf("%+v", *s)
 	}
 }
@@ -317,6 +318,18 @@ func TestMixed(t *testing.T) {
 	// Only the producers are in the result, and only their records are read back.
 	if i := rep.Integrity; rep.Result.PerSecond > 250 || !i.Verified || i.Read != i.Acknowledged || i.bad() {
 		t.Errorf("%+v, %+v", rep.Result, i)
+	}
+}
+
+// TestConsumeTransactions checks that a topic that ends with the marker of a transaction is read again and again.
+func TestConsumeTransactions(t *testing.T) {
+	cl := newCluster(t, kfake.SeedTopics(1, "perf"))
+	if code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields("--mode transactions --topic perf --clients 1 --messages 2")...); code != 0 {
+		t.Fatal(errOut)
+	}
+	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields("--mode consume --topic perf --messages 50 --duration 20s")...)
+	if code != 0 || rep.Rounds != 2 || rep.Result.Records < 50 {
+		t.Errorf("exit code %d, %d rounds, %+v, %s", code, rep.Rounds, rep.Result, errOut)
 	}
 }
 
@@ -578,7 +591,8 @@ func TestContradictionsAreRefused(t *testing.T) {
 		{"--mode mixed --messages 5", "ends after --duration"},
 		{"--mode failover", "next: --fault"},
 		{"--mode failover --fault x --concurrency 3", "next: --rate 1000"},
-		{"--mode failover --fault x --fault-after 25s", "must end before --duration 30s"},
+		{"--mode failover --fault x --fault-after 25s --repair y", "must end before --duration 30s"},
+		{"--mode failover --fault x --fault-after 30s", "must be within --duration 30s"},
 		{"--mode failover --fault x --acks 0", "needs acknowledgements"},
 		{"--fault x", "need --mode failover"},
 		{"--partitions 0", "must be from 1"},

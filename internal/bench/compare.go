@@ -37,6 +37,7 @@ type ComparedSet struct {
 	Server  string    `json:"server"`
 	Started time.Time `json:"started"` // of the first run
 	Broken  int       `json:"broken"`  // runs that lost or damaged records, or did not recover from a fault
+	Failed  int       `json:"failed"`  // runs with failed records, and those that ended early or could not be read back
 	Load    Load      `json:"load"`
 }
 
@@ -75,10 +76,13 @@ type metric struct {
 func metricsOf(r *Report) []metric {
 	all := []metric{{"throughput", r.Load.unit() + "/s", false, func(r *Report) float64 { return r.Result.PerSecond }, func(r Row) float64 { return r.PerSecond }}}
 	if r.Latency != nil && r.Load.Model != modelAsync {
+		of := func(pick func(*Latency) float64) func(*Report) float64 {
+			return func(r *Report) float64 { return r.Latency.or0(pick) }
+		}
 		all = append(all,
-			metric{"p50", "ms", true, func(r *Report) float64 { return r.Latency.P50Ms }, func(r Row) float64 { return r.P50Ms }},
-			metric{"p99", "ms", true, func(r *Report) float64 { return r.Latency.P99Ms }, func(r Row) float64 { return r.P99Ms }},
-			metric{"p99.9", "ms", true, func(r *Report) float64 { return r.Latency.P999Ms }, func(r Row) float64 { return r.P999Ms }})
+			metric{"p50", "ms", true, of(func(l *Latency) float64 { return l.P50Ms }), func(r Row) float64 { return r.P50Ms }},
+			metric{"p99", "ms", true, of(func(l *Latency) float64 { return l.P99Ms }), func(r Row) float64 { return r.P99Ms }},
+			metric{"p99.9", "ms", true, of(func(l *Latency) float64 { return l.P999Ms }), func(r Row) float64 { return r.P999Ms }})
 	}
 	if r.Consumed != nil {
 		all = append(all, metric{"consumed", "records/s", false, func(r *Report) float64 {
@@ -103,10 +107,10 @@ func metricsOf(r *Report) []metric {
 	for i, op := range r.Operations {
 		of := func(pick func(*Latency) float64) func(*Report) float64 {
 			return func(r *Report) float64 {
-				if i >= len(r.Operations) || r.Operations[i].Latency == nil {
+				if i >= len(r.Operations) {
 					return 0
 				}
-				return pick(r.Operations[i].Latency)
+				return r.Operations[i].Latency.or0(pick)
 			}
 		}
 		all = append(all, metric{op.Name + " p50", "ms", true, of(func(l *Latency) float64 { return l.P50Ms }), nil},
@@ -193,11 +197,13 @@ func (l Load) kind() string {
 }
 
 func (s *resultSet) describe() ComparedSet {
-	first, broken := s.reports[0], 0
+	first := s.reports[0]
+	c := ComparedSet{Name: s.name, Runs: len(s.reports), Server: first.Environment.Server, Started: first.Started, Load: first.Load}
 	for _, r := range s.reports {
-		broken += count(r.broken())
+		c.Broken += count(r.broken())
+		c.Failed += count(r.failed())
 	}
-	return ComparedSet{Name: s.name, Runs: len(s.reports), Server: first.Environment.Server, Started: first.Started, Broken: broken, Load: first.Load}
+	return c
 }
 
 // notes lists what makes the comparison less meaningful than its numbers.
@@ -217,14 +223,14 @@ func notes(before, after *resultSet) []string {
 		broken, failed, saturated, unsteady := 0, 0, 0, 0
 		for _, r := range s.reports {
 			broken += count(r.broken())
-			failed += count(r.Result.Failed > 0 || r.Interrupted)
+			failed += count(r.failed())
 			saturated += count(r.verdictIsBad(verdictClient))
 			unsteady += count(r.verdictIsBad(verdictSteady))
 		}
 		for _, n := range []struct {
 			runs int
 			text string
-		}{{broken, "lost or damaged records, or did not recover from a fault"}, {failed, "had failures or were interrupted"}, {saturated, "were limited by the client, not by the cluster"}, {unsteady, "were not steady"}} {
+		}{{broken, "lost or damaged records, or did not recover from a fault"}, {failed, "had failures or did not finish"}, {saturated, "were limited by the client, not by the cluster"}, {unsteady, "were not steady"}} {
 			if n.runs > 0 {
 				out = append(out, fmt.Sprintf("%s: %d of %s %s", s.name, n.runs, cli.Plural(len(s.reports), "run"), n.text))
 			}
@@ -243,6 +249,13 @@ func count(is bool) int {
 // before reports whether all runs of s started before those of o.
 func (s *resultSet) before(o *resultSet) bool {
 	return s.reports[len(s.reports)-1].Started.Before(o.reports[0].Started)
+}
+
+// failed reports whether records failed, or the run did not do all that it should have.
+func (rep *Report) failed() bool {
+	unverified := rep.verdictIsBad(verdictIntegrity) && !rep.Integrity.Verified
+	noFault := rep.Load.Mode == modeFailover && rep.Failover == nil
+	return rep.Result.Failed > 0 || rep.Interrupted || rep.verdictIsBad(verdictCluster) || unverified || noFault
 }
 
 func (rep *Report) verdictIsBad(name string) bool {
@@ -284,15 +297,15 @@ compare the intervals of these runs. Runs with different modes or load models ar
 			return nil
 		},
 	}
-	cmd.Flags().Float64Var(&maxLoss, "max-loss", 0, "exit with 10 if a figure is significantly worse, by more than this `percentage`")
+	cmd.Flags().Float64Var(&maxLoss, "max-loss", 0, "exit with 10 if a figure is significantly worse, by more than this `percentage`, or if a run of AFTER has failed")
 	out.Register(cmd)
 	return cmd
 }
 
-// exit returns an error with ExitNo if a figure is worse by more than maxLoss, or if a run of the second set is broken: then its speed does not
-// matter. It fails if there are too few runs to decide.
+// exit returns an error with ExitNo if a figure is worse by more than maxLoss, or if a run of the second set is broken or has failed: then its
+// speed does not matter. It fails if there are too few runs to decide.
 func (c *Comparison) exit(maxLoss float64) error {
-	if c.After.Broken > 0 {
+	if c.After.Broken+c.After.Failed > 0 {
 		return cli.SilentExit(cli.ExitNo)
 	}
 	if c.Basis != basisRuns {

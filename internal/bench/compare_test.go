@@ -177,6 +177,32 @@ func TestCompareFailovers(t *testing.T) {
 	}
 }
 
+// TestCompareFailedRuns checks that --max-loss refuses a set with a failed run, although its figures are as good as the others.
+func TestCompareFailedRuns(t *testing.T) {
+	t.Chdir(t.TempDir())
+	store(t, "old.json", sample(0, 100, 5), sample(2, 100, 5), sample(4, 100, 5), sample(6, 100, 5))
+	for name, c := range map[string]struct {
+		change func(*Report)
+		want   int
+	}{
+		"no latencies":   {func(r *Report) { r.Latency = nil }, cli.ExitOK},
+		"failed records": {func(r *Report) { r.Result.Failed = 1 }, cli.ExitNo},
+		"interrupted":    {func(r *Report) { r.Interrupted = true }, cli.ExitNo},
+		"ended early":    {func(r *Report) { r.Verdicts = []Verdict{{verdictCluster, true, "ENDED EARLY"}} }, cli.ExitNo},
+		"not read back": {func(r *Report) {
+			r.Integrity, r.Verdicts = Integrity{}, []Verdict{{verdictIntegrity, true, "NOT READ BACK"}}
+		}, cli.ExitNo},
+	} {
+		last := sample(7, 100, 5)
+		c.change(last)
+		store(t, "new.json", sample(1, 100, 5), sample(3, 100, 5), sample(5, 100, 5), last)
+		code, out, errOut := tool(t, "compare", "old.json", "new.json", "--max-loss", "5")
+		if code != c.want || strings.Contains(out, "1 of 4 runs had failures") != (c.want != cli.ExitOK) {
+			t.Errorf("%s: exit code %d\n%s%s", name, code, out, errOut)
+		}
+	}
+}
+
 func TestCompareRefuses(t *testing.T) {
 	t.Chdir(t.TempDir())
 	store(t, "closed.json", sample(0, 100, 5))

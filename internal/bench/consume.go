@@ -131,7 +131,8 @@ func (c *consumerClient) read(ctx context.Context) {
 		assign[p] = kgo.NewOffset().At(s)
 		rewind[p] = kgo.EpochOffset{Epoch: -1, Offset: s}
 	}
-	kc, err := c.run.meta.With(append(fetchOptions(), kgo.WithHooks(c.run.contact), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.run.topic: assign}))...)
+	kc, err := c.run.meta.With(append(fetchOptions(), kgo.WithHooks(c.run.contact), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.run.topic: assign}),
+		kgo.KeepControlRecords())...) // the last offset of a partition may be that of a transaction's marker
 	for rounds := 0; err == nil; rounds++ {
 		if rounds > 0 {
 			kc.SetOffsets(map[string]map[int32]kgo.EpochOffset{c.run.topic: rewind})
@@ -187,19 +188,21 @@ func (c *consumerClient) round(ctx context.Context, kc *kgo.Client) (more bool, 
 				delete(failing, p.Partition)
 			}
 			for _, rec := range p.Records {
-				if rec.Offset < at || rec.Offset >= end {
+				if rec.Offset < at || at == end {
 					continue
 				}
-				c.gaps += rec.Offset - at
+				c.gaps += min(rec.Offset, end) - at // compaction may have removed the last records
+				if at = min(rec.Offset+1, end); at == end {
+					open--
+				}
+				if rec.Offset >= end || rec.Attrs.IsControl() {
+					continue
+				}
 				if _, state := readHeader(rec.Value); state == payloadCorrupt {
 					c.corrupt++
 				}
-				at = rec.Offset + 1
 				n++
 				bytes += int64(len(rec.Value))
-				if at == end {
-					open--
-				}
 			}
 			next[p.Partition] = at
 		})

@@ -7,7 +7,7 @@
 // Invariants:
 //  1. The report states its load model first: closed loop (N records outstanding), open loop (a rate; latency from the intended start) or
 //     async (as much as the client accepts; only the throughput is meaningful).
-//  2. No sample is dropped. Records sent during the warm-up are counted as discarded, latencies beyond the histogram as overflow.
+//  2. No sample is dropped. Records that end in the warm-up are counted as discarded, latencies beyond the histogram as overflow.
 //  3. Every payload contains (run, producer, sequence, CRC). An acknowledgement without an offset, or with a lower one than before, is a
 //     failure.
 //  4. --verify reads everything back. If an acknowledged record is lost, duplicated, reordered or corrupt, the exit code is 1, whatever

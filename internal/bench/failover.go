@@ -3,6 +3,7 @@ package bench
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -189,7 +190,10 @@ func (o *Options) completeFailover() error {
 	if o.RepairAfter == 0 {
 		o.RepairAfter = o.Duration / 3
 	}
-	if last := o.FaultAfter + o.RepairAfter; o.FaultAfter < 0 || o.RepairAfter < 0 || last >= o.Duration {
+	if o.FaultAfter < 0 || o.FaultAfter >= o.Duration {
+		return cli.Usagef("--fault-after %s: must be within --duration %s", o.FaultAfter, o.Duration)
+	}
+	if o.Repair != "" && (o.RepairAfter < 0 || o.FaultAfter+o.RepairAfter >= o.Duration) {
 		return cli.Usagef("--fault-after %s and --repair-after %s: must end before --duration %s", o.FaultAfter, o.RepairAfter, o.Duration)
 	}
 	o.Verify = true
@@ -197,6 +201,10 @@ func (o *Options) completeFailover() error {
 }
 
 func (r *run) failoverActivity(ctx context.Context) (activity, error) {
+	if r.o.Keyed && r.o.Keys < r.partitions {
+		return activity{}, cli.Usagef("--keys %d: --mode failover needs a key for each of the %d partitions", r.o.Keys, r.partitions).
+			WithNext("--keys %d", r.partitions)
+	}
 	a, err := r.produceActivity()
 	if err != nil {
 		return a, err
@@ -239,7 +247,7 @@ func (r *run) damage(ctx context.Context, f *fault) {
 	begun := r.clock.now()
 	f.result = Failover{Fault: r.o.Fault, Node: leader, Led: led, AtS: float64(begun-r.window.start.Load())/1e9 + r.o.Warmup.Seconds()}
 	f.begun.Store(begun)
-	if err := runCommand(ctx, r.o.Fault, env); err != nil {
+	if err := runCommand(ctx, r.o.Fault, env, r.stopped.ch); err != nil {
 		r.abort(&cli.Error{Code: cli.ExitFailed, What: "--fault", Err: err})
 	} else {
 		f.done.Store(r.clock.now())
@@ -249,7 +257,10 @@ func (r *run) damage(ctx context.Context, f *fault) {
 	}
 	r.sleepUntil(r.clock.now() + int64(r.o.RepairAfter)) // if the load ends before, the cluster is still repaired
 	f.result.RepairMs = ms(r.clock.now() - begun)
-	if err := runCommand(context.WithoutCancel(ctx), r.o.Repair, env); err != nil {
+	switch err := runCommand(context.WithoutCancel(ctx), r.o.Repair, env, r.stopped.ch); {
+	case errors.Is(err, errStillRunning): // it may be the node itself
+		r.app.Hintf("--repair: %v", err)
+	case err != nil:
 		r.abort(&cli.Error{Code: cli.ExitFailed, What: "--repair", Err: err})
 	}
 }
@@ -282,8 +293,11 @@ func (r *run) busiestLeader(ctx context.Context) (id int32, led int, address str
 	return b.NodeID, leads[b.NodeID], net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), nil
 }
 
-// runCommand runs a shell command. Processes that it leaves in the background survive the tool, also when the user presses Ctrl-C.
-func runCommand(ctx context.Context, command string, env []string) error {
+var errStillRunning = errors.New("the command has not ended and is left running")
+
+// runCommand runs a shell command. Once stopped is closed, it waits for giveUp at most and then returns errStillRunning. Processes that
+// it leaves in the background survive the tool, also when the user presses Ctrl-C.
+func runCommand(ctx context.Context, command string, env []string, stopped <-chan struct{}) error {
 	output, err := os.CreateTemp("", "chronik-bench-*") // a pipe would stay open as long as processes in the background
 	if err != nil {
 		return err
@@ -293,7 +307,18 @@ func runCommand(ctx context.Context, command string, env []string) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), output, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err = cmd.Run(); err == nil {
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Run() }()
+	select {
+	case err = <-ended:
+	case <-stopped:
+		select {
+		case err = <-ended:
+		case <-time.After(giveUp):
+			return errStillRunning
+		}
+	}
+	if err == nil {
 		return nil
 	}
 	said := make([]byte, 300)

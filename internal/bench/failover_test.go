@@ -137,3 +137,24 @@ func TestFailoverCommandFails(t *testing.T) {
 	}
 	noLeftovers(t, cl)
 }
+
+// TestFailoverRepairInTheForeground checks that the run ends although its repair command does not.
+func TestFailoverRepairInTheForeground(t *testing.T) {
+	t.Parallel()
+	cl := newCluster(t)
+	running := t.TempDir()
+	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--mode", "failover", "--duration", "3s", "--rate", "100", "--partitions", "1",
+		"--fault", "true", "--fault-after", "100ms", "--repair", "while [ -d "+running+" ]; do sleep 1; done")
+	if code != 0 || !rep.Integrity.Verified || !strings.Contains(errOut, "is left running") {
+		t.Errorf("exit code %d, %q", code, errOut)
+	}
+}
+
+func TestFailoverNeedsAKeyPerPartition(t *testing.T) {
+	cl := newCluster(t)
+	code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields("--mode failover --duration 1s --fault true --keyed --keys 5")...)
+	if code != cli.ExitUsage || !strings.Contains(errOut, "next: --keys 12") {
+		t.Errorf("exit code %d, %q", code, errOut)
+	}
+	noLeftovers(t, cl)
+}

@@ -115,7 +115,7 @@ func (o *Options) register(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.TopicConfig, "topic-config", nil, "setting of a created topic, `key=value`")
 
 	f.DurationVar(&o.Duration, "duration", 30*time.Second, "measure for this long")
-	f.DurationVar(&o.Warmup, "warmup", -1, "discard what starts in this time before (default a tenth of --duration, at most 3s; none with --messages)")
+	f.DurationVar(&o.Warmup, "warmup", -1, "run the load for this long before measuring (default a tenth of --duration, at most 3s; none with --messages)")
 	f.Int64Var(&o.Messages, "messages", 0, "stop after this many records; in mode consume: how many to read (written first into the run's own topic)")
 	f.DurationVar(&o.Interval, "interval", time.Second, "length of a row of the interval table")
 	f.IntVar(&o.Concurrency, "concurrency", 128, "closed loop: this many records (or requests) outstanding")

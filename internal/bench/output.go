@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -34,6 +35,9 @@ func (o *Options) checkSave() error {
 		} else if !slices.Contains(o.out.Formats, f) {
 			return cli.Usagef("--save %s: a sweep has no histograms of its own", file)
 		}
+		if info, err := os.Stat(file); err == nil && info.IsDir() {
+			return cli.Usagef("--save %s: is a directory", file)
+		}
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			return &cli.Error{Code: cli.ExitFailed, What: "--save " + file, Err: err}
 		}
@@ -51,17 +55,19 @@ type document interface {
 	write(w io.Writer, f cli.Format, st cli.Style) error
 }
 
-// save writes a result to the files of --save.
+// save writes a result to the files of --save. If one fails, the others are still written.
 func save(d document, files []string) error {
+	var errs []error
 	for _, file := range files {
 		var b bytes.Buffer
 		err := d.write(&b, extensions[filepath.Ext(file)], cli.Style{})
 		if err == nil {
 			err = os.WriteFile(file, b.Bytes(), 0o644)
 		}
-		if err != nil {
-			return &cli.Error{Code: cli.ExitFailed, What: "save the report", Err: err}
-		}
+		errs = append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return &cli.Error{Code: cli.ExitFailed, What: "save the report", Err: err}
 	}
 	return nil
 }
@@ -75,7 +81,7 @@ func (rep *Report) write(w io.Writer, f cli.Format, st cli.Style) error {
 		_, err := w.Write(rep.histograms)
 		return err
 	case benchFormat:
-		return rep.writeBench(w)
+		return rep.writeBench(w, "", "")
 	}
 	v := cli.View{Kind: reportKind, Doc: rep, Table: rep.rowNumbers(), Text: func(w io.Writer, st cli.Style) error { return rep.writeText(w, st) }}
 	return cli.Write(w, f, st, v)

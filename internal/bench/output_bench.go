@@ -7,8 +7,8 @@ import (
 )
 
 // writeBench writes the result as `go test -bench` does, so that benchstat can read it. Each operation of the modes metadata and transactions
-// has a line of its own.
-func (rep *Report) writeBench(w io.Writer) error {
+// has a line of its own. The parameter of a sweep is added to the name with its value, unless the name always has it.
+func (rep *Report) writeBench(w io.Writer, parameter, value string) error {
 	var b strings.Builder
 	os, arch, _ := strings.Cut(rep.Environment.OS, "/")
 	fmt.Fprintf(&b, "goos: %s\ngoarch: %s\npkg: %s\ncpu: %s\n", os, arch, rep.Environment.Server, rep.Environment.CPU)
@@ -25,6 +25,9 @@ func (rep *Report) writeBench(w io.Writer) error {
 	}
 	if l.Mode != modeMetadata {
 		settings += fmt.Sprintf("/size=%d/partitions=%d/acks=%s", l.MessageSize, l.Partitions, l.Acks)
+	}
+	if parameter != "" && !strings.Contains(settings, "/"+strings.TrimPrefix(parameter, "message-")+"=") {
+		settings += "/" + parameter + "=" + value
 	}
 	line := func(name string, n int64, perSecond float64, latency *Latency) {
 		if n == 0 || perSecond == 0 {

@@ -137,3 +137,10 @@ func TestSave(t *testing.T) {
 		t.Errorf("exit code %d, %s", code, errOut)
 	}
 }
+
+func TestSaveContinuesAfterAFailure(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := save(sample(0, 100, 5), []string{"missing/a.json", "b.json"}); err == nil || !exists("b.json") {
+		t.Errorf("error %v, second file written: %v", err, exists("b.json"))
+	}
+}

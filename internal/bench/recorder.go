@@ -21,8 +21,8 @@ type shard struct {
 	service  *hdrhistogram.Histogram // from the real start to the end; nil in a closed loop, where both starts are equal
 	lag      *hdrhistogram.Histogram // from the intended to the real start
 	done     int64                   // successes that ended within the measured time
-	late     int64                   // successes that started within the measured time and ended after it
-	discard  int64                   // successes that started in the warm-up
+	late     int64                   // successes that ended after it
+	discard  int64                   // successes that ended in the warm-up
 	failed   int64
 	bytes    int64
 	overflow int64
@@ -89,19 +89,23 @@ func newRecorder(w *window, open bool) *recorder {
 	return r
 }
 
-// ok adds a success with its intended start, its real start and its end.
+// ok adds a success with its intended start, its real start and its end. The throughput counts what ends within the measured time, and
+// the latencies what starts within it. Requiring both would leave out slow operations, and so understate the throughput of slow clusters.
 func (r *recorder) ok(intended, sent, end, bytes int64) {
 	s := r.cur.Swap(nil)
 	defer r.cur.Store(s)
-	if intended < r.window.start.Load() {
+	start := r.window.start.Load()
+	switch {
+	case end < start:
 		s.discard++
-		return
-	}
-	if end <= r.window.end.Load() {
+	case end <= r.window.end.Load():
 		s.done++
 		s.bytes += bytes
-	} else {
+	default:
 		s.late++
+	}
+	if intended < start {
+		return
 	}
 	s.record(s.response, end-intended)
 	if s.service != nil {

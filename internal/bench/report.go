@@ -101,7 +101,7 @@ func newLoad(o *Options) Load {
 type Result struct {
 	Seconds    float64 `json:"seconds"`
 	Records    int64   `json:"records"` // successes that ended within the measured time
-	Late       int64   `json:"late"`    // started within it and ended later; only in the latencies
+	Late       int64   `json:"late"`    // ended later; only in the latencies
 	Discarded  int64   `json:"discarded"`
 	Failed     int64   `json:"failed"`
 	Overflow   int64   `json:"overflow"`
@@ -121,6 +121,14 @@ type Latency struct {
 	P999Ms float64 `json:"p999Ms"`
 	P9999  float64 `json:"p9999Ms"`
 	MaxMs  float64 `json:"maxMs"`
+}
+
+// or0 returns a figure of the latency, or 0 if none was measured.
+func (l *Latency) or0(pick func(*Latency) float64) float64 {
+	if l == nil {
+		return 0
+	}
+	return pick(l)
 }
 
 // Percentile is a point of a latency distribution.

@@ -143,8 +143,6 @@ func (s *sampler) row(sh *shard, end int64) {
 		r.Phase, r.Records, latency = phaseWarmup, sh.discard, newHistogram()
 		sh.discard, sh.failed = 0, 0 // samples added between end and now belong to the next row
 		s.carry.merge(sh)
-	case r.Records == 0 && sh.discard > 0:
-		r.Phase, r.Records = phaseWarmup, sh.discard
 	case s.last >= s.run.window.end.Load():
 		r.Phase = phaseDrain
 	}

@@ -72,6 +72,20 @@ func TestRowsAroundAStall(t *testing.T) {
 	}
 }
 
+// TestThroughputOfSlowOperations checks that a closed loop is not undercounted when its latency is close to the measured time.
+func TestThroughputOfSlowOperations(t *testing.T) {
+	o := &Options{Interval: time.Second, Warmup: time.Second, Duration: 1800 * time.Millisecond}
+	_, s := sampled(t, o, func(r *run, rec *recorder) {
+		for begin := int64(0); begin < r.window.end.Load(); begin = r.clock.now() {
+			time.Sleep(900 * time.Millisecond)
+			rec.ok(begin, begin, r.clock.now(), 100)
+		}
+	})
+	if s.total.done != 2 {
+		t.Errorf("%d operations of 0.9 s in 1.8 s", s.total.done)
+	}
+}
+
 // TestLastRow checks that the last row contains the last acknowledgements of the measured time, but not the records that were outstanding
 // at its end. Waiting for those adds no rows.
 func TestLastRow(t *testing.T) {

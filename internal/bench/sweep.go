@@ -107,6 +107,10 @@ func (o *Options) variants(flags *pflag.FlagSet, name string, values []string) (
 		return nil, cli.Usagef("--%s and the values of the sweep exclude each other", name)
 	case o.Topic != "" && (name == "partitions" || name == "replication-factor"):
 		return nil, cli.Usagef("%s cannot be varied with --topic, because each value needs a new topic", name).WithNext("leave out --topic")
+	case name == "keys" && !o.Keyed:
+		return nil, cli.Usagef("keys has no effect without --keyed")
+	case name == "transaction-records" && o.Mode != modeTransactions:
+		return nil, cli.Usagef("transaction-records has no effect without --mode transactions")
 	}
 	var out []*Options
 	for _, value := range values {
@@ -118,6 +122,9 @@ func (o *Options) variants(flags *pflag.FlagSet, name string, values []string) (
 		variant.given[name] = true
 		if err := variant.complete(); err != nil {
 			return nil, err
+		}
+		if name == "max-outstanding" && variant.model() == modelClosed {
+			return nil, cli.Usagef("max-outstanding has no effect without --rate or --async")
 		}
 		out = append(out, &variant)
 	}
@@ -168,12 +175,7 @@ func (p *SweepPoint) summarize() {
 		return stats.Median(v)
 	}
 	latency := func(of func(*Latency) float64) float64 {
-		return median(func(r *Report) float64 {
-			if r.Latency == nil {
-				return 0
-			}
-			return of(r.Latency)
-		})
+		return median(func(r *Report) float64 { return r.Latency.or0(of) })
 	}
 	p.PerSecond = median(func(r *Report) float64 { return r.Result.PerSecond })
 	p.MiBPerS = median(func(r *Report) float64 { return r.Result.MiBPerS })
@@ -193,7 +195,7 @@ func (s *Sweep) write(w io.Writer, f cli.Format, st cli.Style) error {
 	case benchFormat:
 		for _, p := range s.Points {
 			for _, r := range p.Runs {
-				if err := r.writeBench(w); err != nil {
+				if err := r.writeBench(w, s.Parameter, p.Value); err != nil {
 					return err
 				}
 			}

@@ -70,6 +70,11 @@ func TestSweepOutputs(t *testing.T) {
 		}
 		golden(t, "sweep-"+string(f), b.String())
 	}
+	var b bytes.Buffer
+	s.Parameter = "batch-bytes"
+	if err := s.write(&b, benchFormat, cli.Style{}); err != nil || !strings.Contains(b.String(), "/batch-bytes=64-") {
+		t.Errorf("the names do not distinguish the values: %v\n%s", err, &b)
+	}
 }
 
 func TestSweepRefuses(t *testing.T) {
@@ -81,6 +86,9 @@ func TestSweepRefuses(t *testing.T) {
 		{"concurrency=1,x", `"x" is not a whole number`},
 		{"concurrency=1,8 --concurrency 3", "exclude each other"},
 		{"partitions=1,8 --topic perf", "each value needs a new topic"},
+		{"keys=1,1000", "without --keyed"},
+		{"transaction-records=1,10", "without --mode transactions"},
+		{"max-outstanding=1,10", "without --rate or --async"},
 		{"concurrency=4,0", "must be from 1"},
 		{"concurrency=1 --rounds 0", "--rounds 0"},
 		{"concurrency=1 --save x.hlog", "has no histograms"},
