@@ -18,7 +18,9 @@ def run(a, binaries, arguments):
             clusters.Tools(a.bin, cluster).bench(*side_by_side.BACKLOG.split(), "--async", "--keyed", "--create-topic", "--replication-factor", "3")
             os.sync()
         report, why = side_by_side.bench(a, cluster.addresses, arguments, a.seconds, "--keep-topic")
-        return report or sys.exit(f"{binaries}: {why}")
+        if why := why or side_by_side.flaw(report):
+            sys.exit(f"{binaries}: {why}")
+        return report
 
 
 def measure(a, name, figure, arguments):
@@ -31,7 +33,7 @@ def measure(a, name, figure, arguments):
                 with open(f"{folder}/{build}-{i}.json", "w") as f:
                     json.dump(reports[build][-1], f)
         medians = {build: statistics.median(side_by_side.value(r, figure) for r in some) for build, some in reports.items()}
-        cells = [side_by_side.cell(some, "", figure, arguments) for some in reports.values()]
+        cells = [side_by_side.cell(some, [], figure, arguments) for some in reports.values()]
         print("|", " | ".join([name, *cells, side_by_side.ratio(a, folder, "new", "old", figure, medians)]), "|", flush=True)
 
 

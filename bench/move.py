@@ -76,7 +76,8 @@ def measure(a, cluster, change, steps):
             sys.exit(f"{cluster.name}: the consumer has failed")
     waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms ({d['latency']['p99Ms'] / b['latency']['p99Ms']:.1f})" for b, d in zip(before, during)]
     failed, lost = sum(r["result"]["failed"] for r in during), sum(r["integrity"]["lost"] for r in during)
-    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {copy_rate(a, tools, cluster):.0f} MiB/s |", flush=True)
+    rates = f"{copy_rate(a, tools, cluster):.0f} MiB/s | {disk_rate(a, cluster.work):.0f} MiB/s"
+    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {rates} |", flush=True)
 
 
 def copy_rate(a, tools, cluster):
@@ -92,20 +93,19 @@ def copy_rate(a, tools, cluster):
     return a.copy_mib / (time.monotonic() - begin)
 
 
-def disk_rates(a, folder):
-    """Returns the MiB per second at which a file is written and synced, and at which it is then copied. Like the nodes, both files share a disk."""
-    block, begin = os.urandom(1 << 20), time.monotonic()
+def disk_rate(a, folder):
+    """Returns the MiB per second at which a file that is not in the page cache is copied and synced. Like the nodes, both files share a disk."""
+    block = os.urandom(1 << 20)
     with tempfile.TemporaryFile(dir=folder, buffering=0) as f, tempfile.TemporaryFile(dir=folder, buffering=0) as copy:
         for _ in range(a.copy_mib):
             f.write(block)
         os.fsync(f.fileno())
-        writing = time.monotonic() - begin
         os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         f.seek(0)
         begin = time.monotonic()
         shutil.copyfileobj(f, copy, len(block))
         os.fsync(copy.fileno())
-        return a.copy_mib / writing, a.copy_mib / (time.monotonic() - begin)
+        return a.copy_mib / (time.monotonic() - begin)
 
 
 def main():
@@ -119,7 +119,7 @@ def main():
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--base", type=int, default=22000, help="first port")
     a = p.parse_args()
-    print("| | 3 to 5 to 3 nodes | p99 before and during, acks=all | acks=1 | records failed, lost | copy without load |\n|---|---|---|---|---|---|")
+    print("| | 3 to 5 to 3 nodes | p99 before and during, acks=all | acks=1 | records failed, lost | copy without load | a plain file |\n" + "|---" * 7 + "|")
     with tempfile.TemporaryDirectory(prefix="move-") as work:
         for _ in range(a.rounds):
             steps = []
@@ -128,7 +128,6 @@ def main():
         if not a.no_kafka:
             with clusters.Kafka(work, a.base + 200) as c:
                 measure(a, c, change_kafka, steps)
-        print("\nThe disk writes and syncs a file of that size at {:.0f} MiB/s, and copies it at {:.0f} MiB/s.".format(*disk_rates(a, work)))
 
 
 if __name__ == "__main__":

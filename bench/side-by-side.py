@@ -34,7 +34,7 @@ WORK = [  # name, figure (sum: the p50 of each operation, added), arguments
     ("alter config, 64-way", "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
     ("kill -9 of a node", "gap", "--mode failover"),  # only for clusters that are started here
 ]
-FAILOVER = 40  # seconds of a run in which a node is killed: Kafka may need more than 10 to notice
+FAILOVER = 25  # seconds of a run in which a node is killed: Kafka may need more than 10 to notice
 DAMAGE = ("lost", "duplicated", "reordered", "corrupt")
 TITLES = {"p50": ", p50", "p99": ", p99", "gap": ": longest time without an acknowledgement of a partition"}
 BEGIN, END = "<!-- side-by-side: begin, written by make bench-compare -->", "<!-- side-by-side: end -->"
@@ -55,20 +55,27 @@ def bench(a, address, arguments, seconds, *more):
     return None, out.stderr.strip().splitlines()[0] if out.stderr.strip() else f"exit code {out.returncode}"
 
 
+def flaw(report):
+    """Returns why the figures of a run must not be used, or ""."""
+    for v in report["verdicts"]:
+        if v["bad"] and v["name"] in ("cluster", "failover", "integrity"):
+            return v["text"]
+    return "" if report["result"]["recordsPerSecond"] else report["result"].get("errors", "nothing was measured")
+
+
 def warm(a, name, address):
-    """Runs a mix of work until three runs in a row have not been faster than the best one before them by 3 %."""
+    """Runs a mix of work until three runs in a row have not been faster than the best one before them by 3 %. Returns a sentence about it."""
     rates, begin = [], time.monotonic()
     while time.monotonic() - begin < a.warm:
         if len(rates) > 3 and max(rates[-3:]) < 1.03 * max(rates[:-3]):
-            say(f"{name}: warm after {time.monotonic() - begin:.0f} s")
-            return
+            return f"{name} stopped getting faster after {time.monotonic() - begin:.0f} s of load."
         report, why = bench(a, address, "--concurrency 128 --keyed", 10)
         if not report:
             sys.exit(f"{name}: {why}")
         bench(a, address, "--mode metadata --ops create --concurrency 4", 1)
         rates.append(report["result"]["recordsPerSecond"])
         say(f"{name}: warming, {rates[-1]:,.0f}/s")
-    say(f"{name}: may still be getting faster after {a.warm:.0f} s; its figures may be too low")
+    return f"**{name} was still getting faster after {a.warm:.0f} s of load**, so its figures may be too low."
 
 
 def settle(a, cluster):
@@ -99,15 +106,16 @@ def value(report, figure):
     return (report.get("latency") or {}).get(figure + "Ms", 0)
 
 
-def cell(reports, why, figure, arguments):
+def cell(reports, whys, figure, arguments):
+    """Returns the median of the usable runs. whys has the reason for each of the others."""
     if not reports:
-        return f"**did not finish**: {why}"
+        return f"**did not finish**: {whys[-1]}"
     v = statistics.median(value(r, figure) for r in reports)
     text = f"{v:,.0f}/s" if figure == "throughput" else f"{v:.2f} ms"
     if figure == "throughput" and "async" not in arguments and "consume" not in arguments:
         text += " (p50 {:.2f}, p99 {:.1f} ms)".format(*(statistics.median(value(r, f) for r in reports) for f in ("p50", "p99")))
-    damaged, failed = sum(r["integrity"][k] for r in reports for k in DAMAGE), sum(r["result"]["failed"] for r in reports)
-    return text + (f" **{damaged:,} RECORDS DAMAGED**" if damaged else "") + (f" **{failed:,} FAILED**" if failed else "")
+    failed = sum(r["result"]["failed"] for r in reports)
+    return text + (f" **{failed:,} FAILED**" if failed else "") + (f" **{len(whys)} more did not finish**: {whys[-1]}" if whys else "")
 
 
 def ratio(a, folder, first, other, figure, medians):
@@ -147,7 +155,7 @@ def measure(a, names, rows, own):
         folder = os.path.join(a.results, re.sub(r"\W+", "-", name))
         shutil.rmtree(folder, ignore_errors=True)
         os.makedirs(folder)
-        reports, whys = {n: [] for n, _ in names}, dict.fromkeys((n for n, _ in names), "")
+        reports, whys = {n: [] for n, _ in names}, {n: [] for n, _ in names}
         if BACKLOG in arguments and not backlog:
             backlog = True
             for _, address in names:
@@ -162,14 +170,14 @@ def measure(a, names, rows, own):
                 else:
                     report, why = bench(a, address, arguments if "--mode" in arguments else arguments + " --verify", a.seconds)
                 time.sleep(1)  # for the removal of the run's topic
-                if i == 0 and report:  # the first round only warms this kind of work
-                    continue
-                if not report or not report["result"]["recordsPerSecond"]:
-                    whys[n] = why or report["result"].get("errors", "nothing was measured")
+                if report and BACKLOG not in arguments:  # which is read many times, and not compared with what was acknowledged
+                    checked.update({k: report["integrity"][k] for k in ("read",) + DAMAGE})
+                if why := why or flaw(report):
+                    whys[n].append(why)
+                if why or i == 0:  # the first round only warms this kind of work
                     continue
                 reports[n].append(report)
                 any_report[n] = report
-                checked.update({k: report["integrity"][k] for k in ("read",) + DAMAGE})
                 with open(os.path.join(folder, f"{n}-{i}.json"), "w") as f:
                     json.dump(report, f)
         medians = {n: statistics.median([value(r, figure) for r in rs] or [0]) for n, rs in reports.items()}
@@ -247,9 +255,7 @@ def main():
 def compare(a, names, rows, sync, load, own=()):
     for c in own:
         settle(a, c)
-    for n, address in names:
-        if a.warm:
-            warm(a, n, address)
+    warmed = [warm(a, n, address) for n, address in names if a.warm]
     before = [c.cpu() for c in own]
     time.sleep(5 if own else 0)
     idle = {c.name: (c.cpu() - b) / 5 for c, b in zip(own, before)}
@@ -259,7 +265,7 @@ def compare(a, names, rows, sync, load, own=()):
     if not reports:
         sys.exit("nothing was measured")
     result = "{:,} acknowledged records were read back: ".format(checked["read"]) + ", ".join(f"{k} {checked[k]:,}" for k in DAMAGE) + "."
-    text = "\n".join(environment(a, names, reports, sync, load, idle)) + "\n\n" + "\n".join(lines) + "\n\n" + result + "\n"
+    text = "\n".join(environment(a, names, reports, sync, load, idle) + warmed) + "\n\n" + "\n".join(lines) + "\n\n" + result + "\n"
     if not a.write or a.only:  # some rows must not replace the whole table
         print(text)
         return
