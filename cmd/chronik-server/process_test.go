@@ -60,6 +60,7 @@ func produce(t *testing.T, s *testcluster.Server, topic string, from, to int) {
 func consume(t *testing.T, s *testcluster.Server, topic string, want int) {
 	t.Helper()
 	c := client(t, s, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	defer c.Close() // or it keeps dialing a port that may belong to another test by then
 	ctx := within(t, 30*time.Second)
 	for i := 0; i < want; {
 		fetches := c.PollFetches(ctx)
@@ -82,6 +83,9 @@ func TestProduceKillRestartConsume(t *testing.T) {
 	produce(t, s, "t", 0, 1000)
 	consume(t, s, "t", 1000)
 	s.Kill()
+	for _, address := range []*string{&s.Kafka, &s.WAL, &s.Raft, &s.HTTP} { // the kernel may give the old ports to other tests
+		*address = testcluster.FreeAddress(t)
+	}
 	s.Restart()
 	t.Logf("after kill -9: ready after %d ms", s.ReadyMs)
 	consume(t, s, "t", 1000)

@@ -259,6 +259,19 @@ func noLeftovers(t *testing.T, cl *kfake.Cluster) {
 // quick are the flags for a run of about half a second.
 var quick = []string{"--duration", "400ms", "--warmup", "100ms", "--interval", "100ms"}
 
+// measuredRun is benchRun for a short run that must measure something. On a busy machine the time may pass before the first operation has
+// ended. Such a run is repeated once with more time, unless it has found errors.
+func measuredRun(t *testing.T, addrs []string, args ...string) (int, *Report, string) {
+	t.Helper()
+	code, rep, errOut := benchRun(t, t.Context(), addrs, args...)
+	empty := rep.Result.Records == 0 || rep.Latency == nil && rep.Load.Mode != modeConsume
+	if !empty || rep.Result.Failed > 0 || rep.Integrity.bad() {
+		return code, rep, errOut
+	}
+	t.Logf("nothing was measured, trying with more time: exit code %d, %+v, %s", code, rep.Result, errOut)
+	return benchRun(t, t.Context(), addrs, append(slices.Clone(args), "--duration", "4s")...)
+}
+
 func TestEveryModeAgainstABroker(t *testing.T) {
 	cl := newCluster(t)
 	cases := []struct {
@@ -276,7 +289,7 @@ func TestEveryModeAgainstABroker(t *testing.T) {
 		{"open loop", []string{"--rate", "500", "--verify"}, func(r *Report) bool {
 			return r.Load.Model == modelOpen && r.Service != nil && r.ScheduleLag != nil && r.Result.PerSecond < 650
 		}},
-		{"limited", []string{"--messages", "300", "--warmup", "0", "--verify"}, func(r *Report) bool { return r.Integrity.Read == 300 && r.Result.Records+r.Result.Late == 300 }},
+		{"limited", []string{"--messages", "300", "--warmup", "0", "--duration", "20s", "--verify"}, func(r *Report) bool { return r.Integrity.Read == 300 && r.Result.Records+r.Result.Late == 300 }},
 		{"end to end", []string{"--mode", "e2e", "--rate", "500"}, func(r *Report) bool { return r.Acknowledge != nil && r.Integrity.Verified && r.Integrity.Lost == 0 }},
 		{"end to end, closed", []string{"--mode", "e2e", "--concurrency", "4"}, func(r *Report) bool { return r.Integrity.Verified && r.ScheduleLag == nil }},
 		{"consume", []string{"--mode", "consume", "--messages", "5000", "--warmup", "0", "--duration", "20s"}, func(r *Report) bool { return r.Integrity.Read >= 5000 }},
@@ -291,7 +304,7 @@ func TestEveryModeAgainstABroker(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append(append([]string(nil), quick...), c.args...)...)
+			code, rep, errOut := measuredRun(t, cl.ListenAddrs(), append(append([]string(nil), quick...), c.args...)...)
 			if code != 0 || rep.Result.Records == 0 || rep.Result.Failed > 0 || !c.want(rep) {
 				t.Errorf("exit code %d, %+v, %s", code, rep, errOut)
 			}
@@ -346,7 +359,7 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	cl := newCluster(t, kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}}))
-	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append([]string{"--ca", filepath.Join(dir, "ca.crt"), "--verify"}, quick...)...)
+	code, rep, errOut := measuredRun(t, cl.ListenAddrs(), append([]string{"--ca", filepath.Join(dir, "ca.crt"), "--verify"}, quick...)...)
 	if code != 0 || rep.Environment.Protocol != "SSL" || rep.Integrity.Read == 0 {
 		t.Errorf("exit code %d, %+v, %s", code, rep.Environment, errOut)
 	}
@@ -360,7 +373,7 @@ func TestTheSeedsLine(t *testing.T) {
 	defer cl.Close()
 	args := strings.Fields("--topic perf --mode produce --concurrency 128 --message-size 1024 --duration 300ms --acks all --partitions 3 --replication-factor 3 --create-topic")
 	for range 2 { // the second run uses the existing topic
-		code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), args...)
+		code, rep, errOut := measuredRun(t, cl.ListenAddrs(), args...)
 		if code != 0 || rep.Load.Topic != "perf" || rep.Load.Partitions != 3 || rep.Load.Replicas != 3 || rep.Result.Records == 0 {
 			t.Fatalf("exit code %d, %+v, %s", code, rep.Load, errOut)
 		}
@@ -393,7 +406,7 @@ func TestLostRecordsAreFound(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	code, rep, _ := benchRun(t, t.Context(), cl.ListenAddrs(), append([]string{"--verify", "--idempotence=false", "--max-in-flight", "1", "--partitions", "1", "--concurrency", "4", "--messages", "200"}, quick...)...)
+	code, rep, _ := benchRun(t, t.Context(), cl.ListenAddrs(), "--verify", "--idempotence=false", "--max-in-flight", "1", "--partitions", "1", "--concurrency", "4", "--messages", "200")
 	if code != cli.ExitFailed || rep.Integrity.Lost == 0 {
 		t.Errorf("exit code %d, %+v", code, rep.Integrity)
 	}
@@ -430,7 +443,7 @@ func TestFailuresAreCounted(t *testing.T) {
 		}
 		return refuse(kreq, 44), nil, true // POLICY_VIOLATION
 	})
-	code, rep, _ := benchRun(t, t.Context(), cl.ListenAddrs(), append([]string{"--idempotence=false", "--concurrency", "4", "--partitions", "1", "--verify"}, quick...)...)
+	code, rep, _ := benchRun(t, t.Context(), cl.ListenAddrs(), "--idempotence=false", "--concurrency", "4", "--partitions", "1", "--verify", "--messages", "24")
 	if code != cli.ExitPartial || rep.Result.Failed == 0 || !strings.Contains(rep.Result.ErrorsText, "POLICY_VIOLATION") || rep.Integrity.bad() {
 		t.Errorf("exit code %d, %+v, %+v", code, rep.Result, rep.Integrity)
 	}
@@ -538,7 +551,7 @@ func TestReportWithoutReadingBack(t *testing.T) {
 		})
 		return nil, nil, false
 	})
-	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append([]string{"--verify"}, quick...)...)
+	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--verify", "--messages", "200")
 	last := Verdict{}
 	if n := len(rep.Verdicts); n > 0 {
 		last = rep.Verdicts[n-1]

@@ -65,7 +65,7 @@ func TestCompactedTopic(t *testing.T) {
 			}
 		}
 	}()
-	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append([]string{"--keyed", "--keys", "20"}, args...)...)
+	code, rep, errOut := measuredRun(t, cl.ListenAddrs(), append([]string{"--keyed", "--keys", "20"}, args...)...)
 	if i := rep.Integrity; code != 0 || i.Compacted == 0 || i.Lost != 0 || i.Read >= i.Acknowledged {
 		t.Errorf("exit code %d, %+v, %s", code, i, errOut)
 	}

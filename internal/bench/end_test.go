@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -31,8 +32,15 @@ func TestRunEndsWithItsCluster(t *testing.T) {
 			return nil, errors.New("hang up"), true
 		})
 	}
+	// later causes a fault some time after the load has begun.
 	later := func(fault func(*kfake.Cluster)) func(*kfake.Cluster) {
-		return func(cl *kfake.Cluster) { time.AfterFunc(500*time.Millisecond, func() { fault(cl) }) }
+		return func(cl *kfake.Cluster) {
+			var once sync.Once
+			cl.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+				once.Do(func() { time.AfterFunc(500*time.Millisecond, func() { fault(cl) }) })
+				return nil, nil, false
+			})
+		}
 	}
 	remove := func(cl *kfake.Cluster) {
 		kc, err := kgo.NewClient(kgo.SeedBrokers(cl.ListenAddrs()...))

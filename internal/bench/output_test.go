@@ -93,7 +93,7 @@ func TestSave(t *testing.T) {
 	for _, file := range []string{"runs/1.json", "r.html", "r.hlog", "r.csv", "r.bench", "r.txt", "r.yaml"} {
 		args = append(args, "--save", file)
 	}
-	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), args...)
+	code, rep, errOut := measuredRun(t, cl.ListenAddrs(), args...)
 	if code != 0 {
 		t.Fatalf("exit code %d, %s", code, errOut)
 	}

@@ -15,7 +15,7 @@ import (
 func TestSweep(t *testing.T) {
 	cl := newCluster(t)
 	t.Chdir(t.TempDir())
-	args := append([]string{"sweep", "message-size=100,1KiB", "--rounds", "2", "--concurrency", "8", "-b", cl.ListenAddrs()[0], "-o", "json", "--save", "sizes.html"}, quick...)
+	args := []string{"sweep", "message-size=100,1KiB", "--rounds", "2", "--concurrency", "8", "-b", cl.ListenAddrs()[0], "-o", "json", "--save", "sizes.html", "--messages", "200"}
 	code, out, errOut := tool(t, args...)
 	var s Sweep
 	if err := json.Unmarshal([]byte(out), &s); err != nil || code != 0 {

@@ -12,7 +12,18 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/stopwatch"
 )
+
+// offered runs a completion until it offers something. On a busy machine the cluster may miss cli.CompletionDeadline.
+func (s shell) offered(t *testing.T, args ...string) result {
+	t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+		if r := s.run(t, args...); r.code != 0 || !strings.HasPrefix(r.out, ":") || time.Now().After(deadline) {
+			return r
+		}
+	}
+}
 
 // TestCompletionDoesNotWaitForASilentCluster completes names from a cluster that accepts connections and never answers.
 func TestCompletionDoesNotWaitForASilentCluster(t *testing.T) {
@@ -33,9 +44,9 @@ func TestCompletionDoesNotWaitForASilentCluster(t *testing.T) {
 	sh := shell{addrs: []string{l.Addr().String()}}
 	for _, args := range []string{"topic describe", "group describe", "cluster drain", "config get", "operation show", "partition move --from", "partition move orders --replicas", "group seek g",
 		"group seek g --to-group", "consume orders -g", "rollback --by", "metadata show", "metadata history", "txn describe"} {
-		began := time.Now()
-		r := sh.run(t, append(append([]string{"__complete"}, strings.Fields(args)...), "")...)
-		if took := time.Since(began); took > cli.CompletionDeadline+time.Second { // a busy machine is slower
+		var r result
+		took := stopwatch.Time(func() { r = sh.run(t, append(append([]string{"__complete"}, strings.Fields(args)...), "")...) })
+		if took > cli.CompletionDeadline+time.Second { // a busy machine is slower
 			t.Errorf("%s took %s", args, took)
 		}
 		if r.code != 0 || !strings.HasPrefix(r.out, ":") || strings.Contains(strings.ToLower(r.err), "error") {
@@ -76,7 +87,11 @@ func TestCompletionOffersWhatFits(t *testing.T) {
 		{"rollback --reason", "", ":4"},
 		{"rollback --apply", "", ":0"},
 	} {
-		r := sh.run(t, append(append([]string{"__complete"}, strings.Fields(tt.line)...), tt.prefix)...)
+		run := sh.offered
+		if strings.HasPrefix(tt.want, ":") { // no names
+			run = sh.run
+		}
+		r := run(t, append(append([]string{"__complete"}, strings.Fields(tt.line)...), tt.prefix)...)
 		if got := strings.Join(strings.Fields(r.out), " "); r.code != 0 || got != tt.want {
 			t.Errorf("%s %q: %q, want %q", tt.line, tt.prefix, got, tt.want)
 		}

@@ -336,14 +336,14 @@ func TestNobodyThere(t *testing.T) {
 
 func TestCompletionOffersTopics(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, "orders", "payments"))
-	if r := sh.run(t, "__complete", "topic", "describe", "pay"); !strings.Contains(r.out, "payments\n") || strings.Contains(r.out, "orders\n") {
+	if r := sh.offered(t, "__complete", "topic", "describe", "pay"); !strings.Contains(r.out, "payments\n") || strings.Contains(r.out, "orders\n") {
 		t.Errorf("%+v", r)
 	}
 	commit(t, clientOf(t, sh), "billing", "orders", 0)
-	if r := sh.run(t, "__complete", "group", "seek", "b"); !strings.HasPrefix(r.out, "billing\n") {
+	if r := sh.offered(t, "__complete", "group", "seek", "b"); !strings.HasPrefix(r.out, "billing\n") {
 		t.Errorf("%+v", r)
 	}
-	if r := sh.run(t, "__complete", "group", "seek", "billing", "o"); !strings.HasPrefix(r.out, "orders\n") {
+	if r := sh.offered(t, "__complete", "group", "seek", "billing", "o"); !strings.HasPrefix(r.out, "orders\n") {
 		t.Errorf("%+v", r)
 	}
 	if r := sh.run(t, "__complete", "status", "--output", ""); !strings.Contains(r.out, "json\n") {

@@ -78,10 +78,15 @@ func TestUnconfirmedLeader(t *testing.T) {
 			return l.dial(t).ask(2, req).(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode
 		}, kerr.OffsetOutOfRange.Code},
 	}
-	all := func(when string, want func(i int) int16) (took []time.Duration) {
+	// all asks the questions concurrently. It calls meanwhile, if not nil, once those that are not held have their answers.
+	all := func(when string, meanwhile func(), want func(i int) int16) (took []time.Duration) {
 		took = make([]time.Duration, len(questions))
-		var wg sync.WaitGroup
+		var held, prompt sync.WaitGroup
 		for i, q := range questions {
+			wg := &prompt
+			if q.held {
+				wg = &held
+			}
 			wg.Go(func() {
 				began := time.Now()
 				if e := q.ask(); e != want(i) {
@@ -90,18 +95,25 @@ func TestUnconfirmedLeader(t *testing.T) {
 				took[i] = time.Since(began)
 			})
 		}
-		wg.Wait()
+		prompt.Wait()
+		if meanwhile != nil {
+			meanwhile()
+		}
+		held.Wait()
 		return took
 	}
-	all("confirmed", func(i int) int16 { return questions[i].want })
+	all("confirmed", nil, func(i int) int16 { return questions[i].want })
 	l.unconfirmed.Store(true)
-	for i, took := range all("not confirmed", func(int) int16 { return kerr.NotLeaderForPartition.Code }) {
+	for i, took := range all("not confirmed", nil, func(int) int16 { return kerr.NotLeaderForPartition.Code }) {
 		if questions[i].held && (took < confirmWait/2 || took > 10*confirmWait) {
 			t.Errorf("%s, not confirmed: answered after %v; clients must neither ask in a tight loop nor wait for long", questions[i].name, took)
 		}
 	}
-	time.AfterFunc(50*time.Millisecond, func() { l.unconfirmed.Store(false) })
-	all("confirmed a little later", func(i int) int16 {
+	confirm := func() {
+		time.Sleep(50 * time.Millisecond)
+		l.unconfirmed.Store(false)
+	}
+	all("confirmed a little later", confirm, func(i int) int16 {
 		if !questions[i].held {
 			return kerr.NotLeaderForPartition.Code
 		}

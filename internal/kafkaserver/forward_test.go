@@ -141,7 +141,36 @@ func newTrioWith(t *testing.T, kafka map[string]string) *trio {
 		}
 		n.serve(lns[i])
 	}
+	tr.catchUpWith(1)
 	return tr
+}
+
+// catchUpWith waits until all connected nodes have applied what the given one has.
+func (tr *trio) catchUpWith(id int32) {
+	tr.t.Helper()
+	ctx, cancel := context.WithTimeout(tr.t.Context(), 10*time.Second)
+	defer cancel()
+	offset := tr.nodes[id-1].meta.Image().Offset()
+	for _, n := range tr.nodes {
+		if n.off.Load() {
+			continue
+		}
+		if err := n.meta.WaitApplied(ctx, offset); err != nil {
+			tr.t.Fatalf("node %d does not show offset %d: %v", n.id, offset, err)
+		}
+	}
+}
+
+// askShown sends a change to a node while node 1 is the controller. The controller waits for the other nodes only for ShownWithin, so
+// after a response that took longer, askShown waits for them.
+func (tr *trio) askShown(id int32, version int16, req kmsg.Request) kmsg.Response {
+	tr.t.Helper()
+	began := time.Now()
+	resp := tr.dial(id).ask(version, req)
+	if time.Since(began) >= controller.ShownWithin {
+		tr.catchUpWith(1)
+	}
+	return resp
 }
 
 // open creates a node up to its metadata log.
@@ -260,7 +289,7 @@ func TestForwardingShowsEverywhere(t *testing.T) {
 	for id := int32(1); id <= 3; id++ {
 		for v := int16(2); v <= 7; v++ {
 			name := fmt.Sprintf("t-%d-%d", id, v)
-			resp := tr.dial(id).ask(v, createRequest(name, 3, -1)).(*kmsg.CreateTopicsResponse)
+			resp := tr.askShown(id, v, createRequest(name, 3, -1)).(*kmsg.CreateTopicsResponse)
 			if c := resp.Topics[0].ErrorCode; c != 0 {
 				t.Fatalf("create %s: %s", name, code(c))
 			}
@@ -293,7 +322,7 @@ func TestForwardingShowsEverywhere(t *testing.T) {
 
 func TestAutoCreationAndProducerIDsThroughTheController(t *testing.T) {
 	tr := newTrio(t)
-	resp := tr.dial(3).ask(12, metadataRequest(true, "auto", "no good")).(*kmsg.MetadataResponse)
+	resp := tr.askShown(3, 12, metadataRequest(true, "auto", "no good")).(*kmsg.MetadataResponse)
 	for _, topic := range resp.Topics {
 		switch *topic.Topic {
 		case "auto":
@@ -405,6 +434,7 @@ func TestForwardingWaitsForAController(t *testing.T) {
 			t.Errorf("%s: %s", a.Topics[0].Topic, code(a.Topics[0].ErrorCode))
 		}
 	}
+	tr.catchUpWith(2)
 	if im := tr.nodes[2].image(); im.Topic("lost") != nil || im.Topic("later-2") == nil || im.Topic("later-3") == nil {
 		t.Error("the topics are not those that were answered")
 	}
@@ -426,6 +456,12 @@ func TestForwardingUnknownOutcome(t *testing.T) {
 	// When another node becomes the leader, the wait for the first one's answer ends early.
 	start := time.Now()
 	go func() {
+		for tr.nodes[0].served.Load() < 2 { // until the request has reached the first one
+			if t.Context().Err() != nil {
+				return
+			}
+			time.Sleep(time.Millisecond)
+		}
 		time.Sleep(100 * time.Millisecond)
 		tr.nodes[0].off.Store(true)
 		tr.nodes[1].meta.Claimed(2, tr.nodes[1].meta.SelfBallot())
@@ -457,7 +493,7 @@ func TestLaggingBrokerIsSkipped(t *testing.T) {
 // Clients that send a request to the wrong broker are redirected to the right one.
 func TestLeaderElsewhere(t *testing.T) {
 	tr := newTrio(t)
-	if resp := tr.dial(1).ask(7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
+	if resp := tr.askShown(1, 7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(code(resp.Topics[0].ErrorCode))
 	}
 	topic := tr.nodes[0].image().Topic("t")
@@ -499,7 +535,7 @@ func TestLeaderElsewhere(t *testing.T) {
 
 func TestMetadataOfSuspectsAndIsolation(t *testing.T) {
 	tr := newTrio(t)
-	if resp := tr.dial(1).ask(7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
+	if resp := tr.askShown(1, 7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(code(resp.Topics[0].ErrorCode))
 	}
 	c := tr.dial(2)
@@ -549,7 +585,7 @@ func TestMetadataOfSuspectsAndIsolation(t *testing.T) {
 
 func TestClusterAPIsOnEveryNode(t *testing.T) {
 	tr := newTrio(t)
-	if resp := tr.dial(1).ask(7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 { // returns once all nodes have applied it
+	if resp := tr.askShown(1, 7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 { // returns once all nodes have applied it
 		t.Fatal(code(resp.Topics[0].ErrorCode))
 	}
 	for _, n := range tr.nodes {

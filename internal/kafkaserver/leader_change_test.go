@@ -348,17 +348,19 @@ func TestANodeThatWasAwayAnswersWhenItKnows(t *testing.T) {
 		away.isolated.Store(true)
 		away.deps.Replicas.SetIsolated(true)
 		const later = 200 * time.Millisecond
+		began, back := time.Now(), make(chan struct{})
 		go func() {
+			defer close(back)
 			time.Sleep(later)
 			tr.setLeader("t", 1, 1, 2)
 			away.isolated.Store(false)
 			away.deps.Replicas.SetIsolated(false)
 		}()
-		began := time.Now()
 		leader := ask.do(tr, tr.dial(2))
 		if took := time.Since(began); leader != 1 || took < later || took > suspectWait {
 			t.Errorf("%s: leader %d after %v", ask.name, leader, took)
 		}
+		<-back
 		// A node that does not learn the new leader responds after the time limit.
 		tr.setLeader("t", 2, 1, 2)
 		away.isolated.Store(true)
@@ -422,28 +424,39 @@ func TestStaleProducerDoesNotWait(t *testing.T) {
 // A client redirected by the previous leader may arrive before the metadata: its record is accepted once this node knows that it leads.
 func TestProduceBeforeTheNews(t *testing.T) {
 	tr := newTrio(t)
-	tr.topicOn("t", 1, 2)
-	time.Sleep(leaderKnownLong + 50*time.Millisecond)
-	go func() {
-		time.Sleep(leadershipWait / 3)
-		tr.setLeader("t", 2, 1, 2)
-	}()
-	if e, h := tr.hintOf(tr.dial(2).ask(10, tr.nodes[1].produceAt(10, "t", 1))); e != 0 {
-		t.Errorf("at the new leader: %s, %+v", code(e), h)
+	names := []string{"t", "u", "v", "w"} // one for each attempt: on a busy machine the news may take longer than a request waits
+	for _, name := range names {
+		tr.topicOn(name, 1, 2)
 	}
-	for tr.nodes[0].image().Topic("t").Partitions[0].Leader != 2 {
-		time.Sleep(time.Millisecond)
+	time.Sleep(leaderKnownLong + 50*time.Millisecond)
+	var name string
+	for i := range names {
+		name = names[i]
+		began, known := time.Now(), make(chan time.Duration, 1)
+		go func() {
+			defer func() { known <- time.Since(began) }()
+			time.Sleep(leadershipWait / 3)
+			tr.setLeader(name, 2, 1, 2)
+		}()
+		e, h := tr.hintOf(tr.dial(2).ask(10, tr.nodes[1].produceAt(10, name, 1)))
+		after := <-known
+		if e == 0 {
+			break
+		}
+		if after < leadershipWait || i == len(names)-1 {
+			t.Fatalf("at the new leader, which knew after %v: %s, %+v", after, code(e), h)
+		}
 	}
 	var e int16
 	var h hint
 	took := stopwatch.Time(func() { // a client with stale metadata is answered immediately
-		e, h = tr.hintOf(tr.dial(1).ask(10, tr.nodes[0].produceAt(10, "t", 1)))
+		e, h = tr.hintOf(tr.dial(1).ask(10, tr.nodes[0].produceAt(10, name, 1)))
 	})
 	if e != kerr.NotLeaderForPartition.Code || h.leader != 2 || took > leadershipWait {
 		t.Errorf("at the old leader: %s, %+v after %v", code(e), h, took)
 	}
 	time.Sleep(leaderKnownLong + 50*time.Millisecond)
-	if e, h := tr.hintOf(tr.dial(1).ask(10, tr.nodes[0].produceAt(10, "t", 1))); e != kerr.NotLeaderForPartition.Code || h.leader != 2 {
+	if e, h := tr.hintOf(tr.dial(1).ask(10, tr.nodes[0].produceAt(10, name, 1))); e != kerr.NotLeaderForPartition.Code || h.leader != 2 {
 		t.Errorf("at a follower, and there is no news: %s, %+v", code(e), h)
 	}
 }

@@ -27,16 +27,17 @@ func (s *stack) setQuota(t *testing.T, quota string, v float64, entity ...kmsg.A
 	}
 }
 
-// awaits checks that the connection, whose last response had the throttle time ms, serves the next request only after that time.
-func (c *client) awaits(what string, ms int32, least time.Duration) {
+// awaits checks that the connection, whose last response had the throttle time ms, serves the next request only after that time. The
+// time begins before the response arrives, so it is measured from asked, when the throttled request was sent.
+func (c *client) awaits(what string, asked time.Time, ms int32, least time.Duration) {
 	c.t.Helper()
-	if d := time.Duration(ms) * time.Millisecond; d < least || d > least+time.Second {
+	d := time.Duration(ms) * time.Millisecond
+	if d < least || d > least+time.Second {
 		c.t.Errorf("%s: the throttle time is %v, expected about %v", what, d, least)
 	}
-	began := time.Now()
 	c.ask(3, apiVersionsRequest())
-	if took := time.Since(began); took < least-50*time.Millisecond {
-		c.t.Errorf("%s: the next request was answered after %v, expected %v", what, took, least)
+	if took := time.Since(asked); took < d-50*time.Millisecond {
+		c.t.Errorf("%s: the next request was answered after %v, expected %v", what, took, d)
 	}
 }
 
@@ -53,9 +54,11 @@ func TestBandwidthQuotas(t *testing.T) {
 	if over.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("over the quota: %+v", over.Topics)
 	}
-	c.awaits("produce", c.ask(9, produceRequest("t", -1, map[int32][]byte{0: records(1, 10)})).(*kmsg.ProduceResponse).ThrottleMillis, 200*time.Millisecond)
+	asked := time.Now()
+	c.awaits("produce", asked, c.ask(9, produceRequest("t", -1, map[int32][]byte{0: records(1, 10)})).(*kmsg.ProduceResponse).ThrottleMillis, 200*time.Millisecond)
 	failed := produceRequest("never", -1, map[int32][]byte{0: records(1, 50_000)})
-	c.awaits("produce with an error", c.ask(9, failed).(*kmsg.ProduceResponse).ThrottleMillis, 200*time.Millisecond)
+	asked = time.Now()
+	c.awaits("produce with an error", asked, c.ask(9, failed).(*kmsg.ProduceResponse).ThrottleMillis, 200*time.Millisecond)
 
 	s.fill(t, "t", 0, 100_000)
 	s.setQuota(t, metadata.QuotaFetch, 100_000)
@@ -63,12 +66,13 @@ func TestBandwidthQuotas(t *testing.T) {
 	for _, v := range []int16{4, 12} {
 		c := s.dial(t)
 		for n := 0; ; n++ {
+			asked = time.Now()
 			r := c.ask(v, fetchRequest("t", 0, map[int32]int64{0: last})).(*kmsg.FetchResponse)
 			if size := len(r.Topics[0].Partitions[0].RecordBatches); size < 100_000 {
 				t.Fatalf("fetch %d returned %d bytes", n, size)
 			}
 			if r.ThrottleMillis > 100 {
-				c.awaits("fetch", r.ThrottleMillis, time.Duration(r.ThrottleMillis)*time.Millisecond)
+				c.awaits("fetch", asked, r.ThrottleMillis, time.Duration(r.ThrottleMillis)*time.Millisecond)
 				break
 			}
 			if n > 12 {
@@ -135,12 +139,12 @@ func TestMutationQuota(t *testing.T) {
 func TestConnectionQuota(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.setQuota(t, metadata.QuotaConnections, 1, kmsg.AlterClientQuotasRequestEntryEntity{Type: quotaAddress})
+	began := time.Now() // the quota allows one more connection a second after the first one
 	for range 10 {
 		s.dial(t).ask(3, apiVersionsRequest())
 	}
-	began := time.Now()
 	s.dial(t).ask(3, apiVersionsRequest())
-	if took := time.Since(began); took < 500*time.Millisecond {
+	if took := time.Since(began); took < 950*time.Millisecond {
 		t.Errorf("one connection too many was served after %v", took)
 	}
 	for range 10 {

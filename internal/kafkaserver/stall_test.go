@@ -260,7 +260,10 @@ func TestWaitingMembersHoldNoFrames(t *testing.T) {
 	}
 	time.Sleep(100 * time.Millisecond)
 	s.dial(t).askSoon(3, apiVersionsRequest())
-	if n := s.Stats().FrameBytes; n != 0 {
-		t.Errorf("%d bytes of frames held by members that wait", n)
+	// A buffer is released only after the response is written. The members wait much longer than soon.
+	for end := time.Now().Add(soon); s.Stats().FrameBytes != 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d bytes of frames held by members that wait", s.Stats().FrameBytes)
+		}
 	}
 }

@@ -191,7 +191,9 @@ func TestPrincipalRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := s.listenTLS(t, a.server(tls.RequireAndVerifyClientCert))
-	for name, want := range map[string]string{"anna": "User:NNA", "ben": ""} {
+	// ben comes last: the server may still list his connection after it has closed it.
+	for _, user := range [][2]string{{"anna", "User:NNA"}, {"ben", ""}} {
+		name, want := user[0], user[1]
 		nc, err := tls.Dial("tcp", address, a.client(name))
 		if err != nil {
 			t.Fatal(err)

@@ -18,7 +18,7 @@ func TestCandidateForgetsItsLeader(t *testing.T) {
 	o.transport = inner
 	m := open(t, o)
 	ask := func(from Options, address raft.ServerAddress) *raft.InmemTransport {
-		_, other := raft.NewInmemTransport(encodeAddress(from.Self))
+		_, other := raft.NewInmemTransportWithTimeout(encodeAddress(from.Self), 20*time.Second) // answers wait for the node's syncs
 		other.Connect(address, inner)
 		go func() {
 			for rpc := range other.Consumer() { // denies every request

@@ -202,11 +202,11 @@ func TestStuckWriteIsFatal(t *testing.T) {
 	}
 	defer s.Close()
 	s.stuck = 20 * time.Millisecond
-	release := make(chan struct{})
+	held, release := make(chan struct{}), make(chan struct{})
 	go func() { // holds the only write transaction, like a disk that hangs
-		_ = s.db.Update(func(*bbolt.Tx) error { <-release; return nil })
+		_ = s.db.Update(func(*bbolt.Tx) error { close(held); <-release; return nil })
 	}()
-	time.Sleep(10 * time.Millisecond)
+	<-held
 	done := make(chan error, 1)
 	go func() { done <- s.SetUint64([]byte("CurrentTerm"), 2) }()
 	select {

@@ -61,11 +61,17 @@ func TestDamageIsRepairedFromOthers(t *testing.T) {
 	if in, end := inspect(t, c.dirs[2]); len(in.Damage) != 1 || len(in.Repaired) != 0 || in.Fault == nil || end > 40 {
 		t.Errorf("damaged: %+v, entries to %d", in, end)
 	}
+	c.mu.Lock()
+	c.cut = 3 // so that it is not repaired yet
+	c.mu.Unlock()
 	c.start(2, 3)
 	if st := c.logs[2].Status(); st.Fault == nil || st.Commit > 40 {
 		t.Fatalf("damage was not noticed: %+v", st)
 	}
 	c.logs[2].Claimed(c.term+1, c.logs[2].SelfBallot()) // ignored, because the node may have lost acknowledged entries
+	c.mu.Lock()
+	c.cut = 0
+	c.mu.Unlock()
 	c.propose(one, 60, 5)
 	c.agree(one)
 	c.propose(one, 65, 1)

@@ -80,10 +80,17 @@ func TestSoloFoundsProposesAndRecovers(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	l = openSolo(t, soloOptions(vfs.OS, dir, 2))
+	o := soloOptions(vfs.OS, dir, 2)
+	o.OnHalt = func(err error) { t.Errorf("halted: %v", err) }
+	l, err := Open(o) // without a claim, because a new epoch advances the image
+	if err != nil {
+		t.Fatal(err)
+	}
 	if l.Image().Hash() != hash || l.Image().Offset() != last {
 		t.Fatalf("recovered image at %d, want %d", l.Image().Offset(), last)
 	}
+	l.Start()
+	l.Claimed(l.Status().Ballot.Term+1, l.SelfBallot())
 	waitLeader(t, l)
 	if _, err := l.Propose(context.Background(), setConfig("k", "again")); err != nil {
 		t.Fatal(err)

@@ -114,6 +114,10 @@ func TestOffsetForTime(t *testing.T) {
 	l := openSolo(t, soloOptions(vfs.OS, t.TempDir(), 1))
 	defer l.Close()
 	waitLeader(t, l)
+	// A new leader founds the cluster before its first proposal. That change has a time too.
+	if _, err := l.Propose(t.Context(), func(*metadata.Image) ([]metadata.Event, error) { return nil, nil }); err != nil {
+		t.Fatal(err)
+	}
 	if off, _, err := l.OffsetForTime(time.Now().Add(time.Hour).UnixMilli()); off != -1 || err != nil {
 		t.Errorf("in the future: offset %d, %v", off, err)
 	}

@@ -128,14 +128,19 @@ func TestThreeNodesServeAsOne(t *testing.T) {
 		}
 	}()
 	var seeds []string
+	slow := false // the controller may have stopped waiting for a broker, and then skips it for a while
 	for i, n := range nodes {
 		seeds = append(seeds, n.ports.kafka.Addr().String())
 		topic := fmt.Sprint("t", i)
+		asked := time.Now()
 		create(t, n, topic, 3)
+		slow = slow || time.Since(asked) >= controller.ShownWithin
 		for _, other := range nodes {
-			if other.meta.Image().Topic(topic) == nil {
+			shown := func() bool { return other.meta.Image().Topic(topic) != nil }
+			if !slow && !shown() {
 				t.Errorf("%s, created on node %d, is not on node %d", topic, n.id.NodeID, other.id.NodeID)
 			}
+			eventually(t, topic+" is on every node", 10*time.Second, shown)
 		}
 	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumeTopics("t0"), kgo.ConsumerGroup("g"),

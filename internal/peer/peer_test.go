@@ -246,7 +246,12 @@ func TestDeadlineTravels(t *testing.T) {
 		return nil, ctx.Err()
 	})
 	up(t, a, 2)
-	if _, err := a.Call(within(t, 50*time.Millisecond), 2, MethodForward, nil); !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrRemote) {
+	var err error
+	until(t, "a call is sent before its deadline", func() bool {
+		_, err = a.Call(within(t, 50*time.Millisecond), 2, MethodForward, nil)
+		return !errors.Is(err, ErrUnreachable)
+	})
+	if !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrRemote) {
 		t.Errorf("call: %v", err)
 	}
 	select {

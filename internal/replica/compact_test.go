@@ -124,16 +124,27 @@ func TestCompactedReplicas(t *testing.T) {
 	check("after node 3 has copied a compacted log", 1, 2, 3)
 
 	leader := n.replica(3, topic)
-	clean := leader.Log().CleanPoints().Clean
-	x := Range{Topic: topic, LeaderEpoch: leader.LeaderEpoch(), From: leader.Start(), To: clean, Clean: clean}
-	if _, err := x.read(leader.Log(), 1<<30); err != nil || x.To != clean || x.Records == 0 {
-		t.Fatalf("digest: %+v, %v", x, err)
-	}
-	for id := range int32(2) {
-		if got := n.nodes[id+1].set.Compare(&x); !got.Done || !got.equal(&x) {
-			t.Errorf("node %d answers %+v for %+v", id+1, got, x)
+	n.until("both followers compare at the leader's clean point", func() bool { // which may still move after the last write
+		clean := leader.Log().CleanPoints().Clean
+		x := Range{Topic: topic, LeaderEpoch: leader.LeaderEpoch(), From: leader.Start(), To: clean, Clean: clean}
+		_, err := x.read(leader.Log(), 1<<30)
+		if !x.comparable(leader.Log()) {
+			return false
 		}
-	}
+		if err != nil || x.To != clean || x.Records == 0 {
+			t.Fatalf("digest: %+v, %v", x, err)
+		}
+		for id := range int32(2) {
+			got := n.nodes[id+1].set.Compare(&x)
+			if !got.Done {
+				return false
+			}
+			if !got.equal(&x) {
+				t.Errorf("node %d answers %+v for %+v", id+1, got, x)
+			}
+		}
+		return true
+	})
 	for id, x := range n.nodes {
 		if s := x.set.Stats(); s.Differ > 0 || s.Damaged > 0 {
 			t.Errorf("node %d: %+v", id, s)

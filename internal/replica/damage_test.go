@@ -21,9 +21,13 @@ func (n *network) fillSegments(leader *Replica, topic uuid.UUID, records int, no
 	n.t.Helper()
 	big := strings.Repeat("x", 64<<10)
 	for range records {
-		if err := ended(n.t.(*testing.T), n.produce(leader, big, true)); err != nil {
-			n.t.Fatal(err)
-		}
+		n.until("there is room in the WAL", func() bool {
+			err := ended(n.t.(*testing.T), n.produce(leader, big, true))
+			if err != nil && !errors.Is(err, partition.ErrWALFull) {
+				n.t.Fatal(err)
+			}
+			return err == nil
+		})
 	}
 	for _, id := range nodes {
 		n.until("records are in segments", func() bool {
@@ -205,7 +209,13 @@ func TestComparisonFindsDamage(t *testing.T) {
 	n := newNetwork(t, 3)
 	id := n.topic("t", 7, 1, 2, 3)
 	end := n.fillSegments(n.replica(1, id), id, 240, 2) // more than the WAL retains
-	n.until("it was compared before", func() bool { return n.nodes[1].set.Stats().Compared > 10 })
+	n.until("it was compared before", func() bool {
+		if n.nodes[1].set.Stats().Compared > 10 {
+			return true
+		}
+		end = n.fillSegments(n.replica(1, id), id, 1) // only new records are compared, and a few ranges may have covered all
+		return false
+	})
 	n.stop(2)
 	if err := n.nodes[2].fs.Remove(n.segment(2)); err != nil {
 		t.Fatal(err)

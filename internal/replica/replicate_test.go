@@ -230,14 +230,12 @@ func TestCatchUpHasItsOwnStream(t *testing.T) {
 		end++
 	}
 	n.start(3)
-	seen := false
-	n.until("node 3 is in the ISR", func() bool {
-		if l := linkTo(leader.links.Load(), 3); l != nil && l.lane.Load().class == peer.ClassCatchUp {
-			seen = true
-		}
-		return slices.Contains(n.isr("t"), 3)
-	})
-	if !seen {
+	n.until("node 3 is in the ISR", func() bool { return slices.Contains(n.isr("t"), 3) })
+	s := leader.set.sender(3, peer.ClassCatchUp)
+	s.mu.Lock()
+	copied := s.session != nil && s.session.pushed >= behindBytes
+	s.mu.Unlock()
+	if !copied {
 		t.Error("it was pushed to over the live stream")
 	}
 	if err := ended(t, n.produce(leader, "live", true)); err != nil {

@@ -231,6 +231,9 @@ func (l *load) checkCommits() {
 	l.t.Logf("group offset %d, acknowledged %d", o.At, l.commits.Load())
 }
 
+// leastAcked returns how many records must be acknowledged in a run with that many kills.
+func leastAcked(kills int) int { return 1000 * min(kills, 10) }
+
 func TestKillNineLosesNothing(t *testing.T) {
 	kills, until := budget(t)
 	s := testcluster.Start(t, testcluster.Options{})
@@ -251,6 +254,10 @@ func TestKillNineLosesNothing(t *testing.T) {
 	killed, early := 0, 0
 	for killed < kills && time.Now().Before(until) && !t.Failed() {
 		time.Sleep(time.Duration(50+rand.IntN(600)) * time.Millisecond)
+		// A busy machine needs longer for enough records. This round may have two kills.
+		for deadline := time.Now().Add(30 * time.Second); l.ledger.Acked() < leastAcked(killed+2) && time.Now().Before(deadline); {
+			time.Sleep(10 * time.Millisecond)
+		}
 		s.Kill()
 		killed++
 		if rand.IntN(4) == 0 { // kill it once more during the start
@@ -289,7 +296,7 @@ func TestKillNineLosesNothing(t *testing.T) {
 	if !v.OK() {
 		t.Errorf("%v\n%v", v, v.Examples)
 	}
-	if v.Acked < 1000*min(killed, 10) {
+	if v.Acked < leastAcked(killed) {
 		t.Errorf("only %d records were acknowledged, so this test proves nothing", v.Acked)
 	}
 	l.checkTopics()

@@ -117,12 +117,23 @@ func (c *rig) watch(t *testing.T, o *Offsets) (stop func()) {
 	}
 }
 
+// topic creates a topic and waits until all nodes know it, because producers give up after a few answers that it is unknown.
 func (c *rig) topic(t *testing.T, name string, partitions int32) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), mostPatience)
 	defer cancel()
 	if _, err := c.admin.CreateTopic(ctx, partitions, nodes, nil, name); err != nil {
 		t.Fatal(err)
+	}
+	k := c.connect()
+	defer k.Close()
+	for _, node := range k.SeedBrokers() {
+		until(t, "all nodes know "+name, func(ctx context.Context) bool {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+			resp, err := req.RequestWith(ctx, node)
+			return err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == 0
+		})
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testcluster"
 )
 
-// ACLs that were created on any node hold on all nodes at once, for producers, consumers, groups and administration, and after restarts.
+// ACLs that were created on any node hold on all nodes, for producers, consumers, groups and administration, and after restarts.
 func TestACLs(t *testing.T) {
 	dir := authority(t, 3)
 	if _, err := certs.CreateClient(dir, "admin", 10, time.Now()); err != nil {
@@ -42,6 +42,7 @@ func TestACLs(t *testing.T) {
 				t.Fatal(r.Err)
 			}
 		}
+		awaitApplied(t, c.Nodes[0].Dir, c.Nodes[1].Dir, c.Nodes[2].Dir)
 	}
 	allow(kadm.NewACLs().Topics("t").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpWrite, kadm.OpCreate))
 	for range 20 { // the client uses all nodes

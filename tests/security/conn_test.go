@@ -6,11 +6,14 @@ import (
 	"errors"
 	"io"
 	"net"
+	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
 // ask sends a request in the version that it has and returns the response. Unlike a client library, it never retries.
@@ -34,6 +37,34 @@ func ask(nc net.Conn, req kmsg.Request) (kmsg.Response, error) {
 		body = body[1:] // the header's tags
 	}
 	return resp, resp.ReadFrom(body)
+}
+
+// awaitApplied waits until the nodes with these data directories have applied all metadata that any of them has now. The response to a
+// change waits only briefly for slow nodes.
+func awaitApplied(t *testing.T, dirs ...string) {
+	t.Helper()
+	offset := func(nc net.Conn) int64 {
+		req := chronikapi.NewNodeInfoRequest()
+		req.SetVersion(req.MaxVersion())
+		resp, err := ask(nc, req)
+		must(t, err)
+		info := resp.(*chronikapi.NodeInfoResponse)
+		must(t, kerr.ErrorForCode(info.ErrorCode))
+		return info.ImageOffset
+	}
+	var conns []net.Conn
+	var newest int64
+	for _, dir := range dirs {
+		nc := dial(t, "unix", dir+"/admin.sock")
+		conns, newest = append(conns, nc), max(newest, offset(nc))
+	}
+	for i, nc := range conns {
+		for deadline := time.Now().Add(30 * time.Second); offset(nc) < newest; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("the node in %s has not applied offset %d", dirs[i], newest)
+			}
+		}
+	}
 }
 
 // logIn authenticates a connection.

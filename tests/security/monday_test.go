@@ -133,12 +133,15 @@ func TestThreeMachines(t *testing.T) {
 		next = m.awaits(id+1, `msg="ready, closed to clients" next="([^"]+)"`)[1]
 	}
 	m.types(strings.Replace(next, "NAME", "admin", 1), "admin.*super user")
+	dirs := []string{filepath.Join(m.dir, "data1"), filepath.Join(m.dir, "data2"), filepath.Join(m.dir, "data3")}
+	awaitApplied(t, dirs...)
 	m.types(fmt.Sprintf("chronikctl profile add prod -b 127.0.0.1:%[1]s,127.0.0.2:%[1]s --ca certs/ca.crt --user admin", m.ports[0]), "")
 	m.types("chronikctl cluster status --exit-when-healthy", `HEALTHY .*tolerates 1 further failure[\s\S]*CERT[\s\S]*396 d`)
 	m.types("chronikctl cluster security status", "enabled[\\s\\S]*super users: admin")
 
 	// An application gets what it needs, and nothing else.
 	m.types("chronikctl user create shop && chronikctl topic create orders secrets && chronikctl acl create shop write orders", "created")
+	awaitApplied(t, dirs...)
 	m.types("echo 1 | chronikctl --user shop produce orders", "")
 	m.types("echo 1 | chronikctl --user shop produce secrets && exit 1 || exit 0", "(?i)permission|authoriz|not allowed|denied")
 	m.types("chronikctl user delete admin --yes && exit 1 || exit 0", "last super user cannot be removed")

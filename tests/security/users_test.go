@@ -33,12 +33,14 @@ func TestUsers(t *testing.T) {
 	}
 	as := func(user, password string) *kgo.Client {
 		return client(t, c.Addresses(), kgo.DialTLSConfig(clientTLS(t, dir, "")), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()),
-			kgo.RecordDeliveryTimeout(5*time.Second))
+			kgo.RecordDeliveryTimeout(5*time.Second),
+			kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1)) // by default one retry takes the whole timeout
 	}
 	users := []string{"anna", "ben", "carl"}
 	for i, node := range c.Nodes { // at most one of them is the controller
 		ctl(node, "old secret\n", "user", "create", users[i], "--password-file", "-")
 	}
+	awaitApplied(t, c.Nodes[0].Dir, c.Nodes[1].Dir, c.Nodes[2].Dir)
 	anna := as("anna", "old secret")
 	for began := time.Now(); time.Since(began) < 3*time.Second; time.Sleep(20 * time.Millisecond) { // several sessions
 		if err := produce(t.Context(), anna); err != nil {

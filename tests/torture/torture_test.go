@@ -246,11 +246,21 @@ func TestTorture(t *testing.T) {
 			r.settle()
 		}
 	}
+	// On a busy machine a few short faults may be over before all clients have started to work.
+	for deadline := time.Now().Add(ackWithin); !r.enoughDone(r.load.ledger.Acked()) && !t.Failed() && time.Now().Before(deadline); {
+		time.Sleep(50 * time.Millisecond)
+	}
 	if r.faults%settleEvery != 0 || t.Failed() {
 		r.settle()
 	}
 	r.load.end()
 	r.report(time.Since(began))
+}
+
+// enoughDone reports whether the load, with that many acknowledged records, has done enough for the run to show something.
+func (r *run) enoughDone(acked int) bool {
+	l, least := r.load, 20*r.faults
+	return acked >= least && l.consumed.Load() >= int64(least) && l.commits.Load() >= int64(r.faults) && l.transfers.count(committedOutcome) >= r.faults
 }
 
 func (r *run) report(took time.Duration) {
@@ -273,7 +283,7 @@ func (r *run) report(took time.Duration) {
 	t.Logf("large records in bursts: acked %d, read %d; stops that were too slow: %d", r.bursts.Acked, r.bursts.Read, r.tormentor.slowStops.Load())
 	t.Logf("consumed %d, consumers begun again %d; group offsets: %d commits, %d read, %d groups", l.consumed.Load(), l.rewound.Load(), l.commits.Load(),
 		l.fetches.Load(), l.groups.Load())
-	if least := 20 * r.faults; r.verdict.Acked < least || l.consumed.Load() < int64(least) || l.commits.Load() < int64(r.faults) || l.transfers.count(committedOutcome) < r.faults {
+	if !r.enoughDone(r.verdict.Acked) {
 		t.Error("too little was done: the run has shown nothing")
 	}
 }
