@@ -79,6 +79,8 @@ func (n *Node) pledge(to metadata.Voter, list string) (state, error) {
 	switch {
 	case n.genesis != nil:
 		return st, nil // it contains the genesis
+	case n.removed:
+		return st, fmt.Errorf("pledge: node %d was removed from a cluster and does not found another one", n.o.NodeID)
 	case list != n.list:
 		return st, fmt.Errorf("pledge: node %d lists different founders than node %d", n.o.NodeID, to.NodeID)
 	case to.NodeID != n.o.Peers[0].ID:

@@ -131,3 +131,29 @@ func TestRemovedNodeIsAdmittedAgain(t *testing.T) {
 		}
 	}
 }
+
+// When all founders have been replaced by other nodes, they still list each other in [[peers]].
+func TestRemovedFoundersFoundNothing(t *testing.T) {
+	for wiped := range int32(4) { // 0: none
+		c := clusterOfThree(t)
+		for id := int32(1); id <= 3; id++ {
+			identity, _, err := ReadIdentity(c.disks[id], "/data")
+			if err = errors.Join(err, Leave(c.disks[id], "/data", identity)); err != nil {
+				t.Fatal(err)
+			}
+			if id == wiped {
+				c.wipe(id)
+			}
+			c.start(id)
+		}
+		why := c.step(5)
+		for id := int32(1); id <= 3; id++ {
+			if c.up[id].genesis != nil {
+				t.Fatalf("node %d wiped: node %d is in a second cluster", wiped, id)
+			}
+			if id != wiped && !strings.Contains(why[id-1], "has removed this node") {
+				t.Errorf("node %d wiped: node %d waits for %q", wiped, id, why[id-1])
+			}
+		}
+	}
+}

@@ -48,10 +48,11 @@ type Options struct {
 
 // Node is this node's part in founding a cluster.
 type Node struct {
-	o      Options
-	list   string    // hash of o.Peers
-	founds bool      // this node is one of o.Peers
-	disk   uuid.UUID // of this node; set before the node is used, never changed
+	o       Options
+	list    string    // hash of o.Peers
+	founds  bool      // this node is one of o.Peers, and has never been in a cluster
+	removed bool      // a cluster has refused this directory's former disk
+	disk    uuid.UUID // of this node; set before the node is used, never changed
 	// known returns the disk recorded for a node, or zero if the node is unknown. It is nil until this node belongs to a cluster.
 	known func(node int32) uuid.UUID
 
@@ -69,14 +70,15 @@ type Node struct {
 func Open(o Options) (*Node, error) {
 	o.Peers = slices.Clone(o.Peers)
 	slices.SortFunc(o.Peers, func(a, b config.Peer) int { return cmp.Compare(a.ID, b.ID) })
-	founds := slices.ContainsFunc(o.Peers, func(p config.Peer) bool { return p.ID == o.NodeID })
-	if count := len(o.Peers); founds && (count > maxFounders || count%2 == 0) {
-		return nil, fmt.Errorf("found a cluster of %d: %w: founders are voters, and there are 1, 3 or 5 of them", count, ErrNotSupported)
-	}
-	n := &Node{o: o, list: listHash(o.Peers), founds: founds}
+	n := &Node{o: o, list: listHash(o.Peers)}
 	var err error
 	if n.draft, err = readDraft(o.FS, o.Dir); err != nil {
 		return nil, err
+	}
+	n.removed = n.draft != nil && !n.draft.Replaces.IsZero()
+	n.founds = !n.removed && slices.ContainsFunc(o.Peers, func(p config.Peer) bool { return p.ID == o.NodeID })
+	if count := len(o.Peers); n.founds && (count > maxFounders || count%2 == 0) {
+		return nil, fmt.Errorf("found a cluster of %d: %w: founders are voters, and there are 1, 3 or 5 of them", count, ErrNotSupported)
 	}
 	left, err := n.draft.left(o.FS, o.Dir)
 	if err != nil {
@@ -162,6 +164,9 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 		case st.List != n.list && n.founds:
 			return fmt.Sprintf("a change to the configuration: node %d lists different founders in [[peers]] than node %d; give all nodes the same [[peers]] and restart them", st.Member.NodeID, n.o.NodeID), nil
 		}
+	}
+	if n.removed {
+		return "the cluster that has removed this node: no node in [[peers]] answers for it; to join again, list its present nodes there and restart", nil
 	}
 	if !n.founds {
 		return "a cluster: node " + strconv.Itoa(int(n.o.NodeID)) + " is not among the founders in [[peers]], and none of them has founded one; " + strings.Join(missing, ", "), nil
