@@ -76,7 +76,7 @@ func checkApplicant(im *metadata.Image, id int32, address string, a *Applicant) 
 	case a.NodeID != id:
 		return refuse(ErrNodeRefused, "The process at %s is node %d, not node %d.", address, a.NodeID, id)
 	case known != nil && known.DiskID == a.DiskID:
-		return refuse(ErrNodeExists, "Node %d is already a member of the cluster.", id)
+		return refuse(ErrNodeExists, "Node %d is already a member of the cluster with this disk. To replace it, start the node on an empty directory.", id)
 	case a.ClusterID != "" && a.ClusterID != im.Cluster().ID:
 		return refuse(ErrNodeRefused, "Node %d belongs to cluster %s. Start it on an empty directory.", id, a.ClusterID)
 	case a.ClusterID != "":

@@ -444,6 +444,23 @@ func TestRepair(t *testing.T) {
 	}
 }
 
+// A rebalance ends only after all reassignments, so it names a stalled one that somebody else has started.
+func TestRebalanceNamesOtherStalledMoves(t *testing.T) {
+	w := newWorld(t, 3)
+	w.topic("t", 6, 2, gib)
+	w.topic("one", 1, 1, gib)
+	w.addNode(4)
+	stuck := TopicPartition{"one", 0}
+	errs, err := w.c.ReassignPartitions(t.Context(), []Reassignment{{stuck, []int32{4}}}, false)
+	expect(t, "reassign", errors.Join(append(errs, err)...), nil)
+	w.start(metadata.OperationRebalance, -1)
+	fence(t, w.c, w.log, w.log.Image().Topic("one").Partitions[0].Leader)
+	_, all := w.c.OperationProgress(t.Context())
+	if p := all[1]; !slices.ContainsFunc(p.Stalled, func(s Stalled) bool { return s.TopicPartition == stuck }) {
+		t.Errorf("%+v", p)
+	}
+}
+
 // A cordoned node gets new replicas only if there are too few others.
 func TestCordonedNodeGetsNoReplicas(t *testing.T) {
 	w := newWorld(t, 4)

@@ -130,7 +130,13 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 		for n, q := range t.Partitions {
 			tp := TopicPartition{t.Name, int32(n)}
 			rebuilt := o.Kind == metadata.OperationRepair && slices.ContainsFunc(q.Replicas, func(id int32) bool { return (o.Node < 0 || o.Node == id) && !q.InISR(id) })
-			if !rebuilt && !slices.Contains(own, tp) {
+			mine := rebuilt || slices.Contains(own, tp)
+			if mine || q.Reassigning() && o.Kind != metadata.OperationRemoveNode { // the others end only after all reassignments
+				if broker, reason := c.stalled(im, d, t, int32(n), q); reason != "" {
+					p.Stalled = append(p.Stalled, Stalled{TopicPartition{t.Label(), tp.Partition}, broker, reason})
+				}
+			}
+			if !mine {
 				continue
 			}
 			p.Moving++
@@ -138,9 +144,6 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 				if !q.InISR(id) && (rebuilt || slices.Contains(q.Adding, id)) {
 					p.LeftBytes += remaining(d, t.ID, int32(n), q, id)
 				}
-			}
-			if broker, reason := c.stalled(im, d, t, int32(n), q); reason != "" {
-				p.Stalled = append(p.Stalled, Stalled{TopicPartition{t.Label(), tp.Partition}, broker, reason})
 			}
 		}
 	}

@@ -128,6 +128,10 @@ func TestJudge(t *testing.T) {
 			f.Quorum, f.VoterEnds = nil, nil
 			f.Partitions = []Partition{{Topic: "orders", Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}}
 		}, Healthy, 0, SingleReplica},
+		{"a replica that is being added is not needed", func(f *Facts) {
+			f.Quorum, f.VoterEnds = nil, nil
+			f.Partitions = []Partition{{Topic: "orders", Leader: 1, Replicas: []int32{1, 2}, Adding: []int32{2}, ISR: []int32{1}}}
+		}, Healthy, 0, ""},
 		{"a topic asks for more in-sync replicas than it has", func(f *Facts) { f.MinISR["orders"] = 5 }, Healthy, 0,
 			MinISRNeedsAll},
 	}

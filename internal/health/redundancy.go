@@ -23,8 +23,9 @@ func (f *Facts) strict() (topics []StrictTopic) {
 	for i := range f.Partitions {
 		p := &f.Partitions[i]
 		n, known := f.MinISR[p.Topic]
-		if known && len(p.Replicas) > 1 && n >= len(p.Replicas) && (len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic) {
-			topics = append(topics, StrictTopic{p.Topic, n, len(p.Replicas)})
+		replicas := len(p.Replicas) - len(p.Adding)
+		if known && replicas > 1 && n >= replicas && (len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic) {
+			topics = append(topics, StrictTopic{p.Topic, n, replicas})
 		}
 	}
 	return topics
