@@ -61,7 +61,7 @@ func decide(ctx context.Context, c *metaclient.Client, q metadata.ACL) (authz.De
 	if err != nil {
 		return authz.Decision{}, err
 	}
-	m, err := c.Admin().BrokerMetadata(ctx)
+	m, err := c.BrokerMetadata(ctx)
 	if err != nil || len(m.Brokers) == 0 {
 		return authz.Decision{}, metaclient.Explain("list the nodes", err)
 	}

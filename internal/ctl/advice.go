@@ -40,7 +40,7 @@ func nextStep(s *health.Status, f *health.Finding) string {
 	case health.PartitionOffline:
 		switch len(f.Nodes) {
 		case 0:
-			return "chronikctl partition status --offline\nif the nodes that had the latest records do not come back: kafka-leader-election.sh --election-type unclean"
+			return "chronikctl partition status --offline\nif the nodes that had the latest records do not come back: chronikctl partition elect TOPIC --unclean"
 		case 1:
 			return restoreNode(s, f.Nodes[0])
 		}

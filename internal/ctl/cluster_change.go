@@ -255,7 +255,10 @@ func refusedChange(err error, node int32) error {
 	}
 	switch {
 	case errors.Is(err, kerr.InvalidReplicaAssignment):
-		e.Next = "chronikctl cluster add-node ID --kafka HOST:PORT --wal HOST:PORT --raft HOST:PORT   (nothing has changed)"
+		e.Next = "chronikctl status   (nothing has changed)"
+		if strings.Contains(err.Error(), "add a node") { // one code covers all causes for which a plan is refused
+			e.Next = "chronikctl cluster add-node ID --kafka HOST:PORT --wal HOST:PORT --raft HOST:PORT   (nothing has changed)"
+		}
 	case errors.Is(err, kerr.ReassignmentInProgress):
 		e.Next = "chronikctl operation list"
 	case errors.Is(err, kerr.BrokerNotAvailable):

@@ -194,7 +194,7 @@ func checkSettingNames(ctx context.Context, c *metaclient.Client, r *metaclient.
 		known = append(known, v.Name)
 	}
 	if r.Resource.Cluster { // lists only what is set; every node has all names
-		m, err := c.Admin().BrokerMetadata(ctx)
+		m, err := c.BrokerMetadata(ctx)
 		if err != nil || len(m.Brokers) == 0 {
 			return metaclient.Explain("list nodes", err)
 		}

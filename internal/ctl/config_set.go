@@ -166,7 +166,7 @@ func nodesOf(ctx context.Context, c *metaclient.Client, r *metaclient.ResourceCo
 	case !r.Resource.Cluster:
 		return []metaclient.ResourceConfig{*r}, nil
 	}
-	m, err := c.Admin().BrokerMetadata(ctx)
+	m, err := c.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, metaclient.Explain("list nodes", err)
 	}

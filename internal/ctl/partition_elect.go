@@ -13,10 +13,15 @@ import (
 	"github.com/chronik-io/chronik/internal/metaclient"
 )
 
+type electOptions struct {
+	out     cli.Output
+	change  cli.Change
+	loss    dataLoss
+	unclean bool
+}
+
 func partitionElectCommand(app *cli.App) *cobra.Command {
-	var out cli.Output
-	var change cli.Change
-	var unclean bool
+	var o electOptions
 	cmd := &cobra.Command{
 		Use: "elect [TOPIC[:PARTITIONS]...]", Short: "Make the preferred replicas the leaders of their partitions",
 		Long: `Make the preferred replicas the leaders of their partitions, for the given ones or for all. ` + selectionHelp + `
@@ -30,7 +35,7 @@ are lost. The command asks for the cluster's name.`,
 			if err != nil {
 				return err
 			}
-			if unclean && len(some) == 0 {
+			if o.unclean && len(some) == 0 {
 				return cli.Usagef("--unclean requires a topic or partitions as arguments").WithNext("chronikctl partition status --offline")
 			}
 			c, err := connect(cmd.Context(), app)
@@ -38,40 +43,41 @@ are lost. The command asks for the cluster's name.`,
 				return err
 			}
 			defer c.Close()
-			return electLeaders(cmd.Context(), app, c, &out, change, some, unclean)
+			return electLeaders(cmd.Context(), app, c, &o, some)
 		},
 	}
-	out.Register(cmd)
-	change.Register(cmd)
-	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect a replica that is not in sync, and lose the records that it lacks")
+	o.out.Register(cmd)
+	o.change.Register(cmd)
+	o.loss.register(cmd)
+	cmd.Flags().BoolVar(&o.unclean, "unclean", false, "elect a replica that is not in sync, and lose the records that it lacks")
 	return cmd
 }
 
-func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, some selection, unclean bool) error {
+func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, o *electOptions, some selection) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
-	set, err := electable(ctx, c, some, unclean)
+	set, err := electable(ctx, c, some, o.unclean)
 	if err != nil {
 		return err
 	}
 	results := []itemResult{}
 	if len(set) == 0 {
 		what := "every partition is led by its preferred replica"
-		if unclean {
+		if o.unclean {
 			what = "these partitions have leaders"
 		}
 		app.Hintf("%s: nothing to do", what)
-		return finishNamed(app, out, "LeaderElectionResult", "partition", results)
+		return finishNamed(app, &o.out, "LeaderElectionResult", "partition", results)
 	}
-	how, proceed := kadm.ElectPreferredReplica, !change.DryRun
-	if unclean {
+	how, proceed := kadm.ElectPreferredReplica, !o.change.DryRun
+	if o.unclean {
 		how = kadm.ElectLiveReplica
 		word, err := clusterName(ctx, app, c)
 		if err != nil {
 			return err
 		}
-		question := fmt.Sprintf("Elect replicas that are not in sync for %s? The records that they lack are lost.", cli.Plural(len(sortedPartitions(set)), "partition"))
-		if proceed, err = app.Confirm(change, question, word); err != nil {
+		question := fmt.Sprintf("Elect replicas that are not in sync for %s, and lose the records that they lack?", cli.Plural(len(sortedPartitions(set)), "partition"))
+		if proceed, err = o.loss.confirm(app, o.change, question, word); err != nil {
 			return err
 		}
 	}
@@ -79,7 +85,7 @@ func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		for _, id := range sortedPartitions(set) {
 			results = append(results, itemResult{Name: id.name(), Result: "would get another leader"})
 		}
-		return finishNamed(app, out, "LeaderElectionResult", "partition", results)
+		return finishNamed(app, &o.out, "LeaderElectionResult", "partition", results)
 	}
 	ctx, cancel = app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
@@ -100,7 +106,7 @@ func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, ou
 			results = append(results, itemResult{Name: id.name(), Result: "elected"})
 		}
 	}
-	return finishNamed(app, out, "LeaderElectionResult", "partition", results)
+	return finishNamed(app, &o.out, "LeaderElectionResult", "partition", results)
 }
 
 // electable returns the selected partitions that are not led by their preferred replica or, for an unclean election, that have no leader.

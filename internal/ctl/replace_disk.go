@@ -1,12 +1,16 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
@@ -30,7 +34,7 @@ func replaceDiskCommand(app *cli.App) *cobra.Command {
 
 Start the node on an empty directory first, or while the command waits. The cluster never accepts the old disk with its data again. The node
 keeps its replicas and copies them from the others. If the old disk may have the only copy of some partitions, the command lists them and
-asks for the cluster's name.`,
+asks for the cluster's name. Those without another replica then begin again, empty.`,
 		Example: "  chronikctl cluster replace-disk 2",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeNodes(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,7 +64,7 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	if err != nil {
 		return err
 	}
-	only, err := onlyCopies(ctx, app, c, id)
+	only, single, err := onlyCopies(ctx, app, c, id)
 	if err != nil {
 		return err
 	}
@@ -75,8 +79,35 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	if _, err := admitNode(ctx, app, c, req); err != nil {
 		return err
 	}
+	if err := restartEmpty(ctx, app, c, id, single); err != nil {
+		app.Hintf("partitions without another replica have no leader yet: %v   (chronikctl partition elect TOPIC --unclean)", err)
+	}
 	result := &nodeResult{Node: id, Disk: uuid.UUID(found.DiskID).String(), text: fmt.Sprintf("● disk of node %d replaced", id)}
 	return result.start(ctx, app, c, &o.out, o.wait, &chronikapi.StartOperationRequest{Kind: "repair", NodeID: id, Reason: fmt.Sprintf("replace-disk %d", id)})
+}
+
+// restartEmpty makes the node the leader of partitions whose only replica was on its lost disk. For partitions with other replicas that is
+// left to the operator, because those may still have records.
+func restartEmpty(parent context.Context, app *cli.App, c *metaclient.Client, id int32, partitions kadm.TopicsSet) error {
+	if len(partitions) == 0 {
+		return nil
+	}
+	if err := awaitBroker(parent, app, c, id); err != nil {
+		return err
+	}
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	return metaclient.Retry(ctx, func() error {
+		resp, err := c.Admin().ElectLeaders(ctx, kadm.ElectLiveReplica, partitions)
+		for _, topic := range resp {
+			for _, r := range topic {
+				if !errors.Is(r.Err, kerr.ElectionNotNeeded) {
+					err = cmp.Or(err, r.Err)
+				}
+			}
+		}
+		return err
+	})
 }
 
 // confirmReplacement asks whether to replace a disk. If some partitions exist only on that disk, the user must type the cluster's name.
@@ -117,21 +148,23 @@ func copying(bytes int64) string {
 	return text
 }
 
-// onlyCopies returns the partitions that no other node has in sync.
-func onlyCopies(parent context.Context, app *cli.App, c *metaclient.Client, id int32) ([]string, error) {
+// onlyCopies returns the partitions that no other node has in sync, and those of them that have no other replica.
+func onlyCopies(parent context.Context, app *cli.App, c *metaclient.Client, id int32) (only []string, single kadm.TopicsSet, err error) {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	s, err := c.Status(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var only []string
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		others := slices.ContainsFunc(p.ISR, func(n int32) bool { return n != id })
 		if slices.Contains(p.Replicas, id) && !others {
 			only = append(only, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 		}
+		if slices.Equal(p.Replicas, []int32{id}) {
+			single.Add(p.Topic, p.Partition)
+		}
 	}
-	return only, nil
+	return only, single, nil
 }

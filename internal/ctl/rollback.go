@@ -170,7 +170,7 @@ func confirmRollback(ctx context.Context, app *cli.App, c *metaclient.Client, o 
 func planRollback(parent context.Context, app *cli.App, c *metaclient.Client, o *rollbackOptions) (*plannedRollback, error) {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
-	m, err := c.Admin().BrokerMetadata(ctx)
+	m, err := c.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, metaclient.Explain("read the cluster's id", err)
 	}

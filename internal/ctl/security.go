@@ -32,7 +32,7 @@ type securityDoc struct {
 // readSecurity reads the state from the settings of a node.
 func readSecurity(ctx context.Context, c *metaclient.Client) (securityDoc, error) {
 	d := securityDoc{Mode: "disabled", SuperUsers: []string{}}
-	m, err := c.Admin().BrokerMetadata(ctx)
+	m, err := c.BrokerMetadata(ctx)
 	if err != nil || len(m.Brokers) == 0 {
 		return d, metaclient.Explain("list the nodes", err)
 	}

@@ -184,7 +184,9 @@ func clusterName(ctx context.Context, app *cli.App, c *metaclient.Client) (strin
 	if name, ok := strings.CutPrefix(c.Target.Source, "profile "); ok {
 		return name, nil
 	}
-	m, err := c.Admin().BrokerMetadata(ctx)
+	ctx, cancel := app.WithTimeout(ctx)
+	defer cancel()
+	m, err := c.BrokerMetadata(ctx)
 	if err != nil {
 		return "", metaclient.Explain("read the cluster's id", err)
 	}

@@ -124,7 +124,7 @@ func recoveryView(p *recovery.Plan, done bool) cli.View {
 		text := fmt.Sprintf("● node %d is the only voter. Start it", p.Self.NodeID)
 		for i, v := range p.Barred {
 			if i == 0 {
-				text += ", then replace the lost disks or remove their nodes:"
+				text += ", then replace the lost disks, or remove their nodes if enough others remain:"
 			}
 			text += fmt.Sprintf("\n    chronikctl cluster replace-disk %d   (or: remove-node %d --force)", v.NodeID, v.NodeID)
 		}

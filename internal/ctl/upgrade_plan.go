@@ -59,8 +59,8 @@ func planUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out
 	return app.Print(out, v)
 }
 
-// newUpgradePlan plans the restarts of the nodes that do not yet run the given release. If all run it, the plan is for
-// the release after it.
+// newUpgradePlan plans the restarts of the nodes that do not yet run the given release. If no node is known to run another
+// one, the plan is for the release after it.
 func newUpgradePlan(s *health.Status, finalized int32, release string) *upgradePlan {
 	p := &upgradePlan{MetadataVersion: finalized, Latest: metadata.LatestVersion, Controller: s.Controller, Restarts: []restartStep{}, Done: []int32{}}
 	for i := range s.Nodes {
@@ -69,8 +69,8 @@ func newUpgradePlan(s *health.Status, finalized int32, release string) *upgradeP
 			p.Done = append(p.Done, n.ID)
 		}
 	}
-	if len(p.Done) == len(s.Nodes) {
-		p.Finalize, p.Done = finalized < p.Latest, []int32{}
+	if !slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Version != "" && n.Version != release }) {
+		p.Finalize, p.Done = len(p.Done) == len(s.Nodes) && finalized < p.Latest, []int32{}
 	}
 	if p.Finalize {
 		return p

@@ -87,7 +87,7 @@ func (c *Client) requireServing(ctx context.Context, ids ...int32) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	m, err := c.admin.BrokerMetadata(ctx)
+	m, err := c.BrokerMetadata(ctx)
 	if err != nil {
 		return Explain("list nodes", err)
 	}

@@ -56,6 +56,15 @@ func (c *Client) retryRead(ctx context.Context, read func(*kadm.Client) error) e
 	return err
 }
 
+// BrokerMetadata returns the cluster's id and its brokers. If the broker that it asks has just stopped, it asks another one.
+func (c *Client) BrokerMetadata(ctx context.Context) (m kadm.Metadata, err error) {
+	err = c.retryRead(ctx, func(admin *kadm.Client) (err error) {
+		m, err = admin.BrokerMetadata(ctx)
+		return err
+	})
+	return m, err
+}
+
 // Temporary reports whether Kafka calls an error retriable. An unknown topic does not count. Kafka's clients retry it, because a broker may
 // not know a new topic yet, but a tool should report a typo immediately.
 func Temporary(err error) bool { return kerr.IsRetriable(err) && !Missing(err) }

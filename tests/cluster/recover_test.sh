@@ -43,7 +43,7 @@ for node in 2 3; do
 done
 ok 'all records are there' within 10 count_of orders 300
 ok 'three voters again' within 20 gives '3 .*voter' ctl status
-ok 'partitions that were lost have no leader' gives 'single' ctl partition status --offline
+ok 'partitions that were lost begin again' healthy
 ok 'produce' bash -c 'seq 301 400 | "$0" produce orders' "$BIN/chronikctl"
 ok 'the controller may fail' killed node1
 export CHRONIK_BOOTSTRAP=127.0.0.1:9093,127.0.0.1:9094
