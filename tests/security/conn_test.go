@@ -56,6 +56,8 @@ func awaitApplied(t *testing.T, dirs ...string) {
 	var newest int64
 	for _, dir := range dirs {
 		nc := dial(t, "unix", dir+"/admin.sock")
+		_, err := ask(nc, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: chronikapi.ClientPrefix, ClientSoftwareVersion: "1"})
+		must(t, err)
 		conns, newest = append(conns, nc), max(newest, offset(nc))
 	}
 	for i, nc := range conns {
