@@ -140,7 +140,7 @@ func TestCopyNeedsCreditsFromBothNodes(t *testing.T) {
 	r.set.copies.mu.Lock()
 	granted := x.local.granted
 	r.set.copies.mu.Unlock()
-	if pushed < batches*size-nearBytes || granted < pushed-size {
+	if pushed < batches*size-nearBytes || granted < pushed-turnBytes-size { // the smallest part may exceed the credit
 		t.Errorf("%d bytes were copied, but the leader's node has granted %d", pushed, granted)
 	}
 }
