@@ -18,7 +18,6 @@ WORK = [  # name, figure (sum: the p50 of each operation, added), arguments
     ("128 synchronous, keyed, 1 client", "throughput", "--concurrency 128 --keyed"),
     ("128 synchronous, unkeyed, 1 client", "throughput", "--concurrency 128"),
     ("128 synchronous, 3 partitions", "throughput", "--concurrency 128 --partitions 3"),
-    ("128 synchronous, keyed, 1,000 partitions", "throughput", "--concurrency 128 --keyed --partitions 1000"),
     ("128 clients", "throughput", "--concurrency 128 --clients 128 --keyed"),
     ("1 synchronous", "p50", "--concurrency 1"),
     ("async 1 KiB", "throughput", "--async"),
@@ -27,14 +26,17 @@ WORK = [  # name, figure (sum: the p50 of each operation, added), arguments
     (COLD, "throughput", f"--mode consume {BACKLOG}"),
     ("end to end at 5,000/s", "p99", "--mode e2e --rate 5000"),
     ("transactions of 10 records, 64 clients", "throughput", "--mode transactions --clients 64"),
+    ("kill -9 of a node", "gap", "--mode failover"),  # only for clusters that are started here
+    ("alter config, 64-way", "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
+    # The rest creates many partitions. Deleting them keeps Kafka busy for minutes, so they come last.
     ("create topic, one by one", "p50", "--mode metadata --ops create --concurrency 1 --partitions 3"),
     ("create topic and see its leaders on every broker, one by one", "sum", "--mode metadata --ops create,visible --concurrency 1 --partitions 3"),
     ("create topic, 64-way", "throughput", "--mode metadata --ops create --concurrency 64 --partitions 3"),
     ("create topic, 64-way on one connection", "throughput", "--mode metadata --ops create --concurrency 64 --clients 1 --partitions 3"),
-    ("alter config, 64-way", "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
-    ("kill -9 of a node", "gap", "--mode failover"),  # only for clusters that are started here
+    ("128 synchronous, keyed, 1,000 partitions", "throughput", "--concurrency 128 --keyed --partitions 1000 --warmup 10s"),
 ]
 FAILOVER = 25  # seconds of a run in which a node is killed: Kafka may need more than 10 to notice
+IDLE_CORES = 0.4  # the clusters together use less when they have nothing to do
 DAMAGE = ("lost", "duplicated", "reordered", "corrupt")
 TITLES = {"p50": ", p50", "p99": ", p99", "gap": ": longest time without an acknowledgement of a partition"}
 BEGIN, END = "<!-- side-by-side: begin, written by make bench-compare -->", "<!-- side-by-side: end -->"
@@ -86,6 +88,15 @@ def settle(a, cluster):
             return
         time.sleep(1)
     sys.exit(f"{cluster.name}: not all nodes are in service: {why}")
+
+
+def await_idle(a, own):
+    """Waits until the clusters have finished what earlier runs left to do, such as deleting topics, or it would slow down the other one."""
+    for _ in range(a.idle):
+        before = sum(c.cpu() for c in own)
+        time.sleep(1)
+        if sum(c.cpu() for c in own) - before < IDLE_CORES:
+            return
 
 
 def kill(a, cluster):
@@ -169,7 +180,7 @@ def measure(a, names, rows, own):
                     report, why = kill(a, own[n])
                 else:
                     report, why = bench(a, address, arguments if "--mode" in arguments else arguments + " --verify", a.seconds)
-                time.sleep(1)  # for the removal of the run's topic
+                await_idle(a, own.values())
                 if report and BACKLOG not in arguments:  # which is read many times, and not compared with what was acknowledged
                     checked.update({k: report["integrity"][k] for k in ("read",) + DAMAGE})
                 if why := why or flaw(report):
@@ -226,7 +237,8 @@ def main():
     p.add_argument("--rounds", type=int, default=5, help="runs of each row on each cluster; 4 are needed for a significance test")
     p.add_argument("--seconds", type=float, default=5, help="measured time of a run")
     p.add_argument("--warmup", type=float, default=2, help="time before that in each run")
-    p.add_argument("--warm", type=float, default=300, help="seconds after which warming a cluster ends in any case; 0 for clusters that are warm")
+    p.add_argument("--warm", type=float, default=900, help="seconds after which warming a cluster ends in any case; 0 for clusters that are warm")
+    p.add_argument("--idle", type=int, default=60, help="seconds to wait at most after each run until the clusters are idle")
     p.add_argument("--write", metavar="FILE", help="replace the table in this document, such as docs/performance.md")
     p.add_argument("--results", default="dist/side-by-side", metavar="DIR", help="where the reports of all runs are kept")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
