@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
@@ -139,6 +141,9 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 		if err := awaitMoves(parent, app, c, rows); err != nil {
 			return err
 		}
+		if diverted := countMoves(rows, "not moved"); diverted > 0 {
+			failed, code = failed+diverted, max(code, cli.ExitFailed)
+		}
 	}
 	if err := app.Print(&o.out, moveView(rows)); err != nil {
 		return err
@@ -161,35 +166,60 @@ func planMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, some s
 	if err != nil {
 		return nil, metaclient.Explain("look up topics", err)
 	}
-	set, rows := kadm.TopicsSet{}, []moveRow{}
-	for _, t := range topics.Sorted() {
-		for _, p := range t.Partitions.Sorted() {
-			if !some.has(t.Topic, p.Partition) {
-				continue
-			}
-			r := moveRow{Topic: t.Topic, Partition: p.Partition, From: p.Replicas, To: o.replicas, Bytes: -1, Result: "would be moved"}
-			if o.from >= 0 {
-				at := slices.Index(p.Replicas, o.from)
-				if at < 0 || slices.Contains(p.Replicas, o.to) {
-					continue
-				}
-				r.To = slices.Clone(p.Replicas)
-				r.To[at] = o.to
-			}
-			if !slices.Equal(r.From, r.To) {
-				rows = append(rows, r)
-				set.Add(t.Topic, p.Partition)
-			}
+	selected := kadm.TopicsSet{}
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if some.has(p.Topic, p.Partition) {
+			selected.Add(p.Topic, p.Partition)
 		}
+	})
+	moving, err := c.Admin().ListPartitionReassignments(ctx, selected)
+	if err != nil {
+		return nil, metaclient.Explain("list moves in progress", err)
 	}
+	set, rows := kadm.TopicsSet{}, []moveRow{}
 	if o.cancel {
-		return movesInProgress(ctx, c, set)
+		for _, m := range moving.Sorted() {
+			rows = append(rows, moveRow{Topic: m.Topic, Partition: m.Partition, From: m.Replicas, Bytes: -1, Result: "would be cancelled"})
+		}
+		return rows, nil
+	}
+	for _, id := range sortedPartitions(selected) {
+		from := topics[id.topic].Partitions[id.partition].Replicas
+		if m, ok := moving[id.topic][id.partition]; ok { // it has its old and its new replicas, and must not keep both
+			from = slices.DeleteFunc(slices.Clone(m.Replicas), func(n int32) bool { return slices.Contains(m.RemovingReplicas, n) })
+		}
+		if to := o.target(from); !slices.Equal(from, to) {
+			rows = append(rows, moveRow{Topic: id.topic, Partition: id.partition, From: from, To: to, Bytes: -1, Result: "would be moved"})
+			set.Add(id.topic, id.partition)
+		}
 	}
 	sizes := partitionSizes(ctx, c, set)
 	for i := range rows {
 		rows[i].measure(sizes)
 	}
 	return rows, nil
+}
+
+// target returns the replicas that a partition should have instead of the given ones.
+func (o *moveOptions) target(replicas []int32) []int32 {
+	if o.from < 0 {
+		return o.replicas
+	}
+	to := slices.Clone(replicas)
+	if at := slices.Index(to, o.from); at >= 0 && !slices.Contains(to, o.to) {
+		to[at] = o.to
+	}
+	return to
+}
+
+// countMoves returns the number of moves with a result.
+func countMoves(rows []moveRow, result string) (n int) {
+	for i := range rows {
+		if rows[i].Result == result {
+			n++
+		}
+	}
+	return n
 }
 
 // measure sets how much has to be copied.
@@ -204,19 +234,6 @@ func (r *moveRow) measure(sizes map[partitionID]int64) {
 			r.Bytes += size
 		}
 	}
-}
-
-// movesInProgress returns the moves of partitions that have not ended, to cancel them.
-func movesInProgress(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) ([]moveRow, error) {
-	moving, err := c.Admin().ListPartitionReassignments(ctx, set)
-	if err != nil {
-		return nil, metaclient.Explain("list moves in progress", err)
-	}
-	rows := []moveRow{}
-	for _, m := range moving.Sorted() {
-		rows = append(rows, moveRow{Topic: m.Topic, Partition: m.Partition, From: m.Replicas, Bytes: -1, Result: "would be cancelled"})
-	}
-	return rows, nil
 }
 
 // partitionSizes returns the size of the largest replica of each partition, among the nodes that respond. A nil set stands for all.
@@ -250,6 +267,8 @@ func startMoves(ctx context.Context, c *metaclient.Client, rows []moveRow) (fail
 		switch {
 		case !ok:
 			r.Result, r.Error, failed, code = "failed", "missing from the cluster's response", failed+1, max(code, cli.ExitFailed)
+		case r.To == nil && errors.Is(a.Err, kerr.NoReassignmentInProgress): // it has ended since it was listed
+			r.Result = "already ended"
 		case a.Err != nil:
 			item := failedItem("", a.Err, a.ErrMessage)
 			r.Result, r.Error, failed, code = "failed", item.Error, failed+1, max(code, item.code)
@@ -293,24 +312,33 @@ func awaitMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows []
 	}
 }
 
-// finishMoves checks that the partitions have the replicas that were requested. A move may have been cancelled.
+// finishMoves checks that the partitions have the replicas that were requested, because a move may have been cancelled. Metadata can lag
+// behind the end of a move, so a difference only counts if it lasts.
 func finishMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows []moveRow) error {
 	ctx, cancel := app.WithTimeout(ctx)
 	defer cancel()
-	topics, err := c.Admin().ListTopicsWithInternal(ctx)
-	if err != nil {
-		return metaclient.Explain("look up topics", err)
-	}
-	for i := range rows {
-		r := &rows[i]
-		if r.Result != "moving" {
-			continue
+	for began := time.Now(); ; {
+		topics, err := c.Admin().ListTopicsWithInternal(ctx)
+		if err != nil {
+			return metaclient.Explain("look up topics", err)
 		}
-		if r.Result = "moved"; !slices.Equal(topics[r.Topic].Partitions[r.Partition].Replicas, r.To) {
-			r.Result, r.Error = "not moved", "the move was cancelled or changed"
+		final := time.Since(began) > metaclient.NodeProbeTimeout
+		for i := range rows {
+			switch r := &rows[i]; {
+			case r.Result != "moving":
+			case slices.Equal(topics[r.Topic].Partitions[r.Partition].Replicas, r.To):
+				r.Result = "moved"
+			case final:
+				r.Result, r.Error = "not moved", "the move was cancelled or changed"
+			}
+		}
+		if countMoves(rows, "moving") == 0 {
+			return nil
+		}
+		if err := cli.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
 		}
 	}
-	return nil
 }
 
 func moveView(rows []moveRow) cli.View {
