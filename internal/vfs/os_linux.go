@@ -46,5 +46,5 @@ func freeSpace(path string) (free, total uint64, err error) {
 		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
 	size := uint64(st.Bsize)
-	return st.Bavail * size, st.Blocks * size, nil
+	return st.Bavail * size, (st.Blocks - st.Bfree + st.Bavail) * size, nil
 }

@@ -43,7 +43,8 @@ type FS interface {
 	ReadDir(dir string) ([]fs.DirEntry, error)
 	// Stat returns information about a file or directory.
 	Stat(name string) (fs.FileInfo, error)
-	// FreeSpace returns the bytes that this process can still write to the disk that contains path, and the size of that disk.
+	// FreeSpace returns the bytes that this process can still write to the disk that contains path, and the size of that disk. As in the
+	// percentage that df prints, the size excludes free space that is reserved for others.
 	FreeSpace(path string) (free, total uint64, err error)
 }
 
