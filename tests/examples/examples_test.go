@@ -197,7 +197,7 @@ func (r *rig) prepare(command string) {
 			r.t.Fatal(err)
 		}
 	}
-	if strings.HasPrefix(command, "chronikctl cluster ") { // one operation runs at a time
+	if strings.HasPrefix(command, "chronikctl cluster ") || command == "chronikctl partition move" { // one change runs at a time
 		if out, code := r.shell(`for id in $(chronikctl operation list -o csv | awk -F, '$3 == "running" && $2 !~ /drain/ { print $1 }'); do chronikctl operation watch $id; done`); code != 0 {
 			r.t.Fatalf("a change does not end:\n%s", out)
 		}
@@ -248,7 +248,7 @@ func (r *rig) leaveTransaction(ctx context.Context, id string) {
 	}
 }
 
-// typed returns an example with the addresses and numbers of this cluster.
+// typed returns an example with the addresses, paths and numbers of this cluster.
 func (r *rig) typed(line string) string {
 	if len(r.Nodes) > 3 {
 		n := r.Nodes[3]
@@ -264,7 +264,8 @@ func (r *rig) typed(line string) string {
 			line = strings.NewReplacer("4711", f[0], "--epoch 3", "--epoch "+f[1]).Replace(line)
 		}
 	}
-	return strings.NewReplacer("--at 1200", "--at 20", "localhost:9092", r.Nodes[0].Kafka, "/var/lib/chronik", r.Nodes[0].Dir).Replace(line)
+	return strings.NewReplacer("--at 1200", "--at 20", "localhost:9092", r.Nodes[0].Kafka, "/var/lib/chronik", r.Nodes[0].Dir,
+		"/etc/bash_completion.d", r.dir, "${fpath[1]}", r.dir).Replace(line)
 }
 
 func (r *rig) shell(line string) (out string, code int) {
@@ -294,9 +295,7 @@ func (r *rig) run(e example) {
 	if endless.MatchString(e.line) {
 		line, want = "exec timeout --preserve-status -s INT 0.8 "+line, cli.ExitInterrupted
 	}
-	began := time.Now()
 	out, code := r.shell(line)
-	r.t.Logf("%4d ms  %s", time.Since(began).Milliseconds(), e.line)
 	asked := code == cli.ExitUsage && (strings.Contains(out, "cannot ask for confirmation without a terminal") || strings.Contains(out, "cannot ask for the password") || strings.Contains(out, "which --yes does not confirm"))
 	fullDisk := code == cli.ExitNo && strings.Contains(out, "✗ 1 problem ") && strings.Contains(out, "✗ disk-low") // of the machine that runs the test
 	if code != want && !asked && !fullDisk {
