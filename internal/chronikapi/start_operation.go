@@ -90,6 +90,8 @@ type StartOperationResponse struct {
 	Lost []string
 	// EstimateMs is how long the operation will take, in milliseconds, 0 if it copies nothing or that is unknown.
 	EstimateMs int64
+	// NodesNeeded is set if the operation is refused for a lack of nodes or disk space, so that another node would help.
+	NodesNeeded bool
 }
 
 // Key returns StartOperation.
@@ -112,7 +114,7 @@ func (r *StartOperationResponse) fields(w *wire) {
 	w.i32(&r.OnCordoned)
 	w.string(&r.Unmet)
 	list(w, &r.Nodes, func(w *wire, n *NodePlan) { n.fields(w) })
-	w.tagged(func(w *wire) { list(w, &r.Lost, (*wire).string) }, func(w *wire) { w.i64(&r.EstimateMs) })
+	w.tagged(func(w *wire) { list(w, &r.Lost, (*wire).string) }, func(w *wire) { w.i64(&r.EstimateMs) }, func(w *wire) { w.bool(&r.NodesNeeded) })
 }
 
 // AppendTo appends the encoded response to b.

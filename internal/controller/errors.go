@@ -46,6 +46,7 @@ var (
 	ErrRollbackOutdated         = errors.New("metadata changed since the rollback was planned")
 	ErrRollbackLossy            = errors.New("rollback can lose records")
 	ErrRollbackTooLarge         = errors.New("rollback too large")
+	ErrNodesNeeded              = fmt.Errorf("%w: too few nodes or too little disk space", ErrPlanRefused)
 	ErrIneligibleReplica        = fmt.Errorf("%w: replica may not join", metadata.ErrISRChangeRefused)
 	ErrInvalidISRChange         = fmt.Errorf("%w: malformed", metadata.ErrISRChangeRefused)
 )

@@ -175,11 +175,11 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	var refusal *placement.Refusal
 	switch {
 	case errors.As(err, &refusal):
-		return plan, refuse(ErrPlanRefused, "%s", refusal)
+		return plan, refusePlan(refusal)
 	case err != nil:
 		return plan, err
 	case goal == placement.Restore && report.Unmet != nil:
-		return plan, refuse(ErrPlanRefused, "%s", report.Unmet)
+		return plan, refusePlan(report.Unmet)
 	}
 	plan.Report = report
 	for i := range moves {
@@ -195,6 +195,14 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, refuse(ErrNodeUnreachable, "Node %d has not reported its disk usage, so nothing can be planned for it. Retry in a few seconds.", id)
 	}
 	return plan, nil
+}
+
+// refusePlan converts a refusal of the planner to an error.
+func refusePlan(r *placement.Refusal) error {
+	if len(r.TooFewNodes) > 0 || len(r.Full) > 0 {
+		return refuse(ErrNodesNeeded, "%s", r)
+	}
+	return refuse(ErrPlanRefused, "%s", r)
 }
 
 // rebuilding returns the replicas that a repair waits for although nothing moves, such as those on a replaced disk.

@@ -291,7 +291,7 @@ func TestRemoveNodeRefusals(t *testing.T) {
 		want error
 		text string
 	}{
-		{3, ErrPlanRefused, "node 3 cannot leave: 12 partitions need 3 replicas and only 2 nodes remain"},
+		{3, ErrNodesNeeded, "node 3 cannot leave: 12 partitions need 3 replicas and only 2 nodes remain"},
 		{7, ErrUnknownNode, "not a member"},
 	} {
 		_, err := w.c.StartOperation(t.Context(), NewOperation{Kind: metadata.OperationRemoveNode, Node: tt.node}, false)

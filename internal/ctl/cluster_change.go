@@ -244,6 +244,9 @@ func requestOperation(parent context.Context, app *cli.App, c *metaclient.Client
 	r := *req
 	r.ValidateOnly = dryRun
 	resp, err := c.StartOperation(ctx, &r)
+	if e := (*cli.Error)(nil); errors.As(err, &e) && resp != nil && resp.NodesNeeded {
+		e.Next = "chronikctl cluster add-node ID --kafka HOST:PORT --wal HOST:PORT --raft HOST:PORT   (nothing has changed)"
+	}
 	return resp, refusedChange(err, req.NodeID)
 }
 
@@ -256,9 +259,6 @@ func refusedChange(err error, node int32) error {
 	switch {
 	case errors.Is(err, kerr.InvalidReplicaAssignment):
 		e.Next = "chronikctl status   (nothing has changed)"
-		if strings.Contains(err.Error(), "add a node") { // one code covers all causes for which a plan is refused
-			e.Next = "chronikctl cluster add-node ID --kafka HOST:PORT --wal HOST:PORT --raft HOST:PORT   (nothing has changed)"
-		}
 	case errors.Is(err, kerr.ReassignmentInProgress):
 		e.Next = "chronikctl operation list"
 	case errors.Is(err, kerr.BrokerNotAvailable):

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -49,6 +50,32 @@ func TestRefusedRepair(t *testing.T) {
 		refusals.Store(n)
 		if r := sh.run(t, "cluster", "replace-disk", "0", "--yes"); r.code != code || strings.Contains(r.err, "nothing has changed") {
 			t.Errorf("%d refusals: %+v", n, r)
+		}
+	}
+}
+
+// The only replica of a partition was on the lost disk. The repair of the others starts whether or not that partition gets a leader.
+func TestReplaceTheOnlyReplica(t *testing.T) {
+	for election, code := range map[int16]int{0: 0, kerr.ClusterAuthorizationFailed.Code: cli.ExitPartial} {
+		cl, sh := newChronikShell(t, acceptAll, kfake.SeedTopics(1, "orders"))
+		answerElections(cl, election)
+		r := sh.run(t, "cluster", "replace-disk", "0", "--accept-data-loss", "c-test")
+		if r.code != code || !strings.Contains(r.out, "operation 12") || strings.Contains(r.err, "next: chronikctl partition elect --unclean orders") != (code != 0) {
+			t.Errorf("election error %d: %+v", election, r)
+		}
+	}
+}
+
+func TestRefusalSuggestsAnotherNode(t *testing.T) {
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		if req, ok := kreq.(*chronikapi.StartOperationRequest); ok {
+			return &chronikapi.StartOperationResponse{ErrorCode: kerr.InvalidReplicaAssignment.Code, ErrorMessage: "refused", NodesNeeded: req.NodeID == 3}
+		}
+		return acceptAll(kreq)
+	})
+	for node, next := range map[string]string{"3": "chronikctl cluster add-node", "4": "chronikctl status"} {
+		if r := sh.run(t, "cluster", "remove-node", node, "--yes"); r.code != cli.ExitFailed || !strings.Contains(r.err, next) {
+			t.Errorf("node %s: %+v", node, r)
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,11 +81,15 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	if _, err := admitNode(ctx, app, c, req); err != nil {
 		return err
 	}
-	if err := restartEmpty(ctx, app, c, id, single); err != nil {
-		app.Hintf("partitions without another replica have no leader yet: %v   (chronikctl partition elect TOPIC --unclean)", err)
-	}
+	offline := restartEmpty(ctx, app, c, id, single) // the other partitions are repaired even if this fails
 	result := &nodeResult{Node: id, Disk: uuid.UUID(found.DiskID).String(), text: fmt.Sprintf("● disk of node %d replaced", id)}
-	return result.start(ctx, app, c, &o.out, o.wait, &chronikapi.StartOperationRequest{Kind: "repair", NodeID: id, Reason: fmt.Sprintf("replace-disk %d", id)})
+	wait := o.wait && offline == nil // a repair does not end while a partition has no leader
+	err = result.start(ctx, app, c, &o.out, wait, &chronikapi.StartOperationRequest{Kind: "repair", NodeID: id, Reason: fmt.Sprintf("replace-disk %d", id)})
+	if offline == nil || ctx.Err() != nil {
+		return err
+	}
+	return &cli.Error{Code: cli.ExitPartial, What: "the disk was replaced, but partitions without another replica have no leader", Err: errors.Join(offline, err),
+		Next: "chronikctl partition elect --unclean " + strings.Join(slices.Sorted(maps.Keys(single)), " ")}
 }
 
 // restartEmpty makes the node the leader of partitions whose only replica was on its lost disk. For partitions with other replicas that is

@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -24,6 +25,7 @@ func (s *Server) startOperation(ctx context.Context, req *chronikapi.StartOperat
 func (s *Server) startOperationResponse(req *chronikapi.StartOperationRequest, plan controller.OperationPlan, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.StartOperationResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
+	resp.NodesNeeded = errors.Is(err, controller.ErrNodesNeeded)
 	resp.OperationID, resp.Needless, resp.Leaders = plan.ID, plan.Needless, int32(plan.Leaders)
 	resp.Replicas, resp.Bytes = int32(plan.Replicas), plan.Copy
 	resp.Lost, resp.EstimateMs = plan.Lost, plan.Estimate.Milliseconds()
