@@ -133,6 +133,9 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 	}
 	ctx, cancel = app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
+	if o.from >= 0 { // the plan may be based on the replicas during a move that has ended since
+		ctx = kadm.ForbidAlterRf(ctx)
+	}
 	failed, code, err := startMoves(ctx, c, rows)
 	if err != nil {
 		return err
@@ -185,10 +188,12 @@ func planMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, some s
 	}
 	for _, id := range sortedPartitions(selected) {
 		from := topics[id.topic].Partitions[id.partition].Replicas
-		if m, ok := moving[id.topic][id.partition]; ok { // it has its old and its new replicas, and must not keep both
+		m, inProgress := moving[id.topic][id.partition]
+		if inProgress { // it has its old and its new replicas, and must not keep both
 			from = slices.DeleteFunc(slices.Clone(m.Replicas), func(n int32) bool { return slices.Contains(m.RemovingReplicas, n) })
 		}
-		if to := o.target(from); !slices.Equal(from, to) {
+		repeated := inProgress && o.from < 0 // so that --wait waits for it
+		if to := o.target(from); repeated || !slices.Equal(from, to) {
 			rows = append(rows, moveRow{Topic: id.topic, Partition: id.partition, From: from, To: to, Bytes: -1, Result: "would be moved"})
 			set.Add(id.topic, id.partition)
 		}

@@ -27,10 +27,10 @@ func answer[R kmsg.Request](cl *kfake.Cluster, key kmsg.Key, fn func(R) kmsg.Res
 
 // movingShell returns a cluster in which partition 0 of orders moves from nodes 0 and 1 to nodes 1 and 2 until it is reassigned. The
 // reassignment changes nothing, and is answered with a code.
-func movingShell(t *testing.T, code int16) (sh shell, requested *atomic.Pointer[[]int32], cl *kfake.Cluster) {
+func movingShell(t *testing.T, code int16) (sh shell, requested *atomic.Pointer[kmsg.AlterPartitionAssignmentsRequest], cl *kfake.Cluster) {
 	cl, sh = newShell(t, kfake.SeedTopics(1, "orders"))
 	addNodes(t, cl, 1, 2, 7)
-	requested = new(atomic.Pointer[[]int32])
+	requested = new(atomic.Pointer[kmsg.AlterPartitionAssignmentsRequest])
 	answer(cl, kmsg.ListPartitionReassignments, func(*kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 		if requested.Load() != nil {
 			return nil
@@ -39,7 +39,7 @@ func movingShell(t *testing.T, code int16) (sh shell, requested *atomic.Pointer[
 			Partitions: []kmsg.ListPartitionReassignmentsResponseTopicPartition{{Replicas: []int32{1, 2, 0}, AddingReplicas: []int32{2}, RemovingReplicas: []int32{0}}}}}}
 	})
 	answer(cl, kmsg.AlterPartitionAssignments, func(req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
-		requested.Store(&req.Topics[0].Partitions[0].Replicas)
+		requested.Store(req)
 		return &kmsg.AlterPartitionAssignmentsResponse{Topics: []kmsg.AlterPartitionAssignmentsResponseTopic{{Topic: "orders",
 			Partitions: []kmsg.AlterPartitionAssignmentsResponseTopicPartition{{ErrorCode: code}}}}}
 	})
@@ -75,27 +75,28 @@ func TestMovingAMovingPartitionKeepsItsReplicationFactor(t *testing.T) {
 	sh, requested, cl := movingShell(t, 0)
 	answerReplicas(t, cl, sh, func() []int32 { return []int32{1, 2, 0} })
 	r := sh.run(t, "partition", "move", "--from", "1", "--to", "7", "--yes")
-	if got := requested.Load(); r.code != 0 || got == nil || !slices.Equal(*got, []int32{7, 2}) {
-		t.Errorf("requested %v: %+v", got, r)
+	if got := requested.Load(); r.code != 0 || got == nil || got.AllowReplicationFactorChange || !slices.Equal(got.Topics[0].Partitions[0].Replicas, []int32{7, 2}) {
+		t.Errorf("requested %+v: %+v", got, r)
 	}
 }
 
 func TestWaitForAMove(t *testing.T) {
 	for _, tt := range []struct {
+		to    string
 		stale int32 // responses with the old replicas after the move has ended
 		code  int
 		text  string
-	}{{1, 0, "● moved"}, {1000, cli.ExitFailed, "not moved"}} {
+	}{{"7,2", 1, 0, "● moved"}, {"1,2", 0, 0, "● moved"}, {"7,2", 1000, cli.ExitFailed, "not moved"}} {
 		sh, requested, cl := movingShell(t, 0)
 		var answers atomic.Int32
 		answerReplicas(t, cl, sh, func() []int32 {
-			if to := requested.Load(); to != nil && answers.Add(1) > tt.stale {
-				return *to
+			if req := requested.Load(); req != nil && answers.Add(1) > tt.stale {
+				return req.Topics[0].Partitions[0].Replicas
 			}
 			return []int32{1, 2, 0}
 		})
-		if r := sh.run(t, "partition", "move", "orders:0", "--replicas", "7,2", "--yes", "--wait"); r.code != tt.code || !strings.Contains(r.out, tt.text) {
-			t.Errorf("%d stale responses: %+v", tt.stale, r)
+		if r := sh.run(t, "partition", "move", "orders:0", "--replicas", tt.to, "--yes", "--wait"); r.code != tt.code || !strings.Contains(r.out, tt.text) {
+			t.Errorf("to %s, %d stale responses: %+v", tt.to, tt.stale, r)
 		}
 	}
 }

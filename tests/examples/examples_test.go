@@ -218,6 +218,10 @@ func (r *rig) prepare(command string) {
 				r.t.Fatal(out)
 			}
 		}
+	case "chronikctl quota unset": // the default quotas would slow down all later examples
+		if out, code := r.shell("chronikctl quota unset ip && chronikctl quota unset client"); code != 0 {
+			r.t.Fatal(out)
+		}
 	case "chronikctl topic restore":
 		if _, err := admin.DeleteTopics(ctx, "orders"); err != nil {
 			r.t.Fatal(err)
