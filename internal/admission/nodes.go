@@ -28,7 +28,7 @@ func NewNodes(self int32, genesis *founding.Genesis, log *metalog.Log, mesh *pee
 // Connect connects to all nodes of the current image. Call Apply for later ones.
 func (n *Nodes) Connect() {
 	im := n.log.Image()
-	n.follow(im, nil)
+	n.follow(im)
 	n.mesh.SetPeers(n.others(im))
 }
 
@@ -36,7 +36,7 @@ func (n *Nodes) Connect() {
 func (n *Nodes) Apply(old, cur *metadata.Image, d *metadata.Delta) {
 	changed := d == nil || d.Cluster || len(d.Nodes) > 0
 	if changed {
-		n.follow(cur, d)
+		n.follow(cur)
 	}
 	if changed || !sameBrokers(old, cur) {
 		n.mesh.SetPeers(n.others(cur))
@@ -44,18 +44,15 @@ func (n *Nodes) Apply(old, cur *metadata.Image, d *metadata.Delta) {
 }
 
 // follow makes the nodes of an image known to the metadata log, whose leader sends the log to all of them, and ends the connections to those
-// that were removed. d is what has changed, nil if that is not known.
-func (n *Nodes) follow(im *metadata.Image, d *metadata.Delta) {
+// that were removed.
+func (n *Nodes) follow(im *metadata.Image) {
 	var all []metalog.Member
 	for m := range im.Nodes() {
 		all = append(all, m.Member())
 	}
 	n.log.SetMembers(all)
-	if d == nil {
-		return
-	}
-	for _, id := range d.Nodes {
-		if p := n.mesh.Peer(id); im.IsRefused(p.Hello.Member) {
+	for _, p := range n.mesh.Peers() {
+		if im.IsRefused(p.Hello.Member) {
 			n.mesh.HangUp(p.Hello.Member, 0) // it learns the reason when it connects again
 		}
 	}

@@ -67,7 +67,7 @@ func (n *Node) found(ctx context.Context) error {
 func (n *Node) join() {
 	connected := n.hello.Load() != nil // since founding
 	n.hello.Store(&peer.Hello{ClusterID: n.id.ClusterID, Genesis: n.genesis.Hash(), Member: n.self(), Boot: n.id.Boot, Nonce: n.nonce,
-		Boots: n.meta.Boots(), Version: version.Version, MetadataMax: metadata.LatestVersion})
+		Address: advertised(n.c.Advertise.WAL, n.ports.wal), Boots: n.meta.Boots(), Version: version.Version, MetadataMax: metadata.LatestVersion})
 	founding.Founded(n.id, n.genesis, n.nodes.Disk).Serve(n.mesh.Handle)
 	n.detector.Serve()
 	n.nodes.Connect()

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/controller"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -269,4 +270,45 @@ func TestReplaceDisk(t *testing.T) {
 	eventually(t, "node 3 is in sync", 30*time.Second, func() bool {
 		return !slices.ContainsFunc(im().Topic("t").Partitions, func(p *metadata.Partition) bool { return !p.InISR(3) })
 	})
+}
+
+// A node answers a controller that it does not know yet: one that is new to the cluster, and one that was away while the controller joined.
+func TestFollowsAControllerThatJoinedLater(t *testing.T) {
+	configs := threeConfigs(t)
+	nodes := startAll(t, configs...)
+	t.Cleanup(func() {
+		for _, n := range nodes {
+			stopNode(t, n)
+		}
+	})
+	admit := func(c *config.Config) *Node {
+		waiting := startLate(t, c)
+		endpoints := waiting.command(t)
+		onController(t, nodes, "add node", func(ctx context.Context, ctl *controller.Controller) error {
+			if ctl.Image().Node(c.NodeID) != nil {
+				return nil // the outcome of an earlier attempt was unknown
+			}
+			_, err := ctl.AddNode(ctx, c.NodeID, endpoints)
+			return err
+		})
+		return waiting.started(t)
+	}
+	away := joining(t, configs[0], 5)
+	away.Bind.WAL, away.Bind.Raft = testcluster.FreeAddress(t), testcluster.FreeAddress(t)
+	stopNode(t, admit(away))
+
+	four := admit(joining(t, configs[0], 4))
+	nodes = append(nodes, four)
+	onController(t, nodes, "remove node", func(ctx context.Context, c *controller.Controller) error { return c.RemoveNode(ctx, 1) })
+	stopNode(t, nodes[0])
+	nodes = nodes[1:]
+	eventually(t, "node 4 is the controller", time.Minute, func() bool {
+		i := controllerOf(nodes)
+		if i >= 0 && nodes[i] != four {
+			_ = nodes[i].members.HandOver(t.Context(), 4, four.id.DiskID) // it fails until node 4 votes
+		}
+		return i >= 0 && nodes[i] == four
+	})
+	nodes = append(nodes, admit(joining(t, configs[0], 6)))
+	nodes = append(nodes, startLate(t, away).started(t))
 }

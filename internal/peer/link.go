@@ -86,7 +86,7 @@ func (l *link) run(ctx context.Context) {
 
 // once dials the node and serves the connection until it ends. It reports whether the handshake succeeded.
 func (l *link) once(ctx context.Context) (connected bool) {
-	address := l.m.o.Addr(l.node)
+	address := l.m.address(l.node)
 	if address == "" {
 		return false
 	}

@@ -49,6 +49,7 @@ type Mesh struct {
 
 	mu      sync.Mutex // guards the rest
 	ctx     context.Context
+	peers   []int32 // see SetPeers
 	links   map[int32]*link
 	inbound map[int32]*conn // the newest control connection of each node
 	nodes   map[int32]*nodeState
@@ -96,26 +97,48 @@ func (m *Mesh) Run(ctx context.Context) error {
 	return err
 }
 
-// SetPeers sets the nodes to which this node maintains a control connection.
+// SetPeers sets the nodes to which this node maintains a control connection. It also maintains one to each other member of the cluster for
+// as long as that member is connected to this node. Otherwise a node that is new or was away could not answer a controller that has joined
+// since, and would never receive the metadata that names it.
 func (m *Mesh) SetPeers(nodes []int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, l := range m.links {
-		if !slices.Contains(nodes, id) {
-			l.stop()
-			delete(m.links, id)
-		}
+	m.peers = slices.Clone(nodes)
+	for id := range m.links {
+		m.adjustLink(id)
 	}
 	for _, id := range nodes {
-		if _, ok := m.links[id]; ok {
-			continue
-		}
-		l := newLink(m, id)
-		m.links[id] = l
-		if m.ctx != nil {
-			m.start(l)
-		}
+		m.adjustLink(id)
 	}
+}
+
+// adjustLink starts or stops the link to a node, depending on whether it is needed. m.mu must be held.
+func (m *Mesh) adjustLink(id int32) {
+	in := m.inbound[id]
+	needed := slices.Contains(m.peers, id) || in != nil && !in.founding
+	switch l := m.links[id]; {
+	case needed && l == nil:
+		m.links[id] = newLink(m, id)
+		if m.ctx != nil {
+			m.start(m.links[id])
+		}
+	case !needed && l != nil:
+		l.stop()
+		delete(m.links, id)
+	}
+}
+
+// address returns the address at which to dial a node: the one that it has announced if it has later metadata than this node, else that of
+// Options.Addr.
+func (m *Mesh) address(id int32) string {
+	m.mu.Lock()
+	in := m.inbound[id]
+	m.mu.Unlock()
+	known := m.o.Addr(id)
+	if in != nil && in.peer.Address != "" && (known == "" || in.peer.Offset > m.o.Hello().Offset) {
+		return in.peer.Address
+	}
+	return known
 }
 
 // start runs a link. m.mu must be held.
@@ -252,6 +275,7 @@ func (m *Mesh) enter(c *conn, gen uint64) bool {
 		}
 		l.poke() // the node is up, so dial now
 	}
+	m.adjustLink(id)
 	return true
 }
 
@@ -261,6 +285,7 @@ func (m *Mesh) leave(c *conn, err error) {
 	current := m.inbound[id] == c
 	if current {
 		delete(m.inbound, id)
+		m.adjustLink(id)
 	}
 	l := m.links[id]
 	m.mu.Unlock()

@@ -692,3 +692,24 @@ func TestInspect(t *testing.T) {
 		t.Errorf("the connection to node 2 has changed: %+v", p)
 	}
 }
+
+// A member that dials this node is dialed back while it stays connected, at the address that it announces if its metadata is newer.
+func TestUnknownMemberIsDialedBack(t *testing.T) {
+	for _, outdated := range []string{"", testcluster.FreeAddress(t)} {
+		r := newRig(t)
+		a := r.start(helloOf(1, 1), nil, func(o *Options) { o.Addr = func(int32) string { return outdated } })
+		h := helloOf(2, 1)
+		h.Address, h.Offset = testcluster.FreeAddress(t), 10
+		r.mu.Lock()
+		r.addr[2] = h.Address
+		r.mu.Unlock()
+		b := r.start(h, []int32{1}, nil)
+		up(t, a, 2)
+		a.SetPeers(nil)
+		if !a.Peer(2).Out {
+			t.Error("SetPeers has ended the connection")
+		}
+		b.stop()
+		until(t, "node 2 is forgotten", func() bool { return len(a.Peers()) == 0 })
+	}
+}

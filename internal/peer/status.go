@@ -219,7 +219,7 @@ func (m *Mesh) refused(node int32, out bool, r *Refusal) {
 	m.emit(Event{Kind: Incompatible, Node: node, Out: out, Err: r})
 }
 
-// Peers returns the state of all nodes set by SetPeers, in the order of their ids.
+// Peers returns the state of all nodes that this one dials (see SetPeers), in the order of their ids.
 func (m *Mesh) Peers() []PeerStatus {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -58,7 +58,7 @@ func (m *Mesh) Open(ctx context.Context, node int32, class Class) (Stream, error
 	if class != ClassLive && class != ClassCatchUp {
 		return nil, fmt.Errorf("open %s stream to node %d: %w", class, node, ErrNoHandler)
 	}
-	nc, err := m.o.Dial(ctx, m.o.Addr(node))
+	nc, err := m.o.Dial(ctx, m.address(node))
 	if err != nil {
 		return nil, fmt.Errorf("open %s stream to node %d: %w: %w", class, node, ErrUnreachable, err)
 	}
