@@ -83,7 +83,10 @@ func nextStep(s *health.Status, f *health.Finding) string {
 
 // restoreNode returns how to bring back a node that is down, wiped or rejected.
 func restoreNode(s *health.Status, id int32) string {
+	noQuorum := slices.ContainsFunc(s.Findings, func(f health.Finding) bool { return f.Code == health.NoQuorum })
 	switch {
+	case s.Finding(health.NodeWiped, id) != nil && noQuorum:
+		return fmt.Sprintf("is the disk of node %d mounted? It cannot be replaced without a majority of the voters", id)
 	case s.Finding(health.NodeRefused, id) != nil:
 		return fmt.Sprintf("stop node %d, move its data directory away, start it on an empty one, and run: chronikctl cluster replace-disk %d", id, id)
 	case s.Finding(health.NodeWiped, id) != nil:

@@ -27,6 +27,10 @@ func TestAdvice(t *testing.T) {
 			single(f)
 			f.Nodes[2].State, f.Nodes[3].State = health.Unreachable, health.Unreachable
 		}, map[health.Code]string{health.PartitionOffline: "bring back nodes 2, 3", health.NoQuorum: "bring back 1 of nodes 2, 3"}},
+		"two disks are lost": {func(f *health.Facts) {
+			f.Nodes[2].State, f.Nodes[3].State = health.Unreachable, health.Unreachable
+			f.Nodes[1].SetInfo(&chronikapi.NodeInfoResponse{FaultFrom: chronikapi.None, Peers: []chronikapi.Peer{{NodeID: 2, State: chronikapi.PeerEmpty}}})
+		}, map[health.Code]string{health.NodeWiped: "is the disk of node 2 mounted? It cannot be replaced without a majority"}},
 		"min ISR needs all replicas and one is down": {func(f *health.Facts) {
 			f.MinISR["orders"], f.Nodes[3].State = 3, health.Fenced
 			for p := range f.Partitions {

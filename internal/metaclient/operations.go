@@ -171,8 +171,6 @@ func refusal(code int16, message string) error {
 
 // readOperations adds the operations and the administrative states of the nodes.
 func (c *Client) readOperations(ctx context.Context, f *health.Facts) {
-	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
-	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeOperationsRequest{} })
 	resp, ok := answer.(*chronikapi.DescribeOperationsResponse)
 	if err != nil || !ok || resp.ErrorCode != 0 {

@@ -42,13 +42,12 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 		return nil, Explain("read the cluster's state", err)
 	}
 	var wg sync.WaitGroup
-	wg.Add(6)
+	wg.Add(5)
 	var adding map[string]map[int32][]int32
 	var denied bool
 	go func() { defer wg.Done(); denied = c.probeNodes(ctx, f) }()
-	go func() { defer wg.Done(); f.Quorum, f.VoterEnds = c.readQuorum(ctx) }()
+	go func() { defer wg.Done(); c.readController(ctx, f) }()
 	go func() { defer wg.Done(); f.MinISR = c.readMinISR(ctx, f) }()
-	go func() { defer wg.Done(); c.readOperations(ctx, f) }()
 	go func() { defer wg.Done(); c.readTransactions(ctx, f) }()
 	go func() { defer wg.Done(); adding = c.readReassignments(ctx) }()
 	wg.Wait()
@@ -69,6 +68,15 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 		return nil, Explain("read the cluster's state", err)
 	}
 	return health.Judge(f), nil
+}
+
+// readController reads what only the controller knows. Without a controller, a broker reports its own view of the quorum, but holds back a
+// request for the operations, and with it all later responses on the connection. So the quorum comes first.
+func (c *Client) readController(ctx context.Context, f *health.Facts) {
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout) // the controller may be silent
+	defer cancel()
+	f.Quorum, f.VoterEnds = c.readQuorum(ctx)
+	c.readOperations(ctx, f)
 }
 
 // readTopology reads brokers and partitions from Metadata, and fenced brokers from DescribeCluster if the cluster supports it.
@@ -233,8 +241,6 @@ func (c *Client) probeNode(ctx context.Context, n *health.Node) error {
 
 // readQuorum returns the voters of the metadata log, or nil if the cluster does not report them.
 func (c *Client) readQuorum(ctx context.Context) (*health.Quorum, map[int32]int64) {
-	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout) // the request goes to the controller, which may be silent
-	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request {
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		t := kmsg.NewDescribeQuorumRequestTopic()
