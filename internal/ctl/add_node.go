@@ -217,6 +217,8 @@ func (r *nodeResult) start(ctx context.Context, app *cli.App, c *metaclient.Clie
 			e.Next = "chronikctl status"
 		}
 		return err
+	case started.Needless && req.Kind == "repair":
+		r.text += ". Its replicas are already complete"
 	case started.Needless:
 		r.text += ". There is no data to move"
 	case wait:
