@@ -84,6 +84,9 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 		if voters[remove] == self {
 			remove--
 		}
+		if silent := slices.IndexFunc(voters, func(v metadata.Voter) bool { return v != self && !states[v].ready }); silent >= 0 {
+			remove = silent
+		}
 		if dead >= 0 {
 			remove = dead
 		}

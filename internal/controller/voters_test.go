@@ -62,6 +62,7 @@ func TestNextVoters(t *testing.T) {
 		{"a dead one that leaves goes first", "123", "1 2 3!- 4", "12 124"},
 		{"no observer is ready", "123", "1 2 3- 4?", ""},
 		{"5 to 4 nodes", "12345", "1 2 3 4 5-", "1234 123"},
+		{"a silent voter goes before one that answers", "12345", "1 2? 3 4?- 5", "1235 135"},
 		{"4 to 3 nodes", "123", "1 2 3 4-", ""},
 		{"3 to 2 nodes", "123", "1 2 3-", "12 1"},
 		{"2 nodes to 3", "1", "1 2 3", "12 123"},

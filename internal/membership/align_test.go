@@ -3,11 +3,15 @@ package membership
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/metalog"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // align repeats Align on the leader until the configuration has the wanted members.
@@ -62,6 +66,38 @@ func TestAlign(t *testing.T) {
 		t.Fatal(err)
 	}
 	for wait(t, claims).NodeID == int32(leader+1) {
+	}
+}
+
+// Five voters become three while two are down. Demoting the one that runs first would leave two of four.
+func TestUnreachableVotersGoFirst(t *testing.T) {
+	var all []Member
+	var have raft.Configuration
+	for id := range int32(5) {
+		m := Member{NodeID: id + 1, DiskID: uuid.New(), Address: "host:1", Voter: id < 3}
+		all = append(all, m)
+		have.Servers = append(have.Servers, raft.Server{ID: m.serverID(), Address: encodeAddress(m), Suffrage: raft.Voter})
+	}
+	m := &Membership{o: Options{Self: all[0]}}
+	withoutFour := slices.Delete(slices.Clone(all), 3, 4)
+	fourForThree := slices.Clone(all)
+	fourForThree[2].Voter, fourForThree[3].Voter = false, true
+	for _, tt := range []struct {
+		voters int // the first servers of have
+		want   []Member
+		down   []int32
+		step   string
+	}{
+		{5, withoutFour, []int32{2, 4}, "remove 4:"},
+		{5, all, []int32{2, 4}, "make observer 4:"},
+		{5, all, nil, "make observer 5:"},
+		{4, all[:4], []int32{2}, "make observer 4:"},
+		{5, fourForThree, []int32{2, 4}, ""}, // 3 and 5 are needed until 2 or 4 is back
+	} {
+		_, what := m.nextChange(raft.Configuration{Servers: have.Servers[:tt.voters]}, tt.want, func(x Member) bool { return !slices.Contains(tt.down, x.NodeID) })
+		if !strings.HasPrefix(what, tt.step) || tt.step == "" && what != "" {
+			t.Errorf("%d voters, %v down: %q, want %q", tt.voters, tt.down, what, tt.step)
+		}
 	}
 }
 

@@ -222,7 +222,10 @@ func (n *Node) startMetadata(ctx context.Context) error {
 // alignElection keeps Raft's configuration in sync with the members in the metadata.
 func (n *Node) alignElection(ctx context.Context) error {
 	address := func(im *metadata.Image, node int32) string { return n.nodes.Address(im, node, metadata.ListenerRaft) }
-	return n.members.Follow(ctx, n.meta, address, func(m membership.Member) bool { return n.mesh.Peer(m.NodeID).Out })
+	return n.members.Follow(ctx, n.meta, address, func(m membership.Member) bool {
+		p := n.mesh.Peer(m.NodeID)
+		return p.Out && p.Hello.Member.DiskID == m.DiskID
+	})
 }
 
 // serve starts the background work and then accepts clients.
