@@ -128,17 +128,16 @@ func (m *Mesh) adjustLink(id int32) {
 	}
 }
 
-// address returns the address at which to dial a node: the one that it has announced if it has later metadata than this node, else that of
-// Options.Addr.
+// address returns the address at which to dial a node. If the node is connected to this one, that is the address that it has announced: it
+// may be new to this node, or have moved and need a connection to register that.
 func (m *Mesh) address(id int32) string {
 	m.mu.Lock()
 	in := m.inbound[id]
 	m.mu.Unlock()
-	known := m.o.Addr(id)
-	if in != nil && in.peer.Address != "" && (known == "" || in.peer.Offset > m.o.Hello().Offset) {
+	if in != nil && in.peer.Address != "" {
 		return in.peer.Address
 	}
-	return known
+	return m.o.Addr(id)
 }
 
 // start runs a link. m.mu must be held.
