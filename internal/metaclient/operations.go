@@ -3,6 +3,7 @@ package metaclient
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 
@@ -140,10 +141,19 @@ func (c *Client) Serves(ctx context.Context, id int32) (bool, error) {
 func (c *Client) control(ctx context.Context, what string, req kmsg.Request) (kmsg.Response, error) {
 	chronikapi.SetReason(req, c.reason)
 	resp, err := c.kafka.Request(ctx, req)
+	for notSent(err) && cli.Sleep(ctx, firstPause) == nil { // the library tries only a few addresses, which may be those of removed nodes
+		resp, err = c.kafka.Request(ctx, req)
+	}
 	if Unsupported(err) {
 		return nil, NotSupported(what)
 	}
 	return resp, Explain(what, err)
+}
+
+// notSent reports whether a request has failed because no connection could be opened.
+func notSent(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "dial"
 }
 
 // NotSupported returns the error for an action that needs a request that the cluster does not support.
