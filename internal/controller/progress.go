@@ -121,6 +121,8 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	}
 	if refusal := s.blocked[goal]; refusal != nil {
 		p.Blocked = refusal.Error()
+	} else if id, waits := awaitedObserver(im, o.Node); waits && o.Kind == metadata.OperationRemoveNode {
+		p.Blocked = fmt.Sprintf("node %d is a voter, and node %d, which would take its place, is down; start it, add a node, or run: chronikctl cluster remove-node %d --force", o.Node, id, id)
 	}
 	if s.planned == goal {
 		p.Waiting, p.LeftBytes = len(s.moves)+s.later, s.movesBytes+s.laterBytes

@@ -80,19 +80,7 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 	case gone >= 0 && states[voters[gone]].dead && len(ready) > 0:
 		remove = gone
 	case missing < 0, missing == 1 && len(voters) == 4 && observers == 0: // the fifth voter has died on the way
-		remove = len(voters) - 1 // the highest id
-		if voters[remove] == self {
-			remove--
-		}
-		if silent := slices.IndexFunc(voters, func(v metadata.Voter) bool { return v != self && !states[v].ready }); silent >= 0 {
-			remove = silent
-		}
-		if dead >= 0 {
-			remove = dead
-		}
-		if gone >= 0 {
-			remove = gone
-		}
+		remove = surplusVoter(self, voters, states)
 	case gone >= 0 && len(ready) > 0, missing%2 == 1 && len(ready) > 0, missing > 0 && len(ready) > 1:
 		return append(slices.Clone(voters), ready[0]), false
 	case missing%2 == 0 && dead >= 0 && len(ready) > 0:
@@ -105,6 +93,56 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 		return nil, true
 	}
 	return slices.Delete(slices.Clone(voters), remove, remove+1), false
+}
+
+// surplusVoter returns the index of the voter that goes first when there are too many: one that leaves, else one that does not answer, else the
+// one with the highest id. A voter that answers stays for as long as the others need it for a majority (G19).
+func surplusVoter(self metadata.Voter, voters []metadata.Voter, states map[metadata.Voter]candidate) int {
+	answers := func(v metadata.Voter) bool { return v == self || states[v].ready }
+	leaves := func(v metadata.Voter) bool { n, ok := states[v]; return !ok || n.leaving }
+	answering := 0
+	for _, v := range voters {
+		if answers(v) {
+			answering++
+		}
+	}
+	spare := answering-1 > (len(voters)-1)/2
+	for _, goes := range []func(metadata.Voter) bool{
+		func(v metadata.Voter) bool { return leaves(v) && !answers(v) },
+		func(v metadata.Voter) bool { return leaves(v) && spare },
+		func(v metadata.Voter) bool { return states[v].dead },
+		func(v metadata.Voter) bool { return !answers(v) },
+	} {
+		if i := slices.IndexFunc(voters, goes); i >= 0 {
+			return i
+		}
+	}
+	last := len(voters) - 1
+	if voters[last] == self {
+		last--
+	}
+	return last
+}
+
+// awaitedObserver returns a node that is down and would have to take the vote of a leaving one, if no other can.
+func awaitedObserver(im *metadata.Image, leaving int32) (id int32, ok bool) {
+	if n := im.Node(leaving); n == nil || !slices.Contains(im.Voters(), n.Member()) {
+		return 0, false
+	}
+	stay := 0
+	for n := range im.Nodes() {
+		if n.Leaving {
+			continue
+		}
+		if stay++; slices.Contains(im.Voters(), n.Member()) {
+			continue
+		}
+		if im.InService(n.ID) {
+			return 0, false
+		}
+		id, ok = n.ID, true
+	}
+	return id, ok && targetVoters(stay) >= len(im.Voters())
 }
 
 // members tracks the members of the metadata log while this node is the controller.
