@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 
@@ -46,11 +47,22 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 			return nil, err
 		}
 		if n := im.Node(r.BrokerID); n != nil && n.Draining && !isRegistered(im, &r) { // a drain ends with the next start
-			evs = append(evs, &metadata.NodeChanged{NodeID: n.ID, Cordoned: n.Cordoned, Leaving: n.Leaving})
+			evs = append(evs, endDrain(im, n.ID, c.nowMs())...)
 		}
 		return slices.Concat(evs, c.firstMinISR(im, r.BrokerID), c.firstSecurity(im)), nil
 	})
 	return epoch, err
+}
+
+// endDrain returns the events that end the drain of a node that has restarted. Its operation ends with it, so that the next node can be drained at once.
+func endDrain(im *metadata.Image, id int32, nowMs int64) []metadata.Event {
+	evs := nodeFlags(im, metadata.OperationDrain, id, false)
+	for _, o := range im.Operations() {
+		if isRunning(o) && o.Kind == metadata.OperationDrain && o.Node == id {
+			evs = append(evs, &metadata.OperationEnded{ID: o.ID, State: metadata.OperationDone, Detail: fmt.Sprintf("node %d has restarted", id), TimestampMs: nowMs})
+		}
+	}
+	return evs
 }
 
 // isRegistered reports whether the incarnation is the registered one.

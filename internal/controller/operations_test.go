@@ -410,8 +410,26 @@ func TestDrain(t *testing.T) {
 	if o := w.log.Image().Operation(1); !isRunning(o) || w.log.proposals != before {
 		t.Errorf("a drain that waits for the restart has written to the log %d times, or ended: %+v", w.log.proposals-before, o)
 	}
-	w.commit(&metadata.NodeChanged{NodeID: 2}) // as a registration does
-	w.ended(1, metadata.OperationDone)
+	fence(t, w.c, w.log, 2)
+	expect(t, "restart", registerOn(t, w, 2), nil)
+	if o := w.log.Image().Operation(1); o.State != metadata.OperationDone {
+		t.Errorf("the drain has not ended with the restart, so the next one would be refused: %+v", o)
+	}
+}
+
+func TestRemovalNamesTheObserverThatItWaitsFor(t *testing.T) {
+	w := newWorld(t, 3)
+	im := w.log.Image()
+	w.commit(&metadata.VotersChanged{Voters: []metadata.Voter{im.Node(1).Member(), im.Node(2).Member(), im.Node(3).Member()}})
+	w.commit(&metadata.NodeAdded{NodeID: 4, DiskID: uuid.UUID{4}})
+	w.start(metadata.OperationRemoveNode, 3)
+	if _, all := w.c.OperationProgress(t.Context()); !strings.Contains(all[1].Blocked, "remove-node 4 --force") {
+		t.Errorf("%+v", all)
+	}
+	expect(t, "start", registerOn(t, w, 4), nil)
+	if _, all := w.c.OperationProgress(t.Context()); all[1].Blocked != "" {
+		t.Errorf("%+v", all)
+	}
 }
 
 // After a disk was replaced, the repair lasts until the node has all replicas again. Progress names what it waits for.
