@@ -96,7 +96,7 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 }
 
 // surplusVoter returns the index of the voter that goes first when there are too many: one that leaves, else one that does not answer, else the
-// one with the highest id. A voter that answers stays for as long as the others need it for a majority (G19).
+// one with the highest id. A voter that answers stays for as long as the others need it for a majority.
 func surplusVoter(self metadata.Voter, voters []metadata.Voter, states map[metadata.Voter]candidate) int {
 	answers := func(v metadata.Voter) bool { return v == self || states[v].ready }
 	leaves := func(v metadata.Voter) bool { n, ok := states[v]; return !ok || n.leaving }

@@ -11,7 +11,7 @@ import (
 // first. This node itself is never changed; transfer the leadership first.
 //
 // New voters are added before old ones go, and unreachable ones go before reachable ones, so that the majority needs as few running members as
-// possible on the way. A reachable voter stays for as long as the others lack a reachable majority (G19).
+// possible on the way. A reachable voter stays for as long as the others lack a reachable majority.
 func (m *Membership) Align(want []Member, reachable func(Member) bool) (done bool, err error) {
 	if !m.Leading() {
 		return true, nil
