@@ -312,21 +312,3 @@ func TestFollowsAControllerThatJoinedLater(t *testing.T) {
 	nodes = append(nodes, admit(joining(t, configs[0], 6)))
 	nodes = append(nodes, startLate(t, away).started(t))
 }
-
-// A member that restarts with other addresses registers them, although the others know only the former ones.
-func TestMemberChangesItsAddresses(t *testing.T) {
-	configs := threeConfigs(t)
-	nodes := startAll(t, configs...)
-	t.Cleanup(func() {
-		for _, n := range nodes {
-			stopNode(t, n)
-		}
-	})
-	stopNode(t, nodes[2])
-	nodes = nodes[:2]
-	moved := *configs[2]
-	moved.Bind = config.Addresses{Kafka: testcluster.FreeAddress(t), WAL: testcluster.FreeAddress(t), Raft: testcluster.FreeAddress(t)}
-	moved.Advertise = moved.Bind
-	nodes = append(nodes, startLate(t, &moved).started(t))
-	eventually(t, "the new address is registered", 20*time.Second, func() bool { return nodes[0].address(3) == moved.Bind.WAL })
-}

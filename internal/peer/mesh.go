@@ -128,16 +128,17 @@ func (m *Mesh) adjustLink(id int32) {
 	}
 }
 
-// address returns the address at which to dial a node. If the node is connected to this one, that is the address that it has announced: it
-// may be new to this node, or have moved and need a connection to register that.
+// address returns the address at which to dial a node: the one that it has announced if it has later metadata than this node, else that of
+// Options.Addr. Following every announcement would let a process on a copy of a disk replace the node before the copy is detected.
 func (m *Mesh) address(id int32) string {
 	m.mu.Lock()
 	in := m.inbound[id]
 	m.mu.Unlock()
-	if in != nil && in.peer.Address != "" {
+	known := m.o.Addr(id)
+	if in != nil && in.peer.Address != "" && (known == "" || in.peer.Offset > m.o.Hello().Offset) {
 		return in.peer.Address
 	}
-	return m.o.Addr(id)
+	return known
 }
 
 // start runs a link. m.mu must be held.

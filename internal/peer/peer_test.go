@@ -693,13 +693,13 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-// A member that dials this node is dialed back while it stays connected, at the address that it announces.
+// A member that dials this node is dialed back while it stays connected, at the address that it announces if its metadata is newer.
 func TestUnknownMemberIsDialedBack(t *testing.T) {
 	for _, outdated := range []string{"", testcluster.FreeAddress(t)} {
 		r := newRig(t)
 		a := r.start(helloOf(1, 1), nil, func(o *Options) { o.Addr = func(int32) string { return outdated } })
 		h := helloOf(2, 1)
-		h.Address = testcluster.FreeAddress(t)
+		h.Address, h.Offset = testcluster.FreeAddress(t), 10
 		r.mu.Lock()
 		r.addr[2] = h.Address
 		r.mu.Unlock()
