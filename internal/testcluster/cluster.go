@@ -119,6 +119,7 @@ func (c *Cluster) proxy(s *Server, wal, raft string) {
 			return pids
 		})
 	}
+	s.ProxiedWAL = wal
 	node := c.Net.add(s.t, [2]string{wal, raft}, [2]string{s.WAL, s.Raft})
 	s.up, s.down = func() { c.Net.up(s.t, node) }, func() { c.Net.downed(node) }
 }

@@ -43,6 +43,7 @@ type Options struct {
 // Server is a server process.
 type Server struct {
 	Kafka, WAL, Raft, HTTP string // bound addresses
+	ProxiedWAL             string // where other nodes reach WAL if Options.Proxied is set
 	Dir                    string
 	ReadyMs                int64 // as reported by the server
 	StartTook              time.Duration

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -24,19 +23,23 @@ import (
 
 const (
 	changeWithin = 40 * time.Second // time to start a change while a fault lasts
+	longWithin   = 5 * time.Minute  // time for a long change
 	askWithin    = 5 * time.Second
 	restWithin   = 2 * time.Minute // time for all operations to end once the cluster is whole
 	extra        = 4               // the node that joins and leaves
 )
 
-// operator changes the cluster while faults are injected. Only one of its methods runs at a time.
+// operator changes the cluster while faults are injected. It makes one change at a time.
 type operator struct {
 	t      *testing.T
 	c      *metaclient.Client
 	r      *rand.Rand
-	four   *testcluster.Server
-	runs   bool // four was started
+	nodes  []*testcluster.Server // the founders and the extra node
+	runs   bool                  // the extra node was started
+	wiped  int32                 // the node that waits for replace-disk
 	left   []change
+	ended  chan struct{} // closed when the latest change has ended
+	long   bool          // that change may last for several faults
 	done   map[string]int
 	denied map[string]int
 }
@@ -45,13 +48,22 @@ type operator struct {
 type change struct {
 	name string
 	do   func(o *operator, ctx context.Context) error
+	// before runs while there is no fault. It may be nil.
+	before func(o *operator, ctx context.Context) error
+	// long is set for changes that take a node out of the cluster and bring it back. Faults go on meanwhile, and the change must succeed.
+	long bool
 }
 
 var changes = []change{
-	{"add-node", (*operator).add}, {"rebalance", func(o *operator, ctx context.Context) error { return o.start(ctx, "rebalance", -1) }},
-	{"reassign", (*operator).reassign}, {"replace-disk", (*operator).replaceDisk}, {"reassign and cancel", (*operator).reassignAndCancel},
-	{"drain", func(o *operator, ctx context.Context) error { return o.start(ctx, "drain", 1+o.r.Int32N(3)) }},
-	{"cancel", (*operator).cancel}, {"remove-node", func(o *operator, ctx context.Context) error { return o.start(ctx, "remove-node", extra) }},
+	{name: "add-node", do: (*operator).add},
+	{name: "rebalance", do: func(o *operator, ctx context.Context) error { return o.start(ctx, "rebalance", -1) }},
+	{name: "reassign", do: (*operator).reassign},
+	{name: "reassign and cancel", do: (*operator).reassignAndCancel},
+	{name: "drain", do: func(o *operator, ctx context.Context) error { return o.start(ctx, "drain", o.founder()) }},
+	{name: "cancel", do: (*operator).cancel},
+	{name: "remove-node", do: func(o *operator, ctx context.Context) error { return o.start(ctx, "remove-node", extra) }},
+	{name: "replace-disk", before: (*operator).loseDisk, do: (*operator).replaceDisk, long: true},
+	{name: "remove and add a founder", do: (*operator).renewFounder, long: true},
 }
 
 func newOperator(t *testing.T, c *testcluster.Cluster, seed uint64) *operator {
@@ -60,17 +72,64 @@ func newOperator(t *testing.T, c *testcluster.Cluster, seed uint64) *operator {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
-	return &operator{t: t, c: client, r: rand.New(rand.NewPCG(seed, 5)), four: c.Prepare(), done: map[string]int{}, denied: map[string]int{}}
+	o := &operator{t: t, c: client, r: rand.New(rand.NewPCG(seed, 5)), nodes: append(slices.Clone(c.Nodes), c.Prepare()), ended: make(chan struct{}),
+		done: map[string]int{}, denied: map[string]int{}}
+	close(o.ended)
+	return o
 }
 
-// change makes the next change. A refusal counts as one too: most changes exclude each other.
-func (o *operator) change(ctx context.Context) {
+// founder returns the id of a random founder.
+func (o *operator) founder() int32 { return 1 + o.r.Int32N(extra-1) }
+
+// begin starts the next change, unless the previous one is still running. It is called between two faults.
+func (o *operator) begin(ctx context.Context) error {
+	if o.busy() {
+		return nil
+	}
 	if len(o.left) == 0 { // node 4 joins first, or most others would be refused
 		o.left = slices.Clone(changes)
 		o.r.Shuffle(len(o.left)-1, func(i, j int) { o.left[i+1], o.left[j+1] = o.left[j+1], o.left[i+1] })
 	}
 	next := o.left[0]
 	o.left = o.left[1:]
+	if next.before != nil {
+		if err := next.before(o, ctx); err != nil {
+			return fmt.Errorf("before %s: %w", next.name, err)
+		}
+	}
+	o.ended, o.long = make(chan struct{}), next.long
+	go func() {
+		defer close(o.ended)
+		o.change(ctx, next)
+	}()
+	return nil
+}
+
+// busy reports whether a change is running. It waits for the end of one that is not long.
+func (o *operator) busy() bool {
+	if !o.long {
+		<-o.ended
+	}
+	select {
+	case <-o.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// change makes a change and counts it. Refusals are expected, because most changes exclude each other.
+func (o *operator) change(ctx context.Context, next change) {
+	if next.long {
+		ctx, cancel := context.WithTimeout(ctx, longWithin)
+		defer cancel()
+		if err := next.do(o, ctx); err != nil {
+			o.t.Errorf("%s: %v", next.name, err)
+			return
+		}
+		o.done[next.name]++
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, changeWithin)
 	defer cancel()
 	err := o.insist(ctx, next)
@@ -108,18 +167,27 @@ func (o *operator) start(ctx context.Context, kind string, node int32) error {
 func (o *operator) run() {
 	if !o.runs {
 		o.runs = true
-		go func() { _ = o.four.TryRestart() }() // it may be killed before it is ready
+		go func() { _ = o.nodes[extra-1].TryRestart() }() // it may be killed before it is ready
 	}
 }
 
-func (o *operator) add(ctx context.Context) error {
+// admit adds node 4 unless it is a member.
+func (o *operator) admit(ctx context.Context) error {
 	o.run()
-	_, err := o.c.AddNode(ctx, &chronikapi.AddNodeRequest{NodeID: extra, Endpoints: []chronikapi.NodeEndpoint{endpoint("kafka", o.four.Kafka),
-		endpoint("wal", o.four.WAL), endpoint("raft", o.four.Raft)}})
-	if err != nil && !errors.Is(err, kerr.DuplicateVoter) {
+	s := o.nodes[extra-1]
+	_, err := o.c.AddNode(ctx, &chronikapi.AddNodeRequest{NodeID: extra, Endpoints: []chronikapi.NodeEndpoint{endpoint("kafka", s.Kafka),
+		endpoint("wal", s.WAL), endpoint("raft", s.Raft)}})
+	if errors.Is(err, kerr.DuplicateVoter) {
+		return nil
+	}
+	return err
+}
+
+func (o *operator) add(ctx context.Context) error {
+	if err := o.admit(ctx); err != nil {
 		return err
 	}
-	err = o.start(ctx, "rebalance", -1)
+	err := o.start(ctx, "rebalance", -1)
 	if errors.Is(err, kerr.ReassignmentInProgress) {
 		return nil
 	}
@@ -131,30 +199,6 @@ func endpoint(listener, address string) chronikapi.NodeEndpoint {
 	e := chronikapi.NodeEndpoint{Listener: listener, Host: host}
 	_, _ = fmt.Sscan(port, &e.Port) // an address of testcluster
 	return e
-}
-
-// wipe kills node 4 and deletes its data. Every acknowledged record is on another in-sync replica.
-func (o *operator) wipe() error {
-	o.four.Kill()
-	o.runs = false
-	return os.RemoveAll(o.four.Dir)
-}
-
-func (o *operator) replaceDisk(ctx context.Context) error {
-	if o.runs { // a repetition finds the empty disk
-		if err := o.wipe(); err != nil {
-			return err
-		}
-	}
-	o.run()
-	defer func() { o.runs = true }()
-	return o.insist(ctx, change{do: func(o *operator, ctx context.Context) error {
-		_, err := o.c.AddNode(ctx, &chronikapi.AddNodeRequest{NodeID: extra, ReplaceDisk: true})
-		if errors.Is(err, kerr.DuplicateBrokerRegistration) { // the killed process is not fenced yet
-			return context.DeadlineExceeded
-		}
-		return err
-	}})
 }
 
 // reassign moves two partitions to three random nodes.
@@ -220,6 +264,7 @@ func (o *operator) cancel(ctx context.Context) error {
 
 // rest waits until no operation runs and nothing moves, and removes node 4. Then nodes 1 to 3 have all replicas.
 func (o *operator) rest(ctx context.Context) error {
+	<-o.ended
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()
 	for what := ""; ; sleep(ctx, 200*time.Millisecond) {
@@ -242,7 +287,8 @@ func (o *operator) rest(ctx context.Context) error {
 		default:
 			err := o.start(ctx, "remove-node", extra)
 			if errors.Is(err, kerr.VoterNotFound) { // it has left
-				return o.wipe()
+				o.runs = false
+				return wipe(o.nodes[extra-1])
 			}
 			what = fmt.Sprint("remove-node: ", err)
 		}

@@ -19,8 +19,8 @@
 //  8. Transactions copy each record exactly once and in order. Consumers of committed records, also those that read from followers, receive all
 //     of a transaction or nothing, and nothing of one that was aborted. At rest they reach the end within a time limit.
 //
-// During each fault the cluster is also changed: a fourth node joins, gets another disk and leaves, replicas and leaderships move, and operations are
-// cancelled.
+// During each fault the cluster is also changed: a fourth node joins and leaves, founders are removed and added again, any node gets another disk,
+// replicas and leaderships move, and operations are cancelled.
 //
 // TestIsolatedLeaders examines one fault in detail: the node that leads most partitions is isolated from the other nodes, but not from
 // clients. All nodes are continuously asked for the offsets and epochs that clients use to move their positions. No answer may be older
@@ -35,5 +35,6 @@
 //
 // Files: fault.go (faults and their schedule), do.go (fault injection), disk.go (disks), load_test.go (producers), burst_test.go,
 // consume_test.go (consumers, commits), table_test.go (a compacted topic), transfer_test.go (transactions), tally_test.go
-// (their checks), change_test.go (changes to the cluster), isolate_test.go, settle_test.go (checks at rest), torture_test.go (the run).
+// (their checks), change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
+// isolate_test.go, settle_test.go (checks at rest), torture_test.go (the run).
 package torture

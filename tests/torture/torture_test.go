@@ -122,11 +122,9 @@ func (r *run) leader(ctx context.Context) int {
 func (r *run) round(ctx context.Context, f Fault) {
 	t := r.t
 	t.Helper()
-	changed := make(chan struct{})
-	go func() {
-		defer close(changed)
-		r.operator.change(ctx)
-	}()
+	if err := r.operator.begin(ctx); err != nil {
+		t.Fatalf("%v\n%s", err, r.state())
+	}
 	out, err := r.tormentor.Do(ctx, f)
 	if err != nil {
 		t.Fatalf("%s: %v", f.Kind(), err)
@@ -163,8 +161,7 @@ func (r *run) round(ctx context.Context, f Fault) {
 		r.gaps[f.Kind()] = append(r.gaps[f.Kind()], longest)
 		line += fmt.Sprintf("; longest gap %v", longest.Round(time.Millisecond))
 	}
-	<-changed
-	if !f.Hurry {
+	if !r.operator.busy() && !f.Hurry {
 		full, err := r.awaitFull(ctx, out.Healed)
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", line, err, r.state())
@@ -239,7 +236,10 @@ func TestTorture(t *testing.T) {
 	schedule := NewSchedule(seed, all)
 	began := time.Now()
 	r.load.start()
-	defer r.load.end()
+	defer func() {
+		r.load.end()
+		<-r.operator.ended
+	}()
 	for r.faults < faults && time.Now().Before(until) && !t.Failed() {
 		r.round(r.load.ctx, schedule.Next())
 		if r.faults%settleEvery == 0 {
