@@ -40,6 +40,9 @@ type Options struct {
 	Peers []config.Peer
 	// Addresses are this node's advertised addresses. They are only used in the add-node command that is logged for the operator.
 	Addresses config.Addresses
+	// Callers returns the members of a cluster that have connected to this node. They are asked like Peers, which may all have left the
+	// cluster. It may be nil.
+	Callers func() []int32
 	// Call sends a request to another founder and returns its answer, or peer.ErrUnreachable if it is not running.
 	Call   func(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
 	NowMs  func() int64 // Unix time in milliseconds
@@ -147,6 +150,7 @@ func (n *Node) Run(ctx context.Context) error {
 // step queries all founders once. It returns the reason for waiting, or "" after progress. An error comes from this node's own disk.
 func (n *Node) step(ctx context.Context) (why string, err error) {
 	states, missing := n.ask(ctx)
+	states = append(states, n.askCallers(ctx)...)
 	for _, st := range states {
 		if st.Genesis != nil && (st.Admitted || st.Genesis.Has(n.Member())) && st.Genesis.check() == nil {
 			n.o.Logger.Info("cluster adopted", "cluster", st.Genesis.ClusterID, "from", st.Member.NodeID)
@@ -166,10 +170,11 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 		}
 	}
 	if n.removed {
-		return "the cluster that has removed this node: no node in [[peers]] answers for it; to join again, list its present nodes there and restart", nil
+		return "the cluster that has removed this node: no node in [[peers]] answers for it; to join again: " + n.addCommand(), nil
 	}
 	if !n.founds {
-		return "a cluster: node " + strconv.Itoa(int(n.o.NodeID)) + " is not among the founders in [[peers]], and none of them has founded one; " + strings.Join(missing, ", "), nil
+		return "a cluster: node " + strconv.Itoa(int(n.o.NodeID)) + " is not among the founders in [[peers]], and none of them has founded one; " + strings.Join(missing, ", ") +
+			"; if they have left the cluster: " + n.addCommand(), nil
 	}
 	if len(missing) > 0 {
 		return "the other founders: " + strings.Join(missing, ", ") + "; a cluster is founded once all nodes of [[peers]] run", nil
@@ -187,8 +192,13 @@ func (n *Node) admission(st *state) string {
 		return fmt.Sprintf("an operator: cluster %s knows node %d with disk %s, but this directory is empty: is the disk mounted? If the old disk is lost: chronikctl cluster replace-disk %d",
 			cluster, id, st.Known, id)
 	}
+	return fmt.Sprintf("an operator to add it to cluster %s: %s", cluster, n.addCommand())
+}
+
+// addCommand returns the command that adds this node to a cluster.
+func (n *Node) addCommand() string {
 	a := n.o.Addresses
-	return fmt.Sprintf("an operator to add it to cluster %s: chronikctl cluster add-node %d --kafka %s --wal %s --raft %s", cluster, id, a.Kafka, a.WAL, a.Raft)
+	return fmt.Sprintf("chronikctl cluster add-node %d --kafka %s --wal %s --raft %s", n.o.NodeID, a.Kafka, a.WAL, a.Raft)
 }
 
 // ask returns the states of the other founders and the founders that did not answer.
@@ -220,6 +230,22 @@ func (n *Node) ask(ctx context.Context) (states []state, missing []string) {
 		}
 	}
 	return states, missing
+}
+
+// askCallers returns the states of the members of a cluster that have connected to this node and are not in its [[peers]].
+func (n *Node) askCallers(ctx context.Context) (states []state) {
+	if n.o.Callers == nil {
+		return nil
+	}
+	for _, id := range n.o.Callers() {
+		if slices.ContainsFunc(n.o.Peers, func(p config.Peer) bool { return p.ID == id }) {
+			continue
+		}
+		if st, err := n.exchange(ctx, id, methodState, nil); err == nil && st.Genesis != nil {
+			states = append(states, *st)
+		}
+	}
+	return states
 }
 
 // exchange sends a request to another founder and returns its state.

@@ -40,7 +40,7 @@ func (n *Node) identity() peer.Hello {
 
 // found waits until this node, whose data directory is empty, has founded or adopted the cluster of its [[peers]].
 func (n *Node) found(ctx context.Context) error {
-	f, err := founding.Open(founding.Options{FS: n.disk, Dir: n.c.DataDir, NodeID: n.c.NodeID, Peers: n.c.Peers, Call: n.mesh.Call,
+	f, err := founding.Open(founding.Options{FS: n.disk, Dir: n.c.DataDir, NodeID: n.c.NodeID, Peers: n.c.Peers, Call: n.mesh.Call, Callers: n.callers,
 		Addresses: config.Addresses{Kafka: advertised(n.c.Advertise.Kafka, n.ports.kafka), WAL: advertised(n.c.Advertise.WAL, n.ports.wal), Raft: advertised(n.c.Advertise.Raft, n.ports.raft)},
 		NowMs:     func() int64 { return time.Now().UnixMilli() }, Logger: n.logger})
 	if err != nil {
@@ -61,6 +61,16 @@ func (n *Node) found(ctx context.Context) error {
 	n.mesh.SetPeers(founders)
 	n.run("mesh", n.mesh.Run)
 	return f.Run(ctx)
+}
+
+// callers returns the members of a cluster that are connected to this node.
+func (n *Node) callers() (ids []int32) {
+	for _, p := range n.mesh.Peers() {
+		if p.In && !p.Hello.Founding {
+			ids = append(ids, p.Node)
+		}
+	}
+	return ids
 }
 
 // join announces this process to the other nodes and keeps connections to all of them.

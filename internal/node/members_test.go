@@ -272,7 +272,8 @@ func TestReplaceDisk(t *testing.T) {
 	})
 }
 
-// A node answers a controller that it does not know yet: one that is new to the cluster, and one that was away while the controller joined.
+// A node answers a controller that it does not know yet: one that is new to the cluster and whose [[peers]] have left, and one that was away
+// while the controller joined.
 func TestFollowsAControllerThatJoinedLater(t *testing.T) {
 	configs := threeConfigs(t)
 	nodes := startAll(t, configs...)
@@ -309,6 +310,8 @@ func TestFollowsAControllerThatJoinedLater(t *testing.T) {
 		}
 		return i >= 0 && nodes[i] == four
 	})
-	nodes = append(nodes, admit(joining(t, configs[0], 6)))
+	orphan := joining(t, configs[0], 6)
+	orphan.Peers = orphan.Peers[:1] // only the founder that has left
+	nodes = append(nodes, admit(orphan))
 	nodes = append(nodes, startLate(t, away).started(t))
 }

@@ -99,7 +99,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 
 // SetPeers sets the nodes to which this node maintains a control connection. It also maintains one to each other member of the cluster for
 // as long as that member is connected to this node. Otherwise a node that is new or was away could not answer a controller that has joined
-// since, and would never receive the metadata that names it.
+// since, and would never receive the metadata that names it. A process that waits to join answers members in the same way.
 func (m *Mesh) SetPeers(nodes []int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,7 +115,7 @@ func (m *Mesh) SetPeers(nodes []int32) {
 // adjustLink starts or stops the link to a node, depending on whether it is needed. m.mu must be held.
 func (m *Mesh) adjustLink(id int32) {
 	in := m.inbound[id]
-	needed := slices.Contains(m.peers, id) || in != nil && !in.founding
+	needed := slices.Contains(m.peers, id) || in != nil && !in.peer.Founding
 	switch l := m.links[id]; {
 	case needed && l == nil:
 		m.links[id] = newLink(m, id)
