@@ -35,7 +35,8 @@
 // log start), committed.go (copies that bypass the WAL), truncate.go, read.go, push.go (reads for followers,
 // checksums), inspect.go (stopped nodes), extent.go (sizes before reading), lookup.go (timestamps), lineage.go
 // (leader epochs), producer.go (idempotence), uncommitted.go (limits above the high watermark), record.go (WAL
-// payloads), replay.go (recovery), store.go, drop.go, maintain.go (Run), materialize.go (WAL to segments),
+// payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
+// maintain.go (Run), materialize.go (WAL to segments),
 // recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, segment.go, index.go and
 // files.go (segment files), points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),

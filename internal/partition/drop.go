@@ -112,6 +112,9 @@ func (s *Store) closeSegments(l *Log) bool {
 func (s *Store) removeDirs(ids []ID) error {
 	changed := map[uuid.UUID]bool{}
 	for _, id := range ids {
+		if err := s.reclaim(id); err != nil {
+			return err
+		}
 		removed, err := s.removeDir(id)
 		if err != nil {
 			return err
@@ -138,15 +141,23 @@ func (s *Store) topicsOnDisk() (map[uuid.UUID]bool, error) {
 	return topics, nil
 }
 
-// removeDir removes a dropped partition's directory, unless the partition was recreated and uses the directory again.
-// Its first segment has then emptied it.
+// usesDir reports whether a dropped partition was recreated and uses its directory again. Its first segment has then
+// emptied it. Store.maint is held.
+func (s *Store) usesDir(id ID) bool {
+	l := s.Get(id)
+	if l == nil {
+		return false
+	}
+	segs := l.segs.Load()
+	return segs == nil || len(*segs) > 0
+}
+
+// removeDir removes a dropped partition's directory, unless it is in use again.
 func (s *Store) removeDir(id ID) (removed bool, err error) {
 	s.maint.Lock()
 	defer s.maint.Unlock()
-	if l := s.Get(id); l != nil {
-		if segs := l.segs.Load(); segs == nil || len(*segs) > 0 {
-			return false, nil
-		}
+	if s.usesDir(id) {
+		return false, nil
 	}
 	dir := s.partitionDir(id)
 	if _, err := s.fs.Stat(dir); errors.Is(err, fs.ErrNotExist) {

@@ -51,6 +51,39 @@ func TestDropSharesSyncs(t *testing.T) {
 	}
 }
 
+// The space of a large segment is freed in steps, but not under a reader.
+func TestDropFreesSpaceInSteps(t *testing.T) {
+	for reading, want := range map[bool]int{false: 2, true: 0} {
+		faulty := vfs.NewFaulty(vfs.NewMem())
+		var steps atomic.Int32
+		faulty.Before = func(op vfs.Op, path string) {
+			if op == vfs.OpTruncate && strings.HasSuffix(path, logSuffix) {
+				steps.Add(1)
+			}
+		}
+		f := newFixture(t, faulty, nil)
+		l := f.create(testID(1, 0))
+		for n := int64(0); l.SizeFrom(0, allBytes) <= 2*reclaimBytes; n++ {
+			if ok, err := l.AppendCommitted(1, leaderBatch(n, 1, 1, 50_000), testTime); !ok || err != nil {
+				t.Fatal(ok, err)
+			}
+		}
+		if reading {
+			h, err := f.s.files.open((*l.segs.Load())[0])
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.s.files.release(h)
+		}
+		if err := f.s.Drop(l.ID()); err != nil {
+			t.Fatal(err)
+		}
+		if left, err := faulty.ReadDir("/data/topics"); err != nil || len(left) != 0 || int(steps.Load()) != want {
+			t.Errorf("reading %v: %d steps, directories left: %v %v", reading, steps.Load(), left, err)
+		}
+	}
+}
+
 // The maintenance makes room in the WAL while the removal of a directory blocks.
 func TestDropDoesNotHoldUpTheMaintenance(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.NewMem())

@@ -32,12 +32,13 @@ type fileCache struct {
 	mu     sync.Mutex // guards the following fields
 	freed  sync.Cond  // signalled when a segment becomes idle or is closed
 	files  map[*segment]*segmentFiles
-	idle   list.List // least recently used first
-	opened int       // segments with open files, including forgotten ones that are still in use
+	idle   list.List      // least recently used first
+	opened int            // segments with open files, including forgotten ones that are still in use
+	paths  map[string]int // the same, by path
 }
 
 func newFileCache(fsys vfs.FS, max int) *fileCache {
-	c := &fileCache{fs: fsys, max: max, files: map[*segment]*segmentFiles{}}
+	c := &fileCache{fs: fsys, max: max, files: map[*segment]*segmentFiles{}, paths: map[string]int{}}
 	c.freed.L = &c.mu
 	return c
 }
@@ -93,6 +94,7 @@ func (c *fileCache) acquire(s *segment, flag int) (*segmentFiles, error) {
 	}
 	c.files[s] = h
 	c.opened++
+	c.paths[s.path]++
 	return h, nil
 }
 
@@ -149,7 +151,17 @@ func (c *fileCache) drop(h *segmentFiles) {
 func (c *fileCache) close(h *segmentFiles) {
 	h.close()
 	c.opened--
+	if c.paths[h.seg.path]--; c.paths[h.seg.path] == 0 {
+		delete(c.paths, h.seg.path)
+	}
 	c.freed.Broadcast()
+}
+
+// isOpen reports whether the files of the segment at a path are open.
+func (c *fileCache) isOpen(path string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.paths[path] > 0
 }
 
 // forget closes the files of a segment that is being removed. Current users can use them until they release them.

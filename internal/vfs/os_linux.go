@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"io/fs"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,6 +40,12 @@ func (f *osFile) call(op string, fn func(fd uintptr) error) error {
 		return &os.PathError{Op: op, Path: f.Name(), Err: err}
 	}
 	return nil
+}
+
+// Linked reports whether a file may have other names than the one that info describes.
+func Linked(info fs.FileInfo) bool {
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && st.Nlink > 1
 }
 
 func freeSpace(path string) (free, total uint64, err error) {

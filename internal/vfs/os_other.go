@@ -3,6 +3,7 @@
 package vfs
 
 import (
+	"io/fs"
 	"math"
 	"os"
 )
@@ -13,6 +14,9 @@ func dataSync(f *osFile) error { return f.File.Sync() }
 func syncRange(*osFile, int64, int64) error { return nil }
 
 func (*osFile) Evict(int64, int64) {}
+
+// Linked reports whether a file may have other names than the one that info describes. There is no portable way to tell.
+func Linked(info fs.FileInfo) bool { return info.Sys() != nil }
 
 // freeSpace returns an unlimited size, because there is no portable way to get it. A full disk then only shows as ENOSPC.
 func freeSpace(path string) (free, total uint64, err error) {
