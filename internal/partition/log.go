@@ -50,6 +50,7 @@ type Log struct {
 	segEnd  atomic.Int64 // end of the synced records in segments; the view begins here
 	durable atomic.Int64
 	hw      atomic.Int64
+	savedHW atomic.Int64 // by SaveHighWatermarks
 
 	transactional atomic.Bool // a transaction may be open, or its marker may not be committed; written under mu
 

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"container/heap"
+	"errors"
 	"fmt"
 )
 
@@ -73,6 +74,31 @@ func (s *Store) release(l *Log, last uint64) error {
 		}
 	}
 	return s.renewState(l, last)
+}
+
+// SaveHighWatermarks makes the high watermarks of logs durable, with one sync for all. Otherwise a restart finds those of
+// their last States, which may be much older. It skips logs whose high watermark has not changed since the last call.
+func (s *Store) SaveHighWatermarks(logs []*Log) error {
+	var errs []error
+	written := false
+	for _, l := range logs {
+		hw := l.hw.Load()
+		if hw == l.savedHW.Load() || s.ending() != nil {
+			continue
+		}
+		s.maint.Lock()
+		err := s.renewState(l, 0)
+		s.maint.Unlock()
+		if err == nil {
+			l.savedHW.Store(hw)
+			written = true
+		}
+		errs = append(errs, err)
+	}
+	if written {
+		errs = append(errs, s.syncWAL())
+	}
+	return errors.Join(errs...)
 }
 
 // renewState writes a State that refers to nothing up to sequence last. Store.maint is held.
