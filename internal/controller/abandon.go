@@ -9,8 +9,8 @@ import (
 )
 
 // abandon gives up on a node that is permanently down. It returns the partitions whose latest records exist only on that node, and the
-// events that elect a new leader for each: an out-of-sync replica, or else a new, empty one.
-func abandon(im *metadata.Image, id int32) (evs []metadata.Event, lost []string) {
+// events that elect a new leader for each: the largest out-of-sync replica, or else a new, empty one.
+func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost []string) {
 	held := map[int32]int{} // replicas by broker, so that the new ones are spread
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
@@ -27,8 +27,8 @@ func abandon(im *metadata.Image, id int32) (evs []metadata.Event, lost []string)
 			}
 			lost = append(lost, fmt.Sprintf("%s-%d", t.Label(), n))
 			next := *p
-			if i := slices.IndexFunc(p.Replicas, func(r int32) bool { return other(r) && takesReplicas(im, r) }); i >= 0 {
-				evs = append(evs, uncleanLeader(t, int32(n), &next, p.Replicas[i]))
+			if r, ok := d.largest(t.ID, int32(n), p.Replicas, func(r int32) bool { return other(r) && takesReplicas(im, r) }); ok {
+				evs = append(evs, uncleanLeader(t, int32(n), &next, r))
 				continue
 			}
 			to, ok := emptiest(im, held, p)

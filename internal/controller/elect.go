@@ -7,13 +7,14 @@ import (
 
 	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/metalog"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // Election is the kind of a leader election.
 type Election int8
 
 // Kinds of elections, with Kafka's values. A preferred election makes the first replica the leader if it is
-// in sync. An unclean election makes a live replica the leader if there is none, and loses the records that
+// in sync. An unclean election makes the largest live replica the leader if there is none, and loses the records that
 // this replica lacks.
 const (
 	ElectPreferred Election = 0
@@ -36,12 +37,16 @@ type ElectionResult struct {
 // no election from the results. Partitions without a leader get one at once, in one proposal. Others are
 // handed over by their leaders (G20), which may take some seconds.
 func (c *Controller) ElectLeaders(ctx context.Context, kind Election, partitions []TopicPartition) ([]ElectionResult, error) {
+	sizes := newDisks(nil)
+	if kind == ElectUnclean {
+		sizes = c.readDisks(ctx, c.log.Image())
+	}
 	var e elections
 	err := c.propose(ctx, "elect leaders", func(d *draft) error {
 		e = elections{}
 		if partitions != nil {
 			for _, p := range partitions {
-				move, err := elect(d, kind, p)
+				move, err := elect(d, sizes, kind, p)
 				e.add(p, move, err)
 			}
 			return nil
@@ -49,7 +54,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind Election, partitions
 		for t := range d.image().ClientTopics() {
 			for n := range t.Partitions {
 				p := TopicPartition{t.Name, int32(n)}
-				if move, err := elect(d, kind, p); err == nil || !isNotNeeded(err) {
+				if move, err := elect(d, sizes, kind, p); err == nil || !isNotNeeded(err) {
 					e.add(p, move, err)
 				}
 			}
@@ -94,7 +99,7 @@ func isNotNeeded(err error) bool {
 
 // elect elects the leader of a partition. If the partition has a live leader, it returns the hand-over to the
 // preferred leader instead.
-func elect(d *draft, kind Election, tp TopicPartition) (*metadata.HandOver, error) {
+func elect(d *draft, sizes *disks, kind Election, tp TopicPartition) (*metadata.HandOver, error) {
 	if kind != ElectPreferred && kind != ElectUnclean {
 		return nil, refuse(ErrInvalidRequest, "Unknown election type %d", kind)
 	}
@@ -106,7 +111,7 @@ func elect(d *draft, kind Election, tp TopicPartition) (*metadata.HandOver, erro
 	if p == nil {
 		return nil, refuse(ErrUnknownTopic, "No such partition as %s-%d", tp.Topic, tp.Partition)
 	}
-	leader, unclean, err := choose(d.image(), kind, p)
+	leader, unclean, err := choose(d.image(), sizes, kind, t.ID, tp.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +131,8 @@ func elect(d *draft, kind Election, tp TopicPartition) (*metadata.HandOver, erro
 }
 
 // choose returns the leader that an election would choose, or why there is no election.
-func choose(im *metadata.Image, kind Election, p *metadata.Partition) (leader int32, unclean bool, err error) {
+func choose(im *metadata.Image, sizes *disks, kind Election, topic uuid.UUID, n int32) (leader int32, unclean bool, err error) {
+	_, p := im.Partition(topic, n)
 	live := func(id int32) bool { return im.InService(id) }
 	if kind == ElectPreferred {
 		preferred := p.Replicas[0]
@@ -149,8 +155,8 @@ func choose(im *metadata.Image, kind Election, p *metadata.Partition) (leader in
 		return from[i], false, nil
 	}
 	for _, from := range [...][]int32{p.ELR, p.Replicas} { // ELR first: it has every record acknowledged until its members left the ISR
-		if i := slices.IndexFunc(from, live); i >= 0 {
-			return from[i], true, nil
+		if id, ok := sizes.largest(topic, n, from, live); ok { // an empty replica may be on a replaced disk
+			return id, true, nil
 		}
 	}
 	return 0, false, refuse(ErrEligibleLeadersNotUp, "Eligible topic partition leaders are not available.")

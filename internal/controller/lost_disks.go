@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/metadata"
-	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // DecideLostDisks returns the events after which the disks of the given nodes are refused permanently, although no empty disk takes their place yet.
@@ -36,7 +35,7 @@ func DecideLostDisks(im *metadata.Image, nodes []int32, nowMs int64) ([]metadata
 	evs = append(evs, events(xs)...)
 	for _, id := range nodes {
 		if n := im.Node(id); n != nil {
-			evs = append(evs, &metadata.DiskReplaced{NodeID: id, DiskID: uuid.New(), Endpoints: EndpointsOf(im, n), TimestampMs: nowMs})
+			evs = append(evs, &metadata.DiskReplaced{NodeID: id, DiskID: metadata.NewLostDisk(), Endpoints: EndpointsOf(im, n), TimestampMs: nowMs})
 		}
 	}
 	return evs, nil

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -47,12 +48,67 @@ func TestAbandonPrefersReplicas(t *testing.T) {
 		PartitionEpoch: p.PartitionEpoch, ISR: []int32{leader}, BrokerEpochs: brokerEpochs(im, []int32{leader})}})
 	expect(t, "the follower lags", err, nil)
 	expect(t, "the follower lags", errs[0], nil)
-	if evs, lost := abandon(w.log.Image(), other); len(evs)+len(lost) > 0 {
+	if evs, lost := abandon(w.log.Image(), newDisks(nil), other); len(evs)+len(lost) > 0 {
 		t.Errorf("the leader has everything: %v", lost)
 	}
-	evs, lost := abandon(w.log.Image(), leader)
+	evs, lost := abandon(w.log.Image(), newDisks(nil), leader)
 	if len(lost) != 1 || len(evs) != 1 || evs[0].(*metadata.SetLeader).Leader != other {
 		t.Errorf("lost %v, %+v", lost, evs)
+	}
+}
+
+// The node that leaves goes down with the only copy of a partition. The others move anyway, and Force continues the removal.
+func TestLeavingNodeGoesDown(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 8, 3, gib)
+	w.topic("single", 4, 1, gib)
+	dead := w.log.Image().Topic("single").Partitions[0].Leader
+	id := w.start(metadata.OperationRemoveNode, dead).ID
+	fence(t, w.c, w.log, dead)
+	w.down[dead] = true
+	w.until("only the single copy is left", func(*metadata.Image) bool { return w.replicas(dead) == 1 })
+	if _, progress := w.c.OperationProgress(t.Context()); !strings.Contains(progress[id].Blocked, "--force") {
+		t.Errorf("%+v", progress[id])
+	}
+	plan, err := w.c.StartOperation(t.Context(), NewOperation{Kind: metadata.OperationRemoveNode, Node: dead, Force: true, AcceptLoss: true}, false)
+	if err != nil || plan.ID != id || len(w.log.Image().Operations()) != 1 {
+		t.Fatalf("%+v, %v", plan, err)
+	}
+	w.until("the node is empty", func(*metadata.Image) bool { return w.replicas(dead) == 0 })
+}
+
+// What cannot be moved does not count as copied, and the refusal of another removal names the one that is in its way.
+func TestBlockedRemoval(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 4, 3, gib)
+	plan := w.start(metadata.OperationRemoveNode, 2)
+	fence(t, w.c, w.log, 4)
+	w.down[4] = true
+	if _, progress := w.c.OperationProgress(t.Context()); progress[plan.ID].Blocked == "" || progress[plan.ID].LeftBytes != plan.Copy {
+		t.Errorf("%+v of %d bytes", progress[plan.ID], plan.Copy)
+	}
+	_, err := w.c.StartOperation(t.Context(), NewOperation{Kind: metadata.OperationRemoveNode, Node: 4, Force: true}, true)
+	if err == nil || !strings.Contains(err.Error(), "or keep node 2: chronikctl operation cancel 1") {
+		t.Error(err)
+	}
+}
+
+// The first replica is on a disk that was replaced, and the second one only lags.
+func TestUncleanElectionPrefersTheLargestReplica(t *testing.T) {
+	w := newWorld(t, 2)
+	w.commit(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"min.insync.replicas": "1"}})
+	w.topic("t", 1, 2, gib)
+	topic := w.log.Image().Topic("t")
+	empty, lagging := topic.Partitions[0].Replicas[0], topic.Partitions[0].Replicas[1]
+	fence(t, w.c, w.log, lagging)
+	evs, err := DecideLostDisks(w.log.Image(), []int32{empty}, 5)
+	expect(t, "the disk is lost", err, nil)
+	w.commit(evs...)
+	delete(w.has, replicaKey{topic.ID, 0, empty})
+	expect(t, "both are back", errors.Join(registerOn(t, w, empty), registerOn(t, w, lagging)), nil)
+	_, err = w.c.ElectLeaders(t.Context(), ElectUnclean, nil)
+	if p := w.log.Image().Topic("t").Partitions[0]; err != nil || p.Leader != lagging || p.UncleanEpoch == 0 {
+		t.Errorf("%+v, %v", p, err)
 	}
 }
 
@@ -90,7 +146,7 @@ func TestLostDisks(t *testing.T) {
 	}
 	w.commit(evs...)
 	im := w.log.Image()
-	if !im.IsRefused(old) || im.Node(2).DiskID == old.DiskID || im.InService(3) {
+	if !im.IsRefused(old) || !metadata.IsLostDisk(im.Node(2).DiskID) || im.InService(3) {
 		t.Errorf("%+v", im.Node(2))
 	}
 	for _, p := range im.Topic("t").Partitions {

@@ -29,7 +29,7 @@ type NewOperation struct {
 	Kind metadata.OperationKind
 	// Node is the node to remove or drain, or whose replicas are repaired; -1 for none.
 	Node int32
-	// Force permits the removal of a node that is down.
+	// Force permits the removal of a node that is down, or continues it if the node has gone down meanwhile.
 	Force bool
 	// AcceptLoss permits losing records that exist only on a node that is down.
 	AcceptLoss     bool
@@ -62,7 +62,8 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 			return OperationPlan{}, err
 		}
 		im := c.log.Image()
-		plan, err := planOperation(im, c.readDisks(ctx, im), &r)
+		disks := c.readDisks(ctx, im)
+		plan, err := planOperation(im, disks, &r)
 		if errors.Is(err, ErrNodeUnreachable) && attempt < planAttempts-1 { // such as a node that has just joined
 			select {
 			case <-time.After(usageRetry):
@@ -79,12 +80,16 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 				return errPlanOutdated
 			}
 			plan.ID = now.NextOperationID()
-			first, _, err := beginning(now, &r)
+			first, _, err := beginning(now, disks, &r)
 			if err != nil {
 				return err
 			}
 			if err := d.add(first...); err != nil {
 				return err
+			}
+			if o := forced(now, &r); o != nil {
+				plan.ID = o.ID
+				return nil
 			}
 			return d.add(&metadata.OperationStarted{ID: plan.ID, Kind: r.Kind, Node: r.Node, Author: r.Author, Reason: r.Reason,
 				PlannedBytes: plan.Copy, TimestampMs: c.nowMs()})
@@ -136,7 +141,7 @@ func nodeFlags(im *metadata.Image, kind metadata.OperationKind, id int32, on boo
 
 // beginning returns the events that start an operation: the new state of its node, and new leaders for the partitions whose latest records
 // exist only on that node. It returns these partitions as lost, and refuses to lose any unless NewOperation.AcceptLoss is set.
-func beginning(im *metadata.Image, r *NewOperation) (evs []metadata.Event, lost []string, err error) {
+func beginning(im *metadata.Image, d *disks, r *NewOperation) (evs []metadata.Event, lost []string, err error) {
 	evs = nodeFlags(im, r.Kind, r.Node, true)
 	if r.Kind != metadata.OperationRemoveNode || im.InService(r.Node) {
 		return evs, nil, nil
@@ -145,7 +150,7 @@ func beginning(im *metadata.Image, r *NewOperation) (evs []metadata.Event, lost 
 	if err != nil {
 		return nil, nil, err
 	}
-	replaced, lost := abandon(marked, r.Node)
+	replaced, lost := abandon(marked, d, r.Node)
 	if len(lost) > 0 && !r.AcceptLoss {
 		return nil, lost, refuse(ErrPlanRefused, "Only node %d has the latest records of %d partitions. Start it, or accept that they are lost.", r.Node, len(lost))
 	}
@@ -157,7 +162,7 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	if err := checkOperation(im, r); err != nil {
 		return OperationPlan{}, err
 	}
-	first, lost, err := beginning(im, r)
+	first, lost, err := beginning(im, d, r)
 	plan := OperationPlan{Lost: lost}
 	if err != nil {
 		return plan, err
@@ -171,15 +176,9 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, nil
 	}
 	goal, _ := goalOf(r.Kind)
-	moves, report, err := placement.Plan(planInput(next, d, goal == placement.Restore), goal)
-	var refusal *placement.Refusal
-	switch {
-	case errors.As(err, &refusal):
-		return plan, refusePlan(refusal)
-	case err != nil:
-		return plan, err
-	case goal == placement.Restore && report.Unmet != nil:
-		return plan, refusePlan(report.Unmet)
+	moves, report := placement.Plan(planInput(next, d, goal == placement.Restore), goal)
+	if goal != placement.Rebalance && report.Unmet != nil {
+		return plan, refusePlan(im, report.Unmet)
 	}
 	plan.Report = report
 	for i := range moves {
@@ -197,12 +196,36 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	return plan, nil
 }
 
-// refusePlan converts a refusal of the planner to an error.
-func refusePlan(r *placement.Refusal) error {
-	if len(r.TooFewNodes) > 0 || len(r.Full) > 0 {
-		return refuse(ErrNodesNeeded, "%s", r)
+// refusePlan converts a refusal of the planner to an error. It names the running removals that contribute to it.
+func refusePlan(im *metadata.Image, r *placement.Refusal) error {
+	text := r.Error()
+	for _, id := range r.Leaving {
+		if o := runningRemoval(im, id); o != nil {
+			text += fmt.Sprintf("; or keep node %d: chronikctl operation cancel %d", id, o.ID)
+		}
 	}
-	return refuse(ErrPlanRefused, "%s", r)
+	if len(r.TooFewNodes) > 0 || len(r.Full) > 0 {
+		return refuse(ErrNodesNeeded, "%s", text)
+	}
+	return refuse(ErrPlanRefused, "%s", text)
+}
+
+// runningRemoval returns the running operation that removes a node, or nil.
+func runningRemoval(im *metadata.Image, id int32) *metadata.Operation {
+	for _, o := range im.Operations() {
+		if isRunning(o) && o.Kind == metadata.OperationRemoveNode && o.Node == id {
+			return o
+		}
+	}
+	return nil
+}
+
+// forced returns the running removal that a request continues with Force, because its node has gone down; nil if there is none.
+func forced(im *metadata.Image, r *NewOperation) *metadata.Operation {
+	if r.Kind != metadata.OperationRemoveNode || !r.Force || im.InService(r.Node) {
+		return nil
+	}
+	return runningRemoval(im, r.Node)
 }
 
 // rebuilding returns the replicas that a repair waits for although nothing moves, such as those on a replaced disk.
@@ -229,7 +252,7 @@ func checkOperation(im *metadata.Image, r *NewOperation) error {
 		return refuse(metadata.ErrVersion, "Operations are not available at metadata.version %d."+finalizeHint, v)
 	}
 	for _, o := range im.Operations() {
-		if isRunning(o) && o.Kind == r.Kind && (o.Node == r.Node || r.Kind == metadata.OperationDrain) {
+		if isRunning(o) && o.Kind == r.Kind && (o.Node == r.Node || r.Kind == metadata.OperationDrain) && o != forced(im, r) {
 			return refuse(ErrOperationConflict, "Operation %d (%s) is already running.", o.ID, OperationName(o.Kind, o.Node))
 		}
 	}

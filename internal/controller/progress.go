@@ -121,11 +121,17 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	}
 	if refusal := s.blocked[goal]; refusal != nil {
 		p.Blocked = refusal.Error()
+		if len(refusal.Lost) > 0 && o.Kind == metadata.OperationRemoveNode && !im.InService(o.Node) {
+			p.Blocked += fmt.Sprintf(", or give up their records: chronikctl cluster remove-node %d --force", o.Node)
+		}
 	} else if id, waits := awaitedObserver(im, o.Node); waits && o.Kind == metadata.OperationRemoveNode {
 		p.Blocked = fmt.Sprintf("node %d is a voter, and node %d, which would take its place, is down; start it, add a node, or run: chronikctl cluster remove-node %d --force", o.Node, id, id)
 	}
 	if s.planned == goal {
 		p.Waiting, p.LeftBytes = len(s.moves)+s.later, s.movesBytes+s.laterBytes
+	}
+	if o.Kind == metadata.OperationRemoveNode { // the plan omits what is blocked, and includes the moves for other leaving nodes
+		p.LeftBytes = staying(im, d, o.Node)
 	}
 	own := movesOf(im, o)
 	for t := range im.Topics() {
@@ -150,6 +156,18 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 		}
 	}
 	return p
+}
+
+// staying returns the bytes of a broker's replicas that no reassignment removes yet, as far as they are known.
+func staying(im *metadata.Image, d *disks, broker int32) (bytes int64) {
+	for t := range im.Topics() {
+		for n, p := range t.Partitions {
+			if p.HasReplica(broker) && !slices.Contains(p.Removing, broker) {
+				bytes += max(d.size(t.ID, int32(n), p), 0)
+			}
+		}
+	}
+	return bytes
 }
 
 // stalled returns the broker that the copy of a partition is waiting for, and the reason why the copy is stalled, or "" if it is not.

@@ -92,12 +92,8 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 
 // plan adds the moves that a goal needs now, and reports whether no moves are needed.
 func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached bool) {
-	moves, report, err := placement.Plan(planInput(im, d, goal == placement.Restore), goal)
-	var refusal *placement.Refusal
-	switch {
-	case errors.As(err, &refusal):
-		s.blocked[goal] = refusal
-	case report.Unmet != nil:
+	moves, report := placement.Plan(planInput(im, d, goal == placement.Restore), goal)
+	if report.Unmet != nil {
 		s.blocked[goal] = report.Unmet
 	}
 	to := arriving(im, d)
@@ -122,7 +118,7 @@ func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached 
 		s.planned = goal
 	}
 	_, unknown := d.unknown(im)
-	return err == nil && report.Unmet == nil && len(moves) == 0 && !unknown
+	return report.Unmet == nil && len(moves) == 0 && !unknown
 }
 
 // admit reports whether a partition can be copied to the brokers now, and counts it if so.

@@ -97,6 +97,16 @@ func (d *disks) replica(topic uuid.UUID, n, broker int32) int64 {
 	return max(d.bytes[replicaKey{topic, n, broker}], -1)
 }
 
+// largest returns the broker with the largest replica of a partition among those that are eligible, the first one if several are equal.
+func (d *disks) largest(topic uuid.UUID, n int32, brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
+	for _, id := range brokers {
+		if eligible(id) && (!ok || d.replica(topic, n, id) > d.replica(topic, n, broker)) {
+			broker, ok = id, true
+		}
+	}
+	return broker, ok
+}
+
 // size returns the size of one complete replica of a partition, or -1 if it is unknown. It uses the leader's replica,
 // or else the largest in-sync replica.
 func (d *disks) size(topic uuid.UUID, n int32, p *metadata.Partition) int64 {

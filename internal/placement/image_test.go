@@ -33,8 +33,8 @@ func TestPartitionsOfAnImage(t *testing.T) {
 	for id := range int32(3) {
 		c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: id + 1, Live: true}, Leaving: id != 1, Capacity: 100 * gib})
 	}
-	moves, _, err := Plan(c, Vacate)
-	if err != nil || len(moves) != 1 || !reflect.DeepEqual(moves[0].Replicas, []int32{2}) {
-		t.Errorf("moves %+v, %v", moves, err)
+	moves, r := Plan(c, Vacate)
+	if r.Unmet != nil || len(moves) != 1 || !reflect.DeepEqual(moves[0].Replicas, []int32{2}) {
+		t.Errorf("moves %+v, %v", moves, r.Unmet)
 	}
 }

@@ -75,13 +75,13 @@ func TestVacateIsMinimal(t *testing.T) {
 				least = min(least, copied)
 			}
 		})
-		_, r, err := Plan(c, Vacate)
+		_, r := Plan(c, Vacate)
 		if least == math.MaxInt64 || !c.Nodes[0].Live && slices.ContainsFunc(c.Partitions, func(p Partition) bool { return slices.Equal(p.Replicas, []int32{0}) }) {
 			continue
 		}
 		possible++
-		if err != nil {
-			t.Errorf("seed %d: %v, but it is possible", seed, err)
+		if r.Unmet != nil {
+			t.Errorf("seed %d: %v, but it is possible", seed, r.Unmet)
 		} else if r.Copy > least {
 			more++
 		}
@@ -98,10 +98,7 @@ func TestRebalanceIsNearlyMinimal(t *testing.T) {
 	exact, plans := 0, 0
 	for seed := range uint64(80) {
 		c := smallCluster(rand.New(rand.NewPCG(seed, 9)), 1000)
-		_, r, err := Plan(c, Rebalance)
-		if err != nil {
-			t.Fatal(err)
-		}
+		_, r := Plan(c, Rebalance)
 		share := newState(c, Rebalance).shares(0, 0)
 		off := func(held [4]int64) (sum int64) {
 			for i, h := range held {

@@ -94,9 +94,8 @@ const maxStages = 32
 // Plan returns the moves that reach the goal, the most urgent first within each stage, and a report about them. It starts from the state
 // in which all reassignments in progress have ended.
 //
-// The error is a *Refusal if the leaving nodes cannot be vacated; there are no moves then. The other goals are met as far as possible, and
-// Report.Unmet contains what is not.
-func Plan(c Cluster, goal Goal) ([]Move, Report, error) {
+// The goal is met as far as possible, and Report.Unmet contains what is not.
+func Plan(c Cluster, goal Goal) ([]Move, Report) {
 	s := newState(c, goal)
 	report := s.newReport()
 	var moves []Move
@@ -113,11 +112,8 @@ func Plan(c Cluster, goal Goal) ([]Move, Report, error) {
 		moves = append(moves, next...)
 		s.addTo(&report, next)
 	}
-	if goal == Vacate && report.Unmet != nil {
-		return nil, Report{}, report.Unmet
-	}
 	s.finish(&report)
-	return moves, report, nil
+	return moves, report
 }
 
 // moves returns the changes since the stage began.

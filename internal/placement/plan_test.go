@@ -150,29 +150,25 @@ func checkPlan(seed uint64) (kind string, err error) {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	c := randomCluster(rng)
 	goal := goals[rng.IntN(len(goals))]
-	moves, report, err := Plan(c, goal)
-	if err != nil {
-		if refusal := new(Refusal); goal != Vacate || !errors.As(err, &refusal) || moves != nil {
-			return "", fmt.Errorf("goal %d: %d moves and %w", goal, len(moves), err)
-		}
-		return "refused", nil
-	}
+	moves, report := Plan(c, goal)
 	after, err := run(c, moves)
 	if err != nil {
 		return "", err
 	}
-	if again, _, err := Plan(after, goal); err != nil || len(again) > 0 {
-		return "", fmt.Errorf("goal %d: after %d moves, the next plan has %d: %+v, %w", goal, len(moves), len(again), again, err)
+	if again, _ := Plan(after, goal); len(again) > 0 {
+		return "", fmt.Errorf("goal %d: after %d moves, the next plan has %d: %+v", goal, len(moves), len(again), again)
 	}
 	if err := errors.Join(checkGoal(after, goal, report.Unmet), checkReport(after, moves, report)); err != nil {
 		return "", err
 	}
 	rng.Shuffle(len(c.Nodes), func(i, j int) { c.Nodes[i], c.Nodes[j] = c.Nodes[j], c.Nodes[i] })
 	rng.Shuffle(len(c.Partitions), func(i, j int) { c.Partitions[i], c.Partitions[j] = c.Partitions[j], c.Partitions[i] })
-	if same, _, _ := Plan(c, goal); !reflect.DeepEqual(same, moves) {
+	if same, _ := Plan(c, goal); !reflect.DeepEqual(same, moves) {
 		return "", errors.New("the order of the input changes the plan")
 	}
 	switch {
+	case goal == Vacate && report.Unmet != nil:
+		return "refused", nil
 	case len(moves) == 0:
 		return "empty", nil
 	case moves[len(moves)-1].Stage > 0:
@@ -289,10 +285,7 @@ func TestNodeJoins(t *testing.T) {
 	for _, size := range []int64{0, 3} {
 		c := even(3, 128, 3, size)
 		c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 4, Live: true}, Capacity: 2000 * gib})
-		moves, r, err := Plan(c, Rebalance)
-		if err != nil {
-			t.Fatal(err)
-		}
+		moves, r := Plan(c, Rebalance)
 		for _, n := range r.Nodes {
 			if n.After.Replicas < 90 || n.After.Replicas > 102 || n.After.Leaders != 32 {
 				t.Errorf("size %d: node %d: %+v", size, n.ID, n.After)
@@ -328,9 +321,9 @@ func TestPlansWhileMovesRun(t *testing.T) {
 		}
 		c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 5, Live: true}, Capacity: 2000 * gib})
 		for round := 0; ; round++ {
-			moves, r, err := Plan(c, goal)
-			if err != nil || round > 1000 {
-				t.Fatalf("seed %d, round %d: %v", seed, round, err)
+			moves, r := Plan(c, goal)
+			if r.Unmet != nil || round > 1000 {
+				t.Fatalf("seed %d, round %d: %v", seed, round, r.Unmet)
 			}
 			if round == 0 {
 				planned += r.Copy
@@ -342,6 +335,7 @@ func TestPlansWhileMovesRun(t *testing.T) {
 			for _, m := range moves {
 				copied += m.Remaining
 			}
+			var err error
 			if c, err = settle(c, moves); err != nil {
 				t.Fatal(err)
 			}
@@ -366,8 +360,8 @@ func BenchmarkNodeJoins(b *testing.B) {
 	}
 	c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 8, Live: true}, Capacity: 2000 * gib})
 	for b.Loop() {
-		if moves, _, err := Plan(c, Rebalance); err != nil || len(moves) < 1000 {
-			b.Fatal(len(moves), err)
+		if moves, _ := Plan(c, Rebalance); len(moves) < 1000 {
+			b.Fatal(len(moves))
 		}
 	}
 }
@@ -390,12 +384,11 @@ func TestRefusals(t *testing.T) {
 		{full, "node 3 cannot leave: the disks of nodes 1 and 2 would exceed 85 % (105 %, 105 %); free 800 GiB, or add a node"},
 		{lost, "node 2 cannot leave: 1 partition has no live replica to copy from: t000-1; start a node that has one"},
 	} {
-		moves, _, err := Plan(tt.c, Vacate)
-		if err == nil || err.Error() != tt.want || len(moves) > 0 {
-			t.Errorf("%d moves, error\n%v, want\n%s", len(moves), err, tt.want)
+		if _, r := Plan(tt.c, Vacate); r.Unmet == nil || r.Unmet.Error() != tt.want {
+			t.Errorf("unmet\n%v, want\n%s", r.Unmet, tt.want)
 		}
-		if _, r, err := Plan(tt.c, Rebalance); err != nil || r.Unmet == nil || !strings.Contains(r.Unmet.Error(), "cannot leave") {
-			t.Errorf("rebalance: %v, %v", r.Unmet, err)
+		if _, r := Plan(tt.c, Rebalance); r.Unmet == nil || !strings.Contains(r.Unmet.Error(), "cannot leave") {
+			t.Errorf("rebalance: %v", r.Unmet)
 		}
 	}
 }
@@ -408,14 +401,14 @@ func TestPreferences(t *testing.T) {
 		c.Nodes[i].Rack = rack
 	}
 	c.Nodes[1].Cordoned, c.Nodes[4].Leaving = true, true
-	_, r, err := Plan(c, Rebalance)
-	if err != nil || r.SharedRacks > 0 || r.OnCordoned > 0 || r.Nodes[4].After.Replicas > 0 {
-		t.Errorf("rebalance: %+v, %v", r, err)
+	_, r := Plan(c, Rebalance)
+	if r.Unmet != nil || r.SharedRacks > 0 || r.OnCordoned > 0 || r.Nodes[4].After.Replicas > 0 {
+		t.Errorf("rebalance: %+v", r)
 	}
 	c.Nodes[2].Leaving, c.Nodes[3].Leaving = true, true
-	_, r, err = Plan(c, Vacate)
-	if err != nil || r.SharedRacks > 0 || r.OnCordoned == 0 || r.Nodes[0].After.Replicas != 40 {
-		t.Errorf("only one node is not cordoned: %+v, %v", r, err)
+	_, r = Plan(c, Vacate)
+	if r.Unmet != nil || r.SharedRacks > 0 || r.OnCordoned == 0 || r.Nodes[0].After.Replicas != 40 {
+		t.Errorf("only one node is not cordoned: %+v", r)
 	}
 	if n, ok := r.Fullest(); !ok || n.PeakPercent() != 20 {
 		t.Errorf("the fullest disk is %+v", n)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Refusal describes what a plan cannot do, and why. It is the error of Plan for the goal Vacate.
+// Refusal describes what a plan cannot do, and why.
 type Refusal struct {
 	Goal Goal
 	// Leaving are the nodes that cannot leave, in ascending order.
