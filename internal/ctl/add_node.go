@@ -208,9 +208,10 @@ func (r *nodeResult) start(ctx context.Context, app *cli.App, c *metaclient.Clie
 	if errors.Is(err, kerr.InvalidReplicaAssignment) && awaitBroker(ctx, app, c, r.Node) == nil { // a node counts as down until it serves
 		started, err = requestOperation(ctx, app, c, req, false)
 	}
+	if errors.Is(err, kerr.ReassignmentInProgress) { // that operation moves data to this node too
+		started, err = joinOperation(ctx, app, c, req)
+	}
 	switch {
-	case errors.Is(err, kerr.ReassignmentInProgress):
-		r.text += "\n  a running operation moves data to it: chronikctl operation list"
 	case err != nil:
 		app.Hintf("node %d was admitted, but the %s has not started", r.Node, req.Kind)
 		if e := (*cli.Error)(nil); errors.As(err, &e) {
@@ -229,6 +230,22 @@ func (r *nodeResult) start(ctx context.Context, app *cli.App, c *metaclient.Clie
 		r.text += "\n" + startedText(req, started.OperationID)
 	}
 	return r.print(app, out)
+}
+
+// joinOperation returns the running operation that does what req asks for, as if it had just started.
+func joinOperation(parent context.Context, app *cli.App, c *metaclient.Client, req *chronikapi.StartOperationRequest) (*chronikapi.StartOperationResponse, error) {
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	all, err := c.Operations(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range all {
+		if o.Kind == req.Kind && o.Node == req.NodeID && o.Running() {
+			return &chronikapi.StartOperationResponse{OperationID: o.ID}, nil
+		}
+	}
+	return requestOperation(parent, app, c, req, false) // it has ended meanwhile
 }
 
 func (r *nodeResult) print(app *cli.App, out *cli.Output) error {

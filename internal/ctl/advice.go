@@ -19,7 +19,7 @@ func advise(s *health.Status) {
 // nextStep is the command, or the action, that resolves a finding or explains it further. It is empty if there is none.
 func nextStep(s *health.Status, f *health.Finding) string {
 	switch f.Code {
-	case health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused:
+	case health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused, health.NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])
 	case health.NodeLagging, health.NodeMetadataDamaged, health.NoController:
 		return "chronikctl status --watch"
@@ -63,7 +63,7 @@ func nextStep(s *health.Status, f *health.Finding) string {
 		switch {
 		case len(f.Nodes) == 0:
 			return "they catch up automatically; chronikctl partition status shows which"
-		case s.Finding(health.NodeRefused, f.Nodes[0]) != nil:
+		case s.Finding(health.NodeRefused, f.Nodes[0]) != nil, s.Finding(health.NodeDiskLost, f.Nodes[0]) != nil:
 			return restoreNode(s, f.Nodes[0])
 		}
 		return "they catch up automatically once the node is back; chronikctl partition status shows which"
@@ -75,6 +75,8 @@ func nextStep(s *health.Status, f *health.Finding) string {
 		return fmt.Sprintf("if its producer has stopped: chronikctl txn abort %s", f.TransactionalID)
 	case health.OperationBlocked, health.OperationStalled:
 		return fmt.Sprintf("chronikctl operation show %d; to end it: chronikctl operation cancel %d", f.Operation, f.Operation)
+	case health.MoveStalled:
+		return fmt.Sprintf("the moves continue once node %d is back; to end them: chronikctl partition move TOPIC --cancel", f.Nodes[0])
 	case health.SingleReplica:
 		return "chronikctl topic alter TOPIC -r 3"
 	}
@@ -87,6 +89,8 @@ func restoreNode(s *health.Status, id int32) string {
 	switch {
 	case s.Finding(health.NodeWiped, id) != nil && noQuorum:
 		return fmt.Sprintf("is the disk of node %d mounted? It cannot be replaced without a majority of the voters", id)
+	case s.Finding(health.NodeDiskLost, id) != nil:
+		return fmt.Sprintf("start node %d on an empty directory and run: chronikctl cluster replace-disk %d\nor remove it: chronikctl cluster remove-node %d --force", id, id, id)
 	case s.Finding(health.NodeRefused, id) != nil:
 		return fmt.Sprintf("stop node %d, move its data directory away, start it on an empty one, and run: chronikctl cluster replace-disk %d", id, id)
 	case s.Finding(health.NodeWiped, id) != nil:

@@ -31,6 +31,15 @@ func TestAdvice(t *testing.T) {
 			f.Nodes[2].State, f.Nodes[3].State = health.Unreachable, health.Unreachable
 			f.Nodes[1].SetInfo(&chronikapi.NodeInfoResponse{FaultFrom: chronikapi.None, Peers: []chronikapi.Peer{{NodeID: 2, State: chronikapi.PeerEmpty}}})
 		}, map[health.Code]string{health.NodeWiped: "is the disk of node 2 mounted? It cannot be replaced without a majority"}},
+		"unsafe-recover has barred a disk": {func(f *health.Facts) {
+			single(f)
+			f.Quorum.Voters, f.Quorum.LostDisks = []int32{1}, []int32{2}
+			f.Nodes[2].State, f.Partitions[1].Leader = health.Fenced, -1
+		}, map[health.Code]string{health.NodeDiskLost: "start node 2 on an empty directory", health.PartitionOffline: "chronikctl partition status --offline"}},
+		"the target of a move is down": {func(f *health.Facts) {
+			f.Node(4).State = health.Fenced
+			f.Partitions[0].Replicas, f.Partitions[0].Adding = []int32{1, 2, 3, 4}, []int32{4}
+		}, map[health.Code]string{health.MoveStalled: "the moves continue once node 4 is back"}},
 		"min ISR needs all replicas and one is down": {func(f *health.Facts) {
 			f.MinISR["orders"], f.Nodes[3].State = 3, health.Fenced
 			for p := range f.Partitions {

@@ -55,7 +55,7 @@ func removeNodeCommand(app *cli.App) *cobra.Command {
 The node gets no new replicas, its replicas move to the other nodes, and if it votes on the metadata another node takes its place.
 The command refuses, and changes nothing, if the other nodes cannot hold the data. The work continues on the server when the command ends.
 A node that is down is removed with --force. If only that node has the latest records of some partitions, the command lists them and asks for
-the cluster's name: the records are lost.`,
+the cluster's name: the records are lost, even if the removal is cancelled. --force also continues a removal whose node has gone down.`,
 		Example: "  chronikctl cluster remove-node 3\n  chronikctl cluster remove-node 3 --dry-run\n  chronikctl cluster remove-node 3 --yes --wait",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeNodes(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -234,7 +234,11 @@ func startedText(req *chronikapi.StartOperationRequest, id int64) string {
 	if req.NodeID >= 0 {
 		name += fmt.Sprintf(" %d", req.NodeID)
 	}
-	return fmt.Sprintf("● operation %d (%s) runs on the server\n  progress: chronikctl operation watch %d\n  undo:     chronikctl operation cancel %d", id, name, id, id)
+	text := fmt.Sprintf("● operation %d (%s) runs on the server\n  progress: chronikctl operation watch %d", id, name, id)
+	if req.AcceptLoss || req.Kind == "repair" { // cancelling brings back neither records nor a replaced disk
+		return text
+	}
+	return fmt.Sprintf("%s\n  undo:     chronikctl operation cancel %d", text, id)
 }
 
 // requestOperation starts an operation, or only plans it.

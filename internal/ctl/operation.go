@@ -81,13 +81,17 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 		if !o.Running() && o.State != "done" { // how far it got is not recorded
 			copied, rate = "-", "-"
 		}
+		state := cli.Cell{Text: o.State, Level: operationLevels[o.State]}
+		if o.Blocked != "" {
+			state = cli.Cell{Text: "blocked", Level: cli.LevelWarn}
+		}
 		if o.Running() {
 			stalled = strconv.Itoa(o.StalledCount)
 			if o.LeftMs >= 0 {
 				left = cli.Age(o.Left())
 			}
 		}
-		g.Add(o.ID, o.Name(), cli.Cell{Text: o.State, Level: operationLevels[o.State]}, copied, cli.Bytes(o.PlannedBytes), rate, left,
+		g.Add(o.ID, o.Name(), state, copied, cli.Bytes(o.PlannedBytes), rate, left,
 			stalled, cli.Age(now.Sub(time.UnixMilli(o.StartedMs)))+" ago", orDash(o.Reason))
 		v.Names = append(v.Names, fmt.Sprintf("operation/%d", o.ID))
 	}

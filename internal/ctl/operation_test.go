@@ -12,10 +12,11 @@ import (
 	"github.com/chronik-io/chronik/internal/health"
 )
 
-// sampleOperations are a running operation with a stalled partition, a drain and a cancelled rebalance.
+// sampleOperations are a repair, a blocked removal with a stalled partition, a drain and a cancelled rebalance.
 func sampleOperations() []health.Operation {
 	nowMs := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC).UnixMilli()
 	all := []chronikapi.Operation{
+		{ID: 13, Kind: "repair", NodeID: 2, State: "running", StartedMs: nowMs - 100_000, PlannedBytes: 3000 << 20, LeftBytes: 2000 << 20, Moving: 4},
 		{ID: 12, Kind: "remove-node", NodeID: 3, State: "running", StartedMs: nowMs - 100_000, PlannedBytes: 3000 << 20, LeftBytes: 2000 << 20, Moving: 4, Waiting: 20, Leaders: 2,
 			Stalled: []chronikapi.Stalled{{Topic: "clicks", Partition: 7, NodeID: 4, Reason: "node 4 is down"}}, StalledCount: 1, Blocked: "node 3 cannot leave: add a node"},
 		{ID: 11, Kind: "drain", NodeID: 2, State: "running", StartedMs: nowMs - 5000, Leaders: 1},
@@ -108,7 +109,7 @@ func TestWatchDetaches(t *testing.T) {
 }
 
 func TestRemovalSaysWhyAnEmptyNodeStays(t *testing.T) {
-	o := &sampleOperations()[0]
+	o := &sampleOperations()[1]
 	for _, empty := range []bool{false, true} {
 		if text := progressText(o); strings.Contains(text, "redirects clients") != empty {
 			t.Errorf("empty %t: %s", empty, text)

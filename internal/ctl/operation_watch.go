@@ -50,6 +50,7 @@ func watchOperation(ctx context.Context, app *cli.App, c *metaclient.Client, out
 	progress := app.NewProgress()
 	defer progress.Clear()
 	var lost time.Time // when the cluster stopped to answer; zero while it does
+	obstacle := ""     // the last one that was printed
 	for {
 		o, err := readOperation(ctx, app, c, id)
 		switch {
@@ -68,6 +69,12 @@ func watchOperation(ctx context.Context, app *cli.App, c *metaclient.Client, out
 			return nil
 		case err == nil:
 			lost = time.Time{}
+			if now := obstacleOf(o); now != obstacle {
+				if obstacle = now; now != "" {
+					progress.Clear()
+					app.Hintf("%s", cli.Printable(now))
+				}
+			}
 			progress.Set("%s", watchLine(o))
 		case cli.ExitCode(err) != cli.ExitUnreachable:
 			return err
@@ -91,6 +98,17 @@ func readOperation(parent context.Context, app *cli.App, c *metaclient.Client, i
 		return nil, unknownOperation(id)
 	}
 	return &found[0], nil
+}
+
+// obstacleOf returns what holds up an operation, "" if nothing does. The text stays the same while that lasts.
+func obstacleOf(o *health.Operation) string {
+	switch {
+	case o.Blocked != "":
+		return fmt.Sprintf("operation %d cannot be completed: %s", o.ID, o.Blocked)
+	case o.StalledCount > 0:
+		return fmt.Sprintf("some partitions make no progress; for the reasons: chronikctl operation show %d", o.ID)
+	}
+	return ""
 }
 
 func watchLine(o *health.Operation) string {

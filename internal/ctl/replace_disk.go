@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -70,8 +71,13 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	if err != nil {
 		return err
 	}
-	app.Hintf("disk %s of node %d will never be accepted again with its data. Disk %s takes its place", shortDisk(found.FormerDiskID), id, shortDisk(found.DiskID))
-	proceed, err := confirmReplacement(ctx, app, c, o, id, only)
+	barred := metadata.IsLostDisk(found.FormerDiskID)
+	if barred {
+		app.Hintf("unsafe-recover has barred the former disk of node %d. Disk %s takes its place", id, shortDisk(found.DiskID))
+	} else {
+		app.Hintf("disk %s of node %d will never be accepted again with its data. Disk %s takes its place", shortDisk(found.FormerDiskID), id, shortDisk(found.DiskID))
+	}
+	proceed, err := confirmReplacement(ctx, app, c, o, id, only, barred)
 	if err != nil {
 		return err
 	}
@@ -117,14 +123,17 @@ func restartEmpty(parent context.Context, app *cli.App, c *metaclient.Client, id
 }
 
 // confirmReplacement asks whether to replace a disk. If some partitions exist only on that disk, the user must type the cluster's name.
-func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client, o *replaceOptions, id int32, only []string) (proceed bool, err error) {
+// barred means that the cluster already refuses that disk.
+func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client, o *replaceOptions, id int32, only []string, barred bool) (proceed bool, err error) {
 	question := fmt.Sprintf("Replace the disk of node %d?", id)
 	if len(only) == 0 {
 		app.Hintf("only copy on the lost disk: none%s", toCopy(ctx, app, c, id))
 		return app.Confirm(o.change, question, "")
 	}
 	app.Hintf("only copy on the lost disk: %s", shorten(only, 10))
-	app.Hintf("is the disk mounted? These partitions lose their data without it")
+	if !barred {
+		app.Hintf("is the disk mounted? These partitions lose their data without it")
+	}
 	name, err := clusterName(ctx, app, c)
 	if err != nil {
 		return false, err

@@ -253,7 +253,7 @@ func countLine(s *health.Status) string {
 		parts = append(parts, fmt.Sprintf("controller %d", s.Controller))
 	}
 	if q := s.Quorum; q != nil {
-		parts = append(parts, fmt.Sprintf("metadata offset %s, epoch %d", cli.Count(q.HighWatermark), q.Epoch))
+		parts = append(parts, fmt.Sprintf("next metadata offset %s, epoch %d", cli.Count(q.HighWatermark), q.Epoch))
 	}
 	c := s.Counts
 	parts = append(parts, cli.Plural(c.Topics, "topic"), cli.Plural(c.Partitions, "partition"),

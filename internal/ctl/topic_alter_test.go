@@ -84,6 +84,10 @@ func TestReplicasAreChosen(t *testing.T) {
 			t.Errorf("%v with %d replicas: %s, %v; want %s", c.replicas, c.factor, got, err, c.want)
 		}
 	}
+	s.Partitions = []health.Partition{{Topic: "t", Replicas: []int32{1, 2}, Adding: []int32{2}}}
+	if rows, err := planReplicas(s, kadm.TopicDetail{Topic: "t"}, 2); err == nil {
+		t.Errorf("a partition that moves from node 1 to 2 counts as one with 2 replicas: %v", rows)
+	}
 }
 
 func TestTopicOffsetsAndTrim(t *testing.T) {

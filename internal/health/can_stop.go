@@ -83,7 +83,7 @@ func (s *Status) spareReplicas(c *StopCheck) {
 	short, away := map[shortage]int{}, map[int32]bool{}
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
-		if !slices.Contains(p.Replicas, c.Node) {
+		if !slices.Contains(p.Replicas, c.Node) || slices.Contains(p.Adding, c.Node) && !slices.Contains(p.ISR, c.Node) {
 			continue
 		}
 		name, replicas := fmt.Sprintf("%s-%d", p.Topic, p.Partition), len(p.Replicas)-len(p.Adding)

@@ -27,6 +27,9 @@ func TestCanStop(t *testing.T) {
 			f.Partitions[0].Replicas, f.Partitions[0].ISR = []int32{1, 3}, []int32{1}
 			f.MinISR["orders"] = 1
 		}, "", false},
+		{"the node is only the target of a move", func(f *Facts) {
+			f.Partitions[0].Replicas, f.Partitions[0].Adding, f.Partitions[0].ISR = []int32{1, 2}, []int32{2}, []int32{1}
+		}, "", false},
 		{"a replica that is being added does not count", func(f *Facts) {
 			f.Partitions[0].Replicas, f.Partitions[0].Adding, f.Partitions[0].ISR = []int32{2, 3}, []int32{3}, []int32{2}
 		}, "no replica on another node", true},

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -44,6 +45,11 @@ func (f *Facts) Node(id int32) *Node {
 }
 
 func (f *Facts) up(id int32) bool { return f.Node(id).State == Up }
+
+// lostDisk reports whether a node has no disk with which it could come back.
+func (f *Facts) lostDisk(id int32) bool {
+	return f.Quorum != nil && slices.Contains(f.Quorum.LostDisks, id)
+}
 
 // seenAs lists the nodes that report another node to be in a state.
 func (f *Facts) seenAs(id int32, state string) (by []int32) {

@@ -17,6 +17,7 @@ const (
 	NodeUnregistered    Code = "node-unregistered"     // it holds replicas or a vote
 	NodeWiped           Code = "node-wiped"            // it runs on an empty directory instead of its own
 	NodeRefused         Code = "node-refused"          // other nodes refuse its disk permanently
+	NodeDiskLost        Code = "node-disk-lost"        // unsafe-recover has barred its disk
 	NodeLagging         Code = "node-lagging"          // far behind in the metadata log
 	NodeMetadataDamaged Code = "node-metadata-damaged" // it has lost entries of the metadata log
 	NodeDiskFull        Code = "node-disk-full"
@@ -42,6 +43,7 @@ const (
 
 	OperationBlocked Code = "operation-blocked" // it cannot be completed as the cluster is now
 	OperationStalled Code = "operation-stalled" // some of its partitions make no progress
+	MoveStalled      Code = "move-stalled"      // a reassignment adds a replica on a node that is down
 )
 
 // Finding is one reason for a verdict. A finding of severity Healthy explains why the cluster tolerates no failure.

@@ -30,6 +30,7 @@ func Judge(f *Facts) *Status {
 	partitions.report(s, f)
 	s.judgeBehind(f)
 	s.judgeOperations(f)
+	s.judgeMoves(f)
 	s.judgeTransactions(f)
 	for _, id := range f.ids() {
 		s.Nodes = append(s.Nodes, *f.Nodes[id])

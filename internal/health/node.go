@@ -30,6 +30,10 @@ func (s *Status) judgeNodes(f *Facts) {
 		if n.Info != nil && n.Info.FaultFrom >= 0 {
 			s.addNode(NodeMetadataDamaged, id, fmt.Sprintf("node %d has lost metadata entries from %d on: its vote does not count until they are restored", id, n.Info.FaultFrom))
 		}
+		if f.lostDisk(id) {
+			s.addNode(NodeDiskLost, id, fmt.Sprintf("node %d has no disk: unsafe-recover has barred its former one", id))
+			continue
+		}
 		if by := f.seenAs(id, chronikapi.PeerBanned); len(by) > 0 {
 			s.addNode(NodeRefused, id, fmt.Sprintf("node %d is refused by %s permanently: its disk was restored to an older state, or a copy of it ran elsewhere. Its vote does not count there", id, nodeNames(by)))
 			continue

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -22,7 +23,7 @@ type Operation struct {
 	// PlannedBytes is what had to be copied according to the first plan. DoneBytes is the part of it that is complete.
 	PlannedBytes int64 `json:"plannedBytes"`
 	DoneBytes    int64 `json:"doneBytes"`
-	// BytesPerSecond is the average since the start, and LeftMs the time left at this rate, -1 if it is not known.
+	// BytesPerSecond is the average since the start, and LeftMs the time left at this rate, -1 if it is not known or the operation is held up.
 	BytesPerSecond int64 `json:"bytesPerSecond"`
 	LeftMs         int64 `json:"leftMs"`
 
@@ -65,7 +66,7 @@ func NewOperation(o *chronikapi.Operation, nowMs int64) Operation {
 	if ms := end - o.StartedMs; ms > 0 {
 		out.BytesPerSecond = int64(float64(out.DoneBytes) / float64(ms) * 1000)
 	}
-	if out.Running() && out.BytesPerSecond > 0 {
+	if out.Running() && out.BytesPerSecond > 0 && out.Blocked == "" && out.StalledCount == 0 {
 		out.LeftMs = o.LeftBytes / out.BytesPerSecond * 1000
 	}
 	return out
@@ -107,6 +108,25 @@ func (s *Status) judgeOperations(f *Facts) {
 			}
 			s.add(Finding{Code: OperationStalled, Severity: Healthy, Operation: o.ID, Text: fmt.Sprintf("%s of operation %d (%s) %s not progress: %s-%d: %s",
 				Plural(o.StalledCount, "partition"), o.ID, o.Name(), verb, o.Stalled[0].Topic, o.Stalled[0].Partition, o.Stalled[0].Reason)})
+		}
+	}
+}
+
+// judgeMoves reports reassignments to nodes that are down, unless an operation reports its stalled partitions.
+func (s *Status) judgeMoves(f *Facts) {
+	if slices.ContainsFunc(s.Operations, func(o Operation) bool { return o.StalledCount > 0 }) {
+		return
+	}
+	for _, id := range f.ids() {
+		var moves []string
+		for i := range s.Partitions {
+			if p := &s.Partitions[i]; slices.Contains(p.Adding, id) && !f.up(id) {
+				moves = append(moves, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			}
+		}
+		if len(moves) > 0 {
+			s.add(Finding{Code: MoveStalled, Severity: Healthy, Nodes: []int32{id},
+				Text: fmt.Sprintf("%s cannot move to node %d, which is down: %s", Plural(len(moves), "partition"), id, some(moves))})
 		}
 	}
 }

@@ -99,7 +99,7 @@ func (t *troubled) add(f *Facts, p *Partition, name partitionName) {
 	case p.Offline:
 		t.offline = append(t.offline, name)
 		for _, id := range p.Replicas {
-			if !f.up(id) {
+			if !f.up(id) && !f.lostDisk(id) {
 				t.offlineNodes[id] = true
 			}
 		}

@@ -134,6 +134,8 @@ type Quorum struct {
 	HighWatermark int64   `json:"highWatermark"`
 	Voters        []int32 `json:"voters"`
 	Observers     []int32 `json:"observers"`
+	// LostDisks are the observers whose disks were barred by unsafe-recover and have not been replaced.
+	LostDisks []int32 `json:"-"`
 }
 
 // Counts are sums over all partitions.

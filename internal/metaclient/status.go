@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
+	"github.com/chronik-io/chronik/internal/metadata"
 )
 
 // NodeProbeTimeout is the maximum delay that a silent node can cause in a status.
@@ -265,6 +266,9 @@ func (c *Client) readQuorum(ctx context.Context) (*health.Quorum, map[int32]int6
 	}
 	for _, o := range p.Observers {
 		q.Observers = append(q.Observers, o.ReplicaID)
+		if metadata.IsLostDisk(o.ReplicaDirectoryID) {
+			q.LostDisks = append(q.LostDisks, o.ReplicaID)
+		}
 		ends[o.ReplicaID] = o.LogEndOffset
 	}
 	slices.Sort(q.Voters)

@@ -12,7 +12,7 @@ bench() { exec "$BIN/chronik-bench" --rate "${RATE:-300}" --duration 5m --partit
 joins() {
   (cd ../.. && exec "$BIN/chronik-server" start --config "tests/cluster/node$1.toml" --data-dir "$DATA/node$1" >"$DATA/node$1.out" 2>"$DATA/node$1.log") &
   background+=($!)
-  ok "node $1 joins" gives '.rebalance. runs|a running operation moves data to it' ctl cluster add-node "$1" --kafka "localhost:$2" --wal "localhost:$3" --raft "localhost:$4" --config node1.toml
+  ok "node $1 joins" gives '.rebalance. runs' ctl cluster add-node "$1" --kafka "localhost:$2" --wal "localhost:$3" --raft "localhost:$4" --config node1.toml
 }
 # replicas PERCENT NODE: the node has at least that part of all replicas.
 replicas() { ctl partition list -o json | python3 -c 'import json, sys
