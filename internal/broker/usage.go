@@ -14,12 +14,16 @@ import (
 
 // The disk usage of a broker is sent to the controller in big endian:
 //
-//	version 1 | capacity 8 | used 8 | per replica: topic id 16 | partition 4 | bytes 8
+//	version 1 | capacity 8 | used 8 | per replica: topic id 16 | partition 4 | bytes 8 | from version 2: last epoch 4 | end 8
+//
+// The request is one byte, the highest version that the controller reads. Earlier releases send none, and answer with version 1.
 const (
-	usageVersion = 1
+	usageVersion = 2
 	usageHeader  = 17
-	usageReplica = 28
 )
+
+// usageReplica is the size of a replica's entry, by version.
+var usageReplica = map[byte]int{1: 28, 2: 40}
 
 var errUsage = errors.New("malformed disk usage")
 
@@ -28,7 +32,7 @@ func (b *Broker) Usage(ctx context.Context, broker int32) (controller.Usage, err
 	if broker == b.o.NodeID {
 		return b.usageHere()
 	}
-	answer, err := b.o.Mesh.Call(ctx, broker, peer.MethodUsage, nil)
+	answer, err := b.o.Mesh.Call(ctx, broker, peer.MethodUsage, []byte{usageVersion})
 	if err != nil {
 		return controller.Usage{}, err
 	}
@@ -45,6 +49,7 @@ func (b *Broker) usageHere() (controller.Usage, error) {
 	for _, r := range b.o.Replicas.All() {
 		size := controller.ReplicaUsage{TopicID: r.ID().Topic, Partition: r.ID().Partition, Bytes: -1}
 		if log := r.Log(); log != nil {
+			size.LastEpoch, size.End = log.LastEpoch(), log.End()
 			if parts, err := log.SegmentInfos(); err == nil {
 				size.Bytes = 0
 				for _, p := range parts {
@@ -57,35 +62,50 @@ func (b *Broker) usageHere() (controller.Usage, error) {
 	return u, nil
 }
 
-func (b *Broker) handleUsage(context.Context, *peer.Hello, []byte) ([]byte, error) {
+func (b *Broker) handleUsage(_ context.Context, _ *peer.Hello, request []byte) ([]byte, error) {
 	u, err := b.usageHere()
 	if err != nil {
 		return nil, err
 	}
-	return appendUsage(nil, &u), nil
+	version := byte(1)
+	if len(request) > 0 && request[0] > version {
+		version = min(request[0], usageVersion)
+	}
+	return appendUsage(nil, &u, version), nil
 }
 
-func appendUsage(b []byte, u *controller.Usage) []byte {
-	b = append(b, usageVersion)
+func appendUsage(b []byte, u *controller.Usage, version byte) []byte {
+	b = append(b, version)
 	b = binary.BigEndian.AppendUint64(b, uint64(u.Capacity))
 	b = binary.BigEndian.AppendUint64(b, uint64(u.Used))
 	for _, r := range u.Replicas {
 		b = append(b, r.TopicID[:]...)
 		b = binary.BigEndian.AppendUint32(b, uint32(r.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(r.Bytes))
+		if version >= 2 {
+			b = binary.BigEndian.AppendUint32(b, uint32(r.LastEpoch))
+			b = binary.BigEndian.AppendUint64(b, uint64(r.End))
+		}
 	}
 	return b
 }
 
 func readUsage(b []byte) (controller.Usage, error) {
-	if len(b) < usageHeader || b[0] != usageVersion || (len(b)-usageHeader)%usageReplica != 0 {
+	if len(b) < usageHeader {
+		return controller.Usage{}, errUsage
+	}
+	version, size := b[0], usageReplica[b[0]]
+	if size == 0 || (len(b)-usageHeader)%size != 0 {
 		return controller.Usage{}, errUsage
 	}
 	u := controller.Usage{Capacity: int64(binary.BigEndian.Uint64(b[1:])), Used: int64(binary.BigEndian.Uint64(b[9:]))}
-	u.Replicas = make([]controller.ReplicaUsage, 0, (len(b)-usageHeader)/usageReplica)
-	for b = b[usageHeader:]; len(b) > 0; b = b[usageReplica:] {
-		u.Replicas = append(u.Replicas, controller.ReplicaUsage{TopicID: uuid.UUID(b[:16]), Partition: int32(binary.BigEndian.Uint32(b[16:])),
-			Bytes: int64(binary.BigEndian.Uint64(b[20:]))})
+	u.Replicas = make([]controller.ReplicaUsage, 0, (len(b)-usageHeader)/size)
+	for b = b[usageHeader:]; len(b) > 0; b = b[size:] {
+		r := controller.ReplicaUsage{TopicID: uuid.UUID(b[:16]), Partition: int32(binary.BigEndian.Uint32(b[16:])), Bytes: int64(binary.BigEndian.Uint64(b[20:]))}
+		if version >= 2 {
+			r.LastEpoch, r.End = int32(binary.BigEndian.Uint32(b[28:])), int64(binary.BigEndian.Uint64(b[32:]))
+		}
+		u.Replicas = append(u.Replicas, r)
 	}
 	return u, nil
 }

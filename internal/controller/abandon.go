@@ -9,7 +9,7 @@ import (
 )
 
 // abandon gives up on a node that is permanently down. It returns the partitions whose latest records exist only on that node, and the
-// events that elect a new leader for each: the largest out-of-sync replica, or else a new, empty one.
+// events that elect a new leader for each: the most recent out-of-sync replica, or else a new, empty one.
 func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost []string) {
 	held := map[int32]int{} // replicas by broker, so that the new ones are spread
 	for t := range im.Topics() {
@@ -27,7 +27,7 @@ func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost
 			}
 			lost = append(lost, fmt.Sprintf("%s-%d", t.Label(), n))
 			next := *p
-			if r, ok := d.largest(t.ID, int32(n), p.Replicas, func(r int32) bool { return other(r) && takesReplicas(im, r) }); ok {
+			if r, ok := d.latest(t.ID, int32(n), p.Replicas, func(r int32) bool { return other(r) && takesReplicas(im, r) }); ok {
 				evs = append(evs, uncleanLeader(t, int32(n), &next, r))
 				continue
 			}

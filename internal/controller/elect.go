@@ -14,7 +14,7 @@ import (
 type Election int8
 
 // Kinds of elections, with Kafka's values. A preferred election makes the first replica the leader if it is
-// in sync. An unclean election makes the largest live replica the leader if there is none, and loses the records that
+// in sync. An unclean election makes the live replica with the latest records the leader if there is none, and loses the records that
 // this replica lacks.
 const (
 	ElectPreferred Election = 0
@@ -155,7 +155,7 @@ func choose(im *metadata.Image, sizes *disks, kind Election, topic uuid.UUID, n 
 		return from[i], false, nil
 	}
 	for _, from := range [...][]int32{p.ELR, p.Replicas} { // ELR first: it has every record acknowledged until its members left the ISR
-		if id, ok := sizes.largest(topic, n, from, live); ok { // an empty replica may be on a replaced disk
+		if id, ok := sizes.latest(topic, n, from, live); ok { // the first one may be on a replaced disk
 			return id, true, nil
 		}
 	}

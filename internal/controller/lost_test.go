@@ -94,7 +94,7 @@ func TestBlockedRemoval(t *testing.T) {
 }
 
 // The first replica is on a disk that was replaced, and the second one only lags.
-func TestUncleanElectionPrefersTheLargestReplica(t *testing.T) {
+func TestUncleanElectionPrefersTheLatestReplica(t *testing.T) {
 	w := newWorld(t, 2)
 	w.commit(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"min.insync.replicas": "1"}})
 	w.topic("t", 1, 2, gib)
@@ -109,6 +109,16 @@ func TestUncleanElectionPrefersTheLargestReplica(t *testing.T) {
 	_, err = w.c.ElectLeaders(t.Context(), ElectUnclean, nil)
 	if p := w.log.Image().Topic("t").Partitions[0]; err != nil || p.Leader != lagging || p.UncleanEpoch == 0 {
 		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+// A replica that has missed a retention is larger than a later one, and one from an old epoch may be longer.
+func TestLatestReplica(t *testing.T) {
+	one := func(r ReplicaUsage) Usage { return Usage{Replicas: []ReplicaUsage{r}} }
+	d := newDisks(map[int32]Usage{1: one(ReplicaUsage{Bytes: gib, LastEpoch: 2, End: 50}), 2: one(ReplicaUsage{LastEpoch: 1, End: 70}),
+		3: one(ReplicaUsage{LastEpoch: 2, End: 60}), 4: one(ReplicaUsage{LastEpoch: 3, End: 80})})
+	if id, ok := d.latest(uuid.UUID{}, 0, []int32{1, 2, 3, 4}, func(id int32) bool { return id != 4 }); !ok || id != 3 {
+		t.Errorf("broker %d, %v", id, ok)
 	}
 }
 

@@ -64,7 +64,7 @@ func (w *world) usage(_ context.Context, broker int32) (Usage, error) {
 	for k, bytes := range w.has {
 		if k.broker == broker {
 			u.Used += bytes
-			u.Replicas = append(u.Replicas, ReplicaUsage{k.topic, k.partition, bytes})
+			u.Replicas = append(u.Replicas, ReplicaUsage{TopicID: k.topic, Partition: k.partition, Bytes: bytes, End: bytes})
 		}
 	}
 	return u, nil

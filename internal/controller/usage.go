@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -26,6 +27,9 @@ type ReplicaUsage struct {
 	TopicID   uuid.UUID
 	Partition int32
 	Bytes     int64
+	// LastEpoch and End are the leader epoch of the last record and the log end offset. Earlier releases report 0 for both.
+	LastEpoch int32
+	End       int64
 }
 
 type replicaKey struct {
@@ -35,16 +39,16 @@ type replicaKey struct {
 
 // disks is the usage of the brokers that have reported it.
 type disks struct {
-	brokers map[int32]Usage
-	bytes   map[replicaKey]int64
-	full    []int32 // brokers that accept no records
+	brokers  map[int32]Usage
+	replicas map[replicaKey]ReplicaUsage
+	full     []int32 // brokers that accept no records
 }
 
 func newDisks(brokers map[int32]Usage) *disks {
-	d := &disks{brokers: brokers, bytes: map[replicaKey]int64{}}
+	d := &disks{brokers: brokers, replicas: map[replicaKey]ReplicaUsage{}}
 	for id, u := range brokers {
 		for _, r := range u.Replicas {
-			d.bytes[replicaKey{r.TopicID, r.Partition, id}] = r.Bytes
+			d.replicas[replicaKey{r.TopicID, r.Partition, id}] = r
 		}
 	}
 	return d
@@ -94,14 +98,16 @@ func (d *disks) replica(topic uuid.UUID, n, broker int32) int64 {
 	if _, ok := d.brokers[broker]; !ok {
 		return -1
 	}
-	return max(d.bytes[replicaKey{topic, n, broker}], -1)
+	return max(d.replicas[replicaKey{topic, n, broker}].Bytes, -1)
 }
 
-// largest returns the broker with the largest replica of a partition among those that are eligible, the first one if several are equal.
-func (d *disks) largest(topic uuid.UUID, n int32, brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
+// latest returns the eligible broker whose replica of a partition has the latest records, the first one if several are equal.
+func (d *disks) latest(topic uuid.UUID, n int32, brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
+	var best ReplicaUsage
 	for _, id := range brokers {
-		if eligible(id) && (!ok || d.replica(topic, n, id) > d.replica(topic, n, broker)) {
-			broker, ok = id, true
+		r := d.replicas[replicaKey{topic, n, id}]
+		if eligible(id) && (!ok || cmp.Or(cmp.Compare(r.LastEpoch, best.LastEpoch), cmp.Compare(r.End, best.End)) > 0) {
+			broker, best, ok = id, r, true
 		}
 	}
 	return broker, ok
