@@ -79,7 +79,7 @@ func Open(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.removed = n.draft != nil && !n.draft.Replaces.IsZero()
-	n.founds = !n.removed && slices.ContainsFunc(o.Peers, func(p config.Peer) bool { return p.ID == o.NodeID })
+	n.founds = !n.removed && n.lists(o.NodeID)
 	if count := len(o.Peers); n.founds && (count > maxFounders || count%2 == 0) {
 		return nil, fmt.Errorf("found a cluster of %d: %w: founders are voters, and there are 1, 3 or 5 of them", count, ErrNotSupported)
 	}
@@ -117,6 +117,11 @@ func Open(o Options) (*Node, error) {
 // be admitted. known returns the disk recorded for a node, or zero if the node is unknown.
 func Founded(id datadir.Identity, g *Genesis, known func(node int32) uuid.UUID) *Node {
 	return &Node{o: Options{NodeID: id.NodeID}, disk: id.DiskID, genesis: g, known: known}
+}
+
+// lists reports whether a node is in [[peers]].
+func (n *Node) lists(id int32) bool {
+	return slices.ContainsFunc(n.o.Peers, func(p config.Peer) bool { return p.ID == id })
 }
 
 // Member returns this node as a member of the cluster to be founded.
@@ -161,6 +166,10 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 		switch {
 		case st.Genesis != nil:
 			why = n.admission(&st)
+			if n.founds && !n.lists(st.Member.NodeID) {
+				why += fmt.Sprintf("; node %d of that cluster has connected to this one; to found a new cluster instead, first run in that one: chronikctl cluster remove-node %d --force",
+					st.Member.NodeID, n.o.NodeID)
+			}
 			if why != n.said && st.Known.IsZero() { // once, before the reason is logged
 				err = n.writeToolFiles(st.Genesis.ClusterID)
 			}
@@ -238,7 +247,7 @@ func (n *Node) askCallers(ctx context.Context) (states []state) {
 		return nil
 	}
 	for _, id := range n.o.Callers() {
-		if slices.ContainsFunc(n.o.Peers, func(p config.Peer) bool { return p.ID == id }) {
+		if n.lists(id) {
 			continue
 		}
 		if st, err := n.exchange(ctx, id, methodState, nil); err == nil && st.Genesis != nil {
