@@ -221,7 +221,7 @@ func (r *nodeResult) start(ctx context.Context, app *cli.App, c *metaclient.Clie
 	case started.Needless && req.Kind == "repair":
 		r.text += ". Its replicas are already complete"
 	case started.Needless:
-		r.text += ". There is no data to move"
+		r.text += ". There is no data to move: shares follow the size of the disks, and end at 85 % of a disk"
 	case wait:
 		app.Hintf("%s", r.text)
 		return watchOperation(ctx, app, c, out, started.OperationID)

@@ -16,6 +16,8 @@ const (
 	watchEvery = time.Second
 	// lostAfter is how long a watch continues without an answer. A change of the controller takes less.
 	lostAfter = 30 * time.Second
+	// obstacleRounds is the number of rounds for which an operation must be held up before the reason is printed.
+	obstacleRounds = 3
 )
 
 func operationWatchCommand(app *cli.App) *cobra.Command {
@@ -50,7 +52,7 @@ func watchOperation(ctx context.Context, app *cli.App, c *metaclient.Client, out
 	progress := app.NewProgress()
 	defer progress.Clear()
 	var lost time.Time // when the cluster stopped to answer; zero while it does
-	obstacle := ""     // the last one that was printed
+	obstacle, rounds := "", 0
 	for {
 		o, err := readOperation(ctx, app, c, id)
 		switch {
@@ -70,10 +72,11 @@ func watchOperation(ctx context.Context, app *cli.App, c *metaclient.Client, out
 		case err == nil:
 			lost = time.Time{}
 			if now := obstacleOf(o); now != obstacle {
-				if obstacle = now; now != "" {
-					progress.Clear()
-					app.Hintf("%s", cli.Printable(now))
-				}
+				obstacle, rounds = now, 0
+			}
+			if rounds++; rounds == obstacleRounds && obstacle != "" {
+				progress.Clear()
+				app.Hintf("%s", cli.Printable(obstacle))
 			}
 			progress.Set("%s", watchLine(o))
 		case cli.ExitCode(err) != cli.ExitUnreachable:

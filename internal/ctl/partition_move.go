@@ -110,6 +110,15 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 		}
 		return app.Print(&o.out, moveView(rows))
 	}
+	if slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes > 0 }) {
+		s, err := c.Status(ctx)
+		if err == nil {
+			err = checkDiskLimit(s, rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	fewer := 0
 	for _, r := range rows {
 		if r.To != nil && len(r.To) < len(r.From) {

@@ -208,6 +208,7 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 		}
 	}
 	plan := make([]topicChange, len(names))
+	var moves []moveRow // of all topics so far
 	for i, n := range names {
 		ch := topicChange{topic: topics[n], factor: o.replication}
 		have := len(ch.topic.Partitions)
@@ -237,6 +238,10 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 			sizes := partitionSizes(ctx, c, set)
 			for k := range ch.moves {
 				ch.moves[k].measure(sizes)
+			}
+			moves = append(moves, ch.moves...)
+			if err := checkDiskLimit(status, moves); err != nil {
+				return nil, err
 			}
 		}
 		plan[i] = ch

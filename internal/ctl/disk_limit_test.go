@@ -1,0 +1,25 @@
+package ctl
+
+import (
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/health"
+)
+
+func TestMovesKeepTheDiskLimit(t *testing.T) {
+	s := &health.Status{Nodes: []health.Node{{ID: 1, TotalBytes: 100, FreeBytes: 1}, {ID: 2, TotalBytes: 100, FreeBytes: 25}, {ID: 3, TotalBytes: -1, FreeBytes: -1}}}
+	move := func(bytes int64, to ...int32) moveRow { return moveRow{From: []int32{1}, To: to, Bytes: bytes} }
+	for name, c := range map[string]struct {
+		rows    []moveRow
+		refused bool
+	}{
+		"up to the limit, next to a full node": {[]moveRow{move(10, 1, 2)}, false},
+		"beyond the limit together":            {[]moveRow{move(6, 2), move(6, 2)}, true},
+		"two new replicas share the bytes":     {[]moveRow{move(20, 2, 3)}, false},
+		"unknown sizes":                        {[]moveRow{move(-1, 2), move(1000, 3)}, false},
+	} {
+		if err := checkDiskLimit(s, c.rows); (err != nil) != c.refused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
