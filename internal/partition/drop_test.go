@@ -53,7 +53,7 @@ func TestDropSharesSyncs(t *testing.T) {
 
 // The space of a large segment is freed in steps, but not under a reader.
 func TestDropFreesSpaceInSteps(t *testing.T) {
-	for reading, want := range map[bool]int{false: 2, true: 0} {
+	for reading, want := range map[bool]int{false: smallSegment / reclaimBytes, true: 0} {
 		faulty := vfs.NewFaulty(vfs.NewMem())
 		var steps atomic.Int32
 		faulty.Before = func(op vfs.Op, path string) {
@@ -62,19 +62,20 @@ func TestDropFreesSpaceInSteps(t *testing.T) {
 			}
 		}
 		f := newFixture(t, faulty, nil)
-		l := f.create(testID(1, 0))
-		for n := int64(0); l.SizeFrom(0, allBytes) <= 2*reclaimBytes; n++ {
-			if ok, err := l.AppendCommitted(1, leaderBatch(n, 1, 1, 50_000), testTime); !ok || err != nil {
-				t.Fatal(ok, err)
-			}
+		l := f.s.Get(f.withFiles(1)[0])
+		h, err := f.s.files.open((*l.segs.Load())[0])
+		if err == nil {
+			err = h.log.Truncate(smallSegment + 1)
+		}
+		if err != nil {
+			t.Fatal(err)
 		}
 		if reading {
-			h, err := f.s.files.open((*l.segs.Load())[0])
-			if err != nil {
-				t.Fatal(err)
-			}
 			defer f.s.files.release(h)
+		} else {
+			f.s.files.release(h)
 		}
+		steps.Store(0)
 		if err := f.s.Drop(l.ID()); err != nil {
 			t.Fatal(err)
 		}

@@ -8,9 +8,13 @@ import (
 	"github.com/chronik-io/chronik/internal/vfs"
 )
 
-// reclaimBytes is how much of a removed segment is freed at once. On a file system that discards freed blocks, the syncs of
-// all files wait for that: about 1 ms per MiB on a virtual disk.
-const reclaimBytes = 4 << 20
+const (
+	// reclaimBytes is how much of a removed segment is freed at once. On a file system that discards freed blocks, the syncs
+	// of all files wait for that: about 1 ms per MiB on a virtual disk.
+	reclaimBytes = 4 << 20
+	// smallSegment is the size up to which a segment is freed at once anyway. Producers did not gain from steps there.
+	smallSegment = 64 << 20
+)
 
 // reclaim removes the large segments of a dropped partition and frees their space in steps, so that commits are not held up.
 func (s *Store) reclaim(id ID) error {
@@ -37,7 +41,7 @@ func (s *Store) detach(id ID, path string) (f vfs.File, size int64, err error) {
 	s.maint.Lock()
 	defer s.maint.Unlock()
 	info, err := s.fs.Stat(path + logSuffix)
-	if err != nil || info.Size() <= reclaimBytes || vfs.Linked(info) || s.usesDir(id) {
+	if err != nil || info.Size() <= smallSegment || vfs.Linked(info) || s.usesDir(id) {
 		return nil, 0, nil // the removal of the directory reports errors
 	}
 	if f, err = s.fs.OpenFile(path+logSuffix, os.O_RDWR, 0); err != nil {
