@@ -18,25 +18,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// secure turns the authorizer on, with ACLs that allow these operations on all resources to User:anna.
-func (s *Server) secure(t *testing.T, allowed ...metadata.ACLOperation) {
+// secured returns the settings of a node with an authorizer.
+func secured(superUser string) map[string]string {
+	return map[string]string{config.AuthorizerClass: config.StandardAuthorizer, config.SuperUsers: superUser}
+}
+
+// upgrade finalizes the latest metadata version, which ACLs need.
+func (s *Server) upgrade(t *testing.T) {
 	t.Helper()
 	if s.image().Cluster().MetadataVersion < metadata.LatestVersion {
 		if err := s.deps.Controller.FinalizeVersion(t.Context(), metadata.LatestVersion, false); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.given[config.AuthorizerClass], s.given[config.SuperUsers] = config.StandardAuthorizer, "User:root"
-	s.policy.Store(nil)
-	for _, r := range []metadata.ACLResource{metadata.ACLTopic, metadata.ACLGroup, metadata.ACLCluster, metadata.ACLTransactionalID} {
-		for _, op := range allowed {
-			s.allow(t, "User:anna", op, r, metadata.Wildcard)
-		}
-	}
 }
 
 func (s *Server) allow(t *testing.T, principal string, op metadata.ACLOperation, r metadata.ACLResource, name string) {
 	t.Helper()
+	s.upgrade(t)
 	errs, err := s.deps.Controller.CreateACLs(t.Context(), []metadata.ACL{{ACLPattern: metadata.ACLPattern{Resource: r, Type: metadata.PatternLiteral, Name: name},
 		ACLEntry: metadata.ACLEntry{Principal: principal, Host: metadata.Wildcard, Operation: op, Permission: metadata.PermissionAllow}}})
 	if err != nil || errs[0] != nil {
@@ -137,9 +136,13 @@ var withoutRefusal = []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLA
 // Every API, in every version, refuses a client without permissions with an error that the client can read, and lets a client with all
 // permissions pass.
 func TestEveryAPIChecks(t *testing.T) {
-	s := adminServer(t, nil)
-	createTopic(t, s, "orders", 1)
-	s.secure(t, metadata.OpAll)
+	s := adminServer(t, secured("User:root"))
+	if _, err := s.deps.Controller.CreateTopics(t.Context(), []controller.NewTopic{{Name: "orders", Partitions: 1, ReplicationFactor: 1}}, false); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []metadata.ACLResource{metadata.ACLTopic, metadata.ACLGroup, metadata.ACLCluster, metadata.ACLTransactionalID} {
+		s.allow(t, "User:anna", metadata.OpAll, r, metadata.Wildcard)
+	}
 	for _, a := range apis {
 		if a == nil {
 			continue
@@ -170,10 +173,9 @@ func TestEveryAPIChecks(t *testing.T) {
 
 // Clients see and use only what ACLs allow, from the next request after the change of an ACL on.
 func TestAccessOverAConnection(t *testing.T) {
-	s := newStack(t, Limits{})
+	s := newStackWith(t, Limits{}, secured("User:root"))
 	s.topic(t, "orders", 1)
 	s.topic(t, "secret", 1)
-	s.secure(t)
 	const me = metadata.Anonymous
 	c := s.dial(t)
 	produce := func() int16 {
@@ -226,8 +228,7 @@ func TestAccessOverAConnection(t *testing.T) {
 
 // The permission to describe topics is not one to create them.
 func TestAutoCreationNeedsPermission(t *testing.T) {
-	s := newStack(t, Limits{})
-	s.secure(t)
+	s := newStackWith(t, Limits{}, secured("User:root"))
 	s.allow(t, metadata.Anonymous, metadata.OpWrite, metadata.ACLTopic, "*")
 	c := s.dial(t)
 	create := func() int16 {
@@ -243,13 +244,14 @@ func TestAutoCreationNeedsPermission(t *testing.T) {
 
 // The controller checks forwarded requests for the client that sent them, even if the node that received them does not.
 func TestControllerChecksForwardedRequests(t *testing.T) {
-	tr := newTrio(t)
-	tr.nodes[0].secure(t)
-	tr.nodes[0].allow(t, metadata.Anonymous, metadata.OpCreate, metadata.ACLTopic, "mine")
 	for _, checks := range []bool{false, true} {
+		kafka := [3]map[string]string{secured("User:root")}
 		if checks {
-			tr.nodes[1].secure(t)
+			kafka[1] = kafka[0]
 		}
+		tr := newTrioOf(t, kafka)
+		tr.nodes[0].allow(t, metadata.Anonymous, metadata.OpCreate, metadata.ACLTopic, "mine")
+		tr.catchUpWith(1)
 		c := tr.dial(2)
 		req := createRequest("other", 1, 1)
 		req.Topics = append(req.Topics, createRequest("mine", 1, 1).Topics...)
@@ -264,9 +266,9 @@ func TestControllerChecksForwardedRequests(t *testing.T) {
 		wantCode(t, "an operation on the cluster", c.ask(1, kmsg.NewPtrElectLeadersRequest()).(*kmsg.ElectLeadersResponse).ErrorCode, kerr.ClusterAuthorizationFailed)
 		created := c.ask(9, metadataRequest(true, "auto")).(*kmsg.MetadataResponse).Topics[0]
 		wantCode(t, "automatic creation", created.ErrorCode, kerr.TopicAuthorizationFailed)
-	}
-	if tr.nodes[0].image().Topic("auto") != nil {
-		t.Error("a topic was created without permission")
+		if tr.nodes[0].image().Topic("auto") != nil {
+			t.Error("a topic was created without permission")
+		}
 	}
 }
 
@@ -275,9 +277,8 @@ func TestACLRequests(t *testing.T) {
 	all := kmsg.NewPtrDescribeACLsRequest()
 	all.ResourceType, all.ResourcePatternType, all.Operation, all.PermissionType = aclAny, aclAny, aclAny, aclAny
 	wantCode(t, "without an authorizer", ask[*kmsg.DescribeACLsResponse](t, s, 3, all).ErrorCode, kerr.SecurityDisabled)
-	s.secure(t)
-	s.given[config.SuperUsers] = metadata.Anonymous
-	s.policy.Store(nil)
+	s = adminServer(t, secured(metadata.Anonymous))
+	s.upgrade(t)
 	creation := func(pattern kmsg.ACLResourcePatternType, name, principal string) kmsg.CreateACLsRequestCreation {
 		return kmsg.CreateACLsRequestCreation{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: name, ResourcePatternType: pattern, Principal: principal, Host: "*",
 			Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow}
@@ -330,8 +331,7 @@ func TestACLRequests(t *testing.T) {
 
 // A group can have an empty name, which must not pass for an unknown resource.
 func TestEmptyNamesAreChecked(t *testing.T) {
-	s := adminServer(t, nil)
-	s.secure(t)
+	s := adminServer(t, secured("User:root"))
 	req := kmsg.NewPtrDeleteGroupsRequest()
 	req.Groups = []string{""}
 	if codes, allowed := checked(t, s, apis[kmsg.DeleteGroups], 2, "User:ben", req); allowed || len(codes) != 1 {
@@ -343,9 +343,7 @@ func TestEmptyNamesAreChecked(t *testing.T) {
 func TestClusterSecurity(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "orders", 1)
-	if err := s.deps.Controller.FinalizeVersion(t.Context(), metadata.LatestVersion, false); err != nil {
-		t.Fatal(err)
-	}
+	s.upgrade(t)
 	c := s.dial(t)
 	produce := func() int16 {
 		return c.ask(9, produceRequest("orders", -1, map[int32][]byte{0: records(1, 10)})).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode

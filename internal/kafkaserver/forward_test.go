@@ -33,7 +33,7 @@ import (
 // trio is three servers that share a replicated metadata log, all in memory. Node 1 leads initially.
 type trio struct {
 	t     *testing.T
-	kafka map[string]string
+	kafka [3]map[string]string
 	nodes [3]*trioNode
 }
 
@@ -118,6 +118,11 @@ func newTrio(t *testing.T) *trio { return newTrioWith(t, nil) }
 
 // newTrioWith starts the nodes with Kafka settings, each in its own rack: r1, r2, r3.
 func newTrioWith(t *testing.T, kafka map[string]string) *trio {
+	return newTrioOf(t, [3]map[string]string{kafka, kafka, kafka})
+}
+
+// newTrioOf is newTrioWith with the settings of each node.
+func newTrioOf(t *testing.T, kafka [3]map[string]string) *trio {
 	t.Helper()
 	tr := &trio{t: t, kafka: kafka}
 	var founders []metalog.Member
@@ -207,7 +212,7 @@ func (n *trioNode) open(founders []metalog.Member) net.Listener {
 		t.Fatal(err)
 	}
 	client := controllerclient.New(controllerclient.Options{Log: n.meta, Mesh: n, Controller: n.ctl, Sessions: n.sessions, Logger: logger})
-	s, err := New(Deps{NodeID: n.id, ClusterID: "c", Config: &config.Config{NodeID: n.id, DataDir: "data", Kafka: n.trio.kafka}, Meta: n.meta, Controller: n.ctl, Client: client,
+	s, err := New(Deps{NodeID: n.id, ClusterID: "c", Config: &config.Config{NodeID: n.id, DataDir: "data", Kafka: n.trio.kafka[n.id-1]}, Meta: n.meta, Controller: n.ctl, Client: client,
 		Replicas: replicas, Store: store, Logger: logger, Cluster: n}, Limits{})
 	if err != nil {
 		t.Fatal(err)

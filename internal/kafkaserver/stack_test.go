@@ -71,7 +71,10 @@ func (g *gate) pass(op vfs.Op, path string) {
 }
 
 // newStack starts a single-node server on its own port.
-func newStack(t testing.TB, l Limits) *stack {
+func newStack(t testing.TB, l Limits) *stack { return newStackWith(t, l, nil) }
+
+// newStackWith is newStack with Kafka settings. A running server reads them without a lock, so they must not change.
+func newStackWith(t testing.TB, l Limits, kafka map[string]string) *stack {
 	t.Helper()
 	g, m := newGate("data/wal"), newGate("metadata/log")
 	fs := vfs.NewFaulty(vfs.NewMem())
@@ -118,7 +121,7 @@ func newStack(t testing.TB, l Limits) *stack {
 		Endpoints: []metadata.Endpoint{{Listener: metadata.ListenerKafka, Host: "127.0.0.1", Port: int32(port)}}}); err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Deps{NodeID: 1, ClusterID: "c", Config: &config.Config{NodeID: 1, DataDir: "data", MinFreeBytes: 64 << 20}, Meta: meta, Controller: c, Client: soleClient(meta, c),
+	s, err := New(Deps{NodeID: 1, ClusterID: "c", Config: &config.Config{NodeID: 1, DataDir: "data", MinFreeBytes: 64 << 20, Kafka: kafka}, Meta: meta, Controller: c, Client: soleClient(meta, c),
 		Replicas: replicas, Store: store, Logger: logger}, l)
 	if err != nil {
 		t.Fatal(err)
