@@ -490,3 +490,20 @@ func reader(ctx context.Context, t *testing.T, l *Log) {
 		}
 	}
 }
+
+// Saving a high watermark reads the tail of the log from the WAL. If the disk fails then, the node stops.
+func TestReadErrorWhileSavingHighWatermarksIsFatal(t *testing.T) {
+	faulty := vfs.NewFaulty(vfs.NewMem())
+	var fatal error
+	f := newFixture(t, faulty, func(o *StoreOptions) { o.WAL.OnFatal = func(err error) { fatal = err } })
+	id := testID(1, 0)
+	f.append(f.create(id), makeBatch(1, 100, testTime, nil))
+	f.reopen() // the batch is no longer in memory
+	l := f.s.Get(id)
+	f.settle(l)
+	rule := faulty.Inject(vfs.Rule{Ops: vfs.OpRead, Err: syscall.EIO})
+	defer rule.Remove()
+	if err := f.s.SaveHighWatermarks([]*Log{l}); !errors.Is(err, syscall.EIO) || !errors.Is(fatal, syscall.EIO) {
+		t.Errorf("returned %v, fatal %v", err, fatal)
+	}
+}

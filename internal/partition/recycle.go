@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"errors"
 	"fmt"
+	"io/fs"
 )
 
 const (
@@ -77,7 +78,8 @@ func (s *Store) release(l *Log, last uint64) error {
 }
 
 // SaveHighWatermarks makes the high watermarks of logs durable, with one sync for all. Otherwise a restart finds those of
-// their last States, which may be much older. It skips logs whose high watermark has not changed since the last call.
+// their last States, which may be much older. It skips logs whose high watermark has not changed since the last call. An I/O
+// error is fatal, as in the maintenance. After other errors the caller may try again.
 func (s *Store) SaveHighWatermarks(logs []*Log) error {
 	var errs []error
 	written := false
@@ -89,9 +91,12 @@ func (s *Store) SaveHighWatermarks(logs []*Log) error {
 		s.maint.Lock()
 		err := s.renewState(l, 0)
 		s.maint.Unlock()
-		if err == nil {
+		switch {
+		case err == nil:
 			l.savedHW.Store(hw)
 			written = true
+		case errors.As(err, new(*fs.PathError)):
+			s.failed(err)
 		}
 		errs = append(errs, err)
 	}
