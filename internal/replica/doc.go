@@ -73,5 +73,6 @@
 // (role, append, reads), waiter.go (waits for the high watermark and for data to fetch), config.go (topic
 // settings to log settings); leader: push.go, isr.go; planned changes of leader: handover.go; follower:
 // follow.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
-// copying.go; followers that do not catch up: behind.go; damage and the log start: damage.go, compare.go, logstart.go.
+// copying.go; followers that do not catch up: behind.go; damage and the log start: damage.go, compare.go, logstart.go;
+// high watermarks below the minimum ISR: save.go.
 package replica
