@@ -93,14 +93,8 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 	if err != nil {
 		return err
 	}
-	if !o.cancel {
-		ids := o.replicas
-		if o.from >= 0 {
-			ids = []int32{o.from, o.to}
-		}
-		if err := c.RequireNodes(ctx, ids...); err != nil {
-			return err
-		}
+	if err := checkMoves(ctx, c, o, rows); err != nil {
+		return err
 	}
 	if len(rows) == 0 {
 		if o.cancel {
@@ -110,30 +104,7 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 		}
 		return app.Print(&o.out, moveView(rows))
 	}
-	if slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes > 0 }) {
-		s, err := c.Status(ctx)
-		if err == nil {
-			err = checkDiskLimit(s, rows)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	fewer := 0
-	for _, r := range rows {
-		if r.To != nil && len(r.To) < len(r.From) {
-			fewer++
-		}
-	}
-	if fewer > 0 {
-		app.Hintf("▲ %s will have fewer replicas than now", cli.Plural(fewer, "partition"))
-	}
-	if !o.change.Yes && !o.change.DryRun {
-		if err := moveView(rows).Table.Write(app.Err, app.ErrStyle(), false); err != nil {
-			return err
-		}
-	}
-	proceed, err := app.Confirm(o.change, fmt.Sprintf("Change the replicas of %s?", cli.Plural(len(rows), "partition")), "")
+	proceed, err := confirmMoves(app, o, rows)
 	if err != nil {
 		return err
 	}
@@ -161,6 +132,47 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 		return err
 	}
 	return partlyFailed(failed, len(rows), code)
+}
+
+// checkMoves refuses moves to or from unknown nodes, and those that would fill a disk.
+func checkMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, rows []moveRow) error {
+	if o.cancel {
+		return nil
+	}
+	ids := o.replicas
+	if o.from >= 0 {
+		ids = []int32{o.from, o.to}
+	}
+	if err := c.RequireNodes(ctx, ids...); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes > 0 }) {
+		return nil
+	}
+	s, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return checkDiskLimit(s, rows)
+}
+
+// confirmMoves shows the moves and asks whether to start them, unless the flags decide that.
+func confirmMoves(app *cli.App, o *moveOptions, rows []moveRow) (bool, error) {
+	fewer := 0
+	for _, r := range rows {
+		if r.To != nil && len(r.To) < len(r.From) {
+			fewer++
+		}
+	}
+	if fewer > 0 {
+		app.Hintf("▲ %s will have fewer replicas than now", cli.Plural(fewer, "partition"))
+	}
+	if !o.change.Yes && !o.change.DryRun {
+		if err := moveView(rows).Table.Write(app.Err, app.ErrStyle(), false); err != nil {
+			return false, err
+		}
+	}
+	return app.Confirm(o.change, fmt.Sprintf("Change the replicas of %s?", cli.Plural(len(rows), "partition")), "")
 }
 
 // planMoves returns the selected partitions whose replicas change.
