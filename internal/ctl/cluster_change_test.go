@@ -79,3 +79,25 @@ func TestRefusalSuggestsAnotherNode(t *testing.T) {
 		}
 	}
 }
+
+// A node joins while a rebalance runs. The command follows that operation, and says once what holds it up.
+func TestAddNodeFollowsTheRunningRebalance(t *testing.T) {
+	var rounds atomic.Int32
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		switch req := kreq.(type) {
+		case *chronikapi.StartOperationRequest:
+			return &chronikapi.StartOperationResponse{ErrorCode: kerr.ReassignmentInProgress.Code, ErrorMessage: "a rebalance is running"}
+		case *chronikapi.DescribeOperationsRequest:
+			o := chronikapi.Operation{ID: 7, Kind: "rebalance", NodeID: -1, State: "running", Blocked: "no room"}
+			if req.OperationID == o.ID && rounds.Add(1) > obstacleRounds+1 {
+				o.State, o.Blocked = "done", ""
+			}
+			return &chronikapi.DescribeOperationsResponse{Operations: []chronikapi.Operation{o}}
+		}
+		return acceptAll(kreq)
+	})
+	r := sh.run(t, strings.Fields("cluster add-node 0 --kafka h:1 --wal h:2 --raft h:3 --wait")...)
+	if r.code != 0 || !strings.Contains(r.out, "done") || strings.Count(r.err, "operation 7 cannot be completed: no room") != 1 {
+		t.Errorf("%+v", r)
+	}
+}

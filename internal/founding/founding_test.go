@@ -31,6 +31,8 @@ type founders struct {
 	up    map[int32]*Node
 	lists map[int32][]config.Peer
 	added map[int32]uuid.UUID // disks that an operator has admitted
+	// callers are the members that have connected to the nodes outside the cluster.
+	callers []int32
 }
 
 func threeFounders() []config.Peer {
@@ -85,6 +87,7 @@ func (c *founders) start(id int32) {
 		})
 	} else {
 		f, err = Open(Options{FS: disk, Dir: "/data", NodeID: id, Peers: c.lists[id], NowMs: func() int64 { return 1 }, Logger: quiet,
+			Callers: func() []int32 { return c.callers },
 			Call: func(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error) {
 				return c.call(ctx, id, node, method, payload)
 			}})
@@ -238,6 +241,32 @@ func TestWipedFounderWaits(t *testing.T) {
 		if err != nil || st.Genesis == nil {
 			t.Errorf("a member pledged itself again: %+v, %v", st, err)
 		}
+	}
+}
+
+// An empty node whose [[peers]] list only itself does not found a cluster once a member of another one has connected to it. It names both
+// ways out, and joins when its disk is admitted.
+func TestCallerKeepsANodeFromFounding(t *testing.T) {
+	c := newFounders(t)
+	for id := int32(1); id <= 3; id++ {
+		c.start(id)
+	}
+	c.step(3)
+	g := c.oneCluster()
+	if err := c.up[1].identify(); err != nil {
+		t.Fatal(err)
+	}
+	c.start(1)
+	c.wipe(3)
+	c.lists[3], c.callers = threeFounders()[:1], []int32{1}
+	c.start(3)
+	if why := c.step(3); len(why) != 1 || !strings.Contains(why[0], "replace-disk 3") || !strings.Contains(why[0], "remove-node 3 --force") {
+		t.Fatalf("waits %q", why)
+	}
+	c.added[3] = c.up[3].Member().DiskID
+	c.step(1)
+	if got := c.up[3].genesis; got == nil || got.ClusterID != g.ClusterID {
+		t.Errorf("joined %v, want cluster %s", got, g.ClusterID)
 	}
 }
 

@@ -85,6 +85,39 @@ func TestDropFreesSpaceInSteps(t *testing.T) {
 	}
 }
 
+// After a crash between two steps, the partition stays dropped and the next start removes what is left of it.
+func TestCrashWhileSpaceIsFreed(t *testing.T) {
+	mem := vfs.NewMem()
+	faulty := vfs.NewFaulty(mem)
+	var steps atomic.Int32
+	var crashed []*vfs.Mem
+	faulty.Before = func(op vfs.Op, path string) {
+		if op == vfs.OpTruncate && strings.HasSuffix(path, logSuffix) && steps.Add(-1) == 0 {
+			crashed = append(crashed, mem.CrashWith(func(int) int { return 0 }), mem.CrashWith(func(n int) int { return n - 1 }))
+		}
+	}
+	f := newFixture(t, faulty, nil)
+	l := f.s.Get(f.withFiles(1)[0])
+	h, err := f.s.files.open((*l.segs.Load())[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(h.log.Truncate(smallSegment+1), h.log.Sync(), mem.SyncDir("/")); err != nil {
+		t.Fatal(err)
+	}
+	f.s.files.release(h)
+	steps.Store(3)
+	if err := f.s.Drop(l.ID()); err != nil || len(crashed) == 0 {
+		t.Fatalf("%d crashes: %v", len(crashed), err)
+	}
+	for i, disk := range crashed {
+		after := newFixture(t, disk, nil)
+		if left, err := disk.ReadDir("/data/topics"); after.s.Get(l.ID()) != nil || err != nil || len(left) != 0 {
+			t.Errorf("crash %d: log %v, directories left: %v %v", i, after.s.Get(l.ID()), left, err)
+		}
+	}
+}
+
 // The maintenance makes room in the WAL while the removal of a directory blocks.
 func TestDropDoesNotHoldUpTheMaintenance(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.NewMem())
