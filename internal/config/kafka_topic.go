@@ -14,7 +14,9 @@ const (
 	CleanupPolicy             = "cleanup.policy"
 	CompressionType           = "compression.type"
 	FileDeleteDelayMs         = "file.delete.delay.ms"
+	FollowerThrottledReplicas = "follower.replication.throttled.replicas"
 	IndexIntervalBytes        = "index.interval.bytes"
+	LeaderThrottledReplicas   = "leader.replication.throttled.replicas"
 	MaxMessageBytes           = "max.message.bytes"
 	MessageTimestampAfterMax  = "message.timestamp.after.max.ms"
 	MessageTimestampBeforeMax = "message.timestamp.before.max.ms"
@@ -38,7 +40,10 @@ var (
 	policies       = []string{"compact", "delete"}
 )
 
-const verbatim = "No effect: batches are stored as the producer sent them."
+const (
+	verbatim   = "No effect: batches are stored as the producer sent them."
+	noThrottle = "No effect: replicas that move yield to clients. Tools set it during a reassignment."
+)
 
 // topicSettings are all topic settings, sorted by name. Doc tells users if a setting has no effect here.
 var topicSettings = []Setting{
@@ -54,9 +59,9 @@ var topicSettings = []Setting{
 		synonym("log.flush.interval.messages"),
 	number("flush.ms", TypeLong, math.MaxInt64, 0, "No effect: every record is on disk before it is acknowledged.").
 		synonym("log.flush.interval.ms"),
-	list("follower.replication.throttled.replicas", "", nil, "Replicas whose replication is throttled on the follower's side.").checked(throttled),
+	list(FollowerThrottledReplicas, "", nil, noThrottle).checked(throttled),
 	number(IndexIntervalBytes, TypeInt, 4096, 0, "Bytes between two entries of the offset index.").synonym("log.index.interval.bytes"),
-	list("leader.replication.throttled.replicas", "", nil, "Replicas whose replication is throttled on the leader's side.").checked(throttled),
+	list(LeaderThrottledReplicas, "", nil, noThrottle).checked(throttled),
 	number("local.retention.bytes", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.bytes"),
 	number("local.retention.ms", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.ms"),
 	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The maximum time a record stays uncompacted.").

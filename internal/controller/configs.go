@@ -87,7 +87,11 @@ func (c *Controller) alterResource(d *draft, r *ResourceChanges, change settings
 	if err != nil {
 		return err
 	}
+	ev := difference(r.Resource, before, after)
 	if r.Resource.Type == metadata.ResourceTopic {
+		if d.image().Topic(r.Resource.Name).Internal {
+			return alterInternal(d, ev)
+		}
 		if err := checkTopicConfigs(after); err != nil {
 			return err
 		}
@@ -95,7 +99,6 @@ func (c *Controller) alterResource(d *draft, r *ResourceChanges, change settings
 	if err := checkCompaction(d.image(), after); err != nil {
 		return err
 	}
-	ev := difference(r.Resource, before, after)
 	if ev == nil {
 		return nil
 	}
@@ -104,6 +107,20 @@ func (c *Controller) alterResource(d *draft, r *ResourceChanges, change settings
 	}
 	if err := checkMinISR(d.image(), ev); err != nil {
 		return err
+	}
+	return d.add(ev)
+}
+
+// alterInternal changes the settings of an internal topic; ev is nil for no change. The cluster owns all of them but the throttles, which
+// tools set on every topic that they reassign.
+func alterInternal(d *draft, ev *metadata.ConfigChanged) error {
+	if ev == nil {
+		return nil
+	}
+	for _, name := range append(slices.Sorted(maps.Keys(ev.Set)), ev.Remove...) {
+		if name != config.LeaderThrottledReplicas && name != config.FollowerThrottledReplicas {
+			return refuse(ErrInvalidRequest, "The setting %s of internal topic %s cannot be changed.", name, ev.Name)
+		}
 	}
 	return d.add(ev)
 }
@@ -183,19 +200,18 @@ func checkMinISR(im *metadata.Image, ev *metadata.ConfigChanged) error {
 	return nil
 }
 
-// checkResource returns an error unless the resource exists and users may change it.
+// checkResource returns an error unless the resource exists and has settings.
 func checkResource(im *metadata.Image, r metadata.Resource) error {
 	switch r.Type {
 	case metadata.ResourceTopic:
 		if err := metadata.CheckTopicName(r.Name); err != nil {
 			return refuse(ErrInvalidRequest, "%s", err)
 		}
-		t := im.Topic(r.Name)
-		if t == nil && r.Name != metadata.MetadataTopic {
-			return refuse(ErrUnknownTopic, "The topic '%s' does not exist.", r.Name)
-		}
-		if t == nil || t.Internal {
+		if r.Name == metadata.MetadataTopic {
 			return refuse(ErrInvalidRequest, "The settings of internal topic %s cannot be changed.", r.Name)
+		}
+		if im.Topic(r.Name) == nil {
+			return refuse(ErrUnknownTopic, "The topic '%s' does not exist.", r.Name)
 		}
 	case metadata.ResourceBroker:
 		if r.Name == "" {

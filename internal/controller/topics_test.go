@@ -175,6 +175,15 @@ func TestInternalTopicsAreTheClusters(t *testing.T) {
 		}
 		expect(t, "alter "+name, altered[0], ErrInvalidRequest)
 	}
+	// Tools throttle every topic that they reassign, and remove the throttles whether or not they have set them.
+	for _, op := range []ConfigOp{OpDelete, OpSet, OpDelete} {
+		altered, err := c.IncrementalAlterConfigs(t.Context(), []ResourceChanges{{metadata.Resource{Type: metadata.ResourceTopic, Name: metadata.OffsetsTopic},
+			[]ConfigChange{{"leader.replication.throttled.replicas", op, str("0:1")}, {"follower.replication.throttled.replicas", op, str("0:2")}}}}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, "throttle", altered[0], nil)
+	}
 }
 
 func TestDeleteTopics(t *testing.T) {
