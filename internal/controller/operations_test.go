@@ -397,6 +397,9 @@ func TestDrain(t *testing.T) {
 	if moves := DecideRebalance(w.log.Image(), map[int32]bool{1: true, 2: true, 3: true}); len(moves) > 0 {
 		t.Errorf("a drained node gets leaderships back: %v", moves)
 	}
+	if results, err := w.c.ElectLeaders(t.Context(), ElectPreferred, nil); err != nil || w.leaders(2) != only || len(results) == 0 {
+		t.Errorf("after an election of preferred leaders, node 2 leads %d partitions: %v, %v", w.leaders(2), results, err)
+	}
 	fence(t, w.c, w.log, 1)
 	if got := w.leaders(2); got != only {
 		t.Errorf("node 2 leads %d partitions after a failover", got)
