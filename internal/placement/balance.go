@@ -202,13 +202,27 @@ func (s *state) pickBytes(a, b int) int {
 	return none
 }
 
-// pickReplica returns the smallest partition that does not worsen the balance of bytes.
+// pickReplica returns the smallest partition that does not worsen the balance of bytes. Until host b holds byteSlack, it prefers one whose
+// move spreads its topic: otherwise a new node in a small cluster would get only the empty partitions of internal topics, and no clients.
 func (s *state) pickReplica(a, b int) int {
 	if gain(s.share[a].replicas, s.share[b].replicas, int64(s.hosts[a].Replicas), int64(s.hosts[b].Replicas), 1) <= 0 {
 		return none
 	}
-	for _, i := range slices.Backward(s.hosts[a].held) {
-		if gain(s.share[a].bytes, s.share[b].bytes, s.hosts[a].Bytes, s.hosts[b].Bytes, s.parts[i].size) >= 0 && s.may(i, a, b) {
+	from, to := &s.hosts[a], &s.hosts[b]
+	helps := func(i int) bool {
+		return gain(s.share[a].bytes, s.share[b].bytes, from.Bytes, to.Bytes, s.parts[i].size) >= 0 && s.may(i, a, b)
+	}
+	for _, i := range slices.Backward(from.held) {
+		p := &s.parts[i]
+		if to.Bytes+p.size > byteSlack {
+			break
+		}
+		if from.topics[p.topic] > to.topics[p.topic]+1 && !p.Internal && helps(i) {
+			return i
+		}
+	}
+	for _, i := range slices.Backward(from.held) {
+		if helps(i) {
 			return i
 		}
 	}

@@ -9,9 +9,10 @@ import (
 type host struct {
 	Node
 	Load
-	rack  int   // number of the rack
-	held  []int // indexes of the partitions with a replica here, ascending: the largest first
-	limit int64 // of the disk's use, in bytes
+	rack   int     // number of the rack
+	held   []int   // indexes of the partitions with a replica here, ascending: the largest first
+	topics []int32 // replicas here, by the number of their topic
+	limit  int64   // of the disk's use, in bytes
 	// The disk usage is disk when the stage begins, at most disk+arriving while it runs, and disk+arriving-leaving when it ends.
 	disk, arriving, leaving int64
 	promised                int64 // bytes that a host without room gets in the next stage
@@ -38,6 +39,7 @@ func (h *host) excess() int64 { return h.disk + h.arriving + h.refused - h.limit
 type part struct {
 	*Partition
 	size     int64 // 0 if unknown
+	topic    int   // number of the topic
 	factor   int
 	complete int // live replicas with all data when the plan began
 	replicas []int
@@ -66,11 +68,17 @@ func newState(c Cluster, goal Goal) *state {
 	s := &state{goal: goal, known: len(c.Nodes), hosts: make([]host, len(c.Nodes)), parts: make([]part, len(c.Partitions))}
 	nodes := slices.SortedFunc(slices.Values(c.Nodes), func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	index, racks := make(map[int32]int, len(nodes)), map[string]int{}
+	topics := map[string]int{}
+	for i := range c.Partitions {
+		if _, ok := topics[c.Partitions[i].Topic]; !ok {
+			topics[c.Partitions[i].Topic] = len(topics)
+		}
+	}
 	for i, n := range nodes {
 		if _, ok := racks[n.Rack]; !ok {
 			racks[n.Rack] = len(racks)
 		}
-		s.hosts[i] = host{Node: n, rack: racks[n.Rack], limit: n.Capacity / 100 * DiskLimitPercent, disk: n.Used}
+		s.hosts[i] = host{Node: n, rack: racks[n.Rack], limit: n.Capacity / 100 * DiskLimitPercent, disk: n.Used, topics: make([]int32, len(topics))}
 		index[n.ID] = i
 	}
 	find := func(id int32) int {
@@ -78,7 +86,7 @@ func newState(c Cluster, goal Goal) *state {
 		if !ok {
 			i = len(s.hosts)
 			index[id] = i
-			s.hosts = append(s.hosts, host{Node: Node{Broker: Broker{ID: id}, Leaving: true}, rack: -1})
+			s.hosts = append(s.hosts, host{Node: Node{Broker: Broker{ID: id}, Leaving: true}, rack: -1, topics: make([]int32, len(topics))})
 		}
 		return i
 	}
@@ -90,15 +98,15 @@ func newState(c Cluster, goal Goal) *state {
 		return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
 	for i, p := range order {
-		s.load(i, p, find)
+		s.load(i, p, topics[p.Topic], find)
 	}
 	return s
 }
 
 // load adds a partition as it will be after the reassignment in progress has ended.
-func (s *state) load(i int, in *Partition, find func(int32) int) {
+func (s *state) load(i int, in *Partition, topic int, find func(int32) int) {
 	p := &s.parts[i]
-	*p = part{Partition: in, size: max(in.Size, 0), replicas: make([]int, 0, len(in.Replicas)+1)}
+	*p = part{Partition: in, size: max(in.Size, 0), topic: topic, replicas: make([]int, 0, len(in.Replicas)+1)}
 	for _, id := range in.Replicas {
 		h := find(id)
 		copying, removing := slices.Contains(in.Copying, id), slices.Contains(in.Removing, id)
@@ -145,6 +153,7 @@ func (s *state) begin(stage int) {
 func (s *state) count(i, h, n int) {
 	l := &s.hosts[h]
 	l.Replicas += n
+	l.topics[s.parts[i].topic] += int32(n)
 	l.Bytes += int64(n) * s.parts[i].size
 	at, _ := slices.BinarySearch(l.held, i)
 	if n > 0 {
