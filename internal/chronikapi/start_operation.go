@@ -16,6 +16,8 @@ type StartOperationRequest struct {
 	ValidateOnly bool
 	// AcceptLoss permits the removal of a node that is down and has the only copy of some partitions. They are empty afterwards, or lack records.
 	AcceptLoss bool
+	// WithoutTrash, together with ValidateOnly, plans as if the trash had been emptied.
+	WithoutTrash bool
 }
 
 // NewStartOperationRequest returns a request that concerns no node.
@@ -35,7 +37,7 @@ func (r *StartOperationRequest) fields(w *wire) {
 	w.bool(&r.Force)
 	w.string(&r.Reason)
 	w.bool(&r.ValidateOnly)
-	w.tagged(func(w *wire) { w.bool(&r.AcceptLoss) })
+	w.tagged(func(w *wire) { w.bool(&r.AcceptLoss) }, func(w *wire) { w.bool(&r.WithoutTrash) })
 }
 
 // AppendTo appends the encoded request to b.

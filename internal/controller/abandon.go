@@ -8,8 +8,9 @@ import (
 	"github.com/chronik-io/chronik/internal/metadata"
 )
 
-// abandon gives up on a node that is permanently down. It returns the partitions whose latest records exist only on that node, and the
-// events that elect a new leader for each: the most recent out-of-sync replica, or else a new, empty one.
+// abandon gives up on a node that is permanently down. It returns the partitions whose latest records exist only on that node, or on
+// others that are down and leaving, and the events that elect a new leader for each: the most recent out-of-sync replica, or else a new,
+// empty one. It leaves a partition alone while one of its replicas is down and stays: that one may have more than any other.
 func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost []string) {
 	held := map[int32]int{} // replicas by broker, so that the new ones are spread
 	for t := range im.Topics() {
@@ -19,15 +20,16 @@ func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost
 			}
 		}
 	}
+	live := func(r int32) bool { return r != id && im.InService(r) }
+	awaited := func(r int32) bool { return r != id && !im.InService(r) && im.Node(r) != nil && !im.Node(r).Leaving }
 	for t := range im.Topics() {
 		for n, p := range t.Partitions {
-			other := func(r int32) bool { return r != id }
-			if !p.HasReplica(id) || slices.ContainsFunc(p.ISR, other) || slices.ContainsFunc(p.ELR, other) {
+			if !p.HasReplica(id) || slices.ContainsFunc(p.ISR, live) || slices.ContainsFunc(p.ELR, live) || slices.ContainsFunc(p.Replicas, awaited) {
 				continue
 			}
 			lost = append(lost, fmt.Sprintf("%s-%d", t.Label(), n))
 			next := *p
-			if r, ok := d.latest(t.ID, int32(n), p.Replicas, func(r int32) bool { return other(r) && takesReplicas(im, r) }); ok {
+			if r, ok := d.latest(t.ID, int32(n), p.Replicas, live); ok {
 				evs = append(evs, uncleanLeader(t, int32(n), &next, r))
 				continue
 			}

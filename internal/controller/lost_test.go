@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -201,4 +202,88 @@ func registerOn(t *testing.T, w *world, id int32) error {
 		return err
 	}
 	return w.c.UnfenceBroker(t.Context(), id, epoch)
+}
+
+// staleReplica returns a world with a partition whose follower went down before its leader did.
+func staleReplica(t *testing.T) (w *world, leader, follower int32) {
+	w = newWorld(t, 5)
+	w.commit(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"min.insync.replicas": "1"}})
+	w.topic("t", 1, 2, gib)
+	p := w.log.Image().Topic("t").Partitions[0]
+	for _, id := range []int32{p.Replicas[1], p.Replicas[0]} {
+		fence(t, w.c, w.log, id)
+		w.down[id] = true
+	}
+	return w, p.Replicas[0], p.Replicas[1]
+}
+
+// force removes a node that is down, and accepts any loss.
+func (w *world) force(id int32) OperationPlan {
+	w.t.Helper()
+	plan, err := w.c.StartOperation(w.t.Context(), NewOperation{Kind: metadata.OperationRemoveNode, Node: id, Force: true, AcceptLoss: true}, false)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return plan
+}
+
+// A forced removal does not empty a partition whose other replica is down. That one leads when it is back, even if its node is leaving.
+func TestForcedRemovalWaitsForAReplicaThatIsDown(t *testing.T) {
+	for _, leaves := range []bool{false, true} {
+		w, leader, follower := staleReplica(t)
+		first, other := leader, follower
+		if leaves {
+			first, other = follower, leader
+		}
+		plan := w.force(first)
+		w.step()
+		if p := w.log.Image().Topic("t").Partitions[0]; len(plan.Lost) > 0 || p.Leader != metadata.NoLeader || len(p.Replicas) != 2 {
+			t.Fatalf("lost %v, %+v", plan.Lost, p)
+		}
+		if _, progress := w.c.OperationProgress(t.Context()); !strings.HasSuffix(progress[plan.ID].Blocked, fmt.Sprintf("remove-node %d --force", other)) {
+			t.Errorf("%+v", progress[plan.ID])
+		}
+		w.down[follower] = false
+		expect(t, "the follower is back", registerOn(t, w, follower), nil)
+		if _, progress := w.c.OperationProgress(t.Context()); !strings.HasSuffix(progress[plan.ID].Blocked, fmt.Sprintf("remove-node %d --force", leader)) {
+			t.Errorf("%+v", progress[plan.ID])
+		}
+		if plan, p := w.force(leader), w.log.Image().Topic("t").Partitions[0]; len(plan.Lost) != 1 || p.Leader != follower {
+			t.Errorf("lost %v, %+v", plan.Lost, p)
+		}
+		w.until("the nodes are empty", func(*metadata.Image) bool { return w.replicas(leader)+w.replicas(first) == 0 })
+	}
+}
+
+// All nodes of a partition are dead. They can be removed in either order, and the records are given up with the last one.
+func TestRemoveAllNodesOfAPartition(t *testing.T) {
+	for _, leaderFirst := range []bool{false, true} {
+		w, a, b := staleReplica(t)
+		if !leaderFirst {
+			a, b = b, a
+		}
+		if first, second := w.force(a), w.force(b); len(first.Lost) != 0 || len(second.Lost) != 1 {
+			t.Errorf("lost %v, then %v", first.Lost, second.Lost)
+		}
+		w.until("the nodes are empty", func(*metadata.Image) bool { return w.replicas(a)+w.replicas(b) == 0 })
+		if p := w.log.Image().Topic("t").Partitions[0]; len(p.ISR) != 2 {
+			t.Errorf("%+v", p)
+		}
+	}
+}
+
+// A deleted topic needs more nodes than remain, and fills their disks. Neither counts in a plan without the trash.
+func TestPlanWithoutTrash(t *testing.T) {
+	w := newWorld(t, 3)
+	w.topic("t", 3, 2, 5*gib)
+	w.topic("old", 1, 3, 74*gib)
+	if deleted, err := w.c.DeleteTopics(t.Context(), []TopicRef{{Name: "old"}}); err != nil || deleted[0].Err != nil {
+		t.Fatal(deleted, err)
+	}
+	r := NewOperation{Kind: metadata.OperationRemoveNode, Node: 3, WithoutTrash: true}
+	if plan, err := w.c.StartOperation(t.Context(), r, true); err != nil || plan.Copy != 10*gib {
+		t.Errorf("%+v, %v", plan, err)
+	}
+	_, err := w.c.StartOperation(t.Context(), r, false)
+	expect(t, "the trash is still there", err, ErrNodesNeeded)
 }

@@ -32,7 +32,9 @@ type NewOperation struct {
 	// Force permits the removal of a node that is down, or continues it if the node has gone down meanwhile.
 	Force bool
 	// AcceptLoss permits losing records that exist only on a node that is down.
-	AcceptLoss     bool
+	AcceptLoss bool
+	// WithoutTrash makes a dry run plan as if the trash had been emptied.
+	WithoutTrash   bool
 	Author, Reason string
 }
 
@@ -63,6 +65,9 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 		}
 		im := c.log.Image()
 		disks := c.readDisks(ctx, im)
+		if dryRun && r.WithoutTrash {
+			return planWithoutTrash(im, disks, &r)
+		}
 		plan, err := planOperation(im, disks, &r)
 		if errors.Is(err, ErrNodeUnreachable) && attempt < planAttempts-1 { // such as a node that has just joined
 			select {
@@ -152,7 +157,7 @@ func beginning(im *metadata.Image, d *disks, r *NewOperation) (evs []metadata.Ev
 	}
 	replaced, lost := abandon(marked, d, r.Node)
 	if len(lost) > 0 && !r.AcceptLoss {
-		return nil, lost, refuse(ErrPlanRefused, "Only node %d has the latest records of %d partitions. Start it, or accept that they are lost.", r.Node, len(lost))
+		return nil, lost, refuse(ErrPlanRefused, "No remaining node has the latest records of %d partitions. Start node %d, or accept that they are lost.", len(lost), r.Node)
 	}
 	return append(evs, replaced...), lost, nil
 }
@@ -177,8 +182,11 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	}
 	goal, _ := goalOf(r.Kind)
 	moves, report := placement.Plan(planInput(next, d, goal == placement.Restore), goal)
-	if goal != placement.Rebalance && report.Unmet != nil {
-		return plan, refusePlan(im, report.Unmet)
+	if unmet := report.Unmet; unmet != nil && goal != placement.Rebalance {
+		// If all nodes of a partition are down, the removal of the first one must be able to start, or none of them could ever leave.
+		if waits := goal == placement.Vacate && !im.InService(r.Node) && unmet.OnlyAwaits(); !waits {
+			return plan, refusePlan(im, unmet)
+		}
 	}
 	plan.Report = report
 	for i := range moves {
@@ -194,6 +202,28 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, refuse(ErrNodeUnreachable, "Node %d has not reported its disk usage, so nothing can be planned for it. Retry in a few seconds.", id)
 	}
 	return plan, nil
+}
+
+// planWithoutTrash is planOperation for the cluster after its trash has been emptied. It changes d.
+func planWithoutTrash(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan, error) {
+	var evs []metadata.Event
+	for t := range im.Topics() {
+		if t.InTrash() {
+			evs = append(evs, &metadata.TopicDeleted{Name: t.Name, TopicID: t.ID})
+		}
+	}
+	for k, replica := range d.replicas {
+		if t := im.TopicByID(k.topic); t != nil && t.InTrash() {
+			u := d.brokers[k.broker]
+			u.Used -= max(replica.Bytes, 0)
+			d.brokers[k.broker] = u
+		}
+	}
+	im, err := following(im, evs)
+	if err != nil {
+		return OperationPlan{}, err
+	}
+	return planOperation(im, d, r)
 }
 
 // refusePlan converts a refusal of the planner to an error. It names the running removals that contribute to it.

@@ -121,9 +121,6 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	}
 	if refusal := s.blocked[goal]; refusal != nil {
 		p.Blocked = refusal.Error()
-		if len(refusal.Lost) > 0 && o.Kind == metadata.OperationRemoveNode && !im.InService(o.Node) {
-			p.Blocked += fmt.Sprintf(", or give up their records: chronikctl cluster remove-node %d --force", o.Node)
-		}
 	} else if id, waits := awaitedObserver(im, o.Node); waits && o.Kind == metadata.OperationRemoveNode {
 		p.Blocked = fmt.Sprintf("node %d is a voter, and node %d, which would take its place, is down; start it, add a node, or run: chronikctl cluster remove-node %d --force", o.Node, id, id)
 	}

@@ -175,6 +175,12 @@ func describeCopies(in *placement.Partition, topic uuid.UUID, p *metadata.Partit
 		if n == nil || !n.Live || p.InISR(id) {
 			continue
 		}
+		if p.Leader == metadata.NoLeader { // it is no source, however much it has
+			if !slices.Contains(in.Copying, id) {
+				in.Copying = append(in.Copying, id)
+			}
+			continue
+		}
 		has := d.replica(topic, in.Number, id)
 		if !slices.Contains(in.Copying, id) {
 			if has < 0 || has >= in.Size {

@@ -41,8 +41,6 @@ type change struct {
 	// needless is the message if there is nothing to do.
 	needless string
 	plan     func(r *chronikapi.StartOperationResponse) []string
-	// purgeTrash empties the trash once the plan is possible and confirmed.
-	purgeTrash bool
 }
 
 func removeNodeCommand(app *cli.App) *cobra.Command {
@@ -55,7 +53,8 @@ func removeNodeCommand(app *cli.App) *cobra.Command {
 The node gets no new replicas, its replicas move to the other nodes, and if it votes on the metadata another node takes its place.
 The command refuses, and changes nothing, if the other nodes cannot hold the data. The work continues on the server when the command ends.
 A node that is down is removed with --force. If only that node has the latest records of some partitions, the command lists them and asks for
-the cluster's name: the records are lost, even if the removal is cancelled. --force also continues a removal whose node has gone down.`,
+the cluster's name: the records are lost, even if the removal is cancelled. A partition with a replica on another node that is down waits until
+that node is started or removed too. --force also continues a removal whose node has gone down.`,
 		Example: "  chronikctl cluster remove-node 3\n  chronikctl cluster remove-node 3 --dry-run\n  chronikctl cluster remove-node 3 --yes --wait",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: completeNodes(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,8 +63,8 @@ the cluster's name: the records are lost, even if the removal is cancelled. --fo
 				return err
 			}
 			return startChange(cmd.Context(), app, &o, &change{
-				req:      &chronikapi.StartOperationRequest{Kind: "remove-node", NodeID: id, Force: force},
-				question: fmt.Sprintf("Remove node %d?", id), plan: movesPlan, purgeTrash: purgeTrash,
+				req:      &chronikapi.StartOperationRequest{Kind: "remove-node", NodeID: id, Force: force, WithoutTrash: purgeTrash},
+				question: fmt.Sprintf("Remove node %d?", id), plan: movesPlan,
 			})
 		},
 	}
@@ -142,7 +141,7 @@ func movesPlan(r *chronikapi.StartOperationResponse) []string {
 	}
 	lines := []string{line}
 	if n := len(r.Lost); n > 0 {
-		lines = append(lines, fmt.Sprintf("only this node has the latest records of %s, and they are lost: %s", cli.Plural(n, "partition"), shorten(r.Lost, 5)))
+		lines = append(lines, fmt.Sprintf("no remaining node has the latest records of %s, and they are lost: %s", cli.Plural(n, "partition"), shorten(r.Lost, 5)))
 	}
 	var fullest *chronikapi.NodePlan
 	for i := range r.Nodes {
@@ -186,8 +185,8 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 		return printStart(app, &o.out, ch, plan, ch.needless)
 	}
 	lines := ch.plan(plan)
-	if ch.purgeTrash {
-		lines = append(lines, "topics in the trash are counted here, but are deleted permanently instead of moved")
+	if ch.req.WithoutTrash {
+		lines = append(lines, "topics in the trash are deleted permanently instead of moved")
 	}
 	if o.change.DryRun {
 		return printStart(app, &o.out, ch, plan, strings.Join(append(lines, "dry run: nothing was changed"), "\n"))
@@ -198,12 +197,15 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	if err := confirmChange(ctx, app, c, o, ch); err != nil {
 		return err
 	}
-	if ch.purgeTrash {
+	if ch.req.WithoutTrash {
 		if err := emptyTrash(ctx, app, c, o.change); err != nil {
 			return err
 		}
 	}
 	started, err := requestOperation(ctx, app, c, ch.req, false)
+	if e := (*cli.Error)(nil); ch.req.WithoutTrash && errors.As(err, &e) && errors.Is(err, kerr.InvalidReplicaAssignment) {
+		e.Next = "the trash is empty now; repeat the command when the nodes have freed its space"
+	}
 	if err != nil {
 		return err
 	}

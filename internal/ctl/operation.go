@@ -178,13 +178,19 @@ func progressText(o *health.Operation) string {
 		return "running, nothing is being copied; an empty node gives up its vote and redirects clients before it leaves"
 	}
 	s := "running"
-	if o.PlannedBytes > 0 {
+	if hasProgress(o) {
 		s += fmt.Sprintf(", %s of %s, %s/s", cli.Bytes(o.DoneBytes), cli.Bytes(o.PlannedBytes), cli.Bytes(o.BytesPerSecond))
 	}
 	if o.LeftMs > 0 {
 		s += ", " + cli.Age(o.Left()) + " left"
 	}
 	return s
+}
+
+// hasProgress reports whether the bytes of a running operation are worth showing. If a blocked one has nothing left to copy, the sizes of
+// the remaining partitions are unknown.
+func hasProgress(o *health.Operation) bool {
+	return o.PlannedBytes > 0 && (o.Blocked == "" || o.DoneBytes < o.PlannedBytes)
 }
 
 // leadsAlone names the leaderships that a drained node keeps.

@@ -116,7 +116,7 @@ func obstacleOf(o *health.Operation) string {
 
 func watchLine(o *health.Operation) string {
 	line := fmt.Sprintf("operation %d (%s)  ", o.ID, o.Name())
-	if o.PlannedBytes > 0 {
+	if hasProgress(o) {
 		line += cli.Bar(float64(o.DoneBytes)/float64(o.PlannedBytes), 20) + "  "
 	}
 	line += progressText(o)

@@ -627,6 +627,7 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "Reason", kind: walkString},
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 		{name: "AcceptLoss", kind: walkSkip, size: 1, tagged: true},
+		{name: "WithoutTrash", kind: walkSkip, size: 1, tagged: true, tag: 1},
 	},
 	20007: { // DescribeOperationsRequest
 		{name: "OperationID", kind: walkSkip, size: 8},

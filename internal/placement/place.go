@@ -58,7 +58,7 @@ func (s *state) replace(i, a int, r *Refusal) *Refusal {
 		}
 		if !p.movable() || b == none || !s.hosts[b].fits(p.size) {
 			if r == nil {
-				r = &Refusal{Goal: s.goal}
+				r = &Refusal{Goal: s.goal, holders: map[int32]bool{}}
 			}
 			if r.add(p, b) {
 				s.hosts[b].refused += p.size

@@ -300,6 +300,23 @@ func TestNodeJoins(t *testing.T) {
 	}
 }
 
+// The bytes of a small cluster are balanced wherever they are. A new node still gets its share of the user's topic, and not only the empty
+// partitions of an internal one.
+func TestNodeJoinsASmallCluster(t *testing.T) {
+	c := even(3, 58, 3, 0)
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		p.Topic, p.Number, p.Internal = "__consumer_offsets", int32(i), true
+		if i < 8 {
+			p.Topic, p.Internal, p.Size = "orders", false, 2<<20
+		}
+	}
+	c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 4, Live: true}, Capacity: 2000 * gib})
+	if _, r := Plan(c, Rebalance); r.Copy != 6*(2<<20) {
+		t.Errorf("%d of the 24 replicas of the topic move, want 6", r.Copy>>21)
+	}
+}
+
 // TestPlansWhileMovesRun executes only the most urgent moves of each plan and then plans again, as the controller does. That must end, and
 // copy little more than the first plan said.
 func TestPlansWhileMovesRun(t *testing.T) {
@@ -382,7 +399,7 @@ func TestRefusals(t *testing.T) {
 		{few, "node 3 cannot leave: 12 partitions need 3 replicas and only 2 nodes remain; add a node, or lower the replication factor of: t000, t001"},
 		{down, "node 3 cannot leave: 1 partition needs 3 replicas and only 2 nodes remain; start node 4, add a node, or lower the replication factor of: t000"},
 		{full, "node 3 cannot leave: the disks of nodes 1 and 2 would exceed 85 % (105 %, 105 %); free 800 GiB, or add a node"},
-		{lost, "node 2 cannot leave: 1 partition has no live replica to copy from: t000-1; start a node that has one"},
+		{lost, "node 2 cannot leave: 1 partition has no in-sync replica to copy from: t000-1; start node 2, or give up the records on node 2: chronikctl cluster remove-node 2 --force"},
 	} {
 		if _, r := Plan(tt.c, Vacate); r.Unmet == nil || r.Unmet.Error() != tt.want {
 			t.Errorf("unmet\n%v, want\n%s", r.Unmet, tt.want)

@@ -22,12 +22,15 @@ type Refusal struct {
 	// Full are the disks that would exceed DiskLimitPercent, and MissingBytes is what would have to be freed on them.
 	Full         []FullDisk
 	MissingBytes int64
-	// Lost are partitions without a live replica to copy from, as topic-partition.
-	Lost []string
+	// Lost are partitions without a live, complete replica to copy from, as topic-partition. Awaited are the nodes that are down and have
+	// replicas of them: first those that stay, then those that leave.
+	Lost    []string
+	Awaited []int32
 	// Unsized is the number of partitions whose size is not known yet.
 	Unsized int
 
-	last *Partition // the last partition added, which counts once
+	last    *Partition     // the last partition added, which counts once
+	holders map[int32]bool // the nodes of the lost partitions
 }
 
 // Shortage is a number of partitions that need Factor replicas.
@@ -47,6 +50,9 @@ func (r *Refusal) add(p *part, b int) bool {
 	case p.complete == 0:
 		if !again {
 			r.Lost = append(r.Lost, fmt.Sprintf("%s-%d", p.Topic, p.Number))
+		}
+		for _, id := range p.Replicas {
+			r.holders[id] = true
 		}
 	case p.Size < 0:
 		if !again {
@@ -90,8 +96,20 @@ func (s *state) explain(r *Refusal) {
 			r.MissingBytes += h.excess()
 		}
 	}
+	for _, leaving := range []bool{false, true} {
+		for i := range s.hosts {
+			if h := &s.hosts[i]; r.holders[h.ID] && !h.Live && h.Leaving == leaving {
+				r.Awaited = append(r.Awaited, h.ID)
+			}
+		}
+	}
 	slices.Sort(r.Leaving)
 	slices.Sort(r.Lost)
+}
+
+// OnlyAwaits reports whether the only cause is that partitions wait for a node that is down and stays.
+func (r *Refusal) OnlyAwaits() bool {
+	return len(r.Awaited) > 0 && !slices.Contains(r.Leaving, r.Awaited[0]) && len(r.TooFewNodes)+len(r.Full)+r.Unsized == 0
 }
 
 // Error returns all causes, each followed by what would help.
@@ -118,7 +136,7 @@ func (r *Refusal) Error() string {
 		add("the %s of %s would exceed %d %% (%s); free %s, or add a node", disks, nodes(ids), DiskLimitPercent, strings.Join(shares, ", "), size(r.MissingBytes))
 	}
 	if len(r.Lost) > 0 {
-		add("%s no live replica to copy from: %s; start a node that has one", count(len(r.Lost), "partition has", "partitions have"), list(r.Lost, 5))
+		add("%s no in-sync replica to copy from: %s; %s", count(len(r.Lost), "partition has", "partitions have"), list(r.Lost, 5), r.source())
 	}
 	if r.Unsized > 0 {
 		add("the size of %s is not known yet; try again in a minute", count(r.Unsized, "partition", "partitions"))
@@ -134,6 +152,14 @@ func (r *Refusal) subject() string {
 		return "cannot move all replicas"
 	}
 	return nodes(r.Leaving) + " cannot leave"
+}
+
+// source returns advice on how to get a replica that the lost partitions can be copied from.
+func (r *Refusal) source() string {
+	if len(r.Awaited) == 0 {
+		return "elect one that is not in sync: chronikctl partition elect --unclean TOPIC"
+	}
+	return fmt.Sprintf("start %s, or give up the records on node %d: chronikctl cluster remove-node %[2]d --force", nodes(slices.Sorted(slices.Values(r.Awaited))), r.Awaited[0])
 }
 
 // start returns advice on how to make the nodes usable that are registered but cannot hold replicas now.
