@@ -1,27 +1,83 @@
 package ctl
 
 import (
+	"context"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
+	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/placement"
 )
 
-// checkDiskLimit refuses moves that would fill a disk beyond the limit that plans have (G9). Sizes that are unknown do not count.
-func checkDiskLimit(s *health.Status, rows []moveRow) error {
-	arriving := map[int32]int64{}
+// statusAfterMoves returns the status of the cluster with the free space that the moves in progress will leave.
+func statusAfterMoves(ctx context.Context, c *metaclient.Client) (*health.Status, error) {
+	s, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	moving := kadm.TopicsSet{}
+	for i := range s.Partitions {
+		if p := &s.Partitions[i]; len(p.Adding) > 0 {
+			moving.Add(p.Topic, p.Partition)
+		}
+	}
+	if len(moving) > 0 {
+		reserve(s, stillToCopy(s, replicaSizes(ctx, c, moving)))
+	}
+	return s, nil
+}
+
+// stillToCopy returns the bytes that moves in progress have yet to copy, by node.
+func stillToCopy(s *health.Status, sizes map[partitionID]map[int32]int64) map[int32]int64 {
+	left := map[int32]int64{}
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		byNode := sizes[partitionID{p.Topic, p.Partition}]
+		for _, id := range p.Adding {
+			left[id] += largest(byNode) - byNode[id]
+		}
+	}
+	return left
+}
+
+// arriving returns the bytes that moves will copy, by node. Sizes that are unknown do not count.
+func arriving(rows []moveRow) map[int32]int64 {
+	bytes := map[int32]int64{}
 	for _, r := range rows {
 		added := slices.DeleteFunc(slices.Clone(r.To), func(id int32) bool { return slices.Contains(r.From, id) })
 		for _, id := range added {
-			arriving[id] += max(r.Bytes, 0) / int64(len(added))
+			bytes[id] += max(r.Bytes, 0) / int64(len(added))
 		}
 	}
+	return bytes
+}
+
+// reserve subtracts bytes from the free space of nodes.
+func reserve(s *health.Status, bytes map[int32]int64) {
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.FreeBytes > 0 {
+			n.FreeBytes = max(0, n.FreeBytes-bytes[n.ID])
+		}
+	}
+}
+
+// checkDiskLimit refuses moves that would fill a disk beyond the limit that plans have (G9). A node that is down cannot report its disk, and
+// gets no data either.
+func checkDiskLimit(s *health.Status, rows []moveRow) error {
+	bytes := arriving(rows)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if percent := percentWith(n, arriving[n.ID]); arriving[n.ID] > 0 && percent > placement.DiskLimitPercent {
-			return cli.Failf("another %s would fill the disk of node %d to %.0f %% (limit %d %%)", cli.Bytes(arriving[n.ID]), n.ID, percent, placement.DiskLimitPercent).
-				WithNext("free space on node %d, or choose another node   (nothing has changed)", n.ID)
+		switch percent := percentWith(n, bytes[n.ID]); {
+		case bytes[n.ID] == 0:
+		case n.State == health.Fenced, n.State == health.Missing:
+			return cli.Failf("node %d is down, so it is unknown whether its disk has room for %s", n.ID, cli.Bytes(bytes[n.ID])).
+				WithNext("start node %d, or choose another node   (nothing has changed)", n.ID)
+		case percent > placement.DiskLimitPercent:
+			return cli.Failf("another %s would fill the disk of node %d to %.0f %% (limit %d %%)", cli.Bytes(bytes[n.ID]), n.ID, percent, placement.DiskLimitPercent).
+				WithNext("free space on node %d, or add a node   (nothing has changed)", n.ID)
 		}
 	}
 	return nil

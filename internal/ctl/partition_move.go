@@ -50,6 +50,8 @@ Without a topic, --from moves all replicas of the node, and --cancel ends all mo
 			switch {
 			case kinds != 1 || (o.from < 0) != (o.to < 0):
 				return cli.Usagef("specify either --replicas, or --from and --to, or --cancel").WithNext("chronikctl partition move --help")
+			case len(slices.Compact(slices.Sorted(slices.Values(o.replicas)))) < len(o.replicas):
+				return cli.Usagef("--replicas names a node more than once")
 			case len(o.replicas) > 0 && len(some) == 0:
 				return cli.Usagef("--replicas requires a topic or partitions as arguments").WithNext("chronikctl partition move TOPIC:0 --replicas 2,3,1 --dry-run")
 			}
@@ -149,7 +151,7 @@ func checkMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, rows 
 	if !slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes > 0 }) {
 		return nil
 	}
-	s, err := c.Status(ctx)
+	s, err := statusAfterMoves(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -264,17 +266,36 @@ func (r *moveRow) measure(sizes map[partitionID]int64) {
 
 // partitionSizes returns the size of the largest replica of each partition, among the nodes that respond. A nil set stands for all.
 func partitionSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[partitionID]int64 {
+	sizes := map[partitionID]int64{}
+	for id, byNode := range replicaSizes(ctx, c, set) {
+		sizes[id] = largest(byNode)
+	}
+	return sizes
+}
+
+// replicaSizes returns the sizes of the replicas of each partition, by node. Nodes that do not respond are missing.
+func replicaSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[partitionID]map[int32]int64 {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	dirs, _ := c.Admin().DescribeAllLogDirs(ctx, set)
-	sizes := map[partitionID]int64{}
+	sizes := map[partitionID]map[int32]int64{}
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
 			id := partitionID{p.Topic, p.Partition}
-			sizes[id] = max(sizes[id], p.Size)
+			if sizes[id] == nil {
+				sizes[id] = map[int32]int64{}
+			}
+			sizes[id][d.Broker] = max(sizes[id][d.Broker], p.Size)
 		})
 	})
 	return sizes
+}
+
+func largest(byNode map[int32]int64) (size int64) {
+	for _, n := range byNode {
+		size = max(size, n)
+	}
+	return size
 }
 
 // startMoves requests the moves and sets their results.

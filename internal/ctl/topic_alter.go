@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/placement"
 )
 
 type alterOptions struct {
@@ -33,7 +34,7 @@ func topicAlterCommand(app *cli.App) *cobra.Command {
 		Long: `Change the partitions, replicas and settings of topics, with the flags of topic create.
 
 Adding partitions cannot be undone, and records with the same key go to another partition afterwards. New replicas are placed on the nodes
-with the fewest, over all racks, and copied while clients continue. The settings change first, then the partitions, then the replicas.`,
+with the fewest that have room, over all racks, and copied while clients continue. The settings change first, then the partitions, then the replicas.`,
 		Example: `  chronikctl topic alter orders -c retention.ms=14d --yes
   chronikctl topic alter orders -r 2 --dry-run
   chronikctl topic alter orders payments -p 12 -r 3 --yes`,
@@ -203,12 +204,11 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 	}
 	var status *health.Status
 	if o.replication > 0 {
-		if status, err = c.Status(ctx); err != nil {
+		if status, err = statusAfterMoves(ctx, c); err != nil {
 			return nil, err
 		}
 	}
 	plan := make([]topicChange, len(names))
-	var moves []moveRow // of all topics so far
 	for i, n := range names {
 		ch := topicChange{topic: topics[n], factor: o.replication}
 		have := len(ch.topic.Partitions)
@@ -222,25 +222,18 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 		case o.partitions > 0 && o.partitions < have:
 			return nil, cli.Failf("topic %s has %s; partitions cannot be removed", n, cli.Plural(have, "partition")).WithNext("create a new topic with fewer partitions")
 		}
+		if ch.partitions > 0 && o.change.DryRun {
+			if err := validatePartitions(ctx, c, n, ch.partitions); err != nil {
+				return nil, err
+			}
+		}
 		if len(alter) > 0 {
 			if ch.configs, err = planConfigs(ctx, c, []metaclient.Resource{{Topic: n}}, alter); err != nil {
 				return nil, err
 			}
 		}
 		if o.replication > 0 {
-			if ch.moves, err = planReplicas(status, ch.topic, o.replication); err != nil {
-				return nil, err
-			}
-			set := kadm.TopicsSet{}
-			for _, r := range ch.moves {
-				set.Add(r.Topic, r.Partition)
-			}
-			sizes := partitionSizes(ctx, c, set)
-			for k := range ch.moves {
-				ch.moves[k].measure(sizes)
-			}
-			moves = append(moves, ch.moves...)
-			if err := checkDiskLimit(status, moves); err != nil {
+			if ch.moves, err = planFactor(ctx, c, status, ch.topic, o.replication); err != nil {
 				return nil, err
 			}
 		}
@@ -249,12 +242,37 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 	return plan, nil
 }
 
-// planReplicas chooses the replicas of each partition for another replication factor.
-func planReplicas(s *health.Status, t kadm.TopicDetail, factor int) ([]moveRow, error) {
-	load, rack := map[int32]int{}, map[int32]string{}
+// validatePartitions asks the cluster whether a topic can have so many partitions.
+func validatePartitions(ctx context.Context, c *metaclient.Client, topic string, partitions int) error {
+	resp, err := c.Admin().ValidateUpdatePartitions(ctx, partitions, topic)
+	if err == nil {
+		err = resp.Error()
+	}
+	if err != nil {
+		item := failedItem(topic, err, resp[topic].ErrMessage)
+		return &cli.Error{Code: item.code, What: fmt.Sprintf("topic %s: %s", topic, item.Error)}
+	}
+	return nil
+}
+
+// planFactor returns the moves that give a topic another replication factor, and reserves their space in s.
+func planFactor(ctx context.Context, c *metaclient.Client, s *health.Status, t kadm.TopicDetail, factor int) ([]moveRow, error) {
+	set := kadm.TopicsSet{}
+	set.Add(t.Topic, t.Partitions.Numbers()...)
+	rows, err := planReplicas(s, t, factor, partitionSizes(ctx, c, set))
+	if err == nil {
+		err = checkDiskLimit(s, rows)
+	}
+	reserve(s, arriving(rows))
+	return rows, err
+}
+
+// planReplicas chooses the replicas of each partition for another replication factor. It takes a node without room only if there is no other.
+func planReplicas(s *health.Status, t kadm.TopicDetail, factor int, sizes map[partitionID]int64) ([]moveRow, error) {
+	load, added, nodes := map[int32]int{}, map[int32]int64{}, map[int32]*health.Node{}
 	var open []int32
-	for _, n := range s.Nodes {
-		rack[n.ID] = n.Rack
+	for i, n := range s.Nodes {
+		nodes[n.ID] = &s.Nodes[i]
 		if n.State == health.Up && n.Address != "" && !n.Cordoned && !n.Leaving {
 			open = append(open, n.ID)
 		}
@@ -274,7 +292,7 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int) ([]moveRow, 
 	}
 	var rows []moveRow
 	for _, p := range t.Partitions.Sorted() {
-		to := slices.Clone(p.Replicas)
+		to, size := slices.Clone(p.Replicas), sizes[partitionID{t.Topic, p.Partition}]
 		for len(to) > factor {
 			last := len(to) - 1
 			for i := last; i > 0; i-- { // replicas that are not in sync go first
@@ -287,26 +305,36 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int) ([]moveRow, 
 			to = slices.Delete(to, last, last+1)
 		}
 		for len(to) < factor {
-			shared := func(id int32) (n int) {
-				for _, other := range to {
-					if rack[other] == rack[id] {
-						n++
-					}
-				}
-				return n
-			}
-			others := slices.DeleteFunc(slices.Clone(open), func(id int32) bool { return slices.Contains(to, id) })
-			best := slices.MinFunc(others, func(a, b int32) int {
-				return cmp.Or(cmp.Compare(shared(a), shared(b)), cmp.Compare(load[a], load[b]), cmp.Compare(a, b))
-			})
+			best := bestNode(open, to, nodes, load, func(id int32) int64 { return added[id] + size })
 			load[best]++
+			added[best] += size
 			to = append(to, best)
 		}
 		if !slices.Equal(to, p.Replicas) {
-			rows = append(rows, moveRow{Topic: t.Topic, Partition: p.Partition, From: p.Replicas, To: to, Bytes: -1})
+			row := moveRow{Topic: t.Topic, Partition: p.Partition, From: p.Replicas, To: to, Bytes: -1}
+			row.measure(sizes)
+			rows = append(rows, row)
 		}
 	}
 	return rows, nil
+}
+
+// bestNode returns the open node for another replica: one with room for the bytes that it would get, then in the rack with the fewest of the
+// replicas, then with the lowest load.
+func bestNode(open, replicas []int32, nodes map[int32]*health.Node, load map[int32]int, bytes func(id int32) int64) int32 {
+	excess := func(id int32) float64 { return max(0, percentWith(nodes[id], bytes(id))-placement.DiskLimitPercent) }
+	shared := func(id int32) (n int) {
+		for _, other := range replicas {
+			if nodes[other] != nil && nodes[other].Rack == nodes[id].Rack {
+				n++
+			}
+		}
+		return n
+	}
+	others := slices.DeleteFunc(slices.Clone(open), func(id int32) bool { return slices.Contains(replicas, id) })
+	return slices.MinFunc(others, func(a, b int32) int {
+		return cmp.Or(cmp.Compare(excess(a), excess(b)), cmp.Compare(shared(a), shared(b)), cmp.Compare(load[a], load[b]), cmp.Compare(a, b))
+	})
 }
 
 // apply makes the change, and stops at the first step that fails.
@@ -352,10 +380,10 @@ func (ch *topicChange) planAgain(ctx context.Context, c *metaclient.Client) erro
 	if err != nil {
 		return err
 	}
-	status, err := c.Status(ctx)
+	status, err := statusAfterMoves(ctx, c)
 	if err != nil {
 		return err
 	}
-	ch.moves, err = planReplicas(status, topics[ch.topic.Topic], ch.factor)
+	ch.moves, err = planFactor(ctx, c, status, topics[ch.topic.Topic], ch.factor)
 	return err
 }

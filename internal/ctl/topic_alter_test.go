@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -75,7 +76,7 @@ func TestReplicasAreChosen(t *testing.T) {
 		{[]int32{2, 3, 1}, []int32{2, 3, 1}, 3, "no move"}, // nothing changes
 	} {
 		d := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {Partition: 0, Replicas: c.replicas, ISR: c.isr}}}
-		rows, err := planReplicas(s, d, c.factor)
+		rows, err := planReplicas(s, d, c.factor, nil)
 		got := "no move"
 		if len(rows) > 0 {
 			got = fmt.Sprint(rows[0].To)
@@ -84,8 +85,13 @@ func TestReplicasAreChosen(t *testing.T) {
 			t.Errorf("%v with %d replicas: %s, %v; want %s", c.replicas, c.factor, got, err, c.want)
 		}
 	}
+	s.Nodes[3].TotalBytes, s.Nodes[3].FreeBytes = 100, 30
+	two := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1}}, 1: {Partition: 1, Replicas: []int32{1}}}}
+	if rows, err := planReplicas(s, two, 2, map[partitionID]int64{{"t", 0}: 10, {"t", 1}: 10}); err != nil || rows[0].To[1] != 4 || rows[1].To[1] != 3 {
+		t.Errorf("node 4 has room for one of two partitions: %v, %v", rows, err)
+	}
 	s.Partitions = []health.Partition{{Topic: "t", Replicas: []int32{1, 2}, Adding: []int32{2}}}
-	if rows, err := planReplicas(s, kadm.TopicDetail{Topic: "t"}, 2); err == nil {
+	if rows, err := planReplicas(s, kadm.TopicDetail{Topic: "t"}, 2, nil); err == nil {
 		t.Errorf("a partition that moves from node 1 to 2 counts as one with 2 replicas: %v", rows)
 	}
 }
@@ -132,7 +138,7 @@ func TestPartitionMove(t *testing.T) {
 	if r := sh.run(t, "partition", "move", "--cancel"); r.code != 0 || !strings.Contains(r.err, "no partitions are being moved") {
 		t.Errorf("%+v", r)
 	}
-	for args, want := range map[string]string{"move orders": "specify either", "move --replicas 1": "requires a topic or partitions", "move orders --from 1": "specify either", "move orders:0 --replicas 7": "without a terminal",
+	for args, want := range map[string]string{"move orders": "specify either", "move --replicas 1": "requires a topic or partitions", "move orders --from 1": "specify either", "move orders --replicas 7,7 --dry-run": "more than once", "move orders:0 --replicas 7": "without a terminal",
 		"move ordres --replicas 1": "did you mean orders?", "elect ordres": "did you mean orders?", "elect --unclean": "requires a topic or partitions"} {
 		if r := sh.run(t, append([]string{"partition"}, strings.Fields(args)...)...); r.code == 0 || !strings.Contains(r.err, want) || r.out != "" {
 			t.Errorf("%s: %+v, want %q", args, r, want)
@@ -151,11 +157,19 @@ func TestPartitionElect(t *testing.T) {
 }
 
 func TestLargeNumbersDoNotWrapAround(t *testing.T) {
-	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
 	c := clientOf(t, sh)
 	writeRecords(t, c, "orders", 1, 3)
 	commit(t, c, "billing", "orders", 1)
 	if r := sh.run(t, "group", "seek", "billing", "--to", "+9223372036854775807", "--dry-run"); !strings.Contains(r.out, "skips 2 records") {
+		t.Errorf("%+v", r)
+	}
+	cl.ControlKey(int16(kmsg.CreatePartitions), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
+		resp := kreq.ResponseKind().(*kmsg.CreatePartitionsResponse)
+		resp.Topics = []kmsg.CreatePartitionsResponseTopic{{Topic: "orders", ErrorCode: kerr.PolicyViolation.Code, ErrorMessage: kmsg.StringPtr("too many")}}
+		return resp, nil, true
+	})
+	if r := sh.run(t, "topic", "alter", "orders", "-p", "2000000000", "--dry-run"); r.code != cli.ExitFailed || !strings.Contains(r.err, "too many") {
 		t.Errorf("%+v", r)
 	}
 	for _, args := range []string{"topic alter orders -p 4294967301 --yes", "topic add-partitions orders -n 2147483647 --yes"} {
