@@ -10,11 +10,11 @@ addresses() {
   printf 'kafka = "127.0.0.1:%d"\nwal = "127.0.0.1:%d"\nraft = "127.0.0.1:%d"\n' $(($2 + $1 - 1)) $(($2 + $1 + 2)) $(($2 + $1 + 5))
 }
 
-# settings NODE PORT: of a cluster of three, whose defaults are three replicas, two of them in sync.
+# settings NODE PORT [OWN]: of a cluster of three, whose defaults are three replicas, two of them in sync. A node that joins it has ports from OWN on.
 settings() {
   local peer
   printf 'node_id = %d\nhttp = "off"\n[kafka]\n%s\n"log.cleaner.min.cleanable.ratio" = 0.1\n[bind]\n' "$1" "$often"
-  addresses "$1" "$2"
+  addresses "$1" "${3:-$2}"
   for peer in 1 2 3; do
     printf '[[peers]]\nid = %d\n' "$peer"
     addresses "$peer" "$2"

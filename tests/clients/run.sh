@@ -2,7 +2,8 @@
 # Runs real Kafka clients against one node or three: franz-go, sarama, segmentio, confluent (librdkafka), kafka-python, the Java client,
 # Kafka's console tools, and kcat; transactional producers also of aiokafka and kafkajs. On three nodes also Kafka Connect, MirrorMaker and
 # Kafka Streams (apps), and the exactly-once modes of Flink, Connect, Streams, Spring and syslog-ng (frameworks; FRAMEWORKS=regexp selects).
-# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|apps|frameworks]...   (one node, and all suites without an argument)
+# The suite "changes" adds and removes nodes and moves replicas with topicctl and with Kafka's tools.
+# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|apps|frameworks|changes]...   (one node, and all suites without an argument)
 # On three nodes each client also works on while nodes are killed (kills.sh); KILLS=only runs nothing but that.
 # It installs what it needs: Go modules, Python virtual environments, jars by their Maven coordinates, npm packages, kcat from Debian.
 # CHRONIK_BOOTSTRAP=host:port uses a server that runs already, without kills. CHRONIK_CLIENTS_DIR keeps the downloads (default
@@ -29,7 +30,7 @@ nodes=1
 case "${1:-}" in 1|3) nodes=$1; shift ;; esac
 suites=("$@")
 [ $# -gt 0 ] || suites=(go python java transactions console kcat sasl)
-[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks)
+[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes)
 failed=()
 
 end() {
@@ -258,6 +259,13 @@ END
       go test -count=1 -timeout 10m -v -run "TestNodesKilledInTransactions/^$name\$" . || code=1
   done
   return "$code"
+}
+
+suite_changes() {
+  [ -n "${CHRONIK_NODES:-}" ] || { echo 'changes: only on three nodes'; return 1; }
+  jars
+  CGO_ENABLED=0 go build -C topicctl -o "$work/topicctl" github.com/segmentio/topicctl/cmd/topicctl
+  CHRONIK_LIBS=$libs TOPICCTL=$work/topicctl PORT=${PORT:-29600} ./changes.sh
 }
 
 if [ -z "${CHRONIK_BOOTSTRAP:-}" ]; then
