@@ -76,7 +76,7 @@ def measure(a, cluster, change, steps):
             sys.exit(f"{cluster.name}: the consumer has failed")
     waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms ({d['latency']['p99Ms'] / b['latency']['p99Ms']:.1f})" for b, d in zip(before, during)]
     failed, lost = sum(r["result"]["failed"] for r in during), sum(r["integrity"]["lost"] for r in during)
-    rates = f"{copy_rate(a, tools, cluster):.0f} MiB/s | {disk_rate(a, cluster.work):.0f} MiB/s"
+    rates = f"{copy_rate(a, tools, cluster):.0f} MiB/s | {disk_rate(a.copy_mib, cluster.work):.0f} MiB/s"
     print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {rates} |", flush=True)
 
 
@@ -93,11 +93,11 @@ def copy_rate(a, tools, cluster):
     return a.copy_mib / (time.monotonic() - begin)
 
 
-def disk_rate(a, folder):
+def disk_rate(mib, folder):
     """Returns the MiB per second at which a file that is not in the page cache is copied and synced. Like the nodes, both files share a disk."""
     block = os.urandom(1 << 20)
     with tempfile.TemporaryFile(dir=folder, buffering=0) as f, tempfile.TemporaryFile(dir=folder, buffering=0) as copy:
-        for _ in range(a.copy_mib):
+        for _ in range(mib):
             f.write(block)
         os.fsync(f.fileno())
         os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
@@ -105,7 +105,7 @@ def disk_rate(a, folder):
         begin = time.monotonic()
         shutil.copyfileobj(f, copy, len(block))
         os.fsync(copy.fileno())
-        return a.copy_mib / (time.monotonic() - begin)
+        return mib / (time.monotonic() - begin)
 
 
 def main():
