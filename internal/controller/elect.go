@@ -141,7 +141,7 @@ func choose(im *metadata.Image, sizes *disks, kind Election, topic uuid.UUID, n 
 			return 0, false, refuse(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
 		case !live(preferred) || !p.InISR(preferred):
 			return 0, false, refuse(ErrPreferredLeaderNotUp, "The preferred leader was not available.")
-		case p.Leader != metadata.NoLeader && slices.Contains(retiring(im), preferred): // G14: it would hand the partition back
+		case p.Leader != metadata.NoLeader && slices.Contains(retiring(im), preferred): // it would hand the partition back
 			return 0, false, refuse(ErrPreferredLeaderNotUp, "The preferred leader, broker %d, is drained or leaving the cluster.", preferred)
 		}
 		return preferred, false, nil
