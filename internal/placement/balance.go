@@ -202,24 +202,32 @@ func (s *state) pickBytes(a, b int) int {
 	return none
 }
 
-// pickReplica returns the smallest partition that does not worsen the balance of bytes. Until host b holds byteSlack, it prefers one whose
-// move spreads its topic: otherwise a new node in a small cluster would get only the empty partitions of internal topics, and no clients.
+// pickReplica returns the smallest partition that does not worsen the balance of bytes. Among those that cost little, it prefers one whose
+// move spreads a user's topic, and then one whose move does not concentrate any topic. Otherwise a new node in a small cluster would get only
+// the empty partitions of internal topics, or all partitions of an empty one.
 func (s *state) pickReplica(a, b int) int {
-	if gain(s.share[a].replicas, s.share[b].replicas, int64(s.hosts[a].Replicas), int64(s.hosts[b].Replicas), 1) <= 0 {
+	from, to := &s.hosts[a], &s.hosts[b]
+	if gain(s.share[a].replicas, s.share[b].replicas, int64(from.Replicas), int64(to.Replicas), 1) <= 0 {
 		return none
 	}
-	from, to := &s.hosts[a], &s.hosts[b]
 	helps := func(i int) bool {
 		return gain(s.share[a].bytes, s.share[b].bytes, from.Bytes, to.Bytes, s.parts[i].size) >= 0 && s.may(i, a, b)
 	}
+	harmless := none
 	for _, i := range slices.Backward(from.held) {
 		p := &s.parts[i]
-		if to.Bytes+p.size > byteSlack {
+		if p.size > max(0, byteSlack-to.Bytes) {
 			break
 		}
-		if from.topics[p.topic] > to.topics[p.topic]+1 && !p.Internal && helps(i) {
+		switch more := from.topics[p.topic] - to.topics[p.topic]; {
+		case more > 1 && !p.Internal && helps(i):
 			return i
+		case more > 0 && harmless == none && helps(i):
+			harmless = i
 		}
+	}
+	if harmless != none {
+		return harmless
 	}
 	for _, i := range slices.Backward(from.held) {
 		if helps(i) {

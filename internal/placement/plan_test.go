@@ -303,17 +303,21 @@ func TestNodeJoins(t *testing.T) {
 // The bytes of a small cluster are balanced wherever they are. A new node still gets its share of the user's topic, and not only the empty
 // partitions of an internal one.
 func TestNodeJoinsASmallCluster(t *testing.T) {
-	c := even(3, 58, 3, 0)
-	for i := range c.Partitions {
-		p := &c.Partitions[i]
-		p.Topic, p.Number, p.Internal = "__consumer_offsets", int32(i), true
-		if i < 8 {
-			p.Topic, p.Internal, p.Size = "orders", false, 2<<20
+	for _, size := range []int64{0, 2 << 20} {
+		c := even(3, 58, 3, 0)
+		for i := range c.Partitions {
+			p := &c.Partitions[i]
+			p.Topic, p.Number, p.Internal = "__consumer_offsets", int32(i), true
+			if i < 8 {
+				p.Topic, p.Internal, p.Size = "orders", false, size
+			}
 		}
-	}
-	c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 4, Live: true}, Capacity: 2000 * gib})
-	if _, r := Plan(c, Rebalance); r.Copy != 6*(2<<20) {
-		t.Errorf("%d of the 24 replicas of the topic move, want 6", r.Copy>>21)
+		c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 4, Live: true}, Capacity: 2000 * gib})
+		moves, _ := Plan(c, Rebalance)
+		moves = slices.DeleteFunc(moves, func(m Move) bool { return m.Internal || !slices.Contains(m.Replicas, 4) })
+		if len(moves) != 6 {
+			t.Errorf("size %d: %d of the 24 replicas of the topic move, want 6", size, len(moves))
+		}
 	}
 }
 
