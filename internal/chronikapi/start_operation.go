@@ -16,8 +16,10 @@ type StartOperationRequest struct {
 	ValidateOnly bool
 	// AcceptLoss permits the removal of a node that is down and has the only copy of some partitions. They are empty afterwards, or lack records.
 	AcceptLoss bool
-	// WithoutTrash, together with ValidateOnly, plans as if the trash had been emptied.
+	// WithoutTrash, together with ValidateOnly, plans no moves for the topics in the trash.
 	WithoutTrash bool
+	// Accepted limits AcceptLoss to these partitions, as the plan has listed them in Lost. Empty means no limit.
+	Accepted []string
 }
 
 // NewStartOperationRequest returns a request that concerns no node.
@@ -37,7 +39,8 @@ func (r *StartOperationRequest) fields(w *wire) {
 	w.bool(&r.Force)
 	w.string(&r.Reason)
 	w.bool(&r.ValidateOnly)
-	w.tagged(func(w *wire) { w.bool(&r.AcceptLoss) }, func(w *wire) { w.bool(&r.WithoutTrash) })
+	w.tagged(func(w *wire) { w.bool(&r.AcceptLoss) }, func(w *wire) { w.bool(&r.WithoutTrash) },
+		func(w *wire) { list(w, &r.Accepted, (*wire).string) })
 }
 
 // AppendTo appends the encoded request to b.

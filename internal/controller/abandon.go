@@ -11,7 +11,7 @@ import (
 // abandon gives up on a node that is permanently down. It returns the partitions whose latest records exist only on that node, or on
 // others that are down and leaving, and the events that elect a new leader for each: the most recent out-of-sync replica, or else a new,
 // empty one. It leaves a partition alone while one of its replicas is down and stays: that one may have more than any other.
-func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost []string) {
+func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost []string, err error) {
 	held := map[int32]int{} // replicas by broker, so that the new ones are spread
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
@@ -28,6 +28,9 @@ func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost
 				continue
 			}
 			lost = append(lost, fmt.Sprintf("%s-%d", t.Label(), n))
+			if r, ok := d.incomparable(p.Replicas, live); ok {
+				return nil, nil, refuse(ErrNodeUnreachable, unreportedText, r)
+			}
 			next := *p
 			if r, ok := d.latest(t.ID, int32(n), p.Replicas, live); ok {
 				evs = append(evs, uncleanLeader(t, int32(n), &next, r))
@@ -44,7 +47,7 @@ func abandon(im *metadata.Image, d *disks, id int32) (evs []metadata.Event, lost
 			evs = append(evs, assign(t, int32(n), &next))
 		}
 	}
-	return evs, lost
+	return evs, lost, nil
 }
 
 // uncleanLeader returns the event that makes a replica the leader and the only one in sync, and updates p.

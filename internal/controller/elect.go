@@ -157,6 +157,9 @@ func choose(im *metadata.Image, sizes *disks, kind Election, topic uuid.UUID, n 
 		return from[i], false, nil
 	}
 	for _, from := range [...][]int32{p.ELR, p.Replicas} { // ELR first: it has every record acknowledged until its members left the ISR
+		if id, ok := sizes.incomparable(from, live); ok {
+			return 0, false, refuse(ErrEligibleLeadersNotUp, unreportedText, id)
+		}
 		if id, ok := sizes.latest(topic, n, from, live); ok { // the first one may be on a replaced disk
 			return id, true, nil
 		}

@@ -49,10 +49,10 @@ func TestAbandonPrefersReplicas(t *testing.T) {
 		PartitionEpoch: p.PartitionEpoch, ISR: []int32{leader}, BrokerEpochs: brokerEpochs(im, []int32{leader})}})
 	expect(t, "the follower lags", err, nil)
 	expect(t, "the follower lags", errs[0], nil)
-	if evs, lost := abandon(w.log.Image(), newDisks(nil), other); len(evs)+len(lost) > 0 {
+	if evs, lost, _ := abandon(w.log.Image(), newDisks(nil), other); len(evs)+len(lost) > 0 {
 		t.Errorf("the leader has everything: %v", lost)
 	}
-	evs, lost := abandon(w.log.Image(), newDisks(nil), leader)
+	evs, lost, _ := abandon(w.log.Image(), newDisks(nil), leader)
 	if len(lost) != 1 || len(evs) != 1 || evs[0].(*metadata.SetLeader).Leader != other {
 		t.Errorf("lost %v, %+v", lost, evs)
 	}
@@ -272,11 +272,43 @@ func TestRemoveAllNodesOfAPartition(t *testing.T) {
 	}
 }
 
-// A deleted topic needs more nodes than remain, and fills their disks. Neither counts in a plan without the trash.
+// The operator has accepted the loss of one partition. Meanwhile another node was given up, so more would be lost.
+func TestOnlyTheAcceptedPartitionsAreLost(t *testing.T) {
+	w, leader, follower := staleReplica(t)
+	w.force(follower)
+	r := NewOperation{Kind: metadata.OperationRemoveNode, Node: leader, Force: true, AcceptLoss: true, Accepted: []string{"other-0"}}
+	_, err := w.c.StartOperation(t.Context(), r, false)
+	expect(t, "another partition was accepted", err, ErrPlanRefused)
+	r.Accepted = append(r.Accepted, "t-0")
+	_, err = w.c.StartOperation(t.Context(), r, false)
+	expect(t, "this one too", err, nil)
+}
+
+// A replica whose node does not answer may be the latest, so no other one is elected.
+func TestSilentReplicaIsNotTakenForEmpty(t *testing.T) {
+	w := newWorld(t, 4)
+	w.commit(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"min.insync.replicas": "1"}})
+	w.topic("t", 1, 3, gib)
+	ids := w.log.Image().Topic("t").Partitions[0].Replicas
+	for _, id := range slices.Backward(ids) {
+		fence(t, w.c, w.log, id)
+	}
+	expect(t, "the followers are back", errors.Join(registerOn(t, w, ids[1]), registerOn(t, w, ids[2])), nil)
+	w.down[ids[0]], w.down[ids[1]] = true, true
+	_, err := w.c.StartOperation(t.Context(), NewOperation{Kind: metadata.OperationRemoveNode, Node: ids[0], Force: true, AcceptLoss: true}, false)
+	expect(t, "forced removal", err, ErrNodeUnreachable)
+	results, err := w.c.ElectLeaders(t.Context(), ElectUnclean, nil)
+	if err != nil || len(results) != 1 {
+		t.Fatal(results, err)
+	}
+	expect(t, "unclean election", results[0].Err, ErrEligibleLeadersNotUp)
+}
+
+// A deleted topic needs more nodes than remain. It does not count in a plan without the trash.
 func TestPlanWithoutTrash(t *testing.T) {
 	w := newWorld(t, 3)
 	w.topic("t", 3, 2, 5*gib)
-	w.topic("old", 1, 3, 74*gib)
+	w.topic("old", 1, 3, gib)
 	if deleted, err := w.c.DeleteTopics(t.Context(), []TopicRef{{Name: "old"}}); err != nil || deleted[0].Err != nil {
 		t.Fatal(deleted, err)
 	}

@@ -33,7 +33,9 @@ type NewOperation struct {
 	Force bool
 	// AcceptLoss permits losing records that exist only on a node that is down.
 	AcceptLoss bool
-	// WithoutTrash makes a dry run plan as if the trash had been emptied.
+	// Accepted limits AcceptLoss to these partitions, unless it is empty. The cluster may have changed since the operator saw the plan.
+	Accepted []string
+	// WithoutTrash makes a dry run plan no moves for the topics in the trash.
 	WithoutTrash   bool
 	Author, Reason string
 }
@@ -64,10 +66,13 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 			return OperationPlan{}, err
 		}
 		im := c.log.Image()
-		disks := c.readDisks(ctx, im)
 		if dryRun && r.WithoutTrash {
-			return planWithoutTrash(im, disks, &r)
+			var err error
+			if im, err = withoutTrash(im); err != nil {
+				return OperationPlan{}, err
+			}
 		}
+		disks := c.readDisks(ctx, im)
 		plan, err := planOperation(im, disks, &r)
 		if errors.Is(err, ErrNodeUnreachable) && attempt < planAttempts-1 { // such as a node that has just joined
 			select {
@@ -155,7 +160,16 @@ func beginning(im *metadata.Image, d *disks, r *NewOperation) (evs []metadata.Ev
 	if err != nil {
 		return nil, nil, err
 	}
-	replaced, lost := abandon(marked, d, r.Node)
+	replaced, lost, err := abandon(marked, d, r.Node)
+	if err != nil {
+		return nil, nil, err
+	}
+	accepted := slices.Sorted(slices.Values(r.Accepted))
+	for _, name := range lost {
+		if _, ok := slices.BinarySearch(accepted, name); !ok && len(accepted) > 0 {
+			return nil, lost, refuse(ErrPlanRefused, "The cluster has changed since the plan: %s would lose records too. Repeat the command to see the new plan.", name)
+		}
+	}
 	if len(lost) > 0 && !r.AcceptLoss {
 		return nil, lost, refuse(ErrPlanRefused, "No remaining node has the latest records of %d partitions. Start node %d, or accept that they are lost.", len(lost), r.Node)
 	}
@@ -204,26 +218,15 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	return plan, nil
 }
 
-// planWithoutTrash is planOperation for the cluster after its trash has been emptied. It changes d.
-func planWithoutTrash(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan, error) {
+// withoutTrash returns the image after the trash has been emptied. Plans still count its space as used: what is in a WAL is not freed soon.
+func withoutTrash(im *metadata.Image) (*metadata.Image, error) {
 	var evs []metadata.Event
 	for t := range im.Topics() {
 		if t.InTrash() {
 			evs = append(evs, &metadata.TopicDeleted{Name: t.Name, TopicID: t.ID})
 		}
 	}
-	for k, replica := range d.replicas {
-		if t := im.TopicByID(k.topic); t != nil && t.InTrash() {
-			u := d.brokers[k.broker]
-			u.Used -= max(replica.Bytes, 0)
-			d.brokers[k.broker] = u
-		}
-	}
-	im, err := following(im, evs)
-	if err != nil {
-		return OperationPlan{}, err
-	}
-	return planOperation(im, d, r)
+	return following(im, evs)
 }
 
 // refusePlan converts a refusal of the planner to an error. It names the running removals that contribute to it.

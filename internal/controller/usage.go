@@ -41,6 +41,7 @@ type replicaKey struct {
 type disks struct {
 	brokers  map[int32]Usage
 	replicas map[replicaKey]ReplicaUsage
+	asked    bool    // brokers were asked; the simulator and some tests have no disks
 	full     []int32 // brokers that accept no records
 }
 
@@ -78,7 +79,7 @@ func (c *Controller) readDisks(ctx context.Context, im *metadata.Image) *disks {
 	}
 	wg.Wait()
 	d := newDisks(brokers)
-	d.full = c.full.list()
+	d.asked, d.full = true, c.full.list()
 	return d
 }
 
@@ -99,6 +100,24 @@ func (d *disks) replica(topic uuid.UUID, n, broker int32) int64 {
 		return -1
 	}
 	return max(d.replicas[replicaKey{topic, n, broker}].Bytes, -1)
+}
+
+// unreportedText explains why no replica is elected while incomparable returns a broker.
+const unreportedText = "Node %d has not reported its replicas, and may have the latest records. Retry in a few seconds."
+
+// incomparable returns an eligible broker that has not reported its replicas, if there is a choice between it and another one.
+func (d *disks) incomparable(brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
+	choices := 0
+	for _, id := range brokers {
+		if !eligible(id) {
+			continue
+		}
+		choices++
+		if _, reported := d.brokers[id]; d.asked && !reported {
+			broker, ok = id, true
+		}
+	}
+	return broker, ok && choices > 1
 }
 
 // latest returns the eligible broker whose replica of a partition has the latest records, the first one if several are equal.

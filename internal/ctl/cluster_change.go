@@ -180,7 +180,7 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	if err != nil {
 		return adviseTrash(ctx, app, c, err)
 	}
-	ch.req.AcceptLoss = len(plan.Lost) > 0
+	ch.req.AcceptLoss, ch.req.Accepted = len(plan.Lost) > 0, plan.Lost
 	if plan.Needless && ch.needless != "" {
 		return printStart(app, &o.out, ch, plan, ch.needless)
 	}
@@ -204,7 +204,7 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	}
 	started, err := requestOperation(ctx, app, c, ch.req, false)
 	if e := (*cli.Error)(nil); ch.req.WithoutTrash && errors.As(err, &e) && errors.Is(err, kerr.InvalidReplicaAssignment) {
-		e.Next = "the trash is empty now; repeat the command when the nodes have freed its space"
+		e.Next = "chronikctl status   (the trash has been emptied)"
 	}
 	if err != nil {
 		return err

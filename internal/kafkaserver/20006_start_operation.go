@@ -19,7 +19,8 @@ func init() {
 // startOperation plans an operation, and starts it unless only the plan is requested.
 func (s *Server) startOperation(ctx context.Context, req *chronikapi.StartOperationRequest) (controller.OperationPlan, error) {
 	return s.deps.Controller.StartOperation(ctx, controller.NewOperation{Kind: metadata.OperationKind(req.Kind), Node: req.NodeID, Force: req.Force,
-		AcceptLoss: req.AcceptLoss, WithoutTrash: req.WithoutTrash, Reason: req.Reason, Author: metalog.AuthorOf(ctx).Name()}, req.ValidateOnly)
+		AcceptLoss: req.AcceptLoss, Accepted: req.Accepted, WithoutTrash: req.WithoutTrash,
+		Reason: req.Reason, Author: metalog.AuthorOf(ctx).Name()}, req.ValidateOnly)
 }
 
 func (s *Server) startOperationResponse(req *chronikapi.StartOperationRequest, plan controller.OperationPlan, err error) kmsg.Response {

@@ -628,6 +628,9 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 		{name: "AcceptLoss", kind: walkSkip, size: 1, tagged: true},
 		{name: "WithoutTrash", kind: walkSkip, size: 1, tagged: true, tag: 1},
+		{name: "Accepted", kind: walkArray, tagged: true, tag: 2, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
 	},
 	20007: { // DescribeOperationsRequest
 		{name: "OperationID", kind: walkSkip, size: 8},
