@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -47,7 +46,7 @@ func stillToCopy(s *health.Status, sizes map[partitionID]map[int32]int64) map[in
 func arriving(rows []moveRow) map[int32]int64 {
 	bytes := map[int32]int64{}
 	for _, r := range rows {
-		added := slices.DeleteFunc(slices.Clone(r.To), func(id int32) bool { return slices.Contains(r.From, id) })
+		added := r.added()
 		for _, id := range added {
 			bytes[id] += max(r.Bytes, 0) / int64(len(added))
 		}
@@ -64,9 +63,18 @@ func reserve(s *health.Status, bytes map[int32]int64) {
 	}
 }
 
-// checkDiskLimit refuses moves that would fill a disk beyond the limit that plans have (G9). A node that is down cannot report its disk, and
-// gets no data either.
+// checkDiskLimit refuses moves that would fill a disk beyond the limit that plans have (G9). A node that is down reports neither its disk
+// nor the sizes of its replicas, so nothing is copied to or from it.
 func checkDiskLimit(s *health.Status, rows []moveRow) error {
+	offline := map[partitionID]bool{}
+	for i := range s.Partitions {
+		offline[partitionID{s.Partitions[i].Topic, s.Partitions[i].Partition}] = s.Partitions[i].Offline
+	}
+	for _, r := range rows {
+		if id := (partitionID{r.Topic, r.Partition}); r.Bytes < 0 && offline[id] && len(r.added()) > 0 {
+			return cli.Failf("%s has no leader to copy from, and its size is unknown", id.name()).WithNext("chronikctl status   (nothing has changed)")
+		}
+	}
 	bytes := arriving(rows)
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

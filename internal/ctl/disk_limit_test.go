@@ -24,6 +24,10 @@ func TestMovesKeepTheDiskLimit(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+	s.Partitions = []health.Partition{{Offline: true}}
+	if checkDiskLimit(s, []moveRow{move(-1, 2)}) == nil {
+		t.Error("a partition of unknown size moves from a node that is down")
+	}
 	s.Partitions = []health.Partition{{Topic: "t", Replicas: []int32{1, 2}, Adding: []int32{2}}}
 	reserve(s, stillToCopy(s, map[partitionID]map[int32]int64{{"t", 0}: {1: 10, 2: 4}}))
 	if fits, over := checkDiskLimit(s, []moveRow{move(4, 2)}), checkDiskLimit(s, []moveRow{move(5, 2)}); fits != nil || over == nil {

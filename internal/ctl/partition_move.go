@@ -148,7 +148,7 @@ func checkMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, rows 
 	if err := c.RequireNodes(ctx, ids...); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes > 0 }) {
+	if !slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes != 0 }) {
 		return nil
 	}
 	s, err := statusAfterMoves(ctx, c)
@@ -256,12 +256,12 @@ func (r *moveRow) measure(sizes map[partitionID]int64) {
 	if !ok {
 		return
 	}
-	r.Bytes = 0
-	for _, id := range r.To {
-		if !slices.Contains(r.From, id) {
-			r.Bytes += size
-		}
-	}
+	r.Bytes = size * int64(len(r.added()))
+}
+
+// added returns the nodes that get a replica.
+func (r *moveRow) added() []int32 {
+	return slices.DeleteFunc(slices.Clone(r.To), func(id int32) bool { return slices.Contains(r.From, id) })
 }
 
 // partitionSizes returns the size of the largest replica of each partition, among the nodes that respond. A nil set stands for all.

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/placement"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -267,7 +268,7 @@ func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, ref
 		bytes += max(0, trash.Topics[i].Bytes)
 		named = named || strings.Contains(refused.Error(), metadata.TrashName(trash.Topics[i].TopicID))
 	}
-	if bytes > 0 || named {
+	if full := strings.Contains(refused.Error(), fmt.Sprintf("exceed %d %%", placement.DiskLimitPercent)); bytes > 0 && full || named {
 		e.Next = fmt.Sprintf("chronikctl topic delete --trash --all   (frees %s)\n%s", cli.Bytes(bytes), e.Next)
 	}
 	return e
