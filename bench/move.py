@@ -44,19 +44,25 @@ def change_kafka(tools, _, steps):
         reassign(tools, target)
 
 
+def stolen():
+    """Returns the seconds per processor for which the host has kept this virtual machine waiting."""
+    with open("/proc/stat") as f:
+        return int(f.readline().split()[8]) / os.sysconf("SC_CLK_TCK") / os.cpu_count()
+
+
 def under_load(a, tools, action):
-    """Runs an action while producers write. Returns its time in seconds, and the reports of the producers."""
+    """Runs an action while producers write. Returns its time in seconds, the stolen share of that time, and the reports of the producers."""
     load = ["--rate", str(a.rate), "--duration", "30m", "--warmup", "2s", "--verify"]
     producers = [subprocess.Popen(tools.bench_command("--topic", f"acks-{acks}", "--acks", acks, *load), stdout=subprocess.PIPE) for acks in ("all", "1")]
     try:
         time.sleep(2.5)
-        begin = time.monotonic()
+        begin, steal = time.monotonic(), stolen()
         action()
-        took = time.monotonic() - begin
+        took, steal = time.monotonic() - begin, stolen() - steal
     finally:
         for p in producers:
             p.send_signal(signal.SIGTERM)  # it then reads its records back
-    return took, [json.loads(p.communicate()[0]) for p in producers]
+    return took, steal / took, [json.loads(p.communicate()[0]) for p in producers]
 
 
 def measure(a, cluster, change, steps):
@@ -70,14 +76,14 @@ def measure(a, cluster, change, steps):
             cluster.add(n)
         cluster.evict()  # old records are read from the disk, as on a real node
         under_load(a, tools, lambda: time.sleep(a.warm if change is change_kafka else 5))
-        _, before = under_load(a, tools, lambda: time.sleep(30))  # about as long as the change
-        took, during = under_load(a, tools, lambda: change(tools, cluster, steps))
+        _, steal_before, before = under_load(a, tools, lambda: time.sleep(30))  # about as long as the change
+        took, steal, during = under_load(a, tools, lambda: change(tools, cluster, steps))
         if reader.poll() is not None:
             sys.exit(f"{cluster.name}: the consumer has failed")
     waits = [f"{b['latency']['p99Ms']:.1f} and {d['latency']['p99Ms']:.1f} ms ({d['latency']['p99Ms'] / b['latency']['p99Ms']:.1f})" for b, d in zip(before, during)]
     failed, lost = sum(r["result"]["failed"] for r in during), sum(r["integrity"]["lost"] for r in during)
     rates = f"{copy_rate(a, tools, cluster):.0f} MiB/s | {disk_rate(a.copy_mib, cluster.work):.0f} MiB/s"
-    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {failed}, {lost} | {rates} |", flush=True)
+    print(f"| {cluster.name} | {took:.0f} s | {' | '.join(waits)} | {100 * steal_before:.0f} and {100 * steal:.0f} % | {failed}, {lost} | {rates} |", flush=True)
 
 
 def copy_rate(a, tools, cluster):
@@ -119,7 +125,7 @@ def main():
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--base", type=int, default=22000, help="first port")
     a = p.parse_args()
-    print("| | 3 to 5 to 3 nodes | p99 before and during, acks=all | acks=1 | records failed, lost | copy without load | a plain file |\n" + "|---" * 7 + "|")
+    print("| | 3 to 5 to 3 nodes | p99 before and during, acks=all | acks=1 | steal time | records failed, lost | copy without load | a plain file |\n" + "|---" * 8 + "|")
     with tempfile.TemporaryDirectory(prefix="move-") as work:
         for _ in range(a.rounds):
             steps = []
