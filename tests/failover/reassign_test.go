@@ -23,7 +23,7 @@ func TestReassignUnderLoad(t *testing.T) {
 	c.topic(t, all, parts)
 	c.topic(t, alone, parts)
 	w := c.write(t, all, parts, 5*time.Millisecond)
-	f := c.flood(t, alone, parts)
+	f := c.flood(t, alone, parts, 20) // without a limit, the data to move in each round would multiply on a fast machine
 	offsets := NewOffsets("g-moved")
 	consumers := []*member{c.join(t, "a", all, "", offsets), c.join(t, "b", all, "", offsets)}
 	c.stable(t, offsets.group, len(consumers))

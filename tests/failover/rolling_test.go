@@ -25,7 +25,7 @@ func TestRollingRestarts(t *testing.T) {
 	c := &rig{Cluster: testcluster.StartCluster(t, nodes, testcluster.Options{})}
 	c.admin = kadm.NewClient(c.client(t))
 	c.topic(t, topic, parts)
-	f := c.flood(t, topic, parts)
+	f := c.flood(t, topic, parts, 0)
 	var stops []time.Duration
 	for n := range kills(t, 4) {
 		until(t, "records are acknowledged", func(ctx context.Context) bool { return f.acked.Load() > int64(n)*1000 })
@@ -71,8 +71,12 @@ type flood struct {
 	wg             sync.WaitGroup
 }
 
-func (c *rig) flood(t *testing.T, topic string, partitions int32) *flood {
+// flood starts producing. It pauses for 10 ms after every burst records to each partition; 0 means never.
+func (c *rig) flood(t *testing.T, topic string, partitions int32, burst int) *flood {
 	t.Helper()
+	if testing.Short() { // many packages are tested at once
+		burst = 10
+	}
 	f := &flood{ledger: testcluster.NewLedger()}
 	kafka := c.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(floodBuffer))
@@ -81,7 +85,7 @@ func (c *rig) flood(t *testing.T, topic string, partitions int32) *flood {
 	key := bytes.Repeat([]byte("k"), 1000)
 	f.wg.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
-			if testing.Short() && n%10 == 0 { // many packages are tested at once
+			if burst > 0 && n%burst == 0 {
 				time.Sleep(10 * time.Millisecond)
 			}
 			for p := range partitions {
