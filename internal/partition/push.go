@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"sync"
 
 	"github.com/chronik-io/chronik/internal/recordbatch"
 )
 
 // checksumBytes is the number of bytes that Checksum reads at once.
 const checksumBytes = 256 << 10
+
+// checksumBuffers keeps the read buffers of ChecksumSome, which the comparison of replicas calls many times per second.
+var checksumBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -76,7 +80,9 @@ func (l *Log) ChecksumSome(crc uint32, from, to, maxBytes int64) (sum uint32, ba
 	if start, end := l.Start(), l.End(); from < start || to > end || from > to {
 		return 0, 0, from, fmt.Errorf("compute checksum of %s from %d to %d, log is %d to %d: %w", l.id, from, to, start, end, ErrOutOfRange)
 	}
-	var buf []byte
+	kept := checksumBuffers.Get().(*[]byte)
+	buf := *kept
+	defer func() { *kept = buf; checksumBuffers.Put(kept) }()
 	for at := from; at < to; {
 		if buf, err = l.Read(buf[:0], at, to, checksumBytes, true); err != nil {
 			return 0, 0, at, err

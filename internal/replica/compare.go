@@ -17,9 +17,13 @@ import (
 // an error, and nothing is changed.
 
 const (
-	// compareEvery is the time between two comparisons of a range of at most compareBytes.
+	// compareEvery is the length of a turn, in which up to compareBytes of one partition are compared. They are read in
+	// evenly spaced ranges of rangeBytes, because reading them at once delays producers.
 	compareEvery = 5 * time.Second
 	compareBytes = 16 << 20
+	rangeBytes   = 256 << 10
+	// copyingSlowdown is how many times longer the pauses between ranges are while this node copies replicas.
+	copyingSlowdown = 8
 	// compareAgain is the pause after everything was compared. If some follower could not answer, the pause
 	// is missedAgain times compareEvery.
 	compareAgain = time.Hour
@@ -138,7 +142,7 @@ type comparer struct {
 	done   map[partition.ID]compared
 }
 
-// runComparisons compares one range per CompareEvery until ctx is done.
+// runComparisons starts one turn per CompareEvery until ctx is done.
 func (s *Set) runComparisons(ctx context.Context) {
 	if s.o.Compare == nil {
 		return
@@ -156,7 +160,7 @@ func (s *Set) runComparisons(ctx context.Context) {
 	}
 }
 
-// next compares the next range, if there is one.
+// next gives a turn to the next partition that has something to compare.
 func (c *comparer) next(ctx context.Context) {
 	all := slices.Clone(c.s.All())
 	slices.SortFunc(all, func(a, b *Replica) int {
@@ -174,7 +178,7 @@ func (c *comparer) next(ctx context.Context) {
 			from = max(from, was.end)
 		}
 		if hw := r.log.HighWatermark(); from < hw {
-			if next := c.compareRange(ctx, r, from, hw); next > from {
+			if next := c.turn(ctx, r, from, hw); next > from {
 				c.done[r.id] = compared{next, processes}
 				return
 			}
@@ -193,6 +197,30 @@ func (c *comparer) next(ctx context.Context) {
 	}
 }
 
+// turn compares up to compareBytes of [from, hw), and returns the end of what it has compared.
+func (c *comparer) turn(ctx context.Context, r *Replica, from, hw int64) int64 {
+	for left := int64(compareBytes); left > 0 && from < hw && r.leads.Load(); {
+		began := time.Now()
+		next := c.compareRange(ctx, r, from, hw)
+		if next <= from {
+			break
+		}
+		// A range exceeds rangeBytes if its last batch is large.
+		size := min(left, max(rangeBytes, r.log.SizeFrom(from, math.MaxInt64)-r.log.SizeFrom(next, math.MaxInt64)))
+		from, left = next, left-size
+		pause := time.Duration(float64(c.s.o.CompareEvery) * float64(size) / compareBytes)
+		if c.s.copies.busy.Load() {
+			pause *= copyingSlowdown
+		}
+		select {
+		case <-ctx.Done():
+			return from
+		case <-time.After(pause - time.Since(began)):
+		}
+	}
+	return from
+}
+
 // compareRange compares a range that starts at from with each follower, and returns its end, or from if
 // nothing was compared.
 func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64) int64 {
@@ -204,7 +232,7 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 			return x.To
 		}
 	}
-	next, err := x.read(r.log, compareBytes)
+	next, err := x.read(r.log, rangeBytes)
 	if err != nil {
 		r.ReportCorrupt(next, err)
 		return from

@@ -29,6 +29,7 @@ func knowsCredits(h *peer.Hello) bool { return h.MetadataMax >= creditsSince }
 type copies struct {
 	waits commitWaits
 	awake atomic.Bool   // runCredits needs no wake-up
+	busy  atomic.Bool   // there is something to copy
 	wake  chan struct{} // capacity 1: there is something to copy, or clients have begun to write
 
 	mu      sync.Mutex                // guards the rest, and the intakes
@@ -106,6 +107,7 @@ func (c *copies) grant(period time.Duration, store *partition.Store) bool {
 		all = append(all, x)
 		copying = copying || x.demand.left > 0
 	}
+	c.busy.Store(copying)
 	c.budget.grant(all, period, wait, u.UsedBytes > u.MaxBytes/100*fullPercent)
 	for x, wake := range c.streams {
 		if x.demand.left > 0 {

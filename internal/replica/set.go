@@ -40,7 +40,7 @@ type Options struct {
 	ChangeISR func(ctx context.Context, changes []metadata.ISRChange) ([]error, error)
 	// Compare asks another node for its checksum of a range that this node leads; nil disables comparisons.
 	Compare      func(ctx context.Context, node int32, x *Range) (Comparison, error)
-	CompareEvery time.Duration // between two ranges [5 s]
+	CompareEvery time.Duration // the time in which 16 MiB are compared [5 s]
 	CompactEvery time.Duration // between two moves of the clean points [15 s]
 	// Fatal stops the process, because this node's data contradicts its leader's. [log the error and exit]
 	Fatal func(error)

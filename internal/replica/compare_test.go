@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Comparisons read small ranges, at a rate in bytes that does not depend on the size of the batches, and more slowly during
+// a copy. Bursts of reads would delay producers.
+func TestComparisonIsPaced(t *testing.T) {
+	const total, every = 3 << 20, 160 * time.Millisecond
+	const pace = every * total / compareBytes
+	for _, tc := range []struct {
+		name    string
+		batch   int
+		copying bool
+		ranges  int
+		least   time.Duration
+	}{
+		{"small batches", rangeBytes / 4, false, total / rangeBytes, pace},
+		{"large batches", 3 * rangeBytes, false, total / rangeBytes / 3, pace},
+		{"during a copy", rangeBytes / 4, true, total / rangeBytes, copyingSlowdown * pace},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			n, r := comparedLog(t, total/tc.batch, tc.batch)
+			var ranges int
+			var end int64
+			s := &Set{o: Options{CompareEvery: every, Compare: func(_ context.Context, node int32, x *Range) (Comparison, error) {
+				if x.From != end {
+					t.Errorf("a range begins at %d, the one before ended at %d", x.From, end)
+				}
+				ranges, end = ranges+1, x.To
+				return n.nodes[node].set.Compare(x), nil
+			}}}
+			s.copies.busy.Store(tc.copying)
+			c, began := comparer{s: s}, time.Now()
+			next := c.turn(t.Context(), r, 0, r.log.End())
+			if took := time.Since(began); next != r.log.End() || c.missed || ranges < tc.ranges || took < tc.least {
+				t.Errorf("compared up to %d of %d in %d ranges and %s, missed %t; want at least %d ranges and %s", next, r.log.End(), ranges, took, c.missed, tc.ranges, tc.least)
+			}
+		})
+	}
+}
+
+// A former leader has no followers to ask, so what it would read afterwards must not count as compared.
+func TestComparisonEndsWithTheLeadership(t *testing.T) {
+	n, r := comparedLog(t, 4, rangeBytes)
+	s := &Set{o: Options{CompareEvery: time.Millisecond, Compare: func(_ context.Context, node int32, x *Range) (Comparison, error) {
+		defer r.set.SetIsolated(true)
+		return n.nodes[node].set.Compare(x), nil
+	}}}
+	c := comparer{s: s}
+	if next := c.turn(t.Context(), r, 0, 4); next != 1 {
+		t.Errorf("compared up to %d, want 1", next)
+	}
+}
+
+// comparedLog returns the leader of a partition with two equal replicas, which the nodes do not compare by themselves.
+func comparedLog(t *testing.T, batches, size int) (*network, *Replica) {
+	n := newNetwork(t, 2)
+	n.set(&n.blind, true)
+	id := n.topic("t", 7, 1, 2)
+	r := n.replica(1, id)
+	for range batches {
+		if err := ended(t, n.produce(r, strings.Repeat("x", size), true)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.equal(id, int64(batches), 1, 2)
+	return n, r
+}
