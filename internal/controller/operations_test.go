@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -86,7 +87,7 @@ func (w *world) topic(name string, partitions, replicas int32, bytes int64) {
 func (w *world) step() {
 	w.t.Helper()
 	w.replace()
-	if err := w.c.stepOperations(w.t.Context()); err != nil {
+	if err := w.c.stepOperations(w.t.Context(), func() {}); err != nil {
 		w.t.Fatal(err)
 	}
 	w.replace()
@@ -352,6 +353,37 @@ func TestCancelDuringAStep(t *testing.T) {
 	expect(t, "commit", w.c.propose(t.Context(), "step", s.commit), nil)
 	if started := reassigning(w.log.Image()); started || len(s.moves) == 0 {
 		t.Errorf("%d moves were planned; started: %t", len(s.moves), started)
+	}
+}
+
+// Moves that start together delay producers, so a step starts them in groups. A cancellation also stops the groups that have not started.
+func TestMovesStartInGroups(t *testing.T) {
+	for _, cancelAt := range []int{0, 3} {
+		w := newWorld(t, 4)
+		w.topic("t", 80, 3, 1)
+		w.start(metadata.OperationRemoveNode, 3)
+		all, before := w.replicas(3), len(w.log.events)
+		started := func() (n int) {
+			for _, ev := range w.log.events[before:] {
+				if a, ok := ev.(*metadata.AssignPartition); ok && len(a.Adding) > 0 {
+					n++
+				}
+			}
+			return n
+		}
+		size, pauses := (all+startGroups-1)/startGroups, 0
+		expect(t, "step", w.c.stepOperations(t.Context(), func() {
+			if pauses++; pauses == cancelAt {
+				expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil)
+			}
+			if cancelAt == 0 && started() != pauses*size {
+				t.Errorf("%d of %d moves have started before pause %d", started(), all, pauses)
+			}
+		}), nil)
+		want := cmp.Or(cancelAt*size, all)
+		if started() != want || pauses < startGroups/2 {
+			t.Errorf("cancelled at %d: %d moves have started, want %d; %d pauses", cancelAt, started(), want, pauses)
+		}
 	}
 }
 

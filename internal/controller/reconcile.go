@@ -15,6 +15,9 @@ import (
 const (
 	// stepEvery is the time between two steps of the running operations.
 	stepEvery = time.Second
+	// The moves of a step start in up to startGroups groups, startPause apart. Started together, they would delay producers.
+	startGroups = 12
+	startPause  = 70 * time.Millisecond
 	// copiesPerNode bounds the replicas that are copied to a broker at a time. Small replicas may exceed it, up to
 	// smallCopies replicas and smallBytes in total.
 	copiesPerNode = 4
@@ -203,6 +206,21 @@ func inSync(im *metadata.Image, broker int32) (synced bool, lost int) {
 	return synced, lost
 }
 
+// groups divides the events of a step into up to startGroups proposals. The moves keep their order, and the last proposal ends the operations.
+func (s *step) groups() []step {
+	var groups []step
+	for moves := range slices.Chunk(s.moves, max(1, (len(s.moves)+startGroups-1)/startGroups)) {
+		groups = append(groups, step{moves: moves, running: s.running})
+	}
+	if len(s.ended) > 0 {
+		if groups == nil {
+			groups = []step{{running: s.running}}
+		}
+		groups[len(groups)-1].ended = s.ended
+	}
+	return groups
+}
+
 // commit adds the events of a step that are still valid.
 func (s *step) commit(d *draft) error {
 	im := d.image()
@@ -246,8 +264,8 @@ func takesReplicas(im *metadata.Image, id int32) bool {
 }
 
 // stepOperations takes the next step of the running operations. Steps depend only on the image and the disks, so that any controller can
-// take the next one.
-func (c *Controller) stepOperations(ctx context.Context) error {
+// take the next one. pause is called between two groups of moves.
+func (c *Controller) stepOperations(ctx context.Context, pause func()) error {
 	im := c.log.Image()
 	if !c.leads.Load() || !slices.ContainsFunc(im.Operations(), isRunning) {
 		return nil
@@ -257,8 +275,11 @@ func (c *Controller) stepOperations(ctx context.Context) error {
 	c.copies.observe(im, d, c.now())
 	// Producers wait during a hand-over, so it must not compete with the start of the moves. One that fails is decided again.
 	c.handOver(ctx, s.leaders)
-	if len(s.moves)+len(s.ended) > 0 {
-		if err := c.propose(ctx, "continue operations", s.commit); err != nil {
+	for i, group := range s.groups() {
+		if i > 0 {
+			pause()
+		}
+		if err := c.propose(ctx, "continue operations", group.commit); err != nil {
 			return err
 		}
 	}
@@ -282,7 +303,7 @@ func (c *Controller) runOperations(ctx context.Context) {
 		case <-tick.C:
 		}
 		c.relieve(ctx)
-		err := c.stepOperations(ctx)
+		err := c.stepOperations(ctx, func() { time.Sleep(startPause) })
 		switch {
 		case err == nil, errors.Is(err, metalog.ErrNotController), ctx.Err() != nil:
 			failed = ""
