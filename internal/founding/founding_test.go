@@ -53,6 +53,22 @@ func newFounders(t *testing.T) *founders {
 	return c
 }
 
+// newFounded returns three nodes that have founded a cluster. Node 1 has restarted as a member.
+func newFounded(t *testing.T) (*founders, *Genesis) {
+	t.Helper()
+	c := newFounders(t)
+	for id := int32(1); id <= 3; id++ {
+		c.start(id)
+	}
+	c.step(3)
+	g := c.oneCluster()
+	if err := c.up[1].identify(); err != nil {
+		t.Fatal(err)
+	}
+	c.start(1)
+	return c, g
+}
+
 // wipe replaces a node's disk with an empty one.
 func (c *founders) wipe(id int32) {
 	disk := vfs.NewMem()
@@ -247,16 +263,7 @@ func TestWipedFounderWaits(t *testing.T) {
 // An empty node whose [[peers]] list only itself does not found a cluster once a member of another one has connected to it. It names both
 // ways out, and joins when its disk is admitted.
 func TestCallerKeepsANodeFromFounding(t *testing.T) {
-	c := newFounders(t)
-	for id := int32(1); id <= 3; id++ {
-		c.start(id)
-	}
-	c.step(3)
-	g := c.oneCluster()
-	if err := c.up[1].identify(); err != nil {
-		t.Fatal(err)
-	}
-	c.start(1)
+	c, g := newFounded(t)
 	c.wipe(3)
 	c.lists[3], c.callers = threeFounders()[:1], []int32{1}
 	c.start(3)

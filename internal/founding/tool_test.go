@@ -11,16 +11,7 @@ import (
 
 // A node that waits for its admission has the files that kafka-metadata-quorum.sh add-controller reads, until it is admitted.
 func TestWaitingNodeHasFilesForKafkasTool(t *testing.T) {
-	c := newFounders(t)
-	for id := int32(1); id <= 3; id++ {
-		c.start(id)
-	}
-	c.step(3)
-	g := c.oneCluster()
-	if err := c.up[1].identify(); err != nil {
-		t.Fatal(err)
-	}
-	c.start(1)
+	c, g := newFounded(t)
 	c.wipe(4)
 	c.lists[4] = threeFounders()
 	for range 2 { // the files do not keep the node from starting again
