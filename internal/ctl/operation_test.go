@@ -117,3 +117,14 @@ func TestRemovalSaysWhyAnEmptyNodeStays(t *testing.T) {
 		o.Moving, o.Waiting, o.Leaders, o.Blocked = 0, 0, 0, ""
 	}
 }
+
+// A blocked operation does not know the sizes of what is left, so it must not look complete.
+func TestBlockedOperationDoesNotLookComplete(t *testing.T) {
+	o := &health.Operation{Kind: "rebalance", PlannedBytes: 100, Blocked: "node 2 is down"}
+	for done, shown := range map[int64]bool{50: true, 100: false} {
+		o.DoneBytes = done
+		if text := progressText(o); strings.Contains(text, " of ") != shown {
+			t.Errorf("%d bytes done: %s", done, text)
+		}
+	}
+}

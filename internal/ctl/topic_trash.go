@@ -262,14 +262,20 @@ func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, ref
 	if err != nil {
 		return refused
 	}
+	e.Next = trashAdvice(refused.Error(), trash) + e.Next
+	return e
+}
+
+// trashAdvice returns a line with the command that empties the trash, or "" if that does not help against a refusal.
+func trashAdvice(refusal string, trash *chronikapi.DescribeTrashResponse) string {
 	var bytes int64
 	named := false
 	for i := range trash.Topics {
 		bytes += max(0, trash.Topics[i].Bytes)
-		named = named || strings.Contains(refused.Error(), metadata.TrashName(trash.Topics[i].TopicID))
+		named = named || strings.Contains(refusal, metadata.TrashName(trash.Topics[i].TopicID))
 	}
-	if full := strings.Contains(refused.Error(), fmt.Sprintf("exceed %d %%", placement.DiskLimitPercent)); bytes > 0 && full || named {
-		e.Next = fmt.Sprintf("chronikctl topic delete --trash --all   (frees %s)\n%s", cli.Bytes(bytes), e.Next)
+	if named || bytes > 0 && placement.NamesFullDisk(refusal) {
+		return fmt.Sprintf("chronikctl topic delete --trash --all   (frees %s)\n", cli.Bytes(bytes))
 	}
-	return e
+	return ""
 }

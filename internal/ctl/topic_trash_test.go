@@ -12,6 +12,8 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
+	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/placement"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -146,6 +148,28 @@ func TestTrashOutlivesARefusedRemoval(t *testing.T) {
 	}{{"3 --yes", cli.ExitFailed, false}, {"4", cli.ExitDeclined, false}, {"4 --dry-run", 0, false}, {"4 --yes", 0, true}} {
 		if r := sh.run(t, strings.Fields("cluster remove-node --purge-trash "+tt.args)...); r.code != tt.code || purged.Load() != tt.purged {
 			t.Errorf("%s: purged %v: %+v", tt.args, purged.Load(), r)
+		}
+	}
+}
+
+func TestTrashIsBlamedOnlyIfEmptyingItHelps(t *testing.T) {
+	trash := sampleTrash(time.Now())
+	full := placement.Refusal{Leaving: []int32{3}, Full: []placement.FullDisk{{Node: 1, Percent: 91}}}
+	tooFew := func(topic string) placement.Refusal {
+		return placement.Refusal{Leaving: []int32{3}, TooFewNodes: []placement.Shortage{{Factor: 3, Partitions: 1}}, Topics: []string{topic}}
+	}
+	for _, tc := range []struct {
+		refusal placement.Refusal
+		trash   *chronikapi.DescribeTrashResponse
+		helps   bool
+	}{
+		{full, trash, true},
+		{full, &chronikapi.DescribeTrashResponse{}, false},
+		{tooFew("orders"), trash, false},
+		{tooFew(metadata.TrashName(trash.Topics[0].TopicID)), trash, true},
+	} {
+		if got := trashAdvice(tc.refusal.Error(), tc.trash); (got != "") != tc.helps {
+			t.Errorf("%s, with %d topics in the trash: advice %q", tc.refusal.Error(), len(tc.trash.Topics), got)
 		}
 	}
 }

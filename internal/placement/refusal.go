@@ -112,6 +112,11 @@ func (r *Refusal) OnlyAwaits() bool {
 	return len(r.Awaited) > 0 && !slices.Contains(r.Leaving, r.Awaited[0]) && len(r.TooFewNodes)+len(r.Full)+r.Unsized == 0
 }
 
+var exceedsLimit = fmt.Sprintf("would exceed %d %%", DiskLimitPercent)
+
+// NamesFullDisk reports whether the text of a Refusal, which is all that a client gets, has a full disk among its causes.
+func NamesFullDisk(text string) bool { return strings.Contains(text, exceedsLimit) }
+
 // Error returns all causes, each followed by what would help.
 func (r *Refusal) Error() string {
 	causes := []string{}
@@ -133,7 +138,7 @@ func (r *Refusal) Error() string {
 		if len(ids) == 1 {
 			disks = "disk"
 		}
-		add("the %s of %s would exceed %d %% (%s); free %s, or add a node", disks, nodes(ids), DiskLimitPercent, strings.Join(shares, ", "), size(r.MissingBytes))
+		add("the %s of %s %s (%s); free %s, or add a node", disks, nodes(ids), exceedsLimit, strings.Join(shares, ", "), size(r.MissingBytes))
 	}
 	if len(r.Lost) > 0 {
 		add("%s no in-sync replica to copy from: %s; %s", count(len(r.Lost), "partition has", "partitions have"), list(r.Lost, 5), r.source())
