@@ -1,34 +1,31 @@
 #!/usr/bin/env python3
 """How much longer producers wait while the cluster changes.
 
-    waits.py FROM TO REPORT...    reports of chronik-bench -o json; the change lasts between the two times, in Unix seconds
+    waits.py BEFORE DURING    two reports of chronik-bench -o json
 
-Compares the mean p99 of the seconds before and during the change. On a busy machine both are noise: SLACK_MS (150) may be added to twice the
-former. Exit code 1 if it is longer, or if records failed."""
-import datetime
+With STRICT=1, the p99 during the change may be at most twice that before it. That needs a machine that nothing else delays. Otherwise, the
+median of the p99 of each second may be twice as long plus SLACK_MS. Exit code 1 if producers waited longer, or if records failed."""
 import json
 import os
+import statistics
 import sys
 
+SLACK_MS = 50
 
-def main(begin, end, paths):
-    slack, bad = float(os.environ.get("SLACK_MS", "150")), False
-    for path in paths:
-        report = json.load(open(path))
-        report = report.get("data", report)
-        started = datetime.datetime.fromisoformat(report["started"].replace("Z", "+00:00")).timestamp()
-        rows = [(started + r["endSeconds"], r["p99Ms"]) for r in report["intervals"] if r["records"] and r["phase"] == "measured"]
-        before = [p99 for at, p99 in rows if at <= begin]
-        during = [p99 for at, p99 in rows if begin < at <= end + 1]
-        if not before or not during:
-            sys.exit(f"waits.py: {path} has {len(before)} seconds before the change and {len(during)} during it")
-        a, b = sum(before) / len(before), sum(during) / len(during)
-        failed = report["result"]["failed"]
-        print(f"acks={report['load']['acks']}: p99 {a:.1f} ms before, {b:.1f} ms during {len(during)} s of changes (worst second {max(during):.0f} ms), "
-              f"{report['result']['records']} records, {failed} failed")
-        bad = bad or failed > 0 or b > 2 * a + slack
-    sys.exit(1 if bad else 0)
+
+def usual(report):
+    return statistics.median(r["p99Ms"] for r in report["intervals"] if r["records"] and r["phase"] == "measured")
+
+
+def main(paths):
+    before, during = (json.load(open(path)) for path in paths)
+    a, b = before["latency"]["p99Ms"], during["latency"]["p99Ms"]
+    failed = before["result"]["failed"] + during["result"]["failed"]
+    print(f"acks={during['load']['acks']}: p99 {a:.1f} ms before and {b:.1f} ms during the change ({b / a:.1f} times), in the median second "
+          f"{usual(before):.1f} and {usual(during):.1f} ms; {during['result']['records']} records, {failed} failed")
+    slow = b > 2 * a if os.environ.get("STRICT") == "1" else usual(during) > 2 * usual(before) + SLACK_MS
+    sys.exit(1 if failed or slow else 0)
 
 
 if __name__ == "__main__":
-    main(float(sys.argv[1]), float(sys.argv[2]), sys.argv[3:])
+    main(sys.argv[1:])
