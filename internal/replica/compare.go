@@ -3,8 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/partition"
@@ -24,8 +24,8 @@ const (
 	rangeBytes   = 256 << 10
 	// copyingSlowdown is how many times longer the pauses between ranges are while this node copies replicas.
 	copyingSlowdown = 8
-	// compareAgain is the pause after everything was compared. If some follower could not answer, the pause
-	// is missedAgain times compareEvery.
+	// compareAgain is the pause before a partition is compared again. If some follower could not answer, the
+	// pause is missedAgain times compareEvery.
 	compareAgain = time.Hour
 	missedAgain  = 6
 	// compareTimeout bounds one request to a follower.
@@ -131,69 +131,59 @@ func (s *Set) differs(r *Replica, x *Range, follower int32, c Comparison) {
 // compared records how far a partition was compared, and with which processes.
 type compared struct {
 	end       int64
-	processes int64 // the sum of their broker epochs: a restarted process may have lost data
+	processes int64     // the sum of their broker epochs: a restarted process may have lost data
+	caughtUp  time.Time // when end first reached the high watermark; zero if it has not
+	missed    bool      // some follower could not answer
+}
+
+// expired reports whether the partition has to be compared again from its start.
+func (x *compared) expired(processes int64, every time.Duration) bool {
+	rest := compareAgain
+	if x.missed {
+		rest = missedAgain * every
+	}
+	return x.processes != processes || !x.caughtUp.IsZero() && time.Since(x.caughtUp) >= rest
 }
 
 // comparer compares the partitions that this node leads, range by range.
 type comparer struct {
 	s      *Set
-	restAt time.Time // when everything was compared; zero if it was not yet
-	missed bool      // some follower could not answer since then
+	missed bool // some follower could not answer in this turn
 	done   map[partition.ID]compared
 }
 
-// runComparisons starts one turn per CompareEvery until ctx is done.
+// runComparisons starts a round every CompareEvery, or when the last one has ended, until ctx is done.
 func (s *Set) runComparisons(ctx context.Context) {
 	if s.o.Compare == nil {
 		return
 	}
 	c := comparer{s: s, done: map[partition.ID]compared{}}
-	t := time.NewTicker(s.o.CompareEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			c.next(ctx)
-		}
-	}
+	every(ctx, s.o.CompareEvery, func() { c.round(ctx) })
 }
 
-// next gives a turn to the next partition that has something to compare.
-func (c *comparer) next(ctx context.Context) {
-	all := slices.Clone(c.s.All())
-	slices.SortFunc(all, func(a, b *Replica) int {
-		if n := slices.Compare(a.id.Topic[:], b.id.Topic[:]); n != 0 {
-			return n
-		}
-		return int(a.id.Partition) - int(b.id.Partition)
-	})
-	for _, r := range all {
-		if r.log == nil || !r.leads.Load() || r.corruptAt.Load() != 0 {
+// round gives one turn to each partition, so that those that are written all the time do not starve the others.
+func (c *comparer) round(ctx context.Context) {
+	maps.DeleteFunc(c.done, func(id partition.ID, _ compared) bool { return c.s.Get(id.Topic, id.Partition) == nil })
+	for _, r := range c.s.All() {
+		if r.log == nil || !r.leads.Load() || r.corruptAt.Load() != 0 || ctx.Err() != nil {
 			continue
 		}
-		from, processes := r.log.Start(), r.processes()
-		if was := c.done[r.id]; was.processes == processes {
-			from = max(from, was.end)
+		x := c.done[r.id]
+		if processes := r.processes(); x.expired(processes, c.s.o.CompareEvery) {
+			x = compared{processes: processes}
 		}
-		if hw := r.log.HighWatermark(); from < hw {
-			if next := c.turn(ctx, r, from, hw); next > from {
-				c.done[r.id] = compared{next, processes}
-				return
-			}
+		hw := r.log.HighWatermark()
+		c.missed = false
+		x.end = c.turn(ctx, r, max(x.end, r.log.Start()), hw)
+		x.missed = x.missed || c.missed
+		if x.end >= hw && x.caughtUp.IsZero() {
+			x.caughtUp = time.Now()
 		}
-	}
-	if c.restAt.IsZero() {
-		c.restAt = time.Now()
-	}
-	rest := compareAgain
-	if c.missed {
-		rest = missedAgain * c.s.o.CompareEvery
-	}
-	if time.Since(c.restAt) >= rest {
-		c.restAt, c.missed = time.Time{}, false
-		clear(c.done) // including entries of deleted partitions
+		if x.end > 0 {
+			c.done[r.id] = x
+		} else {
+			delete(c.done, r.id)
+		}
 	}
 }
 

@@ -2,9 +2,12 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/partition"
 )
 
 // Comparisons read small ranges, at a rate in bytes that does not depend on the size of the batches, and more slowly during
@@ -55,6 +58,39 @@ func TestComparisonEndsWithTheLeadership(t *testing.T) {
 	if next := c.turn(t.Context(), r, 0, 4); next != 1 {
 		t.Errorf("compared up to %d, want 1", next)
 	}
+}
+
+// Partitions that are written all the time keep neither the others from being compared, nor themselves from being compared
+// again.
+func TestComparisonReachesAllPartitions(t *testing.T) {
+	n, first := comparedLog(t, 1, 10)
+	second := n.replica(1, n.topic("u", 8, 1, 2))
+	var from []int64
+	s := &Set{all: first.set.All(), topics: first.set.topics, o: Options{CompareEvery: time.Millisecond,
+		Compare: func(_ context.Context, node int32, x *Range) (Comparison, error) {
+			from = append(from, x.From)
+			return n.nodes[node].set.Compare(x), nil
+		}}}
+	c := comparer{s: s, done: map[partition.ID]compared{}}
+	round := func(want ...int64) {
+		t.Helper()
+		for _, r := range []*Replica{first, second} {
+			if err := ended(t, n.produce(r, "x", true)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		from = nil
+		c.round(t.Context())
+		if slices.Sort(from); !slices.Equal(from, want) {
+			t.Fatalf("ranges begin at %v, want %v", from, want)
+		}
+	}
+	round(0, 0)
+	round(1, 2)
+	x := c.done[first.id]
+	x.caughtUp = x.caughtUp.Add(-compareAgain)
+	c.done[first.id] = x
+	round(0, 2)
 }
 
 // comparedLog returns the leader of a partition with two equal replicas, which the nodes do not compare by themselves.

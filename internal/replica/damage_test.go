@@ -255,7 +255,7 @@ func TestComparisonReportsDifference(t *testing.T) {
 	leader := n.nodes[1].set
 	n.set(&n.lies, true)
 	c := comparer{s: leader, done: map[partition.ID]compared{}}
-	c.next(context.Background())
+	c.round(context.Background())
 	if d := leader.Stats().Differ; d < 1 { // the leader's own comparison may also have been first
 		t.Errorf("the leader reports %d differences", d)
 	}
