@@ -208,10 +208,13 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 			plan.Leaders++
 		}
 	}
+	if r.Kind == metadata.OperationRebalance && len(moves) == 0 {
+		plan.Leaders = len(toPreferred(next, d))
+	}
 	rebuilt := rebuilding(im, d, r)
 	plan.Replicas, plan.Copy = plan.Replicas+rebuilt.replicas, plan.Copy+rebuilt.bytes
 	plan.Estimate = estimate(im, &plan)
-	plan.Needless = r.Kind != metadata.OperationRemoveNode && len(moves) == 0 && rebuilt.replicas == 0
+	plan.Needless = r.Kind != metadata.OperationRemoveNode && len(moves)+rebuilt.replicas+plan.Leaders == 0
 	if id, unknown := d.unknown(next); unknown && plan.Needless {
 		return plan, refuse(ErrNodeUnreachable, "Node %d has not reported its disk usage, so nothing can be planned for it. Retry in a few seconds.", id)
 	}

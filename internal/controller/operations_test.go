@@ -408,6 +408,22 @@ func TestTwoOperations(t *testing.T) {
 	}
 }
 
+// A cluster whose replicas are balanced is not balanced if a node leads nothing.
+func TestRebalanceMovesOnlyLeaders(t *testing.T) {
+	w := newWorld(t, 3)
+	w.topic("t", 12, 3, gib)
+	drained := w.start(metadata.OperationDrain, 2).Leaders
+	w.step()
+	expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil)
+	if plan := w.start(metadata.OperationRebalance, -1); plan.Needless || plan.Replicas > 0 || plan.Leaders != drained {
+		t.Fatalf("node 2 has given up %d leaderships, and the plan is %+v", drained, plan)
+	}
+	w.ended(2, metadata.OperationDone)
+	if plan := w.start(metadata.OperationRebalance, -1); !plan.Needless {
+		t.Errorf("afterwards the plan is %+v", plan)
+	}
+}
+
 // A drained node leads nothing until it restarts, whoever fails and whatever the partitions prefer.
 func TestDrain(t *testing.T) {
 	w := newWorld(t, 3)

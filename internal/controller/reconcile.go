@@ -75,12 +75,7 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 		balance = balance || isRunning(o) && o.Kind == metadata.OperationRemoveNode && im.Node(o.Node) == nil
 	}
 	if balance && !reassigning(im) {
-		settled := map[int32]bool{}
-		for b := range im.Brokers() {
-			settled[b.ID] = im.InService(b.ID)
-		}
-		settled = withSpace(settled, d.full)
-		s.leaders = append(s.leaders, DecideRebalance(im, settled)...)
+		s.leaders = append(s.leaders, toPreferred(im, d)...)
 	}
 	for _, o := range im.Operations() {
 		if !isRunning(o) {
@@ -91,6 +86,15 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 		}
 	}
 	return s
+}
+
+// toPreferred returns the hand-overs with which an operation balances the leaders.
+func toPreferred(im *metadata.Image, d *disks) []metadata.HandOver {
+	settled := map[int32]bool{}
+	for b := range im.Brokers() {
+		settled[b.ID] = im.InService(b.ID)
+	}
+	return DecideRebalance(im, withSpace(settled, d.full))
 }
 
 // plan adds the moves that a goal needs now, and reports whether no moves are needed.

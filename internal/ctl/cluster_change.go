@@ -136,7 +136,10 @@ func movesPlan(r *chronikapi.StartOperationResponse) []string {
 	if d := time.Duration(r.EstimateMs) * time.Millisecond; d >= time.Second {
 		line += ", about " + cli.Age(d)
 	}
-	if r.Leaders > 0 {
+	switch {
+	case r.Leaders > 0 && r.Replicas == 0:
+		line = "plan: " + moving(int(r.Leaders), "leadership")
+	case r.Leaders > 0:
 		line += "; " + cli.Plural(int(r.Leaders), "partition") + " will prefer another leader"
 	}
 	lines := []string{line}
@@ -178,7 +181,7 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 	ch.req.AcceptLoss = ch.req.Force // only to see what would be lost, which a refusal does not list
 	plan, err := requestOperation(ctx, app, c, ch.req, true)
 	if err != nil {
-		return adviseTrash(ctx, app, c, err)
+		return adviseTrash(ctx, app, c, *ch.req, err)
 	}
 	ch.req.AcceptLoss, ch.req.Accepted = len(plan.Lost) > 0, plan.Lost
 	if plan.Needless && ch.needless != "" {

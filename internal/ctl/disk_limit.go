@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"context"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -84,7 +85,7 @@ func checkDiskLimit(s *health.Status, rows []moveRow) error {
 			return cli.Failf("node %d is down, so it is unknown whether its disk has room for %s", n.ID, cli.Bytes(bytes[n.ID])).
 				WithNext("start node %d, or choose another node   (nothing has changed)", n.ID)
 		case percent > placement.DiskLimitPercent:
-			return cli.Failf("another %s would fill the disk of node %d to %.0f %% (limit %d %%)", cli.Bytes(bytes[n.ID]), n.ID, percent, placement.DiskLimitPercent).
+			return cli.Failf("another %s would fill the disk of node %d to %.0f %% (limit %d %%)", cli.Bytes(bytes[n.ID]), n.ID, math.Ceil(percent), placement.DiskLimitPercent).
 				WithNext("free space on node %d, or add a node   (nothing has changed)", n.ID)
 		}
 	}

@@ -231,7 +231,7 @@ func cancelOperation(parent context.Context, app *cli.App, c *metaclient.Client,
 		return cli.Failf("operation %d (%s) has ended: %s", o.ID, o.Name(), o.State)
 	}
 	if o.Moving > 0 {
-		app.Hintf("plan: %s back to the nodes that it came from", moving(o.Moving, "partition"))
+		app.Hintf("plan: %s back to the previous nodes", moving(o.Moving, "partition"))
 	}
 	proceed, err := app.Confirm(change, fmt.Sprintf("Cancel operation %d (%s)?", o.ID, o.Name()), "")
 	if err != nil {

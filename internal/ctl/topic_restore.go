@@ -97,7 +97,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		}
 		app.Hintf("the present %s (%s%s) goes to the trash for %s", t.Name, shortID(next), records, keptFor(trash.DelayMs))
 	}
-	proceed, err := app.Confirm(change, "Go on?", "")
+	proceed, err := app.Confirm(change, "Restore the topic?", "")
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
-	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/placement"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -250,8 +249,9 @@ func emptyTrash(parent context.Context, app *cli.App, c *metaclient.Client, chan
 	return nil
 }
 
-// adviseTrash suggests emptying the trash if a plan is refused while deleted topics use space, or because of them.
-func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, refused error) error {
+// adviseTrash adds advice to the refusal of a plan. It suggests emptying the trash only if the plan is accepted without the deleted topics.
+// If a disk is too full, it points to them, although they may be on other disks.
+func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, req chronikapi.StartOperationRequest, refused error) error {
 	var e *cli.Error
 	if !errors.As(refused, &e) || !errors.Is(refused, kerr.InvalidReplicaAssignment) {
 		return refused
@@ -259,23 +259,18 @@ func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, ref
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	trash, err := c.Trash(ctx)
-	if err != nil {
+	if err != nil || len(trash.Topics) == 0 {
 		return refused
 	}
-	e.Next = trashAdvice(refused.Error(), trash) + e.Next
-	return e
-}
-
-// trashAdvice returns a line with the command that empties the trash, or "" if that does not help against a refusal.
-func trashAdvice(refusal string, trash *chronikapi.DescribeTrashResponse) string {
 	var bytes int64
-	named := false
 	for i := range trash.Topics {
 		bytes += max(0, trash.Topics[i].Bytes)
-		named = named || strings.Contains(refusal, metadata.TrashName(trash.Topics[i].TopicID))
 	}
-	if named || bytes > 0 && placement.NamesFullDisk(refusal) {
-		return fmt.Sprintf("chronikctl topic delete --trash --all   (frees %s)\n", cli.Bytes(bytes))
+	req.WithoutTrash = true
+	if _, err := requestOperation(parent, app, c, &req, true); err == nil {
+		e.Next = fmt.Sprintf("chronikctl topic delete --trash --all   (frees %s)\n%s", cli.Bytes(bytes), e.Next)
+	} else if bytes > 0 && placement.NamesFullDisk(refused.Error()) {
+		e.Next = fmt.Sprintf("chronikctl topic list --trash   (deleted topics use %s in the whole cluster)\n%s", cli.Bytes(bytes), e.Next)
 	}
-	return ""
+	return e
 }

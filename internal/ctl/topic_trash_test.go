@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/placement"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -152,24 +152,28 @@ func TestTrashOutlivesARefusedRemoval(t *testing.T) {
 	}
 }
 
+// Emptying the trash cannot be undone, so it is advised only if the plan is then accepted.
 func TestTrashIsBlamedOnlyIfEmptyingItHelps(t *testing.T) {
-	trash := sampleTrash(time.Now())
-	full := placement.Refusal{Leaving: []int32{3}, Full: []placement.FullDisk{{Node: 1, Percent: 91}}}
-	tooFew := func(topic string) placement.Refusal {
-		return placement.Refusal{Leaving: []int32{3}, TooFewNodes: []placement.Shortage{{Factor: 3, Partitions: 1}}, Topics: []string{topic}}
-	}
-	for _, tc := range []struct {
-		refusal placement.Refusal
-		trash   *chronikapi.DescribeTrashResponse
-		helps   bool
-	}{
-		{full, trash, true},
-		{full, &chronikapi.DescribeTrashResponse{}, false},
-		{tooFew("orders"), trash, false},
-		{tooFew(metadata.TrashName(trash.Topics[0].TopicID)), trash, true},
-	} {
-		if got := trashAdvice(tc.refusal.Error(), tc.trash); (got != "") != tc.helps {
-			t.Errorf("%s, with %d topics in the trash: advice %q", tc.refusal.Error(), len(tc.trash.Topics), got)
+	const helps, stillFull, tooFew = 1, 2, 3 // the nodes to remove
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		resp := kreq.ResponseKind()
+		switch req := kreq.(type) {
+		case *chronikapi.DescribeTrashRequest:
+			return sampleTrash(testNow)
+		case *chronikapi.StartOperationRequest:
+			refusal := placement.Refusal{Leaving: []int32{req.NodeID}, Full: []placement.FullDisk{{Node: 4, Percent: 91}}}
+			if req.NodeID == tooFew {
+				refusal.Full, refusal.TooFewNodes = nil, []placement.Shortage{{Factor: 3, Partitions: 1}}
+			}
+			if r := resp.(*chronikapi.StartOperationResponse); req.NodeID != helps || !req.WithoutTrash {
+				r.ErrorCode, r.ErrorMessage = kerr.InvalidReplicaAssignment.Code, refusal.Error()
+			}
+		}
+		return resp
+	})
+	for node, want := range map[int]string{helps: "next: chronikctl topic delete --trash --all", stillFull: "next: chronikctl topic list --trash", tooFew: "next: chronikctl status"} {
+		if r := sh.run(t, "cluster", "remove-node", strconv.Itoa(node), "--yes"); r.code != cli.ExitFailed || !strings.Contains(r.err, want) {
+			t.Errorf("node %d: %+v, want %q", node, r, want)
 		}
 	}
 }
