@@ -1,9 +1,12 @@
 """kafka-python against a server, with its defaults. CHRONIK_BOOTSTRAP is the addresses of its nodes; run.sh sets it."""
 
 import os
+import threading
 import time
 import unittest
 import uuid
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewTopic
@@ -41,6 +44,28 @@ def read(topic, count, group=None, **config):
         return got
     finally:
         consumer.close()
+
+
+@contextmanager
+def polling(consumers):
+    """Polls each consumer in a thread of its own.
+
+    kafka-python 3.0 discards an assignment that arrives between two polls, and joins again. If one thread polls two members in turn,
+    their group can therefore rebalance forever, with Apache Kafka too."""
+    stop = threading.Event()
+
+    def poll(consumer):
+        while not stop.is_set():
+            consumer.poll(timeout_ms=1000)
+
+    with ThreadPoolExecutor(len(consumers)) as threads:
+        polls = [threads.submit(poll, c) for c in consumers]
+        try:
+            yield
+        finally:
+            stop.set()
+    for p in polls:
+        p.result()
 
 
 class KafkaPython(unittest.TestCase):
@@ -88,14 +113,12 @@ class KafkaPython(unittest.TestCase):
         members = [KafkaConsumer(topic, bootstrap_servers=SERVER, group_id=group) for _ in range(2)]
 
         def settle(consumers, want):
-            end = time.time() + 40
-            while time.time() < end:
-                for c in consumers:
-                    c.poll(timeout_ms=100)
-                got = sorted(len(c.assignment()) for c in consumers)
-                if got == want:
-                    return
-            self.fail(f"members have {got} partitions, want {want}")
+            with polling(consumers):
+                end = time.time() + 40
+                while time.time() < end and sorted(len(c.assignment()) for c in consumers) != want:
+                    time.sleep(0.05)
+            self.assertEqual(sorted(len(c.assignment()) for c in consumers), want)
+            self.assertEqual(sorted(p.partition for c in consumers for p in c.assignment()), [0, 1, 2, 3])
 
         settle(members[:1], [4])
         settle(members, [2, 2])
