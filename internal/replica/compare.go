@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/partition"
@@ -148,7 +149,8 @@ func (x *compared) expired(processes int64, every time.Duration) bool {
 // comparer compares the partitions that this node leads, range by range.
 type comparer struct {
 	s      *Set
-	missed bool // some follower could not answer in this turn
+	missed bool    // some follower could not answer in this turn
+	silent []int32 // followers whose request failed in this turn; each further one could take compareTimeout
 	done   map[partition.ID]compared
 }
 
@@ -173,7 +175,6 @@ func (c *comparer) round(ctx context.Context) {
 			x = compared{processes: processes}
 		}
 		hw := r.log.HighWatermark()
-		c.missed = false
 		x.end = c.turn(ctx, r, max(x.end, r.log.Start()), hw)
 		x.missed = x.missed || c.missed
 		if x.end >= hw && x.caughtUp.IsZero() {
@@ -189,6 +190,7 @@ func (c *comparer) round(ctx context.Context) {
 
 // turn compares up to compareBytes of [from, hw), and returns the end of what it has compared.
 func (c *comparer) turn(ctx context.Context, r *Replica, from, hw int64) int64 {
+	c.missed, c.silent = false, nil
 	for left := int64(compareBytes); left > 0 && from < hw && r.leads.Load(); {
 		began := time.Now()
 		next := c.compareRange(ctx, r, from, hw)
@@ -231,12 +233,18 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 		if r.checkEpoch(epoch) != nil || r.log.Start() > from || !x.comparable(r.log) {
 			return from
 		}
+		if slices.Contains(c.silent, l) {
+			continue
+		}
 		answer, err := c.ask(ctx, l, &x)
 		switch {
 		case errors.Is(err, context.Canceled):
 			return from
-		case err != nil || !answer.Done:
-			c.missed = true // the follower lags, is unreachable, or waits for repair
+		case err != nil:
+			c.missed, c.silent = true, append(c.silent, l)
+			continue
+		case !answer.Done:
+			c.missed = true // the follower lags, or waits for repair
 			continue
 		}
 		c.s.stats.compared.Add(1)

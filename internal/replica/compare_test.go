@@ -60,6 +60,21 @@ func TestComparisonEndsWithTheLeadership(t *testing.T) {
 	}
 }
 
+// A follower that does not answer costs one timeout per turn, not one per range.
+func TestComparisonSkipsASilentFollower(t *testing.T) {
+	_, r := comparedLog(t, 4, rangeBytes)
+	asked := 0
+	c := comparer{s: &Set{o: Options{CompareEvery: time.Millisecond, Compare: func(context.Context, int32, *Range) (Comparison, error) {
+		asked++
+		return Comparison{}, context.DeadlineExceeded
+	}}}}
+	for turn := 1; turn <= 2; turn++ {
+		if next := c.turn(t.Context(), r, 0, 4); next != 4 || asked != turn || !c.missed {
+			t.Errorf("turn %d: compared up to %d, asked %d times, missed %t", turn, next, asked, c.missed)
+		}
+	}
+}
+
 // Partitions that are written all the time keep neither the others from being compared, nor themselves from being compared
 // again.
 func TestComparisonReachesAllPartitions(t *testing.T) {
