@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -193,6 +196,16 @@ func (w *world) leaders(broker int32) int {
 	return n
 }
 
+// started returns the number of moves that have been started.
+func (w *world) started() (n int) {
+	for _, ev := range w.log.events {
+		if a, ok := ev.(*metadata.AssignPartition); ok && len(a.Adding) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // addNode adds a broker with an empty disk.
 func (w *world) addNode(id int32) {
 	w.t.Helper()
@@ -362,28 +375,63 @@ func TestMovesStartInGroups(t *testing.T) {
 		w := newWorld(t, 4)
 		w.topic("t", 80, 3, 1)
 		w.start(metadata.OperationRemoveNode, 3)
-		all, before := w.replicas(3), len(w.log.events)
-		started := func() (n int) {
-			for _, ev := range w.log.events[before:] {
-				if a, ok := ev.(*metadata.AssignPartition); ok && len(a.Adding) > 0 {
-					n++
-				}
-			}
-			return n
-		}
+		all := w.replicas(3)
 		size, pauses := (all+startGroups-1)/startGroups, 0
 		expect(t, "step", w.c.stepOperations(t.Context(), func() {
 			if pauses++; pauses == cancelAt {
 				expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil)
 			}
-			if cancelAt == 0 && started() != pauses*size {
-				t.Errorf("%d of %d moves have started before pause %d", started(), all, pauses)
+			if cancelAt == 0 && w.started() != pauses*size {
+				t.Errorf("%d of %d moves have started before pause %d", w.started(), all, pauses)
 			}
 		}), nil)
 		want := cmp.Or(cancelAt*size, all)
-		if started() != want || pauses < startGroups/2 {
-			t.Errorf("cancelled at %d: %d moves have started, want %d; %d pauses", cancelAt, started(), want, pauses)
+		if w.started() != want || pauses < startGroups/2 {
+			t.Errorf("cancelled at %d: %d moves have started, want %d; %d pauses", cancelAt, w.started(), want, pauses)
 		}
+	}
+}
+
+// If the controller is replaced between two groups of moves, the next one starts the others, and no move starts twice.
+func TestNewControllerBetweenGroups(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 80, 3, 1)
+	w.start(metadata.OperationRemoveNode, 3)
+	all, pauses := w.replicas(3), 0
+	expect(t, "step", w.c.stepOperations(t.Context(), func() {
+		if pauses++; pauses == 3 {
+			w.log.fail = metalog.ErrNotController
+		}
+	}), metalog.ErrNotController)
+	if n := w.started(); n == 0 || n >= all {
+		t.Fatalf("%d of %d moves have started", n, all)
+	}
+	w.log.fail = nil
+	w.until("node 3 is empty", func(*metadata.Image) bool { return w.replicas(3) == 0 })
+	if n := w.started(); n != all {
+		t.Errorf("%d moves have started, want %d", n, all)
+	}
+}
+
+// An operation that is cancelled during its last step is not logged as done.
+func TestCancelDuringTheLastStep(t *testing.T) {
+	w := newWorld(t, 3)
+	w.topic("t", 4, 3, gib)
+	w.addNode(4)
+	w.start(metadata.OperationRebalance, -1)
+	w.until("the last step", func(im *metadata.Image) bool {
+		return len(decideStep(im, w.c.readDisks(t.Context(), im), w.c.nowMs()).ended) > 0
+	})
+	var logged strings.Builder
+	cancel := sync.OnceFunc(func() { expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil) })
+	w.c.logger = slog.New(slog.NewTextHandler(&logged, nil))
+	w.c.usage = func(ctx context.Context, broker int32) (Usage, error) {
+		cancel()
+		return w.usage(ctx, broker)
+	}
+	expect(t, "step", w.c.stepOperations(t.Context(), func() {}), nil)
+	if o := w.log.Image().Operation(1); o.State != metadata.OperationCancelled || strings.Contains(logged.String(), "state=done") {
+		t.Errorf("%+v; logged:\n%s", o, &logged)
 	}
 }
 

@@ -288,7 +288,9 @@ func (c *Controller) stepOperations(ctx context.Context, pause func()) error {
 		}
 	}
 	for _, e := range s.ended {
-		c.logger.Info("operation ended", "operation", e.ID, "state", e.State, "detail", e.Detail)
+		if o := c.log.Image().Operation(e.ID); o != nil && o.State == e.State { // a cancellation voids the step
+			c.logger.Info("operation ended", "operation", e.ID, "state", e.State, "detail", e.Detail)
+		}
 	}
 	return nil
 }
