@@ -72,3 +72,34 @@ func TestMovesAwayFromANodeThatIsDown(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// TestNodeIsNotUnknownAfterATimeout checks that a node is not called nonexistent while the list of fenced nodes is missing.
+func TestNodeIsNotUnknownAfterATimeout(t *testing.T) {
+	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	answer(cl, kmsg.DescribeCluster, func(*kmsg.DescribeClusterRequest) kmsg.Response {
+		cl.SleepControl(func() { <-t.Context().Done() })
+		return nil
+	})
+	if r := sh.run(t, "partition", "move", "--from", "9", "--to", "0", "--yes", "--timeout", "1s"); r.code != cli.ExitUnreachable {
+		t.Errorf("%+v", r)
+	}
+}
+
+// TestMovesWarnOfCordonedAndLeavingNodes checks that only the nodes that get a replica are named.
+func TestMovesWarnOfCordonedAndLeavingNodes(t *testing.T) {
+	cl, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		resp := kreq.ResponseKind()
+		if r, ok := resp.(*chronikapi.DescribeOperationsResponse); ok {
+			r.Nodes = []chronikapi.NodeState{{NodeID: 0, Cordoned: true}, {NodeID: 1, Cordoned: true}, {NodeID: 2, Cordoned: true, Leaving: true}}
+		}
+		return resp
+	}, kfake.SeedTopics(1, "orders"))
+	addNodes(t, cl, 1, 2, 3)
+	answerReplicas(t, cl, sh, func() []int32 { return []int32{0} })
+	for to, want := range map[string]string{"0,1": "▲ node 1 is cordoned", "2": "▲ node 2 is being removed", "0,3": ""} {
+		r := sh.run(t, "partition", "move", "orders:0", "--replicas", to, "--dry-run")
+		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲") != strings.Count(want, "▲") {
+			t.Errorf("to %s: %+v", to, r)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 	if err != nil {
 		return err
 	}
-	if err := checkMoves(ctx, c, o, rows); err != nil {
+	if err := checkMoves(ctx, app, c, o, rows); err != nil {
 		return err
 	}
 	if len(rows) == 0 {
@@ -136,8 +136,8 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 	return partlyFailed(failed, len(rows), code)
 }
 
-// checkMoves refuses moves to or from unknown nodes, and those that would fill a disk.
-func checkMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, rows []moveRow) error {
+// checkMoves refuses moves to or from unknown nodes, and those that would fill a disk. It warns of nodes that should get no replicas.
+func checkMoves(ctx context.Context, app *cli.App, c *metaclient.Client, o *moveOptions, rows []moveRow) error {
 	if o.cancel {
 		return nil
 	}
@@ -148,12 +148,21 @@ func checkMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, rows 
 	if err := c.RequireNodes(ctx, ids...); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(rows, func(r moveRow) bool { return r.Bytes != 0 }) {
+	if !slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.added()) > 0 }) {
 		return nil
 	}
 	s, err := statusAfterMoves(ctx, c)
 	if err != nil {
 		return err
+	}
+	for _, n := range s.Nodes {
+		switch {
+		case !slices.ContainsFunc(rows, func(r moveRow) bool { return slices.Contains(r.added(), n.ID) }):
+		case n.Leaving:
+			app.Hintf("▲ node %d is being removed, so its new replicas will be moved away again", n.ID)
+		case n.Cordoned:
+			app.Hintf("▲ node %d is cordoned, and gets replicas nevertheless", n.ID)
+		}
 	}
 	return checkDiskLimit(s, rows)
 }

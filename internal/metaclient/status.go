@@ -133,7 +133,7 @@ func (c *Client) readTopology(ctx context.Context, f *health.Facts) error {
 // RequireNodes returns an error for a node that the cluster does not have. A node may be down.
 func (c *Client) RequireNodes(ctx context.Context, ids ...int32) error {
 	f := health.NewFacts()
-	if err := c.readTopology(ctx, f); err != nil {
+	if err := cmp.Or(c.readTopology(ctx, f), ctx.Err()); err != nil { // after a timeout, fenced nodes may be missing
 		return Explain("list nodes", err)
 	}
 	for _, id := range ids {
