@@ -217,3 +217,41 @@ func TestVerifiedRecordsAreNotTruncated(t *testing.T) {
 		t.Errorf("verified to 8, batch of another epoch at 8: placement %d, %v", place, err)
 	}
 }
+
+// A follower that has all committed records must not join the ISR while it would have to leave it again.
+func TestISRDoesNotFlap(t *testing.T) {
+	for name, tc := range map[string]struct {
+		end     int64
+		answers bool
+	}{"silent follower of an idle partition": {10, false}, "follower whose disk hangs": {20, true}} {
+		v := testView(1, 0)
+		v.ISR, v.MinISR = []int32{1, 2}, 2
+		log := &testLineage{end: 10, epoch: 1}
+		c := NewLeader(1, v, log, 10, 10, 0)
+		c.Connected(2, 2, 0, 0)
+		c.Ack(2, 2, 1, 10, 0)
+		log.end = tc.end
+		changes, nowMs := 0, int64(0)
+		tick := func() {
+			if p := c.Propose(nowMs); p != nil {
+				next := *v
+				next.ISR, next.PartitionEpoch = p.ISR, v.PartitionEpoch+1
+				v, changes = &next, changes+1
+				c.Follow(v, nowMs)
+			}
+		}
+		for ; nowMs < 2*lagMs; nowMs += 100 {
+			if tc.answers {
+				c.Heard(2, nowMs, nowMs)
+			}
+			tick()
+		}
+		if changes != 1 || v.InISR(2) {
+			t.Errorf("%s: the ISR is %v after %d changes", name, v.ISR, changes)
+		}
+		c.Ack(2, 2, 1, tc.end, nowMs)
+		if tick(); !v.InISR(2) {
+			t.Errorf("%s: it has recovered, but the ISR is %v", name, v.ISR)
+		}
+	}
+}

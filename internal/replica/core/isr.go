@@ -52,7 +52,7 @@ func (c *Leader) Propose(nowMs int64) *Proposal {
 	}
 	for i := range c.followers {
 		f := &c.followers[i]
-		if !v.InISR(f.id) && c.caughtUp(f) {
+		if c.joins(f, nowMs) {
 			isr = append(isr, f.id)
 			added = append(added, f.id)
 		}
@@ -73,7 +73,7 @@ func (c *Leader) changes(nowMs int64) bool {
 		}
 	}
 	for i := range c.followers {
-		if f := &c.followers[i]; !c.view.InISR(f.id) && c.caughtUp(f) || f.lost && c.view.Counts(f.id) {
+		if f := &c.followers[i]; c.joins(f, nowMs) || f.lost && c.view.Counts(f.id) {
 			return true
 		}
 	}
@@ -110,6 +110,12 @@ func (c *Leader) lagging(id int32, nowMs int64) bool {
 		return true
 	}
 	return nowMs-f.caughtUpMs > lagMs && f.match < c.log.End()
+}
+
+// joins reports whether a follower should join the ISR now. One that hangs may have all committed records, and would
+// otherwise leave and join with every tick.
+func (c *Leader) joins(f *followerState, nowMs int64) bool {
+	return !c.view.InISR(f.id) && c.caughtUp(f) && !c.lagging(f.id, nowMs)
 }
 
 // Lost reports whether a follower must leave the ISR or ELR, because it lacks acknowledged records (R8).
