@@ -221,6 +221,15 @@ func (c *Controller) SetNodeState(ctx context.Context, id int32, change func(s *
 	})
 }
 
+// CordonNode stops or resumes the placement of new replicas on a node. It returns ErrOperationConflict instead of resuming it on a node that
+// is leaving.
+func (c *Controller) CordonNode(ctx context.Context, id int32, cordoned bool) error {
+	if n := c.log.Image().Node(id); n != nil && n.Leaving && !cordoned {
+		return refuse(ErrOperationConflict, "Node %d is being removed, and gets no new replicas unless that is cancelled.", id)
+	}
+	return c.SetNodeState(ctx, id, func(s *NodeState) { s.Cordoned = cordoned })
+}
+
 // checkLeaves returns an error if the node is the last one that is not leaving.
 func checkLeaves(im *metadata.Image, id int32) error {
 	for n := range im.Nodes() {

@@ -435,6 +435,27 @@ func TestCancelDuringTheLastStep(t *testing.T) {
 	}
 }
 
+func TestLeavingNodeIsNotUncordoned(t *testing.T) {
+	w := newWorld(t, 4)
+	w.start(metadata.OperationRemoveNode, 3)
+	expect(t, "cordon", w.c.CordonNode(t.Context(), 3, true), nil)
+	expect(t, "uncordon", w.c.CordonNode(t.Context(), 3, false), ErrOperationConflict)
+	expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil)
+	expect(t, "uncordon after the cancellation", w.c.CordonNode(t.Context(), 3, false), nil)
+}
+
+func TestRebalanceNamesANodeThatItLeftOut(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 10, 2, gib)
+	w.addNode(5)
+	w.start(metadata.OperationRebalance, -1)
+	fence(t, w.c, w.log, 5)
+	w.ended(1, metadata.OperationDone)
+	if o := w.log.Image().Operation(1); !strings.Contains(o.Detail, "node 5 is down") {
+		t.Errorf("%+v", o)
+	}
+}
+
 // A node is removed while the replicas are balanced. Cancelling the rebalance does not stop the removal.
 func TestTwoOperations(t *testing.T) {
 	w := newWorld(t, 4)

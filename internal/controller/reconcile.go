@@ -176,10 +176,20 @@ func outcome(im *metadata.Image, o *metadata.Operation, reached map[placement.Go
 		}
 	case metadata.OperationRebalance:
 		if reached[placement.Rebalance] && !reassigning(im) && settled {
-			return metadata.OperationDone, ""
+			return metadata.OperationDone, leftOut(im)
 		}
 	}
 	return metadata.OperationRunning, ""
+}
+
+// leftOut returns a note on the first node that a rebalance could not use because it is down, or "".
+func leftOut(im *metadata.Image) string {
+	for n := range im.Nodes() {
+		if !im.InService(n.ID) && !n.Leaving {
+			return fmt.Sprintf("node %d is down and was left out; rebalance again when it is back", n.ID)
+		}
+	}
+	return ""
 }
 
 // reassigning reports whether any partition is being reassigned.

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/controller"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -14,7 +13,7 @@ func init() {
 
 // cordonNode stops or resumes the placement of new replicas on a node.
 func (s *Server) cordonNode(ctx context.Context, req *chronikapi.CordonNodeRequest) (struct{}, error) {
-	return struct{}{}, s.deps.Controller.SetNodeState(ctx, req.NodeID, func(n *controller.NodeState) { n.Cordoned = req.Cordoned })
+	return struct{}{}, s.deps.Controller.CordonNode(ctx, req.NodeID, req.Cordoned)
 }
 
 func (s *Server) cordonNodeResponse(req *chronikapi.CordonNodeRequest, _ struct{}, err error) kmsg.Response {
