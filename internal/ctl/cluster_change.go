@@ -108,7 +108,8 @@ func rebalanceCommand(app *cli.App) *cobra.Command {
 		Use: "rebalance", Short: "Balance data, replicas and leaders over all nodes",
 		Long: `Balance data, replicas and leaders over all nodes.
 
-Nodes get shares in proportion to their disks; within 5 % they are balanced. Cordoned nodes get nothing.`,
+Nodes get shares in proportion to their disks; within 5 % they are balanced. Cordoned nodes and nodes that are down get nothing.
+With -o wide, PREFERRED is the number of partitions that prefer a node as their leader.`,
 		Example: "  chronikctl cluster rebalance --dry-run -o wide\n  chronikctl cluster rebalance --yes --wait",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -184,6 +185,9 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 		return adviseTrash(ctx, app, c, *ch.req, err)
 	}
 	ch.req.AcceptLoss, ch.req.Accepted = len(plan.Lost) > 0, plan.Lost
+	if ch.req.Kind == "rebalance" {
+		warnOfDownNodes(ctx, app, c)
+	}
 	if plan.Needless && ch.needless != "" {
 		return printStart(app, &o.out, ch, plan, ch.needless)
 	}
@@ -219,6 +223,15 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 		return watchOperation(ctx, app, c, &o.out, started.OperationID)
 	}
 	return printStart(app, &o.out, ch, started, startedText(ch.req, started.OperationID))
+}
+
+// warnOfDownNodes names the nodes that a rebalance leaves out. It says nothing if they cannot be listed.
+func warnOfDownNodes(ctx context.Context, app *cli.App, c *metaclient.Client) {
+	ctx, cancel := context.WithTimeout(ctx, metaclient.NodeProbeTimeout)
+	defer cancel()
+	for _, id := range c.FencedNodes(ctx) {
+		app.Hintf("▲ node %d is down and is left out. When it is back: chronikctl cluster rebalance", id)
+	}
 }
 
 // confirmChange asks whether to start an operation. If it loses records, the user must type the cluster's name.
@@ -281,7 +294,7 @@ func refusedChange(err error, node int32) error {
 // startResult is the document of a command that starts an operation.
 type startResult struct {
 	Operation int64  `json:"operation"` // 0 if none has started
-	Kind      string `json:"kind"`
+	Kind      string `json:"type"`
 	Node      int32  `json:"node"` // -1: none
 	Needless  bool   `json:"needless"`
 	Replicas  int32  `json:"replicas"` // to copy
@@ -310,7 +323,7 @@ type nodePlan struct {
 func printStart(app *cli.App, out *cli.Output, ch *change, r *chronikapi.StartOperationResponse, text string) error {
 	doc := startResult{Operation: r.OperationID, Kind: ch.req.Kind, Node: ch.req.NodeID, Needless: r.Needless, Replicas: r.Replicas, Bytes: r.Bytes, Leaders: r.Leaders,
 		Unmet: r.Unmet, EstimateMs: r.EstimateMs, Lost: r.Lost, Nodes: []nodePlan{}}
-	g := &cli.Grid{Columns: []cli.Column{{Title: "NODE", Right: true}, {Title: "REPLICAS", Right: true}, {Title: "LEADERS", Right: true}, {Title: "DATA", Right: true}, {Title: "PEAK", Right: true}}}
+	g := &cli.Grid{Columns: []cli.Column{{Title: "NODE", Right: true}, {Title: "REPLICAS", Right: true}, {Title: "PREFERRED", Right: true}, {Title: "DATA", Right: true}, {Title: "PEAK", Right: true}}}
 	for i := range r.Nodes {
 		n := &r.Nodes[i]
 		doc.Nodes = append(doc.Nodes, nodePlan(*n))

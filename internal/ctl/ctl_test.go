@@ -56,7 +56,27 @@ func (s shell) run(t *testing.T, args ...string) result {
 		args = append([]string{"-b", strings.Join(s.addrs, ",")}, args...)
 	}
 	code := cli.Run(ctx, env, Tool, args)
+	requireUniqueKeys(t, out.String())
 	return result{code, out.String(), errOut.String()}
+}
+
+// requireUniqueKeys checks that a JSON document has no field of the same name as the "kind" and "version" that precede its fields.
+func requireUniqueKeys(t *testing.T, out string) {
+	t.Helper()
+	dec, seen := json.NewDecoder(strings.NewReader(out)), map[json.Token]bool{}
+	if first, _ := dec.Token(); first != json.Delim('{') {
+		return
+	}
+	for dec.More() {
+		key, err := dec.Token()
+		if err != nil || dec.Decode(new(json.RawMessage)) != nil {
+			return
+		}
+		if seen[key] {
+			t.Errorf("the key %q appears twice in %s", key, out)
+		}
+		seen[key] = true
+	}
 }
 
 func newShell(t *testing.T, opts ...kfake.Opt) (*kfake.Cluster, shell) {

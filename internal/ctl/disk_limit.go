@@ -80,11 +80,11 @@ func checkDiskLimit(s *health.Status, rows []moveRow) error {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		switch percent := percentWith(n, bytes[n.ID]); {
-		case bytes[n.ID] == 0:
+		case !addsTo(rows, n.ID):
 		case n.State == health.Fenced, n.State == health.Missing:
-			return cli.Failf("node %d is down, so it is unknown whether its disk has room for %s", n.ID, cli.Bytes(bytes[n.ID])).
+			return cli.Failf("node %d is down, so nothing can be copied to it", n.ID).
 				WithNext("start node %d, or choose another node   (nothing has changed)", n.ID)
-		case percent > placement.DiskLimitPercent:
+		case bytes[n.ID] > 0 && percent > placement.DiskLimitPercent:
 			return cli.Failf("another %s would fill the disk of node %d to %.0f %% (limit %d %%)", cli.Bytes(bytes[n.ID]), n.ID, math.Ceil(percent), placement.DiskLimitPercent).
 				WithNext("free space on node %d, or add a node   (nothing has changed)", n.ID)
 		}

@@ -18,6 +18,7 @@ func TestMovesKeepTheDiskLimit(t *testing.T) {
 		"beyond the limit together":            {[]moveRow{move(6, 2), move(6, 2)}, true},
 		"two new replicas share the bytes":     {[]moveRow{move(20, 2, 3)}, false},
 		"a node that is down":                  {[]moveRow{move(1, 4)}, true},
+		"nothing to a node that is down":       {[]moveRow{move(0, 4)}, true},
 		"unknown sizes":                        {[]moveRow{move(-1, 2), move(1000, 3)}, false},
 	} {
 		if err := checkDiskLimit(s, c.rows); (err != nil) != c.refused {

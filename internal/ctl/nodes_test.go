@@ -73,6 +73,23 @@ func TestMovesAwayFromANodeThatIsDown(t *testing.T) {
 	}
 }
 
+func TestMetadataLogCannotBeMoved(t *testing.T) {
+	_, sh := newShell(t)
+	if r := sh.run(t, "partition", "move", "__chronik_metadata:0", "--replicas", "0", "--dry-run"); r.code != cli.ExitUsage || !strings.Contains(r.err, "every node") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestRebalanceNamesNodesThatAreDown(t *testing.T) {
+	cl, sh := newChronikShell(t, func(kmsg.Request) kmsg.Response { return &chronikapi.StartOperationResponse{Needless: true} })
+	answer(cl, kmsg.DescribeCluster, func(*kmsg.DescribeClusterRequest) kmsg.Response {
+		return &kmsg.DescribeClusterResponse{Brokers: []kmsg.DescribeClusterResponseBroker{{NodeID: 0}, {NodeID: 9, IsFenced: true}}}
+	})
+	if r := sh.run(t, "cluster", "rebalance", "--yes"); r.code != 0 || !strings.Contains(r.err, "node 9 is down") || strings.Contains(r.err, "node 0") {
+		t.Errorf("%+v", r)
+	}
+}
+
 // TestNodeIsNotUnknownAfterATimeout checks that a node is not called nonexistent while the list of fenced nodes is missing.
 func TestNodeIsNotUnknownAfterATimeout(t *testing.T) {
 	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))

@@ -230,7 +230,10 @@ func cancelOperation(parent context.Context, app *cli.App, c *metaclient.Client,
 	if !o.Running() {
 		return cli.Failf("operation %d (%s) has ended: %s", o.ID, o.Name(), o.State)
 	}
-	if o.Moving > 0 {
+	switch {
+	case o.Kind == string(metadata.OperationRepair):
+		app.Hintf("plan: no more replicas are added; a node with a new disk still copies those that it had")
+	case o.Moving > 0:
 		app.Hintf("plan: %s back to the previous nodes", moving(o.Moving, "partition"))
 	}
 	proceed, err := app.Confirm(change, fmt.Sprintf("Cancel operation %d (%s)?", o.ID, o.Name()), "")
@@ -251,7 +254,7 @@ func cancelOperation(parent context.Context, app *cli.App, c *metaclient.Client,
 	if len(now) == 0 {
 		return unknownOperation(o.ID)
 	}
-	if proceed && o.Kind == string(metadata.OperationRemoveNode) {
+	if proceed && (o.Kind == string(metadata.OperationRemoveNode) || o.Kind == string(metadata.OperationDrain)) {
 		defer app.Hintf("next: chronikctl cluster rebalance")
 	}
 	return printOperation(app, out, &now[0])

@@ -52,6 +52,8 @@ Without a topic, --from moves all replicas of the node, and --cancel ends all mo
 				return cli.Usagef("specify either --replicas, or --from and --to, or --cancel").WithNext("chronikctl partition move --help")
 			case len(slices.Compact(slices.Sorted(slices.Values(o.replicas)))) < len(o.replicas):
 				return cli.Usagef("--replicas names a node more than once")
+			case slices.Contains(some.topics(), metaclient.MetadataTopic):
+				return cli.Usagef("%s cannot be moved: every node has a replica", metaclient.MetadataTopic)
 			case len(o.replicas) > 0 && len(some) == 0:
 				return cli.Usagef("--replicas requires a topic or partitions as arguments").WithNext("chronikctl partition move TOPIC:0 --replicas 2,3,1 --dry-run")
 			}
@@ -157,7 +159,7 @@ func checkMoves(ctx context.Context, app *cli.App, c *metaclient.Client, o *move
 	}
 	for _, n := range s.Nodes {
 		switch {
-		case !slices.ContainsFunc(rows, func(r moveRow) bool { return slices.Contains(r.added(), n.ID) }):
+		case !addsTo(rows, n.ID):
 		case n.Leaving:
 			app.Hintf("▲ node %d is being removed, so its new replicas will be moved away again", n.ID)
 		case n.Cordoned:
@@ -273,6 +275,11 @@ func (r *moveRow) added() []int32 {
 	return slices.DeleteFunc(slices.Clone(r.To), func(id int32) bool { return slices.Contains(r.From, id) })
 }
 
+// addsTo reports whether any of the moves gives a node a replica.
+func addsTo(rows []moveRow, node int32) bool {
+	return slices.ContainsFunc(rows, func(r moveRow) bool { return slices.Contains(r.added(), node) })
+}
+
 // partitionSizes returns the size of the largest replica of each partition, among the nodes that respond. A nil set stands for all.
 func partitionSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[partitionID]int64 {
 	sizes := map[partitionID]int64{}
@@ -284,19 +291,20 @@ func partitionSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSe
 
 // replicaSizes returns the sizes of the replicas of each partition, by node. Nodes that do not respond are missing.
 func replicaSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[partitionID]map[int32]int64 {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	dirs, _ := c.Admin().DescribeAllLogDirs(ctx, set)
 	sizes := map[partitionID]map[int32]int64{}
-	dirs.Each(func(d kadm.DescribedLogDir) {
-		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			id := partitionID{p.Topic, p.Partition}
-			if sizes[id] == nil {
-				sizes[id] = map[int32]int64{}
+	for node, dirs := range c.LogDirs(ctx, set) {
+		for _, d := range dirs {
+			for _, t := range d.Topics {
+				for _, p := range t.Partitions {
+					id := partitionID{t.Topic, p.Partition}
+					if sizes[id] == nil {
+						sizes[id] = map[int32]int64{}
+					}
+					sizes[id][node] = max(sizes[id][node], p.Size)
+				}
 			}
-			sizes[id][d.Broker] = max(sizes[id][d.Broker], p.Size)
-		})
-	})
+		}
+	}
 	return sizes
 }
 

@@ -11,7 +11,7 @@ import (
 // Operation is a long-running change to the cluster, with its progress.
 type Operation struct {
 	ID     int64  `json:"id"`
-	Kind   string `json:"kind"`
+	Kind   string `json:"type"` // "kind" is the kind of the document
 	Node   int32  `json:"node"` // -1: none
 	State  string `json:"state"`
 	Detail string `json:"detail,omitempty"`

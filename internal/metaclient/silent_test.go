@@ -146,6 +146,21 @@ func TestStatusIsNotHeldUpByASilentBroker(t *testing.T) {
 	})
 }
 
+// TestLogDirsWithASilentBroker checks that a silent broker neither uses up the timeout of a command, nor hides the responses of the others.
+func TestLogDirsWithASilentBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl, _, open := silentCluster(t)
+		c := open(cl.ListenAddrs()[1])
+		defer c.Close()
+		begin := time.Now()
+		dirs := c.LogDirs(t.Context(), nil)
+		_, first := dirs[1]
+		if took := time.Since(begin); len(dirs) != 2 || !first || took > NodeProbeTimeout {
+			t.Errorf("%+v after %s", dirs, took)
+		}
+	})
+}
+
 // TestStatusWithASilentCoordinator checks that a silent coordinator of a long transaction delays a status by at most NodeProbeTimeout.
 func TestStatusWithASilentCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -144,6 +144,19 @@ func (c *Client) RequireNodes(ctx context.Context, ids ...int32) error {
 	return nil
 }
 
+// FencedNodes returns the ids of the registered nodes that are down, in order. It returns none if the cluster does not report them.
+func (c *Client) FencedNodes(ctx context.Context) (ids []int32) {
+	if resp := c.describeCluster(ctx); resp != nil {
+		for _, b := range resp.Brokers {
+			if b.IsFenced {
+				ids = append(ids, b.NodeID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // learnNodes records the addresses of the brokers.
 func (c *Client) learnNodes(m *kmsg.MetadataResponse) {
 	for _, b := range m.Brokers {
