@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/testcluster"
@@ -111,7 +113,10 @@ func (m *Tormentor) heal(f *Fault, s *testcluster.Server) error {
 	case Pause:
 		return s.Cont()
 	case DiskFull:
-		return unfill(s.Dir)
+		if err := unfill(s.Dir); err != nil || !removedWhileFull(s.Log()) {
+			return err
+		}
+		s.Kill()
 	case PauseThenKill:
 		s.Kill()
 	case KillInStart:
@@ -122,6 +127,14 @@ func (m *Tormentor) heal(f *Fault, s *testcluster.Server) error {
 		s.Kill()
 	}
 	return s.TryRestart()
+}
+
+// removedWhileFull reports whether a node's log ends with a stop because it was removed from the cluster and had no space to record that.
+// No member of the cluster may stop because its disk is full.
+func removedWhileFull(log string) bool {
+	_, fatal, _ := strings.Cut(log[max(0, strings.LastIndex(log, "msg=started")):], "fatal error, stopping immediately")
+	fatal, _, _ = strings.Cut(fatal, "\n")
+	return strings.Contains(fatal, "founding.json") && strings.Contains(fatal, syscall.ENOSPC.Error())
 }
 
 // roll restarts all nodes, one after the other.
