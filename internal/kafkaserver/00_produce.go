@@ -37,10 +37,10 @@ const (
 	admitPatience = 5 * time.Second
 	admitRetry    = 5 * time.Millisecond
 	// leadershipWait is how long a produce request waits in case the producer has learned of a leader change before this node. If this node
-	// learned of the current leader less than leaderKnownLong ago, the producer's metadata is the stale one.
-	leadershipWait  = 100 * time.Millisecond
-	leaderKnownLong = time.Second
-	becomesLeader   = time.Millisecond // between checks whether a designated leader has taken over
+	// lost the leadership less than ledRecently ago, the producer's metadata is the stale one.
+	leadershipWait = 100 * time.Millisecond
+	ledRecently    = time.Second
+	becomesLeader  = time.Millisecond // between checks whether a designated leader has taken over
 )
 
 // produceCall is one Produce request from parsing to its response. It is pooled. Replicas refer to its waiters until it completes.
@@ -318,9 +318,9 @@ func (p *produceCall) awaitLeadership(r *replica.Replica) {
 		p.leadershipDeadline = time.Now().Add(leadershipWait)
 		p.askedController = false
 	}
-	epoch, late := r.LeaderEpoch(), r.LeaderKnownFor() >= leaderKnownLong
+	epoch, led := r.LeaderEpoch(), r.LedWithin(ledRecently)
 	for !r.Leads() && time.Now().Before(p.leadershipDeadline) && p.conn.ctx.Err() == nil {
-		if r.Leader() != p.s.deps.NodeID && (!late || r.LeaderEpoch() != epoch || p.ledElsewhere(r)) {
+		if r.Leader() != p.s.deps.NodeID && (led || r.LeaderEpoch() != epoch || p.ledElsewhere(r)) {
 			return
 		}
 		time.Sleep(becomesLeader)

@@ -404,7 +404,6 @@ func TestStaleProducerDoesNotWait(t *testing.T) {
 	tr := newTrio(t)
 	tr.nodes[0].deps.Client.Serve()
 	tr.topicOn("t", 3, 1, 2)
-	time.Sleep(leaderKnownLong + 50*time.Millisecond)
 	const requests = 10
 	for _, n := range tr.nodes[:2] { // the controller, and another node
 		c := tr.dial(n.id)
@@ -422,13 +421,13 @@ func TestStaleProducerDoesNotWait(t *testing.T) {
 }
 
 // A client redirected by the previous leader may arrive before the metadata: its record is accepted once this node knows that it leads.
+// That includes a replica that was added a moment ago, as at the end of a reassignment.
 func TestProduceBeforeTheNews(t *testing.T) {
 	tr := newTrio(t)
 	names := []string{"t", "u", "v", "w"} // one for each attempt: on a busy machine the news may take longer than a request waits
 	for _, name := range names {
 		tr.topicOn(name, 1, 2)
 	}
-	time.Sleep(leaderKnownLong + 50*time.Millisecond)
 	var name string
 	for i := range names {
 		name = names[i]
@@ -455,7 +454,7 @@ func TestProduceBeforeTheNews(t *testing.T) {
 	if e != kerr.NotLeaderForPartition.Code || h.leader != 2 || took > leadershipWait {
 		t.Errorf("at the old leader: %s, %+v after %v", code(e), h, took)
 	}
-	time.Sleep(leaderKnownLong + 50*time.Millisecond)
+	time.Sleep(ledRecently + 50*time.Millisecond)
 	if e, h := tr.hintOf(tr.dial(1).ask(10, tr.nodes[0].produceAt(10, name, 1))); e != kerr.NotLeaderForPartition.Code || h.leader != 2 {
 		t.Errorf("at a follower, and there is no news: %s, %+v", code(e), h)
 	}

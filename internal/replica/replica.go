@@ -49,7 +49,7 @@ type Replica struct {
 
 	epoch       atomic.Int32 // leader epoch of the image
 	leader      atomic.Int32 // broker id, or metadata.NoLeader
-	since       atomic.Int64 // when this node received epoch and leader, on the set's clock (ms)
+	ledUntil    atomic.Int64 // when the image last took the leadership from this node, on the set's clock (ms); 0 if never
 	leads       atomic.Bool  // this node leads in epoch
 	ticks       atomic.Bool  // leading is set, so there may be a change to propose
 	uncommitted atomic.Bool  // this node leads, and its high watermark is below the start of its epoch
@@ -106,9 +106,10 @@ func (r *Replica) Leader() int32 { return r.leader.Load() }
 // Leads reports whether this node leads the partition.
 func (r *Replica) Leads() bool { return r.leads.Load() }
 
-// LeaderKnownFor returns how long ago this node received the current leader.
-func (r *Replica) LeaderKnownFor() time.Duration {
-	return time.Duration(r.set.since()-r.since.Load()) * time.Millisecond
+// LedWithin reports whether this node learned within the last d that it no longer leads the partition.
+func (r *Replica) LedWithin(d time.Duration) bool {
+	until := r.ledUntil.Load()
+	return until > 0 && r.set.since()-until < d.Milliseconds()
 }
 
 // StillLeads reports whether this node's metadata still names it as leader in a leader epoch, so that what
@@ -439,8 +440,8 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 			r.ledSince = v.LeaderEpoch
 		}
 	}
-	if newEpoch {
-		r.since.Store(r.set.since())
+	if self := r.set.o.NodeID; leaderOf(old) == self && v.Leader != self {
+		r.ledUntil.Store(max(1, r.set.since()))
 	}
 	r.view = v
 	r.leader.Store(v.Leader)
