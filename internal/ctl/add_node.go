@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -83,8 +84,11 @@ func endpointOf(listener, address string) (chronikapi.NodeEndpoint, error) {
 	}
 	host, port, err := net.SplitHostPort(address)
 	n, perr := strconv.Atoi(port)
-	if err != nil || perr != nil || host == "" || n < 1 || n > 65535 {
+	if err != nil || perr != nil || host == "" || strings.ContainsAny(host, " \t") || n < 1 || n > 65535 {
 		return chronikapi.NodeEndpoint{}, cli.Usagef("--%s: %q is not a HOST:PORT address", listener, address)
+	}
+	if net.ParseIP(host).IsUnspecified() {
+		return chronikapi.NodeEndpoint{}, cli.Usagef("--%s: %s is an address to listen on; give the one at which others reach the node", listener, host)
 	}
 	return chronikapi.NodeEndpoint{Listener: listener, Host: host, Port: int32(n)}, nil
 }

@@ -78,6 +78,7 @@ func TestChangesAreRefused(t *testing.T) {
 	}{
 		{"cluster remove-node three", `"three" is not a node id`, cli.ExitUsage},
 		{"cluster add-node 4 --kafka h:1 --wal h:2", "--raft is missing", cli.ExitUsage},
+		{"cluster add-node 4 --kafka 0.0.0.0:1 --wal h:2 --raft h:3", "--kafka: 0.0.0.0 is an address to listen on", cli.ExitUsage},
 		{"cluster add-node 4 --kafka h:1 --wal h --raft h:3", `--wal: "h" is not a HOST:PORT address`, cli.ExitUsage},
 		{"operation cancel x", `"x" is not an operation id`, cli.ExitUsage},
 		{"cluster rebalance --yes", "the cluster does not support this request", cli.ExitFailed},
