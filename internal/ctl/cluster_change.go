@@ -41,6 +41,8 @@ type change struct {
 	// needless is the message if there is nothing to do.
 	needless string
 	plan     func(r *chronikapi.StartOperationResponse) []string
+	// warn prints warnings before the plan. It may be nil.
+	warn func(context.Context, *cli.App, *metaclient.Client)
 }
 
 func removeNodeCommand(app *cli.App) *cobra.Command {
@@ -114,7 +116,7 @@ With -o wide, PREFERRED is the number of partitions that prefer a node as their 
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return startChange(cmd.Context(), app, &o, &change{req: &chronikapi.StartOperationRequest{Kind: "rebalance", NodeID: -1},
-				question: "Rebalance the cluster?", needless: "the cluster is balanced: nothing to do", plan: movesPlan})
+				question: "Rebalance the cluster?", needless: "the cluster is balanced: nothing to do", plan: movesPlan, warn: warnOfDownNodes})
 		},
 	}
 	o.register(cmd)
@@ -185,8 +187,8 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 		return adviseTrash(ctx, app, c, *ch.req, err)
 	}
 	ch.req.AcceptLoss, ch.req.Accepted = len(plan.Lost) > 0, plan.Lost
-	if ch.req.Kind == "rebalance" {
-		warnOfDownNodes(ctx, app, c)
+	if ch.warn != nil {
+		ch.warn(ctx, app, c)
 	}
 	if plan.Needless && ch.needless != "" {
 		return printStart(app, &o.out, ch, plan, ch.needless)
@@ -301,7 +303,7 @@ type startResult struct {
 	Bytes     int64  `json:"bytes"`
 	Leaders   int32  `json:"leaders"`
 	Unmet     string `json:"unmet,omitempty"`
-	// EstimateMs is how long the copying takes, 0 if that is unknown.
+	// EstimateMs is how long the moves take, 0 if that is unknown.
 	EstimateMs int64      `json:"estimateMs"`
 	Lost       []string   `json:"lostPartitions,omitempty"` // that lose records
 	Nodes      []nodePlan `json:"nodes"`
