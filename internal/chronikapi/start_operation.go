@@ -93,7 +93,7 @@ type StartOperationResponse struct {
 	Nodes []NodePlan
 	// Lost are the partitions that lose records, as topic-partition. Without AcceptLoss the operation is refused because of them.
 	Lost []string
-	// EstimateMs is how long the operation will take, in milliseconds, 0 if it copies nothing or that is unknown.
+	// EstimateMs is how long the operation will take, in milliseconds, 0 if it moves nothing or that is unknown.
 	EstimateMs int64
 	// NodesNeeded is set if the operation is refused for a lack of nodes or disk space, so that another node would help.
 	NodesNeeded bool

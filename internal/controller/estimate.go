@@ -13,9 +13,17 @@ const (
 	tellingBytes = 256 << 20
 )
 
-// estimate returns how long a plan will take. It uses the rate of the last operation that copied at least tellingBytes, or else applies
+// startTime returns how long it takes to start a number of moves that are not urgent.
+func startTime(moves int) (d time.Duration) {
+	for ; moves > 0; moves -= startsPerStep(moves) {
+		d += stepEvery
+	}
+	return d
+}
+
+// copyTime returns how long the copying of a plan will take. It uses the rate of the last operation that copied at least tellingBytes, or else applies
 // assumedRate to the node that receives the most data.
-func estimate(im *metadata.Image, plan *OperationPlan) time.Duration {
+func copyTime(im *metadata.Image, plan *OperationPlan) time.Duration {
 	bytes, rate := plan.Copy, int64(0)
 	for _, o := range im.Operations() {
 		if ms := o.EndedMs - o.StartedMs; o.State == metadata.OperationDone && o.PlannedBytes >= tellingBytes && ms > 0 {

@@ -51,7 +51,7 @@ type OperationPlan struct {
 	Needless bool
 	// Lost are the partitions that lose records, as topic-partition.
 	Lost []string
-	// Estimate is how long the copying will take, 0 if nothing is copied.
+	// Estimate is how long the moves will take, 0 if nothing moves.
 	Estimate time.Duration
 }
 
@@ -203,9 +203,14 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		}
 	}
 	plan.Report = report
+	paced := 0
 	for i := range moves {
-		if next.Topic(moves[i].Topic).Partition(moves[i].Partition).Replicas[0] != moves[i].Replicas[0] {
+		p := next.Topic(moves[i].Topic).Partition(moves[i].Partition)
+		if p.Replicas[0] != moves[i].Replicas[0] {
 			plan.Leaders++
+		}
+		if !urgent(goal, p) {
+			paced++
 		}
 	}
 	if r.Kind == metadata.OperationRebalance && len(moves) == 0 {
@@ -213,7 +218,7 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	}
 	rebuilt := rebuilding(im, d, r)
 	plan.Replicas, plan.Copy = plan.Replicas+rebuilt.replicas, plan.Copy+rebuilt.bytes
-	plan.Estimate = estimate(im, &plan)
+	plan.Estimate = max(copyTime(im, &plan), startTime(paced))
 	plan.Needless = r.Kind != metadata.OperationRemoveNode && len(moves)+rebuilt.replicas+plan.Leaders == 0
 	if id, unknown := d.unknown(next); unknown && plan.Needless {
 		return plan, refuse(ErrNodeUnreachable, "Node %d has not reported its disk usage, so nothing can be planned for it. Retry in a few seconds.", id)

@@ -375,7 +375,7 @@ func TestMovesStartInGroups(t *testing.T) {
 		w := newWorld(t, 4)
 		w.topic("t", 80, 3, 1)
 		w.start(metadata.OperationRemoveNode, 3)
-		all := w.replicas(3)
+		all := startsPerStep(w.replicas(3))
 		size, pauses := (all+startGroups-1)/startGroups, 0
 		expect(t, "step", w.c.stepOperations(t.Context(), func() {
 			if pauses++; pauses == cancelAt {
@@ -389,6 +389,28 @@ func TestMovesStartInGroups(t *testing.T) {
 		if w.started() != want || pauses < startGroups/2 {
 			t.Errorf("cancelled at %d: %d moves have started, want %d; %d pauses", cancelAt, w.started(), want, pauses)
 		}
+	}
+}
+
+// Small partitions would all move within one step, and producers would notice. Only missing redundancy is worth that.
+func TestMovesArePaced(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 80, 3, 1)
+	plan := w.start(metadata.OperationRemoveNode, 3)
+	all := w.replicas(3)
+	steps := w.until("all moves have started", func(*metadata.Image) bool { return w.started() == all })
+	if all != 60 || steps != 6 || plan.Estimate != 6*time.Second {
+		t.Errorf("%d moves started in %d steps, estimated %v; want 60 in 6 steps of a second", all, steps, plan.Estimate)
+	}
+
+	w = newWorld(t, 4)
+	w.topic("t", 80, 3, 1)
+	fence(t, w.c, w.log, 3)
+	w.down[3] = true
+	plan = w.force(3)
+	w.step()
+	if n := w.started(); n != all || plan.Estimate >= time.Second {
+		t.Errorf("a dead node: %d of %d moves started in one step, estimated %v", n, all, plan.Estimate)
 	}
 }
 

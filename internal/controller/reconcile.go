@@ -18,6 +18,10 @@ const (
 	// The moves of a step start in up to startGroups groups, startPause apart. Started together, they would delay producers.
 	startGroups = 12
 	startPause  = 70 * time.Millisecond
+	// Each move costs all nodes some work, however small its partition is. So a step starts only one in startShare of the planned moves, but
+	// at least startLeast. Moves that restore redundancy are exempt.
+	startShare = 4
+	startLeast = 10
 	// copiesPerNode bounds the replicas that are copied to a broker at a time. Small replicas may exceed it, up to
 	// smallCopies replicas and smallBytes in total.
 	copiesPerNode = 4
@@ -103,7 +107,7 @@ func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached 
 	if report.Unmet != nil {
 		s.blocked[goal] = report.Unmet
 	}
-	to := arriving(im, d)
+	to, starts := arriving(im, d), startsPerStep(len(moves))
 	for i := range moves {
 		m := &moves[i]
 		p := im.Topic(m.Topic).Partition(m.Partition)
@@ -113,7 +117,7 @@ func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached 
 				added = append(added, id)
 			}
 		}
-		if m.Stage > 0 || len(s.moves) == reassignBatch || !admit(to, added, m.Remaining) {
+		if m.Stage > 0 || len(s.moves) == reassignBatch || len(s.moves) >= starts && !urgent(goal, p) || !admit(to, added, m.Remaining) {
 			s.later++
 			s.laterBytes += m.Remaining
 			continue
@@ -127,6 +131,14 @@ func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached 
 	_, unknown := d.unknown(im)
 	return report.Unmet == nil && len(moves) == 0 && !unknown
 }
+
+// urgent reports whether the move of a partition may restore its redundancy.
+func urgent(goal placement.Goal, p *metadata.Partition) bool {
+	return goal == placement.Restore || len(p.ISR) < len(p.Replicas)
+}
+
+// startsPerStep returns how many of the planned moves one step starts, unless they are urgent.
+func startsPerStep(planned int) int { return max(startLeast, planned/startShare) }
 
 // admit reports whether a partition can be copied to the brokers now, and counts it if so.
 func admit(to map[int32]arrivals, added []int32, remaining int64) bool {
