@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
+	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,9 @@ import (
 
 // serveWithin is how long an admitted node may take to start serving clients.
 const serveWithin = time.Minute
+
+// hostName matches a host name. A number alone is not one: resolvers read it as an IP address.
+var hostName = regexp.MustCompile(`^[\w.-]*[A-Za-z][\w.-]*$`)
 
 type addNodeOptions struct {
 	out              cli.Output
@@ -84,10 +88,11 @@ func endpointOf(listener, address string) (chronikapi.NodeEndpoint, error) {
 	}
 	host, port, err := net.SplitHostPort(address)
 	n, perr := strconv.Atoi(port)
-	if err != nil || perr != nil || host == "" || strings.ContainsAny(host, " \t") || n < 1 || n > 65535 {
+	ip, _ := netip.ParseAddr(host)
+	if err != nil || perr != nil || !ip.IsValid() && !hostName.MatchString(host) || n < 1 || n > 65535 {
 		return chronikapi.NodeEndpoint{}, cli.Usagef("--%s: %q is not a HOST:PORT address", listener, address)
 	}
-	if net.ParseIP(host).IsUnspecified() {
+	if ip.WithZone("").Unmap().IsUnspecified() {
 		return chronikapi.NodeEndpoint{}, cli.Usagef("--%s: %s is an address to listen on; give the one at which others reach the node", listener, host)
 	}
 	return chronikapi.NodeEndpoint{Listener: listener, Host: host, Port: int32(n)}, nil

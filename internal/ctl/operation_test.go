@@ -79,6 +79,9 @@ func TestChangesAreRefused(t *testing.T) {
 		{"cluster remove-node three", `"three" is not a node id`, cli.ExitUsage},
 		{"cluster add-node 4 --kafka h:1 --wal h:2", "--raft is missing", cli.ExitUsage},
 		{"cluster add-node 4 --kafka 0.0.0.0:1 --wal h:2 --raft h:3", "--kafka: 0.0.0.0 is an address to listen on", cli.ExitUsage},
+		{"cluster add-node 4 --kafka [::%lo]:1 --wal h:2 --raft h:3", "is an address to listen on", cli.ExitUsage},
+		{"cluster add-node 4 --kafka *:1 --wal h:2 --raft h:3", "is not a HOST:PORT address", cli.ExitUsage},
+		{"cluster add-node 4 --kafka 0:1 --wal h:2 --raft h:3", "is not a HOST:PORT address", cli.ExitUsage},
 		{"cluster add-node 4 --kafka h:1 --wal h --raft h:3", `--wal: "h" is not a HOST:PORT address`, cli.ExitUsage},
 		{"operation cancel x", `"x" is not an operation id`, cli.ExitUsage},
 		{"cluster rebalance --yes", "the cluster does not support this request", cli.ExitFailed},
@@ -127,5 +130,13 @@ func TestBlockedOperationDoesNotLookComplete(t *testing.T) {
 		if text := progressText(o); strings.Contains(text, " of ") != shown {
 			t.Errorf("%d bytes done: %s", done, text)
 		}
+	}
+}
+
+// Empty partitions have no bytes to show, but take time.
+func TestWatchCountsWaitingMoves(t *testing.T) {
+	line := watchLine(&health.Operation{ID: 1, Kind: "rebalance", Node: -1, State: "running", Waiting: 67})
+	if want := "operation 1 (rebalance)  running, 67 moves waiting"; line != want {
+		t.Errorf("%q, want %q", line, want)
 	}
 }

@@ -120,6 +120,9 @@ func watchLine(o *health.Operation) string {
 		line += cli.Bar(float64(o.DoneBytes)/float64(o.PlannedBytes), 20) + "  "
 	}
 	line += progressText(o)
+	if o.Waiting > 0 && o.Kind != "drain" {
+		line += ", " + cli.Plural(o.Waiting, "move") + " waiting"
+	}
 	if o.StalledCount > 0 {
 		line += fmt.Sprintf("  %d without progress", o.StalledCount)
 	}
