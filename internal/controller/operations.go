@@ -213,8 +213,8 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 			paced++
 		}
 	}
-	if r.Kind == metadata.OperationRebalance && len(moves) == 0 {
-		plan.Leaders = len(toPreferred(next, d))
+	if r.Kind == metadata.OperationRebalance && report.Replicas == 0 {
+		plan.Leaders += returning(next, d, moves)
 	}
 	rebuilt := rebuilding(im, d, r)
 	plan.Replicas, plan.Copy = plan.Replicas+rebuilt.replicas, plan.Copy+rebuilt.bytes
@@ -224,6 +224,20 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, refuse(ErrNodeUnreachable, "Node %d has not reported its disk usage, so nothing can be planned for it. Retry in a few seconds.", id)
 	}
 	return plan, nil
+}
+
+// returning counts the leaderships that go back to their preferred leaders, except those of partitions that are reassigned.
+func returning(im *metadata.Image, d *disks, moves []placement.Move) (n int) {
+	moved := make(map[TopicPartition]bool, len(moves))
+	for i := range moves {
+		moved[TopicPartition{moves[i].Topic, moves[i].Partition}] = true
+	}
+	for _, h := range toPreferred(im, d) {
+		if t, _ := im.Partition(h.TopicID, h.Partition); !moved[TopicPartition{t.Name, h.Partition}] {
+			n++
+		}
+	}
+	return n
 }
 
 // withoutTrash returns the image after the trash has been emptied. Plans still count its space as used: what is in a WAL is not freed soon.

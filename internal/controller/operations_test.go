@@ -660,3 +660,37 @@ func TestUnknownDiskIsNotBalanced(t *testing.T) {
 		t.Errorf("node 4 has %d of 72 replicas", n)
 	}
 }
+
+// A rebalance waits while a removal has moves to start. It must not look complete meanwhile.
+func TestProgressOfAnOperationThatWaits(t *testing.T) {
+	w := newWorld(t, 4)
+	w.topic("t", 40, 3, gib)
+	w.addNode(5)
+	w.addNode(6)
+	rebalance := w.start(metadata.OperationRebalance, -1)
+	w.start(metadata.OperationRemoveNode, 3)
+	_, progress := w.c.OperationProgress(t.Context())
+	if p := progress[rebalance.ID]; p.Waiting == 0 || p.LeftBytes == 0 {
+		t.Errorf("%+v", p)
+	}
+}
+
+// A plan that only changes preferred leaders also counts the leaderships that return to theirs.
+func TestPlanCountsAllLeaderships(t *testing.T) {
+	w := newWorld(t, 3)
+	w.topic("t", 30, 3, 1)
+	var reorder []Reassignment
+	for n, p := range w.log.Image().Topic("t").Partitions {
+		if p.Replicas[0] == 1 && len(reorder) < 3 {
+			reorder = append(reorder, Reassignment{TopicPartition{"t", int32(n)}, []int32{3, 1, 2}})
+		}
+	}
+	_, err := w.c.ReassignPartitions(t.Context(), reorder, true)
+	expect(t, "reorder", err, nil)
+	drain := w.start(metadata.OperationDrain, 2)
+	w.until("node 2 is drained", func(*metadata.Image) bool { return w.leaders(2) == 0 })
+	expect(t, "cancel", w.c.CancelOperation(t.Context(), drain.ID), nil)
+	if plan := w.start(metadata.OperationRebalance, -1); plan.Replicas > 0 || plan.Leaders < drain.Leaders {
+		t.Errorf("%d replicas and %d leaderships move; node 2 had %d", plan.Replicas, plan.Leaders, drain.Leaders)
+	}
+}

@@ -119,6 +119,10 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	if !moves {
 		return p
 	}
+	if s.planned >= 0 && s.planned != goal { // the step may not have planned this goal, because another one comes first
+		s = &step{planned: -1, blocked: map[placement.Goal]*placement.Refusal{}}
+		s.plan(im, d, goal)
+	}
 	if refusal := s.blocked[goal]; refusal != nil {
 		p.Blocked = refusal.Error()
 	} else if id, waits := awaitedObserver(im, o.Node); waits && o.Kind == metadata.OperationRemoveNode {
