@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -23,7 +24,8 @@ const (
 	compareEvery = 5 * time.Second
 	compareBytes = 16 << 20
 	rangeBytes   = 256 << 10
-	// copyingSlowdown is how many times longer the pauses between ranges are while this node copies replicas.
+	// copyingSlowdown is how many times longer the pauses between ranges are while this node copies replicas, or an
+	// operation moves them.
 	copyingSlowdown = 8
 	// compareAgain is the pause before a partition is compared again. If some follower could not answer, the
 	// pause is missedAgain times compareEvery.
@@ -146,6 +148,14 @@ func (x *compared) expired(processes int64, every time.Duration) bool {
 	return x.processes != processes || !x.caughtUp.IsZero() && time.Since(x.caughtUp) >= rest
 }
 
+// movesReplicas reports whether an operation that moves replicas is running. Each partition that it moves is compared again from its start,
+// on disks that are busy with the next copies.
+func movesReplicas(im *metadata.Image) bool {
+	return slices.ContainsFunc(im.Operations(), func(o *metadata.Operation) bool {
+		return o.State == metadata.OperationRunning && o.Kind != metadata.OperationDrain
+	})
+}
+
 // comparer compares the partitions that this node leads, range by range.
 type comparer struct {
 	s      *Set
@@ -201,7 +211,7 @@ func (c *comparer) turn(ctx context.Context, r *Replica, from, hw int64) int64 {
 		size := min(left, max(rangeBytes, r.log.SizeFrom(from, math.MaxInt64)-r.log.SizeFrom(next, math.MaxInt64)))
 		from, left = next, left-size
 		pause := time.Duration(float64(c.s.o.CompareEvery) * float64(size) / compareBytes)
-		if c.s.copies.busy.Load() {
+		if c.s.copies.busy.Load() || c.s.moving.Load() {
 			pause *= copyingSlowdown
 		}
 		select {

@@ -19,12 +19,14 @@ func TestComparisonIsPaced(t *testing.T) {
 		name    string
 		batch   int
 		copying bool
+		moving  bool
 		ranges  int
 		least   time.Duration
 	}{
-		{"small batches", rangeBytes / 4, false, total / rangeBytes, pace},
-		{"large batches", 3 * rangeBytes, false, total / rangeBytes / 3, pace},
-		{"during a copy", rangeBytes / 4, true, total / rangeBytes, copyingSlowdown * pace},
+		{"small batches", rangeBytes / 4, false, false, total / rangeBytes, pace},
+		{"large batches", 3 * rangeBytes, false, false, total / rangeBytes / 3, pace},
+		{"during a copy", rangeBytes / 4, true, false, total / rangeBytes, copyingSlowdown * pace},
+		{"during an operation", rangeBytes / 4, false, true, total / rangeBytes, copyingSlowdown * pace},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			n, r := comparedLog(t, total/tc.batch, tc.batch)
@@ -38,6 +40,7 @@ func TestComparisonIsPaced(t *testing.T) {
 				return n.nodes[node].set.Compare(x), nil
 			}}}
 			s.copies.busy.Store(tc.copying)
+			s.moving.Store(tc.moving)
 			c, began := comparer{s: s}, time.Now()
 			next := c.turn(t.Context(), r, 0, r.log.End())
 			if took := time.Since(began); next != r.log.End() || c.missed || ranges < tc.ranges || took < tc.least {

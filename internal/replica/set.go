@@ -64,6 +64,7 @@ type Set struct {
 	done     atomic.Bool   // Run has ended
 	isr      chan struct{} // capacity 1: check the ISRs now
 	gather   atomic.Bool   // hand-overs wait for each other, to be proposed together
+	moving   atomic.Bool   // an operation moves replicas
 	taking   atomic.Bool   // the image shows this incarnation: pushes may be accepted
 	reports  chan report   // capacity maxReports
 	copies   copies        // to this node
@@ -211,6 +212,7 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	s.image = cur
+	s.moving.Store(movesReplicas(cur))
 	for _, t := range d.TopicsDeleted {
 		s.dropTopic(t)
 	}
