@@ -3,6 +3,7 @@ package partition
 import (
 	"io/fs"
 	"math/rand/v2"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -75,7 +76,7 @@ func TestMaterializeOnlyTheExcess(t *testing.T) {
 	}
 }
 
-// evictingFS counts the bytes that are removed from the page cache.
+// evictingFS counts the bytes of segments that are removed from the page cache.
 type evictingFS struct {
 	vfs.FS
 	bytes int64
@@ -88,6 +89,9 @@ type evictingFile struct {
 
 func (e *evictingFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	f, err := e.FS.OpenFile(name, flag, perm)
+	if filepath.Ext(name) == ".wal" {
+		return f, err
+	}
 	return evictingFile{f, e}, err
 }
 

@@ -74,7 +74,7 @@ type Options struct {
 
 	SlotBytes       int64         // size of a slot file, a multiple of 4 KiB [64 MiB]
 	MaxBytes        int64         // limit for all slot files together, at least two slots [1 GiB]
-	ZeroStep        int64         // bytes zero-filled at a time ahead of the writer [4 MiB]
+	ZeroStep        int64         // most bytes zero-filled at a time ahead of the writer [4 MiB]
 	RingBytes       int64         // recent commits kept in memory, in off-heap chunks [128 MiB]
 	ChunkBytes      int64         // size of one chunk, and thus of an ordinary commit [4 MiB, less in a small slot or ring]
 	MaxPendingBytes int64         // bytes appended and not yet durable before Append blocks [32 MiB]

@@ -181,10 +181,11 @@ func (w *WAL) newCommit(ch *chunk, s *slot) *commit {
 func (w *WAL) sealOpen() {
 	c := w.open
 	size := alignUp(int64(len(c.buf)))
-	if half := w.o.ZeroStep / 2; c.slot.end/half != (c.slot.end+size)/half {
+	if step := min(leastStep, w.o.ZeroStep/2); c.slot.end/step != (c.slot.end+size)/step {
 		poke(w.kickFill) // to stay ahead of the writer
 	}
 	c.slot.end += size
+	w.placed += size
 	c.ch.used += int(size)
 	w.open = nil
 	w.queue = append(w.queue, c)

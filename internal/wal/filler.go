@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// firstStep is the number of bytes first filled in a new file. It is small so that the first commits need not wait.
-	firstStep = 256 << 10
+	// A step fills fillPace times what was appended during the previous one, from leastStep up to Options.ZeroStep. Large
+	// steps need fewer syncs, but each one keeps a processor and the disk busy for milliseconds, which delays commits.
+	leastStep = 256 << 10
+	fillPace  = 8
 	zeroPiece = 256 << 10
 	// spaceRetry is the pause after a full disk.
 	spaceRetry = 200 * time.Millisecond
@@ -155,10 +157,9 @@ func (w *WAL) pickJob(now time.Time) (jobKind, *slot) {
 // write-back once per descriptor, and this goroutine must not consume the report meant for a commit.
 func (w *WAL) fillStep(s *slot) error {
 	w.mu.Lock()
-	from := s.filled
+	from, placed, step := s.filled, w.placed, max(w.step, leastStep)
 	w.mu.Unlock()
-	step := min(max(from&^(blockSize-1), firstStep), w.o.ZeroStep)
-	to := min(s.size, from+step)
+	to := min(s.size, from+min(step, w.o.ZeroStep))
 	f, err := w.o.FS.OpenFile(s.path, os.O_RDWR, 0)
 	if err != nil {
 		return fmt.Errorf("open %s to fill it: %w", s.path, spaceError(err))
@@ -179,12 +180,19 @@ func (w *WAL) fillStep(s *slot) error {
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("sync zeros of %s: %w", s.path, err)
 	}
+	if step == leastStep { // the next step reuses these pages; only a fast writer gains from finding them in the cache
+		f.Evict(from, to-from)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if s.short {
 		w.spaceTaken()
 	}
 	s.filled, s.short = to, false
+	w.step = fillPace * (w.placed - placed)
+	if w.waiters > 0 { // an appender is held up, so placed understates its pace
+		w.step = max(w.step, 2*(to-from))
+	}
 	w.wake()
 	return nil
 }

@@ -49,6 +49,8 @@ type WAL struct {
 
 	wantActive int64     // position up to which an appender needs the active slot filled
 	wantNext   int64     // same for the next slot; 0: no appender waits for it
+	placed     int64     // bytes of all commits sealed since Open
+	step       int64     // bytes to fill next, as the writer's pace requires
 	noSpace    bool      // the last attempt to allocate space found the disk full
 	retryAt    time.Time // when the filler tries again
 
