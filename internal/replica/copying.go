@@ -19,6 +19,8 @@ const (
 	creditEvery = 20 * time.Millisecond
 	// fullPercent is the share of the WAL in use from which copying slows down. Above it, slots are being recycled.
 	fullPercent = 60
+	// idlePings is the number of pings without a push after which both ends of a catch-up stream release their buffers.
+	idlePings = 30
 )
 
 // knowsCredits reports whether a process handles the frames of credits.
@@ -156,6 +158,7 @@ func (v *receiver) readAhead(ctx context.Context) error {
 		}
 	})
 	defer close(free)
+	var idle idleness
 	for f := range frames {
 		if f.err != nil {
 			return f.err
@@ -163,12 +166,27 @@ func (v *receiver) readAhead(ctx context.Context) error {
 		if err := v.handle(ctx, f.t, f.payload); err != nil {
 			return err
 		}
-		if f.t == framePing { // nothing is being copied
-			f.payload = nil
-		}
-		free <- f.payload
+		free <- idle.keep(f.t, f.payload)
 	}
 	return ctx.Err()
+}
+
+// idleness counts the pings on a catch-up stream since its last push. Pings are also sent during a copy.
+type idleness int
+
+// keep returns the buffer to use after a frame: buf, or nil if nothing has been copied for a while. New buffers are
+// expensive: on a virtual machine, their page faults can take 2.5 ms per MiB.
+func (n *idleness) keep(t peer.FrameType, buf []byte) []byte {
+	switch t {
+	case framePush:
+		*n = 0
+	case framePing:
+		*n++
+	}
+	if *n >= idlePings {
+		return nil
+	}
+	return buf
 }
 
 // commitWaits measures how long clients' records wait for a commit of the WAL, one record at a time.

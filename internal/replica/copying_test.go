@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -218,4 +219,41 @@ func TestReadAheadEnds(t *testing.T) {
 			}
 		}
 	})
+}
+
+// script is a stream on which the given frames arrive. It records whether each read was given a buffer.
+type script struct {
+	pings
+	frames   []peer.FrameType
+	buffered []bool
+}
+
+func (s *script) Peer() *peer.Hello { return &peer.Hello{} }
+
+func (s *script) ReadFrame(dst []byte) (peer.FrameType, []byte, error) {
+	i := len(s.buffered)
+	if i == len(s.frames) {
+		return 0, nil, io.EOF
+	}
+	s.buffered = append(s.buffered, cap(dst) > 0)
+	if s.frames[i] == framePush {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(i+1))
+	}
+	return s.frames[i], dst, nil
+}
+
+// A copy that yields to clients pauses for longer than a ping, and must not allocate its buffers again each time.
+func TestBuffersAreKeptUntilTheStreamIsIdle(t *testing.T) {
+	const buffers = 2 // readAhead uses them in turn
+	pause := slices.Repeat([]peer.FrameType{framePing}, idlePings-1)
+	stream := &script{frames: slices.Concat([]peer.FrameType{framePush, framePush}, pause, []peer.FrameType{framePush}, pause)}
+	idle := len(stream.frames) + buffers
+	stream.frames = append(stream.frames, pause...)
+	v := &receiver{set: newNetwork(t, 1).nodes[1].set, stream: stream, wake: make(chan struct{}, 1), intake: &intake{}}
+	if err := v.readAhead(t.Context()); !errors.Is(err, io.EOF) {
+		t.Fatal(err)
+	}
+	if slices.Contains(stream.buffered[buffers:idle], false) || slices.Contains(stream.buffered[idle:], true) {
+		t.Errorf("reads with a buffer: %v, want those from %d to %d", stream.buffered, buffers, idle-1)
+	}
 }

@@ -69,6 +69,7 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 	var buf []byte
 	var reported time.Time
 	var marks []*link
+	var idle idleness
 	for {
 		if x.credits && time.Since(reported) >= reportEvery {
 			if err := s.reportCopies(stream, x, len(q.links) > 0); err != nil {
@@ -86,6 +87,7 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 				if buf, err = s.pushCopy(stream, x, l, buf); err != nil {
 					return err
 				}
+				buf = idle.keep(framePush, buf)
 				continue
 			}
 		}
@@ -102,7 +104,7 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 		case <-s.wake: // an answer, or more to push
 		case <-again:
 		case <-ping.C:
-			buf = nil
+			buf = idle.keep(framePing, buf)
 			if err := stream.WriteFrame(framePing, nil); err != nil {
 				return err
 			}
@@ -113,8 +115,12 @@ func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session)
 // pushCopy writes the next part of one replica.
 func (s *sender) pushCopy(stream peer.Stream, x *session, l *link, buf []byte) ([]byte, error) {
 	l.queued.Store(false) // before reading the log: later appends mark it again
+	size := max(turnBytes, min(x.part, int(s.room(x))))
+	if n := int(min(int64(size), l.left)); cap(buf) < n { // growing it batch by batch would allocate five times as much
+		buf = make([]byte, 0, 2*n)
+	}
 	buf = binary.BigEndian.AppendUint64(buf[:0], s.frame(x))
-	buf, more := l.r.appendPush(buf, l, s, x, max(turnBytes, min(x.part, int(s.room(x)))))
+	buf, more := l.r.appendPush(buf, l, s, x, size)
 	if more {
 		l.mark()
 	}
