@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/partition"
 )
 
@@ -47,6 +48,27 @@ func TestComparisonIsPaced(t *testing.T) {
 				t.Errorf("compared up to %d of %d in %d ranges and %s, missed %t; want at least %d ranges and %s", next, r.log.End(), ranges, took, c.missed, tc.ranges, tc.least)
 			}
 		})
+	}
+}
+
+func TestComparisonFollowsTheOperations(t *testing.T) {
+	n := newNetwork(t, 2)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, tc := range []struct {
+		event  metadata.Event
+		moving bool
+	}{
+		{&metadata.OperationStarted{ID: 1, Kind: metadata.OperationDrain, Node: 2}, false},
+		{&metadata.OperationStarted{ID: 2, Kind: metadata.OperationRebalance, Node: -1}, true},
+		{&metadata.OperationEnded{ID: 2, State: metadata.OperationDone, TimestampMs: 1}, false},
+	} {
+		if err := n.commit(tc.event); err != nil {
+			t.Fatal(err)
+		}
+		if got := n.nodes[1].set.moving.Load(); got != tc.moving {
+			t.Errorf("after %+v: moving is %t", tc.event, got)
+		}
 	}
 }
 
