@@ -21,8 +21,8 @@ func startTime(moves int) (d time.Duration) {
 	return d
 }
 
-// copyTime returns how long the copying of a plan will take. It uses the rate of the last operation that copied at least tellingBytes, or else applies
-// assumedRate to the node that receives the most data.
+// copyTime returns how long the copying of a plan will take. It uses the rate of the last operation that copied at least tellingBytes,
+// or else applies assumedRate to the node that receives the most data.
 func copyTime(im *metadata.Image, plan *OperationPlan) time.Duration {
 	bytes, rate := plan.Copy, int64(0)
 	for _, o := range im.Operations() {

@@ -120,7 +120,7 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 		return p
 	}
 	if s.planned >= 0 && s.planned != goal { // the step may not have planned this goal, because another one comes first
-		s = &step{planned: -1, blocked: map[placement.Goal]*placement.Refusal{}}
+		s = new(emptyStep())
 		s.plan(im, d, goal)
 	}
 	if refusal := s.blocked[goal]; refusal != nil {

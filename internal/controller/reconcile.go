@@ -54,9 +54,12 @@ type step struct {
 	blocked map[placement.Goal]*placement.Refusal
 }
 
+// emptyStep returns a step for which nothing has been planned.
+func emptyStep() step { return step{planned: -1, blocked: map[placement.Goal]*placement.Refusal{}} }
+
 // decideStep compares an image with the goals of its running operations.
 func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
-	s := step{planned: -1, blocked: map[placement.Goal]*placement.Refusal{}}
+	s := emptyStep()
 	running := map[metadata.OperationKind]bool{}
 	for _, o := range im.Operations() {
 		if isRunning(o) {
