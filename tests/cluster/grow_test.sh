@@ -41,7 +41,7 @@ all_read() {
 ok 'three empty directories become a cluster' ./start.sh
 ok 'topics' gives 'created' ctl topic create grow large grow-all grow-one -p 6
 "$BIN/chronik-bench" --topic large --async --messages 60000 >/dev/null 2>&1 # something to copy
-records stream "$CHRONIK_BOOTSTRAP" grow "${SECONDS_OF_LOAD:-45}" "$WORK/acked" >"$WORK/stream" 2>&1 &
+"$PYTHON" ./records.py stream "$CHRONIK_BOOTSTRAP" grow 900 "$WORK/acked" >"$WORK/stream" 2>&1 &
 loader=$!
 members=()
 for n in 1 2; do
@@ -51,7 +51,7 @@ done
 background+=("$loader" "${members[@]}")
 ok 'a node that is not started is waited for, and nothing changes' gives 'does not answer' exits 3 ctl cluster add-node 4 --kafka localhost:9095 --wal localhost:9294 --raft localhost:5004 --patience 1s
 ok 'three nodes cannot become two' gives 'cannot leave.*add a node' exits 1 ctl cluster remove-node 3 --yes
-producers before 10s
+producers before 30s # about as long as the change: the p99 of a shorter time varies more
 ok 'acks=all before the change' wait "$all"
 ok 'acks=1 before the change' wait "$one"
 
@@ -85,6 +85,7 @@ env WAIT=0 ./start.sh node2 >/dev/null
 ok 'another disk takes its place' within 20 ctl cluster replace-disk 2 --yes --wait
 ok 'healthy' within 20 healthy
 
+kill $loader
 ok 'no producer gave up' wait $loader
 sed 's/^/# /' "$WORK/stream"
 ok 'every acknowledged record is there, none twice' records check "$CHRONIK_BOOTSTRAP" grow "$WORK/acked"

@@ -2,8 +2,8 @@
 """Producing with acks=all through kafka-python, and what became of it.
 
     records.py produce HOST:PORT,... TOPIC N ACKED     N records over all partitions; each acknowledged one is a line in the file ACKED
-    records.py stream HOST:PORT,... TOPIC SECONDS ACKED  one record after the other to each partition, until the time is over, through whatever
-                                                       happens; prints the longest time without an acknowledgement of each partition
+    records.py stream HOST:PORT,... TOPIC SECONDS ACKED  one record after the other to each partition, until the time is over or SIGTERM,
+                                                       through whatever happens; prints the longest time without an acknowledgement of each partition
     records.py check HOST:PORT,... TOPIC ACKED...      reads the topic: each acknowledged record stands at its offset with its value, none twice
     records.py insist HOST:PORT,... TOPIC SECONDS      produces without pause, whatever happens to the topic
     records.py work HOST:PORT,... TOPIC GROUP SECONDS DONE [ACKED]   a member of a group: processes some records at a time, then commits them; each
@@ -12,6 +12,7 @@
 
 Lines of ACKED and DONE: partition, offset, value. Exit code 1 with the reason on standard error."""
 import collections
+import signal
 import sys
 import threading
 import time
@@ -62,11 +63,13 @@ def stream(servers, topic, seconds, path):
     lines, gaps, failed = [], {}, []
     parts = partitions_of(servers, topic)
     until = time.monotonic() + seconds
+    stopped = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stopped.set())
 
     def one(part):
         p = producer(servers)
         n, last, longest, at = 0, None, 0.0, 0.0
-        while time.monotonic() < until:
+        while time.monotonic() < until and not stopped.is_set():
             value = f"{topic} {part} {time.time_ns()} {n}"
             try:
                 got = p.send(topic, value.encode(), partition=part).get(TIMEOUT_S)
