@@ -78,12 +78,17 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 	for _, o := range all {
 		left, stalled := "-", "-"
 		copied, rate := cli.Bytes(o.DoneBytes), cli.Bytes(o.BytesPerSecond)+"/s"
-		if !o.Running() && o.State != "done" { // how far it got is not recorded
-			copied, rate = "-", "-"
-		}
 		state := cli.Cell{Text: o.State, Level: operationLevels[o.State]}
-		if o.Blocked != "" {
-			state = cli.Cell{Text: "blocked", Level: cli.LevelWarn}
+		switch {
+		case o.Blocked != "":
+			state, rate = cli.Cell{Text: "blocked", Level: cli.LevelWarn}, "-"
+			if !hasProgress(&o) {
+				copied = "-"
+			}
+		case o.State == "done" && o.Kind == "rebalance" && o.Detail != "": // it has left out a node
+			state, copied, rate = cli.Cell{Text: "partly done", Level: cli.LevelWarn}, "-", "-"
+		case !o.Running() && o.State != "done": // how far it got is not recorded
+			copied, rate = "-", "-"
 		}
 		if o.Running() {
 			stalled = strconv.Itoa(o.StalledCount)

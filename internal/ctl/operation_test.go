@@ -12,7 +12,8 @@ import (
 	"github.com/chronik-io/chronik/internal/health"
 )
 
-// sampleOperations are a repair, a blocked removal with a stalled partition, a drain and a cancelled rebalance.
+// sampleOperations are a repair, a blocked removal with a stalled partition, a drain, and rebalances that were cancelled,
+// have left out a node, and cannot plan anything.
 func sampleOperations() []health.Operation {
 	nowMs := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC).UnixMilli()
 	all := []chronikapi.Operation{
@@ -21,6 +22,8 @@ func sampleOperations() []health.Operation {
 			Stalled: []chronikapi.Stalled{{Topic: "clicks", Partition: 7, NodeID: 4, Reason: "node 4 is down"}}, StalledCount: 1, Blocked: "node 3 cannot leave: add a node"},
 		{ID: 11, Kind: "drain", NodeID: 2, State: "running", StartedMs: nowMs - 5000, Leaders: 1},
 		{ID: 10, Kind: "rebalance", NodeID: -1, State: "cancelled", Reason: "add-node 4", StartedMs: nowMs - 9_000_000, EndedMs: nowMs - 8_000_000, PlannedBytes: 1 << 30},
+		{ID: 9, Kind: "rebalance", NodeID: -1, State: "done", Detail: "node 5 is down and was left out; rebalance again when it is back", StartedMs: nowMs - 9_100_000, EndedMs: nowMs - 9_090_000, PlannedBytes: 1 << 30},
+		{ID: 8, Kind: "rebalance", NodeID: -1, State: "running", StartedMs: nowMs - 9_200_000, PlannedBytes: 1 << 30, Blocked: "too few nodes are up"},
 	}
 	out := make([]health.Operation, len(all))
 	for i := range all {
