@@ -113,7 +113,7 @@ func (m *Tormentor) heal(f *Fault, s *testcluster.Server) error {
 	case Pause:
 		return s.Cont()
 	case DiskFull:
-		if err := unfill(s.Dir); err != nil || !removedWhileFull(s.Log()) {
+		if err := unfill(s.Dir); err != nil || !removedWhileFull(s.Log()) && !admittedWhileFull(s.Log()) {
 			return err
 		}
 		s.Kill()
@@ -130,11 +130,18 @@ func (m *Tormentor) heal(f *Fault, s *testcluster.Server) error {
 }
 
 // removedWhileFull reports whether a node's log ends with a stop because it was removed from the cluster and had no space to record that.
-// No member of the cluster may stop because its disk is full.
+// No node that serves the cluster may stop because its disk is full.
 func removedWhileFull(log string) bool {
 	_, fatal, _ := strings.Cut(log[max(0, strings.LastIndex(log, "msg=started")):], "fatal error, stopping immediately")
 	fatal, _, _ = strings.Cut(fatal, "\n")
 	return strings.Contains(fatal, "founding.json") && strings.Contains(fatal, syscall.ENOSPC.Error())
+}
+
+// admittedWhileFull reports whether a node's log ends with a start that failed because it was admitted while its new disk had no space.
+func admittedWhileFull(log string) bool {
+	_, admitted, _ := strings.Cut(log[max(0, strings.LastIndex(log, "msg=started")):], `msg="cluster adopted"`)
+	_, failure, _ := strings.Cut(admitted, "\nchronik-server: ")
+	return strings.Contains(failure, syscall.ENOSPC.Error())
 }
 
 // roll restarts all nodes, one after the other.

@@ -20,3 +20,22 @@ func TestRemovedWhileFull(t *testing.T) {
 		}
 	}
 }
+
+func TestAdmittedWhileFull(t *testing.T) {
+	const (
+		started = "level=INFO msg=started\n"
+		adopted = `level=INFO msg="cluster adopted"` + "\n"
+		full    = "chronik-server: write node2/genesis.json.tmp: no space left on device\n"
+	)
+	for log, want := range map[string]bool{
+		started + adopted + full:           true,
+		started + adopted + full + started: false,
+		adopted + started + full:           false,
+		started + adopted:                  false,
+		adopted + "chronik-server: write node2/genesis.json.tmp: input/output error\n": false,
+	} {
+		if got := admittedWhileFull(log); got != want {
+			t.Errorf("got %t for:\n%s", got, log)
+		}
+	}
+}
