@@ -9,6 +9,12 @@ type NodeEndpoint struct {
 	Port     int32
 }
 
+func endpointFields(w *wire, e *NodeEndpoint) {
+	w.string(&e.Listener)
+	w.string(&e.Host)
+	w.i32(&e.Port)
+}
+
 // AddNodeRequest asks the controller to admit a node that waits on an empty disk.
 type AddNodeRequest struct {
 	versioned
@@ -31,11 +37,7 @@ func (r *AddNodeRequest) ResponseKind() kmsg.Response {
 
 func (r *AddNodeRequest) fields(w *wire) {
 	w.i32(&r.NodeID)
-	list(w, &r.Endpoints, func(w *wire, e *NodeEndpoint) {
-		w.string(&e.Listener)
-		w.string(&e.Host)
-		w.i32(&e.Port)
-	})
+	list(w, &r.Endpoints, endpointFields)
 	w.bool(&r.ReplaceDisk)
 	w.bool(&r.ValidateOnly)
 }
@@ -64,6 +66,10 @@ type AddNodeResponse struct {
 	FormerDiskID [16]byte
 	// ReachedBy are the nodes that reach the node at its wal address, apart from the controller.
 	ReachedBy []int32
+	// Advertised are the addresses that the node reports. Once it has joined, they replace those of the request.
+	Advertised []NodeEndpoint
+	// FreeBytes and TotalBytes describe its disk. They are 0 if unknown.
+	FreeBytes, TotalBytes int64
 }
 
 // Key returns AddNode.
@@ -80,7 +86,12 @@ func (r *AddNodeResponse) fields(w *wire) {
 	w.string(&r.SoftwareVersion)
 	w.i64(&r.ClockAheadMs)
 	w.id(&r.FormerDiskID)
-	w.tagged(func(w *wire) { list(w, &r.ReachedBy, (*wire).i32) })
+	w.tagged(
+		func(w *wire) { list(w, &r.ReachedBy, (*wire).i32) },
+		func(w *wire) { list(w, &r.Advertised, endpointFields) },
+		func(w *wire) { w.i64(&r.FreeBytes) },
+		func(w *wire) { w.i64(&r.TotalBytes) },
+	)
 }
 
 // AppendTo appends the encoded response to b.

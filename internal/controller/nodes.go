@@ -31,8 +31,12 @@ type Applicant struct {
 	MetadataVersion int32
 	// ClockAheadMs is how far its clock is ahead of the controller's.
 	ClockAheadMs int64
-	// Endpoints are its own addresses.
+	// Advertised are the addresses that it reports, and with which it will register.
+	Advertised []metadata.Endpoint
+	// Endpoints are its addresses until then: those that the operator gave, and otherwise the advertised ones. InspectNode sets them.
 	Endpoints []metadata.Endpoint
+	// FreeBytes and TotalBytes describe its disk. They are 0 if unknown.
+	FreeBytes, TotalBytes int64
 	// ReachedBy are the other nodes that reach it at its wal address, and UnreachedBy those that do not.
 	ReachedBy, UnreachedBy []int32
 }
@@ -63,7 +67,8 @@ func (c *Controller) InspectNode(ctx context.Context, id int32, endpoints []meta
 	if err != nil {
 		return a, refuse(ErrNodeUnreachable, "Node %d does not answer at %s: %v. Start it there on an empty directory.", id, address, err)
 	}
-	for _, e := range endpoints { // the operator's addresses come first
+	a.Endpoints = slices.Clone(a.Advertised)
+	for _, e := range endpoints {
 		a.Endpoints = append(slices.DeleteFunc(a.Endpoints, func(o metadata.Endpoint) bool { return o.Listener == e.Listener }), e)
 	}
 	return a, checkApplicant(im, id, address, &a)
@@ -95,7 +100,7 @@ func checkApplicant(im *metadata.Image, id int32, address string, a *Applicant) 
 			continue
 		}
 		for _, e := range EndpointsOf(im, n) {
-			if e.Listener == metadata.ListenerKafka && slices.Contains(a.Endpoints, e) {
+			if e.Listener == metadata.ListenerKafka && (slices.Contains(a.Endpoints, e) || slices.Contains(a.Advertised, e)) {
 				return refuse(ErrNodeRefused, "Node %d already has the address %s.", n.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
 			}
 		}

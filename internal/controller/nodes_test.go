@@ -19,7 +19,7 @@ func founded(t *testing.T, version int32) *memoryLog {
 // Nothing is committed for a node that cannot be reached or cannot join, and the reason is typed.
 func TestAddNodeRefuses(t *testing.T) {
 	wal := []metadata.Endpoint{{Listener: metadata.ListenerWAL, Host: "h", Port: 1}}
-	good := Applicant{NodeID: 4, DiskID: uuid.UUID{15: 4}, Version: "v", MetadataVersion: 1, Endpoints: []metadata.Endpoint{
+	good := Applicant{NodeID: 4, DiskID: uuid.UUID{15: 4}, Version: "v", MetadataVersion: 1, Advertised: []metadata.Endpoint{
 		{Listener: metadata.ListenerWAL, Host: "inside", Port: 9}, {Listener: metadata.ListenerRaft, Host: "inside", Port: 3}}}
 	for _, tt := range []struct {
 		name   string
@@ -90,6 +90,8 @@ func TestApplicantHasItsOwnAddress(t *testing.T) {
 	taken := w.log.Image().Broker(1).Endpoints
 	a := Applicant{NodeID: 5, DiskID: uuid.UUID{5}, MetadataVersion: metadata.LatestVersion, Endpoints: taken}
 	expect(t, "of a running node", checkApplicant(w.log.Image(), 5, "h:1", &a), ErrNodeRefused)
+	a.Endpoints, a.Advertised = nil, taken
+	expect(t, "although the operator gave another", checkApplicant(w.log.Image(), 5, "h:1", &a), ErrNodeRefused)
 	fence(t, w.c, w.log, 1)
 	expect(t, "of a dead node", checkApplicant(w.log.Image(), 5, "h:1", &a), nil)
 }

@@ -8,7 +8,9 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -109,6 +111,7 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 	}
 	app.Hintf("node %d found: empty disk %s, version %s, clock %d ms off, reached by %s", req.NodeID, shortDisk(found.DiskID), found.SoftwareVersion,
 		max(found.ClockAheadMs, -found.ClockAheadMs), reached)
+	warnOfOtherAddresses(app, req, found.Advertised)
 	plan := fmt.Sprintf("plan: node %d joins as an observer of the metadata", req.NodeID)
 	if !o.noRebalance {
 		plan += expectedShare(ctx, app, c)
@@ -133,6 +136,30 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 		return err
 	}
 	return result.start(ctx, app, c, &o.out, o.wait, &chronikapi.StartOperationRequest{Kind: "rebalance", NodeID: -1, Reason: fmt.Sprintf("add-node %d", req.NodeID)})
+}
+
+// warnOfOtherAddresses names the addresses of a request that the node does not advertise, and that will therefore not be used. The wal
+// address is exempt, because the node has answered there.
+func warnOfOtherAddresses(app *cli.App, req *chronikapi.AddNodeRequest, advertised []chronikapi.NodeEndpoint) {
+	for _, given := range req.Endpoints {
+		i := slices.IndexFunc(advertised, func(e chronikapi.NodeEndpoint) bool { return e.Listener == given.Listener })
+		known := slices.ContainsFunc(advertised, func(e chronikapi.NodeEndpoint) bool { return sameAddress(e, given) })
+		if i >= 0 && !known && given.Listener != "wal" {
+			app.Hintf("▲ node %d advertises %s, which will be used instead of --%s %s. To change it, set advertise.%s and restart the node",
+				req.NodeID, cli.Printable(addressOf(advertised[i])), given.Listener, addressOf(given), given.Listener)
+		}
+	}
+}
+
+// sameAddress compares two addresses without resolving their names. Only localhost counts as a loopback address.
+func sameAddress(a, b chronikapi.NodeEndpoint) bool {
+	loopback := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+	local := (a.Host == "localhost" || b.Host == "localhost") && loopback(a.Host) && loopback(b.Host)
+	return a.Port == b.Port && (local || strings.EqualFold(a.Host, b.Host))
+}
+
+func addressOf(e chronikapi.NodeEndpoint) string {
+	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 }
 
 // findNode asks the cluster whether it can admit a node, and waits until the node is started, unless it is a dry run.

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -117,6 +118,49 @@ func TestMovesWarnOfCordonedAndLeavingNodes(t *testing.T) {
 		r := sh.run(t, "partition", "move", "orders:0", "--replicas", to, "--dry-run")
 		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲") != strings.Count(want, "▲") {
 			t.Errorf("to %s: %+v", to, r)
+		}
+	}
+}
+
+func TestAddNodeWarnsOfAddressesThatAreNotUsed(t *testing.T) {
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		resp := kreq.ResponseKind()
+		if r, ok := resp.(*chronikapi.AddNodeResponse); ok {
+			r.Advertised = []chronikapi.NodeEndpoint{{Listener: "kafka", Host: "127.0.0.1", Port: 1}, {Listener: "SSL", Host: "h", Port: 4},
+				{Listener: "wal", Host: "other", Port: 2}, {Listener: "raft", Host: "h", Port: 3}}
+		}
+		return resp
+	})
+	for flags, want := range map[string]string{
+		"--kafka 127.0.0.1:1 --raft h:3": "",
+		"--kafka localhost:1 --raft H:3": "",
+		"--kafka h:4 --raft h:3":         "",
+		"--kafka h:1 --raft h:3":         "▲ node 4 advertises 127.0.0.1:1, which will be used instead of --kafka h:1",
+		"--kafka 127.0.0.2:1 --raft h:3": "▲ node 4 advertises 127.0.0.1:1",
+		"--kafka localhost:1 --raft h:9": "▲ node 4 advertises h:3, which will be used instead of --raft h:9",
+	} {
+		r := sh.run(t, strings.Fields("cluster add-node 4 --dry-run --wal h:2 "+flags)...)
+		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲") != strings.Count(want, "▲") {
+			t.Errorf("%s: %+v", flags, r)
+		}
+	}
+}
+
+func TestWarningOfASmallDisk(t *testing.T) {
+	for _, tt := range []struct {
+		free, total, bytes int64
+		want               string
+	}{
+		{90, 100, 75, ""},
+		{90, 100, 76, "to 86 %"},
+		{90, 100, 290, "to 300 %"},
+		{0, 0, 1000, ""}, // an earlier release reports no disk
+		{5, 100, -1, ""},
+	} {
+		var out, hints bytes.Buffer
+		warnOfSmallDisk(newApp(&out, &hints), 2, &chronikapi.AddNodeResponse{FreeBytes: tt.free, TotalBytes: tt.total}, tt.bytes)
+		if got := hints.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("%+v: %q", tt, got)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -16,8 +17,10 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
+	"github.com/chronik-io/chronik/internal/health"
 	"github.com/chronik-io/chronik/internal/metaclient"
 	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/placement"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -77,7 +80,9 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	} else {
 		app.Hintf("disk %s of node %d will never be accepted again with its data. Disk %s takes its place", shortDisk(found.FormerDiskID), id, shortDisk(found.DiskID))
 	}
-	proceed, err := confirmReplacement(ctx, app, c, o, id, only, barred)
+	bytes := bytesOfNode(ctx, app, c, id)
+	warnOfSmallDisk(app, id, found, bytes)
+	proceed, err := confirmReplacement(ctx, app, c, o, id, only, bytes, barred)
 	if err != nil {
 		return err
 	}
@@ -123,11 +128,15 @@ func restartEmpty(parent context.Context, app *cli.App, c *metaclient.Client, id
 }
 
 // confirmReplacement asks whether to replace a disk. If some partitions exist only on that disk, the user must type the cluster's name.
-// barred means that the cluster already refuses that disk.
-func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client, o *replaceOptions, id int32, only []string, barred bool) (proceed bool, err error) {
+// bytes is what the node has to copy, -1 if unknown. barred means that the cluster already refuses that disk.
+func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client, o *replaceOptions, id int32, only []string, bytes int64, barred bool) (proceed bool, err error) {
 	question := fmt.Sprintf("Replace the disk of node %d?", id)
 	if len(only) == 0 {
-		app.Hintf("only copy on the lost disk: none%s", toCopy(ctx, app, c, id))
+		toCopy := ""
+		if bytes >= 0 {
+			toCopy = ". To copy: " + copying(bytes)
+		}
+		app.Hintf("only copy on the lost disk: none%s", toCopy)
 		return app.Confirm(o.change, question, "")
 	}
 	app.Hintf("only copy on the lost disk: %s", shorten(only, 10))
@@ -141,17 +150,27 @@ func confirmReplacement(ctx context.Context, app *cli.App, c *metaclient.Client,
 	return o.loss.confirm(app, o.change, question, name)
 }
 
-// toCopy describes how much data an empty disk gets, "" if that is unknown.
-func toCopy(ctx context.Context, app *cli.App, c *metaclient.Client, id int32) string {
+// bytesOfNode returns the size of the replicas that are assigned to a node, -1 if it is unknown.
+func bytesOfNode(ctx context.Context, app *cli.App, c *metaclient.Client, id int32) int64 {
 	r, err := requestOperation(ctx, app, c, &chronikapi.StartOperationRequest{Kind: "rebalance", NodeID: -1}, true)
 	if err == nil {
 		for i := range r.Nodes {
 			if r.Nodes[i].NodeID == id {
-				return ". To copy: " + copying(r.Nodes[i].BytesBefore)
+				return r.Nodes[i].BytesBefore
 			}
 		}
 	}
-	return ""
+	return -1
+}
+
+// warnOfSmallDisk warns if bytes would fill the new disk of a node beyond the limit that plans have (G9). That is no reason to refuse: with
+// disks of one size, a full cluster could then never restore its redundancy.
+func warnOfSmallDisk(app *cli.App, id int32, disk *chronikapi.AddNodeResponse, bytes int64) {
+	percent := percentWith(&health.Node{FreeBytes: disk.FreeBytes, TotalBytes: disk.TotalBytes}, bytes)
+	if bytes > 0 && percent > placement.DiskLimitPercent {
+		app.Hintf("▲ %s would fill the new disk to %.0f %% (limit of plans: %d %%). Start node %d on a larger disk, or move replicas off it: chronikctl partition move --from %d --to NODE",
+			cli.Bytes(bytes), math.Ceil(percent), placement.DiskLimitPercent, id, id)
+	}
 }
 
 // copying returns a size, and how long a node takes to receive it if its disk and network are otherwise idle.

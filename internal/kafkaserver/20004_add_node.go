@@ -59,7 +59,10 @@ func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, er
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	resp.Unreachable = errors.Is(err, controller.ErrNodeUnreachable)
 	resp.DiskID, resp.SoftwareVersion, resp.ClockAheadMs, resp.FormerDiskID = a.DiskID, a.Version, a.ClockAheadMs, a.former
-	resp.ReachedBy = a.ReachedBy
+	resp.ReachedBy, resp.FreeBytes, resp.TotalBytes = a.ReachedBy, a.FreeBytes, a.TotalBytes
+	for _, e := range a.Advertised {
+		resp.Advertised = append(resp.Advertised, chronikapi.NodeEndpoint{Listener: e.Listener, Host: e.Host, Port: e.Port})
+	}
 	return resp
 }
 

@@ -50,7 +50,11 @@ func (n *Node) found(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.hello.Store(&peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true})
+	hello := &peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true}
+	if free, total, err := n.disk.FreeSpace(n.c.DataDir); err == nil {
+		hello.FreeBytes, hello.TotalBytes = int64(free), int64(total)
+	}
+	n.hello.Store(hello)
 	f.Serve(n.mesh.Handle)
 	var founders []int32
 	for _, p := range n.c.Peers {
@@ -137,7 +141,7 @@ func (n *Node) leave(r *peer.Refusal) {
 			n.fatal(err)
 			return
 		}
-		n.logger.Error("removed from the cluster, closing to clients; the data is kept", "node", n.id.NodeID, "disk", n.id.DiskID, "cluster", n.id.ClusterID,
+		n.logger.Warn("removed from the cluster, closing to clients; the data is kept", "node", n.id.NodeID, "disk", n.id.DiskID, "cluster", n.id.ClusterID,
 			"reason", r.Text)
 		n.serving.Store(false)
 		close(n.removed)

@@ -68,6 +68,9 @@ type Hello struct {
 	Founding bool `json:"founding,omitempty"`
 	// Endpoints are the addresses of a process that waits to join a cluster.
 	Endpoints []metadata.Endpoint `json:"endpoints,omitempty"`
+	// FreeBytes and TotalBytes describe the disk of such a process when it began to wait. They are 0 if unknown.
+	FreeBytes  int64 `json:"freeBytes,omitempty"`
+	TotalBytes int64 `json:"totalBytes,omitempty"`
 	// Address is the wal address of a member of a cluster, for nodes whose metadata does not have it yet.
 	Address string `json:"address,omitempty"`
 	// Offset is the end of the committed metadata log on this process. A process with a lower offset may have an outdated
