@@ -62,6 +62,8 @@ type Operation struct {
 	// Stalled has at most MaxStalled partitions; StalledCount is the total number.
 	Stalled      []Stalled
 	StalledCount int32
+	// WaitsFor is the operation whose moves start before the waiting ones, 0 if there is none.
+	WaitsFor int64
 }
 
 func (o *Operation) fields(w *wire) {
@@ -87,6 +89,7 @@ func (o *Operation) fields(w *wire) {
 		w.string(&s.Reason)
 	})
 	w.i32(&o.StalledCount)
+	w.tagged(func(w *wire) { w.i64(&o.WaitsFor) })
 }
 
 // NodeState is the administrative state of a node, as set by an operator.

@@ -668,10 +668,13 @@ func TestProgressOfAnOperationThatWaits(t *testing.T) {
 	w.addNode(5)
 	w.addNode(6)
 	rebalance := w.start(metadata.OperationRebalance, -1)
-	w.start(metadata.OperationRemoveNode, 3)
+	removal := w.start(metadata.OperationRemoveNode, 3)
 	_, progress := w.c.OperationProgress(t.Context())
-	if p := progress[rebalance.ID]; p.Waiting == 0 || p.LeftBytes == 0 {
-		t.Errorf("%+v", p)
+	if p := progress[rebalance.ID]; p.Waiting == 0 || p.LeftBytes == 0 || p.WaitsFor != removal.ID {
+		t.Errorf("rebalance: %+v", p)
+	}
+	if p := progress[removal.ID]; p.Waiting == 0 || p.WaitsFor != 0 {
+		t.Errorf("removal: %+v", p)
 	}
 }
 

@@ -20,6 +20,8 @@ type Progress struct {
 	// Moving is the number of partitions that are being reassigned or rebuilt. Waiting is the number of moves that have not started or, for
 	// a drain, of leaderships left to move.
 	Moving, Waiting int
+	// WaitsFor is the operation whose moves start before the waiting ones, 0 if there is none.
+	WaitsFor int64
 	// LeftBytes is the number of bytes left to copy.
 	LeftBytes int64
 	// Leaders is the number of partitions that the operation's node leads.
@@ -119,7 +121,8 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	if !moves {
 		return p
 	}
-	if s.planned >= 0 && s.planned != goal { // the step may not have planned this goal, because another one comes first
+	first := s.planned
+	if first >= 0 && first != goal { // the step may not have planned this goal, because another one comes first
 		s = new(emptyStep())
 		s.plan(im, d, goal)
 	}
@@ -130,6 +133,9 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	}
 	if s.planned == goal {
 		p.Waiting, p.LeftBytes = len(s.moves)+s.later, s.movesBytes+s.laterBytes
+		if first != goal {
+			p.WaitsFor = runningFor(im, first)
+		}
 	}
 	if o.Kind == metadata.OperationRemoveNode { // the plan omits what is blocked, and includes the moves for other leaving nodes
 		p.LeftBytes = staying(im, d, o.Node)
@@ -157,6 +163,16 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 		}
 	}
 	return p
+}
+
+// runningFor returns the latest running operation with a goal, 0 if there is none.
+func runningFor(im *metadata.Image, goal placement.Goal) int64 {
+	for _, o := range slices.Backward(im.Operations()) {
+		if g, moves := goalOf(o.Kind); moves && g == goal && isRunning(o) {
+			return o.ID
+		}
+	}
+	return 0
 }
 
 // staying returns the bytes of a broker's replicas that no reassignment removes yet, as far as they are known.

@@ -189,6 +189,9 @@ func progressText(o *health.Operation) string {
 	if o.LeftMs > 0 {
 		s += ", " + cli.Age(o.Left()) + " left"
 	}
+	if o.WaitsFor != 0 {
+		s += fmt.Sprintf(", queued behind operation %d", o.WaitsFor)
+	}
 	return s
 }
 

@@ -143,3 +143,11 @@ func TestWatchCountsWaitingMoves(t *testing.T) {
 		t.Errorf("%q, want %q", line, want)
 	}
 }
+
+// The rate so far does not tell when an operation ends that waits for another.
+func TestQueuedOperationNamesTheOther(t *testing.T) {
+	o := health.NewOperation(&chronikapi.Operation{ID: 1, Kind: "rebalance", State: "running", PlannedBytes: 300, LeftBytes: 200, Waiting: 2, WaitsFor: 7}, 1000)
+	if text := progressText(&o); !strings.HasSuffix(text, "queued behind operation 7") || strings.Contains(text, "left") {
+		t.Error(text)
+	}
+}

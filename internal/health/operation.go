@@ -30,6 +30,8 @@ type Operation struct {
 	Moving  int `json:"movingPartitions"`
 	Waiting int `json:"waitingMoves"`
 	Leaders int `json:"leaders"` // partitions that Node leads
+	// WaitsFor is the operation whose moves start before the waiting ones, 0 if there is none.
+	WaitsFor int64 `json:"waitsFor,omitempty"`
 	// Blocked is the reason why parts of the goal cannot be reached now.
 	Blocked string `json:"blocked,omitempty"`
 	// Stalled are partitions that make no progress; StalledCount also counts those that are not listed.
@@ -49,7 +51,7 @@ type Stalled struct {
 func NewOperation(o *chronikapi.Operation, nowMs int64) Operation {
 	out := Operation{ID: o.ID, Kind: o.Kind, Node: o.NodeID, State: o.State, Detail: o.Detail, Author: o.Author, Reason: o.Reason, StartedMs: o.StartedMs, EndedMs: o.EndedMs,
 		PlannedBytes: max(o.PlannedBytes, o.LeftBytes), Moving: int(o.Moving), Waiting: int(o.Waiting), Leaders: int(o.Leaders), Blocked: o.Blocked, LeftMs: -1,
-		Stalled: []Stalled{}, StalledCount: int(o.StalledCount)}
+		Stalled: []Stalled{}, StalledCount: int(o.StalledCount), WaitsFor: o.WaitsFor}
 	for _, x := range o.Stalled {
 		out.Stalled = append(out.Stalled, Stalled{x.Topic, x.Partition, x.NodeID, x.Reason})
 	}
@@ -66,7 +68,7 @@ func NewOperation(o *chronikapi.Operation, nowMs int64) Operation {
 	if ms := end - o.StartedMs; ms > 0 {
 		out.BytesPerSecond = int64(float64(out.DoneBytes) / float64(ms) * 1000)
 	}
-	if out.Running() && out.BytesPerSecond > 0 && out.Blocked == "" && out.StalledCount == 0 {
+	if out.Running() && out.BytesPerSecond > 0 && out.Blocked == "" && out.StalledCount == 0 && out.WaitsFor == 0 {
 		out.LeftMs = o.LeftBytes / out.BytesPerSecond * 1000
 	}
 	return out
