@@ -31,6 +31,9 @@ func (l *Log) AppendCommitted(leaderEpoch int32, batches []byte, nowMs int64) (a
 	s := l.store
 	s.maint.Lock()
 	defer s.maint.Unlock()
+	if !s.noSpace.Load() {
+		s.checkSpace() // a fast copy can use up MinFreeBytes between two regular checks
+	}
 	if s.noSpace.Load() {
 		return false, fmt.Errorf("append to %s: %w", l.id, ErrNoSpace)
 	}

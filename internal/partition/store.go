@@ -211,6 +211,16 @@ func (s *Store) Close() error {
 // found it full.
 func (s *Store) NoSpace() bool { return s.noSpace.Load() || s.wal.Usage().NoSpace }
 
+// OnLastReserve reports whether the disk is full, with less than half of MinFreeBytes and less than two WAL slots free.
+// Replicated records should wait then, because the WAL may still grow: dropping a log, which frees space, needs room in it.
+func (s *Store) OnLastReserve() bool {
+	if !s.noSpace.Load() {
+		return false
+	}
+	free, _, err := s.fs.FreeSpace(s.opts.Dir)
+	return err == nil && free < min(s.opts.MinFreeBytes/2, uint64(2*s.opts.WAL.SlotBytes))
+}
+
 // Admit returns nil if a client may append n bytes, else ErrNoSpace or ErrWALFull.
 func (s *Store) Admit(n int) error {
 	u := s.wal.Usage()

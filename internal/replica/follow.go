@@ -121,6 +121,9 @@ func (r *Replica) take(ctx context.Context, p *core.Push, batches []byte, nowMs 
 
 // appendPushed appends batches that continue the log. Large parts of a copy do not go through the WAL.
 func (r *Replica) appendPushed(p *core.Push, batches []byte, nowMs int64) (last int64, err error) {
+	if r.urgency() != urgentInternal && r.set.o.Store.OnLastReserve() { // groups and transactions continue
+		return r.log.End() - 1, fmt.Errorf("append to %s: %w", r.id, partition.ErrNoSpace)
+	}
 	if len(batches) >= copyBytes {
 		if end, err := recordbatch.NextOffset(batches, r.log.End()); err == nil && end <= p.HighWatermark {
 			if ok, err := r.log.AppendCommitted(p.LeaderEpoch, batches, nowMs); ok || err != nil {

@@ -49,6 +49,7 @@ type Options struct {
 	Retried func()
 
 	InternalTimeout time.Duration // how long AppendInternal waits for the commit [5 s]
+	DropRetry       time.Duration // the pause after logs could not be dropped, as on a full disk [10 s]
 	Now             func() time.Time
 	Logger          *slog.Logger
 }
@@ -105,6 +106,9 @@ func NewSet(o Options) *Set {
 	}
 	if o.InternalTimeout == 0 {
 		o.InternalTimeout = 5 * time.Second
+	}
+	if o.DropRetry == 0 {
+		o.DropRetry = 10 * time.Second
 	}
 	if o.CompareEvery == 0 {
 		o.CompareEvery = compareEvery
@@ -491,22 +495,27 @@ func every(ctx context.Context, period time.Duration, fn func()) {
 	}
 }
 
-// runDrops drops the logs in the queue.
+// runDrops drops the logs in the queue, and retries those that fail.
 func (s *Set) runDrops(ctx context.Context) {
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-			s.dropQueued(ctx)
+		case <-retry:
+		}
+		retry = nil
+		if !s.dropQueued(ctx) {
+			retry = time.After(s.o.DropRetry)
 		}
 	}
 }
 
-// dropQueued drops the queued logs, dropBatch of them with one sync of the WAL. Logs that fail, or remain
-// when ctx ends, are dropped at the next start because of the metadata. Replicas that were added again and
-// waited for the drop of their former log get their new one.
-func (s *Set) dropQueued(ctx context.Context) {
+// dropQueued drops the queued logs, dropBatch of them with one sync of the WAL. It returns false if some have
+// failed; they are queued again. Logs that remain when ctx ends are dropped at the next start because of the
+// metadata. Replicas that were added again and waited for the drop of their former log get their new one.
+func (s *Set) dropQueued(ctx context.Context) (ok bool) {
 	s.mu.Lock()
 	drops := s.drops
 	s.drops = map[partition.ID]*partition.Log{}
@@ -517,14 +526,20 @@ func (s *Set) dropQueued(ctx context.Context) {
 	failed := false
 	for ids := range slices.Chunk(slices.Collect(maps.Keys(drops)), dropBatch) {
 		if ctx.Err() != nil {
-			return
+			return true
 		}
 		if err := s.o.Store.Drop(ids...); err != nil {
 			failed = true
 			s.log.Error("cannot drop logs", "partitions", len(ids), "first", ids[0].String(), "error", err)
 		}
 	}
-	if len(drops) > 0 && !failed {
+	if failed {
+		s.mu.Lock()
+		maps.Copy(drops, s.drops) // those that were queued meanwhile are newer
+		s.drops = drops
+		s.mu.Unlock()
+	} else if len(drops) > 0 {
 		s.retryOffline()
 	}
+	return !failed
 }
