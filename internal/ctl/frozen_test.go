@@ -1,8 +1,11 @@
 package ctl
 
 import (
+	"fmt"
 	"net"
 	"testing"
+
+	"github.com/chronik-io/chronik/internal/cli"
 )
 
 // The kernel still accepts connections for a frozen node, but nothing answers on them.
@@ -18,5 +21,18 @@ func TestFrozenBootstrapNodeIsSkipped(t *testing.T) {
 	}
 	if r := sh.run(t, "txn", "list", "--hanging"); r.code != 0 {
 		t.Errorf("%+v", r)
+	}
+}
+
+// A node that was removed often stays in the list of bootstrap addresses.
+func TestStoppedBootstrapNodeIsSkipped(t *testing.T) {
+	_, sh := newShell(t)
+	for n := range 9 {
+		sh.addrs = append(sh.addrs, fmt.Sprint("127.0.0.1:", n+1))
+	}
+	for range 5 {
+		if r := sh.run(t, "group", "describe", "g"); r.code == cli.ExitUnreachable {
+			t.Fatalf("%+v", r)
+		}
 	}
 }

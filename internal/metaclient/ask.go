@@ -93,9 +93,9 @@ func (c *Client) broker(id int32) *kgo.Broker {
 	return c.kafka.Broker(int(id))
 }
 
-// dropSilentSeeds stops using bootstrap addresses that have not responded hedgeAfter later than
-// the first one. The client library picks one at random, and would wait for a frozen node until
-// the timeout. Call it before the client is used.
+// dropSilentSeeds stops using bootstrap addresses that fail, or have not responded hedgeAfter later than
+// the first one. The client library picks one at random. It would wait for a frozen node until the
+// timeout, and does not repeat every request that a stopped node refuses. Call it before the client is used.
 func (c *Client) dropSilentSeeds(ctx context.Context) error {
 	seeds := c.kafka.SeedBrokers()
 	if len(seeds) < 2 {
@@ -103,31 +103,37 @@ func (c *Client) dropSilentSeeds(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
-	responded := make(chan string, len(seeds))
+	type outcome struct {
+		address string
+		err     error
+	}
+	outcomes := make(chan outcome, len(seeds))
 	for i, seed := range seeds {
 		go func() {
-			if _, err := seed.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil {
+			_, err := seed.Request(ctx, kmsg.NewPtrApiVersionsRequest())
+			if err == nil {
 				time.AfterFunc(hedgeAfter, cancel)
 			}
-			if ctx.Err() == nil { // an address that fails quickly delays nothing
-				responded <- c.Target.Bootstrap[i]
+			if ctx.Err() == nil {
+				outcomes <- outcome{c.Target.Bootstrap[i], err}
 			}
 		}()
 	}
-	var keep []string
-	for range seeds {
+	var working, prompt []string // prompt also has those that failed quickly
+	for len(prompt) < len(seeds) && ctx.Err() == nil {
 		select {
-		case address := <-responded:
-			keep = append(keep, address)
-		case <-ctx.Done():
-			if len(keep) == 0 || errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return nil // no address is known to work
+		case o := <-outcomes:
+			if prompt = append(prompt, o.address); o.err == nil {
+				working = append(working, o.address)
 			}
-			c.base = append(c.base, kgo.SeedBrokers(keep...))
-			return c.kafka.UpdateSeedBrokers(keep...)
+		case <-ctx.Done():
 		}
 	}
-	return nil
+	if len(working) == 0 || len(working) == len(seeds) {
+		return nil
+	}
+	c.base = append(c.base, kgo.SeedBrokers(prompt...)) // clients that are opened later may find a stopped node running again
+	return c.kafka.UpdateSeedBrokers(working...)
 }
 
 var errNoBroker = errors.New("no broker is known")
