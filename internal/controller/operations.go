@@ -101,8 +101,12 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 				plan.ID = o.ID
 				return nil
 			}
+			bytes := plan.Copy
+			if r.Kind == metadata.OperationRemoveNode { // the plan includes the moves for other leaving nodes
+				bytes = min(bytes, staying(now, disks, r.Node))
+			}
 			return d.add(&metadata.OperationStarted{ID: plan.ID, Kind: r.Kind, Node: r.Node, Author: r.Author, Reason: r.Reason,
-				PlannedBytes: plan.Copy, TimestampMs: c.nowMs()})
+				PlannedBytes: bytes, TimestampMs: c.nowMs()})
 		})
 		if !errors.Is(err, errPlanOutdated) {
 			if err == nil {

@@ -678,6 +678,18 @@ func TestProgressOfAnOperationThatWaits(t *testing.T) {
 	}
 }
 
+// The plan of a second removal includes the moves of the first, which must not count as its progress.
+func TestSecondRemovalStartsWithoutProgress(t *testing.T) {
+	w := newWorld(t, 5)
+	w.topic("t", 20, 3, gib)
+	w.start(metadata.OperationRemoveNode, 4)
+	id := w.start(metadata.OperationRemoveNode, 5).ID
+	_, progress := w.c.OperationProgress(t.Context())
+	if planned, left := w.log.Image().Operation(id).PlannedBytes, progress[id].LeftBytes; planned != left || left == 0 {
+		t.Errorf("%d of %d bytes are left", left, planned)
+	}
+}
+
 // A plan that only changes preferred leaders also counts the leaderships that return to theirs.
 func TestPlanCountsAllLeaderships(t *testing.T) {
 	w := newWorld(t, 3)
