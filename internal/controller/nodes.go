@@ -100,8 +100,9 @@ func checkApplicant(im *metadata.Image, id int32, address string, a *Applicant) 
 			continue
 		}
 		for _, e := range EndpointsOf(im, n) {
-			if e.Listener == metadata.ListenerKafka && (slices.Contains(a.Endpoints, e) || slices.Contains(a.Advertised, e)) {
-				return refuse(ErrNodeRefused, "Node %d already has the address %s.", n.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			if e.Listener == metadata.ListenerKafka && slices.ContainsFunc(a.Advertised, e.SameAddress) {
+				return refuse(ErrNodeRefused, "Node %d already has the address %s. Give node %d its own with advertise.kafka, and restart it.",
+					n.ID, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), id)
 			}
 		}
 	}

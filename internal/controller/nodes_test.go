@@ -88,10 +88,8 @@ func TestMembersRegister(t *testing.T) {
 func TestApplicantHasItsOwnAddress(t *testing.T) {
 	w := newWorld(t, 1)
 	taken := w.log.Image().Broker(1).Endpoints
-	a := Applicant{NodeID: 5, DiskID: uuid.UUID{5}, MetadataVersion: metadata.LatestVersion, Endpoints: taken}
+	a := Applicant{NodeID: 5, DiskID: uuid.UUID{5}, MetadataVersion: metadata.LatestVersion, Advertised: taken}
 	expect(t, "of a running node", checkApplicant(w.log.Image(), 5, "h:1", &a), ErrNodeRefused)
-	a.Endpoints, a.Advertised = nil, taken
-	expect(t, "although the operator gave another", checkApplicant(w.log.Image(), 5, "h:1", &a), ErrNodeRefused)
 	fence(t, w.c, w.log, 1)
 	expect(t, "of a dead node", checkApplicant(w.log.Image(), 5, "h:1", &a), nil)
 }

@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cli"
 	"github.com/chronik-io/chronik/internal/metaclient"
+	"github.com/chronik-io/chronik/internal/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -141,24 +141,26 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 // warnOfOtherAddresses names the addresses of a request that the node does not advertise, and that will therefore not be used. The wal
 // address is exempt, because the node has answered there.
 func warnOfOtherAddresses(app *cli.App, req *chronikapi.AddNodeRequest, advertised []chronikapi.NodeEndpoint) {
-	for _, given := range req.Endpoints {
-		i := slices.IndexFunc(advertised, func(e chronikapi.NodeEndpoint) bool { return e.Listener == given.Listener })
-		known := slices.ContainsFunc(advertised, func(e chronikapi.NodeEndpoint) bool { return sameAddress(e, given) })
-		if i >= 0 && !known && given.Listener != "wal" {
+	byFlag := map[string][]metadata.Endpoint{}
+	for _, e := range advertised {
+		switch e.Listener {
+		case metadata.ListenerWAL:
+		case metadata.ListenerRaft:
+			byFlag["raft"] = append(byFlag["raft"], metadata.Endpoint(e))
+		default: // client listeners have names such as PLAINTEXT
+			byFlag["kafka"] = append(byFlag["kafka"], metadata.Endpoint(e))
+		}
+	}
+	for _, e := range req.Endpoints {
+		given, own := metadata.Endpoint(e), byFlag[e.Listener]
+		if len(own) > 0 && !slices.ContainsFunc(own, given.SameAddress) {
 			app.Hintf("▲ node %d advertises %s, which will be used instead of --%s %s. To change it, set advertise.%s and restart the node",
-				req.NodeID, cli.Printable(addressOf(advertised[i])), given.Listener, addressOf(given), given.Listener)
+				req.NodeID, cli.Printable(addressOf(own[0])), e.Listener, addressOf(given), e.Listener)
 		}
 	}
 }
 
-// sameAddress compares two addresses without resolving their names. Only localhost counts as a loopback address.
-func sameAddress(a, b chronikapi.NodeEndpoint) bool {
-	loopback := func(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
-	local := (a.Host == "localhost" || b.Host == "localhost") && loopback(a.Host) && loopback(b.Host)
-	return a.Port == b.Port && (local || strings.EqualFold(a.Host, b.Host))
-}
-
-func addressOf(e chronikapi.NodeEndpoint) string {
+func addressOf(e metadata.Endpoint) string {
 	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 }
 

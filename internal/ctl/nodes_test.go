@@ -126,7 +126,7 @@ func TestAddNodeWarnsOfAddressesThatAreNotUsed(t *testing.T) {
 	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
 		resp := kreq.ResponseKind()
 		if r, ok := resp.(*chronikapi.AddNodeResponse); ok {
-			r.Advertised = []chronikapi.NodeEndpoint{{Listener: "kafka", Host: "127.0.0.1", Port: 1}, {Listener: "SSL", Host: "h", Port: 4},
+			r.Advertised = []chronikapi.NodeEndpoint{{Listener: "PLAINTEXT", Host: "127.0.0.1", Port: 1}, {Listener: "SSL", Host: "h", Port: 4},
 				{Listener: "wal", Host: "other", Port: 2}, {Listener: "raft", Host: "h", Port: 3}}
 		}
 		return resp
@@ -137,6 +137,7 @@ func TestAddNodeWarnsOfAddressesThatAreNotUsed(t *testing.T) {
 		"--kafka h:4 --raft h:3":         "",
 		"--kafka h:1 --raft h:3":         "▲ node 4 advertises 127.0.0.1:1, which will be used instead of --kafka h:1",
 		"--kafka 127.0.0.2:1 --raft h:3": "▲ node 4 advertises 127.0.0.1:1",
+		"--kafka localhost:1 --raft h:4": "▲ node 4 advertises h:3",
 		"--kafka localhost:1 --raft h:9": "▲ node 4 advertises h:3, which will be used instead of --raft h:9",
 	} {
 		r := sh.run(t, strings.Fields("cluster add-node 4 --dry-run --wal h:2 "+flags)...)

@@ -2,8 +2,10 @@ package metadata
 
 import (
 	"encoding/binary"
+	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -33,6 +35,15 @@ type Endpoint struct {
 	Listener string `json:"listener"`
 	Host     string `json:"host"`
 	Port     int32  `json:"port"`
+}
+
+// SameAddress reports whether two endpoints have the same host and port, whatever their listeners. It resolves no names, except that
+// localhost equals any loopback address.
+func (e Endpoint) SameAddress(o Endpoint) bool {
+	local := func(name, ip string) bool {
+		return strings.EqualFold(name, "localhost") && net.ParseIP(ip).IsLoopback()
+	}
+	return e.Port == o.Port && (strings.EqualFold(e.Host, o.Host) || local(e.Host, o.Host) || local(o.Host, e.Host))
 }
 
 // Broker is a registered node.

@@ -64,6 +64,7 @@ for role in follower controller; do
 done
 
 ok 'a fourth node starts' env WAIT=0 ./start.sh node4
+ok 'a wrong address is named' within 30 gives 'advertises 127.0.0.1:9095, which will be used instead of --kafka' ctl cluster add-node 4 --kafka localhost:9999 --wal localhost:9294 --raft localhost:5004 --dry-run
 ok 'it is added' change within 30 ctl cluster add-node 4 --kafka localhost:9095 --wal localhost:9294 --raft localhost:5004
 ok 'metadata: the event' soon metadata 'NodeAdded +node/4 '
 ok 'nodes: its row' soon nodes '^ +4 (●|▲|✗) '

@@ -25,6 +25,7 @@ ok 'and said how to start it' gives 'chronik-server start --config .* waiting, s
 ok 'it says what it has found' gives 'node 4 found: empty disk .*, version .*, clock .* ms off, reached by the controller and by 2 other nodes' cat "$WORK/tuesday"
 ok 'the plan' gives 'plan: node 4 joins as an observer.*replicas move to it' cat "$WORK/tuesday"
 ok 'the operation' gives 'chronikctl operation watch [0-9]+' cat "$WORK/tuesday"
+ok 'no warning' not grep -q advertises "$WORK/tuesday"
 id=$(running_operation)
 ok 'its progress' gives "operation $id .rebalance." ctl operation show "$id"
 ok 'its end' gives 'done' ctl operation watch "$id"
