@@ -20,7 +20,7 @@ func TestFollowerLeavesSpaceOnAFullDisk(t *testing.T) {
 	c := newCluster(t)
 	user, internal := c.topic("t", 7, led), c.topic("__t", 8, led)
 	pushed := batch(1)
-	clear(pushed[12:16]) // its leader epoch
+	clear(pushed[12:16])    // its leader epoch
 	free := uint64(3 << 20) // below the low-water mark, and above two slots
 	c.fs.Free = func(string) (uint64, uint64, error) { return free, 1 << 40, nil }
 	if ok, err := user.log.AppendCommitted(0, pushed, 1); ok || !errors.Is(err, partition.ErrNoSpace) {
