@@ -9,12 +9,6 @@ type NodeEndpoint struct {
 	Port     int32
 }
 
-func endpointFields(w *wire, e *NodeEndpoint) {
-	w.string(&e.Listener)
-	w.string(&e.Host)
-	w.i32(&e.Port)
-}
-
 // AddNodeRequest asks the controller to admit a node that waits on an empty disk.
 type AddNodeRequest struct {
 	versioned
@@ -37,7 +31,11 @@ func (r *AddNodeRequest) ResponseKind() kmsg.Response {
 
 func (r *AddNodeRequest) fields(w *wire) {
 	w.i32(&r.NodeID)
-	list(w, &r.Endpoints, endpointFields)
+	list(w, &r.Endpoints, func(w *wire, e *NodeEndpoint) {
+		w.string(&e.Listener)
+		w.string(&e.Host)
+		w.i32(&e.Port)
+	})
 	w.bool(&r.ReplaceDisk)
 	w.bool(&r.ValidateOnly)
 }
@@ -88,7 +86,13 @@ func (r *AddNodeResponse) fields(w *wire) {
 	w.id(&r.FormerDiskID)
 	w.tagged(
 		func(w *wire) { list(w, &r.ReachedBy, (*wire).i32) },
-		func(w *wire) { list(w, &r.Advertised, endpointFields) },
+		func(w *wire) {
+			list(w, &r.Advertised, func(w *wire, e *NodeEndpoint) {
+				w.string(&e.Listener)
+				w.string(&e.Host)
+				w.i32(&e.Port)
+			})
+		},
 		func(w *wire) { w.i64(&r.FreeBytes) },
 		func(w *wire) { w.i64(&r.TotalBytes) },
 	)
