@@ -94,10 +94,10 @@ func (s *Store) closeSegments(l *Log) bool {
 	for _, seg := range *segs {
 		s.files.forget(seg)
 	}
+	s.maint.Lock()
 	for _, seg := range l.stale {
 		s.files.forget(seg)
 	}
-	s.maint.Lock()
 	for _, v := range l.replaced {
 		for _, seg := range v.old {
 			s.files.forget(seg)
