@@ -5,8 +5,8 @@ VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev
 LDFLAGS  := -w -X github.com/chronik-io/chronik/internal/version.Version=$(VERSION)
 BINARIES := chronik-server chronikctl chronik-bench chronik-top
 # Packages whose tests run again under the race detector: all that own goroutines.
-RACE     := ./internal/wal ./internal/partition ./internal/metalog ./internal/membership ./internal/replica ./internal/group ./internal/txn \
-            ./internal/kafkaserver ./internal/peer ./internal/handshake ./internal/controller ./internal/node ./internal/metaclient/...
+RACE     := ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/cluster/membership ./internal/cluster/replica ./internal/coordinator/group ./internal/coordinator/txn \
+            ./internal/server/kafkaserver ./internal/cluster/peer ./internal/security/handshake ./internal/cluster/controller ./internal/server/node ./internal/tools/metaclient/...
 TESTFLAGS ?=
 GOTEST    = CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
@@ -34,7 +34,7 @@ run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 
 # Most tests wait more than they compute, so several packages run at once, the slowest first.
 test: test-tools ## the tests, with few rounds of faults
-	$(GOTEST) -short -p 6 ./tests/... ./internal/replica ./internal/kafkaserver ./internal/node ./...
+	$(GOTEST) -short -p 6 ./tests/... ./internal/cluster/replica ./internal/server/kafkaserver ./internal/server/node ./...
 
 test-all: test-tools ## the same with more rounds, the seeded mistakes and the examples of the help texts
 	$(GOTEST) ./tests/... ./...
@@ -75,10 +75,10 @@ conformance-cluster: ## the same with a cluster of three, as Kafka's was
 	tests/conformance/run.sh 3
 
 sim: sim-transactions ## the simulators: SEEDS=n
-	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/sim -count=1 -timeout 0 -v -run 'TestSeeds|TestScorecard|TestPlaneSeeds|TestEndToEndSeeds|TestPlaneScorecard'
+	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/testkit/sim -count=1 -timeout 0 -v -run 'TestSeeds|TestScorecard|TestPlaneSeeds|TestEndToEndSeeds|TestPlaneScorecard'
 
 sim-transactions: ## the simulator of transactions alone: TXN_SEEDS=n
-	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/sim/txnsim -count=1 -timeout 0 -v
+	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/txnsim -count=1 -timeout 0 -v
 
 nemesis: ## three processes killed and stopped under metadata changes: ROUNDS=n, CHRONIK_SEED=n
 	CHRONIK_NEMESIS_ROUNDS=$(ROUNDS) $(GO) test ./tests/nemesis -count=1 -timeout 0 -v -run 'TestMetadataUnderFaults'
@@ -97,7 +97,7 @@ gap: ## time without an ack at acks=all when a broker is killed, stopped or shut
 	CHRONIK_GAP_KILLS=$(KILLS) CHRONIK_GAP_FAULTS=$(KINDS) CHRONIK_GAP_CALM=$(CALM) $(GO) test ./tests/nemesis -count=1 -timeout 0 -v -run 'TestGap'
 
 bench: build ## the micro-benchmarks of the storage and metadata packages
-	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/wal ./internal/partition ./internal/metalog ./internal/metadata
+	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/meta/metadata
 
 bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/performance.md: ARGS='--only async --rounds 1'
 	bench/run.sh $(ARGS)

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // files says where each shell's script of a binary lies. scripts/completions.sh writes the same paths.
@@ -42,7 +42,7 @@ func TestCompletionsAreWhatTheBinariesPrint(t *testing.T) {
 
 // watchSources looks at the sources of the commands, so that go test does not answer from its cache when one has changed.
 func watchSources(t *testing.T) {
-	for _, dir := range []string{"../cmd", "../internal/cli", "../internal/ctl", "../internal/bench", "../internal/top", "../internal/config"} {
+	for _, dir := range []string{"../cmd", "../internal/tools/cli", "../internal/tools/ctl", "../internal/tools/bench", "../internal/tools/top", "../internal/config"} {
 		err := filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 			if err == nil {
 				_, err = os.Stat(path)

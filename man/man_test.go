@@ -8,10 +8,10 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/chronik-io/chronik/internal/bench"
-	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/ctl"
-	"github.com/chronik-io/chronik/internal/top"
+	"github.com/chronik-io/chronik/internal/tools/bench"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl"
+	"github.com/chronik-io/chronik/internal/tools/top"
 )
 
 var update = flag.Bool("update", false, "rewrite the pages")

@@ -6,27 +6,27 @@
 # instruments only the packages that parse a target's input. Panics and allocations are still detected in all packages.
 #
 # A call by the fuzzer still costs more than most parsers. So each target first builds its corpus with single inputs, and then checks BATCH
-# inputs per call: see internal/variants. BATCH=1 gives every input its own coverage feedback, and takes several times as long.
+# inputs per call: see internal/testkit/variants. BATCH=1 gives every input its own coverage feedback, and takes several times as long.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 batch=${BATCH:-100}
 # Package, target, and millions of single and of batched executions.
 plan="
-kafkaserver FuzzBeforeLogin  2  6
-authn       FuzzMessages     2 12
-authn       FuzzToken        2  3
-peer        FuzzReadGreeting 2  8
-membership  FuzzHandshake    1  9
-kafkaserver FuzzRequest      2 31
-kafkaserver FuzzHeader       1 14
-kafkaserver FuzzFrame        1  4
+server/kafkaserver FuzzBeforeLogin  2  6
+security/authn     FuzzMessages     2 12
+security/authn     FuzzToken        2  3
+cluster/peer       FuzzReadGreeting 2  8
+cluster/membership FuzzHandshake    1  9
+server/kafkaserver FuzzRequest      2 31
+server/kafkaserver FuzzHeader       1 14
+server/kafkaserver FuzzFrame        1  4
 "
 
 # parsers lists what is instrumented besides the package itself.
 parsers() {
-  case $1 in
-    kafkaserver) echo ./internal/authn github.com/twmb/franz-go/pkg/kmsg/internal/kbin ;;
+  case ${1##*/} in
+    kafkaserver) echo ./internal/security/authn github.com/twmb/franz-go/pkg/kmsg/internal/kbin ;;
     authn) echo github.com/coreos/go-oidc/v3/oidc github.com/go-jose/go-jose/v4{,/json} ;;
     peer) echo encoding/json ./internal/uuid ;;
   esac
@@ -45,7 +45,7 @@ fuzz() {
   local want=$((($1 * 10000 * ${PERCENT:-100} + $2 - 1) / $2)) got
   # Each call has its own goroutine. With one processor, starting it wakes no other thread.
   (cd "internal/$package" && CHRONIK_FUZZ_BATCH=$2 GOMAXPROCS=1 command time -a -o "$tmp/$target" -f '%U %S %M' \
-    "$tmp/$package.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${want}x" "${@:3}") >"$tmp/log" 2>&1 ||
+    "$tmp/${package##*/}.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${want}x" "${@:3}") >"$tmp/log" 2>&1 ||
     { tail -n 100 "$tmp/log"; echo "to reproduce, set CHRONIK_FUZZ_BATCH=$2" >&2; exit 1; }
   # The fuzzer also succeeds if it is interrupted or has no coverage counters.
   got=$(sed -nE 's/.*execs: ([0-9]+).*new interesting.*/\1/p' "$tmp/log" | tail -n 1)
@@ -59,7 +59,7 @@ while read -r package target single batched; do
   [[ $target && ($# == 0 || " $* " == *" $target "*) ]] || continue
   flags=()
   for p in "./internal/$package" $(parsers "$package"); do flags+=("-gcflags=$p=-d=libfuzzer"); done
-  [[ -e $tmp/$package.test ]] || CGO_ENABLED=0 go test -c -vet=off -o "$tmp/$package.test" "${flags[@]}" "./internal/$package"
+  [[ -e $tmp/${package##*/}.test ]] || CGO_ENABLED=0 go test -c -vet=off -o "$tmp/${package##*/}.test" "${flags[@]}" "./internal/$package"
 
   calls=0 executions=0
   mkdir -p "$corpus/$package/$target" "$tmp/corpus"

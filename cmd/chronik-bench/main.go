@@ -4,8 +4,8 @@ package main
 import (
 	"os"
 
-	"github.com/chronik-io/chronik/internal/bench"
-	"github.com/chronik-io/chronik/internal/cli"
+	"github.com/chronik-io/chronik/internal/tools/bench"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 func main() { os.Exit(cli.Main(cli.OSEnv(), bench.Tool, os.Args[1:])) }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/ctl"
-	"github.com/chronik-io/chronik/internal/logging"
-	"github.com/chronik-io/chronik/internal/node"
+	"github.com/chronik-io/chronik/internal/server/logging"
+	"github.com/chronik-io/chronik/internal/server/node"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl"
 	"github.com/chronik-io/chronik/internal/version"
 )
 

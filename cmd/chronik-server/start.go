@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/config"
-	"github.com/chronik-io/chronik/internal/logging"
-	"github.com/chronik-io/chronik/internal/node"
-	"github.com/chronik-io/chronik/internal/resources"
+	"github.com/chronik-io/chronik/internal/server/logging"
+	"github.com/chronik-io/chronik/internal/server/node"
+	"github.com/chronik-io/chronik/internal/server/resources"
 )
 
 // started is recorded during package initialization, to measure the time from start to ready.

@@ -4,8 +4,8 @@ package main
 import (
 	"os"
 
-	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/top"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/top"
 )
 
 func main() { os.Exit(cli.Main(cli.OSEnv(), top.Tool, os.Args[1:])) }

@@ -4,8 +4,8 @@ package main
 import (
 	"os"
 
-	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/ctl"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl"
 )
 
 func main() { os.Exit(cli.Main(cli.OSEnv(), ctl.Tool, os.Args[1:])) }

@@ -31,7 +31,7 @@ func (r *GetImageRequest) ReadFrom(b []byte) error {
 	return readMessage("GetImage request", b, r.Version, r)
 }
 
-// GetImageResponse contains an image as a snapshot in the format of internal/metadata.
+// GetImageResponse contains an image as a snapshot in the format of internal/meta/metadata.
 type GetImageResponse struct {
 	versioned
 	ErrorCode    int16

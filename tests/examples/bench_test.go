@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-io/chronik/internal/bench"
-	"github.com/chronik-io/chronik/internal/cli"
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/tools/bench"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // short are flags that end a run of chronik-bench after a moment. The last value of a flag counts.

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-io/chronik/internal/metaclient"
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // A node that has lost the controller and the majority still reports the voters, which tells an operator how to recover.

@@ -1,7 +1,7 @@
 // Package nemesis injects faults into a cluster of real server processes under load and measures how long the load is interrupted.
 //
 // Why it exists: what three processes guarantee when some of them are killed, suspended or restarted can only be tested with processes. The
-// simulator (internal/sim) covers the protocol, not the program around it.
+// simulator (internal/testkit/sim) covers the protocol, not the program around it.
 //
 // The package itself contains what any load needs: a Nemesis with a Schedule of seeded faults, a Progress that records acknowledgements and
 // finds the gaps between them, and an Observer that reads the state of every node. The test of the metadata log is a load of topic

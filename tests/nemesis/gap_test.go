@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // gapFault is a way to make a broker unavailable to its clients.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // Nemesis injects faults into a cluster.

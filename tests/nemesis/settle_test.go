@@ -10,7 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/chronik-io/chronik/internal/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-io/chronik/internal/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
 // fields are the values of a request's fields by their names, at any depth. A list gets one item. nil leaves a field empty.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // machines are three nodes on loopback addresses of their own, and somebody who types commands.

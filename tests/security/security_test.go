@@ -16,8 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-io/chronik/internal/certs"
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // Users are created on the admin socket of any node, and authenticate at all nodes, again and again. A new password ends their connections,

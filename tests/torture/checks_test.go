@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-io/chronik/internal/partition"
-	"github.com/chronik-io/chronik/internal/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/storage/wal"
 	"github.com/chronik-io/chronik/internal/uuid"
-	"github.com/chronik-io/chronik/internal/vfs"
-	"github.com/chronik-io/chronik/internal/wal"
 )
 
 // The comparison must detect each way in which replicas can differ.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 const (

@@ -1,7 +1,7 @@
 // Package torture injects faults into three real server processes, their network and their disks while producers and consumers run. It
 // then verifies that the cluster has kept all of its guarantees.
 //
-// The simulator (internal/sim) covers the replication protocol. This package tests the guarantees of three real processes together.
+// The simulator (internal/testkit/sim) covers the replication protocol. This package tests the guarantees of three real processes together.
 //
 // The load consists of idempotent producers and a non-idempotent one, all with acks=all and unique values; automatically created topics;
 // bursts of large records to topics that are deleted afterwards; consumers that follow the log, and others that restart at old offsets;

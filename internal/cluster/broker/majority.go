@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
+)
+
+const (
+	// backedAgain is how long one answer of the voters is reused for all heartbeats. backedWithin bounds the wait for it.
+	backedAgain  = 100 * time.Millisecond
+	backedWithin = 250 * time.Millisecond
+	// askAgain is the minimum interval between heartbeats that are sent because a request waits for a confirmation.
+	askAgain = 100 * time.Millisecond
+)
+
+// backing caches whether a majority of the voters follows this controller.
+type backing struct {
+	mu    sync.Mutex // held while the voters are asked, so that concurrent callers share the answer
+	tried time.Time  // when the voters were last asked
+	asked time.Time  // when the voters were last asked with a majority confirming
+}
+
+// Followed returns how long ago a majority of the voters followed this node, which leads the metadata log, or 0 if this is unknown. A new
+// controller takes office only after a majority follows it, and these voters follow no other node from then on.
+func (d *Detector) Followed(ctx context.Context) time.Duration {
+	if d.OnlyVoter() {
+		return 1
+	}
+	d.backing.mu.Lock()
+	defer d.backing.mu.Unlock()
+	if time.Since(d.backing.tried) >= backedAgain {
+		d.backing.tried = time.Now()
+		if d.followed(ctx) {
+			d.backing.asked = d.backing.tried
+		}
+	}
+	if d.backing.asked.IsZero() {
+		return 0
+	}
+	return max(1, time.Since(d.backing.asked))
+}
+
+// followed asks the other voters whether they follow this node, and returns true as soon as a majority has confirmed.
+func (d *Detector) followed(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, backedWithin)
+	defer cancel()
+	st := d.o.Log.Status()
+	if st.Role < metalog.RoleOpening || !st.Voters.Has(d.o.Self) {
+		return false
+	}
+	question, err := json.Marshal(st.Ballot)
+	if err != nil {
+		return false
+	}
+	answers := make(chan bool, len(st.Voters.Members))
+	for _, v := range st.Voters.Members {
+		if v == d.o.Self {
+			answers <- true
+			continue
+		}
+		go func() {
+			answer, err := d.o.Mesh.Call(ctx, v.NodeID, peer.MethodFollows, question)
+			answers <- err == nil && string(answer) == answerFollows
+		}()
+	}
+	yes := 0
+	for range st.Voters.Members {
+		if <-answers {
+			yes++
+		}
+		if yes >= st.Voters.Majority() {
+			return true
+		}
+	}
+	return false
+}
+
+// answerFollows is the answer of a voter that has made no promise to a later controller.
+const answerFollows = "follows"
+
+// handleFollows answers whether this node follows the calling controller.
+func (d *Detector) handleFollows(_ context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
+	var ballot metalog.Ballot
+	if err := json.Unmarshal(payload, &ballot); err != nil {
+		return nil, fmt.Errorf("read ballot: %w", err)
+	}
+	if d.o.Log.Status().Ballot != ballot {
+		return nil, nil
+	}
+	return []byte(answerFollows), nil
+}
+
+// SilentToMajority reports whether a majority of the voters has received nothing from a node for silenceAgreed. Confirmations sent to such
+// a node have expired.
+func (d *Detector) SilentToMajority(ctx context.Context, node int32) bool {
+	return d.agreed(ctx, suspicion{Node: node, Nonce: d.o.Mesh.Peer(node).Hello.Nonce, Silent: true})
+}
+
+// OnlyVoter reports whether no other node can become the controller, so that this node cannot lose its lease.
+func (d *Detector) OnlyVoter() bool {
+	v := d.o.Log.Status().Voters
+	return len(v.Members) == 1 && v.Members[0] == d.o.Self
+}

@@ -1,0 +1,26 @@
+package broker
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+func TestUsageRoundTrip(t *testing.T) {
+	u := controller.Usage{Capacity: 1 << 40, Used: 77, Replicas: []controller.ReplicaUsage{{TopicID: uuid.New(), Partition: 3, Bytes: 5, LastEpoch: 2, End: 9}, {TopicID: uuid.New(), Bytes: -1}}}
+	b := appendUsage(nil, &u, usageVersion)
+	if got, err := readUsage(b); err != nil || !reflect.DeepEqual(got, u) {
+		t.Errorf("%+v, %v; want %+v", got, err, u)
+	}
+	u.Replicas[0].LastEpoch, u.Replicas[0].End = 0, 0
+	if got, err := readUsage(appendUsage(nil, &u, 1)); err != nil || !reflect.DeepEqual(got, u) {
+		t.Errorf("version 1: %+v, %v; want %+v", got, err, u)
+	}
+	for _, bad := range [][]byte{nil, b[:len(b)-1], append([]byte{9}, b[1:]...)} {
+		if u, err := readUsage(bad); err == nil {
+			t.Errorf("%d bytes were read as %+v", len(bad), u)
+		}
+	}
+}

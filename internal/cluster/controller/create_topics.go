@@ -1,0 +1,316 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/chronik-io/chronik/internal/cluster/placement"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// Default selects the cluster's default number of partitions or replicas.
+const Default = -1
+
+// Assignment is a manual assignment of one partition's replicas. The first is the preferred leader.
+type Assignment struct {
+	Partition int32
+	Replicas  []int32
+}
+
+// ConfigValue is a setting in a request; Value is nil for null.
+type ConfigValue struct {
+	Name  string
+	Value *string
+}
+
+// NewTopic is a topic to create. With an Assignment, both counts must be Default.
+type NewTopic struct {
+	Name              string
+	Partitions        int32
+	ReplicationFactor int32
+	Assignment        []Assignment
+	Configs           []ConfigValue
+}
+
+// TopicResult is the outcome for one topic of a request.
+type TopicResult struct {
+	Name string
+	// ID, Partitions, ReplicationFactor and Configs (the topic's own) are set if Err is nil. With
+	// validateOnly they are what would have been created. ID is also set if the topic already exists.
+	ID                uuid.UUID
+	Partitions        int32
+	ReplicationFactor int32
+	Configs           map[string]string
+	Err               error
+}
+
+// CreateTopics creates topics in one proposal. The results are in the order of the request, one for each
+// distinct name. The error is the log's: the outcome of all topics is then unknown, unless the error says
+// otherwise.
+func (c *Controller) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly bool) ([]TopicResult, error) {
+	return c.createTopics(ctx, topics, validateOnly, false)
+}
+
+// AutoCreateTopics creates missing topics that a client has named, with default settings, including the
+// cluster's own topics. It succeeds for topics that exist by now. The caller checks whether automatic
+// creation is allowed.
+func (c *Controller) AutoCreateTopics(ctx context.Context, names []string) ([]TopicResult, error) {
+	im := c.log.Image()
+	topics := make([]NewTopic, 0, len(names))
+	for _, n := range names {
+		topics = append(topics, c.autoTopic(im, n))
+	}
+	results, err := c.createTopics(ctx, topics, false, true)
+	for i := range results {
+		if errors.Is(results[i].Err, ErrTopicExists) {
+			results[i].Err = nil
+		}
+	}
+	return results, err
+}
+
+// coordinatorTopics are the topics in which coordinators keep their state, with the settings that describe them.
+var coordinatorTopics = map[string]struct{ partitions, replicas, segmentBytes string }{
+	metadata.OffsetsTopic:      {config.OffsetsTopicPartitions, config.OffsetsTopicReplicationFactor, config.OffsetsTopicSegmentBytes},
+	metadata.TransactionsTopic: {config.TransactionTopicPartitions, config.TransactionTopicReplication, config.TransactionTopicSegmentBytes},
+}
+
+// autoTopic returns the definition of an automatically created topic.
+func (c *Controller) autoTopic(im *metadata.Image, name string) NewTopic {
+	t := NewTopic{Name: name, Partitions: Default, ReplicationFactor: Default}
+	if s, ok := coordinatorTopics[name]; ok {
+		t.Partitions = int32(c.brokerInt(im, s.partitions))
+		t.ReplicationFactor = int32(c.brokerInt(im, s.replicas))
+		segment := strconv.FormatInt(c.brokerInt(im, s.segmentBytes), 10)
+		for _, s := range [][2]string{{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"segment.bytes", segment}} {
+			t.Configs = append(t.Configs, ConfigValue{s[0], &s[1]})
+		}
+	}
+	return t
+}
+
+func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, validateOnly, internal bool) ([]TopicResult, error) {
+	var results []TopicResult
+	err := c.propose(ctx, "create topics", func(d *draft) error {
+		results = make([]TopicResult, 0, len(topics))
+		times := make(map[string]int, len(topics))
+		for i := range topics {
+			times[topics[i].Name]++
+		}
+		for i := range topics {
+			t := &topics[i]
+			if times[t.Name] == 0 {
+				continue // a duplicate that already has a result
+			}
+			r := TopicResult{Name: t.Name}
+			if times[t.Name] > 1 {
+				r.Err = refuse(ErrInvalidRequest, "Duplicate topic name.")
+			} else {
+				r.Err = c.createTopic(d, t, internal, &r)
+			}
+			times[t.Name] = 0
+			results = append(results, r)
+		}
+		if validateOnly {
+			d.events = nil
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// createTopic validates one topic, in the same order as Kafka, and drafts its event.
+func (c *Controller) createTopic(d *draft, t *NewTopic, internal bool, r *TopicResult) error {
+	if err := checkNewName(d.image(), t.Name, internal); err != nil {
+		return err
+	}
+	if old := d.image().ClientTopic(t.Name); old != nil {
+		r.ID, r.Partitions = old.ID, int32(len(old.Partitions))
+		return refuse(ErrTopicExists, "Topic '%s' already exists.", t.Name)
+	}
+	_, isInternal := coordinatorTopics[t.Name]
+	configs, err := newTopicConfigs(t.Configs)
+	if err != nil {
+		return err
+	}
+	if !isInternal {
+		if err := checkCompaction(d.image(), configs); err != nil {
+			return err
+		}
+	}
+	var parts []metadata.PartitionState
+	if len(t.Assignment) > 0 {
+		parts, err = manualPartitions(d.image(), t)
+	} else {
+		parts, err = c.placedPartitions(d.image(), t)
+	}
+	if err != nil {
+		return err
+	}
+	if total := clientPartitions(d.image()) + len(parts); len(parts) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
+		return c.refuseTooMany(len(parts), total)
+	}
+	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = c.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
+	return d.add(&metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: c.nowMs(),
+		Partitions: parts, Configs: configs})
+}
+
+func (c *Controller) refuseTooMany(topic, total int) error {
+	return refuse(ErrInvalidPartitions, "Too many partitions: the topic would have %d (at most %d), the cluster %d (at most %d).",
+		topic, c.limits.PartitionsPerTopic, total, c.limits.Partitions)
+}
+
+// checkNewName returns an error if a new topic cannot have this name. internal allows the names of the
+// cluster's own topics.
+func checkNewName(im *metadata.Image, name string, internal bool) error {
+	if err := metadata.CheckTopicName(name); err != nil {
+		return refuse(ErrInvalidTopic, "%s", err)
+	}
+	if _, own := coordinatorTopics[name]; name == metadata.MetadataTopic || name == "__cluster_metadata" || own && !internal {
+		return refuse(ErrInvalidRequest, "Creation of internal topic %s is prohibited.", name)
+	}
+	if other := im.CollidingTopic(name); other != "" && other != name {
+		return refuse(ErrInvalidTopic, "Topic '%s' collides with existing topic: %s", name, other)
+	}
+	return nil
+}
+
+// newTopicConfigs validates the settings of a new topic. If a name is given twice, the last value applies, as
+// in Kafka.
+func newTopicConfigs(given []ConfigValue) (map[string]string, error) {
+	if len(given) == 0 {
+		return nil, nil
+	}
+	configs := make(map[string]string, len(given))
+	for _, s := range given {
+		if s.Value == nil {
+			return nil, refuse(ErrInvalidConfig, "Null value not supported for topic configs: %s", s.Name)
+		}
+		v, err := config.NormalizeTopic(s.Name, *s.Value)
+		if err != nil {
+			return nil, complain(err)
+		}
+		configs[s.Name] = v
+	}
+	return configs, checkTopicConfigs(configs)
+}
+
+// checkTopicConfigs validates the combination of a topic's settings.
+func checkTopicConfigs(configs map[string]string) error {
+	if err := config.CheckTopic(configs); err != nil {
+		return complain(err)
+	}
+	return nil
+}
+
+func (c *Controller) placedPartitions(im *metadata.Image, t *NewTopic) ([]metadata.PartitionState, error) {
+	if t.ReplicationFactor < Default || t.ReplicationFactor == 0 {
+		return nil, refuse(ErrInvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
+	}
+	if t.Partitions < Default || t.Partitions == 0 {
+		return nil, refuse(ErrInvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+	}
+	partitions, replicas := int64(t.Partitions), int64(t.ReplicationFactor)
+	if partitions == Default {
+		partitions = c.brokerInt(im, config.NumPartitions)
+	}
+	if replicas == Default {
+		replicas = c.brokerInt(im, config.DefaultReplicationFactor)
+	}
+	if partitions > int64(c.limits.PartitionsPerTopic) {
+		return nil, c.refuseTooMany(int(partitions), clientPartitions(im)+int(partitions))
+	}
+	return place(im, int(partitions), int(replicas))
+}
+
+// place assigns replicas automatically. New partitions start with their live replicas in the ISR.
+func place(im *metadata.Image, partitions, replicas int) ([]metadata.PartitionState, error) {
+	brokers := brokersFor(im, replicas)
+	lists, err := placement.Assign(brokers, partitions, replicas, im.PartitionCount())
+	switch {
+	case errors.Is(err, placement.ErrTooFewBrokers):
+		return nil, refuse(ErrInvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be "+
+			"reached because only %d broker(s) are registered.", replicas, replicas, len(brokers))
+	case errors.Is(err, placement.ErrNoLiveBroker):
+		return nil, refuse(ErrInvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced.", replicas)
+	case err != nil:
+		return nil, fmt.Errorf("place partitions: %w", err)
+	}
+	parts := make([]metadata.PartitionState, partitions)
+	for i, l := range lists {
+		parts[i] = newPartition(im, l)
+	}
+	return parts, nil
+}
+
+// brokersFor returns the brokers that may get replicas of a new partition. It excludes leaving brokers, and includes cordoned ones only if
+// too few others are in service.
+func brokersFor(im *metadata.Image, replicas int) []placement.Broker {
+	brokers := make([]placement.Broker, 0, im.BrokerCount())
+	var cordoned []placement.Broker
+	live := 0
+	for b := range im.Brokers() {
+		c, n := placement.Broker{ID: b.ID, Rack: b.Rack, Live: im.InService(b.ID)}, im.Node(b.ID)
+		switch {
+		case n != nil && n.Leaving:
+		case n != nil && n.Cordoned:
+			cordoned = append(cordoned, c)
+		default:
+			brokers = append(brokers, c)
+			if c.Live {
+				live++
+			}
+		}
+	}
+	if live < replicas {
+		brokers = append(brokers, cordoned...)
+	}
+	return brokers
+}
+
+// newPartition returns a partition whose leader is the first live replica.
+func newPartition(im *metadata.Image, replicas []int32) metadata.PartitionState {
+	p := metadata.PartitionState{Replicas: replicas, Leader: metadata.NoLeader}
+	for _, id := range replicas {
+		if im.InService(id) {
+			p.ISR = append(p.ISR, id)
+		}
+	}
+	if len(p.ISR) > 0 {
+		p.Leader = p.ISR[0]
+	}
+	return p
+}
+
+func manualPartitions(im *metadata.Image, t *NewTopic) ([]metadata.PartitionState, error) {
+	if t.ReplicationFactor != Default {
+		return nil, refuse(ErrInvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+	}
+	if t.Partitions != Default {
+		return nil, refuse(ErrInvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+	}
+	sorted := slices.SortedFunc(slices.Values(t.Assignment), func(a, b Assignment) int { return int(a.Partition) - int(b.Partition) })
+	parts := make([]metadata.PartitionState, 0, len(sorted))
+	for i, a := range sorted {
+		if i > 0 && sorted[i-1].Partition == a.Partition {
+			return nil, refuse(ErrInvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
+		}
+		if a.Partition != int32(i) {
+			return nil, refuse(ErrInvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+		}
+		p, err := manualPartition(im, a.Partition, a.Replicas, len(sorted[0].Replicas))
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, p)
+	}
+	return parts, nil
+}

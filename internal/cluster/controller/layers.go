@@ -1,0 +1,54 @@
+package controller
+
+import (
+	"strconv"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// Layers returns the sources of a setting's value, as seen by a broker, for a topic or, if the topic is "", for the broker itself. static
+// are the settings that the broker was started with.
+func Layers(im *metadata.Image, static map[string]string, broker int32, topic string) config.Layers {
+	l := config.Layers{
+		Broker:  im.Config(metadata.ResourceBroker, strconv.Itoa(int(broker))),
+		Default: im.Config(metadata.ResourceBroker, ""),
+		Static:  static,
+		Auto:    autoDefaults(max(im.BrokerCount(), len(im.Cluster().Founders))),
+	}
+	if topic != "" {
+		l.Topic = im.Config(metadata.ResourceTopic, topic)
+	}
+	return l
+}
+
+// autoDefaults returns the defaults that depend on the size of the cluster, including founders that have not
+// registered yet: three replicas as soon as there are three brokers. min.insync.replicas is in the image; see
+// RegisterBroker.
+func autoDefaults(brokers int) map[string]string {
+	switch {
+	case brokers >= 3:
+		return autoThree
+	case brokers == 2:
+		return autoTwo
+	}
+	return autoOne
+}
+
+var (
+	autoOne = map[string]string{config.DefaultReplicationFactor: "1", config.OffsetsTopicReplicationFactor: "1",
+		config.TransactionTopicReplication: "1"}
+	autoTwo = map[string]string{config.DefaultReplicationFactor: "2", config.OffsetsTopicReplicationFactor: "2",
+		config.TransactionTopicReplication: "2"}
+	autoThree = map[string]string{config.DefaultReplicationFactor: "3", config.OffsetsTopicReplicationFactor: "3",
+		config.TransactionTopicReplication: "3"}
+)
+
+func (c *Controller) layers(im *metadata.Image, topic string) config.Layers {
+	return Layers(im, c.static, c.nodeID, topic)
+}
+
+// brokerInt returns the value of a numeric broker setting, which is never null.
+func (c *Controller) brokerInt(im *metadata.Image, name string) int64 {
+	return config.BrokerInt(name, c.layers(im, ""))
+}

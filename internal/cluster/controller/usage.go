@@ -1,0 +1,242 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/placement"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// usageWithin bounds how long a plan waits for the brokers' disk usage.
+const usageWithin = 2 * time.Second
+
+// Usage is what a broker reports about its disk. Sizes are in bytes.
+type Usage struct {
+	// Capacity and Used describe the disk of the data directory.
+	Capacity, Used int64
+	Replicas       []ReplicaUsage
+}
+
+// ReplicaUsage is the size of a replica on a broker's disk, negative if it cannot be read.
+type ReplicaUsage struct {
+	TopicID   uuid.UUID
+	Partition int32
+	Bytes     int64
+	// LastEpoch and End are the leader epoch of the last record and the log end offset. Earlier releases report 0 for both.
+	LastEpoch int32
+	End       int64
+}
+
+type replicaKey struct {
+	topic             uuid.UUID
+	partition, broker int32
+}
+
+// disks is the usage of the brokers that have reported it.
+type disks struct {
+	brokers  map[int32]Usage
+	replicas map[replicaKey]ReplicaUsage
+	asked    bool    // brokers were asked; the simulator and some tests have no disks
+	full     []int32 // brokers that accept no records
+}
+
+func newDisks(brokers map[int32]Usage) *disks {
+	d := &disks{brokers: brokers, replicas: map[replicaKey]ReplicaUsage{}}
+	for id, u := range brokers {
+		for _, r := range u.Replicas {
+			d.replicas[replicaKey{r.TopicID, r.Partition, id}] = r
+		}
+	}
+	return d
+}
+
+// readDisks asks all brokers in service for their disk usage. Those that do not answer in time are missing.
+func (c *Controller) readDisks(ctx context.Context, im *metadata.Image) *disks {
+	brokers := map[int32]Usage{}
+	if c.usage == nil {
+		return newDisks(brokers)
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageWithin)
+	defer cancel()
+	var mu sync.Mutex // guards brokers
+	var wg sync.WaitGroup
+	for b := range im.Brokers() {
+		if b.Fenced {
+			continue
+		}
+		wg.Go(func() {
+			if u, err := c.usage(ctx, b.ID); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				brokers[b.ID] = u
+			}
+		})
+	}
+	wg.Wait()
+	d := newDisks(brokers)
+	d.asked, d.full = true, c.full.list()
+	return d
+}
+
+// unknown returns a broker in service whose disk usage is unknown, and false if there is none. The planner moves nothing to such a broker, so
+// a plan without moves does not prove that a goal is reached.
+func (d *disks) unknown(im *metadata.Image) (broker int32, ok bool) {
+	for b := range im.Brokers() {
+		if _, known := d.brokers[b.ID]; !known && im.InService(b.ID) {
+			return b.ID, true
+		}
+	}
+	return 0, false
+}
+
+// replica returns the size of a replica, or -1 if it is unknown. A broker that does not list a replica has not created it yet.
+func (d *disks) replica(topic uuid.UUID, n, broker int32) int64 {
+	if _, ok := d.brokers[broker]; !ok {
+		return -1
+	}
+	return max(d.replicas[replicaKey{topic, n, broker}].Bytes, -1)
+}
+
+// unreportedText explains why no replica is elected while incomparable returns a broker.
+const unreportedText = "Node %d has not reported its replicas, and may have the latest records. Retry in a few seconds."
+
+// incomparable returns an eligible broker that has not reported its replicas, if there is a choice between it and another one.
+func (d *disks) incomparable(brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
+	choices := 0
+	for _, id := range brokers {
+		if !eligible(id) {
+			continue
+		}
+		choices++
+		if _, reported := d.brokers[id]; d.asked && !reported {
+			broker, ok = id, true
+		}
+	}
+	return broker, ok && choices > 1
+}
+
+// latest returns the eligible broker whose replica of a partition has the latest records, the first one if several are equal.
+func (d *disks) latest(topic uuid.UUID, n int32, brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
+	var best ReplicaUsage
+	for _, id := range brokers {
+		r := d.replicas[replicaKey{topic, n, id}]
+		if eligible(id) && (!ok || cmp.Or(cmp.Compare(r.LastEpoch, best.LastEpoch), cmp.Compare(r.End, best.End)) > 0) {
+			broker, best, ok = id, r, true
+		}
+	}
+	return broker, ok
+}
+
+// size returns the size of one complete replica of a partition, or -1 if it is unknown. It uses the leader's replica,
+// or else the largest in-sync replica.
+func (d *disks) size(topic uuid.UUID, n int32, p *metadata.Partition) int64 {
+	size := int64(-1)
+	if p.Leader != metadata.NoLeader {
+		size = d.replica(topic, n, p.Leader)
+	}
+	if size < 0 {
+		for _, id := range p.ISR {
+			size = max(size, d.replica(topic, n, id))
+		}
+	}
+	return size
+}
+
+// planInput returns the cluster as the planner sees it. With restore, partitions should have as many replicas as the topic's others.
+func planInput(im *metadata.Image, d *disks, restore bool) placement.Cluster {
+	var in placement.Cluster
+	index := map[int32]int{}
+	for b := range im.Brokers() {
+		u := d.brokers[b.ID]
+		n := placement.Node{Broker: placement.Broker{ID: b.ID, Rack: b.Rack, Live: im.InService(b.ID)}, Capacity: u.Capacity, Used: u.Used}
+		if member := im.Node(b.ID); member != nil {
+			n.Cordoned, n.Leaving = member.Cordoned, member.Leaving
+		}
+		index[b.ID] = len(in.Nodes)
+		in.Nodes = append(in.Nodes, n)
+	}
+	in.Partitions = placement.Partitions(im, func(topic uuid.UUID, n int32) int64 {
+		_, p := im.Partition(topic, n)
+		return d.size(topic, n, p)
+	})
+	next := in.Partitions
+	for t := range im.Topics() {
+		factor := 0
+		for n, p := range t.Partitions {
+			factor = max(factor, len(p.TargetReplicas()))
+			describeCopies(&next[n], t.ID, p, d, func(id int32) *placement.Node {
+				if i, ok := index[id]; ok {
+					return &in.Nodes[i]
+				}
+				return nil
+			})
+		}
+		for n := range t.Partitions {
+			if restore {
+				next[n].Factor = factor
+			}
+		}
+		next = next[len(t.Partitions):]
+	}
+	return in
+}
+
+// describeCopies adds the replicas that are being rebuilt, such as on a replaced disk, to those that are copied. The planner reserves space
+// for a complete copy, so the part that has arrived does not count as used.
+func describeCopies(in *placement.Partition, topic uuid.UUID, p *metadata.Partition, d *disks, node func(id int32) *placement.Node) {
+	for _, id := range p.Replicas {
+		n := node(id)
+		if n == nil || !n.Live || p.InISR(id) {
+			continue
+		}
+		if p.Leader == metadata.NoLeader { // it is no source, however much it has
+			if !slices.Contains(in.Copying, id) {
+				in.Copying = append(in.Copying, id)
+			}
+			continue
+		}
+		has := d.replica(topic, in.Number, id)
+		if !slices.Contains(in.Copying, id) {
+			if has < 0 || has >= in.Size {
+				continue
+			}
+			in.Copying = append(in.Copying, id)
+		}
+		n.Used = max(0, n.Used-max(has, 0))
+	}
+}
+
+// arrivals is what is being copied to a broker.
+type arrivals struct {
+	replicas int
+	bytes    int64 // that are still to copy
+}
+
+// arriving returns what is being copied, by broker.
+func arriving(im *metadata.Image, d *disks) map[int32]arrivals {
+	all := map[int32]arrivals{}
+	for t := range im.Topics() {
+		for n, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				if p.InISR(id) || !slices.Contains(p.Adding, id) {
+					continue
+				}
+				a := all[id]
+				a.replicas++
+				a.bytes += remaining(d, t.ID, int32(n), p, id)
+				all[id] = a
+			}
+		}
+	}
+	return all
+}
+
+// remaining returns how many bytes a replica still has to copy, if known.
+func remaining(d *disks, topic uuid.UUID, n int32, p *metadata.Partition, broker int32) int64 {
+	return max(0, d.size(topic, n, p)-max(0, d.replica(topic, n, broker)))
+}

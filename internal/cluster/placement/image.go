@@ -1,0 +1,26 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// Partitions returns the partitions of an image as input for Plan. size returns the bytes of one replica, or a negative number if they are
+// unknown. The caller sets Factor where it differs from the current number of replicas, and adds replicas on replaced disks to Copying.
+func Partitions(im *metadata.Image, size func(topic uuid.UUID, partition int32) int64) []Partition {
+	all := make([]Partition, 0, im.PartitionCount())
+	for t := range im.Topics() {
+		for n, p := range t.Partitions {
+			in := Partition{Topic: t.Name, Number: int32(n), Internal: t.Internal, Replicas: p.Replicas, Removing: p.Removing, Size: size(t.ID, int32(n))}
+			for _, id := range p.Adding {
+				if !slices.Contains(p.ISR, id) {
+					in.Copying = append(in.Copying, id)
+				}
+			}
+			all = append(all, in)
+		}
+	}
+	return all
+}

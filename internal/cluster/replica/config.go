@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+)
+
+// TopicSettings are the topic settings that a replica uses.
+type TopicSettings struct {
+	Log partition.LogConfig
+}
+
+// Settings returns the value of a topic setting by its Kafka name: the topic's own, else the broker's
+// default, else "". The topic "" has no settings of its own.
+type Settings func(im *metadata.Image, topic, name string) string
+
+// topicSettings reads a topic's settings. Values that do not parse leave the default; the controller refuses
+// such values.
+func topicSettings(lookup Settings, im *metadata.Image, topic string) TopicSettings {
+	s := TopicSettings{Log: partition.DefaultLogConfig()}
+	c := &s.Log
+	number := func(name string, set func(int64)) {
+		if v, err := strconv.ParseInt(lookup(im, topic, name), 10, 64); err == nil {
+			set(v)
+		}
+	}
+	number("segment.bytes", func(v int64) { c.SegmentBytes = v })
+	number("segment.ms", func(v int64) { c.SegmentMs = v })
+	number("retention.bytes", func(v int64) { c.RetentionBytes = v })
+	number("retention.ms", func(v int64) { c.RetentionMs = v })
+	number("index.interval.bytes", func(v int64) { c.IndexIntervalBytes = v })
+	number("max.message.bytes", func(v int64) { c.MaxMessageBytes = int32(v) })
+	number("message.timestamp.before.max.ms", func(v int64) { c.TimestampBeforeMaxMs = v })
+	number("message.timestamp.after.max.ms", func(v int64) { c.TimestampAfterMaxMs = v })
+	number("producer.id.expiration.ms", func(v int64) { c.ProducerExpirationMs = v })
+	number("min.compaction.lag.ms", func(v int64) { c.MinCompactionLagMs = v })
+	number("max.compaction.lag.ms", func(v int64) { c.MaxCompactionLagMs = v })
+	number("delete.retention.ms", func(v int64) { c.DeleteRetentionMs = v })
+	if v, err := strconv.ParseFloat(lookup(im, topic, "min.cleanable.dirty.ratio"), 64); err == nil {
+		c.MinCleanableRatio = v
+	}
+	c.LogAppendTime = lookup(im, topic, "message.timestamp.type") == "LogAppendTime"
+	if policy := lookup(im, topic, "cleanup.policy"); policy != "" {
+		c.Compact = strings.Contains(policy, "compact")
+		c.Delete = strings.Contains(policy, "delete")
+	}
+	return s
+}

@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+)
+
+// session is one stream to one incarnation of the follower's node. sender.mu guards all fields unless noted
+// otherwise.
+type session struct {
+	brokerEpoch int64 // constant
+	credits     bool  // constant: the follower's process grants credits
+	window      core.SendWindow[*Replica]
+	flight      flight // only on catch-up streams
+	acked       uint64 // the last frame that was acknowledged
+	granted     int64  // bytes that may be sent, counted from the beginning of the stream
+	pushed      int64  // bytes sent
+
+	local intake // this node's credits for a catch-up stream; guarded by Set.copies
+
+	// Owned by the goroutine that writes to the stream.
+	released int64  // acknowledged bytes that were reported to local
+	demand   demand // reported last
+	part     int    // the largest part of a copy
+}
+
+// flight contains the sizes of the frames that are not acknowledged.
+type flight struct {
+	frames []sentBytes
+	bytes  int
+}
+
+type sentBytes struct {
+	seq uint64
+	n   int
+}
+
+func (f *flight) add(seq uint64, n int) {
+	f.frames = append(f.frames, sentBytes{seq, n})
+	f.bytes += n
+}
+
+// acknowledge removes the frames up to a sequence and returns their size.
+func (f *flight) acknowledge(upTo uint64) int {
+	before, n := f.bytes, 0
+	for n < len(f.frames) && f.frames[n].seq <= upTo {
+		f.bytes -= f.frames[n].n
+		n++
+	}
+	f.frames = f.frames[:copy(f.frames, f.frames[n:])]
+	return before - f.bytes
+}
+
+// frame begins the next frame and returns its sequence. A frame that stays empty is never sent, and its
+// sequence is not reused.
+func (s *sender) frame(x *session) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return x.window.Frame()
+}
+
+// markInFlight adds the frame that is about to be sent to those in flight.
+func (s *sender) markInFlight(x *session, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x.flight.add(x.window.Current(), n)
+	x.pushed += int64(n)
+}
+
+// credited raises the send limit of a catch-up stream.
+func (s *sender) credited(x *session, granted int64) {
+	s.mu.Lock()
+	x.granted = max(x.granted, granted)
+	s.mu.Unlock()
+	poke(s.wake)
+}
+
+// unacked reports whether a frame that was sent on the session is not acknowledged yet.
+func (s *sender) unacked(x *session, seq uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return x != nil && s.session == x && seq > x.acked
+}
+
+// sent records a part of the frame that is being built, and returns the frame's sequence.
+func (s *sender) sent(x *session, r *Replica, epoch int32, end int64) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x.window.Sent(r, epoch, end)
+	return x.window.Current()
+}

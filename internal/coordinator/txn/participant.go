@@ -1,0 +1,117 @@
+package txn
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// Participant ends transactions in the partitions that this node leads.
+type Participant struct {
+	NodeID   int32
+	Replicas Replicas
+	Groups   *group.Coordinator
+	Image    func() *metadata.Image
+	Mesh     Mesh // nil if there are no other nodes
+}
+
+// Replicas are the partitions of a node. replica.Set implements it.
+type Replicas interface {
+	// AppendMarker appends the marker of a transaction that began at started, unless the partition already has it. done is called when the
+	// marker is committed or has failed, unless AppendMarker returns an error.
+	AppendMarker(topic uuid.UUID, partition int32, batch []byte, started int64, done func(error)) error
+}
+
+// errNotEnded is the error of a marker on another node that was not committed.
+var errNotEnded = errors.New("marker not committed")
+
+// Serve answers the requests of coordinators on other nodes.
+func (p *Participant) Serve() {
+	p.Mesh.Handle(peer.MethodMarkers, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
+		var m Markers
+		if err := json.Unmarshal(payload, &m); err != nil {
+			return nil, fmt.Errorf("read markers: %w", err)
+		}
+		errs := p.End(ctx, &m)
+		out := make([]string, len(errs))
+		for i, err := range errs {
+			if err != nil {
+				out[i] = err.Error()
+			}
+		}
+		return json.Marshal(out)
+	})
+}
+
+// Send is Options.SendMarkers.
+func (p *Participant) Send(ctx context.Context, node int32, m *Markers) ([]error, error) {
+	if node == p.NodeID {
+		return p.End(ctx, m), nil
+	}
+	payload, err := json.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	response, err := p.Mesh.Call(ctx, node, peer.MethodMarkers, payload)
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	if err := json.Unmarshal(response, &out); err != nil {
+		return nil, fmt.Errorf("read outcomes of markers: %w", err)
+	}
+	errs := make([]error, len(out))
+	for i, text := range out {
+		if text != "" {
+			errs[i] = fmt.Errorf("%w: %s", errNotEnded, text)
+		}
+	}
+	return errs, nil
+}
+
+// End appends markers, and returns an outcome for each partition: nil if the marker is committed (T2).
+func (p *Participant) End(ctx context.Context, m *Markers) []error {
+	errs := make([]error, len(m.Partitions))
+	type outcome struct {
+		i   int
+		err error
+	}
+	outcomes := make(chan outcome, len(m.Partitions))
+	for i := range m.Partitions {
+		if err := p.end(ctx, m, &m.Partitions[i], func(err error) { outcomes <- outcome{i, err} }); err != nil {
+			outcomes <- outcome{i, err}
+		}
+	}
+	for range m.Partitions {
+		o := <-outcomes // the wait is bounded by the log
+		errs[o.i] = o.err
+	}
+	return errs
+}
+
+// end appends the marker to one partition. done is called when the marker is committed or has failed, unless end returns an error.
+func (p *Participant) end(ctx context.Context, m *Markers, at *MarkerPartition, done func(error)) error {
+	batch, err := recordbatch.BuildMarker(m.Producer.ID, m.Producer.Epoch, m.Marker, time.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	t := p.Image().TopicByID(at.Topic)
+	if t == nil {
+		return replica.ErrNotLeader
+	}
+	if t.Name == group.TopicName {
+		x := group.Transaction{ProducerID: m.Producer.ID, Epoch: m.Producer.Epoch, Started: m.Marker.Started}
+		go func() { done(p.Groups.EndTransaction(ctx, at.Partition, x, m.Marker.Commit, batch)) }()
+		return nil
+	}
+	return p.Replicas.AppendMarker(at.Topic, at.Partition, batch, m.Marker.Started, done)
+}

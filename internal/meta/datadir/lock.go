@@ -1,0 +1,53 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/chronik-io/chronik/internal/storage/vfs"
+)
+
+// Lock durably creates a data directory of the host, unless it exists, and locks it. It returns a *vfs.LockedError if another process uses
+// the directory.
+func Lock(dir string) (*vfs.Lock, error) {
+	if err := makeDirectory(vfs.OS, dir); err != nil {
+		return nil, err
+	}
+	lock, err := vfs.LockDir(dir)
+	var held *vfs.LockedError
+	if errors.As(err, &held) {
+		return nil, fmt.Errorf("data directory %s is in use by the process with pid %d: stop it, or choose another with --data-dir: %w", dir, held.PID, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("lock data directory: %w", err)
+	}
+	return lock, nil
+}
+
+// makeDirectory creates a directory and its missing parents, each of them durably. Without a sync of the parent, a power failure could
+// remove the directory and everything in it.
+func makeDirectory(fsys vfs.FS, dir string) error {
+	dir = filepath.Clean(dir)
+	_, err := fsys.Stat(dir)
+	if err == nil {
+		return nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("create directory: %w", err)
+	}
+	parent := filepath.Dir(dir)
+	if parent != dir {
+		if err := makeDirectory(fsys, parent); err != nil {
+			return err
+		}
+	}
+	if err := fsys.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("create directory: %w", err)
+	}
+	if err := fsys.SyncDir(parent); err != nil {
+		return fmt.Errorf("create directory: %w", err)
+	}
+	return nil
+}

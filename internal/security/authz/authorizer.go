@@ -1,0 +1,114 @@
+package authz
+
+import (
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// anyUser is the principal of ACLs that apply to all users.
+const anyUser = "User:" + metadata.Wildcard
+
+// Authorizer decides whether operations are allowed. The zero value has no super users and denies what no ACL allows.
+type Authorizer struct {
+	// SuperUsers are principals that may do everything, such as User:admin.
+	SuperUsers []string
+	// OpenWithoutACL allows everything on resources to which no ACL applies.
+	OpenWithoutACL bool
+	// Audit is set while the decisions are only logged: callers allow what Decide denies.
+	Audit bool
+}
+
+// Client identifies the sender of a request: an authenticated principal such as User:anna, and the address of its host.
+type Client struct{ Principal, Host string }
+
+// Resource is what the client wants to use.
+type Resource struct {
+	Type metadata.ACLResource
+	Name string
+}
+
+// Reason is why an operation is allowed or denied.
+type Reason int
+
+// The reasons.
+const (
+	NotAllowed Reason = iota // no ACL allows it
+	ByACL                    // Decision.ACL decides
+	SuperUser
+	WithoutACL // no ACL applies to the resource, which is therefore open
+)
+
+// Decision is the result of one authorization check.
+type Decision struct {
+	Allowed bool
+	Reason  Reason
+	ACL     metadata.ACL // of ByACL
+}
+
+// Decide returns whether a client may use a resource for an operation, given the ACLs of an image.
+func (a *Authorizer) Decide(im *metadata.Image, c Client, op metadata.ACLOperation, r Resource) Decision {
+	if slices.Contains(a.SuperUsers, c.Principal) {
+		return Decision{Allowed: true, Reason: SuperUser}
+	}
+	d := Decision{Allowed: a.OpenWithoutACL, Reason: WithoutACL}
+	if !a.OpenWithoutACL {
+		d.Reason = NotAllowed
+	}
+	for set := range im.ACLsFor(r.Type, r.Name) {
+		if d.Reason == WithoutACL {
+			d = Decision{}
+		}
+		for i := range set.Entries {
+			e := &set.Entries[i]
+			if !applies(e, c, op) {
+				continue
+			}
+			d = Decision{Allowed: e.Permission == metadata.PermissionAllow, Reason: ByACL, ACL: metadata.ACL{ACLPattern: set.ACLPattern, ACLEntry: *e}}
+			if !d.Allowed {
+				return d
+			}
+		}
+	}
+	return d
+}
+
+// DecideAny reports whether a client may use at least one resource of a type for an operation, whether or not such a resource exists.
+func (a *Authorizer) DecideAny(im *metadata.Image, c Client, op metadata.ACLOperation, t metadata.ACLResource) bool {
+	const other = "\x00" // ends names that no literal pattern contains
+	if a.Decide(im, c, op, Resource{t, other}).Allowed {
+		return true
+	}
+	for set := range im.ACLs() {
+		if set.Resource != t || !slices.ContainsFunc(set.Entries, func(e metadata.ACLEntry) bool {
+			return e.Permission == metadata.PermissionAllow && applies(&e, c, op)
+		}) {
+			continue
+		}
+		name := set.Name
+		if set.Type == metadata.PatternPrefixed {
+			name += other
+		}
+		if a.Decide(im, c, op, Resource{t, name}).Allowed {
+			return true
+		}
+	}
+	return false
+}
+
+// applies reports whether an ACL concerns an operation of a client.
+func applies(e *metadata.ACLEntry, c Client, op metadata.ACLOperation) bool {
+	if e.Principal != c.Principal && e.Principal != anyUser || e.Host != metadata.Wildcard && e.Host != c.Host {
+		return false
+	}
+	if e.Operation == op || e.Operation == metadata.OpAll {
+		return true
+	}
+	return e.Permission == metadata.PermissionAllow && slices.Contains(impliedBy[op], e.Operation)
+}
+
+// impliedBy lists the operations whose permission includes another one.
+var impliedBy = map[metadata.ACLOperation][]metadata.ACLOperation{
+	metadata.OpDescribe:        {metadata.OpRead, metadata.OpWrite, metadata.OpDelete, metadata.OpAlter},
+	metadata.OpDescribeConfigs: {metadata.OpAlterConfigs},
+}

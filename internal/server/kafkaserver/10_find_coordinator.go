@@ -1,0 +1,180 @@
+package kafkaserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/txn"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func init() {
+	register(&api{key: kmsg.FindCoordinator, min: 0, max: 6}, (*Server).handleFindCoordinator)
+}
+
+// Coordinator types in the protocol.
+const (
+	coordinatorGroup = 0
+	coordinatorTxn   = 1
+	coordinatorShare = 2
+)
+
+// handleFindCoordinator returns the coordinator of a group or transaction. The first request for a group creates the internal topic and is
+// answered once the coordinator is ready, so that clients need not retry.
+func (s *Server) handleFindCoordinator(r *request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
+	resp := kmsg.NewPtrFindCoordinatorResponse()
+	deadline := time.Now().Add(suspectWait) // for all keys together
+	if r.version < 4 {
+		c := s.findCoordinator(r, req.CoordinatorType, req.CoordinatorKey, deadline)
+		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
+		if e := kerr.TypedErrorForCode(c.ErrorCode); c.ErrorMessage == nil || *c.ErrorMessage == "" {
+			text := "NONE" // Kafka's text for no error
+			if e != nil {
+				text = e.Description
+			}
+			resp.ErrorMessage = &text
+		}
+		return resp
+	}
+	for _, key := range req.CoordinatorKeys {
+		resp.Coordinators = append(resp.Coordinators, s.findCoordinator(r, req.CoordinatorType, key, deadline))
+	}
+	return resp
+}
+
+// findCoordinator finds the coordinator for one key. It waits until deadline if the coordinator is about to change.
+func (s *Server) findCoordinator(r *request, kind int8, key string, deadline time.Time) kmsg.FindCoordinatorResponseCoordinator {
+	c := kmsg.NewFindCoordinatorResponseCoordinator()
+	empty := ""
+	c.Key, c.NodeID, c.Port, c.ErrorMessage = key, -1, -1, &empty
+	var node int32
+	switch kind {
+	case coordinatorGroup:
+		var err error
+		if node, err = s.groupCoordinator(r.ctx, key, deadline); err != nil {
+			c.ErrorCode, c.ErrorMessage = groupCode(err), errorText(err)
+			return c
+		}
+	case coordinatorTxn:
+		if !s.hasTransactions() { // InitProducerId on this node returns the error
+			node = s.deps.NodeID
+			break
+		}
+		var err error
+		if node, err = s.txnCoordinator(r.ctx, key, deadline); err != nil {
+			c.ErrorCode, c.ErrorMessage = txnCode(err, fencedSince), errorText(err)
+			return c
+		}
+	case coordinatorShare: // there are no share groups, so no key is valid
+		c.ErrorCode = kerr.InvalidRequest.Code
+		return c
+	default:
+		c.ErrorCode, c.ErrorMessage = kerr.InvalidRequest.Code, errorText(fmt.Errorf("unknown coordinator type %d", kind))
+		return c
+	}
+	e, ok := s.nodeEndpoint(node, r.listener())
+	if !ok {
+		c.ErrorCode, c.ErrorMessage = kerr.CoordinatorNotAvailable.Code, errorText(group.ErrNotAvailable)
+		return c
+	}
+	c.NodeID, c.Host, c.Port = e.id, e.host, e.port
+	return c
+}
+
+// groupCoordinator returns the leader of the group's partition. If that is this node, it waits for a bounded time until the partition is
+// loaded, so that the client's next request need not be retried. If loading takes longer, those requests return an error.
+func (s *Server) groupCoordinator(ctx context.Context, id string, deadline time.Time) (node int32, err error) {
+	t, err := s.groupTopic(ctx)
+	if err != nil {
+		return -1, err
+	}
+	n := s.deps.Groups.PartitionOf(id)
+	if n < 0 || int(n) >= len(t.Partitions) {
+		return -1, group.ErrNotAvailable
+	}
+	leader, err := s.settledLeader(ctx, t, n, deadline)
+	if err != nil {
+		return -1, err
+	}
+	if leader == s.deps.NodeID {
+		if err := s.deps.Groups.Await(ctx, n); err != nil && !errors.Is(err, group.ErrLoading) {
+			return -1, fmt.Errorf("%w: %w", group.ErrNotAvailable, err)
+		}
+	}
+	return leader, nil
+}
+
+// hasTransactions reports whether the cluster supports transactions. During an upgrade it does not yet.
+func (s *Server) hasTransactions() bool {
+	return s.image().Cluster().MetadataVersion >= txn.MetadataVersion
+}
+
+// txnCoordinator returns the leader of a transactional ID's partition, like groupCoordinator.
+func (s *Server) txnCoordinator(ctx context.Context, id string, deadline time.Time) (node int32, err error) {
+	t, err := s.internalTopic(ctx, txn.TopicName)
+	if err != nil {
+		return -1, err
+	}
+	n := group.PartitionOf(id, int32(len(t.Partitions)))
+	leader, err := s.settledLeader(ctx, t, n, deadline)
+	if err == nil && leader == s.deps.NodeID {
+		if err := s.deps.Txns.Await(ctx, id); err != nil && !errors.Is(err, txn.ErrLoading) {
+			return -1, fmt.Errorf("%w: %w", txn.ErrNotAvailable, err)
+		}
+	}
+	return leader, err
+}
+
+// settledLeader returns the leader of a partition of an internal topic. If that broker appears to have failed, it waits until deadline for
+// a new leader: a client that gets the old one tries to connect in vain, and retries only after a backoff.
+func (s *Server) settledLeader(ctx context.Context, t *metadata.Topic, n int32, deadline time.Time) (int32, error) {
+	for im := s.image(); ; im = s.image() {
+		_, p := im.Partition(t.ID, n)
+		if p == nil {
+			return -1, group.ErrNotAvailable // deleted in the meantime
+		}
+		serves := s.leaderServes(im, p.Leader) && (p.Leader != s.deps.NodeID || s.confirmed()) // else another node may coordinate
+		settled := serves && !(s.forwards() && slices.Contains(s.deps.Cluster.Suspects(), p.Leader))
+		switch {
+		case settled, serves && !time.Now().Before(deadline):
+			return p.Leader, nil
+		case ctx.Err() != nil || !s.forwards() || !time.Now().Before(deadline):
+			return -1, group.ErrNotAvailable
+		}
+		wait, cancel := context.WithTimeout(ctx, suspectPoll)
+		_ = s.deps.Meta.WaitApplied(wait, im.Offset()+1) // until the next image or the next check
+		cancel()
+	}
+}
+
+// groupTopic returns the offsets topic, and creates it on first use.
+func (s *Server) groupTopic(ctx context.Context) (*metadata.Topic, error) {
+	return s.internalTopic(ctx, group.TopicName)
+}
+
+// internalTopic returns the topic in which a coordinator keeps its state, and creates it on first use.
+func (s *Server) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if t := s.image().ClientTopic(name); t != nil {
+		return t, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, autoCreateWait)
+	defer cancel()
+	results, err := s.createMissing(ctx, []string{name})
+	if err == nil && len(results) == 1 {
+		err = results[0].Err
+	}
+	if err != nil {
+		s.log.Error("cannot create an internal topic", "topic", name, "error", err)
+		return nil, fmt.Errorf("%w: %w", group.ErrNotAvailable, err)
+	}
+	if t := s.image().ClientTopic(name); t != nil {
+		return t, nil
+	}
+	return nil, group.ErrNotAvailable // created and deleted again in the meantime
+}

@@ -1,0 +1,88 @@
+package kafkaserver
+
+import (
+	"context"
+
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func init() {
+	registerAdmin(&api{key: kmsg.CreateTopics, min: 2, max: 7}, (*Server).createTopics, (*Server).createTopicsResponse)
+}
+
+// createTopics creates all topics of a request in one proposal.
+func (s *Server) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) (mutated[controller.TopicResult], error) {
+	if len(req.Topics) == 0 {
+		return mutated[controller.TopicResult]{}, nil
+	}
+	topics := make([]controller.NewTopic, len(req.Topics))
+	for i := range req.Topics {
+		topics[i] = newTopic(&req.Topics[i])
+	}
+	return mutate(ctx, s, req.Version >= 6, func() ([]controller.TopicResult, error) {
+		return s.deps.Controller.CreateTopics(ctx, topics, req.ValidateOnly)
+	}, func(t *controller.TopicResult) int {
+		if t.Err != nil || req.ValidateOnly {
+			return 0
+		}
+		return int(t.Partitions)
+	})
+}
+
+func (s *Server) createTopicsResponse(req *kmsg.CreateTopicsRequest, created mutated[controller.TopicResult], err error) kmsg.Response {
+	resp := kmsg.NewPtrCreateTopicsResponse()
+	resp.ThrottleMillis = mutationThrottle(created.throttleMs, err)
+	if err != nil {
+		for i := range req.Topics {
+			resp.Topics = append(resp.Topics, createTopicsError(req.Topics[i].Topic, err))
+		}
+		return resp
+	}
+	layers := s.layers(s.image(), "")
+	for i := range created.results {
+		resp.Topics = append(resp.Topics, createdTopic(req.Version, layers, &created.results[i]))
+	}
+	return resp
+}
+
+func newTopic(t *kmsg.CreateTopicsRequestTopic) controller.NewTopic {
+	n := controller.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: int32(t.ReplicationFactor)}
+	for _, a := range t.ReplicaAssignment {
+		n.Assignment = append(n.Assignment, controller.Assignment{Partition: a.Partition, Replicas: a.Replicas})
+	}
+	for _, c := range t.Configs {
+		n.Configs = append(n.Configs, controller.ConfigValue{Name: c.Name, Value: c.Value})
+	}
+	return n
+}
+
+func createTopicsError(name string, err error) kmsg.CreateTopicsResponseTopic {
+	t := kmsg.NewCreateTopicsResponseTopic()
+	t.Topic, t.ErrorCode, t.ErrorMessage = name, errorCode(err), refusalText(err)
+	return t
+}
+
+// createdTopic describes a created topic. From version 5 on it includes all settings, with their defaults.
+func createdTopic(version int16, layers config.Layers, res *controller.TopicResult) kmsg.CreateTopicsResponseTopic {
+	if res.Err != nil {
+		return createTopicsError(res.Name, res.Err)
+	}
+	t := kmsg.NewCreateTopicsResponseTopic()
+	t.Topic, t.TopicID = res.Name, res.ID
+	t.NumPartitions, t.ReplicationFactor = res.Partitions, int16(res.ReplicationFactor)
+	if version < 5 {
+		return t
+	}
+	layers.Topic = res.Configs
+	settings := config.TopicSettings()
+	t.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(settings))
+	for i := range settings {
+		c := kmsg.NewCreateTopicsResponseTopicConfig()
+		value, source := config.Topic(&settings[i], layers)
+		c.Name, c.Value, c.Source = settings[i].Name, value, int8(source)
+		t.Configs = append(t.Configs, c)
+	}
+	return t
+}

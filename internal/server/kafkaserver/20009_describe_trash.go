@@ -1,0 +1,49 @@
+package kafkaserver
+
+import (
+	"context"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func init() {
+	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeTrash), private: true}, (*Server).describeTrash, (*Server).describeTrashResponse)
+}
+
+// describeTrash returns the deleted topics that can be restored.
+func (s *Server) describeTrash(ctx context.Context, _ *chronikapi.DescribeTrashRequest) ([]controller.TrashedTopic, error) {
+	return s.deps.Controller.DescribeTrash(ctx)
+}
+
+func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, topics []controller.TrashedTopic, err error) kmsg.Response {
+	resp := req.ResponseKind().(*chronikapi.DescribeTrashResponse)
+	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), time.Now().UnixMilli()
+	resp.DelayMs = s.deps.Controller.TrashDelay().Milliseconds()
+	for i := range topics {
+		t := &topics[i]
+		out := chronikapi.TrashedTopic{TopicID: t.ID, Name: t.FormerName, DeletedMs: t.TrashedMs, DeletedOffset: t.TrashedOffset,
+			DeletedBy: s.authorOf(t.TrashedOffset), GoneMs: t.GoneMs,
+			Partitions: int32(len(t.Partitions)), Bytes: t.Bytes}
+		if now := t.Successor; now != nil {
+			out.SuccessorID, out.SuccessorMs, out.SuccessorPartitions = now.ID, now.CreatedMs, int32(len(now.Partitions))
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}
+
+// authorOf returns the author of a metadata change, or "" if the log no longer contains it or the cluster itself made the change.
+func (s *Server) authorOf(offset int64) string {
+	entries, _, err := s.deps.Meta.ReadEntries(offset, 1)
+	if err != nil || len(entries) == 0 {
+		return ""
+	}
+	if _, _, by, err := metadata.DecodeEventAt(entries[0].Payload); err == nil && !by.IsCluster() {
+		return by.String()
+	}
+	return ""
+}

@@ -1,0 +1,32 @@
+package kafkaserver
+
+import (
+	"context"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/uuid"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func init() {
+	registerAdmin(&api{key: kmsg.Key(chronikapi.PurgeTopics), private: true}, (*Server).purgeTopics, (*Server).purgeTopicsResponse)
+}
+
+// purgeTopics deletes topics permanently.
+func (s *Server) purgeTopics(ctx context.Context, req *chronikapi.PurgeTopicsRequest) ([]controller.DeletedTopic, error) {
+	ids := make([]uuid.UUID, len(req.Topics))
+	for i := range req.Topics {
+		ids[i] = req.Topics[i].ID
+	}
+	return s.deps.Controller.PurgeTopics(ctx, ids)
+}
+
+func (s *Server) purgeTopicsResponse(req *chronikapi.PurgeTopicsRequest, topics []controller.DeletedTopic, err error) kmsg.Response {
+	resp := req.ResponseKind().(*chronikapi.PurgeTopicsResponse)
+	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
+	for _, t := range topics {
+		resp.Topics = append(resp.Topics, chronikapi.PurgedTopic{TopicID: t.ID, Name: t.Name, ErrorCode: errorCode(t.Err), ErrorMessage: messageOf(t.Err)})
+	}
+	return resp
+}

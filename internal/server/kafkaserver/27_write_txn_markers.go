@@ -1,0 +1,57 @@
+package kafkaserver
+
+import (
+	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/coordinator/txn"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func init() {
+	register(&api{key: kmsg.WriteTxnMarkers, min: 1, max: 2}, (*Server).handleWriteTxnMarkers)
+}
+
+// handleWriteTxnMarkers ends transactions in partitions that this node leads. Brokers do this over another port; tools use this request to
+// abort a hanging transaction that its coordinator no longer tracks.
+func (s *Server) handleWriteTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
+	resp := kmsg.NewPtrWriteTxnMarkersResponse()
+	for i := range req.Markers {
+		resp.Markers = append(resp.Markers, s.writeMarker(r, &req.Markers[i]))
+	}
+	return resp
+}
+
+func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker) kmsg.WriteTxnMarkersResponseMarker {
+	resp := kmsg.NewWriteTxnMarkersResponseMarker()
+	resp.ProducerID = req.ProducerID
+	m := txn.Markers{Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		Marker: recordbatch.Marker{Commit: req.Committed, CoordinatorEpoch: req.CoordinatorEpoch, Started: -1}}
+	type place struct{ topic, partition int }
+	var where []place
+	im := s.image()
+	for i, t := range req.Topics {
+		out := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
+		out.Topic = t.Topic
+		topic := im.ClientTopic(t.Topic)
+		for k, n := range t.Partitions {
+			p := kmsg.NewWriteTxnMarkersResponseMarkerTopicPartition()
+			p.Partition = n
+			switch {
+			case topic == nil || topic.Partition(n) == nil:
+				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
+			case s.deps.Replicas.Get(topic.ID, n) == nil:
+				p.ErrorCode = errorCode(replica.ErrNotLeader)
+			default:
+				where = append(where, place{i, k})
+				m.Partitions = append(m.Partitions, txn.MarkerPartition{Topic: topic.ID, Partition: n})
+			}
+			out.Partitions = append(out.Partitions, p)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	for i, err := range s.deps.TxnEnds.End(r.ctx, &m) {
+		resp.Topics[where[i].topic].Partitions[where[i].partition].ErrorCode = errorCode(err)
+	}
+	return resp
+}

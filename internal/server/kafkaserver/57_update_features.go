@@ -1,0 +1,63 @@
+package kafkaserver
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func init() {
+	registerAdmin(&api{key: kmsg.UpdateFeatures, min: 0, max: 2}, (*Server).updateFeatures, (*Server).updateFeaturesResponse)
+}
+
+// updateFeatures finalizes the metadata.version, which can only increase. Other features are accepted only at the level that they will have
+// afterwards. As in Kafka, if one update is refused, nothing changes: finalizing cannot be undone.
+func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (struct{}, error) {
+	version, finalize := s.image().Cluster().MetadataVersion, false
+	for _, f := range req.FeatureUpdates {
+		if f.Feature == metadata.VersionFeature {
+			version, finalize = int32(f.MaxVersionLevel), true
+		}
+	}
+	if version > metadata.LatestVersion { // Kafka's levels, which kafka-features.sh --release-version sends, begin at 7
+		return struct{}{}, refuseFeature("This release has no metadata.version %d: its levels are not those of Kafka's releases.", version)
+	}
+	for _, f := range req.FeatureUpdates {
+		switch level := int32(f.MaxVersionLevel); {
+		case f.Feature == metadata.VersionFeature:
+		case f.Feature == transactionFeature:
+			if level != transactionVersion(version) {
+				return struct{}{}, refuseFeature("transaction.version follows the metadata.version and cannot be set by itself.")
+			}
+		case level != 0:
+			return struct{}{}, refuseFeature("This cluster has no feature %s.", f.Feature)
+		}
+	}
+	if !finalize {
+		return struct{}{}, nil
+	}
+	return struct{}{}, s.deps.Controller.FinalizeVersion(ctx, version, req.ValidateOnly)
+}
+
+// refuseFeature returns a refusal that ends with the command that finalizes an upgrade.
+func refuseFeature(format string, args ...any) error {
+	next := fmt.Sprintf(" To finalize an upgrade: kafka-features.sh upgrade --feature metadata.version=%d", metadata.LatestVersion)
+	return &controller.Refusal{Reason: controller.ErrInvalidVersion, Message: fmt.Sprintf(format, args...) + next}
+}
+
+func (s *Server) updateFeaturesResponse(req *kmsg.UpdateFeaturesRequest, _ struct{}, err error) kmsg.Response {
+	resp := kmsg.NewPtrUpdateFeaturesResponse()
+	resp.ErrorCode, resp.ErrorMessage = errorCode(err), refusalText(err)
+	if err != nil {
+		return resp
+	}
+	for _, f := range req.FeatureUpdates { // not encoded from version 2 on
+		r := kmsg.NewUpdateFeaturesResponseResult()
+		r.Feature = f.Feature
+		resp.Results = append(resp.Results, r)
+	}
+	return resp
+}

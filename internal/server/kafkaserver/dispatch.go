@@ -1,0 +1,194 @@
+package kafkaserver
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// maxAPIKey bounds Kafka's part of the dispatch table; Kafka 4.3's highest key is 92. Chronik's own keys follow it.
+const (
+	maxAPIKey  = 127
+	apiPlaces  = maxAPIKey + 1 + ownAPIKeys
+	ownAPIKeys = int(chronikapi.LastKey-chronikapi.FirstKey) + 1
+)
+
+// apiPlace returns the index of a key in the dispatch table, or -1 if the key is out of range.
+func apiPlace(key int16) int {
+	switch {
+	case key >= 0 && key <= maxAPIKey:
+		return int(key)
+	case chronikapi.IsKey(key):
+		return maxAPIKey + 1 + int(key-chronikapi.FirstKey)
+	}
+	return -1
+}
+
+// requestForKey returns an empty request, or nil for an unknown key.
+func requestForKey(key int16) kmsg.Request {
+	if chronikapi.IsKey(key) {
+		return chronikapi.RequestForKey(key)
+	}
+	return kmsg.RequestForKey(key)
+}
+
+// api describes one API key: the versions that ApiVersions advertises and the handler.
+type api struct {
+	key      kmsg.Key
+	min, max int16 // advertised, both inclusive
+	// serveMin is the lowest version served, where Kafka advertises lower versions than it serves (Produce). 0 means min.
+	serveMin int16
+	// private keys are served and listed only to clients whose software name starts with "chronik"; for others they are unknown keys.
+	private bool
+	// patience bounds requests to the controller without a timeout of their own. 0 means controllerWait.
+	patience time.Duration
+	// raw handlers read the body, write the response and complete the request's slot themselves, possibly later (Produce, Fetch). An error
+	// closes the connection.
+	raw func(s *Server, r *request, body []byte) error
+
+	// handle decodes body, which has been validated, and runs the handler; set by register.
+	handle func(s *Server, r *request, body []byte) (kmsg.Response, error)
+	// admin decodes body, which has been validated, for an API that the controller answers; set by registerAdmin instead of handle.
+	admin func(s *Server, version int16, body []byte) (*adminCall, error)
+
+	// Set by add.
+	schemas  []*walkFields // by version, starting at serveMin
+	flexFrom int16         // first flexible version
+	lastSize atomic.Int64  // size of the last response, used to size the next buffer
+}
+
+// apis is filled by init functions and not modified afterwards.
+var apis [apiPlaces]*api
+
+// register makes h the handler of an API. It is called from the init function of the API's file:
+//
+//	func init() { register(&api{key: kmsg.Heartbeat, min: 0, max: 4}, (*Server).handleHeartbeat) }
+//
+// The handler owns the decoded request. Byte slices in it alias the frame and are invalid after the handler returns; strings are copies.
+// The handler returns the response, whose version the caller sets, or nil to send nothing. It runs in the connection's goroutine and may
+// block, but must return soon after r.ctx is done.
+func register[Q any, P interface {
+	*Q
+	kmsg.Request
+}](a *api, h func(s *Server, r *request, req P) kmsg.Response) {
+	a.handle = func(s *Server, r *request, body []byte) (kmsg.Response, error) {
+		req := P(new(Q))
+		req.SetVersion(r.version)
+		if err := decodeRequest(req, body); err != nil {
+			return nil, err
+		}
+		v := r.access(s).verdictOn(req)
+		if resp := v.response(req); resp != nil {
+			return resp, nil
+		}
+		return v.complete(h(s, r, req)), nil
+	}
+	add(a)
+}
+
+// add compiles the schemas of an API and adds it to the table. It runs during package initialization, so any test detects its panics.
+func add(a *api) {
+	k := apiPlace(int16(a.key))
+	if k < 0 || apis[k] != nil {
+		panic(fmt.Sprintf("kafkaserver: API key %d registered twice or out of range", a.key))
+	}
+	if a.serveMin == 0 {
+		a.serveMin = a.min
+	}
+	a.flexFrom = math.MaxInt16
+	for v := a.max; v >= a.serveMin; v-- {
+		f, err := compileSchema(int16(a.key), v)
+		if err != nil {
+			panic("kafkaserver: " + err.Error())
+		}
+		a.schemas = append(a.schemas, f)
+		if f.flex {
+			a.flexFrom = v
+		}
+	}
+	slices.Reverse(a.schemas)
+	apis[k] = a
+}
+
+// lookup returns the API that serves a key and version, or nil.
+func lookup(key, version int16) *api {
+	place := apiPlace(key)
+	if place < 0 {
+		return nil
+	}
+	a := apis[place]
+	if a == nil || version < a.serveMin || version > a.max {
+		return nil
+	}
+	return a
+}
+
+// flexibleHeader reports whether a request's header ends with tagged fields.
+func flexibleHeader(key, version int16) bool {
+	a := lookup(key, version)
+	return a != nil && version >= a.flexFrom
+}
+
+// request is one request being served, with its context and client. It is valid until the handler returns.
+type request struct {
+	ctx      context.Context // done when the connection ends, the peer disconnects, or the server stops
+	key      int16
+	version  int16
+	corrID   int32
+	clientID *string // as sent; nil when null
+	host     string  // the peer's address without the port
+	conn     *conn
+	slot     uint64 // number of the response's slot in the connection
+	placed   func() // called once the request's change has its position in its log; nil for most requests: see changes.go
+}
+
+// listener returns the name of the listener that the client uses, whose addresses it gets.
+func (r *request) listener() string {
+	if r.conn == nil {
+		return metadata.ListenerKafka
+	}
+	return r.conn.listener
+}
+
+// principal returns the authenticated user by Kafka's name, such as User:anna or User:CN=anna, or metadata.Anonymous.
+func (r *request) principal() string {
+	if r.conn == nil {
+		return metadata.Anonymous
+	}
+	return r.conn.principal()
+}
+
+// detach releases the request's frame and decoding memory. A handler calls it before it waits for other clients, and must not use anything
+// that aliases the frame afterwards.
+func (r *request) detach() {
+	if r.conn != nil {
+		r.conn.dropIfEmpty()
+		r.conn.unreserve()
+	}
+}
+
+// clientName returns the client ID for logs and group members, or "" if it is null.
+func (r *request) clientName() string {
+	if r.clientID == nil {
+		return ""
+	}
+	return *r.clientID
+}
+
+// decodeRequest reads body into req. kmsg's reader is safe only because walkRequest has validated body before.
+func decodeRequest(req kmsg.Request, body []byte) error {
+	if err := req.ReadFrom(body); err != nil {
+		return errBody
+	}
+	if m, ok := req.(*kmsg.MetadataRequest); ok && m.Version < 4 {
+		m.AllowAutoTopicCreation = true // Kafka's default for versions without the field; kmsg's default is false
+	}
+	return nil
+}

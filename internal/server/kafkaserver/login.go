@@ -1,0 +1,195 @@
+package kafkaserver
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/security/authn"
+	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Bounds for clients that have not authenticated.
+const (
+	loginFrameBytes = parkedBytes - 4 // an incomplete frame takes no more than a minimal buffer; see park
+	tokenFrameBytes = 16<<10 - 4      // the same if tokens are accepted, which list what their users may do
+	loginTimeout    = 10 * time.Second
+)
+
+// Errors that close the connection of a client that does not authenticate.
+var (
+	errNoLogin      = errors.New("this listener requires authentication")
+	errLoginState   = errors.New("unexpected SASL message")
+	errSessionEnded = errors.New("client did not reauthenticate before its session expired")
+	errUserChanged  = errors.New("the user was deleted or has a new password")
+	errAnonymous    = errors.New("authorization was enabled, and this client has not authenticated")
+	errOtherUser    = errors.New("client reauthenticated as a different user or with a different mechanism")
+)
+
+// login is the authentication of a connection to a listener with SASL. The connection's goroutine owns it.
+type login struct {
+	exchange *authn.Exchange // in progress
+	// raw is set while frames contain only messages of the mechanism: after version 0 of SaslHandshake.
+	raw     bool
+	ends    int64                       // when the session ends, on the same clock; 0: never
+	current atomic.Pointer[authn.Login] // nil until the client has authenticated. The janitor reads it
+}
+
+// pending reports whether the connection still has to authenticate.
+func (l *login) pending() bool { return l != nil && l.current.Load() == nil }
+
+// permits returns an error if a request must wait for the client's login.
+func (l *login) permits(key int16, now int64) error {
+	switch kmsg.Key(key) {
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate:
+		return nil
+	}
+	switch {
+	case l.pending():
+		return errNoLogin
+	case l.ends != 0 && now > l.ends:
+		return errSessionEnded
+	}
+	return nil
+}
+
+// frameSize is Server.frameSize with the bounds that apply before the client has authenticated.
+func (c *conn) frameSize(b []byte) (int, error) {
+	if !c.login.pending() || len(b) < 4 {
+		return c.s.frameSize(b)
+	}
+	most := loginFrameBytes
+	if slices.Contains(c.s.mechanisms(c), authn.Bearer) {
+		most = tokenFrameBytes
+	}
+	if n := int(int32(binary.BigEndian.Uint32(b))); c.login.raw && n > 0 && n <= most {
+		return n, nil
+	}
+	n, err := c.s.frameSize(b)
+	if n > most {
+		return 0, errFrameSize
+	}
+	return n, err
+}
+
+// authenticate processes a message of the client's mechanism. It returns the answer, and an error that closes the connection after the
+// response. The client has authenticated when the exchange is complete.
+func (c *conn) authenticate(message []byte) (answer []byte, err error) {
+	l := c.login
+	if l == nil || l.exchange == nil {
+		return nil, errLoginState
+	}
+	began := time.Now()
+	c.serving.Store(true)
+	defer c.serving.Store(false)
+	answer, done, err := l.exchange.Step(c.ctx, message)
+	if err == nil && done != nil {
+		err = c.loggedIn(done)
+	}
+	if err != nil {
+		select { // all failures take equally long
+		case <-time.After(time.Until(began.Add(c.s.limits.LoginFailureDelay))):
+		case <-c.ctx.Done():
+		}
+		return nil, err
+	}
+	return answer, nil
+}
+
+// loggedIn starts the session of a client.
+func (c *conn) loggedIn(done *authn.Login) error {
+	l := c.login
+	if before := l.current.Load(); before != nil && (before.User != done.User || before.Credential.Mechanism != done.Credential.Mechanism) {
+		return errOtherUser
+	}
+	l.exchange, l.raw = nil, false
+	if c.user == "" {
+		c.user = "User:" + done.User
+	}
+	l.ends = 0
+	if life := c.s.limits.SessionLifetime; life > 0 {
+		l.ends = time.Now().Add(life).UnixNano()
+	}
+	if !done.Ends.IsZero() && (l.ends == 0 || done.Ends.UnixNano() < l.ends) {
+		l.ends = done.Ends.UnixNano()
+	}
+	l.current.Store(done)
+	if !done.Valid(c.s.image()) { // changed meanwhile; later changes are noticed by endOldLogins
+		return errUserChanged
+	}
+	c.established()
+	return nil
+}
+
+// serveRawLogin answers a frame that contains only a message of the mechanism.
+func (c *conn) serveRawLogin(frame []byte) error {
+	n, ok := c.out.reserve(c.s.limits.MaxInFlight, c.s.limits.MaxResponseBytes)
+	if !ok {
+		return errPeerGone
+	}
+	answer, err := c.authenticate(frame)
+	if err != nil {
+		c.out.completeBlocking(n, nil)
+		return err
+	}
+	buf := getBuffer(4 + len(answer))
+	buf.b = finishFrame(append(append(buf.b, 0, 0, 0, 0), answer...))
+	c.respond(n, buf)
+	return nil
+}
+
+// endOldLogins closes the connections of users that were deleted or changed their password since the image before. If authorization has
+// been enabled since then, it also closes those of anonymous clients.
+func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
+	im := s.image()
+	if im == before {
+		return im
+	}
+	users, secured := !im.SameUsers(before), enforces(s.authorizerAt(im)) && !enforces(newAuthorizer(s.brokerLayers(before)))
+	if !users && !secured {
+		return im
+	}
+	for _, c := range s.connections(nil) {
+		switch {
+		case c.login == nil:
+			if secured && c.anonymous() {
+				c.end(errAnonymous)
+			}
+		case users && !c.login.pending() && !c.login.current.Load().Valid(im):
+			c.end(errUserChanged)
+		}
+	}
+	return im
+}
+
+// loginFailed reports whether a connection ended because its client did not authenticate. Such connections are logged.
+func loginFailed(err error) bool {
+	for _, e := range []error{errNoLogin, errDisplaced, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// acceptedTokens returns which tokens the settings accept, nil for none.
+func acceptedTokens(given map[string]string) *authn.Tokens {
+	l := config.Layers{Static: given}
+	if config.BrokerString(config.TokenKeysURL, l) == "" {
+		return nil
+	}
+	return &authn.Tokens{KeysURL: config.BrokerString(config.TokenKeysURL, l), Issuer: config.BrokerString(config.TokenIssuer, l),
+		Audiences: config.SplitList(config.BrokerString(config.TokenAudience, l)), UserClaim: config.BrokerString(config.TokenUserClaim, l)}
+}
+
+// mechanisms returns the mechanisms that a client may use.
+func (s *Server) mechanisms(c *conn) []string {
+	_, secure := c.nc.(*encrypted)
+	enabled := config.SplitList(config.BrokerString(config.SASLMechanisms, config.Layers{Static: s.given}))
+	return slices.DeleteFunc(s.authn.Mechanisms(secure), func(m string) bool { return len(enabled) > 0 && !slices.Contains(enabled, m) })
+}

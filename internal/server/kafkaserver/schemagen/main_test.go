@@ -1,0 +1,18 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestOutputIsUpToDate(t *testing.T) {
+	want, err := generate("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(filepath.Join("..", output)); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%s is out of date (%v): run go generate ./internal/server/kafkaserver", output, err)
+	}
+}

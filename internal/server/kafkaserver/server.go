@@ -1,0 +1,361 @@
+package kafkaserver
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
+	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/txn"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/security/authn"
+	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+)
+
+// lingerOnClose bounds how long a closing connection, and Shutdown for all connections, waits for pending responses.
+const lingerOnClose = time.Second
+
+// Deps are the server's dependencies. They must outlive the server.
+type Deps struct {
+	NodeID     int32
+	ClusterID  string
+	Config     *config.Config
+	Meta       *metalog.Log
+	Controller *controller.Controller
+	Replicas   *replica.Set
+	Store      *partition.Store
+	Groups     *group.Coordinator
+	// Txns coordinates transactions, TxnClient reaches their coordinators on any node, and TxnEnds ends them in the partitions that this node leads.
+	Txns      *txn.Coordinator
+	TxnClient *txn.Client
+	TxnEnds   *txn.Participant
+	Logger    *slog.Logger
+	// Client reaches the controller, which may be this node.
+	Client *controllerclient.Client
+	// Cluster reports the state of the other nodes; nil on a single node.
+	Cluster Cluster
+	// Started is when the process started. The default is the time of New.
+	Started time.Time
+	// SyncLatency returns the latency of the node WAL's syncs; nil if it is not measured.
+	SyncLatency func() chronikapi.Latency
+	// Peers returns the state of the connections to the other nodes; nil on a single node.
+	Peers func() []chronikapi.Peer
+	// Certs provides this node's certificate; nil without TLS.
+	Certs *certs.Source
+}
+
+// AdminListener is the name of the listener on a node's admin socket. Its clients may do everything: only users who can read the node's
+// files can connect. The names of other listeners have no lower-case letters.
+const AdminListener = "admin"
+
+// Listener is one bound address. The addresses advertised to its clients are in the registrations of the brokers, under its name.
+type Listener struct {
+	Name string // Kafka's listener name, such as PLAINTEXT
+	Net  net.Listener
+	TLS  *tls.Config // nil: connections are not encrypted
+	SASL bool        // clients authenticate with a user and a password
+}
+
+// Limits bound the memory, connections and time that clients can use. Zero fields take Kafka's defaults (see defaultLimits).
+type Limits struct {
+	RequestMaxBytes int           // socket.request.max.bytes
+	MaxConnections  int           // max.connections
+	MaxPerIP        int           // max.connections.per.ip
+	Descriptors     int           // file descriptors available for connections; lowers MaxConnections; 0: no bound
+	IdleTimeout     time.Duration // connections.max.idle.ms
+	FrameBytes      int64         // frames of 64 KiB to 2 MiB being read or served, over all connections
+	LargeFrameBytes int64         // larger frames being read or served, over all connections
+	ChunkBytes      int64         // read buffers of 64 KiB, over all connections; a connection holds one only while it contains data
+	FetchBytes      int64         // requests being decoded and all responses being built or sent
+	MaxInFlight     int           // unanswered requests per connection; reading pauses at this limit
+	SessionLifetime time.Duration // connections.max.reauth.ms; 0: clients need not authenticate again
+	// LoginFailureDelay is connection.failed.authentication.delay.ms.
+	LoginFailureDelay time.Duration
+	MaxResponseBytes  int // unsent response bytes per connection; reading pauses at this limit
+}
+
+// Server serves the Kafka protocol. Create it with New, run it with Serve, stop it with Shutdown.
+type Server struct {
+	deps   Deps
+	limits Limits
+	log    *slog.Logger
+	given  map[string]string // the Kafka settings this node was started with
+
+	ctx    context.Context // done when the server stops
+	cancel context.CancelFunc
+
+	accepted      atomic.Uint64 // connections so far
+	now           atomic.Int64  // coarse clock in nanoseconds, set by the janitor
+	frameBudget   *byteBudget
+	largeBudget   *byteBudget
+	chunkBudget   *byteBudget
+	fetchBudget   *byteBudget
+	sessions      *fetchSessions
+	fetchMax      int64                 // fetch.max.bytes
+	names         config.PrincipalRules // of clients with certificates
+	policy        atomic.Pointer[policy]
+	audit         audit
+	rackAware     bool          // replica.selector.class: consumers are directed to a replica in their rack
+	encodingImage chan struct{} // bound 1: held while an image is encoded for a client
+	summing       chan struct{} // bound 1: held while a partition's checksum is computed for a client
+	stats         counters
+	latencies     latencies
+	producerIDs   producerIDs
+	authn         *authn.Authenticator
+	limiter       *quota.Limiter
+	ready         readyConns
+	readErrors    logGate
+	refusals      logGate  // of clients that do not speak the protocol of their listener
+	denials       logGate  // of operations that clients may not use
+	suspects      suspects // partitions whose fetches are not streamed
+
+	admission sync.Mutex // held while a connection is admitted; taken before mu; guards noneIdle
+	noneIdle  int64      // when makeRoom last found no idle connection
+
+	mu       sync.Mutex // guards the rest
+	conns    map[*conn]struct{}
+	perIP    map[string]int
+	pending  pendingConns
+	serving  []Listener
+	closed   bool
+	full     bool           // the refusal of connections has been logged
+	evicting bool           // the closing of idle connections has been logged
+	wg       sync.WaitGroup // connections
+}
+
+// image returns the committed metadata image, from which requests are answered.
+func (s *Server) image() *metadata.Image { return s.deps.Meta.Image() }
+
+// brokerLayers returns the configuration layers of this broker's settings.
+func (s *Server) brokerLayers(im *metadata.Image) config.Layers {
+	return controller.Layers(im, s.given, s.deps.NodeID, "")
+}
+
+// ErrServerClosed is returned by Serve after Shutdown.
+var ErrServerClosed = errors.New("kafka server closed")
+
+// New creates a server. It accepts no connections until Serve.
+func New(d Deps, l Limits) (*Server, error) {
+	if d.Logger == nil || d.Config == nil {
+		return nil, errors.New("create kafka server: logger and config are required")
+	}
+	l = l.withDefaults()
+	if d.Started.IsZero() {
+		d.Started = time.Now()
+	}
+	s := &Server{encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1), deps: d, limits: l, log: d.Logger,
+		given:       d.Config.StaticKafka(),
+		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
+		fetchBudget: newBudget(l.FetchBytes),
+		sessions:    newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+	s.authn, s.limiter = authn.New(s.image, acceptedTokens(s.given)), quota.New()
+	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
+	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))
+	var err error
+	if s.names, err = config.ParsePrincipalRules(config.BrokerString(config.SSLPrincipalRules, config.Layers{Static: s.given})); err != nil {
+		return nil, fmt.Errorf("%s: %w", config.SSLPrincipalRules, err)
+	}
+	s.rackAware = selectsByRack(config.BrokerString(config.ReplicaSelector, config.Layers{Static: s.given}))
+	s.now.Store(time.Now().UnixNano())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if d.Replicas != nil { // send produce responses together, after all waiters of a commit or a follower's ack have been notified
+		d.Replicas.OnCommitted(s.ready.flush)
+	}
+	return s, nil
+}
+
+// Serve accepts connections on all listeners until Shutdown, when it returns ErrServerClosed, or until one listener fails.
+func (s *Server) Serve(listeners ...Listener) error {
+	s.mu.Lock()
+	if s.closed {
+		s.mu.Unlock()
+		return ErrServerClosed
+	}
+	s.serving = append(s.serving, listeners...)
+	s.mu.Unlock()
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	go s.janitor(ctx)
+	errs := make(chan error, len(listeners))
+	for i := range listeners {
+		go func() { errs <- s.accept(&listeners[i]) }()
+	}
+	err := <-errs
+	for i := range listeners {
+		_ = listeners[i].Net.Close() // ends the other accept loops; already closed after Shutdown
+	}
+	for range len(listeners) - 1 {
+		<-errs
+	}
+	return err
+}
+
+// accept runs the accept loop of one listener.
+func (s *Server) accept(l *Listener) error {
+	var pause time.Duration
+	for {
+		nc, err := l.Net.Accept()
+		switch {
+		case err == nil:
+			pause = 0
+			s.start(l, nc)
+		case s.ctx.Err() != nil:
+			return ErrServerClosed
+		case errors.Is(err, net.ErrClosed):
+			return fmt.Errorf("accept on %s: %w", l.Net.Addr(), err)
+		default:
+			// Out of descriptors, or the connection was reset while queued: retry with a backoff.
+			pause = min(max(2*pause, time.Millisecond), time.Second)
+			s.log.Warn("accept failed", "listener", l.Name, "error", err, "retry_ms", pause.Milliseconds())
+			select {
+			case <-time.After(pause):
+			case <-s.ctx.Done():
+			}
+		}
+	}
+}
+
+// start runs a new connection in its own goroutine, or closes it if a connection limit is reached and no other can be closed. The limit for
+// all connections does not keep administrators from using the admin socket.
+func (s *Server) start(l *Listener, nc net.Conn) {
+	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
+	if err != nil {
+		host = "" // of a socket that is a file
+	}
+	s.admission.Lock()
+	defer s.admission.Unlock()
+	authenticates := l.SASL || l.TLS != nil
+	s.displacePending(host, authenticates)
+	s.makeRoom(host)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.isFull() && l.Name != AdminListener || s.perIP[host] >= s.limits.MaxPerIP || authenticates && s.pending.full(host) {
+		s.stats.refused.Add(1)
+		_ = nc.Close() // a failed close needs no handling
+		return
+	}
+	var wait time.Duration
+	if im := s.image(); im.HasQuotas() && l.Name != AdminListener {
+		var ok bool
+		if wait, ok = s.limiter.Connect(im, host, time.Now()); !ok {
+			s.stats.refused.Add(1)
+			_ = nc.Close()
+			return
+		}
+	}
+	c, err := newConn(s, l, nc, host)
+	if err != nil {
+		s.stats.refused.Add(1)
+		_ = nc.Close()
+		return
+	}
+	c.throttle(wait)
+	s.stats.accepted.Add(1)
+	s.conns[c] = struct{}{}
+	s.perIP[host]++
+	if authenticates {
+		s.pending.add(c)
+	}
+	s.wg.Add(1)
+	go func() {
+		defer s.wg.Done()
+		err := c.run()
+		s.gone(c, err)
+	}()
+}
+
+// isFull reports whether the connection limit is reached. It logs the first refusal, and logs again only after a tenth of the connections
+// have closed. The caller holds mu.
+func (s *Server) isFull() bool {
+	n, most := len(s.conns), s.limits.MaxConnections
+	switch {
+	case n >= most && !s.full:
+		s.full = true
+		s.log.Warn("too many connections: refusing new ones", "connections", n)
+	case (s.full || s.evicting) && n <= most-(most+9)/10:
+		s.full, s.evicting = false, false
+		s.log.Info("accepting connections again", "connections", n)
+	}
+	return n >= most
+}
+
+// gone unregisters a connection that has ended.
+func (s *Server) gone(c *conn, err error) {
+	s.mu.Lock()
+	delete(s.conns, c)
+	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
+		delete(s.perIP, c.host)
+	}
+	s.pending.remove(c)
+	s.isFull()
+	s.mu.Unlock()
+	close(c.gone)
+	var tlsFailed *handshakeError
+	if errors.As(err, &tlsFailed) || errors.Is(err, errTLSOnPlain) || loginFailed(err) {
+		s.stats.closed.Add(1)
+		if s.refusals.allow(s.now.Load()) { // an operator who sets up clients looks for the reason here
+			s.log.Warn("client refused", "peer", c.host, "listener", c.listener, "error", err)
+		}
+	} else if clientsFault(err) {
+		s.stats.closed.Add(1)
+		s.log.Debug("connection closed", "peer", c.host, "client", printable(c.req.clientName()), "error", err)
+	}
+}
+
+// Shutdown stops accepting, lets requests in progress finish for about a second, or until ctx ends, closes all connections and waits for them.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.mu.Lock()
+	s.closed = true
+	listeners := s.serving
+	conns := make([]*conn, 0, len(s.conns))
+	for c := range s.conns {
+		conns = append(conns, c)
+	}
+	s.mu.Unlock()
+	s.cancel()
+	for i := range listeners {
+		_ = listeners[i].Net.Close() // already closed if Serve has returned
+	}
+	for _, c := range conns {
+		c.end(errServerStops)
+	}
+	done := make(chan struct{})
+	go func() {
+		s.wg.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+		for _, c := range conns {
+			c.endWithin(0, errServerStops)
+		}
+		<-done
+	}
+	return nil
+}
+
+// clientsFault reports whether a connection ended because of a client error, rather than a normal close by either side.
+func clientsFault(err error) bool {
+	for _, e := range []error{errFrameSize, errHeader, errUnknownKey, errVersion, errBody, errBodyTooBig, errNoHeader, errStalled,
+		errNoMemory, errAcksZero} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}

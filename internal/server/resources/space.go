@@ -1,0 +1,66 @@
+package resources
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/storage/vfs"
+)
+
+const (
+	spacePeriod = 5 * time.Second
+	// spaceWarning is the free space, as a multiple of min_free_bytes, below which a warning is logged.
+	spaceWarning = 4
+)
+
+// DiskSpace follows the free space of the data directory, for metrics and warnings. The partition store enforces the limit on appends.
+type DiskSpace struct {
+	disk    vfs.FS
+	dir     string
+	minFree uint64
+	logger  *slog.Logger
+	free    atomic.Pointer[uint64] // nil while unknown
+}
+
+// NewDiskSpace returns the free space of dir, on which appends are refused below minFree bytes.
+func NewDiskSpace(disk vfs.FS, dir string, minFree uint64, logger *slog.Logger) *DiskSpace {
+	return &DiskSpace{disk: disk, dir: dir, minFree: minFree, logger: logger}
+}
+
+// Free returns the free bytes, and false while they are unknown.
+func (d *DiskSpace) Free() (uint64, bool) {
+	if free := d.free.Load(); free != nil {
+		return *free, true
+	}
+	return 0, false
+}
+
+// Run measures the free space until ctx is done. It logs once when space becomes scarce and once when it has recovered.
+func (d *DiskSpace) Run(ctx context.Context) error {
+	tick := time.NewTicker(spacePeriod)
+	defer tick.Stop()
+	scarce := false
+	for {
+		free, total, err := d.disk.FreeSpace(d.dir)
+		if err != nil {
+			d.logger.Warn("free space unknown", "dir", d.dir, "error", err)
+		} else {
+			d.free.Store(&free)
+			if low := free < spaceWarning*d.minFree; low != scarce {
+				scarce = low
+				if low {
+					d.logger.Warn("disk space is low: appends are refused below min_free_bytes", "dir", d.dir, "free_bytes", free, "total_bytes", total, "min_free_bytes", d.minFree)
+				} else {
+					d.logger.Info("disk space recovered", "dir", d.dir, "free_bytes", free)
+				}
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package partition
+
+import (
+	"math"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+)
+
+// NextClean returns the offset to which the leader of a compacted log may move the clean point now: the end of a batch, as
+// far as min.compaction.lag.ms allows. It returns false if the log has too little to clean, if the last goal is not reached
+// yet, or if the clock jumped recently. It may read from the disk. After an error it returns false; reads report damage.
+func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
+	l.mu.Lock()
+	cfg, idle := *l.cfg, l.usable() != nil || l.damaged != nil || l.cleanWork()
+	from := max(l.points.clean, l.start.Load())
+	l.mu.Unlock()
+	stable := l.StableOffset()
+	timed := cfg.MinCompactionLagMs > 0 || cfg.MaxCompactionLagMs < math.MaxInt64
+	if !cfg.Compact || idle || from >= stable || timed && !l.store.clockSteady() {
+		return 0, false
+	}
+	clean, err := l.newestBatch(stable) // this batch is kept, so that every reader finds a batch that reaches its end offset
+	if err == nil && cfg.MinCompactionLagMs > 0 {
+		young := now.UnixMilli() - cfg.MinCompactionLagMs
+		var at int64
+		if at, err = l.findTime(from, func(maxTs int64) bool { return maxTs > young }, young+1); at >= 0 {
+			clean = min(clean, at)
+		}
+	}
+	if err != nil || clean <= from {
+		return 0, false
+	}
+	dirty, err := l.bytesIn(from, clean)
+	if err != nil {
+		return 0, false
+	}
+	all, err := l.bytesIn(l.Start(), clean)
+	if err != nil {
+		return 0, false
+	}
+	if dirty > 0 && float64(dirty) >= cfg.MinCleanableRatio*float64(all) {
+		return clean, true
+	}
+	if cfg.MaxCompactionLagMs < math.MaxInt64 && l.olderThan(from, stable, now.UnixMilli()-cfg.MaxCompactionLagMs) {
+		return clean, true
+	}
+	return 0, false
+}
+
+// olderThan reports whether the first batch from offset from on has only records from before beforeMs.
+func (l *Log) olderThan(from, limit, beforeMs int64) bool {
+	b, err := l.Read(nil, from, limit, 1, true)
+	if err != nil || len(b) == 0 {
+		return false
+	}
+	h, err := recordbatch.ParseHeader(b)
+	return err == nil && h.MaxTimestamp < beforeMs
+}
+
+// newestBatch returns the base offset of the last batch that ends below limit, or -1.
+func (l *Log) newestBatch(limit int64) (int64, error) {
+	l.mu.Lock()
+	for i := l.find(limit) - 1; i >= 0; i-- {
+		if e := &l.view[i]; !e.gap() {
+			defer l.mu.Unlock()
+			return e.base, nil
+		}
+	}
+	l.mu.Unlock()
+	segs, err := l.segments()
+	if err != nil {
+		return -1, err
+	}
+	for i := len(segs) - 1; i >= 0; i-- {
+		if segs[i].base >= limit || segs[i].size.Load() == 0 {
+			continue
+		}
+		if base, err := l.newestIn(segs[i], limit); err != nil || base >= 0 {
+			return base, err
+		}
+	}
+	return -1, nil
+}
+
+func (l *Log) newestIn(s *segment, limit int64) (base int64, err error) {
+	h, err := l.store.files.open(s)
+	if err != nil {
+		return -1, err
+	}
+	defer l.store.files.release(h)
+	from, err := h.lookupOffset(limit - 1)
+	if err != nil {
+		return -1, err
+	}
+	base = -1
+	err = h.scanBy(walkBlock, from, s.size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
+		if hdr.LastOffset() >= limit {
+			return false
+		}
+		base = hdr.BaseOffset
+		return true
+	})
+	return base, err
+}
+
+// positionOf returns the position of the first batch that ends at or after offset, or the end of the segment.
+func (h *segmentFiles) positionOf(offset int64) (int64, error) {
+	_, at, err := h.locate(offset)
+	if at < 0 {
+		at = h.seg.size.Load()
+	}
+	return at, err
+}
+
+// bytesIn returns the size of the batches in [from, to).
+func (l *Log) bytesIn(from, to int64) (int64, error) {
+	segs, err := l.segments()
+	if err != nil {
+		return 0, err
+	}
+	var n int64
+	for _, s := range segs {
+		if s.end.Load() <= from || s.base >= to {
+			continue
+		}
+		lo, hi := int64(0), s.size.Load()
+		if from > s.base || to < s.end.Load() {
+			h, err := l.store.files.open(s)
+			if err != nil {
+				return 0, err
+			}
+			if from > s.base {
+				lo, err = h.positionOf(from)
+			}
+			if to < s.end.Load() && err == nil {
+				hi, err = h.positionOf(to)
+			}
+			l.store.files.release(h)
+			if err != nil {
+				return 0, err
+			}
+		}
+		n += max(0, hi-lo)
+	}
+	carried := false // the size of carried batches is only known for all together
+	l.eachView(from, func(e *entry) bool {
+		if e.base < to {
+			n += e.size()
+			carried = carried || e.carried()
+		}
+		return e.base < to
+	})
+	if carried {
+		l.mu.Lock()
+		n += l.carriedBytes
+		l.mu.Unlock()
+	}
+	return n, nil
+}

@@ -1,0 +1,223 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/storage/vfs"
+)
+
+const (
+	// tick is the longest time that the maintenance sleeps.
+	tick = 100 * time.Millisecond
+	// spaceInterval is the interval for checking the disk's free space.
+	spaceInterval = time.Second
+	// recyclePercent is the share of the WAL that is kept. Above it, the oldest slots are recycled.
+	recyclePercent = 50
+	// turnBytes is the minimum that a log writes to its segment in one turn, if it has that much. Each turn costs a sync.
+	turnBytes = 2 << 20
+)
+
+// Run writes segments, recycles WAL slots, applies retention and compacts logs until ctx ends, then returns nil. Removing
+// segments and compaction may take long, so they have their own goroutines: producers depend on free space in the WAL.
+func (s *Store) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	s.running.Store(&ctx)
+	defer s.running.Store(nil)
+	var background sync.WaitGroup
+	background.Go(func() { s.runRemoval(ctx) })
+	background.Go(func() { s.runCleaner(ctx) })
+	defer background.Wait()
+	defer cancel()
+	timer := time.NewTimer(tick)
+	defer timer.Stop()
+	var spaceAt, complainedAt time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-timer.C:
+		case <-s.wake:
+		}
+		if now := time.Now(); now.Sub(spaceAt) >= spaceInterval {
+			s.checkSpace()
+			spaceAt = now
+		}
+		// Each error is handled separately, so that a temporary one does not hide a fatal one.
+		for _, step := range []func() error{s.materializeReady, s.recycle} {
+			if closed := s.judge(step(), &complainedAt); closed {
+				return nil
+			}
+		}
+		timer.Reset(tick)
+	}
+}
+
+// ending returns an error that wraps ErrDropped once the context of Run is done. Maintenance then stops between two
+// partitions, or between two writes to a segment.
+func (s *Store) ending() error {
+	if ctx := s.running.Load(); ctx != nil && (*ctx).Err() != nil {
+		return fmt.Errorf("maintain partitions: store is closing: %w", ErrDropped)
+	}
+	return nil
+}
+
+// runRemoval applies retention at its interval, and removes segments when log starts move.
+func (s *Store) runRemoval(ctx context.Context) {
+	retention := time.NewTicker(s.opts.RetentionInterval)
+	defer retention.Stop()
+	var complainedAt time.Time
+	for {
+		remove := s.trimPending
+		select {
+		case <-ctx.Done():
+			return
+		case <-retention.C:
+			remove = s.applyRetention
+		case <-s.cleanup:
+		}
+		if closed := s.judge(remove(), &complainedAt); closed {
+			return
+		}
+	}
+}
+
+// judge handles the error of a maintenance step and reports whether the store is closed. It logs at most one error in
+// ten seconds.
+func (s *Store) judge(err error, complainedAt *time.Time) (closed bool) {
+	if err == nil {
+		return false
+	}
+	if errors.Is(err, ErrDropped) {
+		return true
+	}
+	s.failed(err)
+	if now := time.Now(); now.Sub(*complainedAt) > 10*time.Second {
+		s.logger.Warn("partition maintenance failed", "error", err)
+		*complainedAt = now
+	}
+	return false
+}
+
+// failed classifies an error of the maintenance. A full disk and a lack of descriptors are temporary. Damage and a full
+// WAL are handled elsewhere. After any other error the state of the disk is unknown, which is fatal.
+func (s *Store) failed(err error) {
+	switch {
+	case isNoSpace(err), errors.Is(err, ErrNoSpace):
+		if !s.noSpace.Swap(true) {
+			s.logger.Error("disk is full: refusing appends", "error", err)
+		}
+	case isDamage(err), errors.Is(err, ErrWALFull), errors.Is(err, errNoRoom), vfs.OutOfDescriptors(err):
+	default:
+		s.fatal(err)
+	}
+}
+
+// isDamage reports whether an error concerns the data of one partition only.
+func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, errSegmentGone) }
+
+// materializeReady writes the larger tails to segments in turn, but only as much as excess returns. This keeps disk
+// writes steady as records arrive; writing a whole slot at once would delay commits.
+func (s *Store) materializeReady() error {
+	if slot := s.opts.WAL.SlotBytes; s.viewBytes.Load() >= slot && s.uncommitted.Load() >= min(slot, turnBytes) {
+		s.countAllUncommitted() // followers do not update the count
+	}
+	s.mu.Lock()
+	turns := len(s.ready)
+	s.mu.Unlock()
+	var corrupt error
+	for ; turns > 0 && s.excess() >= 0; turns-- {
+		l := s.takeReady()
+		if l == nil { // dropped in the meantime
+			break
+		}
+		err := s.materializeOne(l, max(s.excess(), turnBytes))
+		if isDamage(err) { // it does not return to the list; the others continue
+			l.setDamaged(err)
+			corrupt = errors.Join(corrupt, err)
+			continue
+		}
+		if err != nil {
+			s.addReady(l)
+			return err
+		}
+	}
+	if corrupt != nil {
+		return corrupt
+	}
+	if s.viewEntries.Load()*entryBytes < s.opts.MaxIndexBytes {
+		return nil
+	}
+	for _, l := range s.All() { // many small tails: write all of them
+		if err := s.materializeOne(l, allBytes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// excess returns by how many bytes the committed tails exceed a WAL slot, or allBytes if their index is too large.
+func (s *Store) excess() int64 {
+	if s.viewEntries.Load()*entryBytes >= s.opts.MaxIndexBytes/2 {
+		return allBytes
+	}
+	return s.viewBytes.Load() - s.uncommitted.Load() - s.opts.WAL.SlotBytes
+}
+
+// takeReady removes the log that has waited longest from the list of larger tails. It returns nil if there is none.
+func (s *Store) takeReady() (l *Log) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.ready) > 0 {
+		l, s.ready[0] = s.ready[0], nil
+		s.ready = s.ready[1:]
+	}
+	return l
+}
+
+func (s *Store) materializeOne(l *Log, enough int64) error {
+	if err := s.ending(); err != nil {
+		return err
+	}
+	s.maint.Lock()
+	defer s.maint.Unlock()
+	l.mu.Lock()
+	l.ready = false
+	gone := l.usable()
+	l.mu.Unlock()
+	if gone != nil {
+		return nil
+	}
+	err := s.materializeSome(l, enough, noSeal)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		l.ready = true
+	} else if l.viewBytes >= readyBytes {
+		l.ready = true
+		s.addReady(l)
+	}
+	return err
+}
+
+// recycle frees the oldest slots while too much of the WAL is in use, each at most once per round. It stops when all
+// but one slot's worth is above high watermarks, because it would only copy those batches again and again.
+func (s *Store) recycle() error {
+	for range s.wal.Slots() {
+		u := s.wal.Usage()
+		if u.UsedBytes < u.MaxBytes/100*recyclePercent {
+			return nil
+		}
+		if s.uncommitted.Load() > u.UsedBytes-s.opts.WAL.SlotBytes && s.UncommittedBytes() > u.UsedBytes-s.opts.WAL.SlotBytes {
+			return nil
+		}
+		more, err := s.recycleOldest()
+		if err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}

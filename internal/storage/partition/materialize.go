@@ -1,0 +1,410 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+)
+
+const (
+	// writeBytes is the number of bytes written to a segment at once.
+	writeBytes = 512 << 10
+	// writeAlign is the alignment of the end of such a write in the file. So no page is written twice, and the kernel
+	// can use large pages.
+	writeAlign = 64 << 10
+	// materializeStep is how many entries of the view are copied before the lock is released.
+	materializeStep = 4096
+	// Arguments of materializeSome.
+	allBytes = math.MaxInt64
+	noSeal   = -1
+)
+
+// errAbandoned is returned when a change of the log has invalidated the written data.
+var errAbandoned = errors.New("partition: log changed while a segment was written")
+
+// materializer moves the batches of one log from the WAL to its segments. Store.maint is held during its lifetime.
+type materializer struct {
+	l       *Log
+	segs    []*segment
+	known   int           // number of segs that were already published
+	h       *segmentFiles // of the last segment
+	cfg     LogConfig
+	buf     []byte
+	at      int64 // position of buf in the file
+	left    int64 // bytes still to take from the WAL
+	created []*segment
+	done    []segmentEnd // segments sealed so far
+	next    int64        // offset after the last batch written
+	gaps    bool         // the last segment may have gaps
+	firstTs int64        // max timestamp of the last segment's first batch; noMaxTs if empty
+	gen     uint32       // the log's viewGen at the start
+}
+
+// segmentEnd is the new end of a segment, to be published.
+type segmentEnd struct {
+	seg  *segment
+	size int64
+	end  int64
+	gaps bool
+}
+
+// materialize writes the log's batches below its high watermark to segments, syncs them, and removes them from the
+// view. Store.maint is held.
+func (s *Store) materialize(l *Log) error { return s.materializeSome(l, allBytes, noSeal) }
+
+// materializeSome is materialize that stops once it has written enough bytes. It also seals the last segment if that
+// begins below offset seal. Store.maint is held.
+func (s *Store) materializeSome(l *Log, enough, seal int64) error {
+	if err := s.trimLog(l); err != nil {
+		return err
+	}
+	if s.noSpace.Load() {
+		return fmt.Errorf("materialize %s: %w", l.id, ErrNoSpace)
+	}
+	segs, err := l.segments()
+	if err != nil {
+		return err
+	}
+	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0], left: enough}
+	defer func() { s.buffer = m.buf[:0] }()
+	l.mu.Lock()
+	m.gen = l.viewGen
+	active, dirty := l.active, l.dirty
+	m.cfg, m.next = *l.cfg, l.segEnd.Load()
+	bound := min(l.hw.Load(), l.durable.Load())
+	err = l.usable()
+	l.mu.Unlock()
+	mustSeal := active.base < seal && active.bytes > 0
+	if err != nil || m.next >= bound && !mustSeal || dirty { // if dirty again, segs may be from before a Reset
+		return err
+	}
+	from := m.next
+	err = m.openLast(active)
+	for err == nil && m.left > 0 {
+		if err = s.ending(); err != nil {
+			break
+		}
+		var n int
+		if n, err = m.step(bound); n == 0 {
+			break
+		}
+	}
+	sealed := err == nil && m.h != nil && m.h.seg.base < seal && m.at+int64(len(m.buf)) > 0
+	if sealed {
+		err = m.roll(m.next) // the new segment is empty until the next write
+	}
+	if err == nil && (m.next > from || sealed) {
+		err = m.finish()
+	}
+	if err == nil && m.next > from {
+		err = l.indexAborted(m.segs, from, m.next)
+	}
+	if err == nil && (m.next > from || sealed) {
+		err = m.publish()
+	}
+	if m.h != nil {
+		s.files.release(m.h)
+	}
+	if err != nil {
+		return m.abandon(err)
+	}
+	return nil
+}
+
+// openLast opens the last segment, if there is one, to continue it.
+func (m *materializer) openLast(active activeMark) (err error) {
+	m.firstTs = noMaxTs
+	if active.base < 0 {
+		return nil
+	}
+	last := m.segs[len(m.segs)-1]
+	if m.h, err = m.l.store.files.open(last); err != nil {
+		return err
+	}
+	m.at, m.gaps = last.size.Load(), last.gaps.Load()
+	if err = m.cutRest(); err != nil {
+		return err
+	}
+	err = m.h.scan(0, m.at, func(hdr *recordbatch.Header, _ int64) bool {
+		m.firstTs = hdr.MaxTimestamp
+		return false
+	})
+	return err
+}
+
+// cutRest truncates the segment after its last batch. An abandoned attempt leaves extra bytes there if it cannot
+// reopen the file.
+func (m *materializer) cutRest() error {
+	size, err := m.h.log.Size()
+	if err == nil && size > m.at {
+		err = m.h.log.Truncate(m.at)
+	}
+	if err != nil {
+		return fmt.Errorf("truncate segment %s: %w", m.h.seg.path, err)
+	}
+	return nil
+}
+
+// step writes the next batches, starting at m.next, and returns how many it wrote. All of them end below bound.
+func (m *materializer) step(bound int64) (int, error) {
+	l := m.l
+	l.mu.Lock()
+	if err := l.usable(); err != nil {
+		l.mu.Unlock()
+		return 0, err
+	}
+	if l.viewGen != m.gen { // batches from after a Reset must not be written to older files
+		l.mu.Unlock()
+		return 0, errAbandoned
+	}
+	i := l.find(m.next)
+	some := append([]entry(nil), l.view[i:min(len(l.view), i+materializeStep)]...)
+	l.mu.Unlock()
+	n := 0
+	for n < len(some) && some[n].last() < bound && m.left > 0 {
+		run := n + 1
+		for some[n].carried() && run < len(some) && some[run].carried() && some[run].last() < bound {
+			run++
+		}
+		before := len(m.buf)
+		var err error
+		if m.buf, err = l.fetch(m.buf, some[n:run], m.next); err != nil {
+			return 0, fmt.Errorf("materialize %s at %d: %w", l.id, some[n].base, err)
+		}
+		m.left -= int64(len(m.buf) - before)
+		if err := m.place(before); err != nil {
+			return 0, err
+		}
+		n = run
+	}
+	return n, nil
+}
+
+// place assigns the batches in buf from index i on to the last segment, or to a new one.
+func (m *materializer) place(i int) error {
+	for i < len(m.buf) {
+		hdr, err := recordbatch.ParseHeader(m.buf[i:])
+		if err != nil {
+			return fmt.Errorf("materialize %s at %d: %w: %w", m.l.id, m.next, ErrCorrupt, err)
+		}
+		size := hdr.Size()
+		if m.mustRoll(&hdr, m.at+int64(i)) {
+			rest := append([]byte(nil), m.buf[i:]...)
+			m.buf = m.buf[:i]
+			if err := m.roll(hdr.BaseOffset); err != nil {
+				return err
+			}
+			m.buf, i = append(m.buf[:0], rest...), 0
+		}
+		if hdr.Gap() { // K1: in a segment, the offsets are just missing
+			m.buf = slices.Delete(m.buf, i, i+size)
+			m.gaps, m.next = true, hdr.LastOffset()+1
+			continue
+		}
+		if m.firstTs == noMaxTs {
+			m.firstTs = hdr.MaxTimestamp
+		}
+		seg := m.h.seg
+		seg.w.add(hdr.BaseOffset, seg.base, m.at+int64(i), hdr.MaxTimestamp, int64(size), m.cfg.IndexIntervalBytes)
+		m.next = hdr.LastOffset() + 1
+		i += size
+	}
+	if n := len(m.buf); n >= writeBytes {
+		return m.write(n - int((m.at+int64(n))%writeAlign))
+	}
+	return nil
+}
+
+func (m *materializer) mustRoll(hdr *recordbatch.Header, position int64) bool {
+	if m.h == nil {
+		return true
+	}
+	if hdr.LastOffset()-m.h.seg.base > math.MaxInt32 {
+		return true
+	}
+	if position == 0 || hdr.Gap() {
+		return false
+	}
+	return position+int64(hdr.Size()) > min(m.cfg.SegmentBytes, maxSegmentBytes) ||
+		m.cfg.SegmentMs > 0 && m.age(hdr) > m.cfg.SegmentMs
+}
+
+// age returns how much newer the batch is than the first one of the last segment, in ms. If that batch has no
+// timestamp, it returns how long the segment has been open.
+func (m *materializer) age(hdr *recordbatch.Header) int64 {
+	if m.firstTs >= 0 {
+		return hdr.MaxTimestamp - m.firstTs
+	}
+	return m.l.store.opts.Now().UnixMilli() - m.h.seg.openedMs
+}
+
+// write writes the first n bytes of buf to the file and starts their write-back.
+func (m *materializer) write(n int) error {
+	if n == 0 {
+		return nil
+	}
+	path := m.h.seg.path
+	if _, err := m.h.log.WriteAt(m.buf[:n], m.at); err != nil {
+		return fmt.Errorf("write segment %s: %w", path, err)
+	}
+	if err := m.h.log.SyncRange(m.at, int64(n)); err != nil {
+		return fmt.Errorf("write back segment %s: %w", path, err)
+	}
+	m.at += int64(n)
+	m.buf = m.buf[:copy(m.buf, m.buf[n:])]
+	return m.h.seg.w.flush(m.h)
+}
+
+// roll seals the last segment and creates the next one at offset base.
+func (m *materializer) roll(base int64) error {
+	s := m.l.store
+	if m.h != nil {
+		if err := m.finish(); err != nil {
+			return err
+		}
+		if err := errors.Join(m.h.index.Sync(), m.h.time.Sync()); err != nil {
+			return fmt.Errorf("sync indexes of %s: %w", m.h.seg.path, err)
+		}
+		m.done = append(m.done, segmentEnd{seg: m.h.seg, size: m.at, end: base, gaps: m.gaps})
+		s.files.release(m.h)
+		m.h = nil
+	}
+	dir := m.l.dir()
+	first := len(m.segs) == 0
+	if first {
+		if err := m.emptyDir(dir); err != nil {
+			return err
+		}
+	}
+	seg := newSegment(dir, base)
+	seg.openedMs = s.opts.Now().UnixMilli()
+	m.created = append(m.created, seg)
+	h, err := s.files.create(seg)
+	if err != nil {
+		return err
+	}
+	m.h, m.at, m.firstTs, m.gaps = h, 0, noMaxTs, false
+	m.segs = append(m.segs, seg)
+	dirs := []string{dir}
+	if first {
+		dirs = append(dirs, filepath.Dir(dir), s.topicsDir, s.opts.Dir)
+	}
+	for _, d := range dirs {
+		if err := s.fs.SyncDir(d); err != nil {
+			return fmt.Errorf("sync directory %s: %w", d, err)
+		}
+	}
+	return nil
+}
+
+// emptyDir creates the partition's directory and removes what an earlier residency may have left there.
+func (m *materializer) emptyDir(dir string) error {
+	fsys := m.l.store.fs
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("make directory of %s: %w", m.l.id, err)
+	}
+	names, err := segmentNames(fsys, dir)
+	if err != nil {
+		return fmt.Errorf("list directory of %s: %w", m.l.id, err)
+	}
+	for _, name := range names {
+		if err := removeSegment(fsys, name.segment(dir).path); err != nil {
+			return fmt.Errorf("empty directory of %s: %w", m.l.id, err)
+		}
+	}
+	return nil
+}
+
+// finish writes and syncs the rest of the last segment.
+func (m *materializer) finish() error {
+	if err := m.write(len(m.buf)); err != nil {
+		return err
+	}
+	if err := m.h.log.Sync(); err != nil {
+		return fmt.Errorf("sync segment %s: %w", m.h.seg.path, err)
+	}
+	m.evict()
+	return nil
+}
+
+// evict removes what a follower has just written from the page cache, unless consumers or the cleaner will read it. That
+// leaves the cache to the partitions that this node leads, and the next write reuses the pages. The first and the last
+// block of the file stay, because the next write needs them.
+func (m *materializer) evict() {
+	if m.l.fetched.Swap(false) || !m.l.follower.Load() || m.cfg.Compact {
+		return
+	}
+	from, to := max(m.h.seg.size.Load(), scanBlock)&^(writeAlign-1), m.at&^(writeAlign-1)
+	if from < to {
+		m.h.log.Evict(from, to-from)
+	}
+}
+
+// publish makes the batches in segments visible to readers and removes them from the view.
+func (m *materializer) publish() error {
+	l := m.l
+	l.segMu.Lock()
+	defer l.segMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	if l.viewGen != m.gen {
+		return errAbandoned
+	}
+	m.show()
+	l.dropViewFront(l.find(m.next))
+	l.forgetEnded()
+	return nil
+}
+
+// show adds the written data to the log's segments. The caller holds the log's segMu and mu.
+func (m *materializer) show() {
+	for _, d := range append(m.done, segmentEnd{seg: m.h.seg, size: m.at, end: m.next, gaps: m.gaps}) {
+		d.seg.end.Store(d.end) // first, because no batch may end above it
+		d.seg.size.Store(d.size)
+		d.seg.gaps.Store(d.gaps)
+		d.seg.maxTs.Store(d.seg.w.maxTs)
+	}
+	m.l.segs.Store(&m.segs)
+	m.l.active = m.mark()
+	m.l.segEnd.Store(m.next)
+}
+
+// mark identifies what was written to the last segment.
+func (m *materializer) mark() activeMark { return activeMark{base: m.h.seg.base, bytes: m.at} }
+
+// abandon removes what was written and not published. The batches are still in the WAL.
+func (m *materializer) abandon(cause error) error {
+	s := m.l.store
+	for _, seg := range m.created {
+		s.files.forget(seg)
+		if err := removeSegment(s.fs, seg.path); err != nil {
+			s.logger.Warn("cannot remove an unfinished segment", "segment", seg.path, "error", err)
+		}
+	}
+	if n := m.known; n > 0 {
+		last := m.segs[n-1]
+		if h, err := s.files.acquire(last, os.O_RDWR); err == nil {
+			if err := h.log.Truncate(last.size.Load()); err != nil {
+				s.logger.Warn("cannot truncate an unfinished segment", "segment", last.path, "error", err)
+			}
+			s.files.release(h)
+		}
+		if err := cutAborted(s.fs, last, last.end.Load()); err != nil {
+			s.logger.Warn("cannot truncate an unfinished list of aborted transactions", "segment", last.path, "error", err)
+		}
+		last.w = indexWriter{maxTs: noMaxTs}
+		last.prepared.Store(false)
+	}
+	if errors.Is(cause, errAbandoned) {
+		return nil
+	}
+	return cause
+}

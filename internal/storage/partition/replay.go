@@ -1,0 +1,239 @@
+package partition
+
+import (
+	"container/heap"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/wal"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// replayer rebuilds the logs from the WAL, record by record. The oldest slot may begin in the middle of a log's
+// history. Until its first Reset or State, a log has the fault errNoAnchor, and its content is provisional.
+type replayer struct {
+	s       *Store
+	nowMs   int64
+	onDisk  map[uuid.UUID]bool // topics with a directory
+	dropped map[ID]struct{}    // of these; their directories may still exist
+}
+
+var errNoAnchor = fmt.Errorf("the WAL has no Reset or State record for the partition: %w", ErrCorrupt)
+
+func newReplayer(s *Store) (*replayer, error) {
+	onDisk, err := s.topicsOnDisk()
+	return &replayer{s: s, nowMs: s.opts.Now().UnixMilli(), onDisk: onDisk, dropped: map[ID]struct{}{}}, err
+}
+
+func (r *replayer) record(rec wal.Record) error {
+	p, rest, err := parsePrefix(rec.Payload)
+	if err != nil {
+		return err
+	}
+	if rec.Kind == kindDrop {
+		r.drop(p.id)
+		return nil
+	}
+	l := r.s.logs[p.id]
+	if l == nil {
+		l = newLog(r.s, p.id, 0, r.s.internConfig(r.s.opts.DefaultConfig))
+		l.fault = errNoAnchor
+		l.oldest = rec.Ref.Seq
+		r.s.logs[p.id] = l
+	}
+	switch rec.Kind {
+	case kindAppend:
+		return r.append(l, p, rest, rec.Ref)
+	case kindTruncate:
+		r.truncate(l, p.offset, rest)
+	case kindLogStart:
+		if l.fault != nil { // the segment end is unknown, so nothing may be removed
+			break
+		}
+		l.moveStart(p.offset)
+		l.SetHighWatermark(p.offset)
+	case kindMove:
+		return r.move(l, p, rest, rec.Ref)
+	case kindVerbatim:
+		l.verbatim.Store(max(l.verbatim.Load(), p.offset))
+	case kindProducers:
+		return l.replaceProducers(rest, p.offset)
+	case kindReset:
+		return r.reset(l, p, rest, rec.Ref.Seq)
+	case kindState:
+		return r.state(l, p, rest, rec.Ref)
+	default:
+		return fmt.Errorf("replay record of kind %d: %w", rec.Kind, ErrCorrupt)
+	}
+	return nil
+}
+
+func (r *replayer) truncate(l *Log, to int64, flags []byte) {
+	if l.fault == nil && (to < l.segEnd.Load() || to >= l.end.Load()) {
+		return
+	}
+	l.cut(to)
+	if len(flags) > 0 && flags[0]&flagUnclean != 0 {
+		l.hw.Store(min(l.hw.Load(), to))
+	}
+}
+
+func (r *replayer) drop(id ID) {
+	if r.onDisk[id.Topic] {
+		r.dropped[id] = struct{}{}
+	}
+	if l := r.s.logs[id]; l != nil {
+		l.dropViewBack(0)
+		delete(r.s.logs, id)
+	}
+}
+
+func (r *replayer) append(l *Log, p prefix, batch []byte, ref wal.Ref) error {
+	h, err := recordbatch.ParseHeader(batch)
+	if err != nil || h.Size() != len(batch) || h.BaseOffset != p.offset {
+		return fmt.Errorf("replay append to %s at %d: %w", p.id, p.offset, ErrCorrupt)
+	}
+	if l.fault == nil && h.BaseOffset != l.end.Load() {
+		l.fault = fmt.Errorf("append at %d, log ended at %d: %w", h.BaseOffset, l.end.Load(), ErrCorrupt)
+	}
+	l.pushView(viewEntry(&h, p.epoch, ref))
+	l.end.Store(h.LastOffset() + 1)
+	l.startEpoch(p.epoch, h.BaseOffset)
+	if h.HasProducer() {
+		l.addProducer(batch, &h, r.nowMs)
+	}
+	return nil
+}
+
+// move makes the view refer to this record for a batch that it already contains. If the log is provisional, the
+// original may have been in a recycled slot. The batch is then inserted in offset order.
+func (r *replayer) move(l *Log, p prefix, batch []byte, ref wal.Ref) error {
+	h, err := recordbatch.ParseHeader(batch)
+	if err != nil || h.Size() != len(batch) || h.BaseOffset != p.offset {
+		return fmt.Errorf("replay move in %s at %d: %w", p.id, p.offset, ErrCorrupt)
+	}
+	e := viewEntry(&h, p.epoch, ref)
+	i := l.find(e.base)
+	l.movedEnd = max(l.movedEnd, e.last()+1)
+	if i < len(l.view) && l.view[i].base == e.base && l.view[i].last() == e.last() {
+		some := l.view[i : i+1]
+		l.forgetSizes(some)
+		some[0] = e
+		l.countSizes(some)
+		return nil
+	}
+	if l.fault == nil {
+		l.fault = fmt.Errorf("moved batch %d is missing: %w", e.base, ErrCorrupt)
+		return nil
+	}
+	l.view = slices.Insert(l.view, i, e)
+	l.countSizes(l.view[i : i+1])
+	l.end.Store(max(l.end.Load(), e.last()+1))
+	return nil
+}
+
+func (r *replayer) reset(l *Log, p prefix, rest []byte, seq uint64) error {
+	if len(rest) != 4 {
+		return fmt.Errorf("replay reset of %s: %w", p.id, ErrCorrupt)
+	}
+	l.residency = int32(rest[0])<<24 | int32(rest[1])<<16 | int32(rest[2])<<8 | int32(rest[3])
+	l.dropViewBack(0)
+	l.countFrom, l.movedEnd = p.offset, 0
+	l.forgetClean()
+	l.epochs, l.leaderEpoch, l.producers, l.active, l.fault, l.oldest = nil, -1, nil, activeMark{base: -1}, nil, seq
+	for _, v := range []interface{ Store(int64) }{&l.start, &l.end, &l.segEnd, &l.hw} {
+		v.Store(p.offset)
+	}
+	return nil
+}
+
+// state replaces the log with the content of the record. Of the earlier batches, only those that the State refers to
+// are kept.
+func (r *replayer) state(l *Log, p prefix, rest []byte, ref wal.Ref) error {
+	st, _, err := decodeState(p, rest)
+	if err != nil {
+		return err
+	}
+	producers, err := decodeProducers(st.producers)
+	if err == nil {
+		producers, err = producers.decodeSections(st.sections)
+	}
+	if err != nil {
+		return fmt.Errorf("replay state of %s: %w", p.id, err)
+	}
+	if err := l.applySections(st.sections); err != nil {
+		return err
+	}
+	i := len(l.view)
+	for i > 0 && l.view[i-1].base >= st.keepFrom {
+		i--
+	}
+	kept := append([]entry(nil), l.view[i:]...)
+	l.dropViewBack(0)
+	l.fault = nil
+	next, oldest := st.segEnd, ref.Seq
+	for b, err := range recordbatch.Batches(st.carried) {
+		if err != nil {
+			return fmt.Errorf("replay carried batch of %s: %w: %w", p.id, ErrCorrupt, err)
+		}
+		e := viewEntry(&b.Header, b.LeaderEpoch, ref)
+		e.delta |= inState
+		next = r.keep(l, next, e)
+	}
+	for _, e := range kept {
+		next = r.keep(l, next, e)
+		oldest = min(oldest, e.seq)
+	}
+	if next != st.end && l.fault == nil {
+		l.fault = fmt.Errorf("state has log end %d, batches end at %d: %w", st.end, next, ErrCorrupt)
+	}
+	l.residency, l.leaderEpoch, l.epochs, l.producers, l.active = st.residency, st.leaderEpoch, st.epochs, producers, st.active
+	l.noteTransactional()
+	l.carriedBytes = int64(len(st.carried))
+	l.oldest = oldest
+	l.start.Store(st.start)
+	l.end.Store(st.end)
+	l.segEnd.Store(st.segEnd)
+	l.hw.Store(max(st.hw, st.segEnd, st.start))
+	return nil
+}
+
+// keep adds an entry that must begin at offset next, and returns its end.
+func (r *replayer) keep(l *Log, next int64, e entry) int64 {
+	if e.base != next && l.fault == nil {
+		l.fault = fmt.Errorf("state has a batch at %d, expected %d: %w", e.base, next, ErrCorrupt)
+	}
+	l.pushView(e)
+	return e.last() + 1
+}
+
+// finish prepares the logs for use and completes drops that a crash interrupted.
+func (r *replayer) finish() error {
+	s := r.s
+	var gone []ID
+	for id := range r.dropped {
+		if s.logs[id] == nil {
+			gone = append(gone, id)
+		}
+	}
+	if err := s.removeDirs(gone); err != nil {
+		return err
+	}
+	for _, l := range s.logs {
+		l.hw.Store(max(l.hw.Load(), l.segEnd.Load(), l.start.Load()))
+		l.durable.Store(l.end.Load())
+		l.untimedMs = r.nowMs
+		heap.Push(&s.byNeed, l)
+		if l.fault != nil {
+			l.fault = fmt.Errorf("recover %s: %w", l.id, l.fault)
+			s.logger.Error("cannot serve partition", "partition", l.id.String(), "error", l.fault)
+			continue
+		}
+		if l.viewBytes >= readyBytes {
+			l.ready = true
+			s.ready = append(s.ready, l)
+		}
+	}
+	return nil
+}

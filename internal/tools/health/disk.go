@@ -1,0 +1,68 @@
+package health
+
+import (
+	"fmt"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+// judgeDisks reports nodes whose disk is full. The cluster is unavailable if that holds for all nodes that are up.
+func (s *Status) judgeDisks(f *Facts) {
+	up, full := 0, []*Node{}
+	for _, id := range f.ids() {
+		if n := f.Nodes[id]; n.State == Up {
+			up++
+			if n.DiskFull {
+				full = append(full, n)
+			}
+		}
+	}
+	severity := Degraded
+	if len(full) == up {
+		severity = Unavailable
+	}
+	for _, n := range full {
+		text := fmt.Sprintf("node %d accepts no records: its disk is full%s", n.ID, space(n.Info))
+		if severity == Degraded && n.Leaders > 0 {
+			text += fmt.Sprintf("; it leads %s, which cannot be written", Plural(n.Leaders, "partition"))
+		}
+		s.add(Finding{Code: NodeDiskFull, Severity: severity, Text: text, Nodes: []int32{n.ID}})
+	}
+}
+
+// space returns the usage of a disk in brackets, if its node reports it.
+func space(i *chronikapi.NodeInfoResponse) string {
+	switch {
+	case i == nil:
+		return ""
+	case i.FreeBytes < 0:
+		return fmt.Sprintf(" (min_free_bytes %s)", cli.Bytes(i.MinFreeBytes))
+	case i.FreeBytes >= i.MinFreeBytes: // a quota, or one of several concurrent writes
+		return fmt.Sprintf(" (a write found no space; %s free, min_free_bytes %s)", cli.Bytes(i.FreeBytes), cli.Bytes(i.MinFreeBytes))
+	}
+	return fmt.Sprintf(" (%s free, min_free_bytes %s)", cli.Bytes(i.FreeBytes), cli.Bytes(i.MinFreeBytes))
+}
+
+// nearlyFullPercent is the disk usage above which the size of the trash is reported. The cluster itself purges the trash at 85 %.
+const nearlyFullPercent = 75
+
+// NearlyFull reports whether little space is left on the node's disk.
+func (n *Node) NearlyFull() bool {
+	return n.TotalBytes > 0 && n.FreeBytes >= 0 && n.TotalBytes-n.FreeBytes >= n.TotalBytes/100*nearlyFullPercent
+}
+
+// judgeTrash reports how much space deleted topics use, if a disk is nearly full and they use enough of it to justify emptying the trash.
+func (s *Status) judgeTrash(f *Facts) {
+	var nodes []int32
+	var size int64
+	for _, id := range f.ids() {
+		if f.Nodes[id].NearlyFull() {
+			nodes, size = append(nodes, id), size+f.Nodes[id].TotalBytes
+		}
+	}
+	if len(nodes) > 0 && f.Trash.Bytes >= size/100 {
+		s.add(Finding{Code: TrashOnFullDisk, Severity: Healthy, Nodes: nodes,
+			Text: fmt.Sprintf("%s in the trash, %s, while the disk of node %s is nearly full", Plural(f.Trash.Topics, "deleted topic"), cli.Bytes(f.Trash.Bytes), IDs(nodes))})
+	}
+}

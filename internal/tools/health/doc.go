@@ -1,0 +1,16 @@
+// Package health judges the state of a cluster: the one definition of a healthy partition, node and cluster, which chronikctl and
+// chronik-top share.
+//
+// Judge turns Facts, as read by internal/tools/metaclient, into a Status with Findings. It is pure: the same facts give the same status.
+//
+// Invariants:
+//  1. A finding is identified by its Code, which never changes its meaning. Text is for people, and no program may depend on it.
+//  2. The state of a cluster is the severity of its worst finding.
+//  3. What a cluster does not report counts neither for nor against it: such fields are -1 or nil.
+//  4. A node that does not answer stays in Status.Nodes.
+//
+// What an operator should do about a finding is up to the tool that shows it (internal/tools/ctl/advice.go).
+//
+// Files: status.go (the results), facts.go (the input), finding.go (codes), judge.go (the verdict). The texts of findings are in
+// partition.go, node.go, disk.go, certificate.go, quorum.go, transaction.go, operation.go, behind.go and redundancy.go, one subject each.
+package health

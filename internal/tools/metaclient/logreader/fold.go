@@ -1,0 +1,75 @@
+package logreader
+
+import (
+	"fmt"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// Fold builds an image from log entries with the server's own metadata.Apply.
+type Fold struct {
+	// Image is the state after the last applied entry.
+	Image *metadata.Image
+	// Complete is false if the log does not start at offset 0, so that the image lacks earlier changes.
+	Complete bool
+	// Err is the reason why the fold stopped: an entry that Apply rejected, or an image whose hash differs from that in the log.
+	Err error
+}
+
+// Step is the effect of one entry.
+type Step struct {
+	Entry         Entry
+	Before, After *metadata.Image
+	Delta         *metadata.Delta
+}
+
+// NewFold returns a Fold for a log that starts at an offset.
+func NewFold(start int64) *Fold {
+	return &Fold{Image: metadata.Empty(), Complete: start == 0}
+}
+
+// Apply applies one entry to the image. After an error the image no longer changes.
+func (f *Fold) Apply(e Entry) Step {
+	step := Step{Entry: e, Before: f.Image, After: f.Image}
+	switch {
+	case f.Err != nil:
+		return step
+	case e.Err != nil:
+		f.fail(e.Err)
+		return step
+	case e.Event == nil:
+		if e.Offset > f.Image.Offset() {
+			f.Image = f.Image.WithOffset(e.Offset)
+		}
+		step.After = f.Image
+		f.checkHash(e)
+		return step
+	}
+	next, delta, err := metadata.Apply(f.Image, metadata.Entry{Offset: e.Offset, Event: e.Event})
+	if err != nil {
+		if f.fail(err); !f.Complete && e.Offset > f.Image.Offset() {
+			f.Image = f.Image.WithOffset(e.Offset)
+		}
+		return step
+	}
+	f.Image, step.After, step.Delta = next, next, delta
+	return step
+}
+
+// fail stops the fold. If the log does not start at offset 0, a rejected event is expected and not an error.
+func (f *Fold) fail(err error) {
+	if f.Complete {
+		f.Err = err
+	}
+}
+
+// checkHash compares the hash of the image with the one that the controller wrote to the log.
+func (f *Fold) checkHash(e Entry) {
+	if e.Type != TypeImageHash || !f.Complete || len(e.Value) == 0 {
+		return
+	}
+	want := headerHash(e.Value)
+	if got := f.Image.Hash().String(); got != want {
+		f.Err = fmt.Errorf("entry %d: image hash is %s, but %s in the log", e.Offset, got, want)
+	}
+}

@@ -1,0 +1,225 @@
+package metaclient
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+// PasswordVariable is the environment variable with the password of sasl.username, if sasl.password is not set.
+const PasswordVariable = "CHRONIK_PASSWORD"
+
+// settingDocs describes the keys of -X, which have librdkafka's names and meanings.
+var settingDocs = map[string]string{
+	"client.id":                           "the client id that brokers see",
+	"security.protocol":                   "plaintext, ssl, sasl_plaintext or sasl_ssl",
+	"sasl.mechanism":                      "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER; default: the first that the broker supports, without PLAIN unless there is TLS",
+	"sasl.username":                       "",
+	"sasl.password":                       "the password, or file:PATH; default: " + PasswordVariable,
+	"sasl.oauthbearer.client.id":          "the id with which a token is requested",
+	"sasl.oauthbearer.client.secret":      "its secret, or file:PATH",
+	"sasl.oauthbearer.scope":              "the scope of the requested token",
+	"sasl.oauthbearer.token.endpoint.url": "where a token is requested",
+	"ssl.ca.location":                     "PEM file of the authorities to trust",
+	"ssl.certificate.location":            "PEM file of the client's certificate",
+	"ssl.key.location":                    "PEM file of the client's key",
+	"enable.ssl.certificate.verification": "false trusts any broker",
+	"request.timeout.ms":                  "how long a broker may wait for its replicas before it answers a producer",
+	"socket.timeout.ms":                   "how long to wait for a response, beyond the time that the request grants the broker",
+	"socket.connection.setup.timeout.ms":  "how long one dial may take",
+	"metadata.max.age.ms":                 "how often metadata is read again",
+}
+
+func checkSettings(settings map[string]string) error {
+	known := slices.Sorted(maps.Keys(settingDocs))
+	for _, k := range slices.Sorted(maps.Keys(settings)) {
+		if _, ok := settingDocs[k]; ok {
+			continue
+		}
+		e := cli.Usagef("-X %s: unknown setting", k)
+		if s := cli.Nearest(k, known); s != "" {
+			return e.WithNext("-X %s=%s", s, settings[k])
+		}
+		return e.WithNext("known settings: %s", strings.Join(known, ", "))
+	}
+	_, err := settingOptions(settings)
+	return err
+}
+
+// settingOptions converts settings to client options.
+func settingOptions(s map[string]string) ([]kgo.Opt, error) {
+	var opts []kgo.Opt
+	if v := s["client.id"]; v != "" {
+		opts = append(opts, kgo.ClientID(v))
+	}
+	for _, d := range []struct {
+		key string
+		opt func(time.Duration) kgo.Opt
+	}{
+		{"request.timeout.ms", func(d time.Duration) kgo.Opt { return kgo.ProduceRequestTimeout(d) }},
+		{"socket.timeout.ms", kgo.RequestTimeoutOverhead},
+		{"socket.connection.setup.timeout.ms", func(d time.Duration) kgo.Opt { return kgo.DialTimeout(d) }},
+		{"metadata.max.age.ms", func(d time.Duration) kgo.Opt { return kgo.MetadataMaxAge(d) }},
+	} {
+		if v, ok := s[d.key]; ok {
+			ms, err := strconv.Atoi(v)
+			if err != nil || ms <= 0 || ms > 24*3600*1000 {
+				return nil, cli.Usagef("-X %s=%s: must be a positive number of milliseconds", d.key, v)
+			}
+			opts = append(opts, d.opt(time.Duration(ms)*time.Millisecond))
+		}
+	}
+	protocol := protocolOf(s)
+	switch protocol {
+	case "plaintext", "ssl", "sasl_plaintext", "sasl_ssl":
+	default:
+		return nil, cli.Usagef("-X security.protocol=%s: must be plaintext, ssl, sasl_plaintext or sasl_ssl", protocol)
+	}
+	if strings.HasSuffix(protocol, "ssl") {
+		cfg, err := tlsConfig(s)
+		if err != nil {
+			return nil, cli.Usagef("%v", err)
+		}
+		opts = append(opts, kgo.DialTLSConfig(cfg))
+	}
+	if strings.HasPrefix(protocol, "sasl") {
+		m, err := mechanisms(s, strings.HasSuffix(protocol, "ssl"))
+		if err != nil {
+			return nil, cli.Usagef("%v", err)
+		}
+		opts = append(opts, kgo.SASL(m...))
+	}
+	return opts, nil
+}
+
+// Protocol returns the security protocol in Kafka's spelling, such as SASL_SSL.
+func (t Target) Protocol() string { return strings.ToUpper(protocolOf(t.Settings)) }
+
+// protocolOf returns the security protocol, in lower case.
+func protocolOf(s map[string]string) string {
+	if p := strings.ToLower(s["security.protocol"]); p != "" {
+		return p
+	}
+	return impliedProtocol(s)
+}
+
+// impliedProtocol returns the security protocol that the other settings require.
+func impliedProtocol(s map[string]string) string {
+	name := ""
+	if s["sasl.username"] != "" || s["sasl.mechanism"] != "" {
+		name = "sasl_"
+	}
+	for _, k := range []string{"ssl.ca.location", "ssl.certificate.location", "enable.ssl.certificate.verification"} {
+		if s[k] != "" {
+			return name + "ssl"
+		}
+	}
+	return name + "plaintext"
+}
+
+func tlsConfig(s map[string]string) (*tls.Config, error) {
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
+	if v := s["enable.ssl.certificate.verification"]; v != "" {
+		verify, err := strconv.ParseBool(v)
+		if err != nil {
+			return nil, fmt.Errorf("-X enable.ssl.certificate.verification=%s: must be true or false", v)
+		}
+		cfg.InsecureSkipVerify = !verify
+	}
+	if path := s["ssl.ca.location"]; path != "" {
+		pem, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("read authorities: %w", err)
+		}
+		cfg.RootCAs = x509.NewCertPool()
+		if !cfg.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("read authorities %s: no certificate in it", path)
+		}
+	}
+	cert, key := s["ssl.certificate.location"], s["ssl.key.location"]
+	if cert != "" || key != "" {
+		pair, err := tls.LoadX509KeyPair(cert, key)
+		if err != nil {
+			return nil, fmt.Errorf("load the client's certificate: %w", err)
+		}
+		cfg.Certificates = []tls.Certificate{pair}
+	}
+	return cfg, nil
+}
+
+// mechanisms returns how to authenticate, in the order of preference.
+func mechanisms(s map[string]string, encrypted bool) ([]sasl.Mechanism, error) {
+	m := strings.ToUpper(s["sasl.mechanism"])
+	if m == "OAUTHBEARER" {
+		return tokens(s)
+	}
+	user := s["sasl.username"]
+	pass, err := secret(s["sasl.password"])
+	if err != nil {
+		return nil, fmt.Errorf("read the password: %w", err)
+	}
+	if user == "" {
+		return nil, fmt.Errorf("-X sasl.username is missing")
+	}
+	all := []sasl.Mechanism{scram.Auth{User: user, Pass: pass}.AsSha512Mechanism(), scram.Auth{User: user, Pass: pass}.AsSha256Mechanism(),
+		plain.Auth{User: user, Pass: pass}.AsMechanism()}
+	if m == "" && !encrypted {
+		return all[:2], nil // a forged broker would ask for the password itself
+	}
+	if m != "" {
+		all = slices.DeleteFunc(all, func(o sasl.Mechanism) bool { return o.Name() != m })
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("-X sasl.mechanism=%s: must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER", m)
+	}
+	return all, nil
+}
+
+// secret returns a secret that is given literally or as file:PATH.
+func secret(v string) (string, error) {
+	path, ok := strings.CutPrefix(v, "file:")
+	if !ok {
+		return v, nil
+	}
+	b, err := os.ReadFile(path)
+	return strings.TrimRight(string(b), "\r\n"), err
+}
+
+// tokens returns the mechanism that requests a token with a client id and its secret, and sends it to the broker.
+func tokens(s map[string]string) ([]sasl.Mechanism, error) {
+	for _, k := range []string{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret", "sasl.oauthbearer.token.endpoint.url"} {
+		if s[k] == "" {
+			return nil, fmt.Errorf("-X %s is missing", k)
+		}
+	}
+	password, err := secret(s["sasl.oauthbearer.client.secret"])
+	if err != nil {
+		return nil, fmt.Errorf("read the secret: %w", err)
+	}
+	c := clientcredentials.Config{ClientID: s["sasl.oauthbearer.client.id"], ClientSecret: password, TokenURL: s["sasl.oauthbearer.token.endpoint.url"],
+		Scopes: strings.Fields(s["sasl.oauthbearer.scope"])}
+	source := c.TokenSource(context.Background()) // keeps a token until it ends
+	return []sasl.Mechanism{oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		t, err := source.Token()
+		if err != nil {
+			return oauth.Auth{}, fmt.Errorf("request a token: %w", err)
+		}
+		return oauth.Auth{Token: t.AccessToken}, nil
+	})}, nil
+}

@@ -1,0 +1,179 @@
+package metaclient
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+// DefaultBootstrap is the address of a node with the default config.
+const DefaultBootstrap = "localhost:9092"
+
+// Target identifies a cluster and contains the settings for connecting to it.
+type Target struct {
+	Bootstrap []string
+	Settings  map[string]string
+	// Source describes where the address was configured, for error messages.
+	Source string
+}
+
+// ResolveTarget returns the target. The order of precedence is --socket, -b, --config, --profile or CHRONIK_PROFILE, CHRONIK_BOOTSTRAP, the current
+// profile, localhost:9092. The settings of the current profile apply only to its own addresses; those of a named profile always apply. -X
+// overrides them.
+func ResolveTarget(app *cli.App) (Target, error) {
+	t := Target{Settings: map[string]string{}}
+	p, name, err := chosenProfile(app)
+	if err != nil {
+		return t, err
+	}
+	explicit := app.Profile != "" || app.Getenv("CHRONIK_PROFILE") != ""
+	env := app.Getenv("CHRONIK_BOOTSTRAP")
+	if explicit || len(app.Bootstrap) == 0 && app.Socket == "" && app.Config == "" && env == "" {
+		maps.Copy(t.Settings, p.Settings) // a password is only for the cluster of its profile
+	}
+	switch {
+	case app.Socket != "":
+		t.Bootstrap, t.Source = []string{socketPrefix + app.Socket}, "--socket"
+	case len(app.Bootstrap) > 0:
+		t.Bootstrap, t.Source = app.Bootstrap, "--bootstrap"
+	case app.Config != "":
+		addr, err := nodeAddress(app.Config, t.Settings)
+		if err != nil {
+			return t, err
+		}
+		t.Bootstrap, t.Source = []string{addr}, app.Config
+	case explicit && len(p.Bootstrap) > 0:
+		t.Bootstrap, t.Source = p.Bootstrap, "profile "+name
+	case env != "":
+		t.Bootstrap, t.Source = strings.Split(env, ","), "CHRONIK_BOOTSTRAP"
+	case len(p.Bootstrap) > 0:
+		t.Bootstrap, t.Source = p.Bootstrap, "profile "+name
+	default:
+		t.Bootstrap, t.Source = []string{DefaultBootstrap}, "the default"
+	}
+	for i, a := range t.Bootstrap {
+		if t.Bootstrap[i], err = hostPort(a); err != nil {
+			return t, cli.Usagef("%s: %v", t.Source, err)
+		}
+	}
+	if app.CA != "" {
+		t.Settings["ssl.ca.location"] = absolute(app.CA)
+	}
+	if app.Cert != "" {
+		t.Settings["ssl.certificate.location"] = absolute(app.Cert)
+		t.Settings["ssl.key.location"] = strings.TrimSuffix(absolute(app.Cert), filepath.Ext(app.Cert)) + ".key"
+	}
+	if app.User != "" {
+		if t.Settings["sasl.username"] != app.User {
+			delete(t.Settings, "sasl.password") // of another user
+		}
+		t.Settings["sasl.username"] = app.User
+	}
+	for _, kv := range app.Settings {
+		k, v, ok := strings.Cut(kv, "=")
+		if !ok {
+			return t, cli.Usagef("-X %s: must be key=value", kv)
+		}
+		if path, ok := strings.CutPrefix(v, "file:"); ok {
+			v = "file:" + absolute(path)
+		}
+		t.Settings[strings.TrimSpace(k)] = v
+	}
+	if p := app.Getenv(PasswordVariable); p != "" && t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" {
+		t.Settings["sasl.password"] = p
+	}
+	return t, checkSettings(t.Settings)
+}
+
+// lacksPassword reports whether a user logs in with a password that is not known.
+func (t *Target) lacksPassword() bool {
+	return t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" && !strings.EqualFold(t.Settings["sasl.mechanism"], "OAUTHBEARER") &&
+		!strings.HasPrefix(t.Bootstrap[0], socketPrefix)
+}
+
+// absolute makes a path independent of the working directory, because profiles keep it.
+func absolute(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		return full
+	}
+	return path
+}
+
+// socketPrefix begins the address of a node's admin socket, which is a path.
+const socketPrefix = "unix:"
+
+// hostPort adds Kafka's default port if the address has none.
+func hostPort(a string) (string, error) {
+	a = strings.TrimSpace(a)
+	if path, ok := strings.CutPrefix(a, socketPrefix); ok {
+		return socketPrefix + absolute(path), nil
+	}
+	if a == "" {
+		return "", errors.New("empty address")
+	}
+	if strings.Contains(a, "/") {
+		return "", fmt.Errorf("%q is not a HOST:PORT address", a)
+	}
+	if host, port, err := net.SplitHostPort(a); err == nil {
+		if host == "" {
+			host = "localhost"
+		}
+		if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
+			return "", fmt.Errorf("%q has no port from 1 to 65535", a)
+		}
+		return net.JoinHostPort(host, port), nil
+	}
+	if strings.Count(a, ":") > 1 && !strings.HasPrefix(a, "[") {
+		return net.JoinHostPort(a, "9092"), nil
+	}
+	return net.JoinHostPort(strings.Trim(a, "[]"), "9092"), nil
+}
+
+// nodeAddress returns the Kafka address in a node's config file: the advertised one, else the bound one, else the default. If the node has
+// a certificate, it adds the settings to connect with it.
+func nodeAddress(path string, settings map[string]string) (string, error) {
+	var node struct {
+		Advertise, Bind struct {
+			Kafka string `toml:"kafka"`
+		}
+		TLS struct {
+			CA   string `toml:"ca"`
+			Cert string `toml:"cert"`
+			Key  string `toml:"key"`
+		} `toml:"tls"`
+	}
+	if _, err := toml.DecodeFile(path, &node); err != nil {
+		return "", cli.Usagef("read the node's config: %v", err)
+	}
+	for name, file := range map[string]string{"ssl.ca.location": node.TLS.CA, "ssl.certificate.location": node.TLS.Cert, "ssl.key.location": node.TLS.Key} {
+		if file != "" && !filepath.IsAbs(file) {
+			file = absolute(filepath.Join(filepath.Dir(path), file))
+		}
+		if file != "" {
+			settings[name] = file
+		}
+	}
+	for _, a := range []string{node.Advertise.Kafka, node.Bind.Kafka} {
+		host, port, err := net.SplitHostPort(a)
+		switch {
+		case a == "":
+		case err != nil:
+			return "", cli.Usagef("%s: kafka address %q: %v", path, a, err)
+		case port == "0":
+			return "", cli.Usagef("%s: kafka port 0 is chosen when the node starts", path).WithNext("-b HOST:PORT, as the node printed it")
+		case host == "" || host == "0.0.0.0" || host == "::":
+			return net.JoinHostPort("localhost", port), nil
+		default:
+			return a, nil
+		}
+	}
+	return DefaultBootstrap, nil
+}

@@ -1,0 +1,96 @@
+package top
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+// Groups and transactions are expensive to read: their lag in time takes a request per partition, and transactions that no coordinator knows
+// can only be found in the partitions. They are therefore read less often, and for at most a tenth of the time.
+const (
+	groupInterval       = 5 * time.Second
+	transactionInterval = 15 * time.Second
+	lagRest             = 3 * time.Millisecond // pause for each request for a lag in time
+	longOpen            = time.Minute          // transactions that are shown
+)
+
+// groups samples the consumer groups repeatedly.
+func (l *live) groups(ctx context.Context) {
+	l.sample(ctx, groupInterval, partGroups, func(ctx context.Context) (*Gauges, error) {
+		groups, err := l.client.Groups(ctx, l.app.Now())
+		if groups == nil {
+			return nil, err
+		}
+		g := &GroupGauges{Groups: groups}
+		var topics []string
+		for i := range groups {
+			topics = append(topics, groups[i].Topics()...)
+		}
+		slices.Sort(topics)
+		g.Retention, _ = l.client.Retentions(ctx, slices.Compact(topics)) // without it there is no forecast of losses
+		return &Gauges{Groups: g}, err
+	})
+}
+
+// transactions looks for transactions that have been open for a long time.
+func (l *live) transactions(ctx context.Context) {
+	l.sample(ctx, transactionInterval, partTransactions, func(ctx context.Context) (*Gauges, error) {
+		found, err := l.client.HangingTransactions(ctx, l.app.Now(), longOpen)
+		if err != nil {
+			return nil, err
+		}
+		return &Gauges{Transactions: append([]metaclient.Transaction{}, found...)}, nil
+	})
+}
+
+// sample reads repeatedly, and sends what was read and the error. It pauses for at least nine times as long as a read took.
+func (l *live) sample(ctx context.Context, interval time.Duration, part string, read func(context.Context) (*Gauges, error)) {
+	for {
+		begin := time.Now()
+		var g *Gauges
+		var err error
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			within, cancel := l.app.WithTimeout(ctx)
+			defer cancel()
+			g, err = read(within)
+		}()
+		select {
+		case <-ended:
+		case <-ctx.Done(): // the client library may wait for a silent broker all the same
+			return
+		}
+		took := time.Since(begin)
+		if g != nil {
+			g.TookMs = took.Milliseconds()
+			l.send(ctx, Input{Gauges: g})
+		}
+		if err != nil {
+			l.send(ctx, Input{Trouble: &Trouble{Part: part, Text: err.Error()}})
+		}
+		if cli.Sleep(ctx, max(interval, 9*took, restForLag(g))) != nil {
+			return
+		}
+	}
+}
+
+// restForLag returns the pause after a sample of groups, which took a request for each partition in which a group lags.
+func restForLag(g *Gauges) time.Duration {
+	if g == nil || g.Groups == nil {
+		return 0
+	}
+	var rest time.Duration
+	for i := range g.Groups.Groups {
+		for _, p := range g.Groups.Groups[i].Partitions {
+			if p.Lag > 0 {
+				rest += lagRest
+			}
+		}
+	}
+	return min(rest, rateSpacing)
+}
