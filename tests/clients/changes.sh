@@ -62,8 +62,7 @@ check "and changes it" 0 "$(topicctl apply "$work/topics/moving.yaml" --skip-con
 check "it has the partitions" "$(seq -s ' ' 0 9)" "$(partitions moving '[p["partition"]]')"
 
 for n in 4 5; do
-  settings "$n" "$PORT" $((PORT + 20)) >"$CHRONIK_NODES/node$n.toml"
-  launch "$n"
+  BASE_PORT=$PORT launch "$n"
   file=$CHRONIK_NODES/node$n/add-controller/controller.properties
   eventually "$file" ls "$file" >/dev/null 2>&1
   check "kafka-metadata-quorum add-controller admits node $n" 1 "$(tool MetadataQuorumCommand --command-config "$file" add-controller | grep -c "^Added controller $n ")"

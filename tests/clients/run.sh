@@ -56,7 +56,7 @@ start_nodes() {
   data=$(mktemp -d)
   trap end EXIT
   export CHRONIK_NODES=$data
-  for n in 1 2 3; do settings "$n" "${PORT:-29600}" >"$data/node$n.toml"; launch "$n"; done
+  for n in 1 2 3; do BASE_PORT=${PORT:-29600} launch "$n"; done
   for n in 1 2 3; do ready "$n"; done
   CHRONIK_BOOTSTRAP=$(address 1),$(address 2),$(address 3)
 }
@@ -75,7 +75,8 @@ ready() {
 
 # The newest release of each library runs everything, an old one what every application needs: all codecs, groups, offsets, topics.
 suite_go() {
-  go vet ./... && go test -count=1 -parallel 8 -timeout 15m ${kills:+-v -run TestNodesKilled} ./...
+  go vet ./...
+  go test -count=1 -parallel 8 -timeout 15m ${kills:+-v -run TestNodesKilled} ./...
   [ -n "$kills" ] || go test -tags old -modfile=old.mod -count=1 -parallel 8 -timeout 5m -run 'TestCodecs|TestGroupResumesAtItsCommit|TestAdministration' ./...
 }
 
@@ -116,7 +117,7 @@ dependencies() {
   local dir=$1 group artifact version
   shift
   [ ! -f "$dir/complete" ] || return 0
-  command -v mvn >/dev/null || { apt-get update -qq && apt-get install -y -qq maven; } >/dev/null
+  "$root/scripts/need.sh" mvn=maven
   {
     echo '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
     echo '<groupId>chronik</groupId><artifactId>clients</artifactId><version>1</version><dependencies>'
@@ -140,7 +141,7 @@ jars() {
 node_modules() {
   local version=${1:-$kafkajs}
   js=$work/node-$version
-  command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq npm; } >/dev/null
+  "$root/scripts/need.sh" npm
   [ -d "$js/node_modules/kafkajs" ] || npm install --silent --no-audit --no-fund --prefix "$js" "kafkajs@$version" >/dev/null
 }
 
@@ -191,14 +192,14 @@ suite_console() {
 }
 
 suite_kcat() {
-  command -v kcat >/dev/null || { apt-get update -qq && apt-get install -y -qq kcat; } >/dev/null
+  "$root/scripts/need.sh" kcat
   [ -n "$kills" ] || ./kcat.sh
   [ -z "${CHRONIK_NODES:-}" ] || ./kcat_killed.sh
 }
 
 suite_sasl() {
   [ -z "$kills" ] || return 0
-  command -v kcat >/dev/null || { apt-get update -qq && apt-get install -y -qq kcat; } >/dev/null
+  "$root/scripts/need.sh" kcat
   jars
   environment newest
   node_modules
@@ -213,7 +214,7 @@ apps_jars() {
 
 suite_apps() {
   [ -n "${CHRONIK_NODES:-}" ] || { echo 'apps: only on three nodes'; return 1; }
-  command -v curl >/dev/null || { apt-get update -qq && apt-get install -y -qq curl; } >/dev/null
+  "$root/scripts/need.sh" curl
   apps_jars
   PORT=$((${PORT:-29600} + 9)) ./apps.sh
 }

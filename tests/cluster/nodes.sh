@@ -22,3 +22,22 @@ running() {
 waits() {
   sed -nE 's/.* waiting_for="(([^"\\]|\\.)*)".*/\1/p' | tail -n 1
 }
+
+# addresses NODE PORT: where it listens, as in its settings. Three nodes have nine ports from PORT on.
+addresses() {
+  printf 'kafka = "127.0.0.1:%d"\nwal = "127.0.0.1:%d"\nraft = "127.0.0.1:%d"\n' $(($2 + $1 - 1)) $(($2 + $1 + 2)) $(($2 + $1 + 5))
+}
+
+# bootstrap PORT: the addresses of those three nodes for clients.
+bootstrap() { echo "127.0.0.1:$1,127.0.0.1:$(($1 + 1)),127.0.0.1:$(($1 + 2))"; }
+
+# node_settings NODE PORT: of a cluster of three, with the TOML in SETTINGS, where {id} is the node's id. Nodes that join it have ports from PORT + 20 on.
+node_settings() {
+  local peer more=${SETTINGS:-}
+  printf 'node_id = %d\nhttp = "off"\n%s\n[bind]\n' "$1" "${more//\{id\}/$1}"
+  addresses "$1" $(($1 > 3 ? $2 + 20 : $2))
+  for peer in 1 2 3; do
+    printf '[[peers]]\nid = %d\n' "$peer"
+    addresses "$peer" "$2"
+  done
+}

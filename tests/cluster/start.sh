@@ -4,6 +4,8 @@
 # Waits until each node serves, at most TIMEOUT seconds (30); WAIT=0 does not wait. If one cannot start, the others that it has started are
 # stopped. SERVER=path chooses another binary.
 # Directories, pids and logs are in data/, or where DATA says.
+# BASE_PORT=n uses nine ports from n on instead of those in node*.toml, the first three for clients, and adds the TOML in SETTINGS. A node keeps both
+# when it is started again.
 set -euo pipefail
 cd "$(dirname "$0")"
 . ./nodes.sh
@@ -24,7 +26,10 @@ for node in "$@"; do
   : >"$DATA/$node.out"
   : >>"$DATA/$node.log"
   wc -c <"$DATA/$node.log" >"$DATA/$node.begin" # where this start's part of the log begins
-  nohup "$server" start --config "$node.toml" --data-dir "$DATA/$node" </dev/null >"$DATA/$node.out" 2>>"$DATA/$node.log" &
+  [ -z "${BASE_PORT:-}" ] || node_settings "${node#node}" "$BASE_PORT" >"$DATA/$node.toml"
+  config=$DATA/$node.toml
+  [ -f "$config" ] || config=$node.toml
+  nohup "$server" start --config "$config" --data-dir "$DATA/$node" </dev/null >"$DATA/$node.out" 2>>"$DATA/$node.log" &
   echo $! >"$DATA/$node.pid"
   started+=("$node")
 done

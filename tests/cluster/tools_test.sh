@@ -58,35 +58,34 @@ ok "bench leaves nothing behind" bash -c "! '$BIN/chronikctl' topic list -o name
 ok "top, one frame" gives 'NEWEST EVENTS' "$BIN/chronik-top" --once
 ok "top, one document" gives '"kind": "TopSnapshot"' "$BIN/chronik-top" --once -o json
 
-if command -v tmux >/dev/null; then
-  tmux new-session -d -s "$SESSION" -x 120 -y 32 "CHRONIK_BOOTSTRAP=$CHRONIK_BOOTSTRAP '$BIN/chronik-top' --record '$DIR/recording'"
-  ok "top: overview" screen 'HEALTHY.*live'
-  tmux send-keys -t "$SESSION" 2
-  ok "top: nodes" screen '1 ● up +controller'
-  tmux send-keys -t "$SESSION" 3 Enter
-  ok "top: a topic" screen 'TOPIC orders 3 partitions'
-  ok "top: with its replicas and groups" screen 'behind +readers'
-  tmux send-keys -t "$SESSION" 4
-  ok "top: groups" screen 'readers +· Empty'
-  tmux send-keys -t "$SESSION" 6
-  ok "top: latency" screen 'sync +[0-9]'
-  tmux send-keys -t "$SESSION" 5
-  ok "top: metadata" screen 'METADATA LOG offset'
-  "$BIN/chronikctl" topic create while-watching >/dev/null
-  ok "top: a new topic appears live" screen 'topic while-watching created'
-  ok "top: with what it changed" screen '\+ partition/while-watching/0'
-  tmux send-keys -t "$SESSION" '[' Enter
-  ok "top: time travel" screen 'AS OF offset'
-  tmux send-keys -t "$SESSION" 0
-  kill -STOP "$SERVER"
-  ok "top: a silent node is told" screen 'stale [0-9]+s|does not answer|UNAVAILABLE|DEGRADED'
-  kill -CONT "$SERVER"
-  ok "top: and it comes back" screen 'HEALTHY.*● live'
-  tmux send-keys -t "$SESSION" q
-  sleep 1
-  ok "top: q quits" bash -c "! tmux has-session -t '$SESSION' 2>/dev/null"
-  ok "top: the recording plays" gives 'while-watching' "$BIN/chronik-top" --once --replay "$DIR/recording" --screen metadata
-fi
+command -v tmux >/dev/null || { echo 'Bail out! tmux is not installed'; exit 1; }
+tmux new-session -d -s "$SESSION" -x 120 -y 32 "CHRONIK_BOOTSTRAP=$CHRONIK_BOOTSTRAP '$BIN/chronik-top' --record '$DIR/recording'"
+ok "top: overview" screen 'HEALTHY.*live'
+tmux send-keys -t "$SESSION" 2
+ok "top: nodes" screen '1 ● up +controller'
+tmux send-keys -t "$SESSION" 3 Enter
+ok "top: a topic" screen 'TOPIC orders 3 partitions'
+ok "top: with its replicas and groups" screen 'behind +readers'
+tmux send-keys -t "$SESSION" 4
+ok "top: groups" screen 'readers +· Empty'
+tmux send-keys -t "$SESSION" 6
+ok "top: latency" screen 'sync +[0-9]'
+tmux send-keys -t "$SESSION" 5
+ok "top: metadata" screen 'METADATA LOG offset'
+"$BIN/chronikctl" topic create while-watching >/dev/null
+ok "top: a new topic appears live" screen 'topic while-watching created'
+ok "top: with what it changed" screen '\+ partition/while-watching/0'
+tmux send-keys -t "$SESSION" '[' Enter
+ok "top: time travel" screen 'AS OF offset'
+tmux send-keys -t "$SESSION" 0
+kill -STOP "$SERVER"
+ok "top: a silent node is told" screen 'stale [0-9]+s|does not answer|UNAVAILABLE|DEGRADED'
+kill -CONT "$SERVER"
+ok "top: and it comes back" screen 'HEALTHY.*● live'
+tmux send-keys -t "$SESSION" q
+sleep 1
+ok "top: q quits" bash -c "! tmux has-session -t '$SESSION' 2>/dev/null"
+ok "top: the recording plays" gives 'while-watching' "$BIN/chronik-top" --once --replay "$DIR/recording" --screen metadata
 
 kill "$SERVER"; wait "$SERVER" 2>/dev/null
 ok "nobody there: exit code 3" exits 3 "$BIN/chronikctl" status

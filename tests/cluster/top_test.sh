@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # chronik-top in tmux: a killed node, an added node and a deleted topic appear on its screens. Each check prints the time since the kill, or since
-# the command returned. LIMIT_MS is the longest that passes: 15000 by default, for machines that stall. LIMIT_MS=1000 checks the promised second.
+# the command returned. LIMIT_MS is the longest that passes: the default only ends a test that hangs. LIMIT_MS=1000 checks the promised second.
 set -uo pipefail
 cd "$(dirname "$0")"
-command -v tmux >/dev/null || { echo '1..0 # SKIP tmux is not installed'; exit 0; }
+command -v tmux >/dev/null || { echo 'Bail out! tmux is not installed'; exit 1; }
 . ./tap.sh
-LIMIT_MS=${LIMIT_MS:-15000}
+LIMIT_MS=${LIMIT_MS:-120000}
 term() { tmux -u -f /dev/null -S "$WORK/tmux" "$@"; }
 trap 'term kill-server 2>/dev/null; killed node4 >/dev/null 2>&1; cleanup' EXIT
 

@@ -11,45 +11,30 @@ if [ -z "${SERVER:-}" ]; then make --no-print-directory build >/dev/null; fi
 if [ -z "${PROBE:-}" ]; then go build -o bin/kafka-probe ./tests/conformance; fi
 server=${SERVER:-bin/chronik-server} probe=${PROBE:-bin/kafka-probe} port=${PORT:-29500}
 work=$(mktemp -d)
-pids=()
+SERVER=$(realpath "$server")
+export DATA=$work SERVER
 end() {
   local status=$?
-  if [ ${#pids[@]} -gt 0 ]; then kill "${pids[@]}" 2>/dev/null; wait "${pids[@]}" 2>/dev/null; fi
+  tests/cluster/stop.sh >/dev/null || status=1
   if [ "$status" -ne 0 ] && [ "${KEEP:-}" = 1 ]; then echo "logs are in $work" >&2; else rm -rf "$work"; fi
+  exit "$status"
 }
 trap end EXIT
 
-# config NODE: the settings that the goldens assume (README.md).
-config() {
-  [ "$nodes" = 3 ] || { cat tests/conformance/node.toml; return; }
-  echo "node_id = $1"
+# The settings that the goldens assume (README.md).
+settings_of_three() {
   [ -z "${REPLICATION:-}" ] || printf 'replication_factor = %s\nmin_insync_replicas = 1\n' "$REPLICATION"
-  echo '[bind]'; addresses "$1"
-  local peer
-  for peer in 1 2 3; do echo "[[peers]]"; echo "id = $peer"; addresses "$peer"; done
-  sed -n '/^\[kafka\]/,$p' tests/conformance/node.toml | sed "s/RACK1/RACK$1/"
+  sed -n '/^\[kafka\]/,$p' tests/conformance/node.toml | sed 's/RACK1/RACK{id}/'
   echo '"replica.selector.class" = "org.apache.kafka.common.replica.RackAwareReplicaSelector"'
 }
-addresses() {
-  printf 'kafka = "127.0.0.1:%d"\nwal = "127.0.0.1:%d"\nraft = "127.0.0.1:%d"\n' $((port + $1 - 1)) $((port + $1 + 2)) $((port + $1 + 5))
-}
 
-for n in $(seq "$nodes"); do
-  config "$n" >"$work/node$n.toml"
-  "$server" start --config "$work/node$n.toml" --data-dir "$work/node$n" --http off --log-format json >"$work/node$n.log" 2>&1 &
-  pids+=($!)
-done
-addrs=()
-for n in $(seq "$nodes"); do
-  for _ in $(seq 300); do
-    grep -q '"msg":"ready"' "$work/node$n.log" && break
-    kill -0 "${pids[$((n - 1))]}" 2>/dev/null || break
-    sleep 0.1
-  done
-  addr=$(grep '"msg":"ready"' "$work/node$n.log" | sed -E 's/.*"kafka":"([^"]+)".*/\1/' || true)
-  [ -n "$addr" ] || { echo "node $n is not ready" >&2; tail -n 20 "$work/node$n.log" >&2; exit 1; }
-  addrs+=("$addr")
-done
+if [ "$nodes" = 3 ]; then
+  BASE_PORT=$port SETTINGS=$(settings_of_three) tests/cluster/start.sh >/dev/null
+else
+  cp tests/conformance/node.toml "$work/node1.toml"
+  CHRONIK_HTTP=off tests/cluster/start.sh node1 >/dev/null
+fi
+mapfile -t addrs < <(sed -n 's/.*msg=ready kafka=\([^ ]*\).*/\1/p' "$work"/node?.out)
 golden=probe-1node.txt allow=tests/conformance/allow-1node.txt
 [ "$nodes" = 1 ] || { golden=probe-3nodes.txt; allow+=,tests/conformance/allow-3nodes.txt; }
 "$probe" -addrs "$(IFS=,; echo "${addrs[*]}")" -check "tests/conformance/golden/$golden" -allow "$allow" "$@"
