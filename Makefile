@@ -4,9 +4,13 @@ BIN      := bin
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS  := -w -X github.com/chronik-io/chronik/internal/version.Version=$(VERSION)
 BINARIES := chronik-server chronikctl chronik-bench chronik-top
-# Packages whose tests run again under the race detector: all that own goroutines.
-RACE     := ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/cluster/membership ./internal/cluster/replica ./internal/coordinator/group ./internal/coordinator/txn \
-            ./internal/server/kafkaserver ./internal/cluster/peer ./internal/security/handshake ./internal/cluster/controller ./internal/server/node ./internal/tools/metaclient/...
+# tests/promises builds earlier releases from git, so it has a target of its own.
+PACKAGES  = $(filter-out %/tests/promises,$(shell $(GO) list ./tests/... ./internal/cluster/replica ./internal/server/... ./...))
+# The race detector checks every internal package but these, which compute a lot and start no goroutine in a node or tool.
+NO_RACE  := %/sim %/txnsim %/lint %/mutation %/schemagen %/core %/placement
+RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list ./internal/...))
+# The tests that build seeded mistakes into a package; internal/testkit/mutation refuses other names.
+SCORECARDS := Scorecard|SeededBugs
 TESTFLAGS ?=
 GOTEST    = CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
@@ -20,7 +24,7 @@ FAULTS   ?= 100
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test test-all test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -34,21 +38,34 @@ run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 
 # Most tests wait more than they compute, so several packages run at once, the slowest first.
 test: test-tools ## the tests, with few rounds of faults
-	$(GOTEST) -short -p 6 ./tests/... ./internal/cluster/replica ./internal/server/kafkaserver ./internal/server/node ./...
+	$(GOTEST) -short -p 6 $(PACKAGES)
 
-test-all: test-tools ## the same with more rounds, the seeded mistakes and the examples of the help texts
-	$(GOTEST) ./tests/... ./...
+test-all: test-tools ## the same with more rounds, fresh seeds and the examples of the help texts
+	$(GOTEST) -skip '$(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)' $(PACKAGES)
+
+soak: ## the long checks, all or PARTS='torture clients'; see CONTRIBUTING.md
+	scripts/soak.sh $(PARTS)
+
+scorecards: ## the tests must find every seeded mistake; CHRONIK_SLOW_BUGS=1 adds those that need many seeds
+	GOGC=400 $(GOTEST) -timeout 60m -run '$(SCORECARDS)' $(sort $(dir $(shell grep -rlF --include='*_test.go' 'mutation.Run(' ./internal)))
+
+promises: test-tools ## the data and the interfaces of the last release still work
+	$(GOTEST) ./tests/promises
+
+test-programs:
+	scripts/need.sh curl gcc groff kcat tmux
 
 test-tools:
 	$(GO) build -o $(BIN)/test/ ./cmd/...
 
-race: ## the concurrent packages under the race detector
-	CGO_ENABLED=1 $(GO) test -race -timeout 15m $(RACE)
+race: test-tools ## the internal packages under the race detector
+	CGO_ENABLED=1 $(GOTEST) -race -vet=off -p 3 -skip '$(SCORECARDS)' $(RACE)
 
-lint: ## gofmt, go vet, staticcheck
+lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
 	$(GO) vet ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
+	scripts/lint-scripts.sh
 
 vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev, or else a dated snapshot of it
 	scripts/vulnerabilities.sh
@@ -75,10 +92,10 @@ conformance-cluster: ## the same with a cluster of three, as Kafka's was
 	tests/conformance/run.sh 3
 
 sim: sim-transactions ## the simulators: SEEDS=n
-	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/testkit/sim -count=1 -timeout 0 -v -run 'TestSeeds|TestScorecard|TestPlaneSeeds|TestEndToEndSeeds|TestPlaneScorecard'
+	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/testkit/sim -count=1 -timeout 0 -v -run 'TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 
 sim-transactions: ## the simulator of transactions alone: TXN_SEEDS=n
-	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/txnsim -count=1 -timeout 0 -v
+	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/txnsim -count=1 -timeout 0 -v -run 'TestSeeds'
 
 nemesis: ## three processes killed and stopped under metadata changes: ROUNDS=n, CHRONIK_SEED=n
 	CHRONIK_NEMESIS_ROUNDS=$(ROUNDS) $(GO) test ./tests/nemesis -count=1 -timeout 0 -v -run 'TestMetadataUnderFaults'

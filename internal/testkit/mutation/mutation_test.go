@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/mutation/testdata/coin"
 )
 
-// TestSelect checks that one binary contains all mutations, and that only the selected one takes effect.
-func TestSelect(t *testing.T) {
+// TestSelectSeededBugs checks that one binary contains all mutations, and that only the selected one takes effect.
+func TestSelectSeededBugs(t *testing.T) {
 	if !mutation.Compiled() {
 		mutation.Run(t, "testdata/coin")
 		return

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -15,8 +16,11 @@ import (
 // The build needs the go command and nothing else. Generated files are in a temporary directory. With -short, the test is skipped.
 func Run(t *testing.T, dirs ...string) {
 	t.Helper()
+	if os.Getenv("CHRONIK_BUG") == "" && !strings.Contains(t.Name(), "Scorecard") && !strings.Contains(t.Name(), "SeededBugs") {
+		t.Fatal("make scorecards would not run this test: its name must contain Scorecard or SeededBugs")
+	}
 	if testing.Short() {
-		t.Skip("builds the package a second time")
+		t.Skip("builds the package a second time: run make scorecards")
 	}
 	tmp := t.TempDir()
 	overlay := struct{ Replace map[string]string }{map[string]string{}}

@@ -64,7 +64,7 @@ var profiles = map[string]func(w *World){
 var profileNames = []string{"any", "installs", "damage", "voters", "wipes", "restores", "crashes", "claims", "seals", "repairs", "mangled"}
 
 // scorecard has one bug per rule of the protocol, which violates that rule. The budgets are a few times the first failing seed. Bugs
-// marked slow need many seeds: they are tested only when CHRONIK_SEEDS is set, or when selected by name.
+// marked slow need many seeds: they are tested only when CHRONIK_SLOW_BUGS is set, or when selected by name.
 var scorecard = []bug{
 	{"promise-not-durable", 0, "any", 1000, false},
 	{"late-ack", 0, "any", 1000, false},

@@ -42,10 +42,11 @@ func (s *PlaneSometimes) mustNotBeZero(t *testing.T, but ...string) {
 	}
 }
 
-// huntPlane runs seeds from 0 on all processors and returns the first that fails.
+// huntPlane runs seeds from o.Seed on all processors and returns the first that fails.
 func huntPlane(o PlaneOptions, seeds int) (seed int, failure string, some PlaneSometimes, ran int) {
 	var next, first atomic.Int64
-	first.Store(int64(seeds))
+	next.Store(int64(o.Seed))
+	first.Store(int64(o.Seed) + int64(seeds))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -114,6 +115,7 @@ func planeSeeds(t *testing.T, full bool, seeds int) {
 		}
 		return
 	}
+	o.Seed = uint64(envInt(t, "CHRONIK_FROM", 0))
 	start := time.Now()
 	seed, failure, some, ran := huntPlane(o, seeds)
 	if failure != "" {

@@ -58,10 +58,11 @@ func (s *Sometimes) mustNotBeZero(t *testing.T, but ...string) {
 	}
 }
 
-// hunt runs seeds from 0 on all processors and returns the first that fails.
+// hunt runs seeds from o.Seed on all processors and returns the first that fails.
 func hunt(o Options, seeds int) (seed int, failure string, some Sometimes, ran int) {
 	var next, first atomic.Int64
-	first.Store(int64(seeds))
+	next.Store(int64(o.Seed))
+	first.Store(int64(o.Seed) + int64(seeds))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -122,6 +123,7 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	seeds := envInt(t, "CHRONIK_SEEDS", rounds.Of(2000))
+	o.Seed = uint64(envInt(t, "CHRONIK_FROM", 0))
 	start := time.Now()
 	seed, failure, some, ran := hunt(o, seeds)
 	if failure != "" {
@@ -192,7 +194,7 @@ func TestScorecard(t *testing.T) {
 	only := os.Getenv("CHRONIK_BUG")
 	scale := envInt(t, "CHRONIK_SCALE", 1)
 	for _, b := range scorecard {
-		if only != "" && b.name != only || only == "" && b.slow && os.Getenv("CHRONIK_SEEDS") == "" {
+		if only != "" && b.name != only || only == "" && b.slow && os.Getenv("CHRONIK_SLOW_BUGS") == "" {
 			continue
 		}
 		start := time.Now()

@@ -170,12 +170,8 @@ func TestMutationsApply(t *testing.T) {
 	}
 }
 
-// TestScorecard verifies that the simulator finds each seeded mistake within its budget. It takes minutes, so it runs only if CHRONIK_SEEDS or
-// CHRONIK_BUG is set, as by `make sim`.
+// TestScorecard verifies that the simulator finds each seeded mistake within its budget.
 func TestScorecard(t *testing.T) {
-	if os.Getenv("CHRONIK_SEEDS") == "" && os.Getenv("CHRONIK_BUG") == "" {
-		t.Skip("set CHRONIK_SEEDS or CHRONIK_BUG")
-	}
 	if !mutation.Compiled() {
 		mutation.Run(t, mutated...)
 		return

@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# The checks that are too long for the gate, with fresh seeds: scripts/soak.sh [PART...]. CONTRIBUTING.md describes the parts.
+# It needs what .ci/run needs, and Java 17.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+. scripts/steps.sh
+
+# The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
+computing=(vulnerabilities sim scorecards fuzz)
+waiting=(crash nemesis torture conformance releases clients clients-killed frameworks changes race)
+alone=(tests cluster)
+
+step_vulnerabilities() { nice -n 19 make vulnerabilities; }
+step_scorecards() { CHRONIK_SLOW_BUGS=1 nice -n 19 make scorecards TESTFLAGS=-v; }
+step_fuzz() { nice -n 19 make fuzz FUZZTIME="${FUZZTIME:-10s}"; }
+
+step_sim() {
+  export CHRONIK_FROM=$((RANDOM * 32768 + RANDOM))
+  echo "seeds from CHRONIK_FROM=$CHRONIK_FROM"
+  nice -n 19 make sim TXN_SEEDS="${TXN_SEEDS:-500}"
+}
+
+step_crash() { CHRONIK_KILL_TIME=60s go test -count=1 -v -timeout 10m -run '^TestKillNineLosesNothing$' ./tests/crash; }
+step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
+step_torture() { make torture DURATION="${DURATION:-60s}"; }
+step_conformance() { make conformance; }
+step_clients() { tests/clients/run.sh python java transactions console sasl; }
+step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions apps; }
+step_frameworks() { tests/clients/run.sh 3 frameworks; }
+step_changes() { tests/clients/run.sh 3 changes; }
+step_race() { make race; }
+
+step_releases() {
+  CHRONIK_RELEASES=all make promises
+  PREVIOUS_RELEASE=4b1480e tests/cluster/upgrade_test.sh
+}
+
+# Without the tests that are parts of their own.
+step_tests() {
+  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+}
+
+step_cluster() {
+  local script scripts=()
+  for script in tests/cluster/*_test.sh; do
+    [ "${script##*/}" = upgrade_test.sh ] || scripts+=("${script##*/}")
+  done
+  LIMIT_MS=15000 tests/cluster/run.sh "${scripts[@]}"
+}
+
+select_steps "${computing[*]} ${waiting[*]} ${alone[*]}" "$@"
+make test-programs build test-tools
+export CHRONIK_TEST_TOOLS=$PWD/bin/test
+# A pipeline instead of a background job, so that Ctrl-C ends both sides. The output of the first is printed when both have ended.
+{ run_steps "${computing[@]}" >"$results/output" 2>&1; } | run_steps "${waiting[@]}"
+cat "$results/output"
+run_steps "${alone[@]}"
+report
