@@ -26,7 +26,7 @@ server/kafkaserver FuzzFrame        1  4
 # parsers lists what is instrumented besides the package itself.
 parsers() {
   case ${1##*/} in
-    kafkaserver) echo ./internal/security/authn github.com/twmb/franz-go/pkg/kmsg/internal/kbin ;;
+    kafkaserver) echo ./internal/server/wire ./internal/security/authn github.com/twmb/franz-go/pkg/kmsg/internal/kbin ;;
     authn) echo github.com/coreos/go-oidc/v3/oidc github.com/go-jose/go-jose/v4{,/json} ;;
     peer) echo encoding/json ./internal/uuid ;;
   esac

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -95,7 +96,7 @@ func (s *Server) produce(r *request, body []byte) error {
 	p.s, p.conn, p.slot, p.version, p.corrID = s, r.conn, r.slot, r.version, r.corrID
 	if !p.parse(body) {
 		p.recycle()
-		return errBody
+		return wire.ErrBody
 	}
 	p.began = time.Now()
 	p.nowMs = p.began.UnixMilli()
@@ -133,32 +134,32 @@ func (s *Server) produce(r *request, body []byte) error {
 	return nil
 }
 
-// parse reads the request. It returns false if the body is malformed, which walkRequest has already ruled out.
+// parse reads the request. It returns false if the body is malformed, which wire.WalkRequest has already ruled out.
 func (p *produceCall) parse(body []byte) bool {
-	r := bodyReader{b: body, flex: p.version >= produceFlexible}
-	p.txnID = string(r.string())
-	p.acks = r.int16()
-	p.timeout = r.int32()
-	for range r.count() {
+	r := wire.NewBodyReader(body, p.version >= produceFlexible)
+	p.txnID = string(r.String())
+	p.acks = r.Int16()
+	p.timeout = r.Int32()
+	for range r.Count() {
 		t := produceTopic{from: len(p.parts)}
 		if p.version >= produceTopicIDs {
-			copy(t.id[:], r.take(len(t.id)))
+			copy(t.id[:], r.Take(len(t.id)))
 		} else {
-			t.name = r.string()
+			t.name = r.String()
 		}
-		for range r.count() {
-			p.parts = append(p.parts, producePart{index: r.int32(), records: r.bytes(), baseOffset: -1, timeMs: -1, startO: -1})
-			r.tags()
-			if r.bad {
+		for range r.Count() {
+			p.parts = append(p.parts, producePart{index: r.Int32(), records: r.Bytes(), baseOffset: -1, timeMs: -1, startO: -1})
+			r.Tags()
+			if r.Bad() {
 				return false
 			}
 		}
-		r.tags()
+		r.Tags()
 		t.to = len(p.parts)
 		p.topics = append(p.topics, t)
 	}
-	r.tags()
-	return !r.bad
+	r.Tags()
+	return !r.Bad()
 }
 
 // refuseAll returns the error that applies to all partitions of the request, or nil.

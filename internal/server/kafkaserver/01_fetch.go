@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -93,7 +94,7 @@ func (s *Server) fetch(r *request, body []byte) error {
 	q := &f.query
 	q.listener = r.listener()
 	if !q.parse(r.version, body) {
-		return errBody
+		return wire.ErrBody
 	}
 	f.since, f.sent = time.Now(), 0
 	session, err := s.sessions.begin(q)
@@ -126,53 +127,53 @@ func (s *Server) fetch(r *request, body []byte) error {
 	return err
 }
 
-// parse reads the request. It returns false if the body is malformed, which walkRequest has already ruled out.
+// parse reads the request. It returns false if the body is malformed, which wire.WalkRequest has already ruled out.
 func (q *fetchQuery) parse(version int16, body []byte) bool {
-	r := bodyReader{b: body, flex: version >= fetchFlexible}
+	r := wire.NewBodyReader(body, version >= fetchFlexible)
 	*q = fetchQuery{version: version, replicaID: -1, rack: q.rack, listener: q.listener, sessionEpoch: fetchEpochFinal, wants: q.wants[:0], forgotten: q.forgotten[:0]}
 	if version <= 14 {
-		q.replicaID = r.int32()
+		q.replicaID = r.Int32()
 	}
-	q.maxWaitMs, q.minBytes, q.maxBytes = r.int32(), r.int32(), r.int32()
-	if b := r.take(1); len(b) == 1 {
+	q.maxWaitMs, q.minBytes, q.maxBytes = r.Int32(), r.Int32(), r.Int32()
+	if b := r.Take(1); len(b) == 1 {
 		q.committed = b[0] == isolationCommited
 	}
 	if version >= 7 {
-		q.sessionID, q.sessionEpoch = r.int32(), r.int32()
+		q.sessionID, q.sessionEpoch = r.Int32(), r.Int32()
 	}
-	for range r.count() {
-		k := r.topicKey(version)
-		for range r.count() {
-			q.wants = append(q.wants, r.fetchWant(version, k))
-			if r.bad {
+	for range r.Count() {
+		k := readTopicKey(&r, version)
+		for range r.Count() {
+			q.wants = append(q.wants, readFetchWant(&r, version, k))
+			if r.Bad() {
 				return false
 			}
 		}
-		r.tags()
+		r.Tags()
 	}
 	if version >= 7 {
-		for range r.count() {
-			k := r.topicKey(version)
-			for range r.count() {
-				k.index = r.int32()
+		for range r.Count() {
+			k := readTopicKey(&r, version)
+			for range r.Count() {
+				k.index = r.Int32()
 				q.forgotten = append(q.forgotten, k)
-				if r.bad {
+				if r.Bad() {
 					return false
 				}
 			}
-			r.tags()
+			r.Tags()
 		}
 	}
 	q.setRack(nil)
 	if version >= fetchFollowers {
-		q.setRack(r.string())
+		q.setRack(r.String())
 	}
 	if version >= 15 {
-		q.replicaID = r.replicaState()
+		q.replicaID = readReplicaState(&r)
 	} else {
-		r.tags()
+		r.Tags()
 	}
-	return !r.bad
+	return !r.Bad()
 }
 
 // dropRepeated removes repeated partitions. As in Kafka, the last entry is used, at the position of the first.
@@ -216,42 +217,42 @@ func (q *fetchQuery) setRack(rack []byte) {
 	}
 }
 
-// topicKey reads a topic name or ID.
-func (r *bodyReader) topicKey(version int16) (k partKey) {
+// readTopicKey reads a topic name or ID.
+func readTopicKey(r *wire.BodyReader, version int16) (k partKey) {
 	if version >= fetchTopicIDs {
-		copy(k.id[:], r.take(len(k.id)))
+		copy(k.id[:], r.Take(len(k.id)))
 	} else {
-		k.name = string(r.string())
+		k.name = string(r.String())
 	}
 	return k
 }
 
-// fetchWant reads one partition.
-func (r *bodyReader) fetchWant(version int16, k partKey) fetchWant {
+// readFetchWant reads one partition.
+func readFetchWant(r *wire.BodyReader, version int16, k partKey) fetchWant {
 	w := fetchWant{partKey: k, currentEpoch: -1, lastEpoch: -1}
-	w.index = r.int32()
+	w.index = r.Int32()
 	if version >= 9 {
-		w.currentEpoch = r.int32()
+		w.currentEpoch = r.Int32()
 	}
-	w.offset = r.int64()
+	w.offset = r.Int64()
 	if version >= 12 {
-		w.lastEpoch = r.int32()
+		w.lastEpoch = r.Int32()
 	}
 	if version >= 5 {
-		r.int64() // log start offset, set only by followers
+		r.Int64() // log start offset, set only by followers
 	}
-	w.maxBytes = r.int32()
-	r.tags()
+	w.maxBytes = r.Int32()
+	r.Tags()
 	return w
 }
 
-// replicaState reads the tagged fields at the end of the request and returns the replica ID in them, or -1 if there is none.
-func (r *bodyReader) replicaState() int32 {
+// readReplicaState reads the tagged fields at the end of the request and returns the replica ID in them, or -1 if there is none.
+func readReplicaState(r *wire.BodyReader) int32 {
 	id := int32(-1)
-	for range r.uvarint() {
-		tag, size := r.uvarint(), r.uvarint()
-		value := r.take(int(size))
-		if r.bad {
+	for range r.Uvarint() {
+		tag, size := r.Uvarint(), r.Uvarint()
+		value := r.Take(int(size))
+		if r.Bad() {
 			return -1
 		}
 		if tag == tagReplicaState && len(value) >= 4 {

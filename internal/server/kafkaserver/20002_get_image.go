@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -24,7 +25,7 @@ func (s *Server) getImage(r *request, body []byte) error {
 	var req chronikapi.GetImageRequest
 	req.SetVersion(r.version)
 	if err := req.ReadFrom(body); err != nil {
-		return errBody
+		return wire.ErrBody
 	}
 	c := r.conn
 	c.serving.Store(true)

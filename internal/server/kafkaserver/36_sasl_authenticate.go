@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/security/authn"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -22,7 +23,7 @@ func init() {
 func (s *Server) saslAuthenticate(r *request, body []byte) error {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
 	req.SetVersion(r.version)
-	if err := decodeRequest(req, body); err != nil {
+	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
 	resp := kmsg.NewPtrSASLAuthenticateResponse()

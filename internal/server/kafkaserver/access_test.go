@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/authz"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -109,7 +110,7 @@ func checked(t *testing.T, s *Server, a *api, version int16, principal string, r
 		}
 		req, refused = call.req, call.refusal
 	} else {
-		req = requestForKey(int16(a.key))
+		req = wire.RequestForKey(int16(a.key))
 		req.SetVersion(version)
 		if err := req.ReadFrom(body); err != nil {
 			t.Fatal(err)
@@ -156,7 +157,7 @@ func TestEveryAPIChecks(t *testing.T) {
 		}
 		for v := a.serveMin; v <= a.max; v++ {
 			for _, who := range []string{metadata.Anonymous, "User:ben", "User:anna", "User:root"} {
-				req := requestForKey(int16(a.key))
+				req := wire.RequestForKey(int16(a.key))
 				fill(reflect.ValueOf(req).Elem(), s.image().Topic("orders").ID)
 				codes, allowed := checked(t, s, a, v, who, req)
 				may := who == "User:anna" || who == "User:root"

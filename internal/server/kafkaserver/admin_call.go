@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -54,7 +55,7 @@ func registerAdmin[Q any, P interface {
 	a.admin = func(s *Server, version int16, body []byte) (*adminCall, error) {
 		req := P(new(Q))
 		req.SetVersion(version)
-		if err := decodeRequest(req, body); err != nil {
+		if err := wire.DecodeRequest(req, body); err != nil {
 			return nil, err
 		}
 		var results R

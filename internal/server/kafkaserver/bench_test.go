@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -95,7 +96,7 @@ func BenchmarkProduceParse(b *testing.B) {
 	schema := apis[kmsg.Produce].schemas[9-3]
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, _, err := walkRequest(schema, body); err != nil {
+		if _, _, err := wire.WalkRequest(schema, body); err != nil {
 			b.Fatal(err)
 		}
 		p := produceCalls.Get().(*produceCall)

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -433,7 +434,7 @@ func (c *conn) serveFrame(frame []byte) error {
 		return errVersion
 	}
 	c.served = true
-	_, cost, err := walkRequest(a.schemas[h.version-a.serveMin], body)
+	_, cost, err := wire.WalkRequest(a.schemas[h.version-a.serveMin], body)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -29,14 +30,6 @@ func apiPlace(key int16) int {
 		return maxAPIKey + 1 + int(key-chronikapi.FirstKey)
 	}
 	return -1
-}
-
-// requestForKey returns an empty request, or nil for an unknown key.
-func requestForKey(key int16) kmsg.Request {
-	if chronikapi.IsKey(key) {
-		return chronikapi.RequestForKey(key)
-	}
-	return kmsg.RequestForKey(key)
 }
 
 // api describes one API key: the versions that ApiVersions advertises and the handler.
@@ -59,9 +52,9 @@ type api struct {
 	admin func(s *Server, version int16, body []byte) (*adminCall, error)
 
 	// Set by add.
-	schemas  []*walkFields // by version, starting at serveMin
-	flexFrom int16         // first flexible version
-	lastSize atomic.Int64  // size of the last response, used to size the next buffer
+	schemas  []*wire.WalkFields // by version, starting at serveMin
+	flexFrom int16              // first flexible version
+	lastSize atomic.Int64       // size of the last response, used to size the next buffer
 }
 
 // apis is filled by init functions and not modified afterwards.
@@ -81,7 +74,7 @@ func register[Q any, P interface {
 	a.handle = func(s *Server, r *request, body []byte) (kmsg.Response, error) {
 		req := P(new(Q))
 		req.SetVersion(r.version)
-		if err := decodeRequest(req, body); err != nil {
+		if err := wire.DecodeRequest(req, body); err != nil {
 			return nil, err
 		}
 		v := r.access(s).verdictOn(req)
@@ -104,12 +97,12 @@ func add(a *api) {
 	}
 	a.flexFrom = math.MaxInt16
 	for v := a.max; v >= a.serveMin; v-- {
-		f, err := compileSchema(int16(a.key), v)
+		f, err := wire.CompileSchema(int16(a.key), v)
 		if err != nil {
 			panic("kafkaserver: " + err.Error())
 		}
 		a.schemas = append(a.schemas, f)
-		if f.flex {
+		if f.Flexible() {
 			a.flexFrom = v
 		}
 	}
@@ -180,15 +173,4 @@ func (r *request) clientName() string {
 		return ""
 	}
 	return *r.clientID
-}
-
-// decodeRequest reads body into req. kmsg's reader is safe only because walkRequest has validated body before.
-func decodeRequest(req kmsg.Request, body []byte) error {
-	if err := req.ReadFrom(body); err != nil {
-		return errBody
-	}
-	if m, ok := req.(*kmsg.MetadataRequest); ok && m.Version < 4 {
-		m.AllowAutoTopicCreation = true // Kafka's default for versions without the field; kmsg's default is false
-	}
-	return nil
 }

@@ -21,8 +21,8 @@
 // that make progress are never disconnected by a time limit.
 //
 // Files: server.go (listeners, limits, Shutdown), not_ready.go (clients that connect before the node serves), conn.go (the reader), slot.go
-// (ordered responses, the writer), janitor.go (timeouts), evict.go (idle connections at the limit), frame.go and walk.go with schema.go and
-// schema_gen.go (input checks), login.go (authentication with SASL), pending.go (connections that have not authenticated),
+// (ordered responses, the writer), janitor.go (timeouts), evict.go (idle connections at the limit), frame.go (input checks; those of
+// bodies are in package wire), login.go (authentication with SASL), pending.go (connections that have not authenticated),
 // access.go (what a client may do), access_table.go (what
 // each API requires) with the other access_*.go, dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go, metadata_topic.go (the metadata log as a
@@ -30,7 +30,7 @@
 // stats.go, latency.go, and NN_*.go, one per API key.
 //
 // To add an API: write NN_name.go with a handler `func (s *Server) handleX(r *request, req *kmsg.XRequest) kmsg.Response`, register it
-// in its init function as register shows, run go generate, say in access_table.go what it requires, and map new domain errors with mapErrors.
+// in its init function as register shows, run go generate in package wire, say in access_table.go what it requires, and map new domain errors with mapErrors.
 //
 // To add an API that the controller answers (one that changes metadata): write the operation as a method of controller.Controller, or of
 // the component that executes it, and NN_name.go with two methods that registerAdmin combines. One calls the operation and returns its

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/authz"
+	"github.com/chronik-io/chronik/internal/server/wire"
 )
 
 // Decisions of the controller are made only by the leader of the metadata log. If that is another node, the request is forwarded to its
@@ -100,7 +101,7 @@ func (s *Server) ServeForwarded(ctx context.Context, payload []byte) ([]byte, er
 	if a == nil || a.admin == nil {
 		return nil, fmt.Errorf("%w: API key %d, version %d", controllerclient.ErrNotServed, f.key, f.version)
 	}
-	_, _, err = walkRequest(a.schemas[f.version-a.serveMin], f.body)
+	_, _, err = wire.WalkRequest(a.schemas[f.version-a.serveMin], f.body)
 	var call *adminCall
 	if err == nil {
 		call, err = a.admin(s, f.version, f.body)

@@ -3,6 +3,8 @@ package kafkaserver
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/chronik-io/chronik/internal/server/wire"
 )
 
 // Errors that close the connection, as in Kafka.
@@ -12,8 +14,6 @@ var (
 	errHeader      = errors.New("malformed request header")
 	errUnknownKey  = errors.New("API key not served")
 	errVersion     = errors.New("API version not served")
-	errBody        = errors.New("malformed request body")
-	errBodyTooBig  = errors.New("request would take too much memory to decode")
 	errPeerGone    = errors.New("peer closed the connection")
 	errNoHeader    = errors.New("first request has no header")
 	errIdle        = errors.New("connection idle for too long")
@@ -87,45 +87,11 @@ func parseHeader(frame []byte, flexible func(key, version int16) bool) (header, 
 		h.clientID, b = b[:n], b[n:]
 	}
 	if flexible(h.key, h.version) {
-		rest, ok := skipTags(b)
+		rest, ok := wire.SkipTags(b)
 		if !ok {
 			return h, nil, errHeader
 		}
 		b = rest
 	}
 	return h, b, nil
-}
-
-// skipTags skips a section of tagged fields, all of which are unknown.
-func skipTags(b []byte) ([]byte, bool) {
-	count, b, ok := readUvarint(b)
-	if !ok || count > maxTagsPerStruct {
-		return nil, false
-	}
-	for range count {
-		if _, b, ok = readUvarint(b); !ok { // the tag
-			return nil, false
-		}
-		var size uint32
-		if size, b, ok = readUvarint(b); !ok || uint64(size) > uint64(len(b)) {
-			return nil, false
-		}
-		b = b[size:]
-	}
-	return b, true
-}
-
-// readUvarint reads an unsigned varint of at most 32 bits.
-func readUvarint(b []byte) (uint32, []byte, bool) {
-	if len(b) > 0 && b[0] < 0x80 {
-		return uint32(b[0]), b[1:], true
-	}
-	var v uint64
-	for i := 0; i < len(b) && i < 5; i++ {
-		v |= uint64(b[i]&0x7f) << (7 * i)
-		if b[i] < 0x80 {
-			return uint32(v), b[i+1:], v <= 0xffffffff
-		}
-	}
-	return 0, nil, false
 }

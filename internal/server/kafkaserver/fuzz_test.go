@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/server/wire"
+	"github.com/chronik-io/chronik/internal/server/wire/wiretest"
 	"github.com/chronik-io/chronik/internal/testkit/variants"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -50,30 +52,30 @@ func FuzzHeader(f *testing.F) {
 // Fetch accept it too.
 func FuzzRequest(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 6))
-	schemas := map[[2]int16]*walkFields{}
-	for _, k := range allRequests {
+	schemas := map[[2]int16]*wire.WalkFields{}
+	for _, k := range wiretest.AllRequests {
 		for v := k[1]; v <= k[2]; v++ {
-			s, err := compileSchema(k[0], v)
+			s, err := wire.CompileSchema(k[0], v)
 			if err != nil {
 				f.Fatal(err)
 			}
 			schemas[[2]int16{k[0], v}] = s
-			f.Add(k[0], v, randomRequest(r, k[0], v, true).AppendTo(nil))
+			f.Add(k[0], v, wiretest.RandomRequest(r, wire.RequestForKey(k[0]), v, true).AppendTo(nil))
 		}
 	}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
 		if schemas[[2]int16{key, version}] == nil { // use a known request, so that no input is wasted
-			k := allRequests[int(uint16(key))%len(allRequests)]
+			k := wiretest.AllRequests[int(uint16(key))%len(wiretest.AllRequests)]
 			key, version = k[0], k[1]+int16(uint16(version)%uint16(k[2]-k[1]+1))
 		}
 		s := schemas[[2]int16{key, version}]
 		variants.Each(t, func() {
-			if _, _, err := walkRequest(s, body); err != nil {
+			if _, _, err := wire.WalkRequest(s, body); err != nil {
 				return
 			}
-			req := requestForKey(key)
+			req := wire.RequestForKey(key)
 			req.SetVersion(version)
-			if err := decodeRequest(req, body); err != nil {
+			if err := wire.DecodeRequest(req, body); err != nil {
 				t.Fatalf("walked, but kmsg says %v", err)
 			}
 			switch kmsg.Key(key) {

@@ -11,9 +11,6 @@ const (
 	minHeaderBytes    = 10                     // the same plus the length of the client ID
 	firstRequestBytes = 1 << 20                // a larger first request must send its header within headerTimeout
 	commonFrameBytes  = 2 << 20                // larger frames have their own budget; clients send up to 1 MiB by default
-	maxStringBytes    = 32767                  // Kafka's maximum string length
-	maxTagsPerStruct  = 64                     // tagged fields of one struct; Kafka 4.3 uses at most 3
-	maxDecodeBytes    = 128 << 20              // memory that one decoded request may take
 	readChunkBytes    = 64 << 10               // size of a connection's read buffer
 	parkedBytes       = 4 << 10                // buffer for a frame of which only the beginning has arrived
 	unsentBytes       = 512 << 10              // response bytes that the kernel buffers for a client which does not read; see limitUnsent

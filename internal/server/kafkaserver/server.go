@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -351,7 +352,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // clientsFault reports whether a connection ended because of a client error, rather than a normal close by either side.
 func clientsFault(err error) bool {
-	for _, e := range []error{errFrameSize, errHeader, errUnknownKey, errVersion, errBody, errBodyTooBig, errNoHeader, errStalled,
+	for _, e := range []error{errFrameSize, errHeader, errUnknownKey, errVersion, wire.ErrBody, wire.ErrBodyTooBig, errNoHeader, errStalled,
 		errNoMemory, errAcksZero} {
 		if errors.Is(err, e) {
 			return true

@@ -39,7 +39,7 @@ var siblings = map[string][]string{
 
 	"txn": {"group"},
 
-	"kafkaserver": {"logging", "resources"},
+	"kafkaserver": {"logging", "resources", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
 	"node":        {"kafkaserver", "logging", "monitoring", "resources"},
 
@@ -52,7 +52,7 @@ var siblings = map[string][]string{
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
 // directory of a node that does not run, which no protocol can reach: datadir reads it, and recovery changes it.
-var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "controllerclient", "replica", "broker", "admission", "peer", "founding", "group", "txn", "kafkaserver", "monitoring", "resources", "node"}
+var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "controllerclient", "replica", "broker", "admission", "peer", "founding", "group", "txn", "kafkaserver", "wire", "monitoring", "resources", "node"}
 
 // libraries lists which packages may import a library directly. A trailing slash is a prefix.
 var libraries = []struct {
@@ -68,7 +68,7 @@ var libraries = []struct {
 	{"go.etcd.io/bbolt", []string{"internal/cluster/membership"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/coordinator/group", "internal/coordinator/txn", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/server/wire", "internal/coordinator/group", "internal/coordinator/txn", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/server/kafkaserver", "internal/tools/metaclient", "internal/tools/cli", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 }
 

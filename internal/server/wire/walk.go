@@ -1,6 +1,13 @@
-package kafkaserver
+package wire
 
 import "encoding/binary"
+
+// Bounds that are not configurable.
+const (
+	maxStringBytes   = 32767     // Kafka's maximum string length
+	maxTagsPerStruct = 64        // tagged fields of one struct; Kafka 4.3 uses at most 3
+	maxDecodeBytes   = 128 << 20 // memory that one decoded request may take
+)
 
 // walker validates a request body against its schema without allocating. Every length and count must fit into the remaining bytes, and the
 // memory needed to decode the body must be within a budget. Only then is it safe to decode the body with kmsg, which would otherwise read
@@ -11,21 +18,21 @@ type walker struct {
 	bad  bool
 }
 
-// walkRequest returns the bytes after the body, which Kafka ignores, and the memory in bytes needed to decode it, or an error.
-func walkRequest(f *walkFields, body []byte) (rest []byte, cost int, err error) {
+// WalkRequest returns the bytes after the body, which Kafka ignores, and the memory in bytes needed to decode it, or an error.
+func WalkRequest(f *WalkFields, body []byte) (rest []byte, cost int, err error) {
 	w := walker{b: body, cost: maxDecodeBytes}
 	w.fields(f)
 	switch {
 	case w.cost < 0:
-		return nil, 0, errBodyTooBig
+		return nil, 0, ErrBodyTooBig
 	case w.bad:
-		return nil, 0, errBody
+		return nil, 0, ErrBody
 	}
 	return w.b, maxDecodeBytes - w.cost, nil
 }
 
 // fields walks one struct. The recursion depth is bounded by the schema, whatever the input.
-func (w *walker) fields(f *walkFields) {
+func (w *walker) fields(f *WalkFields) {
 	for i := range f.ops {
 		w.op(&f.ops[i], f.flex)
 		if w.bad {
@@ -80,7 +87,7 @@ func (w *walker) op(op *walkOp, flex bool) {
 }
 
 // elements walks n elements of an array.
-func (w *walker) elements(f *walkFields, n int) {
+func (w *walker) elements(f *WalkFields, n int) {
 	if n > len(w.b) { // an element takes at least one byte
 		w.bad = true
 		return
@@ -127,7 +134,7 @@ func (w *walker) length(flex bool, width int) (int, bool) {
 }
 
 // tagged walks the tagged fields at the end of a struct. The value of a known field must be valid and within its size.
-func (w *walker) tagged(f *walkFields) {
+func (w *walker) tagged(f *WalkFields) {
 	count, rest, ok := readUvarint(w.b)
 	if !ok || count > maxTagsPerStruct {
 		w.bad = true

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// field is what becomes a kafkaserver.schemaField.
+// field is what becomes a wire.schemaField.
 type field struct {
 	name, kind                string
 	size, added, removed, tag int
@@ -30,7 +30,7 @@ var (
 )
 
 // read appends the fields that a part of an encoder writes. f has the name and the versions that apply there. Unknown code is skipped:
-// TestWalkerMatchesEveryRequest in kafkaserver fails if a field is missing.
+// TestWalkerMatchesEveryRequest in wire fails if a field is missing.
 func read(out []field, node ast.Node, f field) []field {
 	switch n := node.(type) {
 	case *ast.BlockStmt:

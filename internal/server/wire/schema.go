@@ -1,4 +1,4 @@
-package kafkaserver
+package wire
 
 import "fmt"
 
@@ -34,11 +34,11 @@ type walkOp struct {
 	kind     walkKind
 	nullable bool
 	n        int         // walkSkip: bytes
-	elem     *walkFields // walkArray, walkStruct
+	elem     *WalkFields // walkArray, walkStruct
 }
 
-// walkFields is the compiled schema of a struct in one version.
-type walkFields struct {
+// WalkFields is the compiled schema of a struct in one version.
+type WalkFields struct {
 	ops  []walkOp
 	tags map[uint32]walkOp // known tagged fields
 	flex bool              // compact lengths
@@ -46,20 +46,23 @@ type walkFields struct {
 	cost int               // memory of one decoded value, without the contents of its strings and arrays
 }
 
-// compileSchema compiles the schema of a key for one version. It runs during package initialization for all served versions, so any test
+// Flexible reports whether the version has compact lengths and tagged fields.
+func (f *WalkFields) Flexible() bool { return f.flex }
+
+// CompileSchema compiles the schema of a key for one version. It runs during package initialization for all served versions, so any test
 // detects a missing schema.
-func compileSchema(key, version int16) (*walkFields, error) {
+func CompileSchema(key, version int16) (*WalkFields, error) {
 	fields, ok := requestSchemas[key]
 	if !ok {
-		return nil, fmt.Errorf("API key %d has no schema: run go generate ./internal/server/kafkaserver", key)
+		return nil, fmt.Errorf("API key %d has no schema: run go generate ./internal/server/wire", key)
 	}
-	req := requestForKey(key)
+	req := RequestForKey(key)
 	req.SetVersion(version)
 	return compileFields(fields, version, req.IsFlexible()), nil
 }
 
-func compileFields(fields []schemaField, version int16, flex bool) *walkFields {
-	out := &walkFields{flex: flex, tags: map[uint32]walkOp{}}
+func compileFields(fields []schemaField, version int16, flex bool) *WalkFields {
+	out := &WalkFields{flex: flex, tags: map[uint32]walkOp{}}
 	for _, f := range fields {
 		if version < f.added || f.removed > 0 && version >= f.removed {
 			continue
@@ -91,7 +94,7 @@ func compileFields(fields []schemaField, version int16, flex bool) *walkFields {
 }
 
 // append adds a field. Adjacent fields of fixed size are merged.
-func (f *walkFields) append(op walkOp) {
+func (f *WalkFields) append(op walkOp) {
 	if last := len(f.ops) - 1; op.kind == walkSkip && last >= 0 && f.ops[last].kind == walkSkip {
 		f.ops[last].n += op.n
 		return
