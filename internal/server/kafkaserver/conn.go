@@ -16,18 +16,19 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // conn is one client connection. Its goroutine (run) owns everything except the responder and the atomics.
 //
-// The goroutine stays inside transport.serve for the life of the connection. The callback reads and serves complete requests. After a read
+// The goroutine stays inside Transport.Serve for the life of the connection. The callback reads and serves complete requests. After a read
 // that did not fill the buffer it returns false, which parks the goroutine until more data arrives. So a request costs one read and no
 // EAGAIN. If data and FIN arrived together, the callback is not called again; the janitor detects this case.
 type conn struct {
 	s    *Server
-	nc   transport
+	nc   transport.Transport
 	host string
 	// listener is the name of the listener that accepted the connection.
 	listener string
@@ -78,7 +79,7 @@ type conn struct {
 	endReason  atomic.Pointer[error]
 	// throttledUntil is when reading continues after the client has exceeded a quota, in Unix nanoseconds; 0: it is not throttled.
 	throttledUntil atomic.Int64
-	unacked        int // owned by the janitor: unackedBytes at its last check
+	unacked        int // owned by the janitor: nc.Unacked at its last check
 }
 
 // software is the client software name and version from ApiVersions.
@@ -86,8 +87,10 @@ type software struct{ name, version string }
 
 func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 	c := &conn{s: s, host: host, listener: l.Name, number: s.accepted.Add(1), began: s.now.Load(), gone: make(chan struct{})}
-	t, err := newTransport(nc, l.TLS, c)
+	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	t, err := transport.New(nc, l.TLS, transport.Owner{Context: c.ctx, PrincipalOf: s.principalOf, Spoke: func() { c.spoke.Store(true) }})
 	if err != nil {
+		c.cancel()
 		return nil, err
 	}
 	c.nc = t
@@ -97,7 +100,6 @@ func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 	if l.SASL {
 		c.login = &login{}
 	}
-	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.out.init(t, c.end)
 	c.out.total = &s.stats.bytesOut
 	c.lastActive.Store(s.now.Load())
@@ -122,22 +124,22 @@ func (c *conn) principal() string {
 	if c.user != "" {
 		return c.user
 	}
-	if t, ok := c.nc.(*encrypted); ok && t.principal != "" {
-		return t.principal
+	if t, ok := c.nc.(*transport.Encrypted); ok && t.Principal() != "" {
+		return t.Principal()
 	}
 	return metadata.Anonymous
 }
 
 // anonymous reports whether the client of a listener without logins is unknown. Unlike principal, any goroutine may call it.
 func (c *conn) anonymous() bool {
-	t, ok := c.nc.(*encrypted)
-	return c.user == "" && (!ok || t.client.Load() == nil)
+	t, ok := c.nc.(*transport.Encrypted)
+	return c.user == "" && (!ok || t.Client() == nil)
 }
 
 // run serves the connection until it ends, and returns the reason.
 func (c *conn) run() error {
 	defer c.close()
-	err := c.nc.serve(c.readable)
+	err := c.nc.Serve(c.readable)
 	for errors.Is(err, os.ErrDeadlineExceeded) && c.endReason.Load() == nil {
 		// The janitor reclaims the buffer of an idle connection. This cannot hide a call of end, which cancels ctx first.
 		if c.headerLimited {
@@ -146,7 +148,7 @@ func (c *conn) run() error {
 		}
 		if err = c.nc.SetReadDeadline(time.Time{}); err == nil {
 			c.dropIfEmpty()
-			err = c.nc.serve(c.readable)
+			err = c.nc.Serve(c.readable)
 		}
 	}
 	if why := c.endReason.Load(); why != nil {
@@ -178,14 +180,14 @@ func (c *conn) close() {
 	c.cancel()
 	c.out.drop()
 	if c.s.ctx.Err() != nil {
-		c.nc.hangUp()
+		c.nc.HangUp()
 	} else {
 		_ = c.nc.Close()
 	}
 	c.changes.inFlight.Wait()
 }
 
-// readable is the callback of transport.serve. It returns true to end the connection.
+// readable is the callback of Transport.Serve. It returns true to end the connection.
 func (c *conn) readable() (over bool) {
 	if c.pending && c.login == nil { // the TLS handshake is complete
 		c.established()
@@ -201,7 +203,7 @@ func (c *conn) readable() (over bool) {
 			return true
 		}
 		free := c.buf.b[len(c.buf.b):cap(c.buf.b)]
-		n, err := c.nc.read(free)
+		n, err := c.nc.ReadAvailable(free)
 		switch {
 		case err == syscall.EINTR:
 			continue

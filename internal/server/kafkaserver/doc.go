@@ -26,7 +26,7 @@
 // access.go (what a client may do), access_table.go (what
 // each API requires) with the other access_*.go, dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go, metadata_topic.go (the metadata log as a
-// topic), topics.go (lookups), transport.go and hangup.go (what depends on the kind of a connection), admin_call.go and forward*.go (requests to the controller),
+// topic), topics.go (lookups), admin_call.go and forward*.go (requests to the controller),
 // stats.go, latency.go, and NN_*.go, one per API key.
 //
 // To add an API: write NN_name.go with a handler `func (s *Server) handleX(r *request, req *kmsg.XRequest) kmsg.Response`, register it

@@ -36,7 +36,7 @@ func (s *Server) longestIdle(now int64) *conn {
 	for _, c := range s.connections(nil) {
 		if at := max(c.lastActive.Load(), c.lastBusy.Load()); at > since || c.busy() {
 			continue
-		} else if n, _ := c.nc.peek(); n <= 0 { // else a request has arrived
+		} else if n, _ := c.nc.Peek(); n <= 0 { // else a request has arrived
 			longest, since = c, at
 		}
 	}

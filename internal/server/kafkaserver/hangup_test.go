@@ -8,12 +8,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/server/transport"
 )
 
 // After Shutdown a client that did not read its idle connection cannot write to it either: a request that the kernel accepted would be lost,
 // and the client would back off. What it had not read before stays readable.
 func TestShutdownResetsIdleConnections(t *testing.T) {
-	if !reportsUnacked {
+	if !transport.ReportsUnacked {
 		t.Skip("connections are not reset on this system")
 	}
 	s := newStack(t, Limits{})

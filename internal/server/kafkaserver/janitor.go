@@ -6,6 +6,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/server/transport"
 )
 
 // janitor updates the coarse clock, reclaims memory for waiters, and closes connections that are idle or whose disconnect the reader has
@@ -54,8 +56,8 @@ func (c *conn) inspect(now int64) {
 		c.end(errNoLogin)
 		return
 	}
-	if t, ok := c.nc.(*encrypted); ok && c.s.deps.Certs != nil {
-		if cert := t.client.Load(); cert != nil {
+	if t, ok := c.nc.(*transport.Encrypted); ok && c.s.deps.Certs != nil {
+		if cert := t.Client(); cert != nil {
 			if err := c.s.deps.Certs.CheckRevoked(cert); err != nil {
 				c.end(err)
 				return
@@ -88,6 +90,6 @@ func (c *conn) inspect(now int64) {
 
 // peerGone reports whether the peer has closed or reset the connection and all its data has been read.
 func (c *conn) peerGone() bool {
-	n, err := c.nc.peek()
+	n, err := c.nc.Peek()
 	return err == nil && n == 0 || err == syscall.ECONNRESET || errors.Is(err, net.ErrClosed)
 }

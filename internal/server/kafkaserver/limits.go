@@ -13,7 +13,6 @@ const (
 	commonFrameBytes  = 2 << 20                // larger frames have their own budget; clients send up to 1 MiB by default
 	readChunkBytes    = 64 << 10               // size of a connection's read buffer
 	parkedBytes       = 4 << 10                // buffer for a frame of which only the beginning has arrived
-	unsentBytes       = 512 << 10              // response bytes that the kernel buffers for a client which does not read; see limitUnsent
 	flushIovecs       = 64                     // responses in one write
 	clockPeriod       = 100 * time.Millisecond // interval of the coarse clock and of checks for memory shortages
 	janitorPeriod     = time.Second

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -189,7 +190,7 @@ func acceptedTokens(given map[string]string) *authn.Tokens {
 
 // mechanisms returns the mechanisms that a client may use.
 func (s *Server) mechanisms(c *conn) []string {
-	_, secure := c.nc.(*encrypted)
+	_, secure := c.nc.(*transport.Encrypted)
 	enabled := config.SplitList(config.BrokerString(config.SASLMechanisms, config.Layers{Static: s.given}))
 	return slices.DeleteFunc(s.authn.Mechanisms(secure), func(m string) bool { return len(enabled) > 0 && !slices.Contains(enabled, m) })
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/testkit/allocs"
 	"github.com/chronik-io/chronik/internal/testkit/variants"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,31 +15,31 @@ import (
 
 // replayed is a transport that delivers its input in pieces and discards the responses.
 type replayed struct {
-	transport
+	transport.Transport
 	in    []byte
 	piece int
 }
 
-func (r *replayed) serve(readable func() bool) error {
+func (r *replayed) Serve(readable func() bool) error {
 	for !readable() {
 	}
 	return nil
 }
 
-func (r *replayed) read(b []byte) (int, error) {
+func (r *replayed) ReadAvailable(b []byte) (int, error) {
 	n := copy(b, r.in[:min(r.piece, len(r.in))])
 	r.in = r.in[n:]
 	return n, nil
 }
 
-func (*replayed) write(bufs [][]byte, _ bool) (n int, err error) {
+func (*replayed) WriteOnce(bufs [][]byte, _ bool) (n int, err error) {
 	for _, b := range bufs {
 		n += len(b)
 	}
 	return n, nil
 }
 
-func (*replayed) buffered() bool                   { return false }
+func (*replayed) Buffered() bool                   { return false }
 func (*replayed) SetReadDeadline(time.Time) error  { return nil }
 func (*replayed) SetWriteDeadline(time.Time) error { return nil }
 func (*replayed) Close() error                     { return nil }

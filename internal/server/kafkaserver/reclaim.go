@@ -117,7 +117,7 @@ func (c *conn) stalled(b *byteBudget, now int64) (held, quiet int64) {
 	if c.waiting.Load() && quiet < int64(blockedFor) || quiet < int64(stalledAfter) && !slow {
 		return 0, 0
 	}
-	if n, _ := c.nc.peek(); n > 0 && !c.waiting.Load() && c.throttledUntil.Load() == 0 {
+	if n, _ := c.nc.Peek(); n > 0 && !c.waiting.Load() && c.throttledUntil.Load() == 0 {
 		return 0, 0 // the client has sent more data, which the server has not read yet
 	}
 	return held, quiet
@@ -126,7 +126,7 @@ func (c *conn) stalled(b *byteBudget, now int64) (held, quiet int64) {
 // lastProgress returns when the client last sent data or acknowledged response bytes. Only the janitor calls it.
 func (c *conn) lastProgress(now int64) int64 {
 	if c.out.blocked.Load() != 0 {
-		if n := c.nc.unacked(); n != c.unacked {
+		if n := c.nc.Unacked(); n != c.unacked {
 			c.unacked = n
 			c.lastActive.Store(now)
 		}

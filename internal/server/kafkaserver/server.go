@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
@@ -305,7 +306,7 @@ func (s *Server) gone(c *conn, err error) {
 	s.isFull()
 	s.mu.Unlock()
 	close(c.gone)
-	var tlsFailed *handshakeError
+	var tlsFailed *transport.HandshakeError
 	if errors.As(err, &tlsFailed) || errors.Is(err, errTLSOnPlain) || loginFailed(err) {
 		s.stats.closed.Add(1)
 		if s.refusals.allow(s.now.Load()) { // an operator who sets up clients looks for the reason here

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/server/transport"
 )
 
 // slotState is the state of a slot.
@@ -51,7 +53,7 @@ func (q *slotQueue) push() uint64 {
 // responder is the writing half of a connection: the slots and the responses being sent. Any goroutine may complete slots. At most one
 // goroutine at a time is the writer (writing is set); only the writer accesses out and sent.
 type responder struct {
-	nc      transport
+	nc      transport.Transport
 	onFail  func(error)   // notifies the reading half, at least once
 	total   *atomic.Int64 // counts the bytes sent; may be nil
 	blocked atomic.Int64  // when the current write began to wait for the socket, in Unix nanoseconds; 0: none waits
@@ -73,7 +75,7 @@ type responder struct {
 // errInterrupted is returned by a write that was interrupted to reclaim its buffer. The connection is still usable.
 var errInterrupted = errors.New("write interrupted")
 
-func (w *responder) init(nc transport, onFail func(error)) {
+func (w *responder) init(nc transport.Transport, onFail func(error)) {
 	w.nc, w.onFail = nc, onFail
 	w.mu.init()
 }
@@ -146,7 +148,7 @@ func (w *responder) send(b []byte) (int, error) {
 func (w *responder) awaitRoom() error {
 	for {
 		w.blocked.Store(time.Now().UnixNano())
-		err := w.nc.awaitRoom()
+		err := w.nc.AwaitRoom()
 		w.blocked.Store(0)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !w.resume() {
 			return err
@@ -214,7 +216,7 @@ func (w *responder) collectReady() bool {
 		*s = slot{}
 		w.slots.head++
 	}
-	if !w.failed && (len(w.out) > 0 || w.nc.buffered()) {
+	if !w.failed && (len(w.out) > 0 || w.nc.Buffered()) {
 		return true
 	}
 	w.writing = false
@@ -224,7 +226,7 @@ func (w *responder) collectReady() bool {
 
 // write sends out, in one call if the socket accepts it all. Without mayWait, it returns EAGAIN if the socket is full.
 func (w *responder) write(mayWait bool) error {
-	for len(w.out) > 0 || w.nc.buffered() {
+	for len(w.out) > 0 || w.nc.Buffered() {
 		w.iovecs = w.iovecs[:0]
 		for i, b := range w.out {
 			p := b.b
@@ -247,10 +249,10 @@ func (w *responder) write(mayWait bool) error {
 
 // writeOnce writes as much of iovecs as the socket accepts in one call, and stores the number of bytes in wrote.
 func (w *responder) writeOnce(mayWait bool) (err error) {
-	w.wrote, err = w.nc.write(w.iovecs, false)
+	w.wrote, err = w.nc.WriteOnce(w.iovecs, false)
 	if err == syscall.EAGAIN && mayWait {
 		w.blocked.Store(time.Now().UnixNano())
-		w.wrote, err = w.nc.write(w.iovecs, true)
+		w.wrote, err = w.nc.WriteOnce(w.iovecs, true)
 		w.blocked.Store(0)
 		if errors.Is(err, os.ErrDeadlineExceeded) && w.resume() {
 			err = errInterrupted

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -104,7 +105,7 @@ func TestStalledConsumersKeepNobodyWaiting(t *testing.T) {
 // The kernel accepts only a small part of a response for a client that does not read. Filling large socket buffers for hundreds of such
 // clients would keep the server from its other clients for seconds.
 func TestStalledConsumersFillNoSocketBuffers(t *testing.T) {
-	if !reportsUnacked {
+	if !transport.ReportsUnacked {
 		t.Skip("the socket's buffer cannot be limited on this system")
 	}
 	s := newStack(t, Limits{})
@@ -129,7 +130,7 @@ func TestStalledConsumersFillNoSocketBuffers(t *testing.T) {
 			t.Fatalf("%d of %d responses wait for their clients", blocked(), stalled)
 		}
 	}
-	if n := s.Stats().BytesOut / stalled; n > 2*unsentBytes {
+	if n := s.Stats().BytesOut / stalled; n > 2*transport.UnsentBytes {
 		t.Errorf("%d bytes written to a client that does not read", n)
 	}
 }

@@ -39,7 +39,7 @@ var siblings = map[string][]string{
 
 	"txn": {"group"},
 
-	"kafkaserver": {"logging", "resources", "wire"},
+	"kafkaserver": {"logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
 	"node":        {"kafkaserver", "logging", "monitoring", "resources"},
 
@@ -52,7 +52,7 @@ var siblings = map[string][]string{
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
 // directory of a node that does not run, which no protocol can reach: datadir reads it, and recovery changes it.
-var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "controllerclient", "replica", "broker", "admission", "peer", "founding", "group", "txn", "kafkaserver", "wire", "monitoring", "resources", "node"}
+var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "controllerclient", "replica", "broker", "admission", "peer", "founding", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "resources", "node"}
 
 // libraries lists which packages may import a library directly. A trailing slash is a prefix.
 var libraries = []struct {

@@ -1,8 +1,8 @@
 //go:build !linux
 
-package kafkaserver
+package transport
 
-const reportsUnacked = false
+const ReportsUnacked = false
 
 // unackedBytes is not supported on this platform. Progress is detected only when a full socket becomes writable again.
 func unackedBytes(uintptr) int { return 0 }

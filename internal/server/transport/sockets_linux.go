@@ -1,9 +1,9 @@
-package kafkaserver
+package transport
 
 import "golang.org/x/sys/unix"
 
-// reportsUnacked reports whether unackedBytes works on this system.
-const reportsUnacked = true
+// ReportsUnacked reports whether unackedBytes works on this system.
+const ReportsUnacked = true
 
 // unackedBytes returns how many written bytes the peer has not acknowledged. It decreases long before a full socket becomes writable again.
 func unackedBytes(fd uintptr) int {

@@ -1,4 +1,4 @@
-package kafkaserver
+package transport
 
 import (
 	"syscall"

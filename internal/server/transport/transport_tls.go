@@ -1,4 +1,4 @@
-package kafkaserver
+package transport
 
 import (
 	"crypto/tls"
@@ -24,38 +24,44 @@ const (
 
 var errTooManyRecords = errors.New("client requests TLS messages and does not read them")
 
-// encrypted is the transport of connections with TLS. tls.Conn runs in memory: its records are exchanged with the socket by the methods of
+// Encrypted is the transport of connections with TLS. tls.Conn runs in memory: its records are exchanged with the socket by the methods of
 // tcp, so that an idle connection holds no read buffer of the server, and a response that waits for the socket can be interrupted.
-type encrypted struct {
+type Encrypted struct {
 	*tcp
 	tls       *tls.Conn
-	owner     *conn
+	owner     Owner
 	principal string                           // by the client's certificate; "" if it has none; written before the first request
 	client    atomic.Pointer[x509.Certificate] // nil before the handshake, and if it has none
 	shaking   bool                             // during the handshake, tls.Conn reads and writes the socket directly
 
-	writer  sync.Mutex // held while write runs; Close only tries it
+	writer  sync.Mutex // held while WriteOnce runs; Close only tries it
 	sending []byte     // guarded by writer
 
 	mu      sync.Mutex // guards records
-	records []byte     // encrypted, not yet taken by write
+	records []byte     // encrypted, not yet taken by WriteOnce
 }
 
-// newEncrypted returns the transport for an accepted connection. The handshake follows in serve, on the goroutine of the connection.
-func newEncrypted(nc net.Conn, config *tls.Config, owner *conn) (*encrypted, error) {
+// newEncrypted returns the transport for an accepted connection. The handshake follows in Serve, on the goroutine of the connection.
+func newEncrypted(nc net.Conn, config *tls.Config, owner Owner) (*Encrypted, error) {
 	plain, err := newTCP(nc)
 	if err != nil {
 		return nil, err
 	}
-	t := &encrypted{tcp: plain, owner: owner}
+	t := &Encrypted{tcp: plain, owner: owner}
 	t.tls = tls.Server(&recordLayer{nc, t}, config)
 	return t, nc.SetDeadline(time.Now().Add(handshakeTimeout)) // before anybody can end the connection, which sets deadlines too
 }
 
+// Principal returns the principal of the client's certificate, or "" if it has none. It is valid from the first request on.
+func (t *Encrypted) Principal() string { return t.principal }
+
+// Client returns the client's certificate; nil before the handshake, and if it has none. Any goroutine may call it.
+func (t *Encrypted) Client() *x509.Certificate { return t.client.Load() }
+
 // recordLayer is the connection below tls.Conn.
 type recordLayer struct {
 	net.Conn
-	t *encrypted
+	t *Encrypted
 }
 
 // SetWriteDeadline does nothing. tls.Conn sets it for its last message, which is written to memory.
@@ -63,10 +69,10 @@ func (r *recordLayer) SetWriteDeadline(time.Time) error { return nil }
 
 func (r *recordLayer) Read(b []byte) (int, error) {
 	if r.t.shaking {
-		defer r.t.owner.spoke.Store(true)
+		defer r.t.owner.Spoke()
 		return r.Conn.Read(b)
 	}
-	n, err := r.t.tcp.read(b)
+	n, err := r.t.tcp.ReadAvailable(b)
 	if n == 0 && err == nil {
 		err = io.EOF
 	}
@@ -86,8 +92,8 @@ func (r *recordLayer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// serve performs the handshake, then serves like tcp.
-func (t *encrypted) serve(readable func() bool) error {
+// Serve performs the handshake, then serves like tcp.
+func (t *Encrypted) Serve(readable func() bool) error {
 	if !t.tls.ConnectionState().HandshakeComplete {
 		t.shaking = true
 		err := t.tls.Handshake()
@@ -98,12 +104,12 @@ func (t *encrypted) serve(readable func() bool) error {
 		if err != nil {
 			t.explainTLS(err)
 			t.lingerUnread()
-			return &handshakeError{err}
+			return &HandshakeError{err}
 		}
 		if chain := t.tls.ConnectionState().PeerCertificates; len(chain) > 0 {
 			t.client.Store(chain[0])
-			if t.principal, err = t.owner.s.principalOf(chain[0]); err != nil {
-				return &handshakeError{err}
+			if t.principal, err = t.owner.PrincipalOf(chain[0]); err != nil {
+				return &HandshakeError{err}
 			}
 		}
 		// If the connection has been ended meanwhile, readable notices.
@@ -111,11 +117,11 @@ func (t *encrypted) serve(readable func() bool) error {
 			return err
 		}
 	}
-	return t.tcp.serve(readable)
+	return t.tcp.Serve(readable)
 }
 
-// read fills b from all records that have arrived, because data buffered in tls.Conn triggers no further socket event.
-func (t *encrypted) read(b []byte) (n int, err error) {
+// ReadAvailable fills b from all records that have arrived, because data buffered in tls.Conn triggers no further socket event.
+func (t *Encrypted) ReadAvailable(b []byte) (n int, err error) {
 	for n < len(b) {
 		var more int
 		if more, err = t.tls.Read(b[n:]); err != nil {
@@ -129,8 +135,8 @@ func (t *encrypted) read(b []byte) (n int, err error) {
 	return 0, err
 }
 
-// write encrypts the beginning of bufs after all earlier records have been sent, and sends it in the next call.
-func (t *encrypted) write(bufs [][]byte, wait bool) (int, error) {
+// WriteOnce encrypts the beginning of bufs after all earlier records have been sent, and sends it in the next call.
+func (t *Encrypted) WriteOnce(bufs [][]byte, wait bool) (int, error) {
 	t.writer.Lock()
 	defer t.writer.Unlock()
 	if err := t.send(wait); err != nil {
@@ -150,7 +156,7 @@ func (t *encrypted) write(bufs [][]byte, wait bool) (int, error) {
 }
 
 // send sends the pending records. The caller holds writer.
-func (t *encrypted) send(wait bool) error {
+func (t *Encrypted) send(wait bool) error {
 	for {
 		if len(t.sending) == 0 {
 			t.mu.Lock()
@@ -160,7 +166,7 @@ func (t *encrypted) send(wait bool) error {
 		if len(t.sending) == 0 {
 			return nil
 		}
-		n, err := t.tcp.write([][]byte{t.sending}, wait)
+		n, err := t.tcp.WriteOnce([][]byte{t.sending}, wait)
 		if err != nil {
 			return err
 		}
@@ -168,7 +174,8 @@ func (t *encrypted) send(wait bool) error {
 	}
 }
 
-func (t *encrypted) buffered() bool {
+// Buffered implements Transport.
+func (t *Encrypted) Buffered() bool {
 	t.writer.Lock()
 	defer t.writer.Unlock()
 	t.mu.Lock()
@@ -177,17 +184,18 @@ func (t *encrypted) buffered() bool {
 }
 
 // Close notifies the client of the end of the stream, if that is possible without blocking.
-func (t *encrypted) Close() error {
+func (t *Encrypted) Close() error {
 	t.sayEnd()
 	return t.tcp.Close()
 }
 
-func (t *encrypted) hangUp() {
+// HangUp implements Transport.
+func (t *Encrypted) HangUp() {
 	t.sayEnd()
-	t.tcp.hangUp()
+	t.tcp.HangUp()
 }
 
-func (t *encrypted) sayEnd() {
+func (t *Encrypted) sayEnd() {
 	if t.writer.TryLock() {
 		defer t.writer.Unlock()
 		if t.tls.CloseWrite() == nil {
@@ -197,7 +205,7 @@ func (t *encrypted) sayEnd() {
 }
 
 // explainTLS sends a TLS alert to a plaintext client, so that it can report the cause. crypto/tls sends none in this case.
-func (t *encrypted) explainTLS(err error) {
+func (t *Encrypted) explainTLS(err error) {
 	var record tls.RecordHeaderError
 	if errors.As(err, &record) && record.Conn != nil {
 		_, _ = t.Conn.Write([]byte{21, 3, 1, 0, 2, 2, 10}) // a fatal alert: unexpected message. The connection is closed in any case
@@ -205,21 +213,21 @@ func (t *encrypted) explainTLS(err error) {
 }
 
 // lingerUnread lets the client read why the handshake failed. Closing the connection with unread data would reset it, and lose the message.
-func (t *encrypted) lingerUnread() {
+func (t *Encrypted) lingerUnread() {
 	nc, ok := t.Conn.(interface{ CloseWrite() error })
 	if !ok || nc.CloseWrite() != nil || t.SetReadDeadline(time.Now().Add(refusalLinger)) != nil {
 		return
 	}
-	if t.owner.ctx.Err() != nil { // must follow the change of the deadline: see conn.end
+	if t.owner.Context.Err() != nil { // must follow the change of the deadline: see Owner
 		return
 	}
 	_, _ = io.CopyN(io.Discard, t.Conn, encryptAtOnce) // until the client closes its side
 }
 
-// handshakeError is the reason why a client's TLS handshake failed.
-type handshakeError struct{ err error }
+// HandshakeError is the reason why a client's TLS handshake failed.
+type HandshakeError struct{ err error }
 
-func (e *handshakeError) Error() string {
+func (e *HandshakeError) Error() string {
 	var record tls.RecordHeaderError
 	if errors.As(e.err, &record) {
 		return "client does not use TLS, which this listener requires"
