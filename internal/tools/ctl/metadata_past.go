@@ -153,6 +153,9 @@ func dump(ctx context.Context, p *past, pattern, at string) error {
 		return err
 	}
 	defer p.close()
+	if at == "-1" { // the newest
+		at = ""
+	}
 	r, err := p.at(ctx, at)
 	if err != nil {
 		return err

@@ -208,3 +208,15 @@ func TestRollbackRefusesWrongFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestDumpAtMinusOneIsTheNewest(t *testing.T) {
+	_, sh := newShell(t, kfake.SeedTopics(1, metaclient.MetadataTopic))
+	writeLog(t, sh.addrs)
+	newest := sh.run(t, "metadata", "dump", "-o", "json")
+	if r := sh.run(t, "metadata", "dump", "--at", "-1", "-o", "json"); r.code != 0 || r != newest || !strings.Contains(r.out, "topic/orders") {
+		t.Errorf("got %+v, want %+v", r, newest)
+	}
+	if r := sh.run(t, "metadata", "dump", "--at", "-2"); r.code != cli.ExitUsage {
+		t.Errorf("--at -2: %+v", r)
+	}
+}
