@@ -102,7 +102,6 @@ func examine(parent context.Context, app *cli.App) *examination {
 	if x.status, x.err = x.cluster.Status(ctx); x.err != nil {
 		return x
 	}
-	advise(x.status)
 	x.groups, _ = x.cluster.Groups(ctx, app.Now()) // the checks of groups are skipped without them
 	topics := map[string]bool{}
 	var resources []metaclient.Resource

@@ -99,7 +99,6 @@ func readPartitions(ctx context.Context, app *cli.App, topics []string) (*health
 	if err != nil {
 		return nil, nil, err
 	}
-	advise(s)
 	some := []health.Partition{}
 	for i := range s.Partitions {
 		if len(topics) == 0 || slices.Contains(topics, s.Partitions[i].Topic) {

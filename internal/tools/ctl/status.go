@@ -141,12 +141,7 @@ func readStatus(ctx context.Context, app *cli.App) (*health.Status, error) {
 	defer c.Close()
 	ctx, cancel := app.WithTimeout(ctx)
 	defer cancel()
-	s, err := c.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	advise(s)
-	return s, nil
+	return c.Status(ctx)
 }
 
 func unreachableStatus(err error) *health.Status {

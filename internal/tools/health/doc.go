@@ -9,8 +9,7 @@
 //  3. What a cluster does not report counts neither for nor against it: such fields are -1 or nil.
 //  4. A node that does not answer stays in Status.Nodes.
 //
-// What an operator should do about a finding is up to the tool that shows it (internal/tools/ctl/advice.go).
-//
-// Files: status.go (the results), facts.go (the input), finding.go (codes), judge.go (the verdict). The texts of findings are in
-// partition.go, node.go, disk.go, certificate.go, quorum.go, transaction.go, operation.go, behind.go and redundancy.go, one subject each.
+// Files: status.go (the results), facts.go (the input), finding.go (codes), judge.go (the verdict), advice.go (next steps).
+// The texts of findings are in partition.go, node.go, disk.go, certificate.go, quorum.go, transaction.go, operation.go, behind.go and
+// redundancy.go, one subject each.
 package health

@@ -52,7 +52,7 @@ type Finding struct {
 	Severity State `json:"severity"`
 	// Text describes the finding in one sentence.
 	Text string `json:"text"`
-	// Next suggests what to do about it. Judge leaves it empty: the tool that shows the finding fills it in.
+	// Next suggests what to do about it. It is empty if there is no such step.
 	Next string `json:"next,omitempty"`
 	// Nodes are those that the finding is about, or whose return would resolve it, in order.
 	Nodes []int32 `json:"nodes,omitempty"`

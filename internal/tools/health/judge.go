@@ -43,6 +43,7 @@ func Judge(f *Facts) *Status {
 	if s.State != Unavailable {
 		s.judgeRedundancy(f)
 	}
+	advise(s)
 	return s
 }
 

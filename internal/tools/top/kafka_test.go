@@ -2,12 +2,14 @@ package top
 
 import (
 	"encoding/json"
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Other samples may arrive before the first status, without which nothing can be shown.
@@ -64,4 +66,35 @@ func TestNoPastWithoutALog(t *testing.T) {
 	m := testModel(120, 32)
 	m.show(&Snapshot{NoLog: true})
 	wantOnScreen(t, typed(press(m, "@"), "5"), "has no metadata log")
+}
+
+func TestSnapshotHasTheNextStepOfAFinding(t *testing.T) {
+	cl, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	address := netip.MustParseAddrPort(cl.ListenAddrs()[0])
+	cl.ControlKey(int16(kmsg.Metadata), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := kreq.ResponseKind().(*kmsg.MetadataResponse)
+		resp.ControllerID = 0
+		resp.Brokers = []kmsg.MetadataResponseBroker{{Host: address.Addr().String(), Port: int32(address.Port())}}
+		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: kmsg.StringPtr("orders"),
+			Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: []int32{0, 7}, ISR: []int32{0}}}}} // node 7 is gone
+		return resp, nil, true
+	})
+	_, out, errOut := runTool(t, "--once", "-b", address.String(), "-o", "json")
+	var doc struct {
+		Status struct{ Findings []struct{ Next string } }
+	}
+	if err := json.Unmarshal([]byte(out), &doc); err != nil {
+		t.Fatalf("%v\n%s", err, errOut)
+	}
+	for _, f := range doc.Status.Findings {
+		if strings.HasPrefix(f.Next, "start node 7 again") {
+			return
+		}
+	}
+	t.Errorf("no finding says to start node 7:\n%s", out)
 }

@@ -1,110 +1,107 @@
-package ctl
+package health
 
 import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
 // advise sets the next step of each finding.
-func advise(s *health.Status) {
+func advise(s *Status) {
 	for i := range s.Findings {
 		s.Findings[i].Next = nextStep(s, &s.Findings[i])
 	}
 }
 
 // nextStep is the command, or the action, that resolves a finding or explains it further. It is empty if there is none.
-func nextStep(s *health.Status, f *health.Finding) string {
+func nextStep(s *Status, f *Finding) string {
 	switch f.Code {
-	case health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused, health.NodeDiskLost:
+	case NodeUnreachable, NodeFenced, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])
-	case health.NodeLagging, health.NodeMetadataDamaged, health.NoController:
+	case NodeLagging, NodeMetadataDamaged, NoController:
 		return "chronikctl status --watch"
-	case health.NodeDiskFull:
+	case NodeDiskFull:
 		return fmt.Sprintf("free space on the disk of node %d, or enlarge it; the node then accepts records again (docs/operations.md, Full disk)", f.Nodes[0])
-	case health.TrashOnFullDisk:
+	case TrashOnFullDisk:
 		return "chronikctl topic delete --trash --all"
-	case health.CertificateEnds:
+	case CertificateEnds:
 		return renewCertificate(s, f.Nodes[0])
-	case health.MetadataDiverged:
+	case MetadataDiverged:
 		return "chronikctl metadata verify"
-	case health.NoQuorum:
+	case NoQuorum:
 		const alone = "the disks of a majority are lost permanently: stop the other nodes and run: chronikctl unsafe-recover --dir DIR"
 		if len(f.Nodes) < f.Missing {
 			return alone
 		}
-		return fmt.Sprintf("bring back %d of nodes %s; a majority is enough\nif %s", f.Missing, health.IDs(f.Nodes), alone)
-	case health.PartitionOffline:
+		return fmt.Sprintf("bring back %d of nodes %s; a majority is enough\nif %s", f.Missing, IDs(f.Nodes), alone)
+	case PartitionOffline:
 		switch len(f.Nodes) {
 		case 0:
 			return "chronikctl partition status --offline\nif the nodes that had the latest records do not come back: chronikctl partition elect TOPIC --unclean"
 		case 1:
 			return restoreNode(s, f.Nodes[0])
 		}
-		return fmt.Sprintf("bring back nodes %s, which have their replicas, node %d first", health.IDs(f.Nodes), f.Nodes[0])
-	case health.PartitionUnderMinISR:
+		return fmt.Sprintf("bring back nodes %s, which have their replicas, node %d first", IDs(f.Nodes), f.Nodes[0])
+	case PartitionUnderMinISR:
 		next := "chronikctl partition status --under-min-isr"
 		if len(f.Nodes) > 0 {
 			next = restoreNode(s, f.Nodes[0])
 		}
 		if len(f.Strict) > 0 {
 			t := f.Strict[0]
-			next += fmt.Sprintf("\nmin.insync.replicas of %s is %d with %s; lower it: %s", t.Topic, t.MinISR, cli.Plural(t.Replicas, "replica"), lowerMinISR(t))
+			next += fmt.Sprintf("\nmin.insync.replicas of %s is %d with %s; lower it: %s", t.Topic, t.MinISR, Plural(t.Replicas, "replica"), lowerMinISR(t))
 		}
 		return next
-	case health.PartitionUnreadable:
+	case PartitionUnreadable:
 		return "chronikctl partition verify shows where; then see docs/operations.md, Damage"
-	case health.PartitionRepairing:
+	case PartitionRepairing:
 		return "nothing to do; chronikctl partition status shows which"
-	case health.PartitionUnderReplicated:
+	case PartitionUnderReplicated:
 		switch {
 		case len(f.Nodes) == 0:
 			return "they catch up automatically; chronikctl partition status shows which"
-		case s.Finding(health.NodeRefused, f.Nodes[0]) != nil, s.Finding(health.NodeDiskLost, f.Nodes[0]) != nil:
+		case s.Finding(NodeRefused, f.Nodes[0]) != nil, s.Finding(NodeDiskLost, f.Nodes[0]) != nil:
 			return restoreNode(s, f.Nodes[0])
 		}
 		return "they catch up automatically once the node is back; chronikctl partition status shows which"
-	case health.ReplicaBehind:
+	case ReplicaBehind:
 		return fmt.Sprintf("check the disk and the network of node %d, or move its replicas away: chronikctl cluster remove-node %d", f.Nodes[0], f.Nodes[0])
-	case health.MinISRNeedsAll:
+	case MinISRNeedsAll:
 		return lowerMinISR(f.Strict[0])
-	case health.TransactionOpen:
+	case TransactionOpen:
 		return fmt.Sprintf("if its producer has stopped: chronikctl txn abort %s", f.TransactionalID)
-	case health.OperationBlocked, health.OperationStalled:
+	case OperationBlocked, OperationStalled:
 		return fmt.Sprintf("chronikctl operation show %d; to end it: chronikctl operation cancel %d", f.Operation, f.Operation)
-	case health.MoveStalled:
+	case MoveStalled:
 		return fmt.Sprintf("the moves continue once node %d is back; to end them: chronikctl partition move TOPIC --cancel", f.Nodes[0])
-	case health.SingleReplica:
+	case SingleReplica:
 		return "chronikctl topic alter TOPIC -r 3"
 	}
 	return ""
 }
 
 // restoreNode returns how to bring back a node that is down, wiped or rejected.
-func restoreNode(s *health.Status, id int32) string {
-	noQuorum := slices.ContainsFunc(s.Findings, func(f health.Finding) bool { return f.Code == health.NoQuorum })
+func restoreNode(s *Status, id int32) string {
+	noQuorum := slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Code == NoQuorum })
 	switch {
-	case s.Finding(health.NodeWiped, id) != nil && noQuorum:
+	case s.Finding(NodeWiped, id) != nil && noQuorum:
 		return fmt.Sprintf("is the disk of node %d mounted? It cannot be replaced without a majority of the voters", id)
-	case s.Finding(health.NodeDiskLost, id) != nil:
+	case s.Finding(NodeDiskLost, id) != nil:
 		return fmt.Sprintf("start node %d on an empty directory and run: chronikctl cluster replace-disk %d\nor remove it: chronikctl cluster remove-node %d --force", id, id, id)
-	case s.Finding(health.NodeRefused, id) != nil:
+	case s.Finding(NodeRefused, id) != nil:
 		return fmt.Sprintf("stop node %d, move its data directory away, start it on an empty one, and run: chronikctl cluster replace-disk %d", id, id)
-	case s.Finding(health.NodeWiped, id) != nil:
+	case s.Finding(NodeWiped, id) != nil:
 		return fmt.Sprintf("is the disk of node %d mounted? If the old disk is lost: chronikctl cluster replace-disk %d", id, id)
 	}
 	return fmt.Sprintf("start node %d again: chronik-server start --config FILE", id)
 }
 
 // renewCertificate returns how to replace the certificate of a node by one for the same addresses.
-func renewCertificate(s *health.Status, id int32) string {
-	i := slices.IndexFunc(s.Nodes, func(n health.Node) bool { return n.ID == id })
+func renewCertificate(s *Status, id int32) string {
+	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == id })
 	return fmt.Sprintf("chronikctl cert create-node --id %d --host %s; copy node%d.crt and node%d.key to node %d", id, strings.Join(s.Nodes[i].Info.CertificateHosts, ","), id, id, id)
 }
 
-func lowerMinISR(t health.StrictTopic) string {
+func lowerMinISR(t StrictTopic) string {
 	return fmt.Sprintf("chronikctl config set %s min.insync.replicas=%d", t.Topic, t.Replicas-1)
 }
