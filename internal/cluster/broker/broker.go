@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -64,7 +64,7 @@ type Broker struct {
 	resumed  atomic.Int64 // when this process resumed after a pause or a loss of the controller: older metadata may be stale
 	ran      atomic.Int64 // when run last looped, on the same clock; long ago if the process was paused
 
-	confirmation controller.Confirmation // of this broker's leadership
+	confirmation session.Confirmation // of this broker's leadership
 
 	began     time.Time
 	kick      chan struct{} // capacity 1: requests an immediate heartbeat
@@ -107,7 +107,7 @@ func (b *Broker) Enter(ctx context.Context) error {
 		if self := im.Broker(b.o.NodeID); self != nil && self.Incarnation == b.o.Incarnation && !self.Fenced {
 			return nil
 		}
-		wait, cancel := context.WithTimeout(ctx, controller.HeartbeatEvery)
+		wait, cancel := context.WithTimeout(ctx, session.HeartbeatEvery)
 		_ = b.o.Log.WaitApplied(wait, im.Offset()+1) // wait for the next image or the timeout
 		cancel()
 		if ctx.Err() != nil {
@@ -118,7 +118,7 @@ func (b *Broker) Enter(ctx context.Context) error {
 
 // Run sends heartbeats and maintains the lease.
 func (b *Broker) Run(ctx context.Context) error {
-	tick := time.NewTicker(controller.HeartbeatEvery)
+	tick := time.NewTicker(session.HeartbeatEvery)
 	defer tick.Stop()
 	defer func() { // heartbeats in flight end with ctx
 		for range heartbeatsMost {
@@ -129,7 +129,7 @@ func (b *Broker) Run(ctx context.Context) error {
 		now := b.clock()
 		if paused := time.Duration(now - b.ran.Load()); paused > pausedFor {
 			b.o.Logger.Warn("process was paused", "ms", paused.Milliseconds())
-			b.paused.Store(int64(paused - controller.HeartbeatEvery)) // the process may have run for up to one interval
+			b.paused.Store(int64(paused - session.HeartbeatEvery)) // the process may have run for up to one interval
 			b.resumed.Store(now)
 			b.pauseEnd.Store(now)
 		}
@@ -157,7 +157,7 @@ func (b *Broker) beat(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 	sent, asked := b.clock(), time.Now()
-	answer, err := b.o.Client.Heartbeat(ctx, controller.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull()})
+	answer, err := b.o.Client.Heartbeat(ctx, session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull()})
 	switch {
 	case err != nil:
 		b.o.Logger.Debug("heartbeat failed", "error", err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 )
 
@@ -20,7 +20,7 @@ const (
 	electionWait  = 600 * time.Millisecond  // wait for an election that another node has started or is about to start
 	electOnceIn   = 5 * time.Second         // minimum interval between elections started by this node
 	leaderSilence = 1200 * time.Millisecond // silence of the leader before an election; followers receive something every 500 ms
-	silenceAgreed = controller.ConfirmedFor // silence that another voter must have observed: older confirmations have expired by then
+	silenceAgreed = session.ConfirmedFor    // silence that another voter must have observed: older confirmations have expired by then
 	ownTickGap    = 200 * time.Millisecond  // a longer gap between two checks means that this process may have been paused
 	stuckFor      = 5 * time.Second         // a leader that commits nothing for this long hands over
 	handOverEvery = 10 * time.Second

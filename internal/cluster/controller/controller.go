@@ -119,6 +119,9 @@ func New(o Options) *Controller {
 	return c
 }
 
+// NodeID returns the id of the node that the controller runs on.
+func (c *Controller) NodeID() int32 { return c.nodeID }
+
 // Image returns this node's committed image.
 func (c *Controller) Image() *metadata.Image { return c.log.Image() }
 

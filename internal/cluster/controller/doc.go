@@ -52,7 +52,4 @@
 //	estimate.go       how long an operation takes
 //	voters.go         which nodes vote on the metadata log
 //	brokers.go        registration, fencing, producer id blocks
-//	session.go        the pure state machine of the brokers' sessions: when brokers are fenced
-//	sessions.go       Sessions, which runs it
-//	applied.go        the metadata offset that each broker has applied
 package controller

@@ -32,6 +32,9 @@ func (f *fullDisks) list() []int32 {
 	return f.ids
 }
 
+// ReportDisk records whether a broker's disk is full.
+func (c *Controller) ReportDisk(broker int32, full bool) { c.full.report(broker, full) }
+
 // relieve asks brokers with full disks to hand their partitions over to in-sync replicas that accept records (G16). They get the leaderships back with
 // the next regular check after they have space again.
 func (c *Controller) relieve(ctx context.Context) {

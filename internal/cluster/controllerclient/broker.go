@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 )
 
 // Register registers an incarnation of this node's broker. It returns when this node has applied the registration.
@@ -59,7 +60,7 @@ type HeartbeatResponse struct {
 }
 
 // Heartbeat sends a heartbeat of this broker. It fills in the broker, its epoch and the metadata offset that this node has applied.
-func (c *Client) Heartbeat(ctx context.Context, h controller.Heartbeat) (response HeartbeatResponse, err error) {
+func (c *Client) Heartbeat(ctx context.Context, h session.Heartbeat) (response HeartbeatResponse, err error) {
 	self, err := c.registered()
 	if err != nil {
 		return response, err
@@ -78,10 +79,10 @@ func (c *Client) Heartbeat(ctx context.Context, h controller.Heartbeat) (respons
 }
 
 // heartbeat handles a heartbeat as the controller.
-func (c *Client) heartbeat(ctx context.Context, h controller.Heartbeat) (HeartbeatResponse, error) {
+func (c *Client) heartbeat(ctx context.Context, h session.Heartbeat) (HeartbeatResponse, error) {
 	state, err := c.o.Sessions.Heartbeat(ctx, h)
 	switch {
-	case errors.Is(err, controller.ErrUnknownIncarnation):
+	case errors.Is(err, session.ErrUnknownIncarnation):
 		return HeartbeatResponse{Fenced: true, Unknown: true}, nil
 	case err != nil:
 		return HeartbeatResponse{}, err
@@ -94,7 +95,7 @@ func (c *Client) heartbeat(ctx context.Context, h controller.Heartbeat) (Heartbe
 }
 
 func (c *Client) serveHeartbeat(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var h controller.Heartbeat
+	var h session.Heartbeat
 	if err := json.Unmarshal(payload, &h); err != nil {
 		return nil, fmt.Errorf("read heartbeat: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -57,7 +58,7 @@ type Options struct {
 	Mesh Mesh
 	// Controller and Sessions execute requests while this node leads the metadata log.
 	Controller *controller.Controller
-	Sessions   *controller.Sessions
+	Sessions   *session.Sessions
 	// Followed returns how long ago a majority of the voters followed this node, or 0 if that is unknown. It is used for heartbeats.
 	Followed func(ctx context.Context) time.Duration
 	Logger   *slog.Logger

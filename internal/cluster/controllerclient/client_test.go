@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -48,7 +49,7 @@ func newCluster(t *testing.T) cluster {
 	for id := int32(1); id <= 3; id++ {
 		n := &node{nodes: nodes, image: im, handler: map[peer.Method]peer.CallHandler{}}
 		c := controller.New(controller.Options{Log: n, NodeID: id})
-		n.Client = New(Options{Log: n, Incarnation: uuid.UUID{byte(id), 1}, Mesh: n, Controller: c, Sessions: controller.NewSessions(controller.SessionsOptions{Controller: c})})
+		n.Client = New(Options{Log: n, Incarnation: uuid.UUID{byte(id), 1}, Mesh: n, Controller: c, Sessions: session.NewSessions(session.SessionsOptions{Controller: c})})
 		n.Serve()
 		n.ServeAdmin(func(context.Context, []byte) ([]byte, error) {
 			n.served++
@@ -218,7 +219,7 @@ func TestWithoutAController(t *testing.T) {
 			err  error
 		}{
 			{"register", nodes[2].Register(t.Context(), controller.Registration{})},
-			{"heartbeat", second(nodes[2].Heartbeat(t.Context(), controller.Heartbeat{}))},
+			{"heartbeat", second(nodes[2].Heartbeat(t.Context(), session.Heartbeat{}))},
 			{"change ISR", second(nodes[2].ChangeISR(t.Context(), nil))},
 			{"resign", nodes[2].Resign(within(t, time.Second), true)},
 		} {

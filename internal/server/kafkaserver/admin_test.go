@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -75,7 +76,7 @@ func adminServer(t *testing.T, static map[string]string) *Server {
 
 // soleClient returns a client for a node without others.
 func soleClient(meta *metalog.Log, c *controller.Controller) *controllerclient.Client {
-	return controllerclient.New(controllerclient.Options{Log: meta, Controller: c, Sessions: controller.NewSessions(controller.SessionsOptions{Controller: c})})
+	return controllerclient.New(controllerclient.Options{Log: meta, Controller: c, Sessions: session.NewSessions(session.SessionsOptions{Controller: c})})
 }
 
 // ask runs a request's handler as in production: request and response are encoded and decoded in the given version.

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
-// Some answers may come only from the current leader (R18, see internal/cluster/controller/confirmation.go): that an offset is out of range or not
+// Some answers may come only from the current leader (R18, see internal/cluster/session/confirmation.go): that an offset is out of range or not
 // in the log's history, where the log ends, and the state of producers. A node that is partitioned from the others may have stale answers,
 // which would make its clients reset their offsets. Such an answer is delayed until the controller has confirmed this node's leadership,
 // for up to confirmWait. After that the error is NOT_LEADER_OR_FOLLOWER, which clients retry after they have refreshed their metadata from

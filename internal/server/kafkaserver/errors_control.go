@@ -5,6 +5,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,7 +33,7 @@ func init() {
 		errorMapping{controller.ErrEligibleLeadersNotUp, kerr.EligibleLeadersNotAvailable},
 		errorMapping{controller.ErrUnknownBroker, kerr.BrokerIDNotRegistered},
 		errorMapping{controller.ErrStaleBrokerEpoch, kerr.StaleBrokerEpoch},
-		errorMapping{controller.ErrUnknownIncarnation, kerr.StaleBrokerEpoch},
+		errorMapping{session.ErrUnknownIncarnation, kerr.StaleBrokerEpoch},
 		errorMapping{controller.ErrDuplicateBroker, kerr.DuplicateBrokerRegistration},
 		errorMapping{controller.ErrProducerIDsExhausted, kerr.UnknownServerError},
 		errorMapping{controller.ErrStaleLeaderEpoch, kerr.FencedLeaderEpoch},

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,7 +44,7 @@ type trioNode struct {
 	id       int32
 	meta     *metalog.Log
 	ctl      *controller.Controller
-	sessions *controller.Sessions
+	sessions *session.Sessions
 
 	off      atomic.Bool // disconnected from all other nodes
 	deaf     atomic.Bool // answers to its forwarded requests are lost
@@ -172,7 +173,7 @@ func (tr *trio) askShown(id int32, version int16, req kmsg.Request) kmsg.Respons
 	tr.t.Helper()
 	began := time.Now()
 	resp := tr.dial(id).ask(version, req)
-	if time.Since(began) >= controller.ShownWithin {
+	if time.Since(began) >= session.ShownWithin {
 		tr.catchUpWith(1)
 	}
 	return resp
@@ -198,7 +199,7 @@ func (n *trioNode) open(founders []metalog.Member) net.Listener {
 			return im.Config(metadata.ResourceTopic, topic)[name]
 		}})
 	n.ctl = controller.New(controller.Options{Log: n.meta, History: n.meta, NodeID: n.id, Static: map[string]string{"default.replication.factor": "1"}})
-	n.sessions = controller.NewSessions(controller.SessionsOptions{Controller: n.ctl})
+	n.sessions = session.NewSessions(session.SessionsOptions{Controller: n.ctl})
 	n.meta.SubscribeRole(n.ctl.Lead)
 	n.meta.Subscribe(replicas.Apply)
 	n.meta.Subscribe(func(_, cur *metadata.Image, _ *metadata.Delta) {
@@ -490,7 +491,7 @@ func TestLaggingBrokerIsSkipped(t *testing.T) {
 		}
 		took[i] = time.Since(start)
 	}
-	if took[0] < controller.ShownWithin || slices.Min(took[1:]) >= controller.ShownWithin { // a busy machine may delay some
+	if took[0] < session.ShownWithin || slices.Min(took[1:]) >= session.ShownWithin { // a busy machine may delay some
 		t.Errorf("answers after %v", took)
 	}
 }

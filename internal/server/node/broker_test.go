@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/cluster/broker"
-	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -134,7 +134,7 @@ func TestThreeNodesServeAsOne(t *testing.T) {
 		topic := fmt.Sprint("t", i)
 		asked := time.Now()
 		create(t, n, topic, 3)
-		slow = slow || time.Since(asked) >= controller.ShownWithin
+		slow = slow || time.Since(asked) >= session.ShownWithin
 		for _, other := range nodes {
 			shown := func() bool { return other.meta.Image().Topic(topic) != nil }
 			if !slow && !shown() {
@@ -221,7 +221,7 @@ func TestAloneItLeadsNothing(t *testing.T) {
 	if !leads() {
 		t.Fatal("it leads nothing from the beginning")
 	}
-	eventually(t, "its leadership is not confirmed any more", controller.ConfirmedFor+time.Second, func() bool { return !n.broker.Confirmed() })
+	eventually(t, "its leadership is not confirmed any more", session.ConfirmedFor+time.Second, func() bool { return !n.broker.Confirmed() })
 	if !leads() {
 		t.Error("it has stopped serving records as soon as it was not confirmed")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/membership"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/coordinator/group/storage"
@@ -125,7 +126,7 @@ func (n *Node) build(context.Context) error {
 		StepDown: func(ctx context.Context) { n.detector.HandOver(ctx, "this node leaves the cluster") },
 		Usage:    func(ctx context.Context, broker int32) (controller.Usage, error) { return n.broker.Usage(ctx, broker) },
 		Logger:   n.logger})
-	n.incarnation = controller.Incarnation(n.nonce)
+	n.incarnation = session.Incarnation(n.nonce)
 	n.replicas = replica.NewSet(replica.Options{
 		NodeID:      n.id.NodeID,
 		Incarnation: n.incarnation,
@@ -185,7 +186,7 @@ func (n *Node) buildTransactions() {
 
 // buildBroker creates what this node needs as a broker, and as the controller of the other brokers.
 func (n *Node) buildBroker() {
-	n.sessions = controller.NewSessions(controller.SessionsOptions{Controller: n.controller, Ended: n.detector.Ended, Former: func() int32 { return n.client.Former() },
+	n.sessions = session.NewSessions(session.SessionsOptions{Controller: n.controller, Ended: n.detector.Ended, Former: func() int32 { return n.client.Former() },
 		Silent: n.detector.Silent, SilentToMajority: n.detector.SilentToMajority,
 		HandOver: func(reason string) { n.detector.HandOver(context.Background(), reason) }, Logger: n.logger})
 	n.meta.Subscribe(n.sessions.Follow)

@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/membership"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/coordinator/group/storage"
@@ -88,7 +89,7 @@ type Node struct {
 	incarnation     uuid.UUID
 	controller      *controller.Controller
 	client          *controllerclient.Client // reaches the controller, which may be this node
-	sessions        *controller.Sessions     // of the other brokers, while this node is the controller
+	sessions        *session.Sessions        // of the other brokers, while this node is the controller
 	detector        *broker.Detector
 	broker          *broker.Broker
 	replicas        *replica.Set

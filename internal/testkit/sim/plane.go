@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -46,7 +47,7 @@ type machine struct {
 	registered bool
 	isolated   bool
 	away       bool // cut off from the controller, but not from clients
-	confirmed  *controller.Confirmation
+	confirmed  *session.Confirmation
 	replicas   []*preplica
 	swept      []bool    // by partition: this process has dropped the log of a removed replica, if there was one
 	session    []*stream // outgoing streams, by node
@@ -109,7 +110,7 @@ type plane struct {
 
 	history     history
 	controllers []*controller.Controller
-	sessions    map[int]*session // by controller
+	sessions    map[int]*sessionState // by controller
 	logs        []*metaLog
 	full        *fullMeta // nil if metadata is one atomic history
 
@@ -138,7 +139,7 @@ type plane struct {
 }
 
 func newPlane(o PlaneOptions) *plane {
-	w := &plane{o: o, rng: rand.New(rand.NewPCG(o.Seed, 0xd1b54a32d192ed03)), now: 1_000_000, sessions: map[int]*session{}}
+	w := &plane{o: o, rng: rand.New(rand.NewPCG(o.Seed, 0xd1b54a32d192ed03)), now: 1_000_000, sessions: map[int]*sessionState{}}
 	w.drawPlane()
 	for i := range int32(3) {
 		m := &machine{id: i, diskID: w.newID(), view: -1, session: make([]*stream, 3), heard: make([]int64, 3)}
@@ -248,7 +249,7 @@ func (w *plane) startMachine(m *machine) {
 	}
 	w.nonces++
 	m.up, m.nonce, m.view, m.registered, m.isolated = true, w.nonces, -1, false, false
-	m.confirmed = &controller.Confirmation{}
+	m.confirmed = &session.Confirmation{}
 	m.inc = w.newID()
 	binary.BigEndian.PutUint64(m.inc[8:], m.nonce)
 	binary.BigEndian.PutUint64(m.inc[:8], m.nonce)

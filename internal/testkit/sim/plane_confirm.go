@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 )
 
@@ -24,21 +24,21 @@ type beat struct {
 
 const maxBeats = 30
 
-// session is a controller's state about the brokers.
-type session struct {
+// sessionState is a controller's state about the brokers.
+type sessionState struct {
 	ballot metalog.Ballot
 	heard  map[int32]int64
 }
 
 // sessionAt returns the session state of a controller. It starts with the controller's ballot, at which all brokers count as just heard.
-func (w *plane) sessionAt(at int) *session {
+func (w *plane) sessionAt(at int) *sessionState {
 	var ballot metalog.Ballot
 	if w.full != nil {
 		ballot = w.full.w.nodes[at].core.Promised()
 	}
 	s := w.sessions[at]
 	if s == nil || s.ballot != ballot {
-		s = &session{ballot: ballot, heard: map[int32]int64{}}
+		s = &sessionState{ballot: ballot, heard: map[int32]int64{}}
 		for _, m := range w.machines {
 			s.heard[m.id] = w.now
 		}
@@ -61,7 +61,7 @@ func (w *plane) mayFence(m *machine, at int) bool {
 	if w.weights[pvBeat] == 0 || !m.up {
 		return true
 	}
-	return time.Duration(w.now-w.sessionAt(at).heard[m.id])*time.Millisecond > controller.LeastSilence
+	return time.Duration(w.now-w.sessionAt(at).heard[m.id])*time.Millisecond > session.LeastSilence
 }
 
 // beatEvent sends a heartbeat, or delivers a heartbeat or an answer. Messages of an isolated node are delayed until it is reconnected,

@@ -1,4 +1,4 @@
-package controller
+package session
 
 import (
 	"math/rand/v2"
@@ -340,21 +340,23 @@ func TestSessionsAtRandom(t *testing.T) {
 // A broker that registered without service and then failed is still in its ISRs: it is fenced again, exactly
 // once.
 func TestGoneWhileJoining(t *testing.T) {
-	c, log := trio(t, "2")
-	if err := restart(t, c, 3, 3, true); err != nil {
-		t.Fatal(err)
-	}
+	c := trio(t)
+	epoch := register(t, c, 3, true)
 	s, now := newSessions(1), time.Hour
-	s.begin(now, log.Image(), 0, 0)
-	s.ended(3, log.Image().Broker(3).Nonce())
+	s.begin(now, c.Image(), 0, 0)
+	s.ended(3, c.Image().Broker(3).Nonce())
 	s.tick(now + TickEvery)
 	ds := s.take()
 	if len(ds) != 1 || ds[0].kind != decideFence || ds[0].broker != 3 {
 		t.Fatalf("decided %+v", ds)
 	}
-	fence(t, c, log, 3)
-	wantPartition(t, "3 went", theOne(log), 1, []int32{1, 2}, nil)
-	s.left(3, epochOfBroker(log, 3))
+	if err := c.FenceBroker(t.Context(), 3, epoch); err != nil {
+		t.Fatal(err)
+	}
+	if p := c.Image().Topic("t").Partitions[0]; p.Leader != 1 || len(p.ISR) != 2 || p.InISR(3) || len(p.ELR) != 0 {
+		t.Errorf("3 went: leader %d, ISR %v, ELR %v", p.Leader, p.ISR, p.ELR)
+	}
+	s.left(3, epoch)
 	s.tick(now + 10*TickEvery)
 	if ds := s.take(); len(ds) != 0 {
 		t.Errorf("decided again: %+v", ds)

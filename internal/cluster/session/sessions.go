@@ -1,4 +1,4 @@
-package controller
+package session
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 )
@@ -26,7 +27,7 @@ var ErrUnknownIncarnation = errors.New("this incarnation of the broker is not re
 
 // SessionsOptions configure Sessions.
 type SessionsOptions struct {
-	Controller *Controller
+	Controller *controller.Controller
 	// Ended returns the nonces of processes that have certainly ended, by node: their connections are closed
 	// and their port refuses connections, or another process answers. It is called before each check of the
 	// sessions.
@@ -51,7 +52,7 @@ type SessionsOptions struct {
 // that each broker has applied.
 type Sessions struct {
 	o       SessionsOptions
-	c       *Controller
+	c       *controller.Controller
 	applied *applied
 	started time.Time
 
@@ -72,7 +73,7 @@ func NewSessions(o SessionsOptions) *Sessions {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Sessions{o: o, c: o.Controller, applied: newApplied(), started: time.Now().Add(-time.Hour),
-		core: newSessions(o.Controller.nodeID)}
+		core: newSessions(o.Controller.NodeID())}
 }
 
 // now returns the time for the core. It is never near zero.
@@ -92,7 +93,7 @@ func (s *Sessions) Lead(leads bool, _ uint64) {
 		former = s.o.Former()
 		silent = s.o.Silent(former)
 	}
-	s.core.begin(s.now(), s.c.log.Image(), former, silent)
+	s.core.begin(s.now(), s.c.Image(), former, silent)
 	s.prior = 0
 	if s.o.SilentToMajority != nil && len(s.core.deposed()) > 0 {
 		s.prior = former
@@ -209,7 +210,7 @@ func (s *Sessions) propose(ctx context.Context, d decision) {
 
 // Register registers an incarnation; see Controller.RegisterBroker. The broker has not applied any metadata
 // yet.
-func (s *Sessions) Register(ctx context.Context, r Registration) (epoch int64, err error) {
+func (s *Sessions) Register(ctx context.Context, r controller.Registration) (epoch int64, err error) {
 	s.applied.reset(r.BrokerID)
 	if epoch, err = s.c.RegisterBroker(ctx, r); err != nil {
 		return 0, err
@@ -217,7 +218,7 @@ func (s *Sessions) Register(ctx context.Context, r Registration) (epoch int64, e
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.leads {
-		s.core.follow(s.now(), s.c.log.Image())
+		s.core.follow(s.now(), s.c.Image())
 		s.core.registered(s.now(), r.BrokerID, epoch)
 	}
 	return epoch, nil
@@ -234,7 +235,7 @@ type BrokerState struct {
 // if this node does not lead, or has not heard from a majority of the voters recently.
 func (s *Sessions) Heartbeat(ctx context.Context, h Heartbeat) (BrokerState, error) {
 	s.Applied(h.BrokerID, h.Applied)
-	s.c.full.report(h.BrokerID, h.DiskFull)
+	s.c.ReportDisk(h.BrokerID, h.DiskFull)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.leads {
@@ -245,7 +246,7 @@ func (s *Sessions) Heartbeat(ctx context.Context, h Heartbeat) (BrokerState, err
 	if !known {
 		return BrokerState{Fenced: true}, fmt.Errorf("heartbeat of broker %d, epoch %d: %w", h.BrokerID, h.Epoch, ErrUnknownIncarnation)
 	}
-	voters := s.c.log.Image().Voters()
+	voters := s.c.Image().Voters()
 	if len(voters) > 1 && s.core.heardFrom(s.now(), majorityWithin, voters) <= len(voters)/2 {
 		return BrokerState{}, fmt.Errorf("heartbeat of broker %d: a majority of the voters is silent: %w", h.BrokerID, metalog.ErrNotController)
 	}
@@ -258,10 +259,10 @@ func (s *Sessions) Applied(broker int32, offset int64) { s.applied.report(broker
 // AwaitApplied returns when all brokers in service have applied the offset, as far as this node knows, at the
 // latest after ShownWithin. A slower broker is skipped until it has caught up.
 func (s *Sessions) AwaitApplied(ctx context.Context, offset int64) {
-	im := s.c.log.Image()
+	im := s.c.Image()
 	brokers := make([]int32, 0, im.BrokerCount())
 	for b := range im.Brokers() {
-		if !b.Fenced && b.ID != s.c.nodeID {
+		if !b.Fenced && b.ID != s.c.NodeID() {
 			brokers = append(brokers, b.ID)
 		}
 	}
