@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -30,7 +31,7 @@ func callPartition[T any](ctx context.Context, c *Coordinator, partition int32, 
 	var none T
 	s := c.shard(partition)
 	if s == nil {
-		return none, nil, ErrNotCoordinator
+		return none, nil, statelog.ErrNotCoordinator
 	}
 	answers := make(chan outcome[T], 1)
 	rep := &reply[T]{fn: func(v T, err error) { answers <- outcome[T]{v, err} }}
@@ -54,7 +55,7 @@ func callPartition[T any](ctx context.Context, c *Coordinator, partition int32, 
 	case <-ctx.Done():
 		return none, in, ctx.Err()
 	case <-expired:
-		return none, in, ErrNotAvailable
+		return none, in, statelog.ErrNotAvailable
 	}
 }
 
@@ -148,7 +149,7 @@ func (c *Coordinator) Heartbeat(ctx context.Context, r HeartbeatRequest) error {
 	}
 	s := c.shard(c.PartitionOf(r.Group))
 	if s == nil {
-		return ErrNotCoordinator
+		return statelog.ErrNotCoordinator
 	}
 	if s.loading() {
 		return nil
@@ -213,7 +214,7 @@ func (c *Coordinator) DeleteGroup(ctx context.Context, group string) error {
 func (c *Coordinator) Describe(ctx context.Context, group string) (Description, error) {
 	s := c.shard(c.PartitionOf(group))
 	if s == nil {
-		return Description{Group: group}, ErrNotCoordinator
+		return Description{Group: group}, statelog.ErrNotCoordinator
 	}
 	d, answer := Description{Group: group}, error(nil)
 	in, err := s.enter(ctx, func(m *machine) { d, answer = m.describe(group) })
@@ -226,13 +227,13 @@ func (c *Coordinator) Describe(ctx context.Context, group string) (Description, 
 	return d, answer
 }
 
-// List returns all groups of the partitions that are loaded on this node. It returns ErrLoading if the list is incomplete.
+// List returns all groups of the partitions that are loaded on this node. It returns statelog.ErrLoading if the list is incomplete.
 func (c *Coordinator) List() ([]Listing, error) {
 	var list []Listing
 	var err error
 	for _, s := range c.all() {
 		if s.loading() {
-			err = ErrLoading
+			err = statelog.ErrLoading
 			continue
 		}
 		s.withMachine(func(m *machine) { list = m.list(list) })

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 const (
@@ -121,7 +123,7 @@ func (s *shard) rewrite(t *term, ids []string, from int64) error {
 		s.mu.Lock()
 		var err error
 		if s.term.Load() != t {
-			err = ErrNotCoordinator
+			err = statelog.ErrNotCoordinator
 		} else {
 			t.m.now = time.Now()
 			ids, err = t.m.rewriteSome(ids, func(err error) { durable <- err })
@@ -133,7 +135,7 @@ func (s *shard) rewrite(t *term, ids []string, from int64) error {
 		select {
 		case err = <-durable:
 		case <-t.ctx.Done():
-			err = ErrNotCoordinator
+			err = statelog.ErrNotCoordinator
 		}
 		if err != nil {
 			return fmt.Errorf("rewrite live state: %w", err)

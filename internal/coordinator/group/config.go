@@ -18,7 +18,7 @@ type Config struct {
 	RetentionCheck        time.Duration // offsets.retention.check.interval.ms, 10 min
 	CommitTimeout         time.Duration // offsets.commit.timeout.ms, 5 s
 
-	// Limits without a Kafka equivalent. Requests that exceed them fail with ErrStateFull, ErrGroupFull or ErrRecordTooLarge.
+	// Limits without a Kafka equivalent. Requests that exceed them fail with statelog.ErrStateFull, ErrGroupFull or ErrRecordTooLarge.
 	MaxGroups        int           // groups per node, 100,000
 	MaxStateBytes    int64         // offsets and group metadata per node, 256 MiB
 	MaxPending       int           // members per group that have a member id but have not joined yet, 10,000

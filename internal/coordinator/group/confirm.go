@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // A coordinator that is partitioned from the other nodes, but not from its clients, does not know what its successor has stored. Offsets
@@ -32,12 +34,12 @@ func read[T any](ctx context.Context, c *Coordinator, group string, timeout time
 	return v, nil
 }
 
-// confirmRefusal returns err, the answer of a group in a term, or ErrNotCoordinator if err is a refusal that may be stale.
+// confirmRefusal returns err, the answer of a group in a term, or statelog.ErrNotCoordinator if err is a refusal that may be stale.
 func (c *Coordinator) confirmRefusal(ctx context.Context, group string, in *term, err error) error {
 	if err == nil || in == nil || ctx.Err() != nil {
 		return err
 	}
-	for _, later := range []error{ErrNotCoordinator, ErrNotAvailable, ErrLoading, ErrStopped} { // retriable errors
+	for _, later := range []error{statelog.ErrNotCoordinator, statelog.ErrNotAvailable, statelog.ErrLoading, ErrStopped} { // retriable errors
 		if errors.Is(err, later) {
 			return err
 		}

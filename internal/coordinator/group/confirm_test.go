@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // A coordinator that may have a successor returns neither offsets nor refusals. Heartbeats succeed, and requests that store something are
@@ -33,7 +35,7 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 			want := func(what string, got, confirmed error) {
 				t.Helper()
 				if cutOff {
-					confirmed = ErrNotCoordinator
+					confirmed = statelog.ErrNotCoordinator
 				}
 				wantErr(t, what, got, confirmed)
 			}

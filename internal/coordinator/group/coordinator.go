@@ -9,13 +9,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
+
+// TopicName is the internal topic that holds all group state.
+const TopicName = "__consumer_offsets"
 
 // Coordinator serves the groups whose partition of __consumer_offsets this node leads. All methods may be called concurrently.
 type Coordinator struct {
 	cfg        Config
-	store      Log
+	store      statelog.Log
 	start      time.Time // origin of the timers' clock
 	usage      usage
 	partitions atomic.Int32 // of __consumer_offsets; 0 if unknown
@@ -27,7 +31,7 @@ type Coordinator struct {
 	mu      sync.RWMutex // protects the fields below; only a shard's doneMu is locked inside it
 	shards  map[int32]*shard
 	stopped bool
-	changed []TopicChange // topics whose offsets are to be moved or deleted
+	changed []statelog.TopicChange // topics whose offsets are to be moved or deleted
 
 	sleep       atomic.Int64 // when the timer goroutine wakes up next, since start
 	timerWake   chan struct{}
@@ -45,7 +49,7 @@ const (
 )
 
 // New returns a coordinator that serves no group until SetPartitions and Elected are called. The caller must call Run.
-func New(cfg Config, log Log) *Coordinator {
+func New(cfg Config, log statelog.Log) *Coordinator {
 	c := &Coordinator{cfg: cfg.withDefaults(), store: log, start: time.Now(), shards: map[int32]*shard{},
 		timerWake: make(chan struct{}, 1), cleanWake: make(chan struct{}, 1), changedWake: make(chan struct{}, 1),
 		loadSlots: make(chan struct{}, maxLoads)}
@@ -81,7 +85,9 @@ func (c *Coordinator) stop() {
 func (c *Coordinator) SetPartitions(n int32) { c.partitions.Store(n) }
 
 // PartitionOf returns the partition of __consumer_offsets that holds the group, or -1 before SetPartitions is called.
-func (c *Coordinator) PartitionOf(group string) int32 { return PartitionOf(group, c.partitions.Load()) }
+func (c *Coordinator) PartitionOf(group string) int32 {
+	return statelog.PartitionOf(group, c.partitions.Load())
+}
 
 // Elected starts to load the partition, which this node now leads at leaderEpoch. It does not block. It does nothing if the node already
 // leads the partition at this epoch or a higher one.
@@ -99,7 +105,7 @@ func (c *Coordinator) Elected(partition, leaderEpoch int32) {
 	}
 }
 
-// Resigned drops the groups of a partition that this node no longer leads. Waiting requests fail with ErrNotCoordinator. It does not
+// Resigned drops the groups of a partition that this node no longer leads. Waiting requests fail with statelog.ErrNotCoordinator. It does not
 // block.
 func (c *Coordinator) Resigned(partition int32) {
 	s := c.shard(partition)
@@ -108,7 +114,7 @@ func (c *Coordinator) Resigned(partition int32) {
 	}
 	if old := s.term.Swap(nil); old != nil {
 		old.cancel()
-		c.spawn(func() { s.dropTerm(old, ErrNotCoordinator) }) // in the background: it may wait for an append
+		c.spawn(func() { s.dropTerm(old, statelog.ErrNotCoordinator) }) // in the background: it may wait for an append
 	}
 }
 
@@ -122,7 +128,7 @@ func (c *Coordinator) begin(s *shard, old *term, leaderEpoch int32, retry time.D
 	}
 	if old != nil {
 		old.cancel()
-		c.spawn(func() { s.dropTerm(old, ErrNotCoordinator) })
+		c.spawn(func() { s.dropTerm(old, statelog.ErrNotCoordinator) })
 	}
 	c.spawn(func() { c.load(s, t, retry) })
 }
@@ -149,7 +155,7 @@ func (c *Coordinator) load(s *shard, t *term, retry time.Duration) {
 		s.mu.Lock()
 		t.m = m
 		if s.term.Load() != t {
-			m.drop(ErrNotCoordinator)
+			m.drop(statelog.ErrNotCoordinator)
 		} else {
 			m.placeAll()
 		}
@@ -161,7 +167,7 @@ func (c *Coordinator) load(s *shard, t *term, retry time.Duration) {
 		return
 	}
 	level := slog.LevelError
-	if errors.Is(err, ErrNotCoordinator) { // the next metadata image names the leader
+	if errors.Is(err, statelog.ErrNotCoordinator) { // the next metadata image names the leader
 		level = slog.LevelInfo
 	}
 	c.cfg.Logger.Log(t.ctx, level, "cannot load group partition", "partition", s.partition, "leader_epoch", t.epoch, "error", err)
@@ -201,12 +207,12 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // restart reloads a shard whose machine does not match its log. The caller holds the shard's lock.
 func (c *Coordinator) restart(s *shard, t *term) {
-	if broken := t.m.broken; errors.Is(broken, ErrNotCoordinator) { // the metadata image that says so is in flight
+	if broken := t.m.broken; errors.Is(broken, statelog.ErrNotCoordinator) { // the metadata image that says so is in flight
 		c.cfg.Logger.Info("group partition lost its leadership: an append was not committed", "partition", s.partition, "leader_epoch", t.epoch)
-		t.m.drop(ErrNotCoordinator)
+		t.m.drop(statelog.ErrNotCoordinator)
 	} else {
 		c.cfg.Logger.Error("reloading group partition: an accepted append failed", "partition", s.partition, "error", broken)
-		t.m.drop(ErrNotAvailable)
+		t.m.drop(statelog.ErrNotAvailable)
 	}
 	c.begin(s, t, t.epoch, loadRetryMin)
 }
@@ -214,8 +220,8 @@ func (c *Coordinator) restart(s *shard, t *term) {
 // TopicsChanged makes the committed offsets follow their topics into the trash and out of it, and drops those of topics that were deleted for
 // good. If __consumer_offsets itself was deleted, it drops all groups: a new topic has none of them, and its leader epochs start again from the
 // same value. It does not block.
-func (c *Coordinator) TopicsChanged(changes []TopicChange) {
-	if slices.ContainsFunc(changes, func(t TopicChange) bool { return t.Deleted && t.Name == TopicName }) {
+func (c *Coordinator) TopicsChanged(changes []statelog.TopicChange) {
+	if slices.ContainsFunc(changes, func(t statelog.TopicChange) bool { return t.Deleted && t.Name == TopicName }) {
 		c.SetPartitions(0)
 		for _, s := range c.all() {
 			c.Resigned(s.partition)
@@ -227,12 +233,12 @@ func (c *Coordinator) TopicsChanged(changes []TopicChange) {
 	wake(c.changedWake)
 }
 
-// Await returns nil when the partition is loaded on this node. Otherwise it returns ErrNotCoordinator, ErrLoading (not loaded within
+// Await returns nil when the partition is loaded on this node. Otherwise it returns statelog.ErrNotCoordinator, statelog.ErrLoading (not loaded within
 // Config.LoadWait) or ctx's error.
 func (c *Coordinator) Await(ctx context.Context, partition int32) error {
 	s := c.shard(partition)
 	if s == nil {
-		return ErrNotCoordinator
+		return statelog.ErrNotCoordinator
 	}
 	_, err := s.await(ctx)
 	return err
@@ -322,7 +328,7 @@ func (c *Coordinator) runUpkeep(ctx context.Context) {
 			c.changed = nil
 			c.mu.Unlock()
 			for _, s := range c.all() {
-				if _, err := s.await(ctx); err != nil && !errors.Is(err, ErrNotCoordinator) {
+				if _, err := s.await(ctx); err != nil && !errors.Is(err, statelog.ErrNotCoordinator) {
 					c.cfg.Logger.Warn("cannot move the offsets of changed topics before the partition is loaded", "partition", s.partition, "error", err)
 					continue
 				}

@@ -9,10 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
-// memLog is a Log in memory. Appends become durable after delay, in order.
+// memLog is a statelog.Log in memory. Appends become durable after delay, in order.
 type memLog struct {
 	mu      sync.Mutex
 	parts   map[int32]*memPartition
@@ -157,12 +158,12 @@ func (l *memLog) AdvanceStart(partition, epoch int32, offset int64) error {
 	return nil
 }
 
-// Confirm implements Log.
+// Confirm implements statelog.Log.
 func (l *memLog) Confirm(_ context.Context, partition, epoch int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, err := l.part(partition, epoch); err != nil || l.cutOff {
-		return ErrNotCoordinator
+		return statelog.ErrNotCoordinator
 	}
 	return nil
 }
@@ -326,16 +327,16 @@ func TestLoading(t *testing.T) {
 		_, err := c.Sync(ctx, SyncRequest{Group: "g", MemberID: "m", Generation: 1})
 		wantErr(t, "sync", err, ErrRebalanceInProgress)
 		_, err = c.FetchOffsets(ctx, "g", nil)
-		wantErr(t, "fetch", err, ErrLoading)
+		wantErr(t, "fetch", err, statelog.ErrLoading)
 		_, err = c.List()
-		wantErr(t, "list", err, ErrLoading)
+		wantErr(t, "list", err, statelog.ErrLoading)
 		if o := fetchOne(t, c, "g", "t", 0); o != 7 { // this request waits long enough
 			t.Errorf("committed %d", o)
 		}
 		if err := c.Await(ctx, 0); err != nil {
 			t.Error(err)
 		}
-		wantErr(t, "await of another partition", c.Await(ctx, 1), ErrNotCoordinator)
+		wantErr(t, "await of another partition", c.Await(ctx, 1), statelog.ErrNotCoordinator)
 	})
 }
 
@@ -357,8 +358,8 @@ func TestResignedAnswersAllThatWait(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 		c.Resigned(0)
-		wantErr(t, "join", <-errs, ErrNotCoordinator)
-		wantErr(t, "after that", commitOne(c, "g", "t", 0, 1), ErrNotCoordinator)
+		wantErr(t, "join", <-errs, statelog.ErrNotCoordinator)
+		wantErr(t, "after that", commitOne(c, "g", "t", 0, 1), statelog.ErrNotCoordinator)
 		l.lead(0, 1)
 		c.Elected(0, 1)
 		wantErr(t, "fetch", <-errs, nil) // the commit's outcome arrived with the log's; the fetch found the new term
@@ -375,7 +376,7 @@ func TestFailedAppendReloads(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.fail = errors.New("high watermark not reached")
-		wantErr(t, "commit", commitOne(c, "g", "t", 0, 2), ErrNotAvailable)
+		wantErr(t, "commit", commitOne(c, "g", "t", 0, 2), statelog.ErrNotAvailable)
 		l.fail = nil
 		if o := fetchOne(t, c, "g", "t", 0); o != 2 { // the record is in the log despite the error
 			t.Errorf("committed %d", o)
@@ -393,7 +394,7 @@ func TestFailedLoadIsRetried(t *testing.T) {
 		c, stop = serve(t, Config{LoadWait: 10 * time.Millisecond}, l, 1)
 		defer stop()
 		_, err := c.FetchOffsets(t.Context(), "g", nil)
-		wantErr(t, "fetch", err, ErrLoading)
+		wantErr(t, "fetch", err, statelog.ErrLoading)
 		time.Sleep(time.Second)
 		l.mu.Lock()
 		l.failing = nil
@@ -541,8 +542,8 @@ func TestGroupTopicDeleted(t *testing.T) {
 		c, stop := serve(t, Config{}, l, 1)
 		defer stop()
 		wantErr(t, "commit", commitOne(c, "g", "t", 0, 1), nil)
-		c.TopicsChanged([]TopicChange{{Name: TopicName, Deleted: true}})
-		wantErr(t, "commit", commitOne(c, "g", "t", 0, 1), ErrNotCoordinator)
+		c.TopicsChanged([]statelog.TopicChange{{Name: TopicName, Deleted: true}})
+		wantErr(t, "commit", commitOne(c, "g", "t", 0, 1), statelog.ErrNotCoordinator)
 		l.mu.Lock()
 		l.parts = map[int32]*memPartition{}
 		l.mu.Unlock()
@@ -562,7 +563,7 @@ func TestOffsetsOfDeletedTopics(t *testing.T) {
 		for i := range 10 {
 			wantErr(t, "commit", commitOne(c, fmt.Sprint("g", i), "t", 0, 1), nil)
 		}
-		c.TopicsChanged([]TopicChange{{ID: idA, Name: "t", Deleted: true}})
+		c.TopicsChanged([]statelog.TopicChange{{ID: idA, Name: "t", Deleted: true}})
 		time.Sleep(time.Second)
 		for i := range 10 {
 			if o := fetchOne(t, c, fmt.Sprint("g", i), "t", 0); o != -1 {

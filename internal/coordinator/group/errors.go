@@ -35,22 +35,11 @@ var (
 	ErrUnknownTopic = errors.New("unknown topic")
 	// ErrMetadataTooLarge is returned when the commit metadata exceeds offset.metadata.max.bytes.
 	ErrMetadataTooLarge = errors.New("offset metadata too large")
-	// ErrStateFull is returned when the node has reached its limit on groups or on bytes of group state.
-	ErrStateFull = errors.New("group state has reached its size limit")
 	// ErrRecordTooLarge is returned when a group's metadata does not fit into one batch of the internal topic.
 	ErrRecordTooLarge = errors.New("group metadata record too large")
 	// ErrStaleConnection is returned for offsets of a transaction on a connection that their producer has replaced (T9).
 	ErrStaleConnection = errors.New("producer has used a newer connection")
 
-	// ErrLoading is returned while the group's partition is being loaded. The client retries.
-	ErrLoading = errors.New("coordinator is loading")
-	// ErrNotCoordinator is returned when this node does not lead the group's partition.
-	ErrNotCoordinator = errors.New("not the coordinator")
-	// ErrNotAvailable is returned when a change cannot be stored now, or its outcome is not known in time. The client retries.
-	ErrNotAvailable = errors.New("coordinator not available")
 	// ErrStopped is returned when the coordinator is shutting down.
 	ErrStopped = errors.New("coordinator is stopped")
-
-	// ErrCorruptRecord is returned when a stored record of a known kind cannot be decoded. Its partition is not served.
-	ErrCorruptRecord = errors.New("corrupt group record")
 )

@@ -3,6 +3,8 @@ package group
 import (
 	"slices"
 	"strings"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // join handles JoinGroup. The caller has checked sizes and the session timeout.
@@ -18,7 +20,7 @@ func (m *machine) join(r *JoinRequest, rep *reply[JoinResult]) {
 			refuse(ErrInconsistentProtocol)
 			return
 		case m.full():
-			refuse(ErrStateFull)
+			refuse(statelog.ErrStateFull)
 			return
 		}
 		g = m.create(strings.Clone(r.Group))
@@ -99,7 +101,7 @@ func (m *machine) joinNew(g *group, r *JoinRequest, rep *reply[JoinResult]) {
 // addMember adds the caller as a member that waits for the next generation.
 func (m *machine) addMember(g *group, r *JoinRequest, id string, rep *reply[JoinResult]) {
 	if m.full() {
-		rep.answer(JoinResult{MemberID: r.MemberID}, ErrStateFull)
+		rep.answer(JoinResult{MemberID: r.MemberID}, statelog.ErrStateFull)
 		return
 	}
 	m.dropPending(g, id)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 func TestFirstMember(t *testing.T) {
@@ -300,8 +302,8 @@ func TestBounds(t *testing.T) {
 	wantAnswer(t, "third group", r.commit("i", "", -1, "t", 0, 1), nil)
 	full := r.commit("j", "", -1, "t", 0, 1)
 	wantAnswer(t, "fourth group", full, nil)
-	wantErr(t, "fourth group", full.v[0], ErrStateFull)
-	wantAnswer(t, "join of a fourth group", r.join(aJoin("k", "")), ErrStateFull)
+	wantErr(t, "fourth group", full.v[0], statelog.ErrStateFull)
+	wantAnswer(t, "join of a fourth group", r.join(aJoin("k", "")), statelog.ErrStateFull)
 	wantErr(t, "an offset that is there already", r.commit("h", "", -1, "t", 0, 2).v[0], nil)
 	r.pass(time.Minute) // unused ids are revoked, and the group is removed with them
 	r.wantState("g", Dead)

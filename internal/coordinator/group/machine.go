@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // machine is the state of one partition of __consumer_offsets: its groups, their members and offsets. It does no I/O, reads no clock and
@@ -18,7 +20,7 @@ type machine struct {
 	now    time.Time
 	newID  func() string // the random part of a member id
 	append func(records []record, done func(error)) error
-	// appendTransactional appends a batch of a transaction, or its marker; see Log.AppendTransactional.
+	// appendTransactional appends a batch of a transaction, or its marker; see statelog.Log.AppendTransactional.
 	appendTransactional func(t *Transaction, batch []byte, done func(error)) (repeated bool, err error)
 	// build returns a batch of a transaction. It is valid until the next call.
 	build func(t *Transaction, records []record) ([]byte, error)
@@ -298,10 +300,10 @@ func (m *machine) recost(mem *member) {
 
 // unavailable converts the error of a failed append into one that clients retry.
 func unavailable(err error) error {
-	for _, own := range []error{ErrRecordTooLarge, ErrNotCoordinator, ErrStopped, ErrNotAvailable} {
+	for _, own := range []error{ErrRecordTooLarge, statelog.ErrNotCoordinator, ErrStopped, statelog.ErrNotAvailable} {
 		if errors.Is(err, own) {
 			return err
 		}
 	}
-	return fmt.Errorf("%w: %w", ErrNotAvailable, err)
+	return fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 }

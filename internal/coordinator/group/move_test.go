@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // pair is two coordinators, as on two nodes. They share the log of one partition, which only one of them leads at a time.
@@ -87,7 +89,7 @@ func TestMovesWithoutRebalance(t *testing.T) {
 			before := p.move()
 			if n%2 == 0 {
 				before.Resigned(0)
-				wantErr(t, "heartbeat at the one before", before.Heartbeat(ctx, HeartbeatRequest{Group: "g", MemberID: id, Generation: generation}), ErrNotCoordinator)
+				wantErr(t, "heartbeat at the one before", before.Heartbeat(ctx, HeartbeatRequest{Group: "g", MemberID: id, Generation: generation}), statelog.ErrNotCoordinator)
 			}
 			if err := commit(before, 1000); err == nil {
 				t.Errorf("move %d: the one before takes a commit", n)
@@ -169,7 +171,7 @@ func TestWaitingForFollowers(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		for n := range int32(stuck) {
-			if err := c.Await(t.Context(), n); !errors.Is(err, ErrLoading) {
+			if err := c.Await(t.Context(), n); !errors.Is(err, statelog.ErrLoading) {
 				t.Errorf("partition %d: %v", n, err)
 			}
 			close(l.short[n])
@@ -182,7 +184,7 @@ func TestWaitingForFollowers(t *testing.T) {
 	})
 }
 
-// Requests that fail because another node leads return ErrNotCoordinator, even if they waited for something else.
+// Requests that fail because another node leads return statelog.ErrNotCoordinator, even if they waited for something else.
 func TestLostLeadershipIsNotCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newMemLog(time.Second)
@@ -198,10 +200,10 @@ func TestLostLeadershipIsNotCoordinator(t *testing.T) {
 		}()
 		synctest.Wait()
 		l.mu.Lock()
-		l.fail = fmt.Errorf("%w: another node leads", ErrNotCoordinator)
+		l.fail = fmt.Errorf("%w: another node leads", statelog.ErrNotCoordinator)
 		l.mu.Unlock()
-		wantErr(t, "commit", commitOne(c, "g", "t", 0, 1), ErrNotCoordinator)
-		wantErr(t, "join", <-joined, ErrNotCoordinator)
+		wantErr(t, "commit", commitOne(c, "g", "t", 0, 1), statelog.ErrNotCoordinator)
+		wantErr(t, "join", <-joined, statelog.ErrNotCoordinator)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -100,7 +101,7 @@ func (m *machine) commitRecords(g *group, r *CommitRequest, gone []uuid.UUID) (r
 			results[i] = ErrInvalidRequest
 			continue
 		case full && !g.hasOffset(o.Topic, o.Partition):
-			results[i] = ErrStateFull
+			results[i] = statelog.ErrStateFull
 			continue
 		}
 		offsets[i] = offset{offset: o.Offset, leaderEpoch: o.LeaderEpoch, metadata: strings.Clone(o.Metadata), commitMs: m.nowMs(), expireMs: -1,

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 func TestSimpleCommit(t *testing.T) {
@@ -96,9 +98,9 @@ func TestRefusedAppendChangesNothing(t *testing.T) {
 	r := newRig(t, Config{})
 	wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 1), nil)
 	r.refuse = errors.New("disk is full")
-	wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 2), ErrNotAvailable)
-	wantAnswer(t, "commit of a new group", r.commit("h", "", -1, "t", 0, 2), ErrNotAvailable)
-	wantAnswer(t, "delete", collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) }), ErrNotAvailable)
+	wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 2), statelog.ErrNotAvailable)
+	wantAnswer(t, "commit of a new group", r.commit("h", "", -1, "t", 0, 2), statelog.ErrNotAvailable)
+	wantAnswer(t, "delete", collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) }), statelog.ErrNotAvailable)
 	r.refuse = nil
 	r.wantState("h", Dead)
 	if o := r.committed("g", "t", 0); o != 1 {
@@ -111,7 +113,7 @@ func TestAssignmentThatCannotBeStored(t *testing.T) {
 	j := r.join(oldJoin("g", ""))
 	r.refuse = errors.New("disk is full")
 	s := r.sync("g", j.v.MemberID, 1, Assignment{j.v.MemberID, []byte("a")})
-	wantAnswer(t, "sync", s, ErrNotAvailable)
+	wantAnswer(t, "sync", s, statelog.ErrNotAvailable)
 	r.wantState("g", PreparingRebalance)
 	r.refuse = nil
 	again := r.join(oldJoin("g", j.v.MemberID))
@@ -126,12 +128,12 @@ func TestBrokenAppend(t *testing.T) {
 	commit := r.commit("g", "", -1, "t", 0, 1)
 	fetch := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("g", nil, rep) })
 	r.durable(errors.New("not the leader any more"))
-	wantAnswer(t, "commit", commit, ErrNotAvailable)
+	wantAnswer(t, "commit", commit, statelog.ErrNotAvailable)
 	if r.m.broken == nil {
 		t.Fatal("the machine goes on")
 	}
-	r.m.drop(ErrNotAvailable)
-	wantAnswer(t, "fetch", fetch, ErrNotAvailable)
+	r.m.drop(statelog.ErrNotAvailable)
+	wantAnswer(t, "fetch", fetch, statelog.ErrNotAvailable)
 }
 
 func TestAssignmentIsToldWhenStored(t *testing.T) {
@@ -219,7 +221,7 @@ func TestTopicsDeleted(t *testing.T) {
 	r.commit("g", "", -1, "t", 0, 5)
 	r.commit("g", "", -1, "u", 0, 6)
 	r.commit("h", "", -1, "t", 3, 7)
-	r.m.topicsChanged([]TopicChange{{ID: idA, Name: "t", Deleted: true}, {ID: idB, Name: "none", Deleted: true}})
+	r.m.topicsChanged([]statelog.TopicChange{{ID: idA, Name: "t", Deleted: true}, {ID: idB, Name: "none", Deleted: true}})
 	r.settle()
 	r.reload()
 	if a, b, c := r.committed("g", "t", 0), r.committed("g", "u", 0), r.committed("h", "t", 3); a != -1 || b != 6 || c != -1 {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // simClient is a member that behaves like a real client until it disappears.
@@ -228,7 +230,7 @@ func (s *sim) rejoin(c *simClient, err error) bool {
 	case errors.Is(err, ErrFencedInstance):
 		c.id = ""
 		s.stats["fenced"]++
-	case errors.Is(err, ErrRebalanceInProgress), errors.Is(err, ErrIllegalGeneration), errors.Is(err, ErrNotCoordinator):
+	case errors.Is(err, ErrRebalanceInProgress), errors.Is(err, ErrIllegalGeneration), errors.Is(err, statelog.ErrNotCoordinator):
 	default:
 		s.t.Fatalf("error %v", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,10 +101,10 @@ const (
 )
 
 // decodeRecord decodes a record of __consumer_offsets. It copies what it keeps. Unknown kinds are not an error. A record of a known kind
-// that cannot be decoded gives ErrCorruptRecord.
+// that cannot be decoded gives statelog.ErrCorruptRecord.
 func decodeRecord(key, value []byte) (stored, error) {
 	if len(key) < 2 {
-		return stored{}, fmt.Errorf("decode group record key of %d bytes: %w", len(key), ErrCorruptRecord)
+		return stored{}, fmt.Errorf("decode group record key of %d bytes: %w", len(key), statelog.ErrCorruptRecord)
 	}
 	switch version := int16(binary.BigEndian.Uint16(key)); version {
 	case 0, offsetKeyVersion:
@@ -118,7 +119,7 @@ func decodeRecord(key, value []byte) (stored, error) {
 func decodeOffset(key, value []byte) (stored, error) {
 	var k kmsg.OffsetCommitKey
 	if err := k.ReadFrom(key); err != nil {
-		return stored{}, fmt.Errorf("decode offset key: %w (%w)", ErrCorruptRecord, err)
+		return stored{}, fmt.Errorf("decode offset key: %w (%w)", statelog.ErrCorruptRecord, err)
 	}
 	s := stored{kind: storedOffset, groupID: k.Group, topic: k.Topic, partition: k.Partition}
 	if value == nil {
@@ -130,12 +131,12 @@ func decodeOffset(key, value []byte) (stored, error) {
 	}
 	if int16(binary.BigEndian.Uint16(value)) == offsetValueVersion {
 		if s.offset = readOffset(value); s.offset == nil {
-			return stored{}, fmt.Errorf("decode offset of group %q: %w", k.Group, ErrCorruptRecord)
+			return stored{}, fmt.Errorf("decode offset of group %q: %w", k.Group, statelog.ErrCorruptRecord)
 		}
 		return s, nil
 	}
 	if err := v.ReadFrom(value); err != nil {
-		return stored{}, fmt.Errorf("decode offset of group %q: %w (%w)", k.Group, ErrCorruptRecord, err)
+		return stored{}, fmt.Errorf("decode offset of group %q: %w (%w)", k.Group, statelog.ErrCorruptRecord, err)
 	}
 	s.offset = &offset{offset: v.Offset, leaderEpoch: -1, metadata: v.Metadata, commitMs: v.CommitTimestamp, expireMs: -1}
 	if v.Version >= 3 {
@@ -170,7 +171,7 @@ const tagTopicID = 0
 func decodeGroup(key, value []byte) (stored, error) {
 	var k kmsg.GroupMetadataKey
 	if err := k.ReadFrom(key); err != nil {
-		return stored{}, fmt.Errorf("decode group key: %w (%w)", ErrCorruptRecord, err)
+		return stored{}, fmt.Errorf("decode group key: %w (%w)", statelog.ErrCorruptRecord, err)
 	}
 	s := stored{kind: storedGroup, groupID: k.Group}
 	if value == nil {
@@ -181,7 +182,7 @@ func decodeGroup(key, value []byte) (stored, error) {
 	}
 	var v kmsg.GroupMetadataValue
 	if err := v.ReadFrom(value); err != nil {
-		return stored{}, fmt.Errorf("decode metadata of group %q: %w (%w)", k.Group, ErrCorruptRecord, err)
+		return stored{}, fmt.Errorf("decode metadata of group %q: %w (%w)", k.Group, statelog.ErrCorruptRecord, err)
 	}
 	for i := range v.Members { // copied: they would keep the whole batch in memory
 		m := &v.Members[i]
@@ -194,10 +195,10 @@ func decodeGroup(key, value []byte) (stored, error) {
 // checkVersion rejects versions newer than those written here: kmsg's decoder does not bound their tagged fields.
 func checkVersion(value []byte, latest int16) error {
 	if len(value) < 2 {
-		return fmt.Errorf("value of %d bytes: %w", len(value), ErrCorruptRecord)
+		return fmt.Errorf("value of %d bytes: %w", len(value), statelog.ErrCorruptRecord)
 	}
 	if v := int16(binary.BigEndian.Uint16(value)); v < 0 || v > latest {
-		return fmt.Errorf("value version %d: %w", v, ErrCorruptRecord)
+		return fmt.Errorf("value version %d: %w", v, statelog.ErrCorruptRecord)
 	}
 	return nil
 }

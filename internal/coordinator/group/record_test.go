@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,15 +64,15 @@ func TestDecodeErrors(t *testing.T) {
 		key, value []byte
 		want       error
 	}{
-		{"no key", nil, good, ErrCorruptRecord},
+		{"no key", nil, good, statelog.ErrCorruptRecord},
 		{"a kind of record that is not known", []byte{0, 3, 1, 2}, []byte{1}, nil},
-		{"cut key", []byte{0, 1, 0, 9}, good, ErrCorruptRecord},
-		{"cut value", offsetKey("g", "t", 0), good[:10], ErrCorruptRecord},
-		{"empty value", offsetKey("g", "t", 0), []byte{}, ErrCorruptRecord},
-		{"cut topic id", offsetKey("g", "t", 0), withID[:len(withID)-1], ErrCorruptRecord},
-		{"more fields than bytes", offsetKey("g", "t", 0), append(withID[:23:23], 0xff, 0xff, 0xff, 0xff, 0x0f), ErrCorruptRecord},
-		{"a version that is not known", offsetKey("g", "t", 0), newer, ErrCorruptRecord},
-		{"cut group", groupKey("g"), []byte{0, 3, 0, 9}, ErrCorruptRecord},
+		{"cut key", []byte{0, 1, 0, 9}, good, statelog.ErrCorruptRecord},
+		{"cut value", offsetKey("g", "t", 0), good[:10], statelog.ErrCorruptRecord},
+		{"empty value", offsetKey("g", "t", 0), []byte{}, statelog.ErrCorruptRecord},
+		{"cut topic id", offsetKey("g", "t", 0), withID[:len(withID)-1], statelog.ErrCorruptRecord},
+		{"more fields than bytes", offsetKey("g", "t", 0), append(withID[:23:23], 0xff, 0xff, 0xff, 0xff, 0x0f), statelog.ErrCorruptRecord},
+		{"a version that is not known", offsetKey("g", "t", 0), newer, statelog.ErrCorruptRecord},
+		{"cut group", groupKey("g"), []byte{0, 3, 0, 9}, statelog.ErrCorruptRecord},
 		{"tombstone", groupKey("g"), nil, nil},
 	} {
 		if _, err := decodeRecord(c.key, c.value); !errors.Is(err, c.want) || (c.want == nil) != (err == nil) {
@@ -110,7 +111,7 @@ func FuzzDecodeRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		s, err := decodeRecord(key, value)
 		if err != nil {
-			if !errors.Is(err, ErrCorruptRecord) {
+			if !errors.Is(err, statelog.ErrCorruptRecord) {
 				t.Fatalf("error %v", err)
 			}
 			return
@@ -130,7 +131,7 @@ func FuzzDecodeRecord(f *testing.F) {
 			}
 		}
 		m.tick()
-		m.drop(ErrNotCoordinator)
+		m.drop(statelog.ErrNotCoordinator)
 		if n := m.usage.bytes.Load(); n != 0 {
 			t.Fatalf("%d bytes left in the books", n)
 		}

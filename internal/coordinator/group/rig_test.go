@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -112,7 +113,7 @@ func (r *rig) pass(d time.Duration) {
 func (r *rig) reload() {
 	r.t.Helper()
 	now := r.m.now
-	r.m.drop(ErrNotCoordinator)
+	r.m.drop(statelog.ErrNotCoordinator)
 	m := r.machine()
 	m.now = now
 	l := newLoader(m)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -52,7 +53,7 @@ func (s *shard) enter(ctx context.Context, fn func(*machine)) (*term, error) {
 			return t, nil
 		}
 	}
-	return nil, ErrLoading
+	return nil, statelog.ErrLoading
 }
 
 // maxTerms is how many terms may end during a request before it fails.
@@ -81,7 +82,7 @@ func (s *shard) await(ctx context.Context) (*term, error) {
 	for {
 		t := s.term.Load()
 		if t == nil {
-			return nil, ErrNotCoordinator
+			return nil, statelog.ErrNotCoordinator
 		}
 		select {
 		case <-t.ready:
@@ -93,7 +94,7 @@ func (s *shard) await(ctx context.Context) (*term, error) {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-timeout.C:
-			return nil, ErrLoading
+			return nil, statelog.ErrLoading
 		}
 	}
 }
@@ -211,7 +212,7 @@ func (s *shard) completed(finish func(error), err error) {
 // append writes a machine's records to the log as one batch. The caller holds the lock.
 func (s *shard) append(t *term, records []record, done func(error)) error {
 	if s.term.Load() != t {
-		return ErrNotCoordinator
+		return statelog.ErrNotCoordinator
 	}
 	batch, err := s.build(t, nil, records)
 	if err != nil {
@@ -263,14 +264,14 @@ func (s *shard) load(t *term, start, end int64, began time.Time) (*machine, erro
 	m.build = func(txn *Transaction, records []record) ([]byte, error) { return s.build(t, txn, records) }
 	m.appendTransactional = func(txn *Transaction, batch []byte, done func(error)) (bool, error) {
 		if s.term.Load() != t {
-			return false, ErrNotCoordinator
+			return false, statelog.ErrNotCoordinator
 		}
 		return s.c.store.AppendTransactional(s.partition, t.epoch, batch, txn.Started, func(err error) { s.completed(done, err) })
 	}
 	m.now = time.Now()
 	l := newLoader(m)
-	if err := Replay(t.ctx, s.c.store, s.partition, t.epoch, start, end, l.batch); err != nil {
-		m.drop(ErrNotAvailable)
+	if err := statelog.Replay(t.ctx, s.c.store, s.partition, t.epoch, start, end, l.batch); err != nil {
+		m.drop(statelog.ErrNotAvailable)
 		return nil, fmt.Errorf("load group partition %d: %w", s.partition, err)
 	}
 	m.now = time.Now()

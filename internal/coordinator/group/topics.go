@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -15,17 +16,8 @@ import (
 // The offsets follow a change of the name as soon as the coordinator learns about it (topicsChanged), or after it has loaded the partition
 // (placeAll). Requests do not depend on that: settle moves the offsets of their topics first.
 
-// TopicChange is a topic that was deleted, put in the trash or restored.
-type TopicChange struct {
-	ID uuid.UUID
-	// Name is the topic's name before the change, which is hidden if the topic was in the trash.
-	Name string
-	// Deleted is set if the topic was deleted permanently.
-	Deleted bool
-}
-
 // topicsChanged moves or drops the offsets of changed topics in all groups.
-func (m *machine) topicsChanged(changes []TopicChange) {
+func (m *machine) topicsChanged(changes []statelog.TopicChange) {
 	for i := range changes {
 		c := &changes[i]
 		restored := ""
@@ -89,7 +81,7 @@ func (m *machine) identify(g *group, name string) {
 
 // place moves the offsets that are stored under a name to the current names of their topics, and drops those of topics that were deleted
 // permanently. change is the change that causes it, or nil. Offsets of topics that the metadata does not contain yet stay.
-func (m *machine) place(g *group, stored string, change *TopicChange) error {
+func (m *machine) place(g *group, stored string, change *statelog.TopicChange) error {
 	moves := map[uuid.UUID]string{} // by topic; "" drops the offsets
 	im := m.image()
 	for partition, o := range g.offsets[stored] {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -49,7 +50,7 @@ func (r *rig) restore(name string, id uuid.UUID) {
 }
 
 // notify tells the coordinator about changed topics.
-func (r *rig) notify(changes ...TopicChange) {
+func (r *rig) notify(changes ...statelog.TopicChange) {
 	r.m.topicsChanged(changes)
 	r.settle()
 }
@@ -66,17 +67,17 @@ func (r *rig) wantCommitted(what, topic string, want ...int64) {
 // A deleted topic keeps its offsets, a new one of the same name has none, and restoring swaps them, whenever the coordinator learns about each
 // change: at once, only when a request arrives, or when it loads the partition.
 func TestOffsetsFollowTheTopic(t *testing.T) {
-	for how, learn := range map[string]func(r *rig, changes ...TopicChange){
+	for how, learn := range map[string]func(r *rig, changes ...statelog.TopicChange){
 		"notified": (*rig).notify,
-		"lazily":   func(*rig, ...TopicChange) {},
-		"reloaded": func(r *rig, _ ...TopicChange) { r.reload() },
+		"lazily":   func(*rig, ...statelog.TopicChange) {},
+		"reloaded": func(r *rig, _ ...statelog.TopicChange) { r.reload() },
 	} {
 		r := trashRig(t, 2)
 		r.commit("g", "", -1, "t", 0, 50)
 		r.commit("g", "", -1, "t", 1, 51)
 		r.pass(time.Second)
 		r.trash("t", idA)
-		learn(r, TopicChange{ID: idA, Name: "t"})
+		learn(r, statelog.TopicChange{ID: idA, Name: "t"})
 		r.wantCommitted(how+": deleted", "u", -1)
 		r.create("t", idB)
 		r.wantCommitted(how+": created again", "t", -1, -1)
@@ -89,10 +90,10 @@ func TestOffsetsFollowTheTopic(t *testing.T) {
 		}
 		r.trash("t", idB)
 		r.restore("t", idA)
-		learn(r, TopicChange{ID: idB, Name: "t"}, TopicChange{ID: idA, Name: metadata.TrashName(idA)})
+		learn(r, statelog.TopicChange{ID: idB, Name: "t"}, statelog.TopicChange{ID: idA, Name: metadata.TrashName(idA)})
 		r.wantCommitted(how+": restored", "t", 50, 51)
 		r.restore("u", idB)
-		learn(r, TopicChange{ID: idB, Name: metadata.TrashName(idB)})
+		learn(r, statelog.TopicChange{ID: idB, Name: metadata.TrashName(idB)})
 		r.wantCommitted(how+": the other one", "u", 7, -1)
 		r.reload()
 		r.wantCommitted(how+": in the end", "t", 50, 51)
@@ -105,17 +106,17 @@ func TestOffsetsFollowTheTopic(t *testing.T) {
 
 // A group that is deleted while a topic is in the trash is gone for clients, but the topic comes back with the group's offsets.
 func TestDeletedGroupKeepsOffsetsOfDeletedTopics(t *testing.T) {
-	for how, learn := range map[string]func(r *rig, changes ...TopicChange){
+	for how, learn := range map[string]func(r *rig, changes ...statelog.TopicChange){
 		"notified": (*rig).notify,
-		"lazily":   func(*rig, ...TopicChange) {},
-		"reloaded": func(r *rig, _ ...TopicChange) { r.reload() },
+		"lazily":   func(*rig, ...statelog.TopicChange) {},
+		"reloaded": func(r *rig, _ ...statelog.TopicChange) { r.reload() },
 	} {
 		r := trashRig(t, 2)
 		r.create("v", idB)
 		r.commit("g", "", -1, "t", 0, 50)
 		r.commit("g", "", -1, "v", 0, 7)
 		r.trash("t", idA)
-		learn(r, TopicChange{ID: idA, Name: "t"})
+		learn(r, statelog.TopicChange{ID: idA, Name: "t"})
 		del := collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) })
 		wantAnswer(t, how+": delete", del, nil)
 		if _, err := r.m.describe("g"); !errors.Is(err, ErrGroupNotFound) || len(r.m.list(nil)) != 0 {
@@ -126,7 +127,7 @@ func TestDeletedGroupKeepsOffsetsOfDeletedTopics(t *testing.T) {
 		r.reload()
 		r.wantCommitted(how+": deleted", "v", -1)
 		r.restore("t", idA)
-		learn(r, TopicChange{ID: idA, Name: metadata.TrashName(idA)})
+		learn(r, statelog.TopicChange{ID: idA, Name: metadata.TrashName(idA)})
 		r.wantCommitted(how+": restored", "t", 50, -1)
 		if len(r.m.list(nil)) != 1 {
 			t.Errorf("%s: the group is not listed after the topic was restored", how)
@@ -156,7 +157,7 @@ func TestOffsetsInTheTrashDoNotExpire(t *testing.T) {
 	r := trashRig(t, 2)
 	r.commit("g", "", -1, "t", 0, 50)
 	r.trash("t", idA)
-	r.notify(TopicChange{ID: idA, Name: "t"})
+	r.notify(statelog.TopicChange{ID: idA, Name: "t"})
 	expire := func() {
 		for r.m.expire(100) {
 			r.settle()
@@ -166,16 +167,16 @@ func TestOffsetsInTheTrashDoNotExpire(t *testing.T) {
 	r.pass(10 * time.Hour)
 	expire()
 	r.restore("t", idA)
-	r.notify(TopicChange{ID: idA, Name: metadata.TrashName(idA)})
+	r.notify(statelog.TopicChange{ID: idA, Name: metadata.TrashName(idA)})
 	r.pass(30 * time.Minute)
 	expire()
 	r.wantCommitted("half an hour after the topic was restored", "t", 50)
 	r.trash("t", idA)
-	r.notify(TopicChange{ID: idA, Name: "t"})
+	r.notify(statelog.TopicChange{ID: idA, Name: "t"})
 	r.create("t", idB)
 	r.commit("g", "", -1, "t", 0, 3)
 	r.change(&metadata.TopicDeleted{Name: metadata.TrashName(idA), TopicID: idA, TimestampMs: 1})
-	r.notify(TopicChange{ID: idA, Name: "t", Deleted: true})
+	r.notify(statelog.TopicChange{ID: idA, Name: "t", Deleted: true})
 	r.wantCommitted("after the old topic was deleted permanently", "t", 3)
 	if n := r.m.groups["g"].countOffsets(); n != 1 {
 		t.Errorf("%d offsets are stored, want 1", n)
@@ -192,13 +193,13 @@ func TestRestoringExpelsMembers(t *testing.T) {
 	wantAnswer(t, "commit", r.commit("g", ids[0], gen, "t", 0, 50), nil)
 	r.trash("t", idA)
 	r.create("t", idB)
-	r.notify(TopicChange{ID: idA, Name: "t"})
+	r.notify(statelog.TopicChange{ID: idA, Name: "t"})
 	wantAnswer(t, "commit for the new topic", r.commit("g", ids[0], gen, "t", 0, 3), nil)
 	r.wantState("g", Stable)
 	r.trash("t", idB)
 	r.restore("t", idA)
 	wantAnswer(t, "commit of an outdated position", r.commit("g", ids[0], gen, "t", 0, 4), ErrUnknownMember)
-	r.notify(TopicChange{ID: idB, Name: "t"}, TopicChange{ID: idA, Name: metadata.TrashName(idA)})
+	r.notify(statelog.TopicChange{ID: idB, Name: "t"}, statelog.TopicChange{ID: idA, Name: metadata.TrashName(idA)})
 	wantErr(t, "heartbeat", r.beat("g", ids[1], gen), ErrUnknownMember)
 	r.wantCommitted("restored", "t", 50)
 }
@@ -222,7 +223,7 @@ func TestMoveIsNotAtomic(t *testing.T) {
 	before := len(r.log)
 	r.trash("t", idA)
 	r.refuse = errors.New("disk is full")
-	r.notify(TopicChange{ID: idA, Name: "t"})
+	r.notify(statelog.TopicChange{ID: idA, Name: "t"})
 	r.refuse = nil
 	r.create("t", idB)
 	r.wantCommitted("moved by the request", "t", -1, -1)
@@ -263,7 +264,7 @@ func TestTransactionOutlivesItsTopic(t *testing.T) {
 	r := trashRig(t, 2)
 	r.m.addPending(7, pendingOffset{offsetRef{"g", "t", 0}, offset{offset: 5, topic: idA, expireMs: -1}})
 	r.trash("t", idA)
-	r.notify(TopicChange{ID: idA, Name: "t"})
+	r.notify(statelog.TopicChange{ID: idA, Name: "t"})
 	r.create("t", idB)
 	wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 3), nil)
 	for _, o := range r.m.endTransaction(7, true) {

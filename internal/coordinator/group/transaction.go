@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
@@ -225,12 +226,12 @@ func (l *loader) batch(b *recordbatch.Batch, from int64) error {
 	case b.Control():
 		marker, err := recordbatch.ParseMarker(b.Bytes)
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrCorruptRecord, err)
+			return fmt.Errorf("%w: %w", statelog.ErrCorruptRecord, err)
 		}
 		l.m.endTransaction(b.ProducerID, marker.Commit)
 		return nil
 	case b.Transactional():
-		return EachRecord(b, from, func(key, value []byte) error {
+		return statelog.EachRecord(b, from, func(key, value []byte) error {
 			s, err := decodeRecord(key, value)
 			if err == nil && s.kind == storedOffset && s.offset != nil {
 				l.m.addPending(b.ProducerID, pendingOffset{offsetRef{s.groupID, s.topic, s.partition}, *s.offset})
@@ -238,5 +239,5 @@ func (l *loader) batch(b *recordbatch.Batch, from int64) error {
 			return err
 		})
 	}
-	return EachRecord(b, from, l.add)
+	return statelog.EachRecord(b, from, l.add)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
-// AppendTransactional implements Log.
+// AppendTransactional implements statelog.Log.
 func (l *memLog) AppendTransactional(partition, epoch int32, batch []byte, started int64, done func(error)) (bool, error) {
 	h, err := recordbatch.ParseHeader(batch)
 	if err != nil {
@@ -41,7 +41,7 @@ func (l *memLog) AppendTransactional(partition, epoch int32, batch []byte, start
 	return false, l.Append(partition, epoch, batch, done)
 }
 
-// StableOffset implements Log.
+// StableOffset implements statelog.Log.
 func (l *memLog) StableOffset(partition, epoch int32) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -41,7 +42,7 @@ type reply struct {
 }
 
 // wireErrors are the errors that keep their identity between nodes. New ones are added at the end, because the other node may run another release.
-var wireErrors = []error{ErrInvalidID, ErrFenced, ErrUnknownProducer, ErrConcurrent, ErrState, ErrNotAdded, ErrNotCoordinator, ErrLoading, ErrNotAvailable}
+var wireErrors = []error{ErrInvalidID, ErrFenced, ErrUnknownProducer, ErrConcurrent, ErrState, ErrNotAdded, statelog.ErrNotCoordinator, statelog.ErrLoading, statelog.ErrNotAvailable}
 
 const unknownError = -1
 
@@ -112,7 +113,7 @@ func (c *Client) ask(ctx context.Context, q *question) (started int64, err error
 		return c.here(ctx, q)
 	}
 	if leader == metadata.NoLeader || c.Mesh == nil {
-		return 0, ErrNotAvailable
+		return 0, statelog.ErrNotAvailable
 	}
 	payload, err := json.Marshal(q)
 	if err != nil {
@@ -120,17 +121,17 @@ func (c *Client) ask(ctx context.Context, q *question) (started int64, err error
 	}
 	response, err := c.Mesh.Call(ctx, leader, peer.MethodTransaction, payload)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrNotAvailable, err)
+		return 0, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 	}
 	var a reply
 	if err := json.Unmarshal(response, &a); err != nil {
-		return 0, fmt.Errorf("%w: read answer of node %d: %w", ErrNotAvailable, leader, err)
+		return 0, fmt.Errorf("%w: read answer of node %d: %w", statelog.ErrNotAvailable, leader, err)
 	}
 	if a.Error > 0 && a.Error <= len(wireErrors) {
 		return 0, fmt.Errorf("%w: %s", wireErrors[a.Error-1], a.Text)
 	}
 	if a.Error != 0 {
-		return 0, fmt.Errorf("%w: node %d: %s", ErrNotAvailable, leader, a.Text)
+		return 0, fmt.Errorf("%w: node %d: %s", statelog.ErrNotAvailable, leader, a.Text)
 	}
 	return a.Started, nil
 }

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -27,7 +27,7 @@ type Config struct {
 type Options struct {
 	Config
 	// Log gives access to the partitions of __transaction_state.
-	Log group.Log
+	Log statelog.Log
 	// Image returns this node's metadata.
 	Image func() *metadata.Image
 	// SendMarkers makes the leaders on a node end a transaction in some partitions, and returns an outcome for each: nil if the marker is
@@ -122,7 +122,9 @@ func (c *Coordinator) all() []*shard {
 func (c *Coordinator) SetPartitions(n int32) { c.partitions.Store(n) }
 
 // PartitionOf returns the partition of __transaction_state that holds a transactional id, or -1 if the topic does not exist yet.
-func (c *Coordinator) PartitionOf(id string) int32 { return group.PartitionOf(id, c.partitions.Load()) }
+func (c *Coordinator) PartitionOf(id string) int32 {
+	return statelog.PartitionOf(id, c.partitions.Load())
+}
 
 // Elected starts to load a partition that this node leads in a leader epoch. It does not block.
 func (c *Coordinator) Elected(partition, leaderEpoch int32) {
@@ -170,7 +172,7 @@ func (c *Coordinator) begin(old *shard, partition, leaderEpoch int32, delay time
 			s.resume()
 		case s.ctx.Err() == nil:
 			level := slog.LevelError
-			if errors.Is(err, ErrNotCoordinator) { // the next metadata image names the leader
+			if errors.Is(err, statelog.ErrNotCoordinator) { // the next metadata image names the leader
 				level = slog.LevelInfo
 			}
 			c.o.Logger.Log(s.ctx, level, "cannot load transactions", "partition", partition, "leader_epoch", leaderEpoch, "error", err)
@@ -203,25 +205,25 @@ func (c *Coordinator) shardOf(ctx context.Context, id string) (*shard, error) {
 		s := c.shards[partition]
 		c.mu.Unlock()
 		if s == nil {
-			return nil, ErrNotCoordinator
+			return nil, statelog.ErrNotCoordinator
 		}
 		select {
 		case <-s.ready:
 			return s, nil
 		case <-s.ctx.Done(): // another one may follow
 			if c.ctx.Err() != nil {
-				return nil, ErrNotCoordinator
+				return nil, statelog.ErrNotCoordinator
 			}
 			if err := wait(ctx, time.Millisecond); err != nil {
-				return nil, ErrLoading
+				return nil, statelog.ErrLoading
 			}
 		case <-ctx.Done():
-			return nil, ErrLoading
+			return nil, statelog.ErrLoading
 		}
 	}
 }
 
-// Await returns nil when a partition is loaded on this node, else ErrNotCoordinator or ErrLoading.
+// Await returns nil when a partition is loaded on this node, else statelog.ErrNotCoordinator or statelog.ErrLoading.
 func (c *Coordinator) Await(ctx context.Context, id string) error {
 	_, err := c.shardOf(ctx, id)
 	return err

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -25,7 +25,7 @@ type memLog struct {
 
 func (l *memLog) check(epoch int32) error {
 	if epoch != l.epoch {
-		return group.ErrNotCoordinator
+		return statelog.ErrNotCoordinator
 	}
 	return nil
 }
@@ -268,7 +268,7 @@ func TestUnknownOutcomeLoadsAgain(t *testing.T) {
 		r.log.mu.Lock()
 		r.log.fail = errors.New("timed out")
 		r.log.mu.Unlock()
-		if _, err := r.End(t.Context(), EndRequest{ID: "x", Producer: p, Commit: true}); !errors.Is(err, ErrNotAvailable) {
+		if _, err := r.End(t.Context(), EndRequest{ID: "x", Producer: p, Commit: true}); !errors.Is(err, statelog.ErrNotAvailable) {
 			t.Errorf("end: %v", err)
 		}
 		time.Sleep(time.Minute)

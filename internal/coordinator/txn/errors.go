@@ -1,10 +1,6 @@
 package txn
 
-import (
-	"errors"
-
-	"github.com/chronik-io/chronik/internal/coordinator/group"
-)
+import "errors"
 
 // Errors of the coordinator. internal/server/kafkaserver maps each of them to Kafka's error code.
 var (
@@ -27,9 +23,4 @@ var (
 	// ErrStaleConnection is returned for the end of a transaction that arrives on an older connection than the transaction's last request (T9).
 	// It must not be answered.
 	ErrStaleConnection = errors.New("request on an older connection of the producer")
-
-	// ErrNotCoordinator, ErrLoading and ErrNotAvailable are those of the group coordinator: clients retry after them.
-	ErrNotCoordinator = group.ErrNotCoordinator
-	ErrLoading        = group.ErrLoading
-	ErrNotAvailable   = group.ErrNotAvailable
 )

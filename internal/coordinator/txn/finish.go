@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -67,7 +68,7 @@ func (s *shard) finish(id string, st *status) {
 				}
 				return now.complete(nowMs()), nil
 			})
-			if err == nil || errors.Is(err, ErrNotCoordinator) {
+			if err == nil || errors.Is(err, statelog.ErrNotCoordinator) {
 				return
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -63,17 +63,17 @@ func decodeRecord(key, value []byte) (id string, s *status, err error) {
 	}
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(key); err != nil {
-		return "", nil, fmt.Errorf("decode key of a transactional id: %w: %w", group.ErrCorruptRecord, err)
+		return "", nil, fmt.Errorf("decode key of a transactional id: %w: %w", statelog.ErrCorruptRecord, err)
 	}
 	if value == nil {
 		return k.TransactionalID, nil, nil
 	}
 	if len(value) < 2 || binary.BigEndian.Uint16(value) > valueVersion {
-		return "", nil, fmt.Errorf("decode state of %q: %w", k.TransactionalID, group.ErrCorruptRecord)
+		return "", nil, fmt.Errorf("decode state of %q: %w", k.TransactionalID, statelog.ErrCorruptRecord)
 	}
 	v := kmsg.NewTxnMetadataValue()
 	if err := v.ReadFrom(value); err != nil || int(v.State) >= len(stateNames) || v.State < 0 {
-		return "", nil, fmt.Errorf("decode state of %q: %w: %w", k.TransactionalID, group.ErrCorruptRecord, err)
+		return "", nil, fmt.Errorf("decode state of %q: %w: %w", k.TransactionalID, statelog.ErrCorruptRecord, err)
 	}
 	s = &status{producer: v.ProducerID, epoch: v.ProducerEpoch, previousEpoch: noEpoch, previous: v.PreviousProducerID, next: v.NextProducerID,
 		timeoutMs: v.TimeoutMillis, state: State(v.State), startedMs: v.StartTimestamp, updatedMs: v.LastUpdateTimestamp, v2: v.ClientTransactionVersion >= clientV2}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 // InitRequest asks for a producer id and epoch with which a producer may use a transactional id.
@@ -146,7 +148,7 @@ func (c *Coordinator) change(ctx context.Context, id string, create bool, decide
 		st, err := s.change(id, create, func(t *transaction, now *status) (*status, error) { return decide(t, now, spare) })
 		if errors.Is(err, errNeedsProducer) && spare < 0 {
 			if spare, err = c.o.NewProducerID(ctx); err != nil {
-				return nil, errors.Join(ErrLoading, err) // all clients retry after this error
+				return nil, errors.Join(statelog.ErrLoading, err) // all clients retry after this error
 			}
 			continue
 		}
@@ -194,13 +196,13 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (Description, err
 	return Description{ID: id}, ErrNotFound
 }
 
-// List returns the transactional ids that this node coordinates, sorted. It returns ErrLoading if the list is incomplete.
+// List returns the transactional ids that this node coordinates, sorted. It returns statelog.ErrLoading if the list is incomplete.
 func (c *Coordinator) List() (all []Description, err error) {
 	for _, s := range c.all() {
 		select {
 		case <-s.ready:
 		default:
-			err = ErrLoading
+			err = statelog.ErrLoading
 			continue
 		}
 		s.mu.Lock()

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -39,7 +39,7 @@ type transaction struct {
 // recordOverhead is the approximate size of a record and its batch, without key and value.
 const recordOverhead = 80
 
-// end stops everything that the shard does. Requests in progress get ErrNotCoordinator.
+// end stops everything that the shard does. Requests in progress get statelog.ErrNotCoordinator.
 func (s *shard) end() {
 	s.cancel()
 	s.mu.Lock()
@@ -64,7 +64,7 @@ func (s *shard) load() error {
 	if err != nil {
 		return fmt.Errorf("load transactions: %w", err)
 	}
-	err = group.Replay(s.ctx, log, s.partition, s.epoch, start, end, func(b *recordbatch.Batch, from int64) error { return group.EachRecord(b, from, s.loaded) })
+	err = statelog.Replay(s.ctx, log, s.partition, s.epoch, start, end, func(b *recordbatch.Batch, from int64) error { return statelog.EachRecord(b, from, s.loaded) })
 	if err != nil {
 		return fmt.Errorf("load transactions: %w", err)
 	}
@@ -105,13 +105,13 @@ func (s *shard) change(id string, create bool, decide decision) (*status, error)
 	switch {
 	case s.ended:
 		s.mu.Unlock()
-		return nil, ErrNotCoordinator
+		return nil, statelog.ErrNotCoordinator
 	case t != nil && t.busy:
 		s.mu.Unlock()
 		return nil, ErrConcurrent
 	case t == nil && create && s.c.ids.Load() >= int64(s.c.o.MaxIDs):
 		s.mu.Unlock()
-		return nil, group.ErrStateFull
+		return nil, statelog.ErrStateFull
 	}
 	var now *status
 	if t != nil {
@@ -185,17 +185,17 @@ func (s *shard) written(t *transaction, next *status, err error) error {
 			s.finish(t.id, next)
 		}
 		return nil
-	case errors.Is(err, ErrNotCoordinator):
+	case errors.Is(err, statelog.ErrNotCoordinator):
 	case !errors.As(err, &not):
 		s.c.o.Logger.Error("reloading transactions: the outcome of a write is unknown", "partition", s.partition, "error", err)
 	}
 	if !errors.As(err, &not) {
 		s.c.begin(s, s.partition, s.epoch, loadRetryMin)
 	}
-	if errors.Is(err, ErrNotCoordinator) {
-		return ErrNotCoordinator
+	if errors.Is(err, statelog.ErrNotCoordinator) {
+		return statelog.ErrNotCoordinator
 	}
-	return fmt.Errorf("%w: %w", ErrNotAvailable, err)
+	return fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 }
 
 // look returns the committed status of a transactional id, or nil if there is none.
@@ -203,7 +203,7 @@ func (s *shard) look(id string) (*status, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended {
-		return nil, ErrNotCoordinator
+		return nil, statelog.ErrNotCoordinator
 	}
 	if t := s.txns[id]; t != nil {
 		return t.status, nil

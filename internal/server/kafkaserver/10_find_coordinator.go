@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -80,7 +81,7 @@ func (s *Server) findCoordinator(r *request, kind int8, key string, deadline tim
 	}
 	e, ok := s.nodeEndpoint(node, r.listener())
 	if !ok {
-		c.ErrorCode, c.ErrorMessage = kerr.CoordinatorNotAvailable.Code, errorText(group.ErrNotAvailable)
+		c.ErrorCode, c.ErrorMessage = kerr.CoordinatorNotAvailable.Code, errorText(statelog.ErrNotAvailable)
 		return c
 	}
 	c.NodeID, c.Host, c.Port = e.id, e.host, e.port
@@ -96,15 +97,15 @@ func (s *Server) groupCoordinator(ctx context.Context, id string, deadline time.
 	}
 	n := s.deps.Groups.PartitionOf(id)
 	if n < 0 || int(n) >= len(t.Partitions) {
-		return -1, group.ErrNotAvailable
+		return -1, statelog.ErrNotAvailable
 	}
 	leader, err := s.settledLeader(ctx, t, n, deadline)
 	if err != nil {
 		return -1, err
 	}
 	if leader == s.deps.NodeID {
-		if err := s.deps.Groups.Await(ctx, n); err != nil && !errors.Is(err, group.ErrLoading) {
-			return -1, fmt.Errorf("%w: %w", group.ErrNotAvailable, err)
+		if err := s.deps.Groups.Await(ctx, n); err != nil && !errors.Is(err, statelog.ErrLoading) {
+			return -1, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 		}
 	}
 	return leader, nil
@@ -121,11 +122,11 @@ func (s *Server) txnCoordinator(ctx context.Context, id string, deadline time.Ti
 	if err != nil {
 		return -1, err
 	}
-	n := group.PartitionOf(id, int32(len(t.Partitions)))
+	n := statelog.PartitionOf(id, int32(len(t.Partitions)))
 	leader, err := s.settledLeader(ctx, t, n, deadline)
 	if err == nil && leader == s.deps.NodeID {
-		if err := s.deps.Txns.Await(ctx, id); err != nil && !errors.Is(err, txn.ErrLoading) {
-			return -1, fmt.Errorf("%w: %w", txn.ErrNotAvailable, err)
+		if err := s.deps.Txns.Await(ctx, id); err != nil && !errors.Is(err, statelog.ErrLoading) {
+			return -1, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 		}
 	}
 	return leader, err
@@ -137,7 +138,7 @@ func (s *Server) settledLeader(ctx context.Context, t *metadata.Topic, n int32, 
 	for im := s.image(); ; im = s.image() {
 		_, p := im.Partition(t.ID, n)
 		if p == nil {
-			return -1, group.ErrNotAvailable // deleted in the meantime
+			return -1, statelog.ErrNotAvailable // deleted in the meantime
 		}
 		serves := s.leaderServes(im, p.Leader) && (p.Leader != s.deps.NodeID || s.confirmed()) // else another node may coordinate
 		settled := serves && !(s.forwards() && slices.Contains(s.deps.Cluster.Suspects(), p.Leader))
@@ -145,7 +146,7 @@ func (s *Server) settledLeader(ctx context.Context, t *metadata.Topic, n int32, 
 		case settled, serves && !time.Now().Before(deadline):
 			return p.Leader, nil
 		case ctx.Err() != nil || !s.forwards() || !time.Now().Before(deadline):
-			return -1, group.ErrNotAvailable
+			return -1, statelog.ErrNotAvailable
 		}
 		wait, cancel := context.WithTimeout(ctx, suspectPoll)
 		_ = s.deps.Meta.WaitApplied(wait, im.Offset()+1) // until the next image or the next check
@@ -171,10 +172,10 @@ func (s *Server) internalTopic(ctx context.Context, name string) (*metadata.Topi
 	}
 	if err != nil {
 		s.log.Error("cannot create an internal topic", "topic", name, "error", err)
-		return nil, fmt.Errorf("%w: %w", group.ErrNotAvailable, err)
+		return nil, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 	}
 	if t := s.image().ClientTopic(name); t != nil {
 		return t, nil
 	}
-	return nil, group.ErrNotAvailable // created and deleted again in the meantime
+	return nil, statelog.ErrNotAvailable // created and deleted again in the meantime
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -33,10 +33,10 @@ func TestCoordinatorThatSeemsDead(t *testing.T) {
 		t.Errorf("another one leads: node %d, %v, after %v", node, err, took)
 	}
 	tr.setLeader("t", metadata.NoLeader, 3)
-	if _, took, err := look(200 * time.Millisecond); !errors.Is(err, group.ErrNotAvailable) || took < 200*time.Millisecond {
+	if _, took, err := look(200 * time.Millisecond); !errors.Is(err, statelog.ErrNotAvailable) || took < 200*time.Millisecond {
 		t.Errorf("nobody leads: %v, after %v", err, took)
 	}
-	if _, _, err := look(0); !errors.Is(err, group.ErrNotAvailable) {
+	if _, _, err := look(0); !errors.Is(err, statelog.ErrNotAvailable) {
 		t.Errorf("no time to wait: %v", err)
 	}
 }

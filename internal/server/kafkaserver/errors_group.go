@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
 func init() {
@@ -26,14 +27,14 @@ func init() {
 		errorMapping{group.ErrSubscribed, kerr.GroupSubscribedToTopic},
 		errorMapping{group.ErrUnknownTopic, kerr.UnknownTopicOrPartition},
 		errorMapping{group.ErrMetadataTooLarge, kerr.OffsetMetadataTooLarge},
-		errorMapping{group.ErrStateFull, kerr.PolicyViolation},
+		errorMapping{statelog.ErrStateFull, kerr.PolicyViolation},
 		errorMapping{group.ErrRecordTooLarge, kerr.MessageTooLarge},
-		errorMapping{group.ErrLoading, kerr.CoordinatorLoadInProgress},
-		errorMapping{group.ErrNotCoordinator, kerr.NotCoordinator},
-		errorMapping{group.ErrNotAvailable, kerr.CoordinatorNotAvailable},
+		errorMapping{statelog.ErrLoading, kerr.CoordinatorLoadInProgress},
+		errorMapping{statelog.ErrNotCoordinator, kerr.NotCoordinator},
+		errorMapping{statelog.ErrNotAvailable, kerr.CoordinatorNotAvailable},
 		errorMapping{group.ErrStaleConnection, kerr.CoordinatorNotAvailable}, // the connection is closed instead
 		errorMapping{group.ErrStopped, kerr.CoordinatorNotAvailable},
-		errorMapping{group.ErrCorruptRecord, kerr.KafkaStorageError},
+		errorMapping{statelog.ErrCorruptRecord, kerr.KafkaStorageError},
 	)
 }
 
@@ -41,7 +42,7 @@ func init() {
 // retriable. A retriable error of the coordinator may wrap its cause, such as too few in-sync replicas, whose own code
 // is fatal to group members and transactional producers.
 func groupCode(err error) int16 {
-	for _, own := range []error{group.ErrNotCoordinator, group.ErrLoading, group.ErrNotAvailable} {
+	for _, own := range []error{statelog.ErrNotCoordinator, statelog.ErrLoading, statelog.ErrNotAvailable} {
 		if errors.Is(err, own) {
 			return errorCode(own)
 		}

@@ -13,8 +13,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
-	"github.com/chronik-io/chronik/internal/coordinator/group"
-	"github.com/chronik-io/chronik/internal/coordinator/txn"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -22,7 +21,7 @@ import (
 )
 
 // domains are the packages whose errors are returned to clients.
-var domains = []string{"cluster/controller", "cluster/session", "cluster/controllerclient", "meta/metadata", "meta/metalog", "storage/partition", "storage/recordbatch", "cluster/replica", "storage/wal", "coordinator/group"}
+var domains = []string{"cluster/controller", "cluster/session", "cluster/controllerclient", "meta/metadata", "meta/metalog", "storage/partition", "storage/recordbatch", "cluster/replica", "storage/wal", "coordinator/group", "coordinator/statelog"}
 
 // TestErrorTableIsComplete checks that every exported sentinel of a domain package is mapped. A missing one would be returned as
 // UNKNOWN_SERVER_ERROR, which looks like a server bug to clients.
@@ -153,9 +152,9 @@ func TestCoordinatorErrorsHideTheirCause(t *testing.T) {
 		err  error
 		want *kerr.Error
 	}{
-		{fmt.Errorf("%w: %w", group.ErrNotAvailable, replica.ErrNotEnoughReplicas), kerr.CoordinatorNotAvailable},
-		{errors.Join(txn.ErrLoading, replica.ErrNotLeader), kerr.CoordinatorLoadInProgress},
-		{fmt.Errorf("%w: %w", group.ErrNotCoordinator, replica.ErrNotLeader), kerr.NotCoordinator},
+		{fmt.Errorf("%w: %w", statelog.ErrNotAvailable, replica.ErrNotEnoughReplicas), kerr.CoordinatorNotAvailable},
+		{errors.Join(statelog.ErrLoading, replica.ErrNotLeader), kerr.CoordinatorLoadInProgress},
+		{fmt.Errorf("%w: %w", statelog.ErrNotCoordinator, replica.ErrNotLeader), kerr.NotCoordinator},
 	} {
 		for name, code := range map[string]int16{"group": groupCode(tc.err), "transaction": txnCode(tc.err, 5), "commit": txnCommitCode(tc.err, 5)} {
 			if code != tc.want.Code {

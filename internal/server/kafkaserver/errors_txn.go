@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,7 +38,7 @@ func txnCode(err error, version int16) int16 {
 
 // produceTxnError converts an error about the transaction of a batch. Produce has codes of its own for some of them (T6, T14).
 func produceTxnError(err error, version int16) error {
-	for _, later := range []error{txn.ErrNotCoordinator, txn.ErrLoading, txn.ErrNotAvailable, context.DeadlineExceeded} {
+	for _, later := range []error{statelog.ErrNotCoordinator, statelog.ErrLoading, statelog.ErrNotAvailable, context.DeadlineExceeded} {
 		if errors.Is(err, later) {
 			return kerr.NotEnoughReplicas // all producers retry after it
 		}

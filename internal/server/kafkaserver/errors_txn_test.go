@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -27,7 +28,7 @@ func TestTransactionErrorsDependOnTheRequest(t *testing.T) {
 		{"Produce", produce, 11, txn.ErrNotAdded, kerr.TransactionAbortable},
 		{"Produce", produce, 11, txn.ErrConcurrent, kerr.NotEnoughReplicas},
 		{"Produce", produce, 12, txn.ErrConcurrent, kerr.ConcurrentTransactions},
-		{"Produce", produce, 12, txn.ErrLoading, kerr.NotEnoughReplicas},
+		{"Produce", produce, 12, statelog.ErrLoading, kerr.NotEnoughReplicas},
 		{"TxnOffsetCommit", commit, 5, txn.ErrFenced, kerr.InvalidProducerEpoch},
 		{"TxnOffsetCommit", commit, 3, txn.ErrNotAdded, kerr.InvalidTxnState},
 		{"TxnOffsetCommit", commit, 4, txn.ErrNotAdded, kerr.TransactionAbortable},

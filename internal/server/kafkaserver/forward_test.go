@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
-	"github.com/chronik-io/chronik/internal/coordinator/group/storage"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog/storage"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -352,26 +352,28 @@ func TestJoinEndsWithItsRequest(t *testing.T) {
 	wantCode(t, "join", got.ErrorCode, kerr.CoordinatorNotAvailable)
 }
 
-// Every error of package group is mapped to a Kafka error, so none is returned as UNKNOWN_SERVER_ERROR.
+// Every error of packages group and statelog is mapped to a Kafka error, so none is returned as UNKNOWN_SERVER_ERROR.
 func TestGroupErrorsAreMapped(t *testing.T) {
-	f, err := parser.ParseFile(token.NewFileSet(), "../../coordinator/group/errors.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
 	table, err := os.ReadFile("errors_group.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := 0
-	ast.Inspect(f, func(node ast.Node) bool {
-		if v, ok := node.(*ast.ValueSpec); ok {
-			n++
-			if !regexp.MustCompile(`\{group\.` + v.Names[0].Name + `,`).Match(table) {
-				t.Errorf("%s is not in the table", v.Names[0].Name)
-			}
+	for _, pkg := range []string{"group", "statelog"} {
+		f, err := parser.ParseFile(token.NewFileSet(), "../../coordinator/"+pkg+"/errors.go", nil, 0)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return true
-	})
+		ast.Inspect(f, func(node ast.Node) bool {
+			if v, ok := node.(*ast.ValueSpec); ok {
+				n++
+				if !regexp.MustCompile(`\{` + pkg + `\.` + v.Names[0].Name + `,`).Match(table) {
+					t.Errorf("%s is not in the table", v.Names[0].Name)
+				}
+			}
+			return true
+		})
+	}
 	if n < 20 {
 		t.Errorf("%d errors found", n)
 	}

@@ -38,7 +38,8 @@ var siblings = map[string][]string{
 	"controllerclient": {"controller", "peer", "session"},
 	"broker":           {"controller", "controllerclient", "membership", "peer", "replica", "session"},
 
-	"txn": {"group"},
+	"group": {"statelog"},
+	"txn":   {"group", "statelog"},
 
 	"kafkaserver": {"logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
@@ -53,7 +54,7 @@ var siblings = map[string][]string{
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
 // directory of a node that does not run, which no protocol can reach: datadir reads it, and recovery changes it.
-var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "session", "controllerclient", "replica", "broker", "admission", "peer", "founding", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "resources", "node"}
+var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "session", "controllerclient", "replica", "broker", "admission", "peer", "founding", "statelog", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "resources", "node"}
 
 // libraries lists which packages may import a library directly. A trailing slash is a prefix.
 var libraries = []struct {

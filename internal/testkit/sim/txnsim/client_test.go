@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -121,8 +122,8 @@ func ask[T any](c *client, to int32, serve func(ctx context.Context, n *node, co
 
 // again reports whether a client sends its request again after an error.
 func again(err error) bool {
-	for _, e := range []error{errLost, replica.ErrNotLeader, errNotCommitted, partition.ErrWALFull, partition.ErrDropped, partition.ErrStaleLeaderEpoch, txn.ErrNotCoordinator,
-		txn.ErrLoading, txn.ErrNotAvailable, txn.ErrConcurrent, txn.ErrStaleConnection, group.ErrStaleConnection, group.ErrStopped, context.Canceled, context.DeadlineExceeded} {
+	for _, e := range []error{errLost, replica.ErrNotLeader, errNotCommitted, partition.ErrWALFull, partition.ErrDropped, partition.ErrStaleLeaderEpoch, statelog.ErrNotCoordinator,
+		statelog.ErrLoading, statelog.ErrNotAvailable, txn.ErrConcurrent, txn.ErrStaleConnection, group.ErrStaleConnection, group.ErrStopped, context.Canceled, context.DeadlineExceeded} {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -266,7 +267,7 @@ func (w *world) node(id int32) *node {
 	return w.nodes[id-1]
 }
 
-// stateLog is the log of a coordinator. It implements group.Log as group/storage does.
+// stateLog is the log of a coordinator. It implements statelog.Log as statelog/storage does.
 type stateLog struct {
 	node  *node
 	topic topic
@@ -274,7 +275,7 @@ type stateLog struct {
 
 func coordinatorError(err error) error {
 	if errors.Is(err, replica.ErrNotLeader) || errors.Is(err, partition.ErrStaleLeaderEpoch) || errors.Is(err, partition.ErrDropped) {
-		return fmt.Errorf("%w: %w", group.ErrNotCoordinator, err)
+		return fmt.Errorf("%w: %w", statelog.ErrNotCoordinator, err)
 	}
 	return err
 }
@@ -330,7 +331,7 @@ func (l stateLog) Confirm(ctx context.Context, n, epoch int32) error {
 	l.node.w.mu.Lock()
 	defer l.node.w.mu.Unlock()
 	if err := r.check(epoch); err != nil || r.part.epoch != epoch {
-		return group.ErrNotCoordinator
+		return statelog.ErrNotCoordinator
 	}
 	return ctx.Err()
 }

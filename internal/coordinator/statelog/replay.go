@@ -1,4 +1,4 @@
-package group
+package statelog
 
 import (
 	"context"
@@ -8,8 +8,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
-
-// Package txn keeps its state in the same way, so it uses the functions in this file too.
 
 const loadBytes = 1 << 20
 

@@ -4,7 +4,7 @@
 // Why it exists: the coordinators (packages group and txn) are tested against logs in memory, so they know neither replicas nor metadata.
 //
 // Invariants:
-//  1. An operation at an old leader epoch fails with group.ErrNotCoordinator.
+//  1. An operation at an old leader epoch fails with statelog.ErrNotCoordinator.
 //  2. The coordinator learns of a change of leadership after the replicas have applied it.
 //
 // Concurrency: all methods may be called from any goroutine.

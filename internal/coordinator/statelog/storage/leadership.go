@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -20,24 +20,24 @@ type Leadership struct {
 	topic       string
 	replicas    *replica.Set
 	coordinator Coordinator
-	changed     func([]group.TopicChange)
+	changed     func([]statelog.TopicChange)
 	mu          sync.Mutex // serializes refreshes, so that the last one sees the newest state
 }
 
 // NewLeadership returns the notifier for the coordinator that keeps its state in a topic. Subscribe Apply to the metadata log after the replica
 // set. changed is called with the topics that were deleted, put in the trash or restored; nil to ignore them.
-func NewLeadership(topic string, replicas *replica.Set, coordinator Coordinator, changed func([]group.TopicChange)) *Leadership {
+func NewLeadership(topic string, replicas *replica.Set, coordinator Coordinator, changed func([]statelog.TopicChange)) *Leadership {
 	return &Leadership{topic: topic, replicas: replicas, coordinator: coordinator, changed: changed}
 }
 
 // Apply handles a new metadata image.
 func (l *Leadership) Apply(old, cur *metadata.Image, d *metadata.Delta) {
-	changes := make([]group.TopicChange, 0, len(d.TopicsDeleted)+len(d.TopicsRenamed))
+	changes := make([]statelog.TopicChange, 0, len(d.TopicsDeleted)+len(d.TopicsRenamed))
 	for _, t := range d.TopicsDeleted {
-		changes = append(changes, group.TopicChange{ID: t.ID, Name: t.Label(), Deleted: true})
+		changes = append(changes, statelog.TopicChange{ID: t.ID, Name: t.Label(), Deleted: true})
 	}
 	for _, t := range d.TopicsRenamed {
-		changes = append(changes, group.TopicChange{ID: t.ID, Name: old.TopicByID(t.ID).Name})
+		changes = append(changes, statelog.TopicChange{ID: t.ID, Name: old.TopicByID(t.ID).Name})
 	}
 	if len(changes) > 0 && l.changed != nil {
 		l.changed(changes)

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
-	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
-// Log implements group.Log on the replicas of a topic that this node leads.
+// Log implements statelog.Log on the replicas of a topic that this node leads.
 type Log struct {
 	Topic    string // __consumer_offsets or __transaction_state
 	Metadata *metalog.Log
@@ -34,28 +34,28 @@ const (
 	confirmPoll = 10 * time.Millisecond
 )
 
-var _ group.Log = Log{}
+var _ statelog.Log = Log{}
 
 // replica returns this node's replica of a partition.
 func (l Log) replica(n int32) (*replica.Replica, error) {
 	t := l.Metadata.Image().Topic(l.Topic)
 	if t == nil {
-		return nil, fmt.Errorf("%s-%d: %w", l.Topic, n, group.ErrNotCoordinator)
+		return nil, fmt.Errorf("%s-%d: %w", l.Topic, n, statelog.ErrNotCoordinator)
 	}
 	r := l.Replicas.Get(t.ID, n)
 	if r == nil {
-		return nil, fmt.Errorf("%s-%d: %w", l.Topic, n, group.ErrNotCoordinator)
+		return nil, fmt.Errorf("%s-%d: %w", l.Topic, n, statelog.ErrNotCoordinator)
 	}
 	return r, nil
 }
 
-// Append implements group.Log.
+// Append implements statelog.Log.
 func (l Log) Append(n, epoch int32, batch []byte, done func(error)) error {
 	_, err := l.AppendTransactional(n, epoch, batch, 0, done)
 	return err
 }
 
-// AppendTransactional implements group.Log.
+// AppendTransactional implements statelog.Log.
 func (l Log) AppendTransactional(n, epoch int32, batch []byte, started int64, done func(error)) (repeated bool, err error) {
 	r, err := l.replica(n)
 	if err != nil {
@@ -68,7 +68,7 @@ func (l Log) AppendTransactional(n, epoch int32, batch []byte, started int64, do
 	return repeated, notCoordinator(err)
 }
 
-// StableOffset implements group.Log.
+// StableOffset implements statelog.Log.
 func (l Log) StableOffset(n, epoch int32) (int64, error) {
 	r, err := l.replica(n)
 	if err != nil {
@@ -80,15 +80,15 @@ func (l Log) StableOffset(n, epoch int32) (int64, error) {
 	return r.LastStableOffset(), nil
 }
 
-// notCoordinator converts errors that indicate another leader to group.ErrNotCoordinator.
+// notCoordinator converts errors that indicate another leader to statelog.ErrNotCoordinator.
 func notCoordinator(err error) error {
 	if errors.Is(err, replica.ErrNotLeader) || errors.Is(err, partition.ErrStaleLeaderEpoch) || errors.Is(err, partition.ErrDropped) {
-		return fmt.Errorf("%w: %w", group.ErrNotCoordinator, err)
+		return fmt.Errorf("%w: %w", statelog.ErrNotCoordinator, err)
 	}
 	return err
 }
 
-// Bounds implements group.Log.
+// Bounds implements statelog.Log.
 func (l Log) Bounds(n, epoch int32) (start, end int64, err error) {
 	r, err := l.replica(n)
 	if err != nil {
@@ -98,7 +98,7 @@ func (l Log) Bounds(n, epoch int32) (start, end int64, err error) {
 	return start, end, notCoordinator(err)
 }
 
-// AwaitHighWatermark implements group.Log.
+// AwaitHighWatermark implements statelog.Log.
 func (l Log) AwaitHighWatermark(ctx context.Context, n, epoch int32, offset int64) error {
 	r, err := l.replica(n)
 	if err != nil {
@@ -107,7 +107,7 @@ func (l Log) AwaitHighWatermark(ctx context.Context, n, epoch int32, offset int6
 	return notCoordinator(r.AwaitHighWatermark(ctx, epoch, offset))
 }
 
-// Read implements group.Log.
+// Read implements statelog.Log.
 func (l Log) Read(n, epoch int32, dst []byte, from int64, maxBytes int) ([]byte, error) {
 	r, err := l.replica(n)
 	if err != nil {
@@ -117,7 +117,7 @@ func (l Log) Read(n, epoch int32, dst []byte, from int64, maxBytes int) ([]byte,
 	return dst, notCoordinator(err)
 }
 
-// AdvanceStart implements group.Log.
+// AdvanceStart implements statelog.Log.
 func (l Log) AdvanceStart(n, epoch int32, offset int64) error {
 	r, err := l.replica(n)
 	if err != nil {
@@ -130,7 +130,7 @@ func (l Log) AdvanceStart(n, epoch int32, offset int64) error {
 	return notCoordinator(err)
 }
 
-// Confirm implements group.Log.
+// Confirm implements statelog.Log.
 func (l Log) Confirm(ctx context.Context, n, epoch int32) error {
 	for deadline := time.Now().Add(confirmWait); ; {
 		r, err := l.replica(n)
@@ -138,13 +138,13 @@ func (l Log) Confirm(ctx context.Context, n, epoch int32) error {
 			return err
 		}
 		if !r.StillLeads(epoch) {
-			return fmt.Errorf("%s-%d: %w", l.Topic, n, group.ErrNotCoordinator)
+			return fmt.Errorf("%s-%d: %w", l.Topic, n, statelog.ErrNotCoordinator)
 		}
 		if l.Confirmed() {
 			return nil
 		}
 		if !time.Now().Before(deadline) {
-			return fmt.Errorf("%s-%d: %w: its leadership is not confirmed", l.Topic, n, group.ErrNotCoordinator)
+			return fmt.Errorf("%s-%d: %w: its leadership is not confirmed", l.Topic, n, statelog.ErrNotCoordinator)
 		}
 		select {
 		case <-time.After(confirmPoll):

@@ -1,11 +1,8 @@
-package group
+package statelog
 
 import "context"
 
-// TopicName is the internal topic that holds all group state.
-const TopicName = "__consumer_offsets"
-
-// Log gives the coordinator access to the partitions of __consumer_offsets that this node leads. Each method takes the leader epoch at
+// Log gives a coordinator access to the partitions of its topic that this node leads. Each method takes the leader epoch at
 // which the coordinator loaded the partition, so that an append is rejected if the node has lost and regained the partition meanwhile. The
 // methods return, and done receives, ErrNotCoordinator if the node does not lead the partition at that epoch.
 type Log interface {
