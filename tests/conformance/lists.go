@@ -83,7 +83,7 @@ func sayNull[T any](p *probe, node int32, v int16, req kmsg.Request, list *[]T, 
 		copy(null[at-3:], []byte{0xff, 0xff, 0xff, 0xff})
 	}
 	p.line("%s v%d", kmsg.NameForKey(req.Key()), v)
-	c, err := dial(p.addrOf[node])
+	c, err := p.dial(node)
 	if err != nil {
 		p.fail("cannot connect to a broker")
 	}
