@@ -13,4 +13,5 @@
 // Files: layers_test.go (imports), pure_test.go (cores), rules_test.go (numbered rules), log_test.go (keys of log attributes), document_test.go
 // (packages and paths in the documents), source_test.go (sizes, names,
 // unfinished work).
+// commands_test.go has the imports between the subjects of chronikctl.
 package lint

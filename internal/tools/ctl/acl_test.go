@@ -10,11 +10,16 @@ import (
 )
 
 // allow creates ACLs.
-func allow(t *testing.T, c *metaclient.Client, user, operations string, resources ...string) {
+func allow(t *testing.T, c *metaclient.Client, user, operations, resource string) {
 	t.Helper()
-	acls, err := parseACLs(user, operations, resources, metadata.Wildcard, metadata.PermissionAllow)
+	p, err := metaclient.ParsePattern(resource)
 	if err != nil {
 		t.Fatal(err)
+	}
+	var acls []metadata.ACL
+	for op := range strings.SplitSeq(operations, ",") {
+		acls = append(acls, metadata.ACL{ACLPattern: p, ACLEntry: metadata.ACLEntry{Principal: "User:" + user, Host: metadata.Wildcard,
+			Operation: metadata.ACLOperation(op), Permission: metadata.PermissionAllow}})
 	}
 	errs, err := c.CreateACLs(t.Context(), acls)
 	if err != nil {

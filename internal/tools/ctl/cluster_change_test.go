@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/cluster"
 )
 
 // Node 3 is down with the only copy of a partition, and node 4 without one. Like a server's refusal, this one contains no plan.
@@ -89,7 +90,7 @@ func TestAddNodeFollowsTheRunningRebalance(t *testing.T) {
 			return &chronikapi.StartOperationResponse{ErrorCode: kerr.ReassignmentInProgress.Code, ErrorMessage: "a rebalance is running"}
 		case *chronikapi.DescribeOperationsRequest:
 			o := chronikapi.Operation{ID: 7, Kind: "rebalance", NodeID: -1, State: "running", Blocked: "no room"}
-			if req.OperationID == o.ID && rounds.Add(1) > obstacleRounds+1 {
+			if req.OperationID == o.ID && rounds.Add(1) > cluster.ObstacleRounds+1 {
 				o.State, o.Blocked = "done", ""
 			}
 			return &chronikapi.DescribeOperationsResponse{Operations: []chronikapi.Operation{o}}

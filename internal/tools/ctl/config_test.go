@@ -8,33 +8,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 func TestConfigs(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, "orders", "payments", "log-a", "log-b"))
 	set := sh.run(t, "config", "set", "orders", "retention.ms=14d", "max.message.bytes=2MiB")
-	golden(t, "config-set-table", set.out)
+	ctltest.Golden(t, "config-set-table", set.out)
 	if set.code != 0 || set.err != "undo: chronikctl config unset orders retention.ms max.message.bytes\n" {
 		t.Errorf("%+v", set)
 	}
 	for _, f := range []string{"table", "wide", "json", "jsonl", "csv", "name"} {
-		golden(t, "config-get-"+f, sh.run(t, "config", "get", "orders,payments", "retention.*", "-o", f).out)
+		ctltest.Golden(t, "config-get-"+f, sh.run(t, "config", "get", "orders,payments", "retention.*", "-o", f).out)
 	}
-	golden(t, "config-get-changed", sh.run(t, "config", "get", "orders").out)
+	ctltest.Golden(t, "config-get-changed", sh.run(t, "config", "get", "orders").out)
 	for _, f := range []string{"table", "json"} {
 		r := sh.run(t, "config", "diff", "orders", "payments", "-o", f)
 		if r.code != cli.ExitNo {
 			t.Errorf("%+v", r)
 		}
-		golden(t, "config-diff-"+f, r.out)
+		ctltest.Golden(t, "config-diff-"+f, r.out)
 	}
-	golden(t, "config-diff-defaults", sh.run(t, "config", "diff", "orders").out)
+	ctltest.Golden(t, "config-diff-defaults", sh.run(t, "config", "diff", "orders").out)
 	if r := sh.run(t, "config", "diff", "log-a", "log-b"); r.code != 0 || r.out != "nothing differs\n" {
 		t.Errorf("%+v", r)
 	}
 
-	golden(t, "config-set-json", sh.run(t, "config", "set", "log-*", "retention.ms=1h", "--dry-run", "-o", "json").out)
+	ctltest.Golden(t, "config-set-json", sh.run(t, "config", "set", "log-*", "retention.ms=1h", "--dry-run", "-o", "json").out)
 	asked := sh
 	asked.tty, asked.in = true, "y\n"
 	if r := asked.run(t, "config", "set", "log-*", "retention.ms=1h"); r.code != cli.ExitDeclined || !strings.Contains(r.err, "will be deleted\nChange retention.ms?\nType c-test to continue") {
@@ -84,8 +85,8 @@ func TestConfigErrors(t *testing.T) {
 
 func TestConfigExplainNeedsNoCluster(t *testing.T) {
 	sh := shell{addrs: []string{"127.0.0.1:1"}}
-	golden(t, "config-explain-table", sh.run(t, "config", "explain", "retention.ms", "max.connections").out)
-	golden(t, "config-explain-json", sh.run(t, "config", "explain", "retention.ms", "-o", "json").out)
+	ctltest.Golden(t, "config-explain-table", sh.run(t, "config", "explain", "retention.ms", "max.connections").out)
+	ctltest.Golden(t, "config-explain-json", sh.run(t, "config", "explain", "retention.ms", "-o", "json").out)
 	if r := sh.run(t, "config", "explain"); r.code != 0 || strings.Count(r.out, "\n") < 80 {
 		t.Errorf("%+v", r)
 	}
@@ -94,19 +95,6 @@ func TestConfigExplainNeedsNoCluster(t *testing.T) {
 	}
 	if r := sh.run(t, "__complete", "config", "get", "node/1", "num."); !strings.HasPrefix(r.out, "num.partitions\n") {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestUnits(t *testing.T) {
-	for _, c := range [][3]string{{"retention.ms", "7d", "604800000"}, {"segment.bytes", "1GiB", "1073741824"}, {"retention.ms", "-1", "-1"}, {"retention.ms", "soon", "soon"}, {"cleanup.policy", "1d", "1d"}} {
-		if got := fromUnits(c[0], c[1]); got != c[2] {
-			t.Errorf("%v: %s", c, got)
-		}
-	}
-	for _, c := range [][3]string{{"retention.ms", "604800000", "7d"}, {"retention.ms", "-1", "no limit"}, {"segment.bytes", "1073741824", "1.00 GiB"}, {"num.partitions", "3", ""}, {"flush.ms", "9223372036854775807", "no limit"}} {
-		if got := inUnits(c[0], &c[1]); got != c[2] {
-			t.Errorf("%v: %s", c, got)
-		}
 	}
 }
 

@@ -5,11 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
-	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,11 +17,10 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
-
-var update = flag.Bool("update", false, "rewrite goldens")
 
 // result is the outcome of a command.
 type result struct {
@@ -81,51 +76,8 @@ func requireUniqueKeys(t *testing.T, out string) {
 
 func newShell(t *testing.T, opts ...kfake.Opt) (*kfake.Cluster, shell) {
 	t.Helper()
-	cl, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID("c-test")}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
+	cl := ctltest.NewCluster(t, opts...)
 	return cl, shell{addrs: cl.ListenAddrs()}
-}
-
-// unstable are the parts of an output that differ between runs.
-var unstable = []struct {
-	expr *regexp.Regexp
-	with string
-}{
-	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "HOST:PORT"},
-	{regexp.MustCompile(`"id": "[A-Za-z0-9_-]{22}"`), `"id": "ID"`},
-	{regexp.MustCompile(`\bid [A-Za-z0-9_-]{22}\b`), "id ID"},
-	{regexp.MustCompile(`"timestamp":"[^"]*"`), `"timestamp":"T"`},
-	{regexp.MustCompile(`/\S+/profiles\.toml`), "PROFILES"},
-	{regexp.MustCompile(`"rttMs": [0-9.]+`), `"rttMs": 0`},
-	{regexp.MustCompile(` +[0-9.]+(us|ms)\b`), "  RTT"},
-	{regexp.MustCompile(`ADDRESS +RTT`), "ADDRESS  RTT"},
-}
-
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	for _, u := range unstable {
-		got = u.expr.ReplaceAllString(got, u.with)
-	}
-	path := filepath.Join("testdata", name+".golden")
-	if *update {
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got != string(want) {
-		t.Errorf("%s differs (run with -update to accept):\n--- got\n%s--- want\n%s", name, got, want)
-	}
 }
 
 // wantDocument checks that the output is one JSON document of a kind.
@@ -143,7 +95,7 @@ func wantDocument(t *testing.T, r result, kind string) map[string]any {
 
 func TestTopicsFromCreateToDelete(t *testing.T) {
 	_, sh := newShell(t)
-	golden(t, "topic-create", sh.run(t, "topic", "create", "payments", "orders", "-p", "2", "-c", "retention.ms=1000").out)
+	ctltest.Golden(t, "topic-create", sh.run(t, "topic", "create", "payments", "orders", "-p", "2", "-c", "retention.ms=1000").out)
 	if r := sh.run(t, "topic", "create", "orders"); r.code != cli.ExitFailed || !strings.Contains(r.out, "TOPIC_ALREADY_EXISTS") {
 		t.Errorf("%+v", r)
 	}
@@ -160,10 +112,10 @@ func TestTopicsFromCreateToDelete(t *testing.T) {
 	for _, f := range []string{"table", "wide", "json", "jsonl", "csv", "name", "yaml"} {
 		r := sh.run(t, "topic", "list", "orders", "p*", "-o", f)
 		r.out = regexp.MustCompile(`[A-Za-z0-9_-]{22}`).ReplaceAllString(r.out, "ID")
-		golden(t, "topic-list-"+f, r.out)
+		ctltest.Golden(t, "topic-list-"+f, r.out)
 	}
-	golden(t, "topic-describe", sh.run(t, "topic", "describe", "orders").out)
-	golden(t, "topic-describe-json", sh.run(t, "topic", "describe", "orders", "-o", "json").out)
+	ctltest.Golden(t, "topic-describe", sh.run(t, "topic", "describe", "orders").out)
+	ctltest.Golden(t, "topic-describe-json", sh.run(t, "topic", "describe", "orders", "-o", "json").out)
 
 	if r := sh.run(t, "topic", "delete", "orders"); r.code != cli.ExitUsage || !strings.Contains(r.err, "next: chronikctl -b "+sh.addrs[0]+" topic delete orders --yes") || r.out != "" {
 		t.Errorf("without a terminal: %+v", r)
@@ -231,7 +183,7 @@ func TestProduceAndConsume(t *testing.T) {
 	if doc := wantDocument(t, r, "RecordList"); len(doc["items"].([]any)) != 4 {
 		t.Errorf("%v", doc)
 	}
-	golden(t, "consume-jsonl", sh.run(t, "consume", "orders", "--offset", "3:end", "--output", "jsonl").out)
+	ctltest.Golden(t, "consume-jsonl", sh.run(t, "consume", "orders", "--offset", "3:end", "--output", "jsonl").out)
 	empty := sh.run(t, "consume", "orders", "-o", "end:end", "--output", "json")
 	wantDocument(t, empty, "RecordList")
 
@@ -256,32 +208,6 @@ func TestConsumeInterrupted(t *testing.T) {
 		t.Errorf("exit code %d, want 130", r.code)
 	}
 	wantDocument(t, r, "RecordList")
-}
-
-// A group member waits for a deleted topic, but not for one that it may not see.
-func TestConsumeDoesNotWaitForPermission(t *testing.T) {
-	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
-	c := clientOf(t, sh)
-	cl.ControlKey(int16(kmsg.Metadata), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
-		req := kreq.(*kmsg.MetadataRequest)
-		if len(req.Topics) == 0 {
-			return nil, nil, false
-		}
-		cl.KeepControl()
-		resp := req.ResponseKind().(*kmsg.MetadataResponse)
-		topic := kmsg.NewMetadataResponseTopic()
-		topic.Topic, topic.ErrorCode = kmsg.StringPtr("orders"), kerr.TopicAuthorizationFailed.Code
-		resp.Topics = append(resp.Topics, topic)
-		return resp, nil, true
-	})
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	var out, errOut bytes.Buffer
-	r := &consuming{app: newApp(&out, &errOut)}
-	r.app.Timeout = 5 * time.Second
-	if err := r.awaitTopics(ctx, c, []string{"orders"}); cli.ExitCode(err) != cli.ExitDenied {
-		t.Errorf("%v", err)
-	}
 }
 
 func TestProduceTellsWhatFailed(t *testing.T) {
@@ -313,7 +239,7 @@ func TestStatus(t *testing.T) {
 		if r.code != 0 || r.err != "" {
 			t.Fatalf("%+v", r)
 		}
-		golden(t, "status", r.out)
+		ctltest.Golden(t, "status", r.out)
 	}
 	wantDocument(t, sh.run(t, "status", "-o", "json"), "ClusterStatus")
 	if r := sh.run(t, "status", "--exit-when-healthy", "--timeout", "5s"); r.code != 0 {
@@ -400,10 +326,10 @@ func writeLog(t *testing.T, addrs []string) {
 func TestMetadataTail(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, metaclient.MetadataTopic))
 	writeLog(t, sh.addrs)
-	golden(t, "tail", sh.run(t, "metadata", "tail").out)
-	golden(t, "tail-wide-last", sh.run(t, "metadata", "tail", "-n", "2", "-o", "wide").out)
-	golden(t, "tail-diff", sh.run(t, "metadata", "tail", "--diff", "-n", "3").out)
-	golden(t, "tail-json", sh.run(t, "metadata", "tail", "--diff", "-n", "2", "-o", "json").out)
+	ctltest.Golden(t, "tail", sh.run(t, "metadata", "tail").out)
+	ctltest.Golden(t, "tail-wide-last", sh.run(t, "metadata", "tail", "-n", "2", "-o", "wide").out)
+	ctltest.Golden(t, "tail-diff", sh.run(t, "metadata", "tail", "--diff", "-n", "3").out)
+	ctltest.Golden(t, "tail-json", sh.run(t, "metadata", "tail", "--diff", "-n", "2", "-o", "json").out)
 	for args, want := range map[string]int{"--type TopicCreated,ConfigChanged": 2, "--entity topic/orders": 3, "--entity broker/*": 1, "--from 4": 2, "--from @2023-11-14T22:13:23Z": 3, "--from end": 0, "--from 0 --type brokerunregistered": 0} {
 		r := sh.run(t, append([]string{"metadata", "tail", "-o", "jsonl"}, strings.Fields(args)...)...)
 		if n := strings.Count(r.out, "\n"); r.code != 0 || n != want {
@@ -443,9 +369,9 @@ func TestMetadataTailElsewhere(t *testing.T) {
 // TestHelpListsWhatIsThere compares the listed commands with a golden file, so that no unfinished command is listed.
 func TestHelpListsWhatIsThere(t *testing.T) {
 	sh := shell{addrs: []string{"127.0.0.1:1"}}
-	golden(t, "help", sh.run(t, "--help").out)
-	golden(t, "help-topic", sh.run(t, "topic", "--help").out)
-	golden(t, "help-partition", sh.run(t, "partition", "--help").out)
+	ctltest.Golden(t, "help", sh.run(t, "--help").out)
+	ctltest.Golden(t, "help-topic", sh.run(t, "topic", "--help").out)
+	ctltest.Golden(t, "help-partition", sh.run(t, "partition", "--help").out)
 	if r := sh.run(t, "tpoic"); r.code != cli.ExitUsage || !strings.Contains(r.err, "next: chronikctl topic") {
 		t.Errorf("%+v", r)
 	}
@@ -510,13 +436,5 @@ func TestWordsForRefusals(t *testing.T) {
 	})
 	if r := sh.run(t, "topic", "delete", "orders", "--yes"); r.code != cli.ExitFailed || !strings.Contains(r.out, "INVALID_REQUEST: Internal topic orders cannot be deleted.") {
 		t.Errorf("%+v", r)
-	}
-}
-
-// TestTopicNamesAsTheyArePrinted checks that the output of --output name is accepted as arguments:
-// chronikctl topic delete $(chronikctl topic list -o name).
-func TestTopicNamesAsTheyArePrinted(t *testing.T) {
-	if got := topicNames([]string{"orders", "topic/orders", "topic."}); !slices.Equal(got, []string{"orders", "orders", "topic."}) {
-		t.Fatal(got)
 	}
 }

@@ -10,6 +10,6 @@
 //
 // Concurrency: each command runs in one goroutine. The acknowledgements of produce arrive on the client's goroutines and share one mutex.
 //
-// Files: root.go (commands), complete.go (names from the cluster), selection.go (partitions as arguments), stream.go (JSON of unknown
-// length); the others are named after the noun and the verb of their command.
+// Files: root.go assembles the command tree from one subpackage for each subject: cluster, topic, group, txn, records, settings, security,
+// history and profile. What they share is in command. The tests here run whole command lines; unit tests are with their subjects.
 package ctl

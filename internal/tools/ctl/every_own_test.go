@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -12,9 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/cluster/recovery"
-	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -39,7 +36,7 @@ func acceptAll(req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *chronikapi.DescribeTrashResponse:
-		return sampleTrash(testNow)
+		return ctltest.SampleTrash(testNow)
 	case *chronikapi.RestoreTopicResponse:
 		r.Name = "clicks"
 	case *chronikapi.AddNodeResponse:
@@ -110,21 +107,8 @@ func TestOwnCommandsHaveGoldens(t *testing.T) {
 					text = strings.ReplaceAll(text, v, placeholder)
 				}
 				text = measured.ReplaceAllString(text, "${1}0")
-				golden(t, "own/"+name+"-"+format, padding.ReplaceAllString(text, "$1  "))
+				ctltest.Golden(t, "own/"+name+"-"+format, padding.ReplaceAllString(text, "$1  "))
 			})
 		}
-	}
-}
-
-func TestRecoveryMatchesGoldens(t *testing.T) {
-	var p recovery.Plan
-	p.Self.NodeID, p.ClusterID, p.Offset, p.Epoch = 1, "c-test", 91877, 7
-	p.Barred, p.Offline = []metadata.Voter{{NodeID: 2, DiskID: uuid.UUID{2}}}, []string{"clicks-2"}
-	for _, f := range []cli.Format{cli.Table, cli.JSON} {
-		var out, errOut bytes.Buffer
-		if err := newApp(&out, &errOut).Print(&cli.Output{Format: f}, recoveryView(&p, true)); err != nil {
-			t.Fatal(err)
-		}
-		golden(t, "own/unsafe-recover-"+string(f), out.String())
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -159,7 +160,7 @@ func TestEveryCommandHasGoldens(t *testing.T) {
 				show(append(works, "--output", machine)...)
 			}
 			show(append(command, strings.Fields(f.fails)...)...)
-			golden(t, "every/"+strings.ReplaceAll(f.command, " ", "-"), b.String())
+			ctltest.Golden(t, "every/"+strings.ReplaceAll(f.command, " ", "-"), b.String())
 		})
 	}
 }

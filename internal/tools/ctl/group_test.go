@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -76,10 +77,10 @@ func newGroups(t *testing.T) (shell, *metaclient.Client) {
 func TestGroupsAreShownWithTheirLag(t *testing.T) {
 	sh, c := newGroups(t)
 	for _, f := range []string{"table", "wide", "json", "name"} {
-		golden(t, "group-list-"+f, sh.run(t, "group", "list", "-o", f).out)
+		ctltest.Golden(t, "group-list-"+f, sh.run(t, "group", "list", "-o", f).out)
 	}
 	for _, f := range []string{"table", "json", "csv"} {
-		golden(t, "group-describe-"+f, sh.run(t, "group", "describe", "billing", "-o", f).out)
+		ctltest.Golden(t, "group-describe-"+f, sh.run(t, "group", "describe", "billing", "-o", f).out)
 	}
 	if r := sh.run(t, "group", "list", "bil*", "-o", "name"); r.out != "group/billing\n" {
 		t.Errorf("%+v", r)
@@ -105,8 +106,8 @@ func TestGroupsAreShownWithTheirLag(t *testing.T) {
 
 func TestGroupSeek(t *testing.T) {
 	sh, _ := newGroups(t)
-	golden(t, "group-seek-table", sh.run(t, "group", "seek", "billing", "--to", "start", "--dry-run").out)
-	golden(t, "group-seek-json", sh.run(t, "group", "seek", "billing", "orders:0", "--to", "end", "--dry-run", "-o", "json").out)
+	ctltest.Golden(t, "group-seek-table", sh.run(t, "group", "seek", "billing", "--to", "start", "--dry-run").out)
+	ctltest.Golden(t, "group-seek-json", sh.run(t, "group", "seek", "billing", "orders:0", "--to", "end", "--dry-run", "-o", "json").out)
 	for _, c := range []struct{ args, want string }{
 		{"billing --to end", "orders-0=10 orders-1=10 payments-0=3"},
 		{"billing orders --to -2", "orders-0=8 orders-1=8 payments-0=3"},
@@ -205,14 +206,14 @@ func TestGroupOfTheNewProtocol(t *testing.T) {
 
 func TestGroupDelete(t *testing.T) {
 	sh, _ := newGroups(t)
-	golden(t, "group-delete-offsets", sh.run(t, "group", "delete-offsets", "billing", "orders", "--dry-run").out)
+	ctltest.Golden(t, "group-delete-offsets", sh.run(t, "group", "delete-offsets", "billing", "orders", "--dry-run").out)
 	if r := sh.run(t, "group", "delete-offsets", "billing", "orders:1", "--yes"); r.code != 0 || positions(t, sh, "billing") != "orders-0=4 payments-0=0" {
 		t.Errorf("%+v", r)
 	}
 	if r := sh.run(t, "group", "delete-offsets", "billing", "orders:1", "--yes"); r.code != cli.ExitFailed {
 		t.Errorf("%+v", r)
 	}
-	golden(t, "group-delete", sh.run(t, "group", "delete", "billing", "--dry-run").out)
+	ctltest.Golden(t, "group-delete", sh.run(t, "group", "delete", "billing", "--dry-run").out)
 	asked := sh
 	asked.tty, asked.in = true, "y\n"
 	if r := asked.run(t, "group", "delete", "billing"); r.code != 0 || !strings.Contains(r.out, "● deleted") || !strings.Contains(r.err, "Delete billing? [y/N]") {
@@ -228,26 +229,6 @@ func TestGroupWatch(t *testing.T) {
 	r := sh.run(t, "group", "watch", "audit", "--exit-when-caught-up", "-o", "jsonl")
 	if r.code != 0 || strings.Count(r.out, "\n") != 1 || !strings.Contains(r.out, `"lag":0`) {
 		t.Errorf("%+v", r)
-	}
-	g := &metaclient.Group{Partitions: []metaclient.GroupPartition{{Topic: "orders", Committed: 100, End: 1000, Lag: 900, BehindMs: 5000}}}
-	before := map[string]groupSample{}
-	sampleTopics(g, before, time.Hour)
-	g.Partitions[0].Committed, g.Partitions[0].End, g.Partitions[0].Lag = 400, 1100, 700
-	s := sampleTopics(g, before, 10*time.Second)[0]
-	if s.ReadRate != 30 || s.WriteRate != 10 || s.LeftMs != 35_000 || s.BehindMs != 5000 {
-		t.Errorf("%+v", s)
-	}
-}
-
-func TestSelection(t *testing.T) {
-	for args, want := range map[string]string{
-		"orders": "map[orders:[]]", "topic/orders orders:1": "map[orders:[]]", "orders:3,0-1,1": "map[orders:[0 1 3]]", "partition/my-topic-12 my-topic:4": "map[my-topic:[4 12]]",
-		"orders:": "", "orders:2-1": "", ":1": "", "partition/orders": "", "orders:-1": "", "orders:0-999999999": "",
-	} {
-		s, err := parseSelection(strings.Fields(args))
-		if got := fmt.Sprint(map[string][]int32(s)); err == nil && got != want || (err != nil) != (want == "") {
-			t.Errorf("%s: %s, %v; want %q", args, got, err, want)
-		}
 	}
 }
 

@@ -10,36 +10,6 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
-// TestUnknownValuesCountAsLoss checks that a change asks for confirmation if the value before or after it is not known.
-func TestUnknownValuesCountAsLoss(t *testing.T) {
-	for _, c := range []struct {
-		name, from, to string // "" is unknown
-		loses          bool
-	}{
-		{"retention.ms", "-1", "", true},
-		{"retention.ms", "3600000", "", false},
-		{"log.retention.ms", "", "3600000", true},
-		{"log.retention.ms", "", "2592000000", false},
-		{"log.retention.bytes", "", "1", true},
-		{"log.cleanup.policy", "", "compact", true},
-		{"log.cleanup.policy", "compact", "", true},
-		{"topic.delete.delay.ms", "", "0", true},
-		{"topic.delete.delay.ms", "0", "", false},
-		{"max.message.bytes", "", "1", false},
-	} {
-		r := configChange{Name: c.name}
-		if c.from != "" {
-			r.From = &c.from
-		}
-		if c.to != "" {
-			r.To = &c.to
-		}
-		if r.deletesRecords() != c.loses {
-			t.Errorf("%s from %q to %q: want %v", c.name, c.from, c.to, c.loses)
-		}
-	}
-}
-
 // TestOldTimestampsAreWritten checks that records with old timestamps do not time out.
 func TestOldTimestampsAreWritten(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))

@@ -1,22 +1,16 @@
 package ctl
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
 	"strings"
-	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // hangUp makes the cluster close the connection after reading a request with the key.
@@ -57,30 +51,4 @@ func TestCommandsEndWithoutAnswers(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestFollowersReportSilence checks that a command that follows the cluster reports once that the cluster stopped responding, and once that
-// it responds again.
-func TestFollowersReportSilence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var out bytes.Buffer
-		w := waiting{app: &cli.App{Env: &cli.Env{Err: &out, Out: io.Discard}}, contact: metaclient.NewContact()}
-		broker := kgo.BrokerMetadata{Host: "10.0.0.1", Port: 9092}
-		pass := func(d time.Duration, err error, want string) {
-			t.Helper()
-			for range int(d / lookInterval) {
-				time.Sleep(lookInterval)
-				w.contact.OnBrokerE2E(broker, 1, kgo.BrokerE2E{ReadErr: err})
-				w.look()
-			}
-			if got := out.String(); (want == "") != (got == "") || strings.Count(got, "\n") > 1 || !strings.Contains(got, want) {
-				t.Errorf("%q, want %q", got, want)
-			}
-			out.Reset()
-		}
-		pass(time.Minute, nil, "")
-		pass(2*time.Second, syscall.ECONNREFUSED, "") // as during an election
-		pass(time.Minute, syscall.ECONNREFUSED, "has not answered for 3s (10.0.0.1:9092: connection refused); waiting for it")
-		pass(time.Minute, nil, "answers again")
-	})
 }

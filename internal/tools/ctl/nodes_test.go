@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -143,25 +142,6 @@ func TestAddNodeWarnsOfAddressesThatAreNotUsed(t *testing.T) {
 		r := sh.run(t, strings.Fields("cluster add-node 4 --dry-run --wal h:2 "+flags)...)
 		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲") != strings.Count(want, "▲") {
 			t.Errorf("%s: %+v", flags, r)
-		}
-	}
-}
-
-func TestWarningOfASmallDisk(t *testing.T) {
-	for _, tt := range []struct {
-		free, total, bytes int64
-		want               string
-	}{
-		{90, 100, 75, ""},
-		{90, 100, 76, "to 86 %"},
-		{90, 100, 290, "to 300 %"},
-		{0, 0, 1000, ""}, // an earlier release reports no disk
-		{5, 100, -1, ""},
-	} {
-		var out, hints bytes.Buffer
-		warnOfSmallDisk(newApp(&out, &hints), 2, &chronikapi.AddNodeResponse{FreeBytes: tt.free, TotalBytes: tt.total}, tt.bytes)
-		if got := hints.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
-			t.Errorf("%+v: %q", tt, got)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 )
 
 func TestProfiles(t *testing.T) {
@@ -27,7 +28,7 @@ func TestProfiles(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	for _, f := range []string{"table", "json"} {
-		golden(t, "profile-list-"+f, sh.run(t, "profile", "list", "-o", f).out)
+		ctltest.Golden(t, "profile-list-"+f, sh.run(t, "profile", "list", "-o", f).out)
 	}
 	if r := sh.run(t, "topic", "list"); r.code != 0 {
 		t.Errorf("the current profile is not used: %+v", r)

@@ -36,11 +36,11 @@ func TestQuotaArguments(t *testing.T) {
 // setQuotas sets quotas for a user and for all others.
 func setQuotas(t *testing.T, c *metaclient.Client) {
 	t.Helper()
-	of := func(e metadata.QuotaEntity, quota string, v float64) kadm.AlterClientQuotaEntry {
-		return kadm.AlterClientQuotaEntry{Entity: kafkaEntity(e), Ops: []kadm.AlterClientQuotaOp{{Key: quota, Value: v}}}
+	of := func(user *string, quota string, v float64) kadm.AlterClientQuotaEntry {
+		return kadm.AlterClientQuotaEntry{Entity: kadm.ClientQuotaEntity{{Type: "user", Name: user}}, Ops: []kadm.AlterClientQuotaOp{{Key: quota, Value: v}}}
 	}
-	altered, err := c.Admin().AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{of(metadata.QuotaEntity{User: "ben"}, metadata.QuotaProduce, 5e6),
-		of(metadata.QuotaEntity{User: metadata.QuotaDefault}, metadata.QuotaMutations, .5)})
+	altered, err := c.Admin().AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{of(new("ben"), metadata.QuotaProduce, 5e6),
+		of(nil, metadata.QuotaMutations, .5)})
 	if err != nil || altered[0].Err != nil || altered[1].Err != nil {
 		t.Fatalf("set quotas: %v %+v", err, altered)
 	}

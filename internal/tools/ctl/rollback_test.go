@@ -1,10 +1,6 @@
 package ctl
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,76 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
-
-// samplePlan has steps of every kind and class.
-func samplePlan() *chronikapi.RollbackResponse {
-	text := func(s string) chronikapi.OptionalText { return chronikapi.OptionalText{Exists: true, Text: s} }
-	r := &chronikapi.RollbackResponse{From: 101, To: 163, At: 239, Digest: "0123456789abcdef", First: -1, Last: -1}
-	r.Steps = []chronikapi.RollbackStep{
-		{Kind: "delete-topic", Class: "lossy", Entity: "topic/new", Field: "name", Now: text("new"), Reason: "the topic did not exist; it goes to the trash with its records"},
-		{Kind: "restore-topic", Class: "safe", Entity: "topic/old", Field: "name", Before: text("old")},
-		{Kind: "none", Class: "impossible", Entity: "topic/clicks", Field: "partitions", Now: text("6"), Before: text("3"), Reason: "partitions are never removed"},
-		{Kind: "setting", Class: "safe", Entity: "config/broker/<default>", Field: "log.cleaner.threads", Now: text("2"), Before: text("1")},
-		{Kind: "replicas", Class: "safe", Entity: "partition/clicks/0", Field: "replicas", Now: text("1,2"), Before: text("2,3")},
-		{Kind: "none", Class: "never", Entity: "node/4", Field: "member", Now: text("disk x"), Reason: "nodes have their own commands: chronikctl cluster --help"},
-	}
-	for _, topic := range []string{"clicks", "logs", "orders", "payments", "traces"} {
-		r.Steps = append(r.Steps, chronikapi.RollbackStep{Kind: "setting", Class: "safe", Entity: "config/topic/" + topic, Field: "retention.ms", Now: text("3600000"), Before: text("604800000")})
-	}
-	r.Kept = []chronikapi.RollbackStep{{Kind: "setting", Class: "safe", Entity: "config/topic/clicks", Field: "max.message.bytes", Now: text("4194304"), Before: text("1048588"),
-		By: "User:anna", Address: "10.0.8.2"}}
-	return r
-}
-
-func TestRollbackMatchesGoldens(t *testing.T) {
-	for _, f := range []cli.Format{cli.Table, cli.Wide, cli.JSON} {
-		var out, errOut bytes.Buffer
-		if err := newRollbackView(newRollbackDoc(samplePlan())).print(newApp(&out, &errOut), &cli.Output{Format: f}, "dry run: nothing was changed"); err != nil {
-			t.Fatal(err)
-		}
-		golden(t, "rollback-"+string(f), out.String())
-	}
-}
-
-// Steps that a rollback takes only if it names them are named by the command that redoes them.
-func TestRollbackRedoes(t *testing.T) {
-	doc := newRollbackDoc(samplePlan())
-	if got := newRollbackView(doc).redoes(); got != " --only placement,settings,topics" {
-		t.Errorf("with replicas:%s", got)
-	}
-	doc.Steps = slices.DeleteFunc(doc.Steps, func(s rollbackItem) bool { return s.Kind == "replicas" })
-	if got := newRollbackView(doc).redoes(); got != "" {
-		t.Errorf("without them:%s", got)
-	}
-}
-
-// A plan can be stored and read again, but only for the same cluster.
-func TestRollbackPlanFile(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "plan.json")
-	want := &plannedRollback{Kind: rollbackPlanKind, Version: 1, Cluster: "c1", Request: rollbackRequest{From: 101, To: -1, By: "anna", Only: "settings"}, Plan: newRollbackDoc(samplePlan())}
-	if err := writePlan(file, want); err != nil {
-		t.Fatal(err)
-	}
-	got, err := readPlan(file, "c1")
-	if err != nil || got.Request != want.Request || got.Plan.Digest != want.Plan.Digest || got.Plan.At != want.Plan.At || len(got.Plan.Steps) != len(want.Plan.Steps) {
-		t.Errorf("%+v, %v", got, err)
-	}
-	if _, err := readPlan(file, "c2"); err == nil || !strings.Contains(err.Error(), "is for cluster c1, but this one is c2") {
-		t.Errorf("another cluster: %v", err)
-	}
-	if err := os.WriteFile(file, []byte(`{"kind":"TopicList","version":1}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := readPlan(file, "c1"); err == nil || !strings.Contains(err.Error(), "does not contain a plan") {
-		t.Errorf("another document: %v", err)
-	}
-}
 
 // writeAuthoredLog writes a log in which a script changes topics and a person one of them, in the format in which nodes serve it.
 func writeAuthoredLog(t *testing.T, addrs []string) {
@@ -139,12 +72,12 @@ func TestMetadataOfThePast(t *testing.T) {
 		if r.code != want {
 			t.Errorf("%s: %+v", args, r)
 		}
-		golden(t, "metadata-"+name, r.out)
+		ctltest.Golden(t, "metadata-"+name, r.out)
 	}
 	if r := sh.run(t, "metadata", "history", "voters"); !strings.Contains(r.out, "  unknown  ") {
 		t.Errorf("the author of a change below metadata.version 2: %+v", r)
 	}
-	id := uuid.UUID{2}.String()[:shownID] // of clicks
+	id := uuid.UUID{2}.String()[:command.ShownID] // of clicks
 	if byName, byID := sh.run(t, "metadata", "history", "topic/clicks"), sh.run(t, "metadata", "history", "topic/"+id); byID.code != 0 || byID.out != byName.out {
 		t.Errorf("by the beginning of its id: %+v", byID)
 	}
@@ -169,22 +102,6 @@ func TestMetadataOfThePast(t *testing.T) {
 		r := sh.run(t, append([]string{"metadata"}, strings.Fields(args)...)...)
 		if !strings.Contains(r.err, want) || (r.code == 0) != (want == "" || strings.Contains(want, "is offset")) {
 			t.Errorf("%s: %+v, want %q", args, r, want)
-		}
-	}
-}
-
-func TestSelectsEntity(t *testing.T) {
-	for _, tt := range []struct {
-		pattern, key string
-		want         bool
-	}{
-		{"topic/orders", "topic/orders", true}, {"topic/orders", "config/topic/orders", true}, {"topic/orders", "partition/orders/3", true},
-		{"topic/orders", "partition/orders-2/3", false}, {"topic/o*", "config/topic/orders", true}, {"topic/orders", "config/broker/1", false},
-		{"config/*", "config/topic/orders", true}, {"config/broker/*", "config/topic/orders", false}, {"broker/1", "broker/12", false},
-		{"partition/orders", "partition/orders/3", true}, {"partition/*/0", "partition/orders/3", false}, {"topic/orders/x", "topic/orders", false},
-	} {
-		if got := selectsEntity(tt.pattern, tt.key); got != tt.want {
-			t.Errorf("%s selects %s: %t", tt.pattern, tt.key, got)
 		}
 	}
 }

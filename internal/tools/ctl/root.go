@@ -1,12 +1,19 @@
 package ctl
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/tools/ctl/cluster"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/ctl/group"
+	"github.com/chronik-io/chronik/internal/tools/ctl/history"
+	"github.com/chronik-io/chronik/internal/tools/ctl/profile"
+	"github.com/chronik-io/chronik/internal/tools/ctl/records"
+	"github.com/chronik-io/chronik/internal/tools/ctl/security"
+	"github.com/chronik-io/chronik/internal/tools/ctl/settings"
+	"github.com/chronik-io/chronik/internal/tools/ctl/topic"
+	"github.com/chronik-io/chronik/internal/tools/ctl/txn"
 )
 
 // Tool is chronikctl.
@@ -28,29 +35,17 @@ var ServerTool = cli.Tool{
 }
 
 func build(app *cli.App, root *cobra.Command) {
-	topic := &cobra.Command{Use: "topic", Aliases: []string{"topics"}, Short: "List, describe, create, change, delete and restore topics"}
-	topic.AddCommand(topicListCommand(app), topicDescribeCommand(app), topicCreateCommand(app), topicAlterCommand(app), topicAddPartitionsCommand(app),
-		topicOffsetsCommand(app), topicTrimCommand(app), topicDeleteCommand(app), topicRestoreCommand(app))
-	partition := &cobra.Command{Use: "partition", Aliases: []string{"partitions"}, Short: "Inspect partitions, compare and move their replicas, and elect leaders"}
-	partition.AddCommand(partitionListCommand(app), partitionStatusCommand(app), partitionVerifyCommand(app), partitionMoveCommand(app), partitionElectCommand(app))
-	meta := &cobra.Command{Use: "metadata", Short: "Read and verify the metadata log"}
-	meta.AddCommand(metadataTailCommand(app), metadataHistoryCommand(app), metadataShowCommand(app), metadataDiffCommand(app), metadataDumpCommand(app),
-		metadataVerifyCommand(app))
-	_ = root.RegisterFlagCompletionFunc("profile", completeProfiles(app)) // fails only for a flag that does not exist
-	consume := consumeCommand(app)
-	_ = consume.RegisterFlagCompletionFunc("group", completeFlag(completeGroups(app)))
-	root.AddCommand(statusCommand(app), clusterCommand(app), topic, partition, groupCommand(app), txnCommand(app), userCommand(app), aclCommand(app), quotaCommand(app), configCommand(app), produceCommand(app), consume,
-		profileCommand(app), doctorCommand(app), meta, certCommand(app), operationCommand(app), rollbackCommand(app), unsafeRecoverCommand(app))
+	_ = root.RegisterFlagCompletionFunc("profile", profile.CompleteProfiles(app)) // fails only for a flag that does not exist
+	consume := records.NewConsumeCommand(app)
+	_ = consume.RegisterFlagCompletionFunc("group", command.CompleteFlag(command.CompleteGroups(app)))
+	root.AddCommand(cluster.NewStatusCommand(app), clusterCommand(app), topic.NewCommand(app), topic.NewPartitionCommand(app), group.NewCommand(app),
+		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
+		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
+		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app))
 }
 
 func clusterCommand(app *cli.App) *cobra.Command {
-	cluster := &cobra.Command{Use: "cluster", Short: "Inspect and change the cluster and its nodes"}
-	cluster.AddCommand(statusCommand(app), addNodeCommand(app), removeNodeCommand(app), drainCommand(app), cordonCommand(app, true), cordonCommand(app, false),
-		replaceDiskCommand(app), rebalanceCommand(app), upgradeCommand(app), rollbackCommand(app), securityCommand(app))
-	return cluster
-}
-
-// connect opens a client. Its errors have exit codes.
-func connect(ctx context.Context, app *cli.App) (*metaclient.Client, error) {
-	return metaclient.Connect(ctx, app)
+	cmd := cluster.NewCommand(app)
+	cmd.AddCommand(history.NewRollbackCommand(app), security.NewCommand(app))
+	return cmd
 }

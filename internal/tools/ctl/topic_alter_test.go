@@ -5,13 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/health"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 )
 
 func TestTopicAlter(t *testing.T) {
@@ -27,7 +26,7 @@ func TestTopicAlter(t *testing.T) {
 		return nil, nil, false
 	})
 	for _, f := range []string{"table", "json"} {
-		golden(t, "topic-alter-"+f, sh.run(t, "topic", "alter", "orders", "payments", "-p", "3", "-c", "retention.ms=14d", "--dry-run", "-o", f).out)
+		ctltest.Golden(t, "topic-alter-"+f, sh.run(t, "topic", "alter", "orders", "payments", "-p", "3", "-c", "retention.ms=14d", "--dry-run", "-o", f).out)
 	}
 	if r := sh.run(t, "topic", "alter", "orders", "-p", "3", "-r", "2", "--yes"); r.code != 0 || !strings.Contains(r.out, "2 -> 3 partitions; ") {
 		t.Errorf("%+v", r)
@@ -57,51 +56,12 @@ func TestTopicAlter(t *testing.T) {
 	}
 }
 
-func TestReplicasAreChosen(t *testing.T) {
-	node := func(id int32, rack string) health.Node {
-		return health.Node{ID: id, Rack: rack, State: health.Up, Address: "h:1"}
-	}
-	s := &health.Status{Nodes: []health.Node{node(1, "a"), node(2, "a"), node(3, "b"), node(4, "b"), node(5, "b")}}
-	s.Nodes[4].Cordoned = true
-	s.Partitions = []health.Partition{{Topic: "x", Replicas: []int32{3, 3, 3}}}
-	for _, c := range []struct {
-		replicas, isr []int32
-		factor        int
-		want          string
-	}{
-		{[]int32{1}, []int32{1}, 2, "[1 4]"},               // the other rack, and there the node with fewer replicas
-		{[]int32{1}, []int32{1}, 4, "[1 4 2 3]"},           // a cordoned node gets none
-		{[]int32{1, 2, 3}, []int32{1, 3}, 2, "[1 3]"},      // a replica that is not in sync goes first
-		{[]int32{1, 2, 3}, []int32{1, 2, 3}, 1, "[1]"},     // the preferred leader stays
-		{[]int32{2, 3, 1}, []int32{2, 3, 1}, 3, "no move"}, // nothing changes
-	} {
-		d := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {Partition: 0, Replicas: c.replicas, ISR: c.isr}}}
-		rows, err := planReplicas(s, d, c.factor, nil)
-		got := "no move"
-		if len(rows) > 0 {
-			got = fmt.Sprint(rows[0].To)
-		}
-		if err != nil || got != c.want {
-			t.Errorf("%v with %d replicas: %s, %v; want %s", c.replicas, c.factor, got, err, c.want)
-		}
-	}
-	s.Nodes[3].TotalBytes, s.Nodes[3].FreeBytes = 100, 30
-	two := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1}}, 1: {Partition: 1, Replicas: []int32{1}}}}
-	if rows, err := planReplicas(s, two, 2, map[partitionID]int64{{"t", 0}: 10, {"t", 1}: 10}); err != nil || rows[0].To[1] != 4 || rows[1].To[1] != 3 {
-		t.Errorf("node 4 has room for one of two partitions: %v, %v", rows, err)
-	}
-	s.Partitions = []health.Partition{{Topic: "t", Replicas: []int32{1, 2}, Adding: []int32{2}}}
-	if rows, err := planReplicas(s, kadm.TopicDetail{Topic: "t"}, 2, nil); err == nil {
-		t.Errorf("a partition that moves from node 1 to 2 counts as one with 2 replicas: %v", rows)
-	}
-}
-
 func TestTopicOffsetsAndTrim(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(2, "orders"))
 	writeRecords(t, clientOf(t, sh), "orders", 1, 10)
 	for _, f := range []string{"table", "json"} {
-		golden(t, "topic-offsets-"+f, sh.run(t, "topic", "offsets", "orders", "--at", "@-150s", "-o", f).out)
-		golden(t, "topic-trim-"+f, sh.run(t, "topic", "trim", "orders", "--before", "@-150s", "--dry-run", "-o", f).out)
+		ctltest.Golden(t, "topic-offsets-"+f, sh.run(t, "topic", "offsets", "orders", "--at", "@-150s", "-o", f).out)
+		ctltest.Golden(t, "topic-trim-"+f, sh.run(t, "topic", "trim", "orders", "--before", "@-150s", "--dry-run", "-o", f).out)
 	}
 	asked := sh
 	asked.tty, asked.in = true, "y\n"
@@ -130,7 +90,7 @@ func TestPartitionMove(t *testing.T) {
 	addNodes(t, cl, 1, 2, 7, 8)
 	for _, f := range []string{"table", "json"} {
 		r := sh.run(t, "partition", "move", "orders:0", "--replicas", "7,8", "--dry-run", "-o", f)
-		golden(t, "partition-move-"+f, r.out)
+		ctltest.Golden(t, "partition-move-"+f, r.out)
 	}
 	if r := sh.run(t, "partition", "move", "orders:0", "--replicas", "1,2", "--yes"); r.code != 0 || !strings.Contains(r.out, "● moving") {
 		t.Errorf("%+v", r)

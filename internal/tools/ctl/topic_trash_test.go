@@ -1,12 +1,10 @@
 package ctl
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,54 +12,8 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/uuid"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 )
-
-// sampleTrash has two deleted topics of one name, whose name is in use, and another one.
-func sampleTrash(now time.Time) *chronikapi.DescribeTrashResponse {
-	day := (24 * time.Hour).Milliseconds()
-	at := func(ago time.Duration) int64 { return now.Add(-ago).UnixMilli() }
-	topic := func(id byte, name, by string, ago time.Duration, partitions int32, bytes int64) chronikapi.TrashedTopic {
-		return chronikapi.TrashedTopic{TopicID: uuid.UUID{id, 1, 2, 3, 4, 5}, Name: name, DeletedBy: by, DeletedMs: at(ago), GoneMs: at(ago) + day, Partitions: partitions, Bytes: bytes}
-	}
-	r := &chronikapi.DescribeTrashResponse{NowMs: now.UnixMilli(), DelayMs: day, Topics: []chronikapi.TrashedTopic{
-		topic(1, "orders", "anna from 10.0.8.2", 20*time.Hour, 12, 41<<30), topic(2, "clicks", "", 3*time.Hour, 1, -1), topic(3, "orders", "deploy from 10.0.9.7", time.Minute, 3, 812)}}
-	for _, i := range []int{0, 2} {
-		r.Topics[i].SuccessorID, r.Topics[i].SuccessorMs, r.Topics[i].SuccessorPartitions = uuid.UUID{4, 4, 4, 4, 4, 4}, at(50*time.Second), 1
-	}
-	return r
-}
-
-func TestTrashMatchesGoldens(t *testing.T) {
-	for _, f := range []cli.Format{cli.Table, cli.Wide, cli.JSON, cli.Name} {
-		var out, errOut bytes.Buffer
-		app := newApp(&out, &errOut)
-		if err := app.Print(&cli.Output{Format: f}, trashView(sampleTrash(app.Now()), nil)); err != nil {
-			t.Fatal(err)
-		}
-		golden(t, "topic-trash-"+string(f), out.String())
-	}
-}
-
-// A name selects the topic that was deleted last. What cannot be undone needs an argument that selects one topic.
-func TestFindTrashed(t *testing.T) {
-	trash := sampleTrash(time.UnixMilli(1e12))
-	first, last := uuid.UUID(trash.Topics[0].TopicID).String(), trash.Topics[2].TopicID
-	if found, err := findTrashed(trash, "orders"); err != nil || len(found) != 2 || found[0].TopicID != last {
-		t.Errorf("by name: %+v, %v", found, err)
-	}
-	if found, err := onlyTrashed(trash, first[:5]); err != nil || found.TopicID != trash.Topics[0].TopicID {
-		t.Errorf("by the beginning of its id: %+v, %v", found, err)
-	}
-	if found, err := onlyTrashed(trash, "clicks"); err != nil || found.Name != "clicks" {
-		t.Errorf("the only one of its name: %+v, %v", found, err)
-	}
-	for arg, why := range map[string]string{"orders": "2 deleted topics match orders: ", "none": "no deleted topic none", first[:3]: "no deleted topic"} {
-		if _, err := onlyTrashed(trash, arg); err == nil || !strings.Contains(err.Error(), why) {
-			t.Errorf("%s: %v, want %q", arg, err, why)
-		}
-	}
-}
 
 // Without a trash there is nothing to restore, and a deletion asks for the cluster's name.
 func TestClustersWithoutTrash(t *testing.T) {
@@ -97,7 +49,7 @@ func TestWhatTheTrashDoesNotHave(t *testing.T) {
 	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
 		switch req := kreq.(type) {
 		case *chronikapi.DescribeTrashRequest:
-			resp := sampleTrash(testNow)
+			resp := ctltest.SampleTrash(testNow)
 			resp.SetVersion(req.GetVersion())
 			return resp
 		case *chronikapi.RestoreTopicRequest:
@@ -130,7 +82,7 @@ func TestTrashOutlivesARefusedRemoval(t *testing.T) {
 		resp := kreq.ResponseKind()
 		switch req := kreq.(type) {
 		case *chronikapi.DescribeTrashRequest:
-			return sampleTrash(testNow)
+			return ctltest.SampleTrash(testNow)
 		case *chronikapi.PurgeTopicsRequest:
 			purged.Store(true)
 		case *chronikapi.StartOperationRequest:
@@ -159,7 +111,7 @@ func TestTrashIsBlamedOnlyIfEmptyingItHelps(t *testing.T) {
 		resp := kreq.ResponseKind()
 		switch req := kreq.(type) {
 		case *chronikapi.DescribeTrashRequest:
-			return sampleTrash(testNow)
+			return ctltest.SampleTrash(testNow)
 		case *chronikapi.StartOperationRequest:
 			refusal := placement.Refusal{Leaving: []int32{req.NodeID}, Full: []placement.FullDisk{{Node: 4, Percent: 91}}}
 			if req.NodeID == tooFew {

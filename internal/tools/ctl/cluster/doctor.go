@@ -1,0 +1,233 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/health"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+// The results of a check.
+const (
+	checkOK      = "ok"
+	checkNote    = "note"    // worth knowing; nothing is wrong
+	checkProblem = "problem" // should be fixed
+	checkSkipped = "skipped" // the cluster does not report what the check needs
+)
+
+// diagnosis is the result of one check. Check is a stable code.
+type diagnosis struct {
+	Check    string   `json:"check"`
+	Result   string   `json:"result"`
+	Evidence []string `json:"evidence"`
+	Next     string   `json:"next,omitempty"`
+}
+
+// doctorDoc is the result of all checks.
+type doctorDoc struct {
+	ClusterID string      `json:"clusterId"`
+	Problems  int         `json:"problems"`
+	Notes     int         `json:"notes"`
+	Checks    []diagnosis `json:"checks"`
+}
+
+func NewDoctorCommand(app *cli.App) *cobra.Command {
+	var out cli.Output
+	var bundle string
+	cmd := &cobra.Command{
+		Use: "doctor", Short: "Look for problems with the cluster, its groups and this client",
+		Long: `Look for problems with the cluster, its groups and this client. Each result has a stable code, evidence, and the command that helps.
+docs/operations.md lists the codes.
+
+--bundle also writes a file for a bug report: the results, the state of nodes, topics, groups and settings, and the types of the latest
+metadata changes. It has names and addresses, but no records, passwords or other secrets.
+The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node could be reached.`,
+		Example: "  chronikctl doctor\n  chronikctl doctor -o json\n  chronikctl doctor --bundle report.tar.gz",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			x := examine(cmd.Context(), app)
+			if err := cmd.Context().Err(); err != nil {
+				return err
+			}
+			if x.cluster != nil {
+				defer x.cluster.Close()
+			}
+			doc := x.diagnose()
+			if bundle != "" {
+				if err := writeBundle(cmd.Context(), app, x, doc, bundle); err != nil {
+					return err
+				}
+				app.Hintf("wrote %s", bundle)
+			}
+			if err := app.Print(&out, doctorView(doc)); err != nil {
+				return err
+			}
+			switch {
+			case x.err != nil:
+				return cli.SilentExit(cli.ExitCode(x.err))
+			case doc.Problems > 0:
+				return cli.SilentExit(cli.ExitNo)
+			}
+			return nil
+		},
+	}
+	out.Register(cmd)
+	cmd.Flags().StringVar(&bundle, "bundle", "", "also write a `file` (.tar.gz) for a bug report")
+	return cmd
+}
+
+// examination is the input of the checks. Fields that could not be read are nil.
+type examination struct {
+	app     *cli.App
+	cluster *metaclient.Client
+	err     error // why the cluster cannot be examined
+	status  *health.Status
+	groups  []metaclient.Group
+	configs []metaclient.ResourceConfig // of the topics that groups read
+}
+
+func examine(parent context.Context, app *cli.App) *examination {
+	x := &examination{app: app}
+	if x.cluster, x.err = command.Connect(parent, app); x.err != nil {
+		return x
+	}
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	if x.status, x.err = x.cluster.Status(ctx); x.err != nil {
+		return x
+	}
+	x.groups, _ = x.cluster.Groups(ctx, app.Now()) // the checks of groups are skipped without them
+	topics := map[string]bool{}
+	var resources []metaclient.Resource
+	for i := range x.groups {
+		for _, p := range x.groups[i].Partitions {
+			if p.End >= 0 && !topics[p.Topic] {
+				topics[p.Topic] = true
+				resources = append(resources, metaclient.Resource{Topic: p.Topic})
+			}
+		}
+	}
+	x.configs, _ = x.cluster.Configs(ctx, resources...)
+	return x
+}
+
+// diagnose runs all checks. Problems come first, then notes.
+func (x *examination) diagnose() doctorDoc {
+	doc := doctorDoc{Checks: []diagnosis{}}
+	if x.status != nil {
+		doc.ClusterID = x.status.ClusterID
+	}
+	found := x.findings()
+	for _, c := range doctorChecks {
+		d := diagnosis{Check: c.code, Result: checkSkipped, Evidence: []string{}}
+		if !c.cluster || x.status != nil {
+			d = c.run(x)
+			d.Check = c.code
+		}
+		if d.Evidence == nil {
+			d.Evidence = []string{}
+		}
+		found = append(found, d)
+	}
+	for _, result := range []string{checkProblem, checkNote, checkOK, checkSkipped} {
+		for _, d := range found {
+			if d.Result == result {
+				doc.Checks = append(doc.Checks, d)
+			}
+		}
+	}
+	for _, d := range found {
+		switch d.Result {
+		case checkProblem:
+			doc.Problems++
+		case checkNote:
+			doc.Notes++
+		}
+	}
+	return doc
+}
+
+// findings returns the findings of cluster status, under their own codes.
+func (x *examination) findings() []diagnosis {
+	if x.status == nil {
+		d := diagnosis{Check: string(health.ClusterUnreachable), Result: checkProblem, Evidence: []string{x.err.Error()}, Next: "chronikctl profile show   (says which address is used, and why)"}
+		return []diagnosis{d}
+	}
+	var all []diagnosis
+	for _, f := range x.status.Findings {
+		d := diagnosis{Check: string(f.Code), Result: checkProblem, Evidence: []string{f.Text}, Next: f.Next}
+		if f.Severity == health.Healthy {
+			d.Result = checkNote
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+func doctorView(doc doctorDoc) cli.View {
+	g := &cli.Grid{Columns: []cli.Column{{Title: "CHECK"}, {Title: "RESULT"}, {Title: "EVIDENCE"}, {Title: "NEXT"}}}
+	v := cli.View{Kind: "Diagnosis", Doc: doc, Table: g}
+	for _, d := range doc.Checks {
+		g.Add(d.Check, d.Result, strings.Join(d.Evidence, "; "), d.Next)
+		v.Names = append(v.Names, d.Check)
+	}
+	v.Text = func(w io.Writer, st cli.Style) error {
+		var b strings.Builder
+		head := st.Mark(cli.LevelGood, "no problems")
+		if doc.Problems > 0 {
+			head = st.Mark(cli.LevelBad, cli.Plural(doc.Problems, "problem"))
+		}
+		fmt.Fprintf(&b, "%s   %s\n", head, st.Dim(cli.Plural(doc.Notes, "note")))
+		passed, skipped := []string{}, []string{}
+		for _, d := range doc.Checks {
+			switch d.Result {
+			case checkOK:
+				passed = append(passed, d.Check)
+			case checkSkipped:
+				skipped = append(skipped, d.Check)
+			default:
+				writeDiagnosis(&b, st, &d)
+			}
+		}
+		if len(passed) > 0 {
+			fmt.Fprintf(&b, "\n%s\n", st.Dim("passed: "+strings.Join(passed, ", ")))
+		}
+		if len(skipped) > 0 {
+			fmt.Fprintf(&b, "%s\n", st.Dim("not checked: "+strings.Join(skipped, ", ")))
+		}
+		_, err := io.WriteString(w, b.String())
+		return err
+	}
+	return v
+}
+
+func writeDiagnosis(b *strings.Builder, st cli.Style, d *diagnosis) {
+	const shown = 5
+	level := cli.LevelWarn
+	if d.Result == checkProblem {
+		level = cli.LevelBad
+	}
+	fmt.Fprintf(b, "\n%s\n", st.Mark(level, d.Check))
+	for i, e := range d.Evidence {
+		if i == shown {
+			fmt.Fprintf(b, "    and %d more: -o json lists them\n", len(d.Evidence)-shown)
+			break
+		}
+		fmt.Fprintf(b, "    %s\n", cli.Printable(e))
+	}
+	for i, line := range strings.Split(d.Next, "\n") {
+		if lead := "next: "; line != "" {
+			if i > 0 {
+				lead = "      "
+			}
+			fmt.Fprintf(b, "    %s%s\n", st.Dim(lead), line)
+		}
+	}
+}

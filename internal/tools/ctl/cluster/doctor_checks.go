@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/health"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+// doctorChecks are the checks beyond those of cluster status. Their codes are stable, and listed in docs/operations.md.
+var doctorChecks = []struct {
+	code    string
+	cluster bool // it needs the cluster
+	run     func(x *examination) diagnosis
+}{
+	{"address-loopback", true, checkLoopback},
+	{"versions-mixed", true, checkVersions},
+	{"disk-low", true, checkDisks},
+	{"leaders-unbalanced", true, checkLeaders},
+	{"offsets-topic-replicas", true, checkOffsetsTopic},
+	{"group-retention-risk", true, checkRetention},
+	{"group-missed-records", true, checkMissed},
+	{"profile-readable", false, checkProfileFile},
+}
+
+// judge returns a diagnosis with the given result if there is evidence, and with the result ok otherwise.
+func judge(result, next string, evidence []string) diagnosis {
+	if len(evidence) == 0 {
+		return diagnosis{Result: checkOK}
+	}
+	return diagnosis{Result: result, Evidence: evidence, Next: next}
+}
+
+// loopback reports whether an address is a loopback address.
+func loopback(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	ip := net.ParseIP(host)
+	return err == nil && (host == "localhost" || ip != nil && ip.IsLoopback())
+}
+
+// checkLoopback finds nodes that advertise a loopback address, which remote clients cannot reach.
+func checkLoopback(x *examination) diagnosis {
+	if slices.ContainsFunc(x.cluster.Target.Bootstrap, loopback) {
+		return diagnosis{Result: checkOK} // the client is on the same machine
+	}
+	var bad []string
+	for _, n := range x.status.Nodes {
+		if loopback(n.Address) {
+			bad = append(bad, fmt.Sprintf("node %d tells clients to connect to %s", n.ID, n.Address))
+		}
+	}
+	return judge(checkProblem, "set advertise.kafka in the config file of the node, and restart it", bad)
+}
+
+func checkVersions(x *examination) diagnosis {
+	by := map[string][]int32{}
+	for _, n := range x.status.Nodes {
+		if n.Version != "" {
+			by[n.Version] = append(by[n.Version], n.ID)
+		}
+	}
+	if len(by) == 0 {
+		return diagnosis{Result: checkSkipped}
+	}
+	var found []string
+	if len(by) > 1 {
+		for _, v := range command.SortedTopics(by) {
+			found = append(found, fmt.Sprintf("version %s: nodes %s", v, health.IDs(by[v])))
+		}
+	}
+	return judge(checkNote, "complete the upgrade of all nodes (docs/operations.md, Upgrade)", found)
+}
+
+// lowDisk is the free share of a disk below which it is reported.
+const lowDisk = 0.15
+
+func checkDisks(x *examination) diagnosis {
+	var found []string
+	known := false
+	for _, n := range x.status.Nodes {
+		if n.TotalBytes <= 0 || n.FreeBytes < 0 {
+			continue
+		}
+		known = true
+		if float64(n.FreeBytes) < lowDisk*float64(n.TotalBytes) {
+			found = append(found, fmt.Sprintf("node %d has %s of %s free", n.ID, cli.Bytes(n.FreeBytes), cli.Bytes(n.TotalBytes)))
+		}
+	}
+	if !known {
+		return diagnosis{Result: checkSkipped}
+	}
+	return judge(checkProblem, "chronikctl topic list   (shows the sizes; lower retention.ms, delete topics, or add a node)", found)
+}
+
+// checkLeaders finds nodes that lead fewer partitions than they should although they are in sync.
+func checkLeaders(x *examination) diagnosis {
+	away, all := map[int32]int{}, 0
+	for i := range x.status.Partitions {
+		p := &x.status.Partitions[i]
+		if len(p.Replicas) > 1 && p.Leader != p.Replicas[0] && slices.Contains(p.Live, p.Replicas[0]) {
+			away[p.Replicas[0]]++
+			all++
+		}
+	}
+	if all*10 <= len(x.status.Partitions) {
+		return diagnosis{Result: checkOK}
+	}
+	var found []string
+	for _, n := range x.status.Nodes {
+		if away[n.ID] > 0 {
+			found = append(found, fmt.Sprintf("node %d does not lead %s that prefer it", n.ID, cli.Plural(away[n.ID], "partition")))
+		}
+	}
+	return judge(checkNote, "chronikctl partition elect   (the cluster does it itself within minutes)", found)
+}
+
+// checkOffsetsTopic finds a cluster of several nodes whose groups lose their coordinator if a single node fails.
+func checkOffsetsTopic(x *examination) diagnosis {
+	const topic = "__consumer_offsets"
+	want, fewest := min(3, len(x.status.Nodes)), math.MaxInt
+	for i := range x.status.Partitions {
+		if p := &x.status.Partitions[i]; p.Topic == topic {
+			fewest = min(fewest, len(p.Replicas))
+		}
+	}
+	if fewest >= want {
+		return diagnosis{Result: checkOK}
+	}
+	return judge(checkProblem, fmt.Sprintf("chronikctl topic alter %s -r %d", topic, want),
+		[]string{fmt.Sprintf("%s has partitions with %s: groups stop when a node is down", topic, cli.Plural(fewest, "replica"))})
+}
+
+// checkRetention finds groups whose next record will soon be deleted.
+func checkRetention(x *examination) diagnosis {
+	if x.groups == nil {
+		return diagnosis{Result: checkSkipped}
+	}
+	keeps := map[string]int64{}
+	for i := range x.configs {
+		if v := x.configs[i].Value("retention.ms"); v != nil && v.Value != nil {
+			keeps[x.configs[i].Resource.Topic], _ = strconv.ParseInt(*v.Value, 10, 64)
+		}
+	}
+	var found []string
+	for i := range x.groups {
+		for _, p := range x.groups[i].Partitions {
+			if keep := keeps[p.Topic]; keep > 0 && p.Lag > 0 && p.BehindMs > keep/10*8 {
+				found = append(found, fmt.Sprintf("group %s is %s behind in %s-%d, which keeps records for %s", x.groups[i].Name, command.Behind(p.BehindMs), p.Topic, p.Partition,
+					cli.Duration(time.Duration(keep)*time.Millisecond)))
+			}
+		}
+	}
+	return judge(checkProblem, "start or speed up its consumers, or keep records longer: chronikctl config set TOPIC retention.ms=14d", found)
+}
+
+// checkMissed finds groups for which records were deleted before they were read.
+func checkMissed(x *examination) diagnosis {
+	if x.groups == nil {
+		return diagnosis{Result: checkSkipped}
+	}
+	var found []string
+	for i := range x.groups {
+		for _, p := range x.groups[i].Partitions {
+			if p.DeletedUnread > 0 {
+				found = append(found, fmt.Sprintf("group %s has not read %s of %s-%d that have since been deleted", x.groups[i].Name, cli.Plural(p.DeletedUnread, "record"), p.Topic, p.Partition))
+			}
+		}
+	}
+	return judge(checkNote, "chronikctl group describe GROUP; if the group is not used any more: chronikctl group delete GROUP", found)
+}
+
+// checkProfileFile finds passwords that other users of this machine can read.
+func checkProfileFile(x *examination) diagnosis {
+	all, err := metaclient.LoadProfiles(x.app)
+	if err != nil {
+		return judge(checkProblem, "correct the file", []string{err.Error()})
+	}
+	info, err := os.Stat(all.Path)
+	if err != nil || info.Mode().Perm()&0o077 == 0 {
+		return diagnosis{Result: checkOK}
+	}
+	var found []string
+	for _, n := range all.Names() {
+		for k, v := range all.Profiles[n].Settings {
+			if cli.Secret(k, v) {
+				found = append(found, fmt.Sprintf("%s has %s of profile %s, and its mode is %s", all.Path, k, n, info.Mode().Perm()))
+			}
+		}
+	}
+	slices.SortFunc(found, strings.Compare)
+	return judge(checkProblem, "chmod 600 "+all.Path, found)
+}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+func upgradeCommand(app *cli.App) *cobra.Command {
+	var out cli.Output
+	var change cli.Change
+	plan, finalize := false, false
+	cmd := &cobra.Command{
+		Use: "upgrade (--plan | --finalize)", Short: "Plan the restarts of an upgrade, and finalize it",
+		Long: `Plan the restarts of an upgrade, and finalize it.
+
+--plan shows in which order to restart the nodes with the new release, and with which commands. It changes nothing.
+--finalize ends the upgrade when all nodes run the new release. Until then, every node can go back to the previous release, and what only the
+new one can do is refused. Afterwards no node can go back. It refuses, and changes nothing, if a node does not answer or runs an earlier
+release.`,
+		Example: "  chronikctl cluster upgrade --plan\n  chronikctl cluster upgrade --finalize --dry-run\n  chronikctl cluster upgrade --finalize",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := command.Connect(cmd.Context(), app)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			if plan {
+				return planUpgrade(cmd.Context(), app, c, &out)
+			}
+			return finalizeUpgrade(cmd.Context(), app, c, &out, change)
+		},
+	}
+	cmd.Flags().BoolVar(&plan, "plan", false, "show the order of the restarts")
+	cmd.Flags().BoolVar(&finalize, "finalize", false, "raise the metadata.version of the cluster")
+	cmd.MarkFlagsOneRequired("plan", "finalize")
+	cmd.MarkFlagsMutuallyExclusive("plan", "finalize")
+	out.Register(cmd)
+	change.Register(cmd)
+	return cmd
+}
+
+// finalizeUpgrade raises the metadata.version to the latest one that this build knows.
+func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change) error {
+	const version = metadata.LatestVersion
+	request := func(validateOnly bool) error {
+		ctx, cancel := app.WithTimeout(parent)
+		defer cancel()
+		return c.FinalizeVersion(ctx, version, validateOnly)
+	}
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	now, err := c.FinalizedVersion(ctx)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("● metadata.version %d is already finalized", version)
+	if now != version {
+		if err := request(true); err != nil {
+			app.Hintf("metadata.version %d cannot be finalized. Nothing has changed", version)
+			return err
+		}
+		app.Hintf("metadata.version %d -> %d, which all nodes support. Going back to an earlier release is not possible afterwards", now, version)
+		proceed, err := app.Confirm(change, "Finalize the upgrade?", "")
+		if err != nil {
+			return err
+		}
+		text = fmt.Sprintf("metadata.version %d can be finalized", version)
+		if proceed {
+			if err := request(false); err != nil {
+				return err
+			}
+			text = fmt.Sprintf("● finalized metadata.version %d", version)
+		}
+	}
+	type doc struct {
+		MetadataVersion int32 `json:"metadataVersion"`
+		DryRun          bool  `json:"dryRun,omitempty"`
+	}
+	return app.Print(out, cli.View{Kind: "FinalizedVersion", Doc: doc{version, change.DryRun}, Names: []string{fmt.Sprint(version)},
+		Text: func(w io.Writer, _ cli.Style) error {
+			_, err := fmt.Fprintln(w, text)
+			return err
+		}})
+}

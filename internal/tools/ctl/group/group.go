@@ -1,0 +1,208 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+func NewCommand(app *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "group", Aliases: []string{"groups"}, Short: "Show the lag of consumer groups, and change their offsets"}
+	cmd.AddCommand(groupListCommand(app), groupDescribeCommand(app), groupWatchCommand(app), groupSeekCommand(app), groupDeleteCommand(app), groupDeleteOffsetsCommand(app))
+	return cmd
+}
+
+func groupListCommand(app *cli.App) *cobra.Command {
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use: "list [PATTERN...]", Aliases: []string{"ls"}, Short: "List consumer groups with their lag",
+		Long: `List consumer groups with their lag.
+
+LAG is the number of records that a group has not read, and BEHIND the age of the oldest of them.`,
+		Example:           "  chronikctl group list\n  chronikctl group list 'billing*' -o json",
+		ValidArgsFunction: command.CompleteGroups(app),
+		RunE: func(cmd *cobra.Command, patterns []string) error {
+			for _, p := range patterns {
+				if _, err := path.Match(p, ""); err != nil {
+					return cli.Usagef("pattern %q: %v", p, err)
+				}
+			}
+			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
+				names, partial := c.GroupNames(ctx)
+				if len(names) == 0 && partial != nil {
+					return partial
+				}
+				names = slices.DeleteFunc(names, func(n string) bool { return !command.MatchesAny(n, patterns) })
+				groups := []metaclient.Group{}
+				if len(names) > 0 {
+					var err error
+					if groups, err = c.Groups(ctx, app.Now(), names...); err != nil {
+						return err
+					}
+				}
+				if err := app.Print(&out, groupListView(groups)); err != nil {
+					return err
+				}
+				return command.Partly(partial)
+			})
+		},
+	}
+	out.Register(cmd)
+	return cmd
+}
+
+// groupState returns the state of a group with its severity.
+func groupState(g *metaclient.Group) cli.Cell {
+	switch g.State {
+	case "Stable", "Assigning", "Reconciling":
+		return cli.Cell{Text: g.State, Level: cli.LevelGood}
+	case "Unknown":
+		return cli.Cell{Text: g.State, Level: cli.LevelBad}
+	case "PreparingRebalance", "CompletingRebalance":
+		return cli.Cell{Text: g.State, Level: cli.LevelWarn}
+	}
+	return cli.Cell{Text: g.State}
+}
+
+func groupListView(groups []metaclient.Group) cli.View {
+	grid := &cli.Grid{Empty: "no groups", Columns: []cli.Column{{Title: "GROUP"}, {Title: "STATE"}, {Title: "MEMBERS", Right: true}, {Title: "TOPICS", Right: true},
+		{Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "COORDINATOR", Right: true, Wide: true}, {Title: "PROTOCOL", Wide: true}, {Title: "ERROR", Wide: true}}}
+	v := cli.View{Kind: "GroupList", Doc: groups, Table: grid}
+	for i := range groups {
+		g := &groups[i]
+		grid.Add(g.Name, groupState(g), len(g.Members), len(g.Topics()), cli.Count(g.Lag), command.Behind(g.BehindMs), command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.Error)
+		v.Names = append(v.Names, "group/"+g.Name)
+	}
+	return v
+}
+
+// groupNames returns the names of groups given as arguments, which may have the form that --output name prints.
+func groupNames(args []string) []string {
+	names := make([]string, len(args))
+	for i, a := range args {
+		names[i] = strings.TrimPrefix(a, "group/")
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func groupDescribeCommand(app *cli.App) *cobra.Command {
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use: "describe GROUP...", Short: "Show the members, offsets and lag of groups by partition",
+		Long: `Show the members, offsets and lag of groups by partition.
+
+LAG is the number of records between the committed offset and the end of the partition, or all of its records if no offset is committed. BEHIND is the age of the next record to read.`,
+		Example: "  chronikctl group describe billing\n  chronikctl group describe billing -o json",
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteGroups(app),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
+				groups := []metaclient.Group{}
+				for _, n := range groupNames(args) {
+					g, err := c.RequireGroup(ctx, app.Now(), n)
+					if err != nil {
+						return err
+					}
+					groups = append(groups, *g)
+				}
+				return app.Print(&out, groupDescribeView(groups, out.Format == cli.Wide))
+			})
+		},
+	}
+	out.Register(cmd)
+	return cmd
+}
+
+func groupDescribeView(groups []metaclient.Group, wide bool) cli.View {
+	flat := groupGrid(true)
+	v := cli.View{Kind: "GroupDescription", Doc: groups, Table: flat}
+	for i := range groups {
+		v.Names = append(v.Names, "group/"+groups[i].Name)
+		addGroupPartitions(flat, &groups[i], true)
+	}
+	v.Text = func(w io.Writer, st cli.Style) error {
+		for i := range groups {
+			if i > 0 {
+				fmt.Fprintln(w)
+			}
+			if err := writeGroup(w, st, &groups[i], wide); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return v
+}
+
+func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error {
+	state := groupState(g)
+	facts := []string{cli.Plural(len(g.Members), "member"), "lag " + cli.Plural(g.Lag, "record")}
+	if g.Lag > 0 {
+		facts = append(facts, command.Behind(g.BehindMs)+" behind")
+	}
+	if g.Coordinator >= 0 {
+		facts = append(facts, fmt.Sprintf("coordinator node %d", g.Coordinator))
+	}
+	if _, err := fmt.Fprintf(w, "%s   %s   %s\n", st.Bold("group "+cli.Printable(g.Name)), st.Mark(state.Level, state.Text), st.Dim(strings.Join(facts, " · "))); err != nil {
+		return err
+	}
+	if g.Error != "" {
+		fmt.Fprintln(w, st.Mark(cli.LevelBad, cli.Printable(g.Error)))
+	}
+	grid := groupGrid(false)
+	addGroupPartitions(grid, g, false)
+	if err := grid.Write(w, st, wide); err != nil {
+		return err
+	}
+	for _, m := range g.Members {
+		if m.Partitions == 0 {
+			fmt.Fprintf(w, "%s\n", st.Dim(fmt.Sprintf("member %s at %s has no partition", cli.Printable(m.ClientID), cli.Printable(m.Host))))
+		}
+	}
+	return nil
+}
+
+func groupGrid(withGroup bool) *cli.Grid {
+	g := &cli.Grid{Empty: "no committed offsets", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "COMMITTED", Right: true},
+		{Title: "END", Right: true}, {Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "CLIENT"}, {Title: "HOST"}, {Title: "NOTE"}, {Title: "START", Right: true, Wide: true}}}
+	if withGroup {
+		g.Columns = append([]cli.Column{{Title: "GROUP"}}, g.Columns...)
+	}
+	return g
+}
+
+func addGroupPartitions(grid *cli.Grid, g *metaclient.Group, withGroup bool) {
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		row := []any{p.Topic, p.Partition, command.CountOrDash(p.Committed), command.CountOrDash(p.End), command.CountOrDash(p.Lag), command.Behind(p.BehindMs), command.OrDash(p.ClientID), command.OrDash(p.Host),
+			partitionNote(p), command.CountOrDash(p.Start)}
+		if withGroup {
+			row = append([]any{g.Name}, row...)
+		}
+		grid.Add(row...)
+	}
+}
+
+// partitionNote explains what is unusual about a group's position.
+func partitionNote(p *metaclient.GroupPartition) cli.Cell {
+	switch {
+	case p.Error != "":
+		return cli.Cell{Text: p.Error, Level: cli.LevelBad}
+	case p.DeletedUnread > 0:
+		return cli.Cell{Text: cli.Plural(p.DeletedUnread, "record") + " deleted before the group read them", Level: cli.LevelWarn}
+	case p.Committed < 0 && p.Lag > 0:
+		return cli.Cell{Text: "no committed offset", Level: cli.LevelWarn}
+	case p.Committed > p.End && p.End >= 0:
+		return cli.Cell{Text: "committed beyond the end", Level: cli.LevelWarn}
+	}
+	return cli.Cell{}
+}

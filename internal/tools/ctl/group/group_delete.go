@@ -1,0 +1,161 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+func groupDeleteCommand(app *cli.App) *cobra.Command {
+	var out cli.Output
+	var change cli.Change
+	cmd := &cobra.Command{
+		Use: "delete GROUP...", Aliases: []string{"rm"}, Short: "Delete groups with their committed offsets",
+		Long: `Delete groups with their committed offsets.
+
+A group with active members is not deleted. Records are not affected.`,
+		Example: "  chronikctl group delete billing --dry-run\n  chronikctl group delete billing --yes",
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteGroups(app),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := command.Connect(cmd.Context(), app)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			return deleteGroups(cmd.Context(), app, c, &out, change, groupNames(args))
+		},
+	}
+	out.Register(cmd)
+	change.Register(cmd)
+	return cmd
+}
+
+func deleteGroups(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, names []string) error {
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	var results []command.ItemResult
+	for _, n := range names {
+		g, err := c.RequireGroup(ctx, app.Now(), n)
+		if err != nil {
+			return err
+		}
+		if err := refuseActive(g, "a group in use cannot be deleted"); err != nil {
+			return err
+		}
+		committed := 0
+		for _, p := range g.Partitions {
+			if p.Committed >= 0 {
+				committed++
+			}
+		}
+		detail := "offsets of " + cli.Plural(committed, "partition")
+		if !change.Yes && !change.DryRun {
+			app.Hintf("  - group %s, %s, lag %s", n, detail, cli.Plural(g.Lag, "record"))
+		}
+		results = append(results, command.ItemResult{Name: n, Result: "would be deleted", Detail: detail})
+	}
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "")
+	if err != nil {
+		return err
+	}
+	if proceed {
+		ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
+		defer cancel()
+		resp, err := c.Admin().DeleteGroups(ctx, names...)
+		if len(resp) == 0 && err != nil {
+			return metaclient.Explain("delete "+strings.Join(names, ", "), err)
+		}
+		for i, n := range names {
+			r, ok := resp[n]
+			switch {
+			case !ok:
+				results[i] = command.ItemResult{Name: n, Result: "failed", Error: "its coordinator did not answer", Code: cli.ExitUnreachable}
+			case r.Err != nil:
+				results[i] = command.FailedItem(n, r.Err, r.ErrMessage)
+			default:
+				results[i].Result = "deleted"
+			}
+		}
+	}
+	return command.FinishNamed(app, out, "GroupDeleteResult", "group", results)
+}
+
+func groupDeleteOffsetsCommand(app *cli.App) *cobra.Command {
+	var out cli.Output
+	var change cli.Change
+	cmd := &cobra.Command{
+		Use: "delete-offsets GROUP TOPIC[:PARTITIONS]...", Short: "Delete the committed offsets of a group in some topics",
+		Long: `Delete the committed offsets of a group in some topics, such as those that it no longer reads.
+
+The cluster refuses topics to which active members have subscribed. ` + command.SelectionHelp,
+		Example: "  chronikctl group delete-offsets billing payments --dry-run\n  chronikctl group delete-offsets billing payments:0 --yes",
+		Args:    cobra.MinimumNArgs(2), ValidArgsFunction: command.CompleteThen(command.CompleteGroups(app), command.CompleteTopics(app)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			some, err := command.ParseSelection(args[1:])
+			if err != nil {
+				return err
+			}
+			c, err := command.Connect(cmd.Context(), app)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			return deleteOffsets(cmd.Context(), app, c, &out, change, groupNames(args[:1])[0], some)
+		},
+	}
+	out.Register(cmd)
+	change.Register(cmd)
+	return cmd
+}
+
+func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, name string, some command.Selection) error {
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	g, err := c.RequireGroup(ctx, app.Now(), name)
+	if err != nil {
+		return err
+	}
+	set := kadm.TopicsSet{}
+	var results []command.ItemResult
+	for _, p := range g.Partitions {
+		if p.Committed >= 0 && some.Has(p.Topic, p.Partition) {
+			set.Add(p.Topic, p.Partition)
+			results = append(results, command.ItemResult{Name: fmt.Sprintf("%s-%d", p.Topic, p.Partition), Result: "would be deleted", Detail: "offset " + cli.Count(p.Committed)})
+		}
+	}
+	if len(results) == 0 {
+		return cli.Failf("group %s has no committed offsets in %s", name, strings.Join(some.Topics(), ", ")).WithNext("chronikctl group describe %s", name)
+	}
+	if !change.Yes && !change.DryRun {
+		for _, r := range results {
+			app.Hintf("  - %s, %s", r.Name, r.Detail)
+		}
+	}
+	proceed, err := app.Confirm(change, fmt.Sprintf("Delete these offsets of group %s?", name), "")
+	if err != nil {
+		return err
+	}
+	if proceed {
+		ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
+		defer cancel()
+		resp, err := c.Admin().DeleteOffsets(ctx, name, set)
+		if err != nil {
+			return metaclient.Explain("delete offsets of group "+name, err)
+		}
+		for i, id := range command.SortedPartitions(set) {
+			if err := resp[id.Topic][id.Partition]; err != nil {
+				results[i] = command.FailedItem(results[i].Name, err, "")
+			} else {
+				results[i].Result = "deleted"
+			}
+		}
+	}
+	return command.FinishNamed(app, out, "GroupDeleteOffsetsResult", "partition", results)
+}

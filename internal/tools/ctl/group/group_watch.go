@@ -1,0 +1,148 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+type groupWatchOptions struct {
+	out      cli.Output
+	interval time.Duration
+	until    bool
+}
+
+func groupWatchCommand(app *cli.App) *cobra.Command {
+	o := groupWatchOptions{out: cli.Output{Formats: []cli.Format{cli.Table, cli.JSONL}}}
+	cmd := &cobra.Command{
+		Use: "watch GROUP", Short: "Follow the lag of a group, with its rates and when it will have caught up",
+		Example: "  chronikctl group watch billing\n  chronikctl group watch billing --exit-when-caught-up -o jsonl",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: command.CompleteFirst(command.CompleteGroups(app)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if o.interval < 100*time.Millisecond {
+				return cli.Usagef("--interval %s: must be at least 100ms", o.interval)
+			}
+			c, err := command.Connect(cmd.Context(), app)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			return watchGroup(cmd.Context(), app, c, &o, groupNames(args)[0])
+		},
+	}
+	o.out.Register(cmd)
+	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "how often to refresh")
+	cmd.Flags().BoolVar(&o.until, "exit-when-caught-up", false, "end when the lag is 0")
+	return cmd
+}
+
+// groupSample is the progress of a group in a topic between two samples. Rates are per second, -1 before the second sample.
+type groupSample struct {
+	Topic       string  `json:"topic"`
+	Lag         int64   `json:"lag"`
+	BehindMs    int64   `json:"behindMs"`
+	ReadRate    float64 `json:"readPerSecond"`
+	WriteRate   float64 `json:"writtenPerSecond"`
+	LeftMs      int64   `json:"leftMs"` // until the group has caught up; -1 if it does not catch up
+	read, ended int64
+}
+
+type groupProgress struct {
+	Group  string        `json:"group"`
+	State  string        `json:"state"`
+	Time   time.Time     `json:"time"`
+	Lag    int64         `json:"lag"`
+	Topics []groupSample `json:"topics"`
+}
+
+func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *groupWatchOptions, name string) error {
+	before, at := map[string]groupSample{}, time.Time{}
+	for first := true; ; first = false {
+		within, cancel := app.WithTimeout(ctx)
+		g, err := c.RequireGroup(within, app.Now(), name)
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil && (first || cli.ExitCode(err) != cli.ExitUnreachable):
+			return err
+		case err != nil:
+			app.Hintf("%v; retrying", err)
+		default:
+			now := time.Now()
+			p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at))}
+			at = now
+			if app.OutTTY && o.out.Human() {
+				fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
+			} else if !first && o.out.Human() {
+				fmt.Fprintln(app.Out)
+			}
+			if err := app.Print(&o.out, progressView(g, p)); err != nil {
+				return err
+			}
+			if o.until && g.Lag == 0 {
+				return nil
+			}
+		}
+		if err := cli.Sleep(ctx, o.interval); err != nil {
+			return err
+		}
+	}
+}
+
+// sampleTopics sums up the partitions by topic and compares them with the previous samples, which it replaces.
+func sampleTopics(g *metaclient.Group, before map[string]groupSample, since time.Duration) []groupSample {
+	samples := []groupSample{}
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		if n := len(samples); n == 0 || samples[n-1].Topic != p.Topic {
+			samples = append(samples, groupSample{Topic: p.Topic, ReadRate: -1, WriteRate: -1, LeftMs: -1})
+		}
+		s := &samples[len(samples)-1]
+		s.Lag += max(0, p.Lag)
+		s.BehindMs = max(s.BehindMs, p.BehindMs)
+		s.read, s.ended = s.read+max(0, p.Next()), s.ended+max(0, p.End)
+	}
+	for i := range samples {
+		s := &samples[i]
+		if old, ok := before[s.Topic]; ok && since > 0 {
+			s.ReadRate, s.WriteRate = float64(s.read-old.read)/since.Seconds(), float64(s.ended-old.ended)/since.Seconds()
+			if gain := s.ReadRate - s.WriteRate; s.Lag == 0 {
+				s.LeftMs = 0
+			} else if gain > 0 {
+				s.LeftMs = int64(float64(s.Lag) / gain * 1000)
+			}
+		}
+		before[s.Topic] = *s
+	}
+	return samples
+}
+
+func progressView(g *metaclient.Group, p groupProgress) cli.View {
+	grid := &cli.Grid{Empty: "no committed offsets", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "READ/S", Right: true},
+		{Title: "WRITTEN/S", Right: true}, {Title: "CAUGHT UP IN", Right: true}}}
+	rate := func(v float64) string {
+		if v < 0 {
+			return "-"
+		}
+		return cli.Rate(v)
+	}
+	for _, s := range p.Topics {
+		grid.Add(s.Topic, cli.Count(s.Lag), command.Behind(s.BehindMs), rate(s.ReadRate), rate(s.WriteRate), command.Behind(s.LeftMs))
+	}
+	return cli.View{Kind: "GroupProgress", Doc: p, Table: grid, Text: func(w io.Writer, st cli.Style) error {
+		state := groupState(g)
+		if _, err := fmt.Fprintf(w, "%s   %s   %s\n", st.Bold("group "+cli.Printable(g.Name)), st.Mark(state.Level, state.Text),
+			st.Dim(cli.Plural(len(g.Members), "member")+" · "+p.Time.Format(time.TimeOnly))); err != nil {
+			return err
+		}
+		return grid.Write(w, st, false)
+	}}
+}

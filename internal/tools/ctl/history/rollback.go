@@ -1,0 +1,269 @@
+package history
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+type rollbackOptions struct {
+	out      cli.Output
+	change   cli.Change
+	undo     string
+	toOffset string
+	toTime   string
+	by       string
+	only     []string
+	planOut  string
+	apply    string
+	allow    bool
+	recreate bool
+	reason   string
+}
+
+func NewRollbackCommand(app *cli.App) *cobra.Command {
+	o := rollbackOptions{out: cli.Output{Formats: []cli.Format{cli.Table, cli.Wide, cli.JSON, cli.YAML, cli.Name}}}
+	cmd := &cobra.Command{
+		Use: "rollback (--undo FROM..TO | --to-offset N | --to-time T | --apply FILE)", Short: "Undo changes to topics, settings and permissions",
+		Long: `Undo changes to topics, settings and permissions.
+
+--undo undoes the changes at some offsets of the metadata log, --to-offset and --to-time everything since. Fields that were changed again afterwards
+keep their values. The command shows the plan and asks. If somebody changes something in the plan before you answer, nothing is done.
+All steps are one change, which can be undone in the same way.
+
+Deleted topics come back from the trash with their records. Steps that can lose records need --allow-data-loss: topics that were created go to the
+trash, or a retention becomes shorter. Partitions are never removed, replicas only move with --only placement, and permissions only change with
+--only acls.
+
+--only takes settings, topics, placement, acls, safe, the name of a setting, or an entity such as topic/orders, config/broker/2 or
+acl/topic/literal/orders, which may contain wildcards.`,
+		Example: "  chronikctl metadata tail --from @-10m --summary     # shows the offsets and the authors\n  chronikctl cluster rollback --undo 12 --dry-run\n" +
+			"  chronikctl cluster rollback --to-offset 12 --only retention.ms --dry-run",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return rollBack(cmd.Context(), app, &o) },
+	}
+	o.out.Register(cmd)
+	o.change.Register(cmd)
+	f := cmd.Flags()
+	f.StringVar(&o.undo, "undo", "", "undo the changes at these `offsets`: FROM..TO, or one offset for the whole change there")
+	f.StringVar(&o.toOffset, "to-offset", "", "undo everything after this `offset`")
+	f.StringVar(&o.toTime, "to-time", "", "undo everything after this `time`, such as -10m or 2026-01-02T15:04:05Z")
+	f.StringVar(&o.by, "by", "", "only changes by this `author`: a principal, client id or address")
+	f.StringSliceVar(&o.only, "only", nil, "only these `steps`: settings, topics, placement, acls, safe, retention.ms, topic/orders")
+	f.StringVar(&o.planOut, "plan-out", "", "write the plan to this `file` instead of applying it")
+	f.StringVar(&o.apply, "apply", "", "apply the plan in this `file`")
+	f.BoolVar(&o.allow, "allow-data-loss", false, "permit steps that can lose records")
+	f.BoolVar(&o.recreate, "recreate-empty", false, "recreate deleted topics whose records are gone")
+	f.StringVar(&o.reason, "reason", "", "reason to record in the metadata history")
+	_ = cmd.RegisterFlagCompletionFunc("by", command.CompleteAuthors(app))
+	_ = cmd.RegisterFlagCompletionFunc("only", command.CompleteUndoSelectors(app))
+	cmd.MarkFlagsOneRequired("undo", "to-offset", "to-time", "apply")
+	cmd.MarkFlagsMutuallyExclusive("undo", "to-offset", "to-time", "apply")
+	for _, other := range []string{"by", "only", "recreate-empty", "plan-out"} {
+		cmd.MarkFlagsMutuallyExclusive("apply", other)
+	}
+	return cmd
+}
+
+// plannedRollback is a plan with the request that it answers. --plan-out writes it, and --apply reads it.
+type plannedRollback struct {
+	Kind    string          `json:"kind"`
+	Version int             `json:"version"`
+	Cluster string          `json:"cluster"`
+	Request rollbackRequest `json:"request"`
+	Plan    *rollbackDoc    `json:"plan"`
+}
+
+type rollbackRequest struct {
+	From     int64  `json:"from"`
+	To       int64  `json:"to"` // -1 for everything since From
+	By       string `json:"by,omitempty"`
+	Only     string `json:"only,omitempty"`
+	Recreate bool   `json:"recreateEmpty,omitempty"`
+}
+
+const rollbackPlanKind = "RollbackPlan"
+
+func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
+	for _, term := range o.only {
+		if err := metadata.CheckUndoSelector(term); err != nil {
+			return cli.Usagef("--only %v", err)
+		}
+	}
+	c, err := command.Connect(ctx, app)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	c.SetReason(o.reason)
+	p, err := planRollback(ctx, app, c, o)
+	if err != nil {
+		return err
+	}
+	view := newRollbackView(p.Plan)
+	switch {
+	case o.planOut != "":
+		if err := writePlan(o.planOut, p); err != nil {
+			return err
+		}
+		again := "--apply " + o.planOut
+		if o.allow {
+			again += " --allow-data-loss"
+		}
+		app.Hintf("plan written; to apply it: chronikctl cluster rollback %s", again)
+		return view.print(app, &o.out, "")
+	case o.change.DryRun:
+		return view.print(app, &o.out, "dry run: nothing was changed")
+	case view.steps == 0:
+		if err := view.print(app, &o.out, "nothing to undo"); err != nil || view.leftOut == 0 {
+			return err
+		}
+		return cli.SilentExit(cli.ExitFailed)
+	}
+	for _, line := range view.lines(o.out.Format == cli.Wide) {
+		app.Hintf("%s", cli.Printable(line))
+	}
+	if err := confirmRollback(ctx, app, c, o, view); err != nil {
+		return err
+	}
+	done, err := requestRollback(ctx, app, c, p, o.allow, false)
+	if err != nil {
+		return outdated(err, o)
+	}
+	view = newRollbackView(newRollbackDoc(done))
+	text := fmt.Sprintf("● undone in one step, offset %d.     to redo it: chronikctl cluster rollback --undo %d%s", done.First, done.First, view.redoes())
+	if err := view.print(app, &o.out, text); err != nil || view.leftOut == 0 {
+		return err
+	}
+	return cli.SilentExit(cli.ExitPartial)
+}
+
+// confirmRollback asks for confirmation. If records can be lost, the user must type the cluster's name.
+func confirmRollback(ctx context.Context, app *cli.App, c *metaclient.Client, o *rollbackOptions, view *rollbackView) error {
+	word := ""
+	if view.lossy > 0 {
+		if !o.allow {
+			return cli.Failf("%s can lose records; nothing was changed", cli.Plural(view.lossy, "step")).WithNext("add --allow-data-loss, or --only safe to leave them out")
+		}
+		var err error
+		if word, err = command.ClusterName(ctx, app, c); err != nil {
+			return err
+		}
+	}
+	_, err := app.Confirm(o.change, "Undo these changes?", word)
+	return err
+}
+
+// planRollback asks the cluster for the plan, or reads it from a file.
+func planRollback(parent context.Context, app *cli.App, c *metaclient.Client, o *rollbackOptions) (*plannedRollback, error) {
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	m, err := c.BrokerMetadata(ctx)
+	if err != nil {
+		return nil, metaclient.Explain("read the cluster's id", err)
+	}
+	if o.apply != "" {
+		return readPlan(o.apply, m.Cluster)
+	}
+	r := rollbackRequest{By: o.by, Only: strings.Join(o.only, ","), Recreate: o.recreate}
+	if r.From, r.To, err = o.offsets(ctx, app, c); err != nil {
+		return nil, err
+	}
+	p := &plannedRollback{Kind: rollbackPlanKind, Version: 1, Cluster: m.Cluster, Request: r}
+	planned, err := requestRollback(parent, app, c, p, false, true)
+	if err != nil {
+		return nil, err
+	}
+	p.Plan = newRollbackDoc(planned)
+	return p, nil
+}
+
+// offsets returns the offsets of the first and the last change to undo; -1 for everything since the first.
+func (o *rollbackOptions) offsets(ctx context.Context, app *cli.App, c *metaclient.Client) (from, to int64, err error) {
+	if o.undo != "" {
+		first, last, ranged := strings.Cut(o.undo, "..")
+		if !ranged {
+			last = first
+		}
+		from, err = strconv.ParseInt(first, 10, 64)
+		if err == nil {
+			to, err = strconv.ParseInt(last, 10, 64)
+		}
+		if err != nil || from < 0 || to < from {
+			return 0, 0, cli.Usagef("--undo %s: must be FROM..TO or one offset", o.undo).WithNext("chronikctl metadata tail --from @-1h --summary   (shows the offsets)")
+		}
+		return from, to, nil
+	}
+	p := past{app: app, c: c}
+	if o.toTime != "" {
+		r, err := p.at(ctx, "@"+strings.TrimPrefix(o.toTime, "@"))
+		if err != nil {
+			return 0, 0, err
+		}
+		return r.Image.Offset() + 1, -1, nil
+	}
+	last, err := p.offset(ctx, o.toOffset)
+	return last + 1, -1, err
+}
+
+func requestRollback(parent context.Context, app *cli.App, c *metaclient.Client, p *plannedRollback, allow, dryRun bool) (*chronikapi.RollbackResponse, error) {
+	ctx, cancel := context.WithTimeout(parent, max(app.Timeout, rollbackTimeout))
+	defer cancel()
+	req := &chronikapi.RollbackRequest{From: p.Request.From, To: p.Request.To, By: p.Request.By, Only: p.Request.Only, RecreateEmpty: p.Request.Recreate,
+		AllowLoss: allow, ValidateOnly: dryRun}
+	if !dryRun {
+		req.Digest, req.At = p.Plan.Digest, p.Plan.At
+	}
+	return c.Rollback(ctx, req)
+}
+
+// outdated adds the next step to the refusal of a plan that is outdated.
+func outdated(err error, o *rollbackOptions) error {
+	var e *cli.Error
+	if errors.As(err, &e) && e.Next == "" && errors.Is(err, kerr.InvalidUpdateVersion) {
+		e.Next = "run the command again to see the new plan"
+		if o.apply != "" {
+			e.Next = "write a new plan: chronikctl cluster rollback --undo FROM..TO --plan-out " + o.apply
+		}
+	}
+	return err
+}
+
+func writePlan(file string, p *plannedRollback) error {
+	b, err := json.MarshalIndent(p, "", "  ")
+	if err == nil {
+		err = os.WriteFile(file, append(b, '\n'), 0o600)
+	}
+	if err != nil {
+		return &cli.Error{Code: cli.ExitFailed, What: "write the plan", Err: err}
+	}
+	return nil
+}
+
+func readPlan(file, cluster string) (*plannedRollback, error) {
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return nil, &cli.Error{Code: cli.ExitFailed, What: "read the plan", Err: err}
+	}
+	var p plannedRollback
+	if err := json.Unmarshal(b, &p); err != nil || p.Kind != rollbackPlanKind || p.Version != 1 || p.Plan == nil {
+		return nil, cli.Failf("%s does not contain a plan of this release", file).WithNext("chronikctl cluster rollback --undo FROM..TO --plan-out %s", file)
+	}
+	if p.Cluster != cluster {
+		return nil, cli.Failf("the plan in %s is for cluster %s, but this one is %s", file, cli.Printable(p.Cluster), cluster)
+	}
+	return &p, nil
+}

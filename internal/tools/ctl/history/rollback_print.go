@@ -1,0 +1,255 @@
+package history
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+// rollbackTimeout is the minimum time that a rollback gets: the controller may have to read a long history first.
+const rollbackTimeout = 30 * time.Second
+
+// rollbackDoc is the document of a plan, or of a rollback that was applied.
+type rollbackDoc struct {
+	From   int64          `json:"from"`
+	To     int64          `json:"to"`
+	At     int64          `json:"at"`
+	Digest string         `json:"digest"`
+	Done   bool           `json:"done"`
+	First  int64          `json:"first"` // offsets of the rollback itself, -1 if nothing was done
+	Last   int64          `json:"last"`
+	Steps  []rollbackItem `json:"steps"`
+	Kept   []rollbackItem `json:"kept"`
+}
+
+type rollbackItem struct {
+	Kind   string  `json:"kind"`
+	Class  string  `json:"class"`
+	Entity string  `json:"entity"`
+	Field  string  `json:"field"`
+	Now    *string `json:"now"`
+	Before *string `json:"before"`
+	Reason string  `json:"reason,omitempty"`
+	By     string  `json:"by,omitempty"`
+}
+
+func newRollbackItem(s *chronikapi.RollbackStep) rollbackItem {
+	text := func(t *chronikapi.OptionalText) *string {
+		if !t.Exists {
+			return nil
+		}
+		return &t.Text
+	}
+	return rollbackItem{Kind: s.Kind, Class: s.Class, Entity: s.Entity, Field: s.Field, Now: text(&s.Now), Before: text(&s.Before), Reason: s.Reason,
+		By: metadata.Author{Principal: s.By, ClientID: s.ClientID, Address: s.Address}.String()}
+}
+
+// rollbackView shows a plan.
+type rollbackView struct {
+	doc *rollbackDoc
+	// steps counts the steps that are taken, lossy those that can lose records, and leftOut the impossible ones.
+	steps, lossy, leftOut int
+}
+
+func newRollbackDoc(r *chronikapi.RollbackResponse) *rollbackDoc {
+	d := &rollbackDoc{From: r.From, To: r.To, At: r.At, Digest: r.Digest, Done: r.First >= 0, First: r.First, Last: r.Last, Steps: []rollbackItem{}, Kept: []rollbackItem{}}
+	for i := range r.Steps {
+		d.Steps = append(d.Steps, newRollbackItem(&r.Steps[i]))
+	}
+	for i := range r.Kept {
+		d.Kept = append(d.Kept, newRollbackItem(&r.Kept[i]))
+	}
+	return d
+}
+
+func newRollbackView(d *rollbackDoc) *rollbackView {
+	v := &rollbackView{doc: d}
+	for i := range d.Steps {
+		switch metadata.UndoClass(d.Steps[i].Class) {
+		case metadata.UndoLossy:
+			v.steps, v.lossy = v.steps+1, v.lossy+1
+		case metadata.UndoSafe:
+			v.steps++
+		case metadata.UndoImpossible:
+			v.leftOut++
+		}
+	}
+	return v
+}
+
+func (v *rollbackView) print(app *cli.App, out *cli.Output, end string) error {
+	view := cli.View{Kind: "Rollback", Doc: v.doc}
+	for _, s := range v.doc.Steps {
+		view.Names = append(view.Names, s.Entity)
+	}
+	view.Text = func(w io.Writer, _ cli.Style) error {
+		var lines []string
+		if !v.doc.Done {
+			lines = v.lines(out.Format == cli.Wide)
+		}
+		if end != "" {
+			lines = append(lines, end)
+		}
+		_, err := io.WriteString(w, cli.Printable(strings.Join(lines, "\n"))+"\n")
+		return err
+	}
+	return app.Print(out, view)
+}
+
+// lines describes the plan. Equal steps for different entities share a line, which names all of them with wide.
+func (v *rollbackView) lines(wide bool) []string {
+	head := cli.Plural(v.steps, "step")
+	switch {
+	case v.steps == 0:
+		head = "no steps"
+	case v.steps == 1 && v.lossy == 0:
+		head += ", safe:"
+	case v.steps == 1:
+		head += ", which can lose records:"
+	case v.lossy == 0:
+		head += ", all safe:"
+	case v.lossy == v.steps:
+		head += ", all of them can lose records:"
+	default:
+		head += fmt.Sprintf(", %d of them can lose records:", v.lossy)
+	}
+	lines := []string{head}
+	type group struct {
+		text, reason string
+		names        []string
+	}
+	collect := func(items []rollbackItem, text func(*rollbackItem) (string, string)) []group {
+		var groups []group
+		for i := range items {
+			t, reason := text(&items[i])
+			if t == "" {
+				continue
+			}
+			n := slices.IndexFunc(groups, func(g group) bool { return g.text == t && g.reason == reason })
+			if n < 0 {
+				n, groups = len(groups), append(groups, group{text: t, reason: reason})
+			}
+			groups[n].names = append(groups[n].names, nameOnly(items[i].Entity))
+		}
+		return groups
+	}
+	for _, g := range collect(v.doc.Steps, stepText) {
+		line := fmt.Sprintf("  %s   %s", g.text, someNames(g.names, wide))
+		if g.reason != "" {
+			line += "   ▲ " + g.reason
+		}
+		lines = append(lines, line)
+	}
+	if v.raisesRetention() {
+		lines = append(lines, "records that the shorter retention has deleted do not come back")
+	}
+	for _, g := range collect(v.doc.Steps, notTaken) {
+		lines = append(lines, fmt.Sprintf("not possible: %s of %s (%s)", g.text, someNames(g.names, wide), g.reason))
+	}
+	for _, g := range collect(v.doc.Kept, func(s *rollbackItem) (string, string) { return s.Field, s.By }) {
+		line := fmt.Sprintf("not touched: %s of %s", g.text, someNames(g.names, wide))
+		if g.reason != "" {
+			line += " (by " + g.reason + ")"
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// redoes returns the flag with which a rollback of this rollback includes all of its steps, or "" if it needs none.
+func (v *rollbackView) redoes() string {
+	var terms []string
+	needed := false
+	for i := range v.doc.Steps {
+		term := "topics"
+		switch metadata.UndoKind(v.doc.Steps[i].Kind) {
+		case metadata.UndoNothing:
+			continue
+		case metadata.UndoSetting:
+			term = "settings"
+		case metadata.UndoReplicas:
+			term, needed = "placement", true
+		case metadata.UndoACLs:
+			term, needed = "acls", true
+		}
+		terms = append(terms, term)
+	}
+	if !needed {
+		return ""
+	}
+	slices.Sort(terms)
+	return " --only " + strings.Join(slices.Compact(terms), ",")
+}
+
+// stepText describes a step that is taken, and its risk.
+func stepText(s *rollbackItem) (text, risk string) {
+	if s.Class == string(metadata.UndoLossy) {
+		risk = s.Reason
+	}
+	value := func(v *string, missing string) string {
+		if v == nil {
+			return missing
+		}
+		return *v
+	}
+	switch metadata.UndoKind(s.Kind) {
+	case metadata.UndoSetting:
+		return fmt.Sprintf("%s  %s -> %s", s.Field, value(s.Now, "default"), value(s.Before, "default")), risk
+	case metadata.UndoACLs:
+		return fmt.Sprintf("acls  %s -> %s", value(s.Now, "none"), value(s.Before, "none")), risk
+	case metadata.UndoReplicas:
+		return fmt.Sprintf("replicas  %s -> %s", value(s.Now, "none"), value(s.Before, "none")), risk
+	case metadata.UndoDelete:
+		return "delete topic", risk
+	case metadata.UndoRestore:
+		return "restore topic", risk
+	case metadata.UndoRecreate:
+		return "create topic without its records", risk
+	case metadata.UndoRename:
+		return fmt.Sprintf("rename topic %s to", value(s.Now, "none")), risk
+	}
+	return "", ""
+}
+
+// notTaken describes a step that is only reported, and the reason.
+func notTaken(s *rollbackItem) (text, reason string) {
+	if s.Kind == string(metadata.UndoNothing) {
+		return s.Field, strings.TrimSuffix(s.Reason, ".")
+	}
+	return "", ""
+}
+
+// raisesRetention reports whether a step sets a longer retention.
+func (v *rollbackView) raisesRetention() bool {
+	return slices.ContainsFunc(v.doc.Steps, func(s rollbackItem) bool {
+		if s.Kind != string(metadata.UndoSetting) || s.Class != string(metadata.UndoSafe) || !strings.Contains(s.Field, "retention.") || s.Now == nil {
+			return false
+		}
+		now, err := strconv.ParseInt(*s.Now, 10, 64)
+		return err == nil && now >= 0
+	})
+}
+
+// nameOnly names an entity without its kind if it is a topic or a part of one.
+func nameOnly(key string) string {
+	kind, name := entityName(key)
+	if kind == "topic" || kind == "partition" || kind == "" {
+		return name
+	}
+	return strings.TrimSpace(kind + " " + name)
+}
+
+func someNames(names []string, all bool) string {
+	const shown = 3
+	if all || len(names) <= shown+1 {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more (-o wide lists them)", strings.Join(names[:shown], ", "), len(names)-shown)
+}

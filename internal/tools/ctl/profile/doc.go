@@ -1,0 +1,3 @@
+// Package profile implements `chronikctl profile`, which edits the saved addresses and settings of clusters. The invariants of package ctl
+// apply.
+package profile

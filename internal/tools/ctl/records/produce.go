@@ -1,0 +1,363 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+// deliveryTimeouts is the maximum time to wait for an acknowledgement, in multiples of --timeout. The default allows for a leader election.
+const deliveryTimeouts = 3
+
+// maxRecordErrors is the maximum number of failed records to print on standard error.
+const maxRecordErrors = 10
+
+type produceOptions struct {
+	out         cli.Output
+	format      string
+	key         string
+	headers     []string
+	partition   int32
+	acks        string
+	compression string
+	tombstone   bool
+	create      bool
+}
+
+// textFormat is the default output format of produce and consume.
+const textFormat cli.Format = "text"
+
+func NewProduceCommand(app *cli.App) *cobra.Command {
+	o := produceOptions{out: cli.Output{Formats: []cli.Format{textFormat, cli.JSON, cli.JSONL}}}
+	cmd := &cobra.Command{
+		Use: "produce TOPIC", Short: "Write records from standard input",
+		Long: `Write records from standard input, by default one per line.
+
+The format of the input: %v value, %k key, %t topic, %p partition, %h headers, %d timestamp (ms),
+%K %V %T length prefixes of key, value and topic, and text between them as delimiters. All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordReader
+Exit code 0 means that every record was acknowledged.`,
+		Example: `  echo hello | chronikctl produce orders
+  chronikctl produce orders -f '%k=%v\n' < pairs.txt
+  chronikctl produce orders -k customer-7 -H trace=abc -o json < order.json -f '%v'
+  chronikctl produce -f '%t %v\n' < mixed.txt`,
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: command.CompleteFirst(command.CompleteTopics(app)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			topic := ""
+			if len(args) == 1 {
+				topic = command.TopicNames(args)[0]
+			}
+			return runProduce(cmd.Context(), app, &o, topic)
+		},
+	}
+	o.out.Register(cmd)
+	f := cmd.Flags()
+	f.StringVarP(&o.format, "format", "f", `%v\n`, "format of the input")
+	f.StringVarP(&o.key, "key", "k", "", "key of every record, when the format has none")
+	f.StringArrayVarP(&o.headers, "header", "H", nil, "header of every record, `key=value`; can be repeated")
+	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 lets the key decide")
+	f.StringVar(&o.acks, "acks", "all", "required `acks`: all in-sync replicas (all), the leader (1) or none (0)")
+	f.StringVarP(&o.compression, "compression", "z", "none", "`codec`: none, gzip, snappy, lz4 or zstd")
+	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "an empty value becomes null, which deletes the key in a compacted topic")
+	f.BoolVar(&o.create, "create", false, "let the cluster create a missing topic")
+	return cmd
+}
+
+func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic string) error {
+	if topic == "" && !strings.Contains(o.format, "%t") {
+		return cli.Usagef("no topic: specify one, or a format with %%t").WithNext("chronikctl produce TOPIC")
+	}
+	in := app.In
+	if strings.HasSuffix(o.format, `\n`) || strings.HasSuffix(o.format, "\n") {
+		in = &endedLines{r: in}
+	}
+	reader, err := kgo.NewRecordReader(in, o.format)
+	if err != nil {
+		return cli.Usagef("-f %q: %v", o.format, err)
+	}
+	headers, err := parseHeaders(o.headers)
+	if err != nil {
+		return err
+	}
+	opts, err := producerOptions(o, app.Timeout)
+	if err != nil {
+		return err
+	}
+	c, err := metaclient.Connect(ctx, app, opts...)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if topic != "" && !o.create {
+		tctx, cancel := app.WithTimeout(ctx)
+		found, err := c.RequireTopics(tctx, topic)
+		cancel()
+		if err != nil {
+			return createHint(err, topic)
+		}
+		if n := len(found[topic].Partitions); int(o.partition) >= n {
+			return cli.Usagef("topic %s has no partition %d, only 0 to %d", topic, o.partition, n-1)
+		}
+	} else if err := checkLogin(ctx, app, c); err != nil {
+		return err
+	}
+	if app.InTTY {
+		app.Hintf("reading records from the terminal; press Ctrl-D to finish")
+	}
+	p := &producing{app: app, topic: topic, stream: command.ListStream{W: app.Out, Kind: "ProduceResult", JSONL: o.out.Format == cli.JSONL}, structured: o.out.Format != textFormat}
+	return p.run(ctx, c.Kafka(), reader, o, headers)
+}
+
+// checkLogin returns an error if the broker refuses the login, which the producer would retry until its records time out.
+func checkLogin(ctx context.Context, app *cli.App, c *metaclient.Client) error {
+	ctx, cancel := app.WithTimeout(ctx)
+	defer cancel()
+	if err := c.Kafka().Ping(ctx); err != nil && metaclient.Code(err) == cli.ExitDenied {
+		return metaclient.Explain("log in", err)
+	}
+	return nil // the producer retries after other errors
+}
+
+// timestamps reports whether the input format includes timestamps. The client library's delivery timeout counts from a record's timestamp,
+// so it cannot be used for old records.
+func (o *produceOptions) timestamps() bool { return strings.Contains(o.format, "%d") }
+
+func createHint(err error, topic string) error {
+	var e *cli.Error
+	if errors.As(err, &e) && e.Code == cli.ExitFailed && e.Next == "" {
+		return e.WithNext("chronikctl topic create %s   (or produce with --create)", topic)
+	}
+	return err
+}
+
+func producerOptions(o *produceOptions, timeout time.Duration) ([]kgo.Opt, error) {
+	timeout = min(max(timeout, 400*time.Millisecond), 15*time.Minute) // the range that the client library accepts
+	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(1 << 20), kgo.ProduceRequestTimeout(timeout), kgo.RequestTimeoutOverhead(timeout)}
+	if !o.timestamps() {
+		opts = append(opts, kgo.RecordDeliveryTimeout(deliveryTimeouts*timeout))
+	}
+	switch o.acks {
+	case "all", "-1":
+		// Without the second option the client would wait forever for the response to a request that a dead cluster has received.
+		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()), kgo.AllowIdempotentProduceCancellation())
+	case "1", "leader":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0", "none":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	default:
+		return nil, cli.Usagef("--acks %s: must be all, 1 or 0", o.acks)
+	}
+	codecs := map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+	codec, ok := codecs[o.compression]
+	if !ok {
+		return nil, cli.Usagef("--compression %s: must be none, gzip, snappy, lz4 or zstd", o.compression)
+	}
+	opts = append(opts, kgo.ProducerBatchCompression(codec))
+	if o.partition >= 0 {
+		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	if o.create {
+		opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(10))
+	}
+	return opts, nil
+}
+
+func parseHeaders(pairs []string) ([]kgo.RecordHeader, error) {
+	var out []kgo.RecordHeader
+	for _, kv := range pairs {
+		k, v, ok := strings.Cut(kv, "=")
+		if !ok {
+			return nil, cli.Usagef("-H %s: must be key=value", kv)
+		}
+		out = append(out, kgo.RecordHeader{Key: k, Value: []byte(v)})
+	}
+	return out, nil
+}
+
+// endedLines appends a newline, which the format expects, if the last line has none.
+type endedLines struct {
+	r     io.Reader
+	last  byte
+	any   bool
+	ended bool
+}
+
+func (e *endedLines) Read(b []byte) (int, error) {
+	if e.ended {
+		return 0, io.EOF
+	}
+	n, err := e.r.Read(b)
+	if n > 0 {
+		e.any, e.last = true, b[n-1]
+	}
+	if errors.Is(err, io.EOF) {
+		if n > 0 {
+			return n, nil // the next call returns the error
+		}
+		e.ended = true
+		if e.any && e.last != '\n' && len(b) > 0 {
+			b[0] = '\n'
+			return 1, nil
+		}
+	}
+	return n, err
+}
+
+// producing is the state of one run of produce. mu guards what the acknowledgements change.
+type producing struct {
+	app        *cli.App
+	topic      string
+	structured bool
+
+	mu     sync.Mutex
+	stream command.ListStream
+	acked  int64
+	failed int64
+	code   int
+	outErr error
+}
+
+type produceRow struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Error     string `json:"error,omitempty"`
+}
+
+func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *kgo.RecordReader, o *produceOptions, headers []kgo.RecordHeader) error {
+	records := make(chan *kgo.Record)
+	readErr := make(chan error, 1)
+	go func() { // reading from a terminal cannot be interrupted; the process exits without waiting for this goroutine
+		defer close(records)
+		for {
+			r, err := reader.ReadRecord()
+			if err != nil {
+				if !errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+					readErr <- err
+				}
+				return
+			}
+			select {
+			case records <- r:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	progress := p.app.NewProgress()
+	for open := true; open; {
+		select {
+		case <-ctx.Done():
+			open = false
+		case r, ok := <-records:
+			if open = ok; ok {
+				p.fill(r, o, headers)
+				p.send(ctx, kc, r, o)
+				p.mu.Lock()
+				acked := p.acked
+				p.mu.Unlock()
+				progress.Set("%s", cli.Plural(acked, "record"))
+			}
+		}
+	}
+	err := kc.Flush(ctx)
+	progress.Clear()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.structured {
+		if cerr := p.stream.Close(); p.outErr == nil {
+			p.outErr = cerr
+		}
+	}
+	select {
+	case rerr := <-readErr:
+		return cli.Failf("read record %d: input does not fit the format: %v", p.acked+p.failed+1, rerr)
+	default:
+	}
+	return p.verdict(err)
+}
+
+func (p *producing) send(ctx context.Context, kc *kgo.Client, r *kgo.Record, o *produceOptions) {
+	if !o.timestamps() {
+		kc.Produce(ctx, r, p.done)
+		return
+	}
+	within, cancel := context.WithTimeout(ctx, deliveryTimeouts*p.app.Timeout)
+	kc.Produce(within, r, func(r *kgo.Record, err error) {
+		cancel()
+		p.done(r, err)
+	})
+}
+
+func (p *producing) fill(r *kgo.Record, o *produceOptions, headers []kgo.RecordHeader) {
+	if r.Topic == "" {
+		r.Topic = p.topic
+	}
+	if r.Key == nil && o.key != "" {
+		r.Key = []byte(o.key)
+	}
+	if o.partition >= 0 {
+		r.Partition = o.partition
+	}
+	if o.tombstone && len(r.Value) == 0 {
+		r.Value = nil
+	}
+	r.Headers = append(r.Headers, headers...)
+}
+
+// done handles the acknowledgement or the error of a record.
+func (p *producing) done(r *kgo.Record, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	row := produceRow{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}
+	if err == nil {
+		p.acked++
+	} else {
+		p.failed++
+		p.code = metaclient.Code(err)
+		row.Offset, row.Error = -1, metaclient.Cause(err)
+		if p.failed <= maxRecordErrors && !p.structured {
+			fmt.Fprintf(p.app.Err, "record to %s not written: %s\n", r.Topic, recordCause(err))
+		}
+	}
+	if p.structured && p.outErr == nil {
+		p.outErr = p.stream.Item(row)
+	}
+}
+
+func recordCause(err error) string {
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return "the topic does not exist (produce with --create, or chronikctl topic create)"
+	}
+	return metaclient.Cause(err)
+}
+
+// verdict returns the result of the run. The caller holds mu.
+func (p *producing) verdict(flushErr error) error {
+	switch {
+	case p.outErr != nil:
+		return fmt.Errorf("write output: %w", p.outErr)
+	case p.failed > 0 && p.acked > 0:
+		return &cli.Error{Code: cli.ExitPartial, What: fmt.Sprintf("%d of %d records were not written", p.failed, p.failed+p.acked)}
+	case p.failed > 0:
+		return &cli.Error{Code: p.code, What: fmt.Sprintf("no record was written (%d failed)", p.failed)}
+	case flushErr != nil:
+		return metaclient.Explain("write records", flushErr)
+	}
+	if p.topic != "" && p.app.ErrTTY {
+		p.app.Hintf("%s to %s", cli.Plural(p.acked, "record"), p.topic)
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package topic
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// deleteOptions are the flags of `topic delete`.
+type deleteOptions struct {
+	out             cli.Output
+	change          cli.Change
+	now, trash, all bool
+}
+
+func topicDeleteCommand(app *cli.App) *cobra.Command {
+	var o deleteOptions
+	topics, trashed := command.CompleteTopics(app), completeTrash(app)
+	cmd := &cobra.Command{
+		Use: "delete TOPIC...", Aliases: []string{"rm"}, Short: "Delete topics with all their records",
+		Long: `Delete topics with all their records.
+
+Shows what will be deleted and asks for confirmation. Without a terminal --yes or --dry-run is required.
+A deleted topic can be restored for some time (topic.delete.delay.ms, 24 hours by default) with topic restore. Where that is not possible,
+the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, and in other Kafka-compatible clusters.`,
+		Example: `  chronikctl topic delete orders
+  chronikctl topic delete orders payments --dry-run
+  chronikctl topic delete orders --now --yes
+  chronikctl topic delete --trash --all`,
+		Args: func(_ *cobra.Command, args []string) error {
+			switch {
+			case o.all && !o.trash:
+				return cli.Usagef("--all is only for --trash")
+			case o.all && len(args) > 0:
+				return cli.Usagef("--all takes no topics")
+			case !o.all && len(args) == 0:
+				return cli.Usagef("name at least one topic").WithNext("chronikctl topic list")
+			}
+			return nil
+		},
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+			if o.trash {
+				return trashed(cmd, args, prefix)
+			}
+			return topics(cmd, args, prefix)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := command.Connect(cmd.Context(), app)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			if o.trash {
+				return purgeTrash(cmd.Context(), app, c, &o.out, o.change, command.TopicNames(args), o.all)
+			}
+			return deleteTopics(cmd.Context(), app, c, &o, command.TopicNames(args))
+		},
+	}
+	o.out.Register(cmd)
+	o.change.Register(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&o.now, "now", false, "delete the topics permanently, so that they cannot be restored")
+	f.BoolVar(&o.trash, "trash", false, "permanently delete topics in the trash, by name or id")
+	f.BoolVar(&o.all, "all", false, "with --trash: all deleted topics")
+	cmd.MarkFlagsMutuallyExclusive("now", "trash")
+	return cmd
+}
+
+func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o *deleteOptions, names []string) error {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	topics, err := c.RequireTopics(ctx, names...)
+	if err != nil {
+		return err
+	}
+	var keep time.Duration // how long the topics can be restored
+	trash, trashErr := c.Trash(ctx)
+	if trashErr == nil && !o.now {
+		keep = time.Duration(trash.DelayMs) * time.Millisecond
+	}
+	if !o.change.Yes {
+		showDeletePlan(ctx, app, c, topics)
+	}
+	question, word := fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), ""
+	if keep > 0 {
+		app.Hintf("can be restored for %s", keptFor(trash.DelayMs))
+	} else {
+		question = fmt.Sprintf("Delete %s with all records?", strings.Join(names, ", "))
+		if word, err = command.ClusterName(ctx, app, c); err != nil {
+			return err
+		}
+	}
+	proceed, err := app.Confirm(o.change, question, word)
+	if err != nil {
+		return err
+	}
+	if !proceed {
+		var results []command.ItemResult
+		for _, n := range names {
+			results = append(results, command.ItemResult{Name: n, Result: "would be deleted", Detail: cli.Plural(len(topics[n].Partitions), "partition")})
+		}
+		return finishItems(app, &o.out, "TopicDeleteResult", results)
+	}
+	if o.now && trashErr == nil {
+		ids := make([]uuid.UUID, len(names))
+		for i, n := range names {
+			ids[i] = uuid.UUID(topics[n].ID)
+		}
+		return purge(parent, app, c, &o.out, ids)
+	}
+	return deleteConfirmed(parent, app, c, &o.out, topics, keep)
+}
+
+// deleteConfirmed deletes the topics, and prints until when they can be restored.
+func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, topics kadm.TopicDetails, keep time.Duration) error {
+	ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
+	defer cancel()
+	names := topics.Names()
+	slices.Sort(names)
+	resp, err := c.Admin().DeleteTopics(ctx, names...)
+	if err != nil {
+		return metaclient.Explain("delete "+strings.Join(names, ", "), err)
+	}
+	var results []command.ItemResult
+	for _, n := range names {
+		r, ok := resp[n]
+		switch {
+		case !ok:
+			results = append(results, command.ItemResult{Name: n, Result: "failed", Error: "missing from the cluster's response", Code: cli.ExitFailed})
+		case r.Err != nil:
+			results = append(results, command.FailedItem(n, r.Err, r.ErrMessage))
+		default:
+			detail := cli.Plural(len(topics[n].Partitions), "partition")
+			if keep > 0 {
+				detail += fmt.Sprintf("; until %s: chronikctl topic restore %s", app.Now().Add(keep).Format("2006-01-02 15:04"), n)
+			}
+			results = append(results, command.ItemResult{Name: n, Result: "deleted", Detail: detail})
+		}
+	}
+	return finishItems(app, out, "TopicDeleteResult", results)
+}
+
+// showDeletePlan prints on standard error what will be deleted. The numbers of records are estimates from offsets, omitted if unavailable.
+func showDeletePlan(ctx context.Context, app *cli.App, c *metaclient.Client, topics kadm.TopicDetails) {
+	records := countRecords(ctx, c, topics.Names()...)
+	for _, t := range topics.Sorted() {
+		line := fmt.Sprintf("  - topic %s, %s", t.Topic, cli.Plural(len(t.Partitions), "partition"))
+		if n, ok := records[t.Topic]; ok {
+			line += ", " + cli.Plural(n, "record")
+		}
+		app.Hintf("%s", line)
+	}
+}
+
+// countRecords estimates the record counts in topics from their offsets. The result is nil if they are unavailable.
+func countRecords(ctx context.Context, c *metaclient.Client, names ...string) map[string]int64 {
+	starts, errStart := c.Admin().ListStartOffsets(ctx, names...)
+	ends, errEnd := c.Admin().ListEndOffsets(ctx, names...)
+	if errStart != nil || errEnd != nil {
+		return nil
+	}
+	records := map[string]int64{}
+	ends.Each(func(e kadm.ListedOffset) {
+		if s, ok := starts.Lookup(e.Topic, e.Partition); ok && e.Err == nil && s.Err == nil {
+			records[e.Topic] += e.Offset - s.Offset
+		}
+	})
+	return records
+}

@@ -1,0 +1,4 @@
+// Package txn implements `chronikctl txn`. The invariants of package ctl apply.
+//
+// Files: txn.go (showing transactions), txn_end.go (ending them).
+package txn
