@@ -5,7 +5,8 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
+
+	"github.com/charmbracelet/x/ansi"
 )
 
 // Progress is a line on standard error that is updated in place. Without a terminal it prints nothing.
@@ -33,10 +34,10 @@ func (p *Progress) Set(format string, args ...any) {
 	p.last = now
 	line := fmt.Sprintf(format, args...)
 	limit := p.app.Width - 1
-	if n := utf8.RuneCountInString(line); limit > 0 && n > limit {
-		line = string([]rune(line)[:limit])
+	if n := ansi.StringWidth(line); limit > 0 && n > limit {
+		line = ansi.Truncate(line, limit, "")
 	}
-	n := utf8.RuneCountInString(line)
+	n := ansi.StringWidth(line)
 	pad := max(0, p.width-n)
 	p.width = n
 	fmt.Fprintf(p.app.Err, "\r%s%s", line, strings.Repeat(" ", pad))

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/charmbracelet/x/ansi"
 )
 
 // Column describes one column of a Grid.
@@ -62,9 +63,9 @@ func (g *Grid) Write(w io.Writer, st Style, wide bool) error {
 	text := func(c Cell) string { return Style{}.Mark(c.Level, oneLine(c.Text)) }
 	width := make([]int, len(g.Columns))
 	for _, i := range cols {
-		width[i] = utf8.RuneCountInString(g.Columns[i].Title)
+		width[i] = ansi.StringWidth(g.Columns[i].Title)
 		for _, r := range g.Rows {
-			width[i] = max(width[i], utf8.RuneCountInString(text(r[i])))
+			width[i] = max(width[i], ansi.StringWidth(text(r[i])))
 		}
 	}
 	var b strings.Builder
@@ -76,7 +77,7 @@ func (g *Grid) Write(w io.Writer, st Style, wide bool) error {
 				pending += 2
 			}
 			plain, painted := cell(i)
-			pad := width[i] - utf8.RuneCountInString(plain)
+			pad := width[i] - ansi.StringWidth(plain)
 			if g.Columns[i].Right {
 				pending, pad = pending+pad, 0
 			}
