@@ -58,26 +58,38 @@ func watchSources(t *testing.T) {
 // TestScriptsAreValid lets each shell that is installed parse its scripts.
 func TestScriptsAreValid(t *testing.T) {
 	for _, f := range files {
-		shell, err := exec.LookPath(f.shell)
-		if err != nil || f.shell == "powershell" {
+		if f.shell == "powershell" {
 			continue
 		}
-		for _, b := range binaries {
-			path := filepath.Join(f.dir, f.prefix+b+f.suffix)
-			if out, err := exec.Command(shell, "-n", path).CombinedOutput(); err != nil {
-				t.Errorf("%s -n %s: %v\n%s", f.shell, path, err, out)
+		t.Run(f.shell, func(t *testing.T) {
+			shell := findShell(t, f.shell)
+			for _, b := range binaries {
+				path := filepath.Join(f.dir, f.prefix+b+f.suffix)
+				if out, err := exec.Command(shell, "-n", path).CombinedOutput(); err != nil {
+					t.Errorf("%s -n %s: %v\n%s", f.shell, path, err, out)
+				}
 			}
-		}
+		})
 	}
+}
+
+// findShell returns the path of a shell. Without it the test is skipped, or fails in CI.
+func findShell(t *testing.T, name string) string {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	if err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal(err)
+		}
+		t.Skip(err)
+	}
+	return path
 }
 
 // TestBashWithoutItsPackage completes command lines in a bash that has no bash-completion package. A function stands in for the binary, and
 // prints the words that it got.
 func TestBashWithoutItsPackage(t *testing.T) {
-	bash, err := exec.LookPath("bash")
-	if err != nil {
-		t.Skip(err)
-	}
+	bash := findShell(t, "bash")
 	const press = `tool=$1; source bash/$tool || exit
 eval "$tool() { printf '<%s>' \"\$@\" >&3; printf 'offer-1\noffer-2\n:4\n'; }"
 COMP_LINE=$2 COMP_POINT=$3 COMP_TYPE=9 COMP_WORDS=("${@:4}") COMP_CWORD=$(($# - 4))

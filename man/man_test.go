@@ -49,6 +49,9 @@ func compare(t *testing.T, path string, want []byte) {
 func TestPagesAreValid(t *testing.T) {
 	groff, err := exec.LookPath("groff")
 	if err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal(err)
+		}
 		t.Skip("groff is not installed")
 	}
 	for _, page := range []string{"chronikctl.1", "chronik-bench.1", "chronik-top.1"} {
