@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -293,6 +294,21 @@ func TestCompletionNames(t *testing.T) {
 	if got := app.CompleteNames("other", "", away); len(got) != 0 {
 		t.Errorf("got %v", got)
 	}
+}
+
+func TestCompletionGivesUpAtItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		env, _, _ := testEnv("")
+		env.CacheDir = t.TempDir()
+		ctx, begin := t.Context(), time.Now()
+		got := (&App{Env: env}).CompleteNames("k", "", func(time.Duration) ([]string, error) {
+			<-ctx.Done()
+			return []string{"late"}, nil
+		})
+		if took := time.Since(begin); len(got) != 0 || took != CompletionDeadline {
+			t.Errorf("%v after %s", got, took)
+		}
+	})
 }
 
 func TestProgressIsSilentWithoutATerminal(t *testing.T) {

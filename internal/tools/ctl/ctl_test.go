@@ -36,6 +36,22 @@ type shell struct {
 	in    string
 	tty   bool
 	ctx   context.Context
+	until func(out string) bool // interrupts the command once it accepts the output so far
+}
+
+// watchedOutput interrupts a command when it has printed enough.
+type watchedOutput struct {
+	out       *bytes.Buffer
+	enough    func(out string) bool
+	interrupt func()
+}
+
+func (w watchedOutput) Write(p []byte) (int, error) {
+	n, err := w.out.Write(p)
+	if w.enough(w.out.String()) {
+		w.interrupt()
+	}
+	return n, err
 }
 
 func (s shell) run(t *testing.T, args ...string) result {
@@ -46,6 +62,12 @@ func (s shell) run(t *testing.T, args ...string) result {
 	ctx := s.ctx
 	if ctx == nil {
 		ctx = t.Context()
+	}
+	if s.until != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Minute) // ends a test that would hang
+		defer cancel()
+		env.Out = watchedOutput{&out, s.until, cancel}
 	}
 	if len(s.addrs) > 0 {
 		args = append([]string{"-b", strings.Join(s.addrs, ",")}, args...)
@@ -199,9 +221,13 @@ func TestProduceAndConsume(t *testing.T) {
 }
 
 func TestConsumeInterrupted(t *testing.T) {
-	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
 	ctx, cancel := context.WithCancel(context.Background())
-	time.AfterFunc(time.Second, cancel)
+	defer cancel()
+	cl.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cancel()
+		return nil, nil, false
+	})
 	sh.ctx = ctx
 	r := sh.run(t, "consume", "orders", "-o", "json")
 	if r.code != cli.ExitInterrupted {
@@ -257,9 +283,7 @@ func TestStatus(t *testing.T) {
 
 func TestStatusWatchFollows(t *testing.T) {
 	_, sh := newShell(t)
-	ctx, cancel := context.WithCancel(context.Background())
-	time.AfterFunc(3*time.Second, cancel) // enough for thirty refreshes; two are expected
-	sh.ctx = ctx
+	sh.until = func(out string) bool { return strings.Count(out, `"kind":"ClusterStatus"`) >= 2 }
 	r := sh.run(t, "status", "-w", "--interval", "100ms", "-o", "jsonl")
 	if n := strings.Count(r.out, `"kind":"ClusterStatus"`); r.code != cli.ExitInterrupted || n < 2 {
 		t.Errorf("exit code %d, %d documents", r.code, n)
@@ -340,10 +364,8 @@ func TestMetadataTail(t *testing.T) {
 		!strings.Contains(r.err, "TopicDeleted") || !strings.Contains(r.err, "epoch-start") {
 		t.Errorf("%+v", r)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	time.AfterFunc(3*time.Second, cancel)
 	f := sh
-	f.ctx = ctx
+	f.until = func(out string) bool { return strings.Count(out, "\n    {") >= 6 }
 	r := f.run(t, "metadata", "tail", "-f", "-o", "json")
 	if doc := wantDocument(t, r, "MetadataEntryList"); r.code != cli.ExitInterrupted || len(doc["items"].([]any)) != 6 {
 		t.Errorf("%+v", r)

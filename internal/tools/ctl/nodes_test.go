@@ -2,8 +2,8 @@ package ctl
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -28,19 +28,20 @@ func addNodes(t *testing.T, cl *kfake.Cluster, ids ...int32) {
 
 // TestDryRunDoesNotWaitForANode checks that a dry run reports a node that is not started, instead of waiting for it.
 func TestDryRunDoesNotWaitForANode(t *testing.T) {
+	var asked atomic.Int32
 	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		asked.Add(1)
 		resp := kreq.ResponseKind().(*chronikapi.AddNodeResponse)
 		resp.ErrorCode, resp.ErrorMessage, resp.Unreachable = kerr.RequestTimedOut.Code, "Node 0 does not answer at h:2.", true
 		return resp
 	})
 	for _, command := range []string{"cluster add-node 0 --kafka h:1 --wal h:2 --raft h:3", "cluster replace-disk 0"} {
-		began := time.Now()
 		r := sh.run(t, strings.Fields(command+" --dry-run --patience 20s")...)
 		if r.code != cli.ExitUnreachable || !strings.Contains(r.err, "does not answer at h:2") || strings.Contains(r.err, "waiting") || r.out != "" {
 			t.Errorf("%s: %+v", command, r)
 		}
-		if took := time.Since(began); took > 15*time.Second {
-			t.Errorf("%s took %s", command, took)
+		if n := asked.Swap(0); n != 1 {
+			t.Errorf("%s asked %d times", command, n)
 		}
 	}
 }

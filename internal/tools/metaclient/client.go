@@ -97,7 +97,10 @@ func BaseOptions(tool string, target Target) ([]kgo.Opt, error) {
 			return nil, cli.Usagef("%s: a socket cannot be combined with other addresses", target.Source)
 		}
 		seeds = kgo.SeedBrokers("admin.sock:9092") // the node names itself so, too
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx, target.Bootstrap[0]) }))
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return target.dial(ctx, target.Bootstrap[0]) }))
+	}
+	if target.Dial != nil {
+		opts = append(opts, kgo.Dialer(target.Dial))
 	}
 	base := []kgo.Opt{
 		seeds,
@@ -171,7 +174,7 @@ func (c *Client) Reach(ctx context.Context) error {
 	}
 	for _, a := range c.Target.Bootstrap {
 		go func() {
-			conn, err := dial(ctx, a)
+			conn, err := c.Target.dial(ctx, a)
 			if err == nil && encrypted != nil {
 				err = handshake(ctx, conn, a, encrypted)
 			}
@@ -201,7 +204,10 @@ func (c *Client) Reach(ctx context.Context) error {
 }
 
 // dial connects to an address of a target.
-func dial(ctx context.Context, address string) (net.Conn, error) {
+func (t Target) dial(ctx context.Context, address string) (net.Conn, error) {
+	if t.Dial != nil {
+		return t.Dial(ctx, "tcp", address)
+	}
 	var d net.Dialer
 	if path, ok := strings.CutPrefix(address, socketPrefix); ok {
 		return d.DialContext(ctx, "unix", path)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -132,13 +133,10 @@ func TestUnreachableNamesEveryAddressAtOnce(t *testing.T) {
 	l.Close()
 	app := testApp(t, nil)
 	app.Bootstrap = []string{dead, "nosuchhost.invalid:1"}
-	begin := time.Now()
+	app.Timeout = time.Hour // the test hangs if Connect waits for it
 	_, err = Connect(context.Background(), app)
 	if cli.ExitCode(err) != cli.ExitUnreachable || !strings.Contains(err.Error(), dead+": connection refused") || !strings.Contains(err.Error(), "nosuchhost") {
 		t.Errorf("got %v", err)
-	}
-	if took := time.Since(begin); took > 4*time.Second {
-		t.Errorf("took %s", took)
 	}
 }
 
@@ -271,8 +269,20 @@ func TestStatusKeepsARowForANodeThatIsAway(t *testing.T) {
 }
 
 // TestLogBounds checks that the bounds come from the leader of the log, and that ctx limits the wait for a silent one.
-func TestLogBounds(t *testing.T) {
-	cl, c := newCluster(t, kfake.SeedTopics(1, MetadataTopic))
+func TestLogBounds(t *testing.T) { synctest.Test(t, testLogBounds) }
+
+func testLogBounds(t *testing.T) {
+	network := &memory{}
+	cl, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, MetadataTopic), kfake.ListenFn(network.listen))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	c, err := OpenTarget("chronikctl", Target{Bootstrap: cl.ListenAddrs(), Dial: network.dial})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
 	if err := cl.MoveTopicPartition(MetadataTopic, 0, 2); err != nil {
 		t.Fatal(err)
 	}
@@ -282,11 +292,7 @@ func TestLogBounds(t *testing.T) {
 	if start, end, err := c.LogBounds(t.Context()); start != 0 || end != 1 || err != nil {
 		t.Errorf("%d to %d, %v", start, end, err)
 	}
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
+	silent := network.silent(t)
 	c.nodes.learn(2, silent.Addr().String())
 	answers := 0
 	cl.ControlKey(int16(kmsg.Metadata), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
@@ -305,7 +311,7 @@ func TestLogBounds(t *testing.T) {
 	defer cancel()
 	begin := time.Now()
 	_, _, err = c.LogBounds(ctx)
-	if took := time.Since(begin); cli.ExitCode(err) != cli.ExitUnreachable || took > 6*time.Second || answers < 3 {
+	if took := time.Since(begin); cli.ExitCode(err) != cli.ExitUnreachable || took > 2*time.Second || answers < 3 {
 		t.Errorf("%v after %s and %d answers", err, took, answers)
 	}
 }

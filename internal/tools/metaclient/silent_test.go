@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -77,17 +76,9 @@ func (l *listener) Close() error { l.once.Do(func() { close(l.done) }); return n
 
 func (l *listener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: l.port} }
 
-// silentCluster returns a cluster whose broker 0 accepts connections and never answers, the address of that broker, and a function that opens
-// clients of the cluster.
-func silentCluster(t *testing.T) (cl *kfake.Cluster, silent string, open func(bootstrap ...string) *Client) {
-	t.Helper()
-	network := &memory{}
-	cl, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "orders"), kfake.ListenFn(network.listen))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	l, _ := network.listen("", "")
+// silent returns a listener that accepts connections and never answers.
+func (m *memory) silent(t *testing.T) net.Listener {
+	l, _ := m.listen("", "")
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
@@ -98,6 +89,20 @@ func silentCluster(t *testing.T) (cl *kfake.Cluster, silent string, open func(bo
 			go func() { _, _ = io.Copy(io.Discard, c) }() // until the client closes the connection
 		}
 	}()
+	return l
+}
+
+// silentCluster returns a cluster whose broker 0 accepts connections and never answers, the address of that broker, and a function that opens
+// clients of the cluster.
+func silentCluster(t *testing.T) (cl *kfake.Cluster, silent string, open func(bootstrap ...string) *Client) {
+	t.Helper()
+	network := &memory{}
+	cl, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "orders"), kfake.ListenFn(network.listen))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	l := network.silent(t)
 	cl.ControlKey(int16(kmsg.Metadata), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
 		cl.KeepControl()
 		resp := kreq.ResponseKind().(*kmsg.MetadataResponse)
@@ -112,11 +117,10 @@ func silentCluster(t *testing.T) (cl *kfake.Cluster, silent string, open func(bo
 		return resp, nil, true
 	})
 	return cl, l.Addr().String(), func(bootstrap ...string) *Client {
-		c, err := OpenTarget("chronikctl", Target{Bootstrap: bootstrap}, kgo.Dialer(network.dial))
+		c, err := OpenTarget("chronikctl", Target{Bootstrap: bootstrap, Dial: network.dial})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.base = append(c.base, kgo.Dialer(network.dial))
 		return c
 	}
 }

@@ -1,6 +1,7 @@
 package metaclient
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,6 +24,8 @@ type Target struct {
 	Settings  map[string]string
 	// Source describes where the address was configured, for error messages.
 	Source string
+	// Dial replaces the network if it is not nil, so that tests can run on a virtual clock. It cannot be combined with TLS.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
 }
 
 // ResolveTarget returns the target. The order of precedence is --socket, -b, --config, --profile or CHRONIK_PROFILE, CHRONIK_BOOTSTRAP, the current

@@ -3,10 +3,12 @@ package top
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -19,17 +21,30 @@ import (
 
 // A silent broker must delay the status by two seconds at most, and hide only its own partitions. When each read had the whole timeout, and
 // the topics' offsets were read after the status, nothing was shown for ten seconds.
-func TestASilentBrokerHoldsNothingUp(t *testing.T) {
-	cl, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(2, "orders"))
+func TestASilentBrokerHoldsNothingUp(t *testing.T) { synctest.Test(t, testSilentBroker) }
+
+func testSilentBroker(t *testing.T) {
+	defer time.Sleep(time.Minute) // lets abandoned requests time out, on the virtual clock
+	var network kfake.VirtualNetwork
+	cl, err := kfake.NewCluster(kfake.ListenFn(network.Listen), kfake.Ports(1, 2), kfake.NumBrokers(2), kfake.SeedTopics(2, "orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	silent, err := network.Listen("tcp", "127.0.0.1:3")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
+	go func() {
+		for {
+			conn, err := silent.Accept()
+			if err != nil {
+				return
+			}
+			go func() { _, _ = io.Copy(io.Discard, conn) }()
+		}
+	}()
 	cl.ControlKey(int16(kmsg.Metadata), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
 		cl.KeepControl()
 		resp := kreq.ResponseKind().(*kmsg.MetadataResponse)
@@ -56,7 +71,7 @@ func TestASilentBrokerHoldsNothingUp(t *testing.T) {
 		}
 	}
 	app := &cli.App{Env: &cli.Env{Now: time.Now}, Flags: cli.Flags{Timeout: 30 * time.Second}}
-	client, err := metaclient.OpenTarget("chronik-top", metaclient.Target{Bootstrap: cl.ListenAddrs()[:1]})
+	client, err := metaclient.OpenTarget("chronik-top", metaclient.Target{Bootstrap: cl.ListenAddrs()[:1], Dial: network.DialContext})
 	if err != nil {
 		t.Fatal(err)
 	}
