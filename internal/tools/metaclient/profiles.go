@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/BurntSushi/toml"
+	"github.com/pelletier/go-toml/v2"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
@@ -40,14 +40,14 @@ func LoadProfiles(app *cli.App) (*Profiles, error) {
 	if app.ConfigDir == "" {
 		return all, nil
 	}
-	md, err := toml.DecodeFile(all.Path, all)
+	unknown, err := readTOML(all.Path, all)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return all, nil
 	case err != nil:
 		return nil, cli.Usagef("read profiles: %v", err)
 	}
-	if unknown := md.Undecoded(); len(unknown) > 0 {
+	if len(unknown) > 0 {
 		return nil, cli.Usagef("%s: unknown key %s", all.Path, unknown[0])
 	}
 	return all, nil
@@ -75,7 +75,7 @@ func (p *Profiles) Get(source, name string) (Profile, error) {
 // Save replaces the file. Only its owner can read it, because settings may contain passwords.
 func (p *Profiles) Save() error {
 	var b bytes.Buffer
-	if err := toml.NewEncoder(&b).Encode(p); err != nil {
+	if err := toml.NewEncoder(&b).SetIndentTables(true).Encode(p); err != nil {
 		return fmt.Errorf("encode profiles: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Dir(p.Path), 0o700); err != nil {

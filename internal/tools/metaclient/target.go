@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/BurntSushi/toml"
-
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -153,7 +151,7 @@ func nodeAddress(path string, settings map[string]string) (string, error) {
 			Key  string `toml:"key"`
 		} `toml:"tls"`
 	}
-	if _, err := toml.DecodeFile(path, &node); err != nil {
+	if _, err := readTOML(path, &node); err != nil {
 		return "", cli.Usagef("read the node's config: %v", err)
 	}
 	for name, file := range map[string]string{"ssl.ca.location": node.TLS.CA, "ssl.certificate.location": node.TLS.Cert, "ssl.key.location": node.TLS.Key} {
