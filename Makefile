@@ -125,5 +125,5 @@ completions: build ## regenerate completions/
 screens: build ## draw the screens of chronik-top in docs/screens from a recording
 	scripts/screens.sh
 
-manual: ## write man/ and docs/commands.md from the help texts
+manual: ## write man/ and docs/reference/commands.md from the help texts
 	$(GO) test ./man -run TestManual -update

@@ -8,7 +8,7 @@ Each cluster is warmed until its throughput no longer rises, because a JVM needs
 to round. Client and clusters share the machine, so only ratios within one run mean something. KAFKA_HOME is an unpacked release of Kafka; without
 it, Maven loads one. The reports of all runs stay in --results, for chronik-bench compare.
 """
-import argparse, collections, contextlib, datetime, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
+import argparse, collections, contextlib, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
 
 import clusters
 
@@ -203,7 +203,7 @@ def measure(a, names, rows, own):
 def environment(a, names, reports, sync, load, idle):
     e = next(iter(reports.values()))["environment"]
     servers = "; ".join(f"{n}: {reports[n]['environment']['server']}, {reports[n]['environment']['brokers']} nodes" for n, _ in names if n in reports)
-    text = [f"{datetime.date.today()}, `{shlex.join(['bench/side-by-side.py'] + sys.argv[1:])}`. {servers}.",
+    text = [f"`{shlex.join(['bench/side-by-side.py'] + sys.argv[1:])}`. {servers}.",
             f"{e['cpu']}, {e['cores']} cores, {e['memoryBytes'] / 2**30:.1f} GiB, Linux {e['kernel']}, load average {load:.1f} before the start.",
             "Overwriting 4 KiB with fdatasync took {:.2f} ms (p50) and {:.2f} ms (p99).".format(*sync)]
     if idle:

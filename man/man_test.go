@@ -1,4 +1,4 @@
-// Package man has the manual pages of the tools. Its test keeps them and docs/commands.md equal to the help texts: `make manual` writes both.
+// Package man has the manual pages of the tools. Its test keeps them and docs/reference/commands.md equal to the help texts: `make manual` writes both.
 package man
 
 import (
@@ -29,7 +29,7 @@ func TestManualIsWhatTheToolsSay(t *testing.T) {
 	if err := cli.WriteReference(cli.NewRoot(&cli.App{Env: cli.OSEnv()}, ctl.Tool), &reference); err != nil {
 		t.Fatal(err)
 	}
-	compare(t, "../docs/commands.md", reference.Bytes())
+	compare(t, "../docs/reference/commands.md", reference.Bytes())
 }
 
 func compare(t *testing.T, path string, want []byte) {

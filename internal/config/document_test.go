@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// docs/configuration.md must list every key and setting of the tables with its default.
+// docs/reference/settings.md must list every key and setting of the tables with its default.
 func TestDocumentHasEverySetting(t *testing.T) {
-	b, err := os.ReadFile("../../docs/configuration.md")
+	b, err := os.ReadFile("../../docs/reference/settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -17,7 +17,7 @@ func TestDocumentHasEverySetting(t *testing.T) {
 	row := func(cells ...string) {
 		t.Helper()
 		if want := "\n| " + strings.Join(cells, " | ") + " |"; !strings.Contains(text, want) {
-			t.Errorf("docs/configuration.md has no row beginning with%s", want)
+			t.Errorf("docs/reference/settings.md has no row beginning with%s", want)
 		}
 	}
 	code := func(s string) string {
@@ -33,12 +33,16 @@ func TestDocumentHasEverySetting(t *testing.T) {
 		}
 		row(code(k.name), code(fmt.Sprint(k.fallback)), flag, code(envName(k.name)), k.doc)
 	}
-	if b := fmt.Sprintf("%d,%03d,%03d", LargestBatch/1_000_000, LargestBatch/1000%1000, LargestBatch%1000); !strings.Contains(text, "; "+b+" bytes") {
-		t.Errorf("docs/configuration.md does not name the largest batch, %s bytes", b)
+	limits, err := os.ReadFile("../../docs/reference/limits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b := fmt.Sprintf("%d,%03d,%03d", LargestBatch/1_000_000, LargestBatch/1000%1000, LargestBatch%1000); !strings.Contains(string(limits), "; "+b+" bytes") {
+		t.Errorf("docs/reference/limits.md does not name the largest batch, %s bytes", b)
 	}
 	for _, k := range peerKeys {
 		if !strings.Contains(text, "`peers."+k+"`") {
-			t.Errorf("docs/configuration.md does not name peers.%s", k)
+			t.Errorf("docs/reference/settings.md does not name peers.%s", k)
 		}
 	}
 	value := func(v *string) string {

@@ -23,16 +23,16 @@ var short = map[*regexp.Regexp]string{
 	regexp.MustCompile(`^chronik-bench .*mode failover`): " --duration 12s --warmup 500ms --timeout 30s",
 }
 
-// documented returns the commands of docs/benchmarks.md, except for those in loops.
+// documented returns the commands of docs/reference/benchmarks.md, except for those in loops.
 func documented(t *testing.T) []example {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/benchmarks.md")
+	text, err := os.ReadFile("../../docs/reference/benchmarks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all []example
 	for _, m := range regexp.MustCompile(`(?m)^chronik-bench .*`).FindAllString(string(text), -1) {
-		all = append(all, example{"docs/benchmarks.md", m})
+		all = append(all, example{"docs/reference/benchmarks.md", m})
 	}
 	return all
 }

@@ -35,7 +35,7 @@ const (
 var users = []string{"anonymous", "none", "all", "read", "write", "create", "delete", "alter", "describe", "cluster_action", "describe_configs",
 	"alter_configs", "idempotent_write", "topic", "group", "cluster", "transactional_id"}
 
-// Every version of every API answers each of the users as Kafka 4.3.1 does with its StandardAuthorizer. docs/security.md explains the known
+// Every version of every API answers each of the users as Kafka 4.3.1 does with its StandardAuthorizer. docs/reference/security.md explains the known
 // differences.
 func TestAccessAsInKafka(t *testing.T) {
 	b := startBroker(t)

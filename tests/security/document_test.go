@@ -16,16 +16,18 @@ import (
 
 var block = regexp.MustCompile("(?s)```(sh|toml)\n(.*?)```")
 
-// section returns a section of docs/security.md, or what precedes the first one.
+// section returns a section of the guide or the reference on security.
 func section(t *testing.T, title string) string {
 	t.Helper()
-	b, err := os.ReadFile("../../docs/security.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for s := range strings.SplitSeq(string(b), "\n## ") {
-		if strings.HasPrefix(s, title+"\n") {
-			return s
+	for _, page := range []string{"../../docs/security.md", "../../docs/reference/security.md"} {
+		b, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for s := range strings.SplitSeq(string(b), "\n## ") {
+			if strings.HasPrefix(s, title+"\n") {
+				return s
+			}
 		}
 	}
 	t.Fatalf("the document has no section %s", title)

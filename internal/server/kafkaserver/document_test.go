@@ -11,7 +11,7 @@ import (
 
 // The documented list of APIs matches the server's table exactly.
 func TestDocumentListsTheAPIs(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/compatibility.md")
+	b, err := os.ReadFile("../../../docs/reference/apis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,10 +34,10 @@ func TestDocumentListsTheAPIs(t *testing.T) {
 			name = "AlterPartitionReassignments"
 		}
 		if want := fmt.Sprintf("\n| %d | %s | %d–%d |", k, name, a.serveMin, a.max); !strings.Contains(section, want) {
-			t.Errorf("docs/compatibility.md has no row beginning with%s", want)
+			t.Errorf("docs/reference/apis.md has no row beginning with%s", want)
 		}
 	}
 	if rows != served {
-		t.Errorf("docs/compatibility.md lists %d APIs, %d are served", rows, served)
+		t.Errorf("docs/reference/apis.md lists %d APIs, %d are served", rows, served)
 	}
 }

@@ -3,7 +3,7 @@
 // Invariants:
 //  1. The port answers before the node serves, so that a long recovery can be observed.
 //  2. Every value is read from the component that owns it when the metrics are collected; nothing is counted twice.
-//  3. docs/operations.md lists every metric.
+//  3. docs/reference/metrics.md lists every metric.
 //
 // Concurrency: everything may be called from any goroutine.
 //

@@ -10,9 +10,9 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// The operations document lists every metric.
+// The reference lists every metric.
 func TestDocumentListsTheMetrics(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/operations.md")
+	b, err := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestDocumentListsTheMetrics(t *testing.T) {
 	}
 	for _, name := range names {
 		if !strings.Contains(string(b), "`"+metricPrefix+name+"`") {
-			t.Errorf("docs/operations.md does not name %s%s", metricPrefix, name)
+			t.Errorf("docs/reference/metrics.md does not name %s%s", metricPrefix, name)
 		}
 	}
 }

@@ -4,7 +4,7 @@
 // the WAL. An index in memory finds recent batches in the WAL; older batches are in the partition's own segment files,
 // which are written in the background. An idle partition costs a small struct, but no file and no goroutine.
 //
-// Invariants (the rules of data-plane.md that apply here):
+// Invariants:
 //
 //  1. Segments contain only records below the high watermark, so they are never truncated.
 //  2. The segment end is the synced end in the last State record. Bytes above it in the files are removed when the segment

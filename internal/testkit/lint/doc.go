@@ -11,7 +11,7 @@
 // The package has no code outside its tests.
 //
 // Files: layers_test.go (imports), pure_test.go (cores), rules_test.go (numbered rules), log_test.go (keys of log attributes), document_test.go
-// (packages and paths in the documents), source_test.go (sizes, names,
-// unfinished work).
+// (the table of packages), references_test.go (what documents and code refer to), manual_test.go (index, length, history, figures),
+// source_test.go (sizes, names, unfinished work).
 // commands_test.go has the imports between the subjects of chronikctl.
 package lint

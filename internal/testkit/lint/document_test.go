@@ -8,12 +8,8 @@ import (
 	"testing"
 )
 
-var (
-	// packageRow finds the first cell of a row in the table of packages.
-	packageRow = regexp.MustCompile("(?m)^\\| (`[a-z/]+`(?:, `[a-z/]+`)*) \\|")
-	// repositoryPath finds the path of a file or folder.
-	repositoryPath = regexp.MustCompile("`((?:cmd|docs|internal|tests)/[A-Za-z0-9_./-]+)`")
-)
+// packageRow finds the first cell of a row in the table of packages.
+var packageRow = regexp.MustCompile("(?m)^\\| (`[a-z/]+`(?:, `[a-z/]+`)*) \\|")
 
 // TestArchitectureListsEveryPackage checks the table in which a newcomer looks for the right package.
 func TestArchitectureListsEveryPackage(t *testing.T) {
@@ -41,36 +37,5 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 		if layer >= 0 && !listed[name] {
 			t.Errorf("ARCHITECTURE.md does not list internal/%s in its table of packages", name)
 		}
-	}
-}
-
-// TestDocumentsNameExistingFiles checks the paths of this repository in its documents.
-func TestDocumentsNameExistingFiles(t *testing.T) {
-	documents := []string{"../../../README.md", "../../../ARCHITECTURE.md"}
-	for _, pattern := range []string{"../../../docs/*.md", "../../*/*/README.md", "../../*/*/*/README.md"} {
-		more, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		documents = append(documents, more...)
-	}
-	found := 0
-	for _, document := range documents {
-		text, err := os.ReadFile(document)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range repositoryPath.FindAllStringSubmatch(string(text), -1) {
-			found++
-			if strings.HasPrefix(m[1], "tests/cluster/data/") {
-				continue // created by start.sh
-			}
-			if _, err := os.Stat(filepath.Join("../../..", m[1])); err != nil {
-				t.Errorf("%s names %s, which does not exist", filepath.Clean(document), m[1])
-			}
-		}
-	}
-	if found < 50 {
-		t.Errorf("found only %d paths", found)
 	}
 }

@@ -13,7 +13,7 @@ func TestDocumentListsTheCodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	doc, err := os.ReadFile("../../../docs/operations.md")
+	doc, err := os.ReadFile("../../../docs/reference/findings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestDocumentListsTheCodes(t *testing.T) {
 	}
 	for _, c := range codes {
 		if !strings.Contains(string(doc), "`"+c[1]+"`") {
-			t.Errorf("docs/operations.md does not describe %s", c[1])
+			t.Errorf("docs/reference/findings.md does not describe %s", c[1])
 		}
 	}
 }

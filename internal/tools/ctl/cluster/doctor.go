@@ -44,7 +44,7 @@ func NewDoctorCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Look for problems with the cluster, its groups and this client",
 		Long: `Look for problems with the cluster, its groups and this client. Each result has a stable code, evidence, and the command that helps.
-docs/operations.md lists the codes.
+docs/reference/findings.md lists the codes.
 
 --bundle also writes a file for a bug report: the results, the state of nodes, topics, groups and settings, and the types of the latest
 metadata changes. It has names and addresses, but no records, passwords or other secrets.

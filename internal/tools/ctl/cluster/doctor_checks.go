@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
-// doctorChecks are the checks beyond those of cluster status. Their codes are stable, and listed in docs/operations.md.
+// doctorChecks are the checks beyond those of cluster status. Their codes are stable, and listed in docs/reference/findings.md.
 var doctorChecks = []struct {
 	code    string
 	cluster bool // it needs the cluster
@@ -77,7 +77,7 @@ func checkVersions(x *examination) diagnosis {
 			found = append(found, fmt.Sprintf("version %s: nodes %s", v, health.IDs(by[v])))
 		}
 	}
-	return judge(checkNote, "complete the upgrade of all nodes (docs/operations.md, Upgrade)", found)
+	return judge(checkNote, "complete the upgrade of all nodes (docs/nodes.md, Upgrade)", found)
 }
 
 // lowDisk is the free share of a disk below which it is reported.

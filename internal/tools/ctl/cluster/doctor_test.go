@@ -48,13 +48,13 @@ func TestDoctorChecks(t *testing.T) {
 
 // TestDocumentListsTheChecks checks that scripts can look up each code.
 func TestDocumentListsTheChecks(t *testing.T) {
-	doc, err := os.ReadFile("../../../../docs/operations.md")
+	doc, err := os.ReadFile("../../../../docs/reference/findings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range doctorChecks {
 		if !strings.Contains(string(doc), "`"+c.code+"`") {
-			t.Errorf("docs/operations.md does not describe %s", c.code)
+			t.Errorf("docs/reference/findings.md does not describe %s", c.code)
 		}
 	}
 }
