@@ -2,7 +2,7 @@
 # Compares a fresh Chronik with the answers recorded from Apache Kafka 4.3.1, case by case.
 #   tests/conformance/run.sh [1|3] [-run REGEXP] [-v]      one node (default), or a cluster of three
 # Environment: SERVER and PROBE name binaries to use instead of building them. Of three nodes: PORT is the first of nine ports (default
-# 29500), REPLICATION=1 keeps one copy of each partition where the default is three, and KEEP=1 leaves the logs of a run that fails.
+# 29500), and KEEP=1 leaves the logs of a run that fails.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 nodes=1
@@ -23,7 +23,6 @@ trap end EXIT
 
 # The settings that the goldens assume (README.md).
 settings_of_three() {
-  [ -z "${REPLICATION:-}" ] || printf 'replication_factor = %s\nmin_insync_replicas = 1\n' "$REPLICATION"
   sed -n '/^\[kafka\]/,$p' tests/conformance/node.toml | sed 's/RACK1/RACK{id}/'
   echo '"replica.selector.class" = "org.apache.kafka.common.replica.RackAwareReplicaSelector"'
 }
