@@ -53,7 +53,7 @@ promises: test-tools ## the data and the interfaces of the last release still wo
 	$(GOTEST) ./tests/promises
 
 test-programs:
-	scripts/need.sh curl gcc groff kcat tmux
+	scripts/need.sh curl fish gcc groff kcat tmux zsh
 
 test-tools:
 	$(GO) build -o $(BIN)/test/ ./cmd/...
