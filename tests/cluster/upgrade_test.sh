@@ -19,6 +19,8 @@ ok 'three nodes of the previous release' old
 # There is something to finalize unless the previous release already has the latest metadata.version.
 raises=true
 ! gives 'already finalized' ctl cluster upgrade --finalize --dry-run >/dev/null || raises=false
+refusal='supports metadata.version ([0-9]+ at most|0 to [0-9]+)'
+[ "$release" != 4b1480e ] || refusal+='|does not support this request' # it has no UpdateFeatures
 ok 'a topic' gives 'created' ctl topic create up -p 3
 "$PYTHON" ./records.py stream "$CHRONIK_BOOTSTRAP" up 600 "$WORK/acked" >"$WORK/stream" 2>&1 &
 loader=$!
@@ -29,7 +31,7 @@ ok 'the controller comes last' test "${order[*]: -1}" = "$last" -a ${#order[@]} 
 
 ok "${order[0]} is upgraded" restart "${order[0]}" ./start.sh
 ok 'both releases know new topics' gives 'created' ctl topic create mixed -p 6
-! $raises || ok 'the upgrade cannot be finalized yet' gives 'supports metadata.version ([0-9]+ at most|0 to [0-9]+)' exits 1 ctl cluster upgrade --finalize --yes
+! $raises || ok 'the upgrade cannot be finalized yet' gives "$refusal" exits 1 ctl cluster upgrade --finalize --yes
 ok "${order[0]} goes back" restart "${order[0]}" old
 ok 'and forth' restart "${order[0]}" ./start.sh
 for node in "${order[@]:1}"; do
