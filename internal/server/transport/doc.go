@@ -8,5 +8,6 @@
 // Concurrency: the package starts no goroutines. Transport says who may call which method.
 //
 // Files: transport.go (the interface, and connections without encryption), transport_tls.go (TLS), hangup.go (closing at shutdown),
-// sockets*.go (system calls). The tests are in package kafkaserver, because they need a server.
+// sockets*.go (system calls). The tests are in package kafkaserver, because they need a server. Package memnet has connections in
+// memory for them.
 package transport

@@ -57,6 +57,14 @@ func New(nc net.Conn, config *tls.Config, owner Owner) (Transport, error) {
 	if config != nil {
 		return newEncrypted(nc, config, owner)
 	}
+	return newPlain(nc)
+}
+
+// newPlain returns the transport without encryption. A connection that is not a socket, like those of memnet, brings its own.
+func newPlain(nc net.Conn) (Transport, error) {
+	if t, ok := nc.(Transport); ok {
+		return t, nil
+	}
 	return newTCP(nc)
 }
 

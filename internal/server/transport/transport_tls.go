@@ -27,7 +27,8 @@ var errTooManyRecords = errors.New("client requests TLS messages and does not re
 // Encrypted is the transport of connections with TLS. tls.Conn runs in memory: its records are exchanged with the socket by the methods of
 // tcp, so that an idle connection holds no read buffer of the server, and a response that waits for the socket can be interrupted.
 type Encrypted struct {
-	*tcp
+	Transport // without encryption
+	nc        net.Conn
 	tls       *tls.Conn
 	owner     Owner
 	principal string                           // by the client's certificate; "" if it has none; written before the first request
@@ -43,11 +44,11 @@ type Encrypted struct {
 
 // newEncrypted returns the transport for an accepted connection. The handshake follows in Serve, on the goroutine of the connection.
 func newEncrypted(nc net.Conn, config *tls.Config, owner Owner) (*Encrypted, error) {
-	plain, err := newTCP(nc)
+	plain, err := newPlain(nc)
 	if err != nil {
 		return nil, err
 	}
-	t := &Encrypted{tcp: plain, owner: owner}
+	t := &Encrypted{Transport: plain, nc: nc, owner: owner}
 	t.tls = tls.Server(&recordLayer{nc, t}, config)
 	return t, nc.SetDeadline(time.Now().Add(handshakeTimeout)) // before anybody can end the connection, which sets deadlines too
 }
@@ -72,7 +73,7 @@ func (r *recordLayer) Read(b []byte) (int, error) {
 		defer r.t.owner.Spoke()
 		return r.Conn.Read(b)
 	}
-	n, err := r.t.tcp.ReadAvailable(b)
+	n, err := r.t.Transport.ReadAvailable(b)
 	if n == 0 && err == nil {
 		err = io.EOF
 	}
@@ -113,11 +114,11 @@ func (t *Encrypted) Serve(readable func() bool) error {
 			}
 		}
 		// If the connection has been ended meanwhile, readable notices.
-		if err := t.SetDeadline(time.Time{}); err != nil {
+		if err := t.nc.SetDeadline(time.Time{}); err != nil {
 			return err
 		}
 	}
-	return t.tcp.Serve(readable)
+	return t.Transport.Serve(readable)
 }
 
 // ReadAvailable fills b from all records that have arrived, because data buffered in tls.Conn triggers no further socket event.
@@ -166,7 +167,7 @@ func (t *Encrypted) send(wait bool) error {
 		if len(t.sending) == 0 {
 			return nil
 		}
-		n, err := t.tcp.WriteOnce([][]byte{t.sending}, wait)
+		n, err := t.Transport.WriteOnce([][]byte{t.sending}, wait)
 		if err != nil {
 			return err
 		}
@@ -186,13 +187,13 @@ func (t *Encrypted) Buffered() bool {
 // Close notifies the client of the end of the stream, if that is possible without blocking.
 func (t *Encrypted) Close() error {
 	t.sayEnd()
-	return t.tcp.Close()
+	return t.Transport.Close()
 }
 
 // HangUp implements Transport.
 func (t *Encrypted) HangUp() {
 	t.sayEnd()
-	t.tcp.HangUp()
+	t.Transport.HangUp()
 }
 
 func (t *Encrypted) sayEnd() {
@@ -208,20 +209,20 @@ func (t *Encrypted) sayEnd() {
 func (t *Encrypted) explainTLS(err error) {
 	var record tls.RecordHeaderError
 	if errors.As(err, &record) && record.Conn != nil {
-		_, _ = t.Conn.Write([]byte{21, 3, 1, 0, 2, 2, 10}) // a fatal alert: unexpected message. The connection is closed in any case
+		_, _ = t.nc.Write([]byte{21, 3, 1, 0, 2, 2, 10}) // a fatal alert: unexpected message. The connection is closed in any case
 	}
 }
 
 // lingerUnread lets the client read why the handshake failed. Closing the connection with unread data would reset it, and lose the message.
 func (t *Encrypted) lingerUnread() {
-	nc, ok := t.Conn.(interface{ CloseWrite() error })
+	nc, ok := t.nc.(interface{ CloseWrite() error })
 	if !ok || nc.CloseWrite() != nil || t.SetReadDeadline(time.Now().Add(refusalLinger)) != nil {
 		return
 	}
 	if t.owner.Context.Err() != nil { // must follow the change of the deadline: see Owner
 		return
 	}
-	_, _ = io.CopyN(io.Discard, t.Conn, encryptAtOnce) // until the client closes its side
+	_, _ = io.CopyN(io.Discard, t.nc, encryptAtOnce) // until the client closes its side
 }
 
 // HandshakeError is the reason why a client's TLS handshake failed.
