@@ -245,6 +245,10 @@ func TestAutoCreationNeedsPermission(t *testing.T) {
 
 // The controller checks forwarded requests for the client that sent them, even if the node that received them does not.
 func TestControllerChecksForwardedRequests(t *testing.T) {
+	virtual(t, testControllerChecksForwardedRequests)
+}
+
+func testControllerChecksForwardedRequests(t *testing.T) {
 	for _, checks := range []bool{false, true} {
 		kafka := [3]map[string]string{secured("User:root")}
 		if checks {
@@ -371,7 +375,7 @@ func TestClusterSecurity(t *testing.T) {
 	if err := change("User:admin", controller.SecurityChange{Mode: controller.SecurityOn}); err != nil {
 		t.Fatal(err)
 	}
-	c.closed(5 * time.Second)
+	c.closed(hangGuard)
 	c = s.dial(t)
 	wantCode(t, "enabled", produce(), kerr.TopicAuthorizationFailed)
 	if err := change(metadata.AdminSocket, controller.SecurityChange{Mode: controller.SecurityOff}); err != nil {

@@ -57,7 +57,7 @@ func adminServer(t *testing.T, static map[string]string) *Server {
 	meta.Claimed(1, meta.SelfBallot())
 	select {
 	case <-leads:
-	case <-time.After(10 * time.Second):
+	case <-time.After(hangGuard):
 		t.Fatal("the metadata log does not serve")
 	}
 	c := controller.New(controller.Options{Log: meta, NodeID: 1, Static: static})

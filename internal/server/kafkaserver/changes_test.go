@@ -97,7 +97,7 @@ func TestPipelinedChangesShareSyncs(t *testing.T) {
 	for i := range changes {
 		c.send(c.frame(4, createRequest(fmt.Sprint("t", i), 1, 1)))
 	}
-	for deadline := time.Now().Add(20 * time.Second); s.deps.Meta.End() < end+changes; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(hangGuard); s.deps.Meta.End() < end+changes; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			open()
 			t.Fatalf("%d of %d changes are in the log", s.deps.Meta.End()-end, changes)
@@ -113,7 +113,9 @@ func TestPipelinedChangesShareSyncs(t *testing.T) {
 }
 
 // A disconnected client is detected even while its requests wait for the metadata log.
-func TestChangesOfAGoneClientEnd(t *testing.T) {
+func TestChangesOfAGoneClientEnd(t *testing.T) { virtual(t, testChangesOfAGoneClientEnd) }
+
+func testChangesOfAGoneClientEnd(t *testing.T) {
 	s := newStack(t, Limits{})
 	open := s.meta.shut()
 	defer open()
@@ -132,7 +134,9 @@ func TestChangesOfAGoneClientEnd(t *testing.T) {
 }
 
 // Offset commits overlap in the same way, and later requests see the last one.
-func TestPipelinedCommitsShareSyncs(t *testing.T) {
+func TestPipelinedCommitsShareSyncs(t *testing.T) { virtual(t, testPipelinedCommitsShareSyncs) }
+
+func testPipelinedCommitsShareSyncs(t *testing.T) {
 	const commits = 20
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)

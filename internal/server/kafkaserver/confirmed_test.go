@@ -13,7 +13,9 @@ import (
 
 // A leader whose leadership is not confirmed returns no answers that would reset a client's offset, but serves records. Once it is
 // confirmed, the delayed answers are sent.
-func TestUnconfirmedLeader(t *testing.T) {
+func TestUnconfirmedLeader(t *testing.T) { virtual(t, testUnconfirmedLeader) }
+
+func testUnconfirmedLeader(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1)
 	l := tr.nodes[0]

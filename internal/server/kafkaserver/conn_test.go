@@ -80,7 +80,9 @@ func TestResponsesKeepRequestOrder(t *testing.T) {
 }
 
 // A record is acknowledged and readable only after the sync that covers it (R3, R5).
-func TestProduceIsAnsweredAfterSync(t *testing.T) {
+func TestProduceIsAnsweredAfterSync(t *testing.T) { virtual(t, testProduceIsAnsweredAfterSync) }
+
+func testProduceIsAnsweredAfterSync(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	for _, acks := range []int16{1, -1} {
@@ -109,6 +111,10 @@ func TestProduceIsAnsweredAfterSync(t *testing.T) {
 
 // A produce request gets a retriable error if its partition is deleted while it waits.
 func TestPendingProduceFailsWhenTopicGoes(t *testing.T) {
+	virtual(t, testPendingProduceFailsWhenTopicGoes)
+}
+
+func testPendingProduceFailsWhenTopicGoes(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	open := s.disk.shut()
@@ -128,7 +134,9 @@ func TestPendingProduceFailsWhenTopicGoes(t *testing.T) {
 }
 
 // A produce request that is not committed within its timeout gets an error.
-func TestProduceTimesOut(t *testing.T) {
+func TestProduceTimesOut(t *testing.T) { virtual(t, testProduceTimesOut) }
+
+func testProduceTimesOut(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	open := s.disk.shut()
@@ -153,7 +161,7 @@ func TestAcksZero(t *testing.T) {
 	c.send(c.frame(3, av))
 	c.answer(3, av, c.corr)
 	c.send(c.frame(9, produceRequest("t", 0, map[int32][]byte{5: records(1, 10)})))
-	c.closed(5 * time.Second)
+	c.closed(hangGuard)
 }
 
 // Invalid requests close the connection and do not affect the server.
@@ -187,7 +195,7 @@ func TestBadFramesClose(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			c := s.dial(t)
 			c.send(tc.b)
-			c.closed(5 * time.Second)
+			c.closed(hangGuard)
 		})
 	}
 	c := s.dial(t)
@@ -209,7 +217,9 @@ func TestUnknownApiVersionsVersion(t *testing.T) {
 }
 
 // A client that does not read its responses is disconnected, and does not delay others before that.
-func TestSlowReaderHurtsOnlyItself(t *testing.T) {
+func TestSlowReaderHurtsOnlyItself(t *testing.T) { virtual(t, testSlowReaderHurtsOnlyItself) }
+
+func testSlowReaderHurtsOnlyItself(t *testing.T) {
 	s := newStack(t, Limits{IdleTimeout: 3 * time.Second, MaxResponseBytes: 256 << 10})
 	s.topic(t, "t", 1)
 	other := s.dial(t)
@@ -269,7 +279,7 @@ func TestFullSocketFinishesLater(t *testing.T) {
 	}()
 	time.Sleep(300 * time.Millisecond)
 	for i := range int32(n) {
-		b, err := c.read(10 * time.Second)
+		b, err := c.read(hangGuard)
 		if err != nil {
 			t.Fatalf("answer %d: %v", i, err)
 		}
@@ -281,7 +291,9 @@ func TestFullSocketFinishesLater(t *testing.T) {
 
 // An incomplete frame and an idle connection are closed after their timeouts. A connection that waits for a response is not, nor is one
 // whose request arrives slowly but steadily.
-func TestSlowFramesAndIdleConnections(t *testing.T) {
+func TestSlowFramesAndIdleConnections(t *testing.T) { virtual(t, testSlowFramesAndIdleConnections) }
+
+func testSlowFramesAndIdleConnections(t *testing.T) {
 	s := newStack(t, Limits{IdleTimeout: 1500 * time.Millisecond})
 	s.topic(t, "t", 1)
 	stopped, idle, waiting, slow := s.dial(t), s.dial(t), s.dial(t), s.dial(t)
@@ -312,7 +324,7 @@ func TestEndOfStreamWithLastRequest(t *testing.T) {
 		}
 		c.answer(3, apiVersionsRequest(), c.corr)
 	}
-	for end := time.Now().Add(10 * time.Second); s.Stats().Connections > 0; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(hangGuard); s.Stats().Connections > 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d connections are left", s.Stats().Connections)
 		}
@@ -327,7 +339,7 @@ func TestLongPollOfGoneClientEnds(t *testing.T) {
 	c.send(c.frame(12, fetchRequest("t", 600_000, map[int32]int64{0: 0})))
 	time.Sleep(50 * time.Millisecond)
 	_ = c.c.Close()
-	for end := time.Now().Add(10 * time.Second); s.Stats().Connections > 0; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(hangGuard); s.Stats().Connections > 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the connection is still there")
 		}
@@ -344,9 +356,9 @@ func TestConnectionLimits(t *testing.T) {
 			c.ask(3, apiVersionsRequest())
 			all = append(all, c)
 		}
-		s.dial(t).closed(5 * time.Second)
+		s.dial(t).closed(hangGuard)
 		_ = all[0].c.Close()
-		for end := time.Now().Add(5 * time.Second); s.Stats().Connections > 2; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(hangGuard); s.Stats().Connections > 2; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("a closed connection still counts")
 			}
@@ -394,7 +406,9 @@ func TestFrameMemoryIsBounded(t *testing.T) {
 }
 
 // A frame of nearly the whole budget is read: its buffer reserves only the difference to the one that it replaces.
-func TestFramesOfMoreThanHalfTheBudget(t *testing.T) {
+func TestFramesOfMoreThanHalfTheBudget(t *testing.T) { virtual(t, testFramesOfMoreThanHalfTheBudget) }
+
+func testFramesOfMoreThanHalfTheBudget(t *testing.T) {
 	s := newStack(t, Limits{LargeFrameBytes: 8 << 20})
 	for _, size := range []int{3 << 20, 4<<20 + 1, 6 << 20, 7<<20 + 12345, 8<<20 - 100} {
 		c := s.dial(t)
@@ -412,7 +426,9 @@ func TestFramesOfMoreThanHalfTheBudget(t *testing.T) {
 }
 
 // Shutdown answers accepted requests and ends long polls immediately.
-func TestShutdownAnswersWhatWasAccepted(t *testing.T) {
+func TestShutdownAnswersWhatWasAccepted(t *testing.T) { virtual(t, testShutdownAnswersWhatWasAccepted) }
+
+func testShutdownAnswersWhatWasAccepted(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	poll, c := s.dial(t), s.dial(t)

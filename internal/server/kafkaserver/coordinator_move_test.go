@@ -11,7 +11,9 @@ import (
 )
 
 // FindCoordinator does not return a broker that appears to have failed while a new leader is expected, and waits no longer than its limit.
-func TestCoordinatorThatSeemsDead(t *testing.T) {
+func TestCoordinatorThatSeemsDead(t *testing.T) { virtual(t, testCoordinatorThatSeemsDead) }
+
+func testCoordinatorThatSeemsDead(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 2, 3)
 	s := tr.nodes[0]
@@ -42,7 +44,9 @@ func TestCoordinatorThatSeemsDead(t *testing.T) {
 }
 
 // Producers that request IDs while there is no controller do not wait for one another.
-func TestProducerIDsWithoutController(t *testing.T) {
+func TestProducerIDsWithoutController(t *testing.T) { virtual(t, testProducerIDsWithoutController) }
+
+func testProducerIDsWithoutController(t *testing.T) {
 	tr := newTrio(t)
 	s := tr.nodes[1]
 	for s.image().Broker(s.id) == nil {

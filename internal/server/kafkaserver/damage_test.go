@@ -38,7 +38,7 @@ func TestFarDamageIsRemembered(t *testing.T) {
 // knowsDamage waits until the replica is reported as corrupt.
 func (s *stack) knowsDamage(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); s.replica("orders", 0).Damaged() == nil; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(hangGuard); s.replica("orders", 0).Damaged() == nil; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the damage was forgotten")
 		}

@@ -8,7 +8,9 @@ import (
 
 // At the limit of connections, a new client takes the place of the connection that has been idle for longest. Connections with a request in
 // flight stay, as do those that had one a moment ago.
-func TestIdleConnectionsMakeRoom(t *testing.T) {
+func TestIdleConnectionsMakeRoom(t *testing.T) { virtual(t, testIdleConnectionsMakeRoom) }
+
+func testIdleConnectionsMakeRoom(t *testing.T) {
 	s := newStack(t, Limits{MaxConnections: 4})
 	s.topic(t, "t", 1)
 	idle, idler, polling, sending := s.dial(t), s.dial(t), s.dial(t), s.dial(t)

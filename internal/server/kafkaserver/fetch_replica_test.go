@@ -10,7 +10,6 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
-	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +23,7 @@ func (tr *trio) propose(events ...metadata.Event) {
 		tr.t.Fatal(err)
 	}
 	for _, n := range tr.nodes {
-		ctx, cancel := context.WithTimeout(tr.t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(tr.t.Context(), hangGuard)
 		if err := n.meta.WaitApplied(ctx, offset); err != nil {
 			tr.t.Fatalf("node %d does not show offset %d: %v", n.id, offset, err)
 		}
@@ -64,7 +63,7 @@ func (n *trioNode) put(name string, epoch int32, batches int) {
 			n.trio.t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(10 * time.Second); log.DurableEnd() < log.End(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(hangGuard); log.DurableEnd() < log.End(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			n.trio.t.Fatal("not durable")
 		}
@@ -155,7 +154,9 @@ func TestFetchFromFollower(t *testing.T) {
 }
 
 // A fetch that waits on a follower ends when the follower's high watermark advances, and when the leader epoch in the request is outdated.
-func TestLongPollOnFollower(t *testing.T) {
+func TestLongPollOnFollower(t *testing.T) { virtual(t, testLongPollOnFollower) }
+
+func testLongPollOnFollower(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	f := tr.nodes[1]
@@ -188,7 +189,9 @@ func TestLongPollOnFollower(t *testing.T) {
 }
 
 // A consumer is redirected to an in-sync replica in its rack, immediately and without records, even in a session without other changes.
-func TestPreferredReplica(t *testing.T) {
+func TestPreferredReplica(t *testing.T) { virtual(t, testPreferredReplica) }
+
+func testPreferredReplica(t *testing.T) {
 	tr := newTrioWith(t, map[string]string{config.ReplicaSelector: config.RackAwareSelectorShort})
 	tr.topicOn("t", 1, 2, 3)
 	tr.setLeader("t", 1, 1, 2) // node 3 is not in sync
@@ -210,7 +213,7 @@ func TestPreferredReplica(t *testing.T) {
 	for v := int16(11); v <= 18; v++ {
 		check(fmt.Sprint("in a follower's rack, version ", v), ask(v, "r2", 0), 2, false)
 	}
-	took := stopwatch.Time(func() { check("at the high watermark", ask(12, "r2", 5), 2, false) })
+	took := elapsed(func() { check("at the high watermark", ask(12, "r2", 5), 2, false) })
 	if took > 250*time.Millisecond {
 		t.Errorf("a consumer that is sent elsewhere waited %v for records", took)
 	}
@@ -246,7 +249,9 @@ func TestPreferredReplica(t *testing.T) {
 }
 
 // Without the setting, the leader serves all fetches, as is Kafka's default.
-func TestNoPreferredReplicaByDefault(t *testing.T) {
+func TestNoPreferredReplicaByDefault(t *testing.T) { virtual(t, testNoPreferredReplicaByDefault) }
+
+func testNoPreferredReplicaByDefault(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	l := tr.nodes[0]
@@ -260,7 +265,9 @@ func TestNoPreferredReplicaByDefault(t *testing.T) {
 }
 
 // Partitions are spread over several replicas in a rack.
-func TestPreferredReplicasShare(t *testing.T) {
+func TestPreferredReplicasShare(t *testing.T) { virtual(t, testPreferredReplicasShare) }
+
+func testPreferredReplicasShare(t *testing.T) {
 	tr := newTrioWith(t, map[string]string{config.ReplicaSelector: config.RackAwareSelector})
 	for _, n := range tr.nodes[1:] { // put both into one rack
 		im := tr.nodes[0].image()
@@ -285,7 +292,9 @@ func TestPreferredReplicasShare(t *testing.T) {
 
 // A session survives a leader change of its partitions: every response contains the error, and the recovery is reported even if the high
 // watermark has not changed.
-func TestFetchSessionAcrossLeaders(t *testing.T) {
+func TestFetchSessionAcrossLeaders(t *testing.T) { virtual(t, testFetchSessionAcrossLeaders) }
+
+func testFetchSessionAcrossLeaders(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	l := tr.nodes[0]

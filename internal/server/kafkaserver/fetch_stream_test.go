@@ -30,7 +30,7 @@ func (s *stack) fill(t *testing.T, topic string, n int32, sizes ...int) {
 			t.Fatal(err)
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); r.HighWatermark() < r.End(); {
+	for end := time.Now().Add(hangGuard); r.HighWatermark() < r.End(); {
 		if time.Now().After(end) {
 			t.Fatal("not committed")
 		}
@@ -58,7 +58,7 @@ func (s *stack) log(t *testing.T, topic string, n int32) []byte {
 
 func (s *stack) noFetchMemory(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(5 * time.Second); s.Stats().FetchBytes != 0; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(hangGuard); s.Stats().FetchBytes != 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes of fetch memory kept", s.Stats().FetchBytes)
 		}
@@ -145,7 +145,7 @@ func TestStreamedFetchKeepsTheOrder(t *testing.T) {
 		}
 		open()
 		for i := range int32(7) {
-			b, err := c.read(10 * time.Second)
+			b, err := c.read(hangGuard)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -198,7 +198,7 @@ func TestStreamedFetchToSlowAndLostReaders(t *testing.T) {
 		t.Error("not the log's bytes")
 	}
 	s.noFetchMemory(t)
-	for end := time.Now().Add(5 * time.Second); s.Stats().Connections > 1; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(hangGuard); s.Stats().Connections > 1; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the lost connection is still there")
 		}
@@ -206,7 +206,9 @@ func TestStreamedFetchToSlowAndLostReaders(t *testing.T) {
 }
 
 // Deleting records of a response that is being sent closes the connection. The data sent until then is correct.
-func TestStreamedFetchOfDeletedRecords(t *testing.T) {
+func TestStreamedFetchOfDeletedRecords(t *testing.T) { virtual(t, testStreamedFetchOfDeletedRecords) }
+
+func testStreamedFetchOfDeletedRecords(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	for range 12 {
@@ -214,9 +216,6 @@ func TestStreamedFetchOfDeletedRecords(t *testing.T) {
 	}
 	want := s.log(t, "t", 0)
 	c := s.dial(t)
-	if err := c.c.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
-		t.Fatal(err)
-	}
 	req := fetchRequest("t", 0, map[int32]int64{0: 0})
 	req.Topics[0].Partitions[0].PartitionMaxBytes = 50 << 20
 	c.send(c.frame(12, req))
@@ -234,7 +233,7 @@ func TestStreamedFetchOfDeletedRecords(t *testing.T) {
 	}
 	got := append(head, rest...)
 	if len(got) > len(want) {
-		t.Skip("all of it was in the sockets' buffers already")
+		t.Fatal("the response was sent whole, although its records were deleted")
 	}
 	at := bytes.Index(got, want[:100])
 	if at < 0 || !bytes.Equal(got[at:], want[:len(got)-at]) {
@@ -303,7 +302,7 @@ func TestFetchWhileCompacted(t *testing.T) {
 			t.Fatalf("round %d: last offsets %v, expected %v", round, found, last)
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); r.Log().CleanPoints().Clean < r.End()-1; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(hangGuard); r.Log().CleanPoints().Clean < r.End()-1; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("cleaned to %+v of %d", r.Log().CleanPoints(), r.End())
 		}

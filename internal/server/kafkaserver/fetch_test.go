@@ -103,7 +103,9 @@ func TestFetchLimits(t *testing.T) {
 }
 
 // A long poll ends when the first byte becomes durable, not earlier and not because of an unknown partition in the same request.
-func TestLongPoll(t *testing.T) {
+func TestLongPoll(t *testing.T) { virtual(t, testLongPoll) }
+
+func testLongPoll(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 2)
 	c, p := s.dial(t), s.dial(t)
@@ -273,7 +275,9 @@ func TestFetchSessionRotates(t *testing.T) {
 }
 
 // Reading the metadata log as a topic returns each entry once, in order and chained by its hash header. A change ends a long poll.
-func TestMetadataLogAsTopic(t *testing.T) {
+func TestMetadataLogAsTopic(t *testing.T) { virtual(t, testMetadataLogAsTopic) }
+
+func testMetadataLogAsTopic(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "first", 2)
 	c := s.dial(t)
@@ -377,7 +381,7 @@ func TestProducerIDsAreUnique(t *testing.T) {
 				if _, err := c.c.Write(c.frame(4, req)); err != nil {
 					return
 				}
-				b, err := c.read(10 * time.Second)
+				b, err := c.read(hangGuard)
 				if err != nil {
 					return
 				}
@@ -397,7 +401,7 @@ func TestProducerIDsAreUnique(t *testing.T) {
 				t.Fatalf("producer id %d twice", id)
 			}
 			seen[id] = true
-		case <-time.After(20 * time.Second):
+		case <-time.After(hangGuard):
 			t.Fatalf("only %d ids came", len(seen))
 		}
 	}

@@ -27,7 +27,6 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
-	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -154,7 +153,7 @@ func newTrioOf(t *testing.T, kafka [3]map[string]string) *trio {
 // catchUpWith waits until all connected nodes have applied what the given one has.
 func (tr *trio) catchUpWith(id int32) {
 	tr.t.Helper()
-	ctx, cancel := context.WithTimeout(tr.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(tr.t.Context(), hangGuard)
 	defer cancel()
 	offset := tr.nodes[id-1].meta.Image().Offset()
 	for _, n := range tr.nodes {
@@ -165,18 +164,6 @@ func (tr *trio) catchUpWith(id int32) {
 			tr.t.Fatalf("node %d does not show offset %d: %v", n.id, offset, err)
 		}
 	}
-}
-
-// askShown sends a change to a node while node 1 is the controller. The controller waits for the other nodes only for ShownWithin, so
-// after a response that took longer, askShown waits for them.
-func (tr *trio) askShown(id int32, version int16, req kmsg.Request) kmsg.Response {
-	tr.t.Helper()
-	began := time.Now()
-	resp := tr.dial(id).ask(version, req)
-	if time.Since(began) >= session.ShownWithin {
-		tr.catchUpWith(1)
-	}
-	return resp
 }
 
 // open creates a node up to its metadata log.
@@ -219,7 +206,7 @@ func (n *trioNode) open(founders []metalog.Member) net.Listener {
 		t.Fatal(err)
 	}
 	client.ServeAdmin(s.ServeForwarded)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := listen(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +238,7 @@ func (tr *trio) lead(id int32, term uint64) {
 	tr.t.Helper()
 	n := tr.nodes[id-1]
 	n.meta.Claimed(term, n.meta.SelfBallot())
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(hangGuard)
 	for n.meta.Status().Role != metalog.RoleLeader {
 		if time.Now().After(deadline) {
 			tr.t.Fatalf("node %d does not lead: %+v", id, n.meta.Status())
@@ -290,12 +277,14 @@ func code(c int16) string {
 }
 
 // Topics created through any broker are visible on all others when the response arrives, and their partitions are spread over all brokers.
-func TestForwardingShowsEverywhere(t *testing.T) {
+func TestForwardingShowsEverywhere(t *testing.T) { virtual(t, testForwardingShowsEverywhere) }
+
+func testForwardingShowsEverywhere(t *testing.T) {
 	tr := newTrio(t)
 	for id := int32(1); id <= 3; id++ {
 		for v := int16(2); v <= 7; v++ {
 			name := fmt.Sprintf("t-%d-%d", id, v)
-			resp := tr.askShown(id, v, createRequest(name, 3, -1)).(*kmsg.CreateTopicsResponse)
+			resp := tr.dial(id).ask(v, createRequest(name, 3, -1)).(*kmsg.CreateTopicsResponse)
 			if c := resp.Topics[0].ErrorCode; c != 0 {
 				t.Fatalf("create %s: %s", name, code(c))
 			}
@@ -327,8 +316,12 @@ func TestForwardingShowsEverywhere(t *testing.T) {
 }
 
 func TestAutoCreationAndProducerIDsThroughTheController(t *testing.T) {
+	virtual(t, testAutoCreationAndProducerIDsThroughTheController)
+}
+
+func testAutoCreationAndProducerIDsThroughTheController(t *testing.T) {
 	tr := newTrio(t)
-	resp := tr.askShown(3, 12, metadataRequest(true, "auto", "no good")).(*kmsg.MetadataResponse)
+	resp := tr.dial(3).ask(12, metadataRequest(true, "auto", "no good")).(*kmsg.MetadataResponse)
 	for _, topic := range resp.Topics {
 		switch *topic.Topic {
 		case "auto":
@@ -364,7 +357,9 @@ func TestAutoCreationAndProducerIDsThroughTheController(t *testing.T) {
 
 // The metadata log names the client and the reason of each change, whichever node has received the request. Changes that the cluster makes by
 // itself name nobody.
-func TestAuthorsOfChanges(t *testing.T) {
+func TestAuthorsOfChanges(t *testing.T) { virtual(t, testAuthorsOfChanges) }
+
+func testAuthorsOfChanges(t *testing.T) {
 	tr := newTrio(t)
 	if v := tr.nodes[0].image().Cluster().MetadataVersion; v < 2 {
 		t.Fatalf("the test needs metadata.version 2, not %d", v)
@@ -411,7 +406,9 @@ func TestAuthorsOfChanges(t *testing.T) {
 }
 
 // Without a controller, requests wait and have no effect. Once there is one, they are executed exactly once.
-func TestForwardingWaitsForAController(t *testing.T) {
+func TestForwardingWaitsForAController(t *testing.T) { virtual(t, testForwardingWaitsForAController) }
+
+func testForwardingWaitsForAController(t *testing.T) {
 	tr := newTrio(t)
 	tr.nodes[0].off.Store(true)
 	req := createRequest("lost", 1, 1)
@@ -447,7 +444,9 @@ func TestForwardingWaitsForAController(t *testing.T) {
 }
 
 // If the controller's answer is lost, the outcome is unknown and the request is not retried.
-func TestForwardingUnknownOutcome(t *testing.T) {
+func TestForwardingUnknownOutcome(t *testing.T) { virtual(t, testForwardingUnknownOutcome) }
+
+func testForwardingUnknownOutcome(t *testing.T) {
 	tr := newTrio(t)
 	tr.nodes[0].deaf.Store(true)
 	req := createRequest("t", 1, 1)
@@ -479,7 +478,9 @@ func TestForwardingUnknownOutcome(t *testing.T) {
 }
 
 // A lagging broker delays one response by 100 ms, and later ones only after it has caught up.
-func TestLaggingBrokerIsSkipped(t *testing.T) {
+func TestLaggingBrokerIsSkipped(t *testing.T) { virtual(t, testLaggingBrokerIsSkipped) }
+
+func testLaggingBrokerIsSkipped(t *testing.T) {
 	tr := newTrio(t)
 	tr.nodes[2].off.Store(true)
 	took := make([]time.Duration, 5)
@@ -491,15 +492,17 @@ func TestLaggingBrokerIsSkipped(t *testing.T) {
 		}
 		took[i] = time.Since(start)
 	}
-	if took[0] < session.ShownWithin || slices.Min(took[1:]) >= session.ShownWithin { // a busy machine may delay some
+	if took[0] < session.ShownWithin || slices.Max(took[1:]) >= session.ShownWithin {
 		t.Errorf("answers after %v", took)
 	}
 }
 
 // Clients that send a request to the wrong broker are redirected to the right one.
-func TestLeaderElsewhere(t *testing.T) {
+func TestLeaderElsewhere(t *testing.T) { virtual(t, testLeaderElsewhere) }
+
+func testLeaderElsewhere(t *testing.T) {
 	tr := newTrio(t)
-	if resp := tr.askShown(1, 7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
+	if resp := tr.dial(1).ask(7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(code(resp.Topics[0].ErrorCode))
 	}
 	topic := tr.nodes[0].image().Topic("t")
@@ -539,9 +542,11 @@ func TestLeaderElsewhere(t *testing.T) {
 	}
 }
 
-func TestMetadataOfSuspectsAndIsolation(t *testing.T) {
+func TestMetadataOfSuspectsAndIsolation(t *testing.T) { virtual(t, testMetadataOfSuspectsAndIsolation) }
+
+func testMetadataOfSuspectsAndIsolation(t *testing.T) {
 	tr := newTrio(t)
-	if resp := tr.askShown(1, 7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
+	if resp := tr.dial(1).ask(7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(code(resp.Topics[0].ErrorCode))
 	}
 	c := tr.dial(2)
@@ -564,10 +569,10 @@ func TestMetadataOfSuspectsAndIsolation(t *testing.T) {
 	}()
 	var resp kmsg.Response
 	ask := func() { resp = c.ask(12, metadataRequest(false, "t")) }
-	if took := stopwatch.Time(ask); leaderOf(resp, 3) != -1 || took > 800*time.Millisecond {
+	if took := elapsed(ask); leaderOf(resp, 3) != -1 || took > 800*time.Millisecond {
 		t.Errorf("a leader that is fenced: %d after %v", leaderOf(resp, 3), took)
 	}
-	if took := stopwatch.Time(ask); took > 500*time.Millisecond {
+	if took := elapsed(ask); took > 500*time.Millisecond {
 		t.Errorf("a suspect that is fenced holds an answer back for %v", took)
 	}
 	// A leader that has failed undetected by this node, and does not answer it.
@@ -576,7 +581,7 @@ func TestMetadataOfSuspectsAndIsolation(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		_ = tr.nodes[0].ctl.FenceBroker(context.Background(), 1, tr.nodes[0].image().Broker(1).Epoch)
 	}()
-	if took := stopwatch.Time(ask); leaderOf(resp, 1) != -1 || took > 800*time.Millisecond {
+	if took := elapsed(ask); leaderOf(resp, 1) != -1 || took > 800*time.Millisecond {
 		t.Errorf("a leader that is lost: %d after %v", leaderOf(resp, 1), took)
 	}
 	if err := tr.nodes[0].ctl.UnfenceBroker(t.Context(), 1, tr.nodes[0].image().Broker(1).Epoch); err != nil {
@@ -589,9 +594,11 @@ func TestMetadataOfSuspectsAndIsolation(t *testing.T) {
 	}
 }
 
-func TestClusterAPIsOnEveryNode(t *testing.T) {
+func TestClusterAPIsOnEveryNode(t *testing.T) { virtual(t, testClusterAPIsOnEveryNode) }
+
+func testClusterAPIsOnEveryNode(t *testing.T) {
 	tr := newTrio(t)
-	if resp := tr.askShown(1, 7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 { // returns once all nodes have applied it
+	if resp := tr.dial(1).ask(7, createRequest("t", 3, 1)).(*kmsg.CreateTopicsResponse); resp.Topics[0].ErrorCode != 0 { // returns once all nodes have applied it
 		t.Fatal(code(resp.Topics[0].ErrorCode))
 	}
 	for _, n := range tr.nodes {

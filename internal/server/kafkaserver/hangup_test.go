@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -37,20 +38,52 @@ func TestShutdownResetsIdleConnections(t *testing.T) {
 			t.Errorf("write after Shutdown: %d bytes, %v", n, err)
 		}
 	}
-	if b, err := unread.read(time.Second); err != nil || len(b) < 100 {
+	if b, err := unread.read(hangGuard); err != nil || len(b) < 100 {
 		t.Errorf("response from before Shutdown: %d bytes, %v", len(b), err)
 	}
-	if _, err := unread.read(time.Second); err != io.EOF {
+	if _, err := unread.read(hangGuard); err != io.EOF {
 		t.Errorf("after the response: %v", err)
 	}
+}
+
+// patientListener accepts connections on which the time that a client gets to close its side is extended by hangGuard.
+type patientListener struct{ *net.TCPListener }
+
+func (l patientListener) Accept() (net.Conn, error) {
+	c, err := l.AcceptTCP()
+	return &patientConn{TCPConn: c}, err
+}
+
+type patientConn struct {
+	*net.TCPConn
+	halfClosed atomic.Pointer[time.Time]
+}
+
+func (c *patientConn) CloseWrite() error {
+	now := time.Now()
+	c.halfClosed.Store(&now)
+	return c.TCPConn.CloseWrite()
+}
+
+func (c *patientConn) SetReadDeadline(t time.Time) error {
+	if at := c.halfClosed.Load(); at != nil && t.Sub(*at) > time.Millisecond {
+		t = t.Add(hangGuard)
+	}
+	return c.TCPConn.SetReadDeadline(t)
 }
 
 // A client that closes its side when the server does is not reset.
 func TestShutdownLetsClientsClose(t *testing.T) {
 	s := newStack(t, Limits{})
+	ln, err := listen(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = ln.Close() }()
+	go func() { _ = s.accept(&Listener{Name: "PLAINTEXT", Net: patientListener{ln.(*net.TCPListener)}}) }() // ends when ln is closed
 	var done sync.WaitGroup
 	for range 8 {
-		c := s.dial(t)
+		c := dialTo(t, ln.Addr().String(), nil)
 		c.ask(3, apiVersionsRequest())
 		done.Go(func() {
 			if n, err := c.c.Read(make([]byte, 1)); n != 0 || err != io.EOF {

@@ -22,7 +22,9 @@ func TestLatencyBuckets(t *testing.T) {
 }
 
 // A fetch that waits for records does not count the time before they arrive, and one without records does not count at all.
-func TestLatencies(t *testing.T) {
+func TestLatencies(t *testing.T) { virtual(t, testLatencies) }
+
+func testLatencies(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	producer, consumer := s.dial(t), s.dial(t)

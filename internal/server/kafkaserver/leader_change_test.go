@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 )
 
 // hint is the current leader in a response: its ID, epoch, and the rack of the endpoint that is returned with it.
@@ -62,7 +61,9 @@ func (n *trioNode) produceAt(version int16, name string, acks int16) *kmsg.Produ
 
 // A broker that does not lead a partition returns the leader, its epoch and its address (KIP-951) in all versions with the fields for it,
 // whether or not it has a replica.
-func TestLeaderHints(t *testing.T) {
+func TestLeaderHints(t *testing.T) { virtual(t, testLeaderHints) }
+
+func testLeaderHints(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	tr.setLeader("t", 2, 1, 2) // epoch 1
@@ -121,7 +122,9 @@ func TestLeaderHints(t *testing.T) {
 }
 
 // Requests that wait for other replicas when the leader loses its leadership are answered immediately, with the new leader.
-func TestProduceAcrossLeaders(t *testing.T) {
+func TestProduceAcrossLeaders(t *testing.T) { virtual(t, testProduceAcrossLeaders) }
+
+func testProduceAcrossLeaders(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	c, req := tr.dial(1), tr.nodes[0].produceAt(10, "t", -1)
@@ -137,7 +140,9 @@ func TestProduceAcrossLeaders(t *testing.T) {
 }
 
 // With fewer in-sync replicas than min.insync.replicas, acks=all is rejected before anything is appended; acks=1 is not.
-func TestNotEnoughReplicas(t *testing.T) {
+func TestNotEnoughReplicas(t *testing.T) { virtual(t, testNotEnoughReplicas) }
+
+func testNotEnoughReplicas(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	tr.propose(&metadata.ConfigChanged{Resource: metadata.ResourceTopic, Name: "t", Set: map[string]string{"min.insync.replicas": "2"}})
@@ -182,7 +187,9 @@ func (n *trioNode) listAt(version int16, time int64, epoch int32) kmsg.ListOffse
 }
 
 // A new leader that does not know yet which of its records are committed answers only for those below its high watermark (R17).
-func TestListOffsetsOfNewLeader(t *testing.T) {
+func TestListOffsetsOfNewLeader(t *testing.T) { virtual(t, testListOffsetsOfNewLeader) }
+
+func testListOffsetsOfNewLeader(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	l := tr.nodes[1]
@@ -236,7 +243,9 @@ func TestListOffsetsOfNewLeader(t *testing.T) {
 }
 
 // Only the leader returns the end offset of an epoch, and only to clients with its leader epoch.
-func TestEpochEndsAtTheLeader(t *testing.T) {
+func TestEpochEndsAtTheLeader(t *testing.T) { virtual(t, testEpochEndsAtTheLeader) }
+
+func testEpochEndsAtTheLeader(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	tr.nodes[1].put("t", 0, 1)
@@ -276,7 +285,9 @@ func TestEpochEndsAtTheLeader(t *testing.T) {
 
 // Fenced brokers are listed as offline replicas, or omitted in versions without that field. A partition whose leader is fenced has no
 // leader.
-func TestMetadataOfOfflineReplicas(t *testing.T) {
+func TestMetadataOfOfflineReplicas(t *testing.T) { virtual(t, testMetadataOfOfflineReplicas) }
+
+func testMetadataOfOfflineReplicas(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	tr.topicOn("u", 3)
@@ -327,6 +338,10 @@ func TestMetadataOfOfflineReplicas(t *testing.T) {
 // A node that was isolated knows only that it may no longer lead. It responds once it knows the new leader: otherwise clients would refresh
 // their metadata immediately, get the old leader again, and retry only seconds later.
 func TestANodeThatWasAwayAnswersWhenItKnows(t *testing.T) {
+	virtual(t, testANodeThatWasAwayAnswersWhenItKnows)
+}
+
+func testANodeThatWasAwayAnswersWhenItKnows(t *testing.T) {
 	for _, ask := range []struct {
 		name string
 		do   func(tr *trio, c *client) (leader int32)
@@ -357,7 +372,7 @@ func TestANodeThatWasAwayAnswersWhenItKnows(t *testing.T) {
 			away.deps.Replicas.SetIsolated(false)
 		}()
 		leader := ask.do(tr, tr.dial(2))
-		if took := time.Since(began); leader != 1 || took < later || took > suspectWait {
+		if took := time.Since(began); leader != 1 || took < later || took >= suspectWait {
 			t.Errorf("%s: leader %d after %v", ask.name, leader, took)
 		}
 		<-back
@@ -374,7 +389,9 @@ func TestANodeThatWasAwayAnswersWhenItKnows(t *testing.T) {
 }
 
 // A produce that is in flight when the server stops is answered with the leader as soon as it is known.
-func TestShutdownWaitsForTheLeaderHint(t *testing.T) {
+func TestShutdownWaitsForTheLeaderHint(t *testing.T) { virtual(t, testShutdownWaitsForTheLeaderHint) }
+
+func testShutdownWaitsForTheLeaderHint(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 2, 1)
 	away := tr.nodes[1]
@@ -400,14 +417,16 @@ func TestShutdownWaitsForTheLeaderHint(t *testing.T) {
 }
 
 // A client that returns to a partition long after its leader has changed is redirected at once, however many requests it has in flight.
-func TestStaleProducerDoesNotWait(t *testing.T) {
+func TestStaleProducerDoesNotWait(t *testing.T) { virtual(t, testStaleProducerDoesNotWait) }
+
+func testStaleProducerDoesNotWait(t *testing.T) {
 	tr := newTrio(t)
 	tr.nodes[0].deps.Client.Serve()
 	tr.topicOn("t", 3, 1, 2)
 	const requests = 10
 	for _, n := range tr.nodes[:2] { // the controller, and another node
 		c := tr.dial(n.id)
-		took := stopwatch.Time(func() {
+		took := elapsed(func() {
 			for range requests {
 				if e, h := tr.hintOf(c.ask(10, n.produceAt(10, "t", 1))); e != kerr.NotLeaderForPartition.Code || h.leader != 3 {
 					t.Errorf("node %d: %s, %+v", n.id, code(e), h)
@@ -422,36 +441,27 @@ func TestStaleProducerDoesNotWait(t *testing.T) {
 
 // A client redirected by the previous leader may arrive before the metadata: its record is accepted once this node knows that it leads.
 // That includes a replica that was added a moment ago, as at the end of a reassignment.
-func TestProduceBeforeTheNews(t *testing.T) {
+func TestProduceBeforeTheNews(t *testing.T) { virtual(t, testProduceBeforeTheNews) }
+
+func testProduceBeforeTheNews(t *testing.T) {
 	tr := newTrio(t)
-	names := []string{"t", "u", "v", "w"} // one for each attempt: on a busy machine the news may take longer than a request waits
-	for _, name := range names {
-		tr.topicOn(name, 1, 2)
+	const name = "t"
+	tr.topicOn(name, 1, 2)
+	known := make(chan struct{})
+	go func() {
+		defer close(known)
+		time.Sleep(leadershipWait / 3)
+		tr.setLeader(name, 2, 1, 2)
+	}()
+	e, h := tr.hintOf(tr.dial(2).ask(10, tr.nodes[1].produceAt(10, name, 1)))
+	<-known
+	if e != 0 {
+		t.Fatalf("at the new leader: %s, %+v", code(e), h)
 	}
-	var name string
-	for i := range names {
-		name = names[i]
-		began, known := time.Now(), make(chan time.Duration, 1)
-		go func() {
-			defer func() { known <- time.Since(began) }()
-			time.Sleep(leadershipWait / 3)
-			tr.setLeader(name, 2, 1, 2)
-		}()
-		e, h := tr.hintOf(tr.dial(2).ask(10, tr.nodes[1].produceAt(10, name, 1)))
-		after := <-known
-		if e == 0 {
-			break
-		}
-		if after < leadershipWait || i == len(names)-1 {
-			t.Fatalf("at the new leader, which knew after %v: %s, %+v", after, code(e), h)
-		}
-	}
-	var e int16
-	var h hint
-	took := stopwatch.Time(func() { // a client with stale metadata is answered immediately
+	took := elapsed(func() { // a client with stale metadata is answered immediately
 		e, h = tr.hintOf(tr.dial(1).ask(10, tr.nodes[0].produceAt(10, name, 1)))
 	})
-	if e != kerr.NotLeaderForPartition.Code || h.leader != 2 || took > leadershipWait {
+	if e != kerr.NotLeaderForPartition.Code || h.leader != 2 || took >= leadershipWait {
 		t.Errorf("at the old leader: %s, %+v after %v", code(e), h, took)
 	}
 	time.Sleep(ledRecently + 50*time.Millisecond)

@@ -29,7 +29,9 @@ func TestListOffsetsForAnyReplica(t *testing.T) {
 }
 
 // A follower answers only requests that accept any replica.
-func TestListOffsetsFromFollower(t *testing.T) {
+func TestListOffsetsFromFollower(t *testing.T) { virtual(t, testListOffsetsFromFollower) }
+
+func testListOffsetsFromFollower(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	tr.nodes[1].put("t", 0, 1)

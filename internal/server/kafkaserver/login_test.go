@@ -19,7 +19,7 @@ import (
 // listenSASL adds a listener with SASL to the server, encrypted if config is not nil, and returns its address.
 func (s *stack) listenSASL(t *testing.T, config *tls.Config) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := listen(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func (s *stack) listenSASL(t *testing.T, config *tls.Config) string {
 
 func dialTo(t *testing.T, address string, config *tls.Config) *client {
 	t.Helper()
-	nc, err := net.Dial("tcp", address)
+	nc, err := connect(t, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,9 @@ func message(text string) *kmsg.SASLAuthenticateRequest {
 }
 
 // Before a client has authenticated, it can do nothing else, and not send much.
-func TestBeforeLogin(t *testing.T) {
+func TestBeforeLogin(t *testing.T) { virtual(t, testBeforeLogin) }
+
+func testBeforeLogin(t *testing.T) {
 	s := newStack(t, Limits{})
 	addr := s.listenSASL(t, nil)
 	for name, first := range map[string]func(c *client){
@@ -84,11 +86,10 @@ func TestBeforeLogin(t *testing.T) {
 			c.send([]byte{0, 1, 0, 0, 0, 36, 0, 2})
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			c := dialTo(t, addr, nil)
-			first(c)
-			c.closed(5 * time.Second)
-		})
+		t.Log(name)
+		c := dialTo(t, addr, nil)
+		first(c)
+		c.closed(5 * time.Second)
 	}
 	c := dialTo(t, addr, nil)
 	if r := c.ask(1, handshake("PLAIN")).(*kmsg.SASLHandshakeResponse); r.ErrorCode != kerr.UnsupportedSaslMechanism.Code || len(r.SupportedMechanisms) != 2 {
@@ -104,7 +105,9 @@ func TestBeforeLogin(t *testing.T) {
 }
 
 // Failures are answered late, and do not tell whether the user exists. The connection is closed.
-func TestRefusedLogin(t *testing.T) {
+func TestRefusedLogin(t *testing.T) { virtual(t, testRefusedLogin) }
+
+func testRefusedLogin(t *testing.T) {
 	const delay = 150 * time.Millisecond
 	s, a := newStack(t, Limits{LoginFailureDelay: delay}), newAuthority(t)
 	s.setPassword(t, "anna", "x")
@@ -144,7 +147,9 @@ func (c *client) login(user, password string) *kmsg.SASLAuthenticateResponse {
 }
 
 // Connections end when their user is deleted or gets a new password, and only those.
-func TestConnectionsOfChangedUsersEnd(t *testing.T) {
+func TestConnectionsOfChangedUsersEnd(t *testing.T) { virtual(t, testConnectionsOfChangedUsersEnd) }
+
+func testConnectionsOfChangedUsersEnd(t *testing.T) {
 	s, a := newStack(t, Limits{}), newAuthority(t)
 	addr := s.listenSASL(t, a.server(tls.NoClientCert))
 	conns := map[string]*client{}
@@ -166,7 +171,9 @@ func TestConnectionsOfChangedUsersEnd(t *testing.T) {
 }
 
 // A client has to authenticate again before its session ends, as the same user. The author of its changes is the user.
-func TestSession(t *testing.T) {
+func TestSession(t *testing.T) { virtual(t, testSession) }
+
+func testSession(t *testing.T) {
 	const life = 2 * time.Second
 	s, a := newStack(t, Limits{SessionLifetime: life}), newAuthority(t)
 	addr := s.listenSASL(t, a.server(tls.NoClientCert))
@@ -201,7 +208,9 @@ func TestSession(t *testing.T) {
 }
 
 // Old clients send the messages of the mechanism without headers after version 0 of the handshake.
-func TestLoginWithoutHeaders(t *testing.T) {
+func TestLoginWithoutHeaders(t *testing.T) { virtual(t, testLoginWithoutHeaders) }
+
+func testLoginWithoutHeaders(t *testing.T) {
 	s, a := newStack(t, Limits{}), newAuthority(t)
 	addr := s.listenSASL(t, a.server(tls.NoClientCert))
 	s.setPassword(t, "a", "1")
@@ -278,7 +287,9 @@ func TestMetadataTopicHidesSecrets(t *testing.T) {
 }
 
 // A client that does not authenticate in time is disconnected.
-func TestLoginTimeout(t *testing.T) {
+func TestLoginTimeout(t *testing.T) { virtual(t, testLoginTimeout) }
+
+func testLoginTimeout(t *testing.T) {
 	s := newStack(t, Limits{})
 	c := dialTo(t, s.listenSASL(t, nil), nil)
 	c.introduce("kgo")

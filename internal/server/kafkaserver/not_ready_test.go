@@ -56,7 +56,7 @@ func TestNotReadyClosesConnectionsUntilTheNodeServes(t *testing.T) {
 	}
 	late := newNotReadyServer(l, 0)
 	for range 3 {
-		if !disconnected(t, l.Addr().String(), 10*time.Second) {
+		if !disconnected(t, l.Addr().String(), hangGuard) {
 			t.Fatal("the connection stays open")
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -34,7 +33,7 @@ func TestOwnRequestsAreForOurClients(t *testing.T) {
 				t.Errorf("key %d is advertised to %s", k, software)
 			}
 			c.send(c.frame(0, chronikapi.RequestForKey(k)))
-			c.closed(5 * time.Second)
+			c.closed(hangGuard)
 		}
 	}
 	c := s.dial(t)
@@ -129,7 +128,7 @@ func TestGetImage(t *testing.T) {
 	b = b[:len(b)-3]
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
 	c.send(b)
-	c.closed(5 * time.Second)
+	c.closed(hangGuard)
 }
 
 // A node returns checksums of its own log: in parts or at once with the same result, to any client, and with errors for missing data.

@@ -41,7 +41,9 @@ func (c *client) awaits(what string, asked time.Time, ms int32, least time.Durat
 	}
 }
 
-func TestBandwidthQuotas(t *testing.T) {
+func TestBandwidthQuotas(t *testing.T) { virtual(t, testBandwidthQuotas) }
+
+func testBandwidthQuotas(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
 	s.setQuota(t, metadata.QuotaProduce, 100_000)
@@ -91,7 +93,7 @@ func TestRequestQuota(t *testing.T) {
 	s.setQuota(t, metadata.QuotaRequests, .01)
 	c := s.dial(t)
 	req := kmsg.NewPtrMetadataRequest()
-	for end := time.Now().Add(10 * time.Second); ; {
+	for end := time.Now().Add(hangGuard); ; {
 		if ms := c.ask(9, req).(*kmsg.MetadataResponse).ThrottleMillis; ms > 1000 {
 			t.Fatalf("throttled for %d ms, although a second is the limit", ms)
 		} else if ms > 0 {
@@ -103,7 +105,9 @@ func TestRequestQuota(t *testing.T) {
 	}
 }
 
-func TestMutationQuota(t *testing.T) {
+func TestMutationQuota(t *testing.T) { virtual(t, testMutationQuota) }
+
+func testMutationQuota(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.setQuota(t, metadata.QuotaMutations, 20)
 	create := func(version int16, name string, partitions int32) (code int16, throttleMs int32) {
@@ -136,7 +140,9 @@ func TestMutationQuota(t *testing.T) {
 	}
 }
 
-func TestConnectionQuota(t *testing.T) {
+func TestConnectionQuota(t *testing.T) { virtual(t, testConnectionQuota) }
+
+func testConnectionQuota(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.setQuota(t, metadata.QuotaConnections, 1, kmsg.AlterClientQuotasRequestEntryEntity{Type: quotaAddress})
 	began := time.Now() // the quota allows one more connection a second after the first one

@@ -10,7 +10,9 @@ import (
 )
 
 // A reassignment in progress is listed if it is requested.
-func TestListPartitionReassignments(t *testing.T) {
+func TestListPartitionReassignments(t *testing.T) { virtual(t, testListPartitionReassignments) }
+
+func testListPartitionReassignments(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1, 2)
 	tr.topicOn("u", 1)
@@ -50,7 +52,9 @@ func TestListPartitionReassignments(t *testing.T) {
 }
 
 // A reassignment is started and cancelled on any node, and listed in between.
-func TestAlterPartitionReassignments(t *testing.T) {
+func TestAlterPartitionReassignments(t *testing.T) { virtual(t, testAlterPartitionReassignments) }
+
+func testAlterPartitionReassignments(t *testing.T) {
 	tr := newTrio(t)
 	tr.topicOn("t", 1)
 	client := tr.nodes[2].dial(t)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -112,7 +113,7 @@ func newStackWith(t testing.TB, l Limits, kafka map[string]string) *stack {
 	c := controller.New(controller.Options{Log: meta, NodeID: 1})
 	c.Lead(true, 1)
 	c.Lead(true, 1)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := listen(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,8 @@ func newStackWith(t testing.TB, l Limits, kafka map[string]string) *stack {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(Listener{Name: "PLAINTEXT", Net: ln}) }()
 	background, stop := context.WithCancel(context.Background())
-	go func() { _ = replicas.Run(background) }()
+	var running sync.WaitGroup
+	running.Go(func() { _ = replicas.Run(background) })
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
@@ -140,6 +142,7 @@ func newStackWith(t testing.TB, l Limits, kafka map[string]string) *stack {
 			t.Errorf("Serve: %v", err)
 		}
 		stop()
+		running.Wait()
 		_ = meta.Close()
 		_ = store.Close()
 	})
@@ -168,7 +171,7 @@ type client struct {
 
 func (s *stack) dial(t testing.TB) *client {
 	t.Helper()
-	c, err := net.Dial("tcp", s.addr)
+	c, err := connect(t, s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +216,7 @@ func (c *client) read(wait time.Duration) ([]byte, error) {
 // answer reads the response to a request. It also returns the bytes of the body.
 func (c *client) answer(version int16, req kmsg.Request, corr int32) (kmsg.Response, []byte) {
 	c.t.Helper()
-	b, err := c.read(10 * time.Second)
+	b, err := c.read(timeLimit(c.t, 10*time.Second))
 	if err != nil {
 		c.t.Fatalf("%s v%d: %v", kmsg.NameForKey(req.Key()), version, err)
 	}

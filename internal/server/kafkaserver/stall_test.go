@@ -15,15 +15,15 @@ import (
 )
 
 // soon is how long a client may wait for memory that is held by clients without progress: much shorter than all time limits of a
-// connection, but long enough for a busy machine.
+// connection.
 const soon = 6 * time.Second
 
-// askSoon is like ask, but fails after soon.
+// askSoon is like ask, but fails after soon in virtual time.
 func (c *client) askSoon(version int16, req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	began := time.Now()
 	resp := c.ask(version, req)
-	if took := time.Since(began); took > soon {
+	if took := time.Since(began); took > timeLimit(c.t, soon) {
 		c.t.Errorf("%s took %v", kmsg.NameForKey(req.Key()), took)
 	}
 	return resp
@@ -33,8 +33,10 @@ func (c *client) askSoon(version int16, req kmsg.Request) kmsg.Response {
 func (s *stack) stalledReader(t *testing.T, version int16, reqs ...kmsg.Request) *client {
 	t.Helper()
 	c := s.dial(t)
-	if err := c.c.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
-		t.Fatal(err)
+	if socket, ok := c.c.(*net.TCPConn); ok {
+		if err := socket.SetReadBuffer(64 << 10); err != nil {
+			t.Fatal(err)
+		}
 	}
 	_ = c.c.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
 	for _, r := range reqs {
@@ -48,23 +50,25 @@ func (s *stack) stalledReader(t *testing.T, version int16, reqs ...kmsg.Request)
 func TestStalledProducersYieldMemory(t *testing.T) {
 	for _, size := range []int{40_000, 900_000, 3_000_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			s := newStack(t, Limits{ChunkBytes: 2 << 20, FrameBytes: 16 << 20, LargeFrameBytes: 16 << 20})
-			s.topic(t, "t", 1)
-			other := s.dial(t)
-			other.ask(3, apiVersionsRequest())
-			for range 40 {
-				c := s.dial(t)
-				frame := c.frame(9, produceRequest("t", -1, map[int32][]byte{0: records(1, size)}))
-				_ = c.c.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
-				_, _ = c.c.Write(frame[:len(frame)*9/10]) // the server may not accept all of it now
-			}
-			for range 5 {
-				req := produceRequest("t", -1, map[int32][]byte{0: records(1, 900_000)})
-				p := other.askSoon(9, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-				if p.ErrorCode != 0 {
-					t.Fatal(kerr.ErrorForCode(p.ErrorCode))
+			virtualAndSockets(t, func(t *testing.T) {
+				s := newStack(t, Limits{ChunkBytes: 2 << 20, FrameBytes: 16 << 20, LargeFrameBytes: 16 << 20})
+				s.topic(t, "t", 1)
+				other := s.dial(t)
+				other.ask(3, apiVersionsRequest())
+				for range 40 {
+					c := s.dial(t)
+					frame := c.frame(9, produceRequest("t", -1, map[int32][]byte{0: records(1, size)}))
+					_ = c.c.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
+					_, _ = c.c.Write(frame[:len(frame)*9/10]) // the server may not accept all of it now
 				}
-			}
+				for range 5 {
+					req := produceRequest("t", -1, map[int32][]byte{0: records(1, 900_000)})
+					p := other.askSoon(9, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+					if p.ErrorCode != 0 {
+						t.Fatal(kerr.ErrorForCode(p.ErrorCode))
+					}
+				}
+			})
 		})
 	}
 }
@@ -72,6 +76,10 @@ func TestStalledProducersYieldMemory(t *testing.T) {
 // Consumers that do not read hold no memory for their responses. Other clients are served, and the stalled ones get all data when they
 // resume reading.
 func TestStalledConsumersKeepNobodyWaiting(t *testing.T) {
+	virtualAndSockets(t, testStalledConsumersKeepNobodyWaiting)
+}
+
+func testStalledConsumersKeepNobodyWaiting(t *testing.T) {
 	s := newStack(t, Limits{FetchBytes: 3 * streamBuffer})
 	s.topic(t, "t", 2)
 	for range 10 {
@@ -125,7 +133,7 @@ func TestStalledConsumersFillNoSocketBuffers(t *testing.T) {
 		}
 		return n
 	}
-	for end := time.Now().Add(10 * time.Second); blocked() < stalled; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(hangGuard); blocked() < stalled; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d of %d responses wait for their clients", blocked(), stalled)
 		}
@@ -136,7 +144,9 @@ func TestStalledConsumersFillNoSocketBuffers(t *testing.T) {
 }
 
 // Unread responses of all APIs are charged to a common budget. When it is exceeded, their connections are closed.
-func TestUnreadAnswersAreBounded(t *testing.T) {
+func TestUnreadAnswersAreBounded(t *testing.T) { virtual(t, testUnreadAnswersAreBounded) }
+
+func testUnreadAnswersAreBounded(t *testing.T) {
 	const budget = 8 << 20
 	s := newStack(t, Limits{FetchBytes: budget})
 	req := kmsg.NewPtrMetadataRequest()
@@ -181,7 +191,7 @@ func TestSlowReaderGetsItsResponse(t *testing.T) {
 		}
 		got = append(got, chunk[:n]...)
 	}
-	_ = c.c.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = c.c.SetReadDeadline(time.Now().Add(hangGuard))
 	size := 4 + int(got[0])<<24 + int(got[1])<<16 + int(got[2])<<8 + int(got[3])
 	rest := make([]byte, size-len(got))
 	if _, err := io.ReadFull(c.c, rest); err != nil {
@@ -247,7 +257,9 @@ func TestLargeRequestsOfAnyKind(t *testing.T) {
 }
 
 // Members that wait in JoinGroup hold no read buffers.
-func TestWaitingMembersHoldNoFrames(t *testing.T) {
+func TestWaitingMembersHoldNoFrames(t *testing.T) { virtual(t, testWaitingMembersHoldNoFrames) }
+
+func testWaitingMembersHoldNoFrames(t *testing.T) {
 	s := newStack(t, Limits{ChunkBytes: 4 * readChunkBytes})
 	s.deps.Groups = newGroups(t, s.Server)
 	join := joinOf("g", "")

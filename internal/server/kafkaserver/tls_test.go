@@ -113,11 +113,11 @@ func exchange(t *testing.T, s *stack, c *client) {
 		time.Sleep(time.Millisecond)
 	}
 	for i := range 2 {
-		if b, err := c.read(20 * time.Second); err != nil || len(b) < batches*size {
+		if b, err := c.read(hangGuard); err != nil || len(b) < batches*size {
 			t.Fatalf("fetch %d: %d bytes, %v", i, len(b), err)
 		}
 	}
-	if b, err := c.read(20 * time.Second); err != nil || len(b) < 100 {
+	if b, err := c.read(hangGuard); err != nil || len(b) < 100 {
 		t.Fatalf("last response: %d bytes, %v", len(b), err)
 	}
 }
@@ -146,7 +146,7 @@ func TestClientCertificates(t *testing.T) {
 		if _, err := nc.Write(c.frame(3, apiVersionsRequest())); err != nil {
 			return err
 		}
-		_, err = c.read(5 * time.Second)
+		_, err = c.read(hangGuard)
 		return err
 	}
 	if err := ask(a.client("anna")); err != nil {
@@ -200,7 +200,7 @@ func TestPrincipalRules(t *testing.T) {
 		}
 		c := &client{t: t, c: nc}
 		c.send(c.frame(3, apiVersionsRequest()))
-		if _, err := c.read(20 * time.Second); (err == nil) != (want != "") {
+		if _, err := c.read(hangGuard); (err == nil) != (want != "") {
 			t.Errorf("%s: %v", name, err)
 		}
 		for _, conn := range s.connections(nil) {
@@ -222,7 +222,7 @@ func TestWrongProtocol(t *testing.T) {
 	defer func() { _ = nc.Close() }()
 	c := &client{t: t, c: nc}
 	c.send(c.frame(3, apiVersionsRequest()))
-	if err := nc.SetReadDeadline(time.Now().Add(5 * time.Second)); err != nil {
+	if err := nc.SetReadDeadline(time.Now().Add(hangGuard)); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := io.ReadAll(nc); errors.Is(err, os.ErrDeadlineExceeded) || len(b) == 0 || b[0] != 21 { // an alert
@@ -231,7 +231,7 @@ func TestWrongProtocol(t *testing.T) {
 	if _, err := s.frameSize([]byte{22, 3, 1, 2, 0, 1}); !errors.Is(err, errTLSOnPlain) {
 		t.Errorf("the first bytes of TLS: %v", err)
 	}
-	if _, err := tls.DialWithDialer(&net.Dialer{Timeout: 5 * time.Second}, "tcp", s.addr, a.client("")); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+	if _, err := tls.DialWithDialer(&net.Dialer{Timeout: hangGuard}, "tcp", s.addr, a.client("")); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("TLS client on a plain listener: %v", err)
 	}
 }

@@ -118,9 +118,7 @@ func TestWalkerRefusesBombs(t *testing.T) {
 			if n := after.TotalAlloc - before.TotalAlloc; n > 64<<10 {
 				t.Errorf("allocated %d bytes", n)
 			}
-			if took > 100*time.Millisecond {
-				t.Errorf("took %v", took)
-			}
+			stopwatch.Limit(t, "the refusal", took, 100*time.Millisecond)
 		})
 	}
 }
