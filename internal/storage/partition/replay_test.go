@@ -102,6 +102,8 @@ type crashFS struct {
 	fullDisk *atomic.Int64 // calls that found the disk full
 	unlocked func(string)  // called with the path when the maintenance does I/O without the lock of a log
 
+	atRemovals atomic.Bool // the power fails at each removal of a file
+
 	mu    sync.Mutex
 	rng   *rand.Rand
 	every int
@@ -128,7 +130,16 @@ func (c *crashFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, e
 	return &crashFile{File: f, c: c}, nil
 }
 
-func (c *crashFS) Remove(name string) error    { c.maybe(); return c.FS.Remove(name) }
+func (c *crashFS) Remove(name string) error {
+	c.maybe()
+	if c.atRemovals.Load() {
+		if err := c.failAfterRemoval(name); err != nil {
+			return err
+		}
+	}
+	return c.FS.Remove(name)
+}
+
 func (c *crashFS) RemoveAll(name string) error { c.maybe(); return c.FS.RemoveAll(name) }
 func (c *crashFS) SyncDir(dir string) error    { c.maybe(); return c.FS.SyncDir(dir) }
 
@@ -768,6 +779,9 @@ func TestReplayFindsSeededBugs(t *testing.T) {
 		mutation.Run(t, ".")
 		return
 	}
+	if _, err := replayRemovals(); err != nil {
+		t.Fatalf("without a mutation: %v", err)
+	}
 	for _, name := range mutation.Names() {
 		if strings.HasPrefix(name, "txn-") { // found by internal/testkit/sim/txnsim
 			continue
@@ -776,6 +790,10 @@ func TestReplayFindsSeededBugs(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Run(name, func(t *testing.T) {
+			if _, err := replayRemovals(); err != nil {
+				t.Logf("found at a removal: %.300v", err)
+				return
+			}
 			for seed := range uint64(1000) {
 				if _, _, _, err := replay(seed, 150); err != nil {
 					t.Logf("found at seed %d: %.300v", seed, err)
