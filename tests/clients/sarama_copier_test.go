@@ -5,7 +5,6 @@ package clients
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"sync"
@@ -96,7 +95,7 @@ func (x *saramaCopier) copy(s sarama.ConsumerGroupSession, batch []*sarama.Consu
 		if err := x.p.SendMessages(copies); err != nil {
 			return err
 		}
-		if rand.IntN(x.aborts) == 0 {
+		if x.roll(x.aborts) == 0 {
 			if err := x.p.AbortTxn(); err != nil {
 				return err
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"slices"
@@ -24,6 +23,8 @@ type copying struct {
 	input, output, group string
 	id                   string // transactional id
 	aborts               int    // it aborts one of so many transactions, and reads those records again
+
+	roll func(n int) int // decides which
 }
 
 // copier copies with one library until ctx ends.
@@ -83,7 +84,7 @@ func TestNodesKilledInTransactions(t *testing.T) {
 // copyExactlyOnce calls work when records are being copied, and checks all that it has written.
 func copyExactlyOnce(t *testing.T, c copier, work func(write func())) {
 	input, output := createTopic(t, 3), createTopic(t, 3)
-	x := copying{input: input, output: output, group: input + "-group", aborts: 5}
+	x := copying{input: input, output: output, group: input + "-group", aborts: 5, roll: dice(t)}
 	p := newFranzProducer(t, bootstrap(t), producerOptions{codec: "none", idempotent: true})
 	defer p.close()
 	w := &writer{p: p, topic: input}
@@ -215,7 +216,7 @@ func franzSession(ctx context.Context, t *testing.T, x copying) {
 			s.Produce(context.Background(), &kgo.Record{Key: r.Key, Value: r.Value}, failed.Promise())
 		})
 		err := failed.Err()
-		_, endErr := s.End(context.Background(), kgo.TransactionEndTry(err == nil && rand.IntN(x.aborts) > 0))
+		_, endErr := s.End(context.Background(), kgo.TransactionEndTry(err == nil && x.roll(x.aborts) > 0))
 		if err != nil || endErr != nil {
 			t.Logf("at %s: %v, %v", time.Now().Format(time.TimeOnly), err, endErr)
 		}
@@ -281,7 +282,7 @@ func copySession(ctx context.Context, t *testing.T, x copying) (err error) {
 				return err
 			}
 		}
-		if err := endCopy(ctx, p, c, rand.IntN(x.aborts) == 0); err != nil {
+		if err := endCopy(ctx, p, c, x.roll(x.aborts) == 0); err != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -89,14 +90,15 @@ func (l *load) client(o ...kgo.Opt) *kgo.Client {
 }
 
 // write produces with an idempotent producer and acks=all. It numbers its records per partition.
-func (l *load) write(id int) {
+func (l *load) write(id int, seed uint64) {
 	c := l.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerLinger(time.Duration(id)*time.Millisecond), kgo.MaxBufferedRecords(500))
 	name := fmt.Sprintf("w%d", id)
 	l.done.Go(func() {
+		rng := rand.New(rand.NewPCG(seed, 100+uint64(id)))
 		var next [partitions]int
 		for l.sending.Load() {
-			p := rand.Int32N(partitions)
+			p := rng.Int32N(partitions)
 			r := &kgo.Record{Topic: topic, Partition: p, Value: testcluster.Value(name, p, next[p])}
 			next[p]++
 			c.Produce(l.ctx, r, func(r *kgo.Record, err error) {
@@ -236,6 +238,8 @@ func leastAcked(kills int) int { return 1000 * min(kills, 10) }
 
 func TestKillNineLosesNothing(t *testing.T) {
 	kills, until := budget(t)
+	seed := rounds.Seed(t)
+	rng := rand.New(rand.NewPCG(seed, 1))
 	s := testcluster.Start(t, testcluster.Options{})
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -245,7 +249,7 @@ func TestKillNineLosesNothing(t *testing.T) {
 	}
 	l.sending.Store(true)
 	for id := range writers {
-		l.write(id)
+		l.write(id, seed)
 	}
 	l.read()
 	l.commit()
@@ -253,15 +257,15 @@ func TestKillNineLosesNothing(t *testing.T) {
 	var ready []int64
 	killed, early := 0, 0
 	for killed < kills && time.Now().Before(until) && !t.Failed() {
-		time.Sleep(time.Duration(50+rand.IntN(600)) * time.Millisecond)
+		time.Sleep(time.Duration(50+rng.IntN(600)) * time.Millisecond)
 		// A busy machine needs longer for enough records. This round may have two kills.
 		for deadline := time.Now().Add(30 * time.Second); l.ledger.Acked() < leastAcked(killed+2) && time.Now().Before(deadline); {
 			time.Sleep(10 * time.Millisecond)
 		}
 		s.Kill()
 		killed++
-		if rand.IntN(4) == 0 { // kill it once more during the start
-			timer := time.AfterFunc(time.Duration(rand.IntN(80))*time.Millisecond, s.Kill)
+		if rng.IntN(4) == 0 { // kill it once more during the start
+			timer := time.AfterFunc(time.Duration(rng.IntN(80))*time.Millisecond, s.Kill)
 			if err := s.TryRestart(); err == nil && timer.Stop() {
 				ready = append(ready, s.ReadyMs)
 				continue

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -30,7 +31,7 @@ func TestReassignUnderLoad(t *testing.T) {
 	committing(t, 3, consumers...)
 	stop := c.watch(t, offsets)
 	before := identities(consumers)
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(rounds.Seed(t), 2))
 	var moved kadm.TopicsSet
 	start := func(cancel bool) {
 		var req kadm.AlterPartitionAssignmentsReq

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -194,8 +195,7 @@ func (r *memberRun) settle(voters int) *metadata.Image {
 // TestMembersChangeUnderKills grows a cluster from three nodes to five and shrinks it again, the last time by its controller. Each step is
 // interrupted by the death of the controller. No acknowledged change is lost, and all images are equal in the end.
 func TestMembersChangeUnderKills(t *testing.T) {
-	seed := number(t, "CHRONIK_SEED", rand.Uint64N(1_000_000))
-	t.Logf("CHRONIK_SEED=%d", seed)
+	seed := rounds.Seed(t)
 	r := &memberRun{t: t, cluster: testcluster.StartCluster(t, 3, testcluster.Options{}), rng: rand.New(rand.NewPCG(seed, 1)), members: []int{0, 1, 2}}
 	var err error
 	if r.client, err = kgo.NewClient(kgo.SeedBrokers(r.cluster.Addresses()...), kgo.MetadataMinAge(100*time.Millisecond)); err != nil {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -95,9 +95,9 @@ func (r *run) round(ctx context.Context, f Fault) {
 // TestMetadataUnderFaults checks the guarantees of the metadata log with real processes: no acknowledged change is lost, no deleted topic
 // reappears, responses are linearizable per key, and the images of all nodes are equal.
 func TestMetadataUnderFaults(t *testing.T) {
+	seed := rounds.Seed(t)
 	rounds := int(number(t, "CHRONIK_NEMESIS_ROUNDS", defaultRounds))
-	seed := number(t, "CHRONIK_SEED", rand.Uint64N(1_000_000))
-	t.Logf("CHRONIK_SEED=%d CHRONIK_NEMESIS_ROUNDS=%d", seed, rounds)
+	t.Logf("CHRONIK_NEMESIS_ROUNDS=%d", rounds)
 	r := newRun(t, seed)
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()

@@ -136,7 +136,8 @@ func (l *load) coordinator(ctx context.Context, c *kgo.Client, group string) (no
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group}
 	seeds := c.SeedBrokers()
-	resp, err := req.RequestWith(ctx, seeds[rand.IntN(len(seeds))])
+	r := rand.New(rand.NewPCG(l.seed, 7000+l.lookups.Add(1)))
+	resp, err := req.RequestWith(ctx, seeds[r.IntN(len(seeds))])
 	switch {
 	case err != nil || resp.ErrorCode != 0:
 		return 0, false

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 )
 
 const (
@@ -61,7 +63,7 @@ func TestIsolatedLeaders(t *testing.T) {
 		}
 		want = n
 	}
-	r, _ := newRun(t, seedOf(t))
+	r, _ := newRun(t, rounds.Seed(t))
 	x := &isolation{run: r}
 	l := r.load
 	created, err := kadm.NewClient(l.client()).CreateTopic(l.ctx, isolatedPartitions, 3, nil, isolatedTopic)
@@ -158,7 +160,8 @@ func (x *isolation) isolate(round int) (leaders, coordinators int) {
 		sleep(ctx, 5*time.Millisecond)
 	}
 	succeeded := time.Since(began)
-	sleep(ctx, staleFor+time.Duration(rand.Int64N(int64(staleFor))))
+	rng := rand.New(rand.NewPCG(x.load.seed, 6000+uint64(round)))
+	sleep(ctx, staleFor+time.Duration(rng.Int64N(int64(staleFor))))
 	x.cluster.Net.Heal()
 	t.Logf("round %d: node %d (the controller: %v) isolated with %d leaders and %d coordinators; succeeded in all after %v", round, victim,
 		controls, len(led[victim]), groups[victim], succeeded.Round(time.Millisecond))

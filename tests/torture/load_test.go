@@ -50,7 +50,8 @@ type load struct {
 	consumed   atomic.Int64
 	rewound    atomic.Int64 // consumers that restarted at an old offset
 	commits    atomic.Int64
-	fetches    atomic.Int64 // fetches of committed offsets
+	fetches    atomic.Int64  // fetches of committed offsets
+	lookups    atomic.Uint64 // of coordinators
 	groups     atomic.Int64
 	table      table
 	transfers  *transfers

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/tests/nemesis"
 )
@@ -206,23 +206,11 @@ func budget(t *testing.T) (faults int, until time.Time) {
 	return faults, until
 }
 
-func seedOf(t *testing.T) uint64 {
-	v := os.Getenv("CHRONIK_SEED")
-	if v == "" {
-		return rand.Uint64N(1_000_000)
-	}
-	n, err := strconv.ParseUint(v, 10, 64)
-	if err != nil {
-		t.Fatalf("CHRONIK_SEED: %v", err)
-	}
-	return n
-}
-
 // TestTorture verifies the guarantees of replication with real processes: no acknowledged record is lost, duplicated, moved or reordered,
 // and all replicas are identical.
 func TestTorture(t *testing.T) {
 	faults, until := budget(t)
-	seed := seedOf(t)
+	seed := rounds.Seed(t)
 	r, have := newRun(t, seed)
 	var match *regexp.Regexp
 	if v := os.Getenv("CHRONIK_TORTURE_KINDS"); v != "" {
@@ -232,7 +220,7 @@ func TestTorture(t *testing.T) {
 	if len(all) == 0 {
 		t.Fatal("no kind of fault matches CHRONIK_TORTURE_KINDS")
 	}
-	t.Logf("CHRONIK_SEED=%d; %d kinds of faults; disks of their own: %v, strace: %v", seed, len(all), have.disks, have.strace)
+	t.Logf("%d kinds of faults; disks of their own: %v, strace: %v", len(all), have.disks, have.strace)
 	schedule := NewSchedule(seed, all)
 	began := time.Now()
 	r.load.start()

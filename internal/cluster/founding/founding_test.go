@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/config"
@@ -363,8 +362,9 @@ func TestAdoptIsDurableFirst(t *testing.T) {
 	if err := errors.Join(err, json.Unmarshal(b, &st)); err != nil || st.Genesis == nil {
 		t.Fatalf("%+v, %v", st, err)
 	}
+	rng := rand.New(rand.NewPCG(rounds.Seed(t), 1))
 	for range 20 {
-		after := c.disks[1].Crash(rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1)))
+		after := c.disks[1].Crash(rng)
 		if g, err := readGenesis(after, "/data"); err != nil || g == nil || g.Hash() != st.Genesis.Hash() {
 			t.Fatalf("told, but not durable: %v, %v", g, err)
 		}
