@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -210,7 +211,7 @@ func TestIdleMemory(t *testing.T) {
 	time.Sleep(time.Second)
 	rss, err := s.RSS()
 	if err != nil {
-		t.Skip(err)
+		prerequisite.Missing(t, "the resident memory is unknown: %v", err)
 	}
 	t.Logf("idle: %.1f MiB resident", float64(rss)/(1<<20))
 	if rss > 40<<20 {

@@ -68,7 +68,11 @@ func bootstrap(t *testing.T) []string {
 	t.Helper()
 	b := os.Getenv("CHRONIK_BOOTSTRAP")
 	if b == "" {
-		t.Skip("CHRONIK_BOOTSTRAP is not set: run tests/clients/run.sh")
+		const missing = "CHRONIK_BOOTSTRAP is not set: run tests/clients/run.sh"
+		if os.Getenv("CI") != "" {
+			t.Fatal(missing)
+		}
+		t.Skip(missing)
 	}
 	return strings.Split(b, ",")
 }

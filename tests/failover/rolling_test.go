@@ -143,7 +143,8 @@ func (f *flood) check(t *testing.T, c *rig, topic string, partitions int32) {
 		v.Duplicated = 0
 	}
 	if !v.OK() && v.Changed+v.Gap == 0 && c.failedOver() {
-		t.Skip("the machine stalled a broker until it was fenced: acks=1 promises nothing for an unplanned change of leader")
+		t.Log("the machine stalled a broker until it was fenced: acks=1 promises nothing for an unplanned change of leader")
+		v.Lost, v.Duplicated, v.Reordered, v.Moved = 0, 0, 0, 0
 	}
 	if !v.OK() || v.Acked == 0 || f.refused.Load() > 0 {
 		t.Errorf("%v", v.Examples)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -56,7 +57,7 @@ func TestFlood(t *testing.T) {
 				}
 				nc, err := d.Dial("tcp", s.Kafka)
 				if errors.Is(err, syscall.EMFILE) {
-					t.Skip("the limit of open files is too low")
+					prerequisite.Missing(t, "the limit of open files is too low")
 				}
 				must(t, err)
 				t.Cleanup(func() { _, _ = nc.(*net.TCPConn).SetLinger(0), nc.Close() }) // a reset frees the port at once

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -52,7 +53,7 @@ func newMachines(t *testing.T) *machines {
 		"CHRONIK_HTTP=off", "CHRONIK_NEW_PASSWORD=a secret", "CHRONIK_PASSWORD=a secret")
 	l, err := net.Listen("tcp", "127.0.0.3:0")
 	if err != nil {
-		t.Skipf("this machine has only one loopback address: %v", err)
+		prerequisite.Missing(t, "this machine has only one loopback address: %v", err)
 	}
 	_ = l.Close()
 	for i := range m.ports {
