@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -24,7 +25,7 @@ func TestThreeNodesFoundThemselvesAndFailOver(t *testing.T) {
 	}
 	await := func(not int) (int, time.Duration) {
 		t.Helper()
-		for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(5 * time.Millisecond) {
+		for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(5 * time.Millisecond) {
 			if i := controller(); i >= 0 && i != not {
 				return i, time.Since(began)
 			}
@@ -38,6 +39,7 @@ func TestThreeNodesFoundThemselvesAndFailOver(t *testing.T) {
 		t.Error("the first leader has changed the voters")
 	}
 	second, took := await(first)
+	stopwatch.Limit(t, "the failover", took, 10*time.Second)
 	t.Logf("node %d leads %v after the kill of node %d", second+1, took, first+1)
 	c.Nodes[first].Restart()
 	if i := controller(); i != second {

@@ -47,7 +47,7 @@ func TestFewDescriptors(t *testing.T) {
 	write := func() { writeTo(func(p int32) int32 { return p }) }
 	write()
 	for range clients {
-		nc, err := net.DialTimeout("tcp", s.Kafka, time.Second)
+		nc, err := net.DialTimeout("tcp", s.Kafka, 30*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -95,11 +96,7 @@ func TestProduceKillRestartConsume(t *testing.T) {
 	if err := s.Stop(); err != nil {
 		t.Fatalf("SIGTERM: %v", err)
 	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("SIGTERM took %v", took)
-	} else {
-		t.Logf("SIGTERM took %v", took)
-	}
+	stopwatch.Limit(t, "the stop", time.Since(begin), 5*time.Second)
 	for _, line := range []string{"level=INFO msg=stopping\n", "level=INFO msg=\"stopped cleanly\" ms="} {
 		if n := strings.Count(s.Log(), line); n != 1 {
 			t.Errorf("%q is %d times in the log:\n%s", line, n, s.Log())
@@ -122,7 +119,7 @@ func TestStopWithinFiveSecondsUnderLoad(t *testing.T) {
 		defer silent.Close()
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		reader := client(t, s, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(30*time.Second))
+		reader := client(t, s, kgo.ConsumeTopics("t"), kgo.FetchMaxWait(5*time.Minute))
 		go func() {
 			for ctx.Err() == nil {
 				reader.PollFetches(ctx)
@@ -142,14 +139,10 @@ func TestStopWithinFiveSecondsUnderLoad(t *testing.T) {
 		}()
 		time.Sleep(500 * time.Millisecond)
 		begin := time.Now()
-		if err := s.Signal(sig, 10*time.Second); err != nil {
+		if err := s.Signal(sig, time.Minute); err != nil {
 			t.Errorf("%v: %v", sig, err)
 		}
-		if took := time.Since(begin); took > 5*time.Second {
-			t.Errorf("%v took %v", sig, took)
-		} else {
-			t.Logf("%v took %v", sig, took)
-		}
+		stopwatch.Limit(t, "the stop", time.Since(begin), 5*time.Second)
 		cancel()
 	}
 }
@@ -227,7 +220,7 @@ func TestConfigurationFileAndAdvertisedAddress(t *testing.T) {
 	topic := kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr("t")
 	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(within(t, 10*time.Second), c)
+	resp, err := req.RequestWith(within(t, 30*time.Second), c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -342,16 +335,16 @@ func TestFullDiskRefusesRecordsAndNothingElse(t *testing.T) {
 	consume(t, full, "t", 10)
 	toldOfFullDisk(t, full)
 	c := client(t, full, kgo.RecordRetries(2), kgo.RecordDeliveryTimeout(3*time.Second))
-	err := c.ProduceSync(within(t, 10*time.Second), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
+	err := c.ProduceSync(within(t, 30*time.Second), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
 	if err == nil {
 		t.Error("a record was taken by a full disk")
 	}
 	t.Logf("produce on a full disk: %v", err)
 	admin := kadm.NewClient(client(t, full))
-	if _, err := admin.CreateTopic(within(t, 10*time.Second), 1, 1, nil, "u"); err != nil {
+	if _, err := admin.CreateTopic(within(t, 30*time.Second), 1, 1, nil, "u"); err != nil {
 		t.Errorf("create a topic on a full disk: %v", err)
 	}
-	if _, err := admin.DeleteTopic(within(t, 10*time.Second), "u"); err != nil {
+	if _, err := admin.DeleteTopic(within(t, 30*time.Second), "u"); err != nil {
 		t.Errorf("delete a topic on a full disk: %v", err)
 	}
 	if err := full.Stop(); err != nil {

@@ -18,7 +18,7 @@ func TestCompactedTopic(t *testing.T) {
 	for k, v := range map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01"} {
 		configs[k] = &v
 	}
-	if _, err := admin(t).CreateTopic(within(t, 10*time.Second), 1, -1, configs, topic); err != nil {
+	if _, err := admin(t).CreateTopic(within(t, 30*time.Second), 1, -1, configs, topic); err != nil {
 		t.Fatal(err)
 	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(bootstrap(t)...), kgo.DefaultProduceTopic(topic))
@@ -29,7 +29,7 @@ func TestCompactedTopic(t *testing.T) {
 	want := map[string]string{}
 	put := func(key, value string) {
 		t.Helper()
-		if err := c.ProduceSync(within(t, 10*time.Second), &kgo.Record{Key: []byte(key), Value: []byte(value)}).FirstErr(); err != nil {
+		if err := c.ProduceSync(within(t, 30*time.Second), &kgo.Record{Key: []byte(key), Value: []byte(value)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		want[key] = value
@@ -41,7 +41,7 @@ func TestCompactedTopic(t *testing.T) {
 		c.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}})
 		defer c.RemoveConsumePartitions(map[string][]int32{topic: {0}})
 		for last := int64(-1); last < sent-1; {
-			f := c.PollFetches(within(t, 10*time.Second))
+			f := c.PollFetches(within(t, 30*time.Second))
 			if err := f.Err(); err != nil {
 				t.Fatal(err)
 			}

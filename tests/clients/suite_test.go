@@ -102,7 +102,7 @@ func topicName(t *testing.T) string {
 func createTopic(t *testing.T, partitions int32) string {
 	t.Helper()
 	name := topicName(t)
-	if _, err := admin(t).CreateTopic(within(t, 10*time.Second), partitions, -1, nil, name); err != nil {
+	if _, err := admin(t).CreateTopic(within(t, 30*time.Second), partitions, -1, nil, name); err != nil {
 		t.Fatal(err)
 	}
 	return name
@@ -251,7 +251,7 @@ func TestGroupResumesAtItsCommit(t *testing.T) {
 		}
 		c := l.newConsumer(t, bootstrap(t), topic+"-group", topic)
 		same(t, read(t, c, len(first)), first)
-		if err := c.commit(within(t, 10*time.Second)); err != nil {
+		if err := c.commit(within(t, 30*time.Second)); err != nil {
 			t.Fatal(err)
 		}
 		c.close()
@@ -261,7 +261,7 @@ func TestGroupResumesAtItsCommit(t *testing.T) {
 		c = l.newConsumer(t, bootstrap(t), topic+"-group", topic)
 		defer c.close()
 		same(t, read(t, c, len(second)), second)
-		committed, err := admin(t).FetchOffsets(within(t, 10*time.Second), topic+"-group")
+		committed, err := admin(t).FetchOffsets(within(t, 30*time.Second), topic+"-group")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -279,10 +279,10 @@ func TestAdministration(t *testing.T) {
 		topic := topicName(t)
 		a := l.newAdmin(t, bootstrap(t))
 		defer a.close()
-		if err := a.create(within(t, 10*time.Second), topic, 2); err != nil {
+		if err := a.create(within(t, 30*time.Second), topic, 2); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.create(within(t, 10*time.Second), topic, 2); err == nil {
+		if err := a.create(within(t, 30*time.Second), topic, 2); err == nil {
 			t.Error("a topic was created twice")
 		}
 		p := l.newProducer(t, bootstrap(t), producerOptions{codec: "none"})
@@ -292,7 +292,7 @@ func TestAdministration(t *testing.T) {
 		}
 		var sum int64
 		for i := range 2 {
-			first, end, err := a.offsets(within(t, 10*time.Second), topic, i)
+			first, end, err := a.offsets(within(t, 30*time.Second), topic, i)
 			if err != nil || first != 0 {
 				t.Fatalf("partition %d: first offset %d, %v", i, first, err)
 			}
@@ -301,10 +301,10 @@ func TestAdministration(t *testing.T) {
 		if sum != 100 {
 			t.Errorf("end offsets sum up to %d, want 100", sum)
 		}
-		if err := a.remove(within(t, 10*time.Second), topic); err != nil {
+		if err := a.remove(within(t, 30*time.Second), topic); err != nil {
 			t.Fatal(err)
 		}
-		if left, err := admin(t).ListTopics(within(t, 10*time.Second)); err != nil || left.Has(topic) {
+		if left, err := admin(t).ListTopics(within(t, 30*time.Second)); err != nil || left.Has(topic) {
 			t.Errorf("the deleted topic is there: %v %v", left.Has(topic), err)
 		}
 	})
@@ -349,7 +349,7 @@ func members(t *testing.T, group string, want []int) {
 	a := admin(t)
 	var got []int
 	for deadline := time.Now().Add(40 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		described, err := a.DescribeGroups(within(t, 10*time.Second), group)
+		described, err := a.DescribeGroups(within(t, 30*time.Second), group)
 		if err != nil {
 			t.Fatal(err)
 		}

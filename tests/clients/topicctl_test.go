@@ -160,7 +160,7 @@ func (c topicctl) awaitSettings(kind kafka.ResourceType, name string, want map[s
 	c.t.Helper()
 	const sourceCluster, sourceStatic, sourceDefault = 3, 4, 5
 	got := map[string]string{}
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		resp, err := c.DescribeConfigs(c.ctx, &kafka.DescribeConfigsRequest{Resources: []kafka.DescribeConfigRequestResource{{ResourceType: kind, ResourceName: name}}})
 		c.must(err)
 		c.must(resp.Resources[0].Error)

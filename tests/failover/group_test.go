@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 )
 
 const quickly = 15 * time.Second // the longest that consumption may stop; on an idle machine it stops for less than a second
@@ -34,9 +36,7 @@ func coordinatorKilled(t *testing.T, c *rig) {
 		for _, m := range members {
 			gap := m.takeGap()
 			t.Logf("kill %d of node %d: %s did not commit for %v", n, victim, m.name, gap)
-			if gap > quickly {
-				t.Errorf("%s did not commit for %v", m.name, gap)
-			}
+			stopwatch.Limit(t, "the next commit of "+m.name, gap, quickly)
 		}
 		if next := c.coordinator(t, offsets.group); next == victim {
 			t.Errorf("node %d is dead but reported as the coordinator", victim)

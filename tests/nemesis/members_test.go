@@ -68,6 +68,13 @@ func (r *memberRun) change(ctx context.Context) {
 	}
 }
 
+// enoughChanges reports whether enough changes were acknowledged for the run to show something.
+func (r *memberRun) enoughChanges() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.count >= 20
+}
+
 // killController kills the controller after a random time, and restarts it. It does not await the node that is being removed, which may by
 // then have to be added again.
 func (r *memberRun) killController(ctx context.Context, o *Observer, removed int) error {
@@ -219,6 +226,9 @@ func TestMembersChangeUnderKills(t *testing.T) {
 	r.remove(max(at, 0))
 	r.settle(3)
 
+	for deadline := time.Now().Add(stepWithin); !r.enoughChanges() && time.Now().Before(deadline); {
+		time.Sleep(watchEvery)
+	}
 	stop()
 	changes.Wait()
 	within, cancel := context.WithTimeout(context.Background(), stepWithin)
@@ -235,7 +245,7 @@ func TestMembersChangeUnderKills(t *testing.T) {
 		}
 	}
 	value, _ := strconv.Atoi(images[0].Config(metadata.ResourceBroker, "")["message.max.bytes"])
-	if value-1_000_000 < r.acked || r.count < 20 {
+	if value-1_000_000 < r.acked || !r.enoughChanges() {
 		t.Errorf("the setting is %d; change %d was acknowledged, one of %d", value, r.acked, r.count)
 	}
 	t.Logf("%d changes acknowledged", r.count)

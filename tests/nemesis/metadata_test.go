@@ -112,6 +112,10 @@ func TestMetadataUnderFaults(t *testing.T) {
 			}
 			r.round(ctx, schedule.Next())
 		}
+		// A busy machine needs longer for enough changes.
+		for deadline := time.Now().Add(time.Minute); r.load.progress.Count() < leastPerOneRound*min(n, rounds) && time.Now().Before(deadline); {
+			time.Sleep(watchEvery)
+		}
 		r.load.stop()
 		r.settle(generation, h)
 		t.Logf("round %d: %d changes acknowledged, %d histories checked", min(n, rounds), r.load.progress.Count(), r.tally.keys)

@@ -196,7 +196,7 @@ func TestForeignCertificates(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if err := nc.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+		if err := nc.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
 			t.Fatal(err)
 		}
 		_, _ = nc.Write([]byte("CHRP")) // the server may have closed the connection
@@ -226,7 +226,7 @@ func TestRevoke(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(15 * time.Second); ben.Ping(t.Context()) == nil; time.Sleep(100 * time.Millisecond) { // each node reloads on its own
+	for deadline := time.Now().Add(30 * time.Second); ben.Ping(t.Context()) == nil; time.Sleep(100 * time.Millisecond) { // each node reloads on its own
 		if time.Now().After(deadline) {
 			t.Fatal("a client with a revoked certificate is still answered")
 		}

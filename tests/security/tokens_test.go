@@ -104,7 +104,7 @@ listeners = "SASL_SSL://KAFKA"
 		raw, err := id.token()
 		return oauth.Auth{Token: raw}, err
 	})))
-	for began := time.Now(); time.Since(began) < 5*time.Second; time.Sleep(20 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < 5*time.Second || id.issued.Load() < 3 && time.Since(began) < time.Minute; time.Sleep(20 * time.Millisecond) {
 		if err := produce(t.Context(), anna); err != nil {
 			t.Fatal(err)
 		}

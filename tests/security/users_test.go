@@ -1,6 +1,7 @@
 package security
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -33,8 +34,12 @@ func TestUsers(t *testing.T) {
 	}
 	as := func(user, password string) *kgo.Client {
 		return client(t, c.Addresses(), kgo.DialTLSConfig(clientTLS(t, dir, "")), kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()),
-			kgo.RecordDeliveryTimeout(5*time.Second),
 			kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1)) // by default one retry takes the whole timeout
+	}
+	accepted := func(k *kgo.Client) bool { // a refused client retries until the time is up
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		return produce(ctx, k) == nil
 	}
 	users := []string{"anna", "ben", "carl"}
 	for i, node := range c.Nodes { // at most one of them is the controller
@@ -47,11 +52,11 @@ func TestUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := produce(t.Context(), as("anna", "new secret")); err == nil {
+	if accepted(as("anna", "new secret")) {
 		t.Error("a wrong password was accepted")
 	}
 	ctl(c.Nodes[2], "new secret\n", "user", "passwd", "anna", "--password-file", "-")
-	for deadline := time.Now().Add(10 * time.Second); produce(t.Context(), anna) == nil; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); accepted(anna); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("a client with the old password continued")
 		}

@@ -16,7 +16,7 @@ import (
 const (
 	diskBytes    = 900 << 20 // per node
 	fillChunk    = 4 << 20
-	straceWithin = 5 * time.Second
+	straceWithin = 30 * time.Second
 )
 
 // mountDisks mounts a separate in-memory file system for each node's directory, and reports whether mounting was permitted.

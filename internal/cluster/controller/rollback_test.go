@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -36,7 +37,7 @@ func recorded(t testing.TB, static map[string]string) (*Controller, *metalog.Log
 	log.Claimed(log.Status().Ballot.Term+1, log.SelfBallot())
 	c := New(Options{Log: log, History: log, NodeID: 1, Static: static})
 	r := Registration{BrokerID: 1, Incarnation: uuid.New(), DiskID: self.DiskID, Endpoints: []metadata.Endpoint{{Listener: metadata.ListenerKafka, Host: "h", Port: 1}}}
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		if _, err = c.RegisterBroker(t.Context(), r); err == nil {
 			return c, log
 		}
@@ -135,9 +136,7 @@ func TestRollbackOfOneAuthor(t *testing.T) {
 			t.Fatalf("entry %d is by %+v", i, by)
 		}
 	}
-	if took > 5*time.Second {
-		t.Errorf("it took %v", took)
-	}
+	stopwatch.Limit(t, "the rollback", took, 5*time.Second)
 
 	again := rollBack(t, c, Rollback{From: done.First, To: done.First, AllowLoss: true}) // the retention becomes shorter
 	if len(again.Steps) != 200 || c.Image().Hash() != bad {

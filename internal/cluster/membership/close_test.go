@@ -27,7 +27,5 @@ func TestCloseDoesNotWaitForASilentVoter(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if took > rpcTimeout/2 {
-		t.Errorf("took %v", took)
-	}
+	stopwatch.Limit(t, "Close", took, rpcTimeout/2)
 }

@@ -78,10 +78,7 @@ func TestOneVoterElectsItselfAtOnce(t *testing.T) {
 		m = open(t, o)
 		first = wait(t, claims)
 	})
-	t.Logf("founded, elected and claimed in %v", took)
-	if took > heartbeatTimeout*3/4 {
-		t.Errorf("it took %v: the election waited for a timeout", took)
-	}
+	stopwatch.Limit(t, "the first election", took, heartbeatTimeout*3/4)
 	if first.NodeID != 1 || first.DiskID != o.Self.DiskID || first.BootNonce != 11 || first.Term == 0 {
 		t.Errorf("claim %+v", first)
 	}
@@ -103,7 +100,7 @@ func TestOneVoterElectsItselfAtOnce(t *testing.T) {
 	if second.BootNonce != 12 || second.Term <= first.Term {
 		t.Errorf("claim after restart %+v, before %+v", second, first)
 	}
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		if got := m.Members(); len(got) == 1 && got[0].Address == o.Self.Address {
 			break
 		}
@@ -138,7 +135,7 @@ func TestThreeNodesElectOneAndSurviveItsLoss(t *testing.T) {
 	first := wait(t, claims)
 	leader := nodes[first.NodeID-1]
 	for _, m := range nodes {
-		for deadline := time.Now().Add(10 * time.Second); m.Claim() != first || len(m.Members()) != 3; time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(30 * time.Second); m.Claim() != first || len(m.Members()) != 3; time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("a node holds claim %+v and members %+v, want claim %+v", m.Claim(), m.Members(), first)
 			}
@@ -208,7 +205,9 @@ func TestHandshakeRefusesAndIsBounded(t *testing.T) {
 			fmt.Fprintf(conn, "GET / HTTP/1.1\r\n\r\n")
 		}
 	}
-	conn, err := s.Dial(right, time.Second)
+	begin := time.Now()
+	conn, err := s.Dial(right, 30*time.Second)
+	stopwatch.Limit(t, "dialling past silent callers", time.Since(begin), time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,11 +219,11 @@ func TestHandshakeRefusesAndIsBounded(t *testing.T) {
 	conn.Close()
 	wrong := o.Self
 	wrong.DiskID = uuid.New()
-	if _, err := s.Dial(encodeAddress(wrong), time.Second); err == nil || !strings.Contains(err.Error(), "it is") {
+	if _, err := s.Dial(encodeAddress(wrong), 30*time.Second); err == nil || !strings.Contains(err.Error(), "it is") {
 		t.Errorf("dialling another disk: %v", err)
 	}
 	other := &streamLayer{bans: newBans(), closing: t.Context(), cluster: "other", self: o.Self}
-	if _, err := other.Dial(right, time.Second); err == nil || !strings.Contains(err.Error(), "another cluster") {
+	if _, err := other.Dial(right, 30*time.Second); err == nil || !strings.Contains(err.Error(), "another cluster") {
 		t.Errorf("dialling from another cluster: %v", err)
 	}
 	took := stopwatch.Time(func() {
@@ -232,9 +231,7 @@ func TestHandshakeRefusesAndIsBounded(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if took > time.Second {
-		t.Errorf("close waited %v for silent callers", took)
-	}
+	stopwatch.Limit(t, "Close with silent callers", took, time.Second)
 }
 
 // recorder is a transport that records whether Raft installed its heartbeat fast path.

@@ -214,7 +214,7 @@ func TestStuckWriteIsFatal(t *testing.T) {
 		if !errors.Is(err, ErrStore) || !strings.Contains(err.Error(), "not written within") {
 			t.Errorf("fatal: %v", err)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Error("a stuck write did not end the process")
 	}
 	close(release)

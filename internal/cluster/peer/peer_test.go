@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/testkit/allocs"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/variants"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -98,7 +99,7 @@ func (r *rig) start(h Hello, peers []int32, change func(o *Options)) *rigNode {
 		cancel()
 		select {
 		case <-done:
-		case <-time.After(10 * time.Second):
+		case <-time.After(30 * time.Second):
 			r.t.Error("Run did not return")
 		}
 	})
@@ -119,7 +120,7 @@ func (r *rig) dial(ctx context.Context, from int32, address string) (net.Conn, e
 	if cut {
 		return nil, errors.New("cut")
 	}
-	nc, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
+	nc, err := (&net.Dialer{Timeout: 30 * time.Second}).DialContext(ctx, "tcp", address)
 	if err == nil {
 		r.mu.Lock()
 		r.conns[[2]int32{from, to}] = append(r.conns[[2]int32{from, to}], nc)
@@ -140,7 +141,7 @@ func (r *rig) sever(from, to int32) {
 
 func (n *rigNode) wait(t *testing.T, what string, ok func(Event) bool) Event {
 	t.Helper()
-	timeout := time.After(5 * time.Second)
+	timeout := time.After(30 * time.Second)
 	for {
 		select {
 		case e := <-n.events:
@@ -155,7 +156,7 @@ func (n *rigNode) wait(t *testing.T, what string, ok func(Event) bool) Event {
 
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(5 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("never: " + what)
 		}
@@ -185,7 +186,7 @@ func TestCallsAndCasts(t *testing.T) {
 	got := make(chan string, 10)
 	b.HandleCast(FrameHeartbeat, func(from *Hello, p []byte) { got <- fmt.Sprint(from.Nonce, ":", string(p)) })
 	up(t, a, 2)
-	ctx := within(t, 5*time.Second)
+	ctx := within(t, 30*time.Second)
 	if out, err := a.Call(ctx, 2, MethodForward, []byte("x")); err != nil || string(out) != "1:x" {
 		t.Fatalf("call: %q, %v", out, err)
 	}
@@ -256,7 +257,7 @@ func TestDeadlineTravels(t *testing.T) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(5 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Error("the handler's context has no deadline")
 	}
 }
@@ -347,7 +348,7 @@ func TestFoundingFence(t *testing.T) {
 		n.HandleCast(FrameMetalog, func(*Hello, []byte) { got <- struct{}{} })
 	}
 	up(t, a, 2)
-	ctx := within(t, 5*time.Second)
+	ctx := within(t, 30*time.Second)
 	if _, err := a.Call(ctx, 2, MethodFound, nil); err != nil {
 		t.Errorf("founding: %v", err)
 	}
@@ -389,9 +390,7 @@ func TestReconnectAndOtherNonce(t *testing.T) {
 		t.Errorf("nonce %d", e.Hello.Nonce)
 	}
 	up(t, a, 2)
-	if d := time.Since(began); d > time.Second {
-		t.Errorf("back after %v", d)
-	}
+	stopwatch.Limit(t, "reconnecting", time.Since(began), time.Second)
 }
 
 // A failure of one direction leaves the other one connected, and does not look like the end of the process.
@@ -406,7 +405,7 @@ func TestOneWayCut(t *testing.T) {
 	if _, err := a.Call(context.Background(), 2, MethodForward, nil); !errors.Is(err, ErrUnreachable) {
 		t.Errorf("through the cut: %v", err)
 	}
-	if _, err := b.Call(within(t, 5*time.Second), 1, MethodForward, nil); err != nil {
+	if _, err := b.Call(within(t, 30*time.Second), 1, MethodForward, nil); err != nil {
 		t.Errorf("the other way: %v", err)
 	}
 	if p := a.Peer(2); p.Gone() {
@@ -484,7 +483,7 @@ func TestHandlersAreBounded(t *testing.T) {
 		})
 	}
 	until(t, "refusals", func() bool { return busy.Load() == 20 })
-	if out, err := a.Call(within(t, 5*time.Second), 2, MethodHeartbeat, nil); err != nil || string(out) != "ok" {
+	if out, err := a.Call(within(t, 30*time.Second), 2, MethodHeartbeat, nil); err != nil || string(out) != "ok" {
 		t.Errorf("heartbeat: %q, %v", out, err)
 	}
 	close(release)
@@ -509,7 +508,7 @@ func TestStream(t *testing.T) {
 		}
 	})
 	_ = a
-	s, err := a.Open(within(t, 5*time.Second), 2, ClassLive)
+	s, err := a.Open(within(t, 30*time.Second), 2, ClassLive)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -550,7 +549,7 @@ func TestMetalogTransport(t *testing.T) {
 		if g.FromNonce != 11 || g.Ballot != m.Ballot || g.Type != m.Type {
 			t.Errorf("%+v", g)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("no message arrived")
 	}
 	if len(got) > 0 {

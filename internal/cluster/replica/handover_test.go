@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -113,7 +114,7 @@ func (n *network) handOver(topic uuid.UUID, to int32) error {
 	n.mu.Lock()
 	p := n.im.Topic("t").Partitions[0]
 	n.mu.Unlock()
-	within, cancel := context.WithTimeout(n.t.Context(), 10*time.Second)
+	within, cancel := context.WithTimeout(n.t.Context(), 30*time.Second)
 	defer cancel()
 	return n.nodes[p.Leader].set.HandOver(within, []metadata.HandOver{{TopicID: topic, LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: to}})[0]
 }
@@ -155,9 +156,7 @@ func TestHandOverToOneThatDies(t *testing.T) {
 	began := time.Now()
 	n.stop(2)
 	leader.AwaitHandOver(t.Context())
-	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("appends resumed after %v", took)
-	}
+	stopwatch.Limit(t, "resuming the appends", time.Since(began), 5*time.Second)
 	n.mu.Lock()
 	n.still = false
 	n.mu.Unlock()

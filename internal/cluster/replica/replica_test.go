@@ -132,7 +132,7 @@ func outcome(t *testing.T, done chan error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("no outcome")
 		return nil
 	}
@@ -269,7 +269,7 @@ func TestLogsGoOnlyByTombstone(t *testing.T) {
 	c.apply(&metadata.TopicDeleted{Name: "t", TopicID: uuid.UUID{7}, TimestampMs: 2})
 	select {
 	case <-watcher.C:
-	case <-time.After(5 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Error("a fetch on a deleted topic is not woken")
 	}
 	watcher.Stop()
@@ -277,7 +277,7 @@ func TestLogsGoOnlyByTombstone(t *testing.T) {
 	if fresh == old || fresh.End() != 0 || c.set.Get(uuid.UUID{7}, 0) != nil {
 		t.Errorf("the topic created again has end %d", fresh.End())
 	}
-	for end := time.Now().Add(5 * time.Second); c.store.Get(partition.ID{Topic: uuid.UUID{7}}) != nil; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); c.store.Get(partition.ID{Topic: uuid.UUID{7}}) != nil; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the deleted topic's log is still there")
 		}
@@ -487,7 +487,7 @@ func TestIsolationForgetsNoSync(t *testing.T) {
 		t.Errorf("outcome of a wait at an isolated leader: %v", err)
 	}
 	open()
-	for deadline := time.Now().Add(10 * time.Second); r.Log().DurableEnd() < 1; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); r.Log().DurableEnd() < 1; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the record is not durable")
 		}

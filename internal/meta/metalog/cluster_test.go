@@ -122,7 +122,7 @@ func (c *testCluster) propose(l *Log, from, n int) {
 func (c *testCluster) agree(leader *Log) {
 	c.t.Helper()
 	want := leader.Image()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	for i, l := range c.logs {
 		if l == nil {
@@ -199,7 +199,7 @@ func TestOldLeaderDoesNotAnswerFromThePast(t *testing.T) {
 		if !errors.Is(err, ErrNotController) {
 			t.Errorf("the old leader returned %v, want ErrNotController", err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("the old leader did not answer")
 	}
 	c.propose(two, 25, 5)
@@ -239,7 +239,7 @@ func TestLaggingMemberGetsHistoryAndImage(t *testing.T) {
 // changeVoters retries until the members of the new set have answered the new leader.
 func (c *testCluster) changeVoters(l *Log, members []Member) {
 	c.t.Helper()
-	for end := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		_, err := l.ChangeVoters(context.Background(), members)
 		if err == nil {
 			return
@@ -447,7 +447,7 @@ func TestRefusedDiskNeverVotes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if _, err := one.ChangeVoters(ctx, c.members); !errors.Is(err, ErrVotersAway) && !errors.Is(err, ErrBusy) {
 			if !errors.Is(err, ErrVotersChange) {
 				t.Fatalf("a removed disk becomes a voter: %v", err)

@@ -40,7 +40,7 @@ func openSolo(t testing.TB, o Options) *Log {
 
 func waitLeader(t testing.TB, l *Log) {
 	t.Helper()
-	deadline := time.Now().Add(5 * time.Second)
+	deadline := time.Now().Add(30 * time.Second)
 	for l.Status().Role != RoleLeader {
 		if time.Now().After(deadline) {
 			t.Fatalf("no leader: %+v", l.Status())

@@ -39,7 +39,7 @@ func TestWriterToAFailingOutput(t *testing.T) {
 			if n, err := fmt.Fprintln(w, s); n != len(s)+1 || err != nil {
 				t.Fatal(n, err)
 			}
-			if !w.Flush(10 * time.Second) {
+			if !w.Flush(30 * time.Second) {
 				t.Fatal("not flushed")
 			}
 		}
@@ -66,7 +66,7 @@ func TestWriterToANonBlockingOutput(t *testing.T) {
 		o.err = nil
 	})
 	fmt.Fprintln(w, "line")
-	if !w.Flush(10*time.Second) || o.text.String() != "line\n" {
+	if !w.Flush(30*time.Second) || o.text.String() != "line\n" {
 		t.Fatalf("%q", o.text.String())
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 )
 
 func TestBoundedListener(t *testing.T) {
@@ -65,7 +67,5 @@ func TestHTTPStopsWithASilentConnection(t *testing.T) {
 	if err := h.Stop(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("took %v", took)
-	}
+	stopwatch.Limit(t, "the stop", time.Since(began), 2*time.Second)
 }

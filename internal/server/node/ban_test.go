@@ -46,7 +46,7 @@ func (s *said) lines(words ...string) (found []string) {
 func startInVain(t *testing.T, c *config.Config, words ...string) *said {
 	t.Helper()
 	log := &said{}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	go func() {
 		for len(log.lines(words...)) == 0 && ctx.Err() == nil {

@@ -75,16 +75,19 @@ func startAll(t *testing.T, configs ...*config.Config) []*Node {
 	return nodes
 }
 
+// eventually waits until ok holds. within is a speed limit; a minute more counts as a hang.
 func eventually(t *testing.T, what string, within time.Duration, ok func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
 	for !ok() {
-		if time.Since(begin) > within {
-			t.Fatalf("not within %v: %s", within, what)
+		if time.Since(begin) > within+time.Minute {
+			t.Fatalf("not within %v: %s", within+time.Minute, what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	return time.Since(begin)
+	took := time.Since(begin)
+	stopwatch.Limit(t, "waiting until "+what, took, within)
+	return took
 }
 
 // controllerOf returns the index of the node that leads the metadata log, or -1.
@@ -237,8 +240,6 @@ func TestTheLastNodeStopsAtOnce(t *testing.T) {
 	nodes := startAll(t, threeConfigs(t)...)
 	create(t, nodes[0], "t", 3)
 	for i, n := range nodes {
-		if took := stopwatch.Time(func() { stopNode(t, n) }); took > 1500*time.Millisecond {
-			t.Errorf("the stop of node %d of 3 took %v", i+1, took)
-		}
+		stopwatch.Limit(t, fmt.Sprintf("the stop of node %d of 3", i+1), stopwatch.Time(func() { stopNode(t, n) }), 1500*time.Millisecond)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/server/resources"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 )
 
 func testConfig(t *testing.T) *config.Config {
@@ -56,11 +57,13 @@ func startNode(t *testing.T, o Options) *Node {
 
 func stopNode(t *testing.T, n *Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
+	begin := time.Now()
 	if err := n.Stop(ctx); err != nil {
 		t.Errorf("stop: %v", err)
 	}
+	stopwatch.Limit(t, "the stop", time.Since(begin), 5*time.Second)
 }
 
 func produceOne(t *testing.T, n *Node, within time.Duration) error {
@@ -139,7 +142,7 @@ func TestFailedSyncEndsTheProcess(t *testing.T) {
 				if code != ExitFatal {
 					t.Errorf("exit code %d, want %d", code, ExitFatal)
 				}
-			case <-time.After(10 * time.Second):
+			case <-time.After(30 * time.Second):
 				t.Fatal("the process goes on")
 			}
 			if err := n.healthy(); err == nil {

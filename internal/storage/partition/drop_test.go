@@ -208,7 +208,7 @@ func TestRemovalOfSegmentsSharesSyncs(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Error("the removal waits for a sync that it does not need")
 	}
 	hold.Store(nil)

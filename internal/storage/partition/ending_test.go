@@ -47,7 +47,7 @@ func TestRunEndsBetweenPartitions(t *testing.T) {
 		if err != nil || created.Load() != 1 {
 			t.Errorf("%d segments created, %v", created.Load(), err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("no segment was created, or Run does not return")
 	}
 	f.reopen()

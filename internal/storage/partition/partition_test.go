@@ -120,7 +120,7 @@ func (f *fixture) settle(logs ...*Log) {
 		f.t.Fatal(err)
 	}
 	for _, l := range logs {
-		deadline := time.Now().Add(5 * time.Second)
+		deadline := time.Now().Add(30 * time.Second)
 		for l.DurableEnd() < l.End() { // the callback may follow the sync a little later
 			if time.Now().After(deadline) {
 				f.t.Fatalf("%s: durable end %d, end %d", l.ID(), l.DurableEnd(), l.End())

@@ -794,13 +794,13 @@ func TestReplayFindsSeededBugs(t *testing.T) {
 				t.Logf("found at a removal: %.300v", err)
 				return
 			}
-			for seed := range uint64(1000) {
+			for seed := range uint64(5000) { // the rarest take over 100 seeds, and not the same ones each time
 				if _, _, _, err := replay(seed, 150); err != nil {
 					t.Logf("found at seed %d: %.300v", seed, err)
 					return
 				}
 			}
-			t.Fatal("not found in 1,000 seeds")
+			t.Fatal("not found in 5,000 seeds")
 		})
 	}
 }

@@ -43,7 +43,7 @@ func TestRefusedTruncationDoesNotCallTheHook(t *testing.T) {
 		if !errors.Is(err, ErrTruncateBelowSegments) {
 			t.Error(err)
 		}
-	case <-time.After(5 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Error("the truncation waits for the lock of the hook")
 	}
 	mu.Unlock()

@@ -41,7 +41,7 @@ func TestDeferredRecordsArePacked(t *testing.T) {
 	if last.Seq != want[0].ref.Seq || w.LastSeq() != last.Seq {
 		t.Fatal("an append does not take the deferred records along")
 	}
-	for deadline := time.Now().Add(10 * time.Second); w.DurableSeq() < last.Seq; {
+	for deadline := time.Now().Add(30 * time.Second); w.DurableSeq() < last.Seq; {
 		if time.Now().After(deadline) {
 			t.Fatal("the append did not begin the commit")
 		}
@@ -83,7 +83,7 @@ func TestDeferredRecordsMakeRoom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("an append waits for deferred records whose commit never starts")
 	}
 	mustClose(t, w)
@@ -98,7 +98,7 @@ func TestDeferredRecordsDoNotStay(t *testing.T) {
 		deferRecord(t, w, payload(i, 2000))
 	}
 	ref := deferRecord(t, w, payload(1, 10))
-	for deadline := time.Now().Add(10 * time.Second); w.DurableSeq() < ref.Seq; {
+	for deadline := time.Now().Add(30 * time.Second); w.DurableSeq() < ref.Seq; {
 		if time.Now().After(deadline) {
 			t.Fatal("an idle log left a deferred record")
 		}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
@@ -117,7 +118,7 @@ func TestDiskFullRecycle(t *testing.T) {
 
 func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if cond() {
 			return
 		}
@@ -231,33 +232,35 @@ func TestBackpressure(t *testing.T) {
 
 // TestSyncContext checks that Sync returns when its context ends, and that Close wakes appenders that wait for room.
 func TestSyncContext(t *testing.T) {
-	faulty := vfs.NewFaulty(vfs.NewMem())
-	o := testOptions(faulty)
-	o.MaxPendingBytes = 4 << 10
-	w, _ := mustOpen(t, o, nil)
-	mustSync(t, w)
-	rule := faulty.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 300 * time.Millisecond})
-	appendRecord(t, w, payload(1, 4000), nil, 0)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
-	defer cancel()
-	if err := w.Sync(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("Sync: %v", err)
-	}
-	blocked := make(chan error)
-	go func() {
-		_, err := w.Append(testKind, 4000, func([]byte) {}, nil, 0)
-		blocked <- err
-	}()
-	waitFor(t, "blocked append", func() bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return w.waiters > 0
+	synctest.Test(t, func(t *testing.T) {
+		faulty := vfs.NewFaulty(vfs.NewMem())
+		o := testOptions(faulty)
+		o.MaxPendingBytes = 4 << 10
+		w, _ := mustOpen(t, o, nil)
+		mustSync(t, w)
+		rule := faulty.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: 300 * time.Millisecond})
+		appendRecord(t, w, payload(1, 4000), nil, 0)
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+		defer cancel()
+		if err := w.Sync(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Sync: %v", err)
+		}
+		blocked := make(chan error)
+		go func() {
+			_, err := w.Append(testKind, 4000, func([]byte) {}, nil, 0)
+			blocked <- err
+		}()
+		waitFor(t, "blocked append", func() bool {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return w.waiters > 0
+		})
+		rule.Remove()
+		mustClose(t, w)
+		if err := <-blocked; err != nil && !errors.Is(err, ErrClosed) {
+			t.Errorf("append during Close: %v", err)
+		}
 	})
-	rule.Remove()
-	mustClose(t, w)
-	if err := <-blocked; err != nil && !errors.Is(err, ErrClosed) {
-		t.Errorf("append during Close: %v", err)
-	}
 }
 
 // TestSeal checks that an idle log writes exactly one Seal.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
@@ -86,13 +87,15 @@ func TestFillAheadOfASlowWriter(t *testing.T) {
 
 // Small steps would limit a fast writer to one of them per sync.
 func TestFillAheadOfAFastWriter(t *testing.T) {
-	w, steps := openFilling(t, 5*time.Millisecond)
-	b := payload(0, 1<<20)
-	for range 40 {
-		appendRecord(t, w, b, nil, 0)
-	}
-	mustClose(t, w)
-	if steps.largest != defaultZeroStep || steps.cached < defaultZeroStep {
-		t.Errorf("steps of up to %d bytes have left %d in the cache, want steps of %d that stay there", steps.largest, steps.cached, defaultZeroStep)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w, steps := openFilling(t, 5*time.Millisecond)
+		b := payload(0, 1<<20)
+		for range 40 {
+			appendRecord(t, w, b, nil, 0)
+		}
+		mustClose(t, w)
+		if steps.largest != defaultZeroStep || steps.cached < defaultZeroStep {
+			t.Errorf("steps of up to %d bytes have left %d in the cache, want steps of %d that stay there", steps.largest, steps.cached, defaultZeroStep)
+		}
+	})
 }

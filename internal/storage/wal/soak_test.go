@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 )
 
 // TestSoak runs appenders, readers of recent and old records, and a recycler concurrently on a real disk, over several
@@ -115,8 +116,6 @@ func TestOpenIsQuick(t *testing.T) {
 	if u.DiskBytes > 16<<20 || u.RingBytes > 4<<20 {
 		t.Errorf("an idle log takes %d bytes of disk, %d of ring", u.DiskBytes, u.RingBytes)
 	}
-	if first > 2*time.Second {
-		t.Errorf("first record durable after %v", first)
-	}
+	stopwatch.Limit(t, "the first durable record", first, 2*time.Second)
 	mustClose(t, w)
 }

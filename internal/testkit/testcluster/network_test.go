@@ -13,7 +13,7 @@ import (
 
 const (
 	soon  = 200 * time.Millisecond
-	never = 10 * time.Second
+	never = 30 * time.Second
 )
 
 // proxiedEcho returns a network in which this process is node 1 and node 0 is a server that echoes each line.

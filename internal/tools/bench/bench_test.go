@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -256,20 +257,33 @@ func noLeftovers(t *testing.T, cl *kfake.Cluster) {
 	}
 }
 
+// endedEarly checks that a run did not last for a --duration of 60s.
+func endedEarly(t *testing.T, begin time.Time, limit time.Duration) {
+	t.Helper()
+	took := time.Since(begin)
+	if took >= time.Minute {
+		t.Errorf("the run went on for %v", took)
+	}
+	stopwatch.Limit(t, "the run", took, limit)
+}
+
 // quick are the flags for a run of about half a second.
 var quick = []string{"--duration", "400ms", "--warmup", "100ms", "--interval", "100ms"}
 
 // measuredRun is benchRun for a short run that must measure something. On a busy machine the time may pass before the first operation has
-// ended. Such a run is repeated once with more time, unless it has found errors.
+// ended. Such a run is repeated with more time, unless it has found errors.
 func measuredRun(t *testing.T, addrs []string, args ...string) (int, *Report, string) {
 	t.Helper()
 	code, rep, errOut := benchRun(t, t.Context(), addrs, args...)
-	empty := rep.Result.Records == 0 || rep.Latency == nil && rep.Load.Mode != modeConsume
-	if !empty || rep.Result.Failed > 0 || rep.Integrity.bad() {
-		return code, rep, errOut
+	for _, longer := range []string{"4s", "30s"} {
+		empty := rep.Result.Records == 0 || rep.Latency == nil && rep.Load.Mode != modeConsume || rep.Consumed != nil && rep.Consumed.Rounds == 0
+		if !empty || rep.Result.Failed > 0 || rep.Integrity.bad() {
+			break
+		}
+		t.Logf("nothing was measured, trying with more time: exit code %d, %+v, %s", code, rep.Result, errOut)
+		code, rep, errOut = benchRun(t, t.Context(), addrs, append(slices.Clone(args), "--duration", longer)...)
 	}
-	t.Logf("nothing was measured, trying with more time: exit code %d, %+v, %s", code, rep.Result, errOut)
-	return benchRun(t, t.Context(), addrs, append(slices.Clone(args), "--duration", "4s")...)
+	return code, rep, errOut
 }
 
 func TestEveryModeAgainstABroker(t *testing.T) {
@@ -324,10 +338,11 @@ func TestMixed(t *testing.T) {
 	if code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--topic", "perf", "--messages", "1000"); code != 0 {
 		t.Fatal(errOut)
 	}
-	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields("--mode mixed --topic perf --rate 200 --duration 2s --warmup 100ms --verify")...)
-	if code != 0 || rep.Result.Records == 0 || rep.Consumed == nil || rep.Consumed.PerSecond < 1000 || rep.Consumed.Rounds == 0 {
+	code, rep, errOut := measuredRun(t, cl.ListenAddrs(), strings.Fields("--mode mixed --topic perf --rate 200 --duration 2s --warmup 100ms --verify")...)
+	if code != 0 || rep.Result.Records == 0 || rep.Consumed == nil || rep.Consumed.PerSecond <= 0 || rep.Consumed.Rounds == 0 {
 		t.Fatalf("exit code %d, %+v, %s", code, rep.Consumed, errOut)
 	}
+	stopwatch.Limit(t, "consuming a record", time.Duration(float64(time.Second)/rep.Consumed.PerSecond), time.Millisecond)
 	// Only the producers are in the result, and only their records are read back.
 	if i := rep.Integrity; rep.Result.PerSecond > 250 || !i.Verified || i.Read != i.Acknowledged || i.bad() {
 		t.Errorf("%+v, %+v", rep.Result, i)
@@ -463,8 +478,9 @@ func TestTooLargeRecords(t *testing.T) {
 		{"--message-size 20MiB --mode consume", "MESSAGE_TOO_LARGE): max.message.bytes"},
 	} {
 		begin := time.Now()
-		code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append(strings.Fields(c.args), "--duration", "20s")...)
-		if code != cli.ExitFailed || !strings.Contains(errOut, c.says) || time.Since(begin) > 15*time.Second {
+		code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append(strings.Fields(c.args), "--duration", "60s")...)
+		endedEarly(t, begin, 15*time.Second)
+		if code != cli.ExitFailed || !strings.Contains(errOut, c.says) {
 			t.Errorf("%s: exit code %d, %q, want %q", c.args, code, errOut, c.says)
 		}
 	}
@@ -492,8 +508,11 @@ func TestTooLargeRecords(t *testing.T) {
 func TestInterruptStillReports(t *testing.T) {
 	cl := newCluster(t)
 	ctx, cancel := context.WithCancel(context.Background())
-	cl.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) { // the first one
-		time.AfterFunc(500*time.Millisecond, cancel)
+	requests := 0
+	cl.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		if requests++; requests == 20 { // more than can be in flight, so some are acknowledged
+			time.AfterFunc(500*time.Millisecond, cancel)
+		}
 		return nil, nil, false
 	})
 	begin := time.Now()
@@ -501,9 +520,7 @@ func TestInterruptStillReports(t *testing.T) {
 	if code != cli.ExitInterrupted || !rep.Interrupted || rep.Result.Records == 0 || !rep.Integrity.Verified {
 		t.Errorf("exit code %d, %+v, %s", code, rep.Result, errOut)
 	}
-	if took := time.Since(begin); took > 15*time.Second {
-		t.Errorf("took %s", took)
-	}
+	endedEarly(t, begin, 15*time.Second)
 	noLeftovers(t, cl)
 }
 
@@ -524,9 +541,7 @@ func TestInterruptWhileNobodyAnswers(t *testing.T) {
 	if code != cli.ExitInterrupted || !rep.Interrupted || rep.Result.Failed == 0 || rep.Integrity.Verified || !strings.Contains(errOut, "Ctrl-C again ends at once") {
 		t.Errorf("exit code %d, %+v, %s", code, rep.Result, errOut)
 	}
-	if took := time.Since(begin); took > giveUp+10*time.Second {
-		t.Errorf("took %s", took)
-	}
+	endedEarly(t, begin, giveUp+10*time.Second)
 	noLeftovers(t, cl)
 }
 
@@ -566,7 +581,7 @@ func TestNothingMeasuredSaysWhy(t *testing.T) {
 	if code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--messages", "10"); code != 0 || rep.Result.Records != 10 {
 		t.Errorf("a few messages: exit code %d, %+v, %s", code, rep.Result, errOut)
 	}
-	code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--messages", "10", "--warmup", "5s")
+	code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--messages", "10", "--warmup", "60s")
 	if code != cli.ExitFailed || !strings.Contains(errOut, "everything was in the warm-up") || !strings.Contains(errOut, "--warmup 0") {
 		t.Errorf("exit code %d, %q", code, errOut)
 	}

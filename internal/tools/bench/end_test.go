@@ -70,8 +70,9 @@ func TestRunEndsWithItsCluster(t *testing.T) {
 			c.fault(cl)
 			begin := time.Now()
 			code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), append(strings.Fields(c.args), "--topic", "perf", "--warmup", "0")...)
-			if took := time.Since(begin); code != c.code || !strings.Contains(errOut, c.says) || took > 25*time.Second {
-				t.Errorf("exit code %d after %s, %q; want %d, %q", code, took, errOut, c.code, c.says)
+			endedEarly(t, begin, 25*time.Second)
+			if code != c.code || !strings.Contains(errOut, c.says) {
+				t.Errorf("exit code %d, %q; want %d, %q", code, errOut, c.code, c.says)
 			}
 		})
 	}
@@ -117,9 +118,13 @@ func answerOffsets(cl *kfake.Cluster, code int16, times int) {
 // TestVerifyWaitsForANewLeader checks that verification retries while a new leader cannot return offsets because its followers lag.
 func TestVerifyWaitsForANewLeader(t *testing.T) {
 	cl := newCluster(t, kfake.SeedTopics(1, "perf"))
-	time.AfterFunc(300*time.Millisecond, func() { answerOffsets(cl, kerr.OffsetNotAvailable.Code, 5) }) // applies when the verification starts
+	var once sync.Once
+	cl.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		once.Do(func() { answerOffsets(cl, kerr.OffsetNotAvailable.Code, 5) }) // applies when the verification starts
+		return nil, nil, false
+	})
 	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(),
-		strings.Fields("--topic perf --duration 1s --warmup 0 --concurrency 4 --verify")...)
+		strings.Fields("--topic perf --messages 200 --warmup 0 --concurrency 4 --verify")...)
 	if code != cli.ExitOK || !rep.Integrity.Verified || rep.Integrity.Read == 0 {
 		t.Errorf("exit code %d, %+v, %q", code, rep.Integrity, errOut)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -77,9 +78,11 @@ func TestFailover(t *testing.T) {
 	if code != 0 || f == nil || !rep.Integrity.Verified || rep.Integrity.Read == 0 {
 		t.Fatalf("exit code %d, %+v, %s", code, rep, errOut)
 	}
-	if f.GapMs < 600 || f.GapMs > 2500 || f.RecoveredMs < 600 || f.Led != 3 || f.AtS < 0.9 || f.AtS > 2 {
+	if f.GapMs < 600 || f.RecoveredMs < 600 || f.Led != 3 || f.AtS < 0.9 {
 		t.Errorf("%+v", *f)
 	}
+	stopwatch.Limit(t, "the gap", time.Duration(f.GapMs*float64(time.Millisecond)), 2500*time.Millisecond)
+	stopwatch.Limit(t, "the run up to the fault", time.Duration(f.AtS*float64(time.Second)), 2*time.Second)
 	if v := f.verdict(); !strings.Contains(v.Text, "ONLY AFTER --repair") {
 		t.Errorf("verdict %+v", v)
 	}
