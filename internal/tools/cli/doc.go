@@ -13,7 +13,7 @@
 //
 // Concurrency: an App belongs to the goroutine that runs the command. A Progress is safe for concurrent use.
 //
-// Files: env.go (input and output), app.go (root command, Main), flags.go, errors.go (exit codes), output.go (formats),
+// Files: env.go (input and output), app.go (root command, Main), flags.go, errors.go (exit codes), output.go (formats), fields.go (CSV without a table),
 // table.go, style.go (colour), prompt.go, progress.go, suggest.go (did you mean), completion.go, manual.go
 // (manual pages and the command reference), size.go (numbers, sizes, times), sleep.go.
 package cli

@@ -111,7 +111,7 @@ func Write(w io.Writer, f Format, st Style, v View) error {
 	case YAML:
 		err = writeYAML(w, v)
 	case CSV:
-		err = v.Table.writeCSV(w)
+		err = writeViewCSV(w, v)
 	case Name:
 		for _, n := range v.Names {
 			if _, err = fmt.Fprintln(w, n); err != nil {
