@@ -235,6 +235,9 @@ func (s *Server) parseReady(line string) error {
 // SetConfig changes the configuration file for the next start.
 func (s *Server) SetConfig(change func(old string) string) { s.o.Config = change(s.o.Config) }
 
+// SetBinary changes the path of the server for the next start.
+func (s *Server) SetBinary(path string) { s.o.Binary = path }
+
 // Pid returns the process ID, also after the process has exited; 0 before the first start.
 func (s *Server) Pid() int {
 	s.mu.Lock()

@@ -1,0 +1,147 @@
+package promises
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+)
+
+// releases are the commits whose data must open, newest first, each with its metadata.version.
+var releases = []struct {
+	commit  string
+	version int
+}{{"9e56dad2", 3}, {"7ea4ee4f", 2}, {"4b1480e", 1}}
+
+// upgrade is a cluster that a release fills and this build takes over.
+type upgrade struct {
+	*rig
+	version  int // metadata.version of the release
+	kafka    *kgo.Client
+	admin    *kadm.Client
+	producer int64       // id of the idempotent producer
+	open     *kgo.Client // its transaction spans the upgrade
+}
+
+func kill(s *testcluster.Server) error {
+	s.Kill()
+	return nil
+}
+
+func TestData(t *testing.T) {
+	t.Parallel()
+	chosen := releases
+	if which := os.Getenv("CHRONIK_RELEASES"); which == "" {
+		chosen = releases[:1]
+	} else if which != "all" {
+		t.Fatalf("CHRONIK_RELEASES is %q; it must be all or empty", which)
+	}
+	for _, release := range chosen {
+		t.Run(release.commit, func(t *testing.T) {
+			bin := releaseBuild(t, release.commit)
+			for _, nodes := range []int{3, 1} {
+				for how, stop := range map[string]func(*testcluster.Server) error{"stopped": (*testcluster.Server).Stop, "killed": kill} {
+					t.Run(fmt.Sprintf("%d-%s", nodes, how), func(t *testing.T) {
+						t.Parallel()
+						u := &upgrade{rig: newRig(t, bin), version: release.version}
+						u.run(nodes, stop)
+					})
+				}
+			}
+		})
+	}
+}
+
+func (u *upgrade) run(nodes int, stop func(*testcluster.Server) error) {
+	build := thisBuild(u.t)
+	u.start(nodes, u.version)
+	u.kafka = u.client()
+	u.admin = kadm.NewClient(u.kafka)
+	u.fill()
+	want := u.contents()
+	if u.nodesWithSegment("late record") == nodes {
+		u.t.Fatal("the late records have moved to segments, so the WAL would not be tested")
+	}
+	u.eachNode(stop)
+
+	u.bin = build
+	u.reopen("before finalizing", want)
+	current, latest := u.metadataVersions()
+	if current != u.version {
+		u.t.Fatalf("metadata.version is %d before finalizing, want %d", current, u.version)
+	}
+	if latest > current {
+		u.await("chronikctl cluster upgrade --finalize --yes")
+		u.verify("after finalizing", want)
+	}
+	u.must("echo new | chronikctl produce later")
+	u.eachNode(stop)
+	u.reopen("after the second start", want)
+	if current, _ = u.metadataVersions(); current != latest {
+		u.t.Fatalf("metadata.version is %d after finalizing, want %d", current, latest)
+	}
+
+	u.expect("chronikctl consume later -o :end", "new\n")
+	u.sendSequence(2)
+	if u.version >= 2 {
+		u.check(u.open.EndTransaction(u.step(), kgo.TryCommit))
+		u.awaitCommitted("early-commit", "late-commit", "open")
+		u.must("chronikctl topic restore deleted --yes")
+		u.expect("chronikctl consume deleted -o :end", "from the trash\n")
+	}
+	u.await("chronikctl partition verify")
+	u.await("chronikctl metadata verify")
+}
+
+func (u *upgrade) metadataVersions() (current, latest int) {
+	var plan struct{ MetadataVersion, LatestMetadataVersion int }
+	u.decode("chronikctl cluster upgrade --plan -o json", &plan)
+	return max(plan.MetadataVersion, 1), plan.LatestMetadataVersion // the first release stored no version
+}
+
+func (u *upgrade) reopen(when string, want contents) {
+	u.eachNode(func(s *testcluster.Server) error {
+		s.SetBinary(filepath.Join(u.bin, "chronik-server"))
+		return s.TryRestart()
+	})
+	u.await("chronikctl status")
+	u.verify(when, want)
+}
+
+func (u *upgrade) verify(when string, want contents) {
+	u.sendSequence(0)
+	u.sendSequence(1)
+	got := u.contents()
+	for _, path := range slices.Sorted(maps.Keys(want)) {
+		if value, ok := got[path]; !ok || value != want[path] {
+			u.t.Errorf("%s: %s is %q, was %q", when, path, value, want[path])
+		}
+	}
+	if u.t.Failed() {
+		u.t.FailNow()
+	}
+	if u.version >= 2 {
+		u.awaitCommitted("early-commit", "late-commit")
+	}
+	if u.version >= 3 {
+		const list = " chronikctl topic list -o name -b $LOGIN --user anna -X security.protocol=sasl_plaintext"
+		for _, mechanism := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
+			u.expect("CHRONIK_PASSWORD=$PASSWORD"+list+" -X sasl.mechanism="+mechanism, "topic/records\n") // the ACLs hide the others
+		}
+		u.expect("CHRONIK_PASSWORD=wrong"+list+"; echo $?", "4\n")
+	}
+}
+
+func (u *upgrade) expect(line, want string) {
+	u.t.Helper()
+	if got := u.await(line); got != want {
+		u.t.Errorf("%s prints %q, want %q", line, got, want)
+	}
+}

@@ -1,0 +1,54 @@
+package promises
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var (
+	routes = []string{"/healthz", "/readyz", "/metrics", "/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/symbol", "/debug/pprof/heap",
+		"/debug/pprof/goroutine", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"}
+	metricLabel = regexp.MustCompile(`(\w+)="([^"]*)"`)
+)
+
+func (s *script) recordRoutes() {
+	for _, route := range routes {
+		status, _, err := s.Nodes[0].Get(route)
+		s.check(err)
+		s.add("routes", "GET %s: %d", route, status)
+	}
+}
+
+func (s *script) recordMetrics() {
+	_, body, err := s.Nodes[0].Get("/metrics")
+	s.check(err)
+	for _, line := range lines(body) {
+		if strings.Contains(line, "process_network_") { // not every kernel has these
+			continue
+		}
+		if f := strings.Fields(line); strings.HasPrefix(line, "# TYPE ") {
+			s.add("metrics", "%s: %s", f[2], f[3])
+		} else if name, labels, ok := strings.Cut(line, "{"); ok && line[0] != '#' {
+			for _, m := range metricLabel.FindAllStringSubmatch(labels, -1) {
+				s.add("metrics", "%s: label %s", name, m[1])
+				if m[1] == "request" || m[1] == "log" || m[1] == "le" { // the values of the others depend on the traffic or the build
+					s.add("metrics", "%s: label %s", name, m[0])
+				}
+			}
+		}
+	}
+}
+
+func (s *script) recordAPIs() {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "promises", "1"
+	response, err := request.RequestWith(s.step(), s.client())
+	s.check(err)
+	for _, api := range response.ApiKeys {
+		for v := api.MinVersion; v <= api.MaxVersion; v++ {
+			s.add("apis", "key %05d version %02d", api.ApiKey, v)
+		}
+	}
+}

@@ -1,0 +1,241 @@
+package promises
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+)
+
+// scenarios run in parallel, each on nodes of its own. Their names and command lines are part of the lists: add lines, and edit none.
+var scenarios = map[string]func(*script){
+	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership,
+}
+
+func topics(s *script) {
+	s.start(1, 3)
+	s.inEachFormat(`
+		chronikctl topic create t-$O -p 2 --dry-run -o $O
+		chronikctl topic create t-$O u-$O -p 2 -r 1 -c retention.ms=1d -o $O
+		chronikctl topic create t-$O v-$O -o $O
+		seq 5 | chronikctl produce t-$O -p 0 -k key -H a=b -o $O
+		chronikctl consume t-$O -g g-$O -n 2 -o $O
+		chronikctl topic list -o $O
+		chronikctl topic describe t-$O -o $O
+		chronikctl topic offsets t-$O -o $O
+		chronikctl topic offsets t-$O --at @-1h -o $O
+		chronikctl topic add-partitions u-$O -n 1 --yes -o $O
+		chronikctl topic alter u-$O -c retention.ms=2d --yes -o $O
+		chronikctl topic trim t-$O:0 --before 1 --yes -o $O
+		chronikctl config set u-$O retention.ms=3d segment.ms=1d --yes -o $O
+		chronikctl config get u-$O -o $O
+		chronikctl config diff t-$O u-$O -o $O
+		chronikctl config unset u-$O segment.ms --yes -o $O
+		chronikctl config explain retention.ms -o $O
+		chronikctl topic delete u-$O --yes -o $O
+		chronikctl topic list --trash -o $O
+		chronikctl topic restore u-$O --yes -o $O
+		! chronikctl config set u-$O retention.ms=1h --yes && chronikctl metadata tail -n 1 -o jsonl | grep -o '"offset":[0-9]*' | head -n 1 | cut -d: -f2 >last
+		chronikctl rollback --undo $(<last) --dry-run -o $O
+		chronikctl cluster rollback --undo $(<last) --yes --reason test -o $O
+		chronikctl group list -o $O
+		chronikctl group describe g-$O -o $O
+		chronikctl group seek g-$O t-$O --to end --yes -o $O
+		chronikctl group watch g-$O --exit-when-caught-up -o $O
+		chronikctl group delete-offsets g-$O t-$O:1 --yes -o $O
+		chronikctl group delete g-$O --yes -o $O
+		chronikctl partition list -o $O
+		chronikctl partition verify t-$O -o $O
+		chronikctl metadata tail --from 0 --diff -o $O
+		chronikctl metadata tail --from 0 --summary -o $O
+		chronikctl metadata history topic/u-$O --from 0 -o $O
+		chronikctl metadata show topic/t-$O -o $O
+		chronikctl metadata diff 4 -o $O
+		chronikctl metadata dump -o $O
+		chronikctl metadata verify -o $O
+		chronikctl status -o $O
+		chronikctl cluster status -o $O
+		chronikctl cluster upgrade --finalize --yes -o $O`)
+	for _, format := range []string{"json", "jsonl", "csv"} {
+		s.beginTransaction("abort-"+format, "v-json")
+		id, epoch, err := s.beginTransaction("commit-"+format, "v-json").ProducerID(s.step())
+		s.check(err)
+		s.setenv("PRODUCER_"+format, fmt.Sprintf("--producer %d --epoch %d", id, epoch))
+	}
+	s.joinGroup("members", "t-json")
+	s.run(`
+		chronik-top --once --record session.jsonl -o json
+		chronik-top --once --replay session.jsonl --speed 0 --screen metadata --ascii --theme mono`)
+	s.inEachFormat(`
+		chronikctl group describe members -o $O
+		chronikctl txn list -o $O
+		chronikctl txn describe abort-$O -o $O
+		chronikctl txn abort abort-$O --yes -o $O
+		chronikctl txn commit commit-$O $PRODUCER_$O --yes -o $O`)
+	s.run(`
+		= chronikctl consume t-json -p 0 -o 1:3 -f '%t %p %o %k %v %h{%k=%v}\n'
+		= chronikctl consume t-json -o -1:end
+		= chronikctl consume t-json -o @-1h: -n 2
+		= chronikctl topic ls -o name
+		= chronikctl group ls -o name
+		= chronikctl partition list t-json -o name
+		= chronikctl status -o name
+		chronikctl metadata dump --at 3
+		chronikctl metadata dump --at -1
+		chronikctl topic create t-json
+		chronikctl topic create t-json --if-not-exists
+		chronikctl topic create x -r 3
+		chronikctl topic describe missing
+		chronikctl topic delete t-json
+		chronikctl consume missing -o :end`)
+	s.check(s.Nodes[0].Stop())
+	s.inEachFormat(`
+		chronikctl metadata dump --dir "$DATA" -o $O
+		chronikctl metadata verify --dir "$DATA" -o $O
+		chronikctl partition verify --dir "$DATA" -o $O`)
+}
+
+func security(s *script) {
+	s.start(1, 3)
+	s.addSuperUsers()
+	s.inEachFormat(`
+		chronikctl cert create-ca --dir $O -o $O
+		chronikctl cert create-node --dir $O --id 1 --host 127.0.0.1 -o $O
+		chronikctl cert create-client anna --dir $O -o $O
+		chronikctl cert revoke anna --dir $O -o $O
+		CHRONIK_NEW_PASSWORD=first-password chronikctl user create anna -o $O
+		CHRONIK_NEW_PASSWORD=$PASSWORD chronikctl user passwd anna -o $O
+		chronikctl user list -o $O
+		chronikctl cluster security add-superuser ben -o $O
+		CHRONIK_PASSWORD=$PASSWORD chronikctl cluster security enable -b $LOGIN --user admin -X security.protocol=sasl_plaintext -o $O
+		chronikctl cluster security status -o $O
+		chronikctl acl create anna read 'orders-*' group/billing -o $O
+		chronikctl acl list -o $O
+		chronikctl acl check anna read orders-eu -o $O
+		chronikctl acl check anna write orders-eu -o $O
+		CHRONIK_PASSWORD=$PASSWORD chronikctl topic list -b $LOGIN --user anna -X security.protocol=sasl_plaintext -o $O
+		CHRONIK_PASSWORD=$PASSWORD chronikctl acl list -b $LOGIN --user anna -X security.protocol=sasl_plaintext -o $O
+		chronikctl quota set user/anna client/web producer_byte_rate=10MiB consumer_byte_rate=20MiB -o $O
+		chronikctl quota list -o $O
+		chronikctl metadata dump -o $O
+		chronikctl quota unset user/anna client/web producer_byte_rate -o $O
+		chronikctl acl delete anna --yes -o $O
+		chronikctl user delete anna --yes -o $O
+		chronikctl cluster security remove-superuser ben -o $O
+		chronikctl cluster security disable --yes -o $O
+		chronikctl metadata tail --from 0 --diff -o $O`)
+}
+
+func server(s *script) {
+	s.start(1, 3)
+	s.setenv("CLOSED", testcluster.FreeAddress(s.t))
+	s.recordRoutes()
+	s.recordMetrics()
+	s.recordAPIs()
+	s.recordSettings()
+	s.inEachFormat(`
+		chronikctl version -o $O
+		chronik-top version -o $O
+		chronik-bench version -o $O
+		chronik-server cluster status -o $O
+		chronikctl profile add $O -b $CHRONIK_BOOTSTRAP -X client.id=me -o $O
+		chronikctl profile use $O
+		chronikctl profile list -o $O
+		chronikctl profile show $O -o $O
+		chronikctl profile test $O -o $O
+		? chronikctl doctor -o $O`)
+	s.run(`
+		CHRONIK_BOOTSTRAP=$CLOSED CHRONIK_PROFILE=json chronikctl topic list
+		CHRONIK_BOOTSTRAP=$CLOSED chronikctl topic list --timeout 300ms
+		chronikctl topic list -X request.timeout.ms=9000 -X socket.timeout.ms=9000 -X socket.connection.setup.timeout.ms=9000 -X metadata.max.age.ms=9000
+		chronikctl profile add tls -b $CLOSED -X security.protocol=ssl -X ssl.ca.location=certs/ca.crt -X ssl.certificate.location=certs/node1.crt -X ssl.key.location=certs/node1.key -X enable.ssl.certificate.verification=true
+		chronikctl profile add scram -b $CLOSED -X security.protocol=sasl_ssl -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=anna -X sasl.password=file:certs/node1.key
+		chronikctl profile add token -b $CLOSED -X security.protocol=sasl_ssl -X sasl.mechanism=OAUTHBEARER -X sasl.oauthbearer.client.id=a -X sasl.oauthbearer.client.secret=file:certs/node1.key -X sasl.oauthbearer.scope=b -X sasl.oauthbearer.token.endpoint.url=https://$CLOSED
+		chronikctl profile remove csv
+		chronikctl status --profile missing
+		chronikctl status -b $CLOSED --timeout 300ms
+		chronik-top --once -b $CLOSED --timeout 300ms
+		chronikctl nonsense
+		chronikctl status --nonsense
+		chronikctl completion bash
+		chronik-server completion bash
+		chronik-server version
+		echo 'nonsense = 1' >bad.toml && chronik-server config check bad.toml
+		printf '[[peers]]\nid = %d\nhost = "127.0.0.%d"\n' 1 1 2 2 3 3 >peers.toml && chronik-server config check peers.toml
+		echo 'data_dir = "formatted"' >node.toml && CHRONIK_CONFIG=node.toml chronik-server format && test -d formatted`)
+}
+
+func bench(s *script) {
+	s.start(1, 3)
+	s.run(`
+		chronik-bench --bootstrap-servers $CHRONIK_BOOTSTRAP --messages 200 --partitions 1 --verify --save run.json -o json
+		chronik-bench --messages 200 --partitions 1 -o csv
+		chronik-bench --messages 200 --partitions 1 --mode consume -o json
+		chronik-bench --messages 200 --partitions 1 --mode e2e --rate 1000 -o json
+		chronik-bench --messages 50 --partitions 1 --mode transactions -o json
+		chronik-bench --duration 2s --warmup 0s --partitions 1 --mode metadata --concurrency 1 -o json
+		chronik-bench sweep concurrency=1,2 --messages 20 --partitions 1 -o json
+		chronik-bench sweep concurrency=1,2 --messages 20 --partitions 1 -o csv
+		chronik-bench --mode nonsense`)
+	s.await("chronik-bench --duration 8s --warmup 0s --rate 100 --partitions 1 --save long.json && chronik-bench compare long.json long.json")
+	s.inEachFormat(`chronik-bench compare long.json long.json -o $O`)
+}
+
+func nodeDown(s *script) {
+	s.start(3, 2)
+	s.must("chronikctl topic create t -p 3 && chronikctl topic create lone -p 3 -r 1")
+	s.await("seq 5 | chronikctl produce t && chronikctl status")
+	s.inEachFormat(`
+		chronikctl cluster upgrade --plan -o $O`)
+	s.Nodes[2].Kill()
+	s.await("chronikctl partition list lone --offline -o name | grep lone && chronikctl metadata show broker/3 -o json | grep 'fenced.*true'")
+	s.inEachFormat(`
+		chronikctl status -o $O
+		chronikctl cluster status --can-stop 2 -o $O
+		chronikctl partition status -o $O
+		chronikctl partition list -o $O
+		chronikctl topic describe t -o $O
+		chronikctl doctor -o $O`)
+	s.run(`chronik-top --once -o json`)
+	s.eachNode(kill)
+	s.inEachFormat(`chronikctl unsafe-recover --dir "$DATA" --dry-run -o $O`)
+}
+
+func membership(s *script) {
+	s.start(3, 2)
+	s.must("chronikctl topic create t -p 4")
+	s.await("seq 5 | chronikctl produce t && chronikctl status")
+	added, ready := s.Join()
+	s.setenv("NODE4", fmt.Sprintf("--kafka %s --wal %s --raft %s", added.Kafka, added.WAL, added.Raft))
+	s.await("chronikctl cluster add-node 4 $NODE4 --dry-run")
+	s.inEachFormat(`chronikctl cluster add-node 4 $NODE4 --dry-run -o $O`)
+	s.run(`chronikctl cluster add-node 4 $NODE4 --no-rebalance --yes --wait -o json`)
+	s.check(<-ready)
+	s.inEachFormat(`
+		! chronikctl status
+		chronikctl cluster cordon 4 -o $O
+		chronikctl cluster uncordon 4 -o $O
+		chronikctl cluster rebalance --dry-run -o $O
+		chronikctl cluster drain 2 --dry-run -o $O
+		chronikctl cluster remove-node 3 --dry-run -o $O
+		chronikctl partition move t:0 --replicas 4,1,2 --dry-run -o $O
+		chronikctl partition elect t:0 -o $O`)
+	s.run(`
+		chronikctl cluster drain 4 --yes --wait --reason test -o json
+		! chronikctl operation list -o csv | grep drain | grep -o '^[0-9]*' >id`)
+	s.inEachFormat(`
+		chronikctl operation list --all -o $O
+		chronikctl operation show $(<id) -o $O
+		chronikctl operation watch $(<id) -o $O
+		chronikctl operation cancel $(<id) --dry-run -o $O`)
+	s.run(`chronikctl operation cancel $(<id) --yes -o json`)
+
+	added.Kill()
+	s.check(os.RemoveAll(added.Dir))
+	restarted := make(chan error, 1)
+	go func() { restarted <- added.TryRestart() }()
+	s.await("chronikctl cluster replace-disk 4 --dry-run")
+	s.inEachFormat(`chronikctl cluster replace-disk 4 --dry-run -o $O`)
+	s.run(`chronikctl cluster replace-disk 4 --yes --wait -o json`)
+	s.check(<-restarted)
+}
