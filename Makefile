@@ -38,16 +38,16 @@ run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 
 # Most tests wait more than they compute, so several packages run at once, the slowest first.
 test: test-tools ## the tests, with few rounds of faults
-	$(GOTEST) -short -p 6 $(PACKAGES)
+	@$(GOTEST) -short -p 6 $(PACKAGES)
 
 test-all: test-tools ## the same with more rounds, fresh seeds and the examples of the help texts
-	$(GOTEST) -skip '$(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)' $(PACKAGES)
+	@$(GOTEST) -skip '$(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)' $(PACKAGES)
 
 soak: ## the long checks, all or PARTS='torture clients'; see CONTRIBUTING.md
 	scripts/soak.sh $(PARTS)
 
 scorecards: ## the tests must find every seeded mistake; CHRONIK_SLOW_BUGS=1 adds those that need many seeds
-	GOGC=400 $(GOTEST) -timeout 60m -run '$(SCORECARDS)' $(sort $(dir $(shell grep -rlF --include='*_test.go' 'mutation.Run(' ./internal)))
+	GOGC=400 $(GOTEST) -timeout 60m -run '$(SCORECARDS)' $(sort $(dir $(shell grep -rlw --include='*_test.go' mutation.Run ./internal)))
 
 promises: test-tools ## the data and the interfaces of the last release still work
 	$(GOTEST) ./tests/promises
@@ -59,7 +59,7 @@ test-tools:
 	$(GO) build -o $(BIN)/test/ ./cmd/...
 
 race: test-tools ## the internal packages under the race detector
-	CGO_ENABLED=1 $(GOTEST) -race -vet=off -p 3 -skip '$(SCORECARDS)' $(RACE)
+	@CGO_ENABLED=1 $(GOTEST) -race -vet=off -p 3 -skip '$(SCORECARDS)' $(RACE)
 
 lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
