@@ -6,11 +6,11 @@ cd "$(dirname "$0")/.."
 . scripts/steps.sh
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
-computing=(vulnerabilities sim scorecards fuzz)
-waiting=(crash nemesis torture conformance releases clients clients-killed frameworks changes race)
+computing=(sim scorecards fuzz)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes race)
 alone=(tests cluster)
 
-step_vulnerabilities() { nice -n 19 make vulnerabilities; }
+step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 nice -n 19 make scorecards TESTFLAGS=-v; }
 step_fuzz() { nice -n 19 make fuzz FUZZTIME="${FUZZTIME:-10s}"; }
 
