@@ -111,13 +111,19 @@ func (r *run) load(ctx context.Context, rep *Report) error {
 		rows = append(rows, row)
 		r.progress(progress, row)
 	})
+	interrupted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
+		defer close(interrupted)
 		r.window.end.Store(min(r.window.end.Load(), r.clock.now()))
 		r.stopped.stop()
 		progress.Clear()
 		r.app.Hintf("interrupted: waiting for what is outstanding, for %s at most; Ctrl-C again ends at once", giveUp)
 	})
-	defer stop()
+	defer func() {
+		if !stop() {
+			<-interrupted // or its hint could land in the report
+		}
+	}()
 	loaded := make(chan struct{})
 	defer close(loaded)
 	go r.giveUpAfter(ctx, loaded)
