@@ -28,23 +28,21 @@ func (f *fixture) withFiles(n int) (ids []ID) {
 // The directory of each topic is removed, with one sync of the WAL and one of the parent directory for all.
 func TestDropSharesSyncs(t *testing.T) {
 	faulty := vfs.NewFaulty(vfs.NewMem())
-	counting := false
-	dirSyncs := 0
+	var dirSyncs atomic.Int32
 	faulty.Before = func(op vfs.Op, path string) {
-		if counting && op == vfs.OpSyncDir {
-			dirSyncs++
+		if op == vfs.OpSyncDir {
+			dirSyncs.Add(1)
 		}
 	}
 	f := newFixture(t, faulty, nil)
 	ids := f.withFiles(20)
 	before := f.s.wal.LastSeq()
-	counting = true
+	dirSyncs.Store(0)
 	if err := f.s.Drop(ids...); err != nil {
 		t.Fatal(err)
 	}
-	counting = false
-	if n := f.s.wal.LastSeq() - before; n > 2 || dirSyncs != 1 {
-		t.Errorf("%d commits and %d syncs of directories for 20 topics", n, dirSyncs)
+	if n := f.s.wal.LastSeq() - before; n > 2 || dirSyncs.Load() != 1 {
+		t.Errorf("%d commits and %d syncs of directories for 20 topics", n, dirSyncs.Load())
 	}
 	if left, err := faulty.ReadDir("/data/topics"); err != nil || len(left) != 0 {
 		t.Errorf("directories left: %v %v", left, err)

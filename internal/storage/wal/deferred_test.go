@@ -2,6 +2,7 @@ package wal
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
@@ -90,9 +91,12 @@ func TestDeferredRecordsMakeRoom(t *testing.T) {
 }
 
 // Deferred records wait at most until MaxPendingBytes are used, or until the Seal of an idle log is due.
-func TestDeferredRecordsDoNotStay(t *testing.T) {
+// In real time, the Seal could be written before the last record, and no other would be due.
+func TestDeferredRecordsDoNotStay(t *testing.T) { synctest.Test(t, deferredRecordsDoNotStay) }
+
+func deferredRecordsDoNotStay(t *testing.T) {
 	o := testOptions(vfs.NewMem())
-	o.SealAfter = time.Millisecond
+	o.SealAfter = 10 * time.Second
 	w, _ := mustOpen(t, o, nil)
 	for i := range uint64(300) { // more than MaxPendingBytes, several slots
 		deferRecord(t, w, payload(i, 2000))
