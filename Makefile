@@ -11,6 +11,7 @@ NO_RACE  := %/sim %/txnsim %/lint %/mutation %/schemagen %/core %/placement
 RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list ./internal/...))
 # The tests that build seeded mistakes into a package; internal/testkit/mutation refuses other names.
 SCORECARDS := Scorecard|SeededBugs
+SKIPPED   = $(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)
 TESTFLAGS ?=
 GOTEST    = CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
@@ -41,7 +42,7 @@ test: test-tools ## the tests, with few rounds of faults
 	@$(GOTEST) -short -p 6 $(PACKAGES)
 
 test-all: test-tools ## the same with more rounds, fresh seeds and the examples of the help texts
-	@$(GOTEST) -skip '$(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)' $(PACKAGES)
+	@$(GOTEST) -skip '$(SKIPPED)' $(PACKAGES)
 
 soak: ## the long checks, all or PARTS='torture clients'; see CONTRIBUTING.md
 	scripts/soak.sh $(PARTS)
@@ -59,7 +60,7 @@ test-tools:
 	$(GO) build -o $(BIN)/test/ ./cmd/...
 
 race: test-tools ## the internal packages under the race detector
-	@CGO_ENABLED=1 $(GOTEST) -race -vet=off -p 3 -skip '$(SCORECARDS)' $(RACE)
+	@CGO_ENABLED=1 $(GOTEST) -race -vet=off -p 3 -skip '$(SKIPPED)' $(RACE)
 
 lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
