@@ -6,7 +6,7 @@
 # CHRONIK_BOOTSTRAP is the nodes, CHRONIK_LIBS the directory of the jars, PORT the first of three free ports.
 set -euo pipefail
 . ./killed.sh
-trap 'touch "$work/stop"; kill -9 $(cat "$work"/*.pid) $(jobs -p) 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'touch "$work/stop"; kill -9 $(jobs -p) 2>/dev/null || true; end_processes "$work"/*.pid; rm -rf "$work"' EXIT
 total=1500 # records that Streams counts
 kafka=127.0.0.1:$((PORT + 1))
 rest=http://127.0.0.1:$PORT

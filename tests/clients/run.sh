@@ -34,8 +34,7 @@ suites=("$@")
 failed=()
 
 end() {
-  local pid
-  for pid in "$data"/*.pid; do kill -9 "$(cat "$pid")" 2>/dev/null || true; done
+  end_processes "$data"/*.pid
   rm -rf "$data"
 }
 
