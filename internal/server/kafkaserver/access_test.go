@@ -372,12 +372,15 @@ func TestClusterSecurity(t *testing.T) {
 			t.Errorf("%v was not noted", &d)
 		}
 	}
+	open := s.image()
 	if err := change("User:admin", controller.SecurityChange{Mode: controller.SecurityOn}); err != nil {
 		t.Fatal(err)
 	}
 	c.closed(hangGuard)
 	c = s.dial(t)
 	wantCode(t, "enabled", produce(), kerr.TopicAuthorizationFailed)
+	s.endOldLogins(open) // a janitor that notices the change late
+	wantCode(t, "connected after the change", produce(), kerr.TopicAuthorizationFailed)
 	if err := change(metadata.AdminSocket, controller.SecurityChange{Mode: controller.SecurityOff}); err != nil {
 		t.Fatal(err)
 	}

@@ -36,6 +36,8 @@ type conn struct {
 	number uint64
 	// began is when the connection was accepted, on the server's coarse clock.
 	began int64
+	// beganOpen is set if authorization was not enforced when the connection was accepted.
+	beganOpen bool
 	// pending is set while the connection is in Server.pending.
 	pending bool
 	// spoke is set once the server has read data from a pending connection.
@@ -87,6 +89,7 @@ type software struct{ name, version string }
 
 func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 	c := &conn{s: s, host: host, listener: l.Name, number: s.accepted.Add(1), began: s.now.Load(), gone: make(chan struct{})}
+	c.beganOpen = !enforces(s.authorizerAt(s.image()))
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	t, err := transport.New(nc, l.TLS, transport.Owner{Context: c.ctx, PrincipalOf: s.principalOf, Spoke: func() { c.spoke.Store(true) }})
 	if err != nil {

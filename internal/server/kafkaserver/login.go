@@ -145,7 +145,7 @@ func (c *conn) serveRawLogin(frame []byte) error {
 }
 
 // endOldLogins closes the connections of users that were deleted or changed their password since the image before. If authorization has
-// been enabled since then, it also closes those of anonymous clients.
+// been enabled since then, it also closes those that anonymous clients had opened before.
 func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 	im := s.image()
 	if im == before {
@@ -158,10 +158,10 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 	for _, c := range s.connections(nil) {
 		switch {
 		case c.login == nil:
-			if secured && c.anonymous() {
+			if secured && c.beganOpen && c.anonymous() {
 				c.end(errAnonymous)
 			}
-		case users && !c.login.pending() && !c.login.current.Load().Valid(im):
+		case users && !c.login.pending() && !c.login.current.Load().Valid(s.image()): // the login may be newer than im
 			c.end(errUserChanged)
 		}
 	}
