@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
+
+	"github.com/chronik-io/chronik/internal/textfile"
 )
 
 // Options are the sources that Load reads besides the environment.
@@ -86,7 +88,7 @@ func readFile(path string) ([]byte, error) {
 	if info.Size() > maxFileBytes {
 		return nil, fmt.Errorf("read configuration %s: %w: %d bytes, at most %d", path, ErrInvalidValue, info.Size(), maxFileBytes)
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read configuration: %w", err)
 	}
@@ -199,7 +201,7 @@ func (c *Config) loadKafka(v *viper.Viper, doc *document) error {
 			continue
 		}
 		c.sources[full] = source
-		text, err := propertyText(v.Get(full))
+		text, err := propertyText(name, v.Get(full))
 		if err != nil {
 			return c.where(full, fmt.Errorf("%s: %w", name, err))
 		}
@@ -212,7 +214,7 @@ func (c *Config) loadKafka(v *viper.Viper, doc *document) error {
 }
 
 // propertyText formats a TOML value like a properties file.
-func propertyText(v any) (string, error) {
+func propertyText(name string, v any) (string, error) {
 	switch v := v.(type) {
 	case string:
 		return strings.TrimSpace(v), nil
@@ -221,11 +223,14 @@ func propertyText(v any) (string, error) {
 	case []any:
 		parts := make([]string, 0, len(v))
 		for _, e := range v {
-			p, err := propertyText(e)
+			p, err := propertyText(name, e)
 			if err != nil {
 				return "", err
 			}
 			parts = append(parts, p)
+		}
+		if name == SuperUsers { // principals may contain commas
+			return strings.Join(parts, ";"), nil
 		}
 		return strings.Join(parts, ","), nil
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,7 +69,7 @@ func checkEnvironment(environ []string) error {
 // finish fills in values that depend on other keys, and refuses contradictions.
 func (c *Config) finish(doc *document) error {
 	steps := []func() error{
-		c.checkIdentity, c.finishTLS, c.finishListeners, func() error { return c.checkPeers(doc) }, c.checkAddresses, c.checkReplication, c.checkForms, c.checkTokens, c.checkExposure,
+		c.checkIdentity, c.checkHome, c.finishTLS, c.finishListeners, func() error { return c.checkPeers(doc) }, c.checkAddresses, c.checkReplication, c.checkForms, c.checkTokens, c.checkExposure,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -81,6 +82,21 @@ func (c *Config) finish(doc *document) error {
 func (c *Config) checkIdentity() error {
 	if c.DataDir == "" {
 		return c.where("data_dir", fmt.Errorf("data_dir: %w: empty", ErrInvalidValue))
+	}
+	return nil
+}
+
+// checkHome refuses paths that begin with ~, which only a shell expands: a service may have another home directory than its operator.
+// A path that exists under this name is accepted, because a node may have its data there.
+func (c *Config) checkHome() error {
+	for _, k := range keys {
+		path := k.get(c)
+		if k.name != "data_dir" && !strings.HasPrefix(k.name, "tls.") || path != "~" && !strings.HasPrefix(path, "~/") {
+			continue
+		}
+		if _, err := os.Stat(path); err != nil {
+			return c.where(k.name, fmt.Errorf("%s: %w: %q: only a shell expands ~; write the full path", k.name, ErrInvalidValue, path))
+		}
 	}
 	return nil
 }
