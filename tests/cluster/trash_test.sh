@@ -29,7 +29,7 @@ within 20 committed >/dev/null
 
 # Saturday of the operator's week: somebody deletes orders.
 settled=$(wc -l <"$WORK/done")
-ok 'orders is deleted, and says how to get it back' gives 'until .*chronikctl topic restore orders' ctl topic delete orders --yes
+ok 'orders is deleted, and says how to get it back' gives 'until .*chronikctl .*topic restore orders' ctl topic delete orders --yes
 ok 'producers create it again' within 10 exists orders
 ok 'the trash shows both' gives 'orders .*yes, by' ctl topic list --trash
 sleep 1

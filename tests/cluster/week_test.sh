@@ -24,7 +24,7 @@ ok 'the command has waited for it' gives 'Node 4 does not answer at 127.0.0.1:92
 ok 'and said how to start it' gives 'chronik-server start --config .* waiting, safe to cancel with Ctrl-C' cat "$WORK/tuesday"
 ok 'it says what it has found' gives 'node 4 found: empty disk .*, version .*, clock .* ms off, reached by the controller and by 2 other nodes' cat "$WORK/tuesday"
 ok 'the plan' gives 'plan: node 4 joins as an observer.*replicas move to it' cat "$WORK/tuesday"
-ok 'the operation' gives 'chronikctl operation watch [0-9]+' cat "$WORK/tuesday"
+ok 'the operation' gives 'chronikctl .*operation watch [0-9]+' cat "$WORK/tuesday"
 ok 'no warning' not grep -q advertises "$WORK/tuesday"
 id=$(running_operation)
 ok 'its progress' gives "operation $id .rebalance." ctl operation show "$id"
@@ -37,7 +37,7 @@ rm -rf "$DATA/node2"
 env WAIT=0 ./start.sh node2 >/dev/null
 ok 'the status says so' within 15 gives 'DEGRADED' exits 10 ctl cluster status
 ok 'and why' within 5 gives 'node 2 runs on an empty directory' ctl cluster status
-ok 'and what to do' gives 'is the disk of node 2 mounted. If the old disk is lost: chronikctl cluster replace-disk 2' ctl cluster status
+ok 'and what to do' gives 'is the disk of node 2 mounted. If the old disk is lost: chronikctl .*cluster replace-disk 2' ctl cluster status
 ok 'one command' types y -- chronikctl cluster replace-disk 2
 cp "$WORK/out" "$WORK/wednesday"
 ok 'the old disk is refused permanently' gives 'disk .* of node 2 will never be accepted again with its data. Disk .* takes its place' cat "$WORK/wednesday"
@@ -67,19 +67,19 @@ cp "$WORK/out" "$WORK/friday"
 ok 'the plan' gives '^50 steps, all safe' cat "$WORK/friday"
 ok 'what it does' gives 'retention.ms  3600000 -> 604800000   a-1, a-10, a-11 and 47 more' cat "$WORK/friday"
 ok 'what it does not touch' gives 'not touched: max.message.bytes of clicks .by anna from 127.0.0.1' cat "$WORK/friday"
-ok 'it is undone, and how to undo that' gives 'undone in one step, offset ([0-9]+)\. .*chronikctl cluster rollback --undo \1' cat "$WORK/friday"
+ok 'it is undone, and how to undo that' gives 'undone in one step, offset ([0-9]+)\. .*chronikctl .*cluster rollback --undo \1' cat "$WORK/friday"
 ok 'the 50 topics have a week again' test "$(ctl -q metadata show 'config/topic/[ab]-*' | grep -c '"retention.ms":"604800000"')" = 50
 ok 'healthy' healthy
 
 day 'Saturday: somebody deletes orders'
 ctl topic create orders -p 3 >/dev/null
 seq 1 5000 | ctl produce orders
-ok 'it is deleted' gives 'until .*: chronikctl topic restore orders' types y -- chronikctl topic delete orders
+ok 'it is deleted' gives 'until .*: chronikctl .*topic restore orders' types y -- chronikctl topic delete orders
 ok 'a producer creates it again' bash -c 'seq 1 812 | "$0" produce orders --create' "$BIN/chronikctl"
 ok 'the trash has the old one' gives '^orders +[^ ]+ .* ago .*yes, by' ctl topic list --trash
 ok 'another topic has the name' gives 'another topic is called orders now; nothing has changed' exits 1 ctl topic restore orders
-ok 'one way' gives 'chronikctl topic restore orders --replace' exits 1 ctl topic restore orders
-ok 'another way' gives 'chronikctl topic restore orders --as orders-old' exits 1 ctl topic restore orders
+ok 'one way' gives 'chronikctl .*topic restore orders --replace' exits 1 ctl topic restore orders
+ok 'another way' gives 'chronikctl .*topic restore orders --as orders-old' exits 1 ctl topic restore orders
 ok 'the first one' types y -- chronikctl topic restore orders --replace
 cp "$WORK/out" "$WORK/saturday"
 ok 'says what comes back' gives 'orders .*: 3 partitions, .*groups continue where they were' cat "$WORK/saturday"
@@ -96,7 +96,7 @@ ok 'a declined question changes nothing' gives 'nothing was changed' exits 6 typ
 ok 'the plan, and the way back' types y -- chronikctl cluster remove-node 3
 cp "$WORK/out" "$WORK/sunday"
 ok 'replicas move' gives 'plan: [0-9]+ replicas? moves?' cat "$WORK/sunday"
-ok 'to undo it' gives 'undo: .*chronikctl operation cancel' cat "$WORK/sunday"
+ok 'to undo it' gives 'undo: .*chronikctl .*operation cancel' cat "$WORK/sunday"
 ok 'it has left' gives 'node 3 has left. You may stop it' ctl operation watch "$(running_operation)"
 ok 'it stops' ./stop.sh node3
 ok 'healthy' within 10 healthy

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -30,7 +32,7 @@ func readResults(name string) (*resultSet, error) {
 	switch {
 	case err == nil && info.IsDir():
 		if files, err = filepath.Glob(filepath.Join(name, "*.json")); err == nil && len(files) == 0 {
-			return nil, cli.Failf("directory %s contains no *.json files", name).WithNext("chronik-bench --save %s", filepath.Join(name, "1.json"))
+			return nil, cli.Failf("directory %s contains no *.json files", name).WithNext("chronik-bench --save %s", cli.Quote(filepath.Join(name, "1.json")))
 		}
 	case errors.Is(err, os.ErrNotExist) && strings.ContainsAny(name, "*?["):
 		if files, err = filepath.Glob(name); err == nil && len(files) == 0 {
@@ -38,7 +40,7 @@ func readResults(name string) (*resultSet, error) {
 		}
 	}
 	if err != nil {
-		return nil, &cli.Error{Code: cli.ExitFailed, What: "read results", Err: err, Next: "chronik-bench --save " + name}
+		return nil, &cli.Error{Code: cli.ExitFailed, What: "read results", Err: err, Next: "chronik-bench --save " + cli.Quote(name)}
 	}
 	set := &resultSet{name: name}
 	for _, file := range files {
@@ -54,13 +56,12 @@ func readResults(name string) (*resultSet, error) {
 
 // readReports reads all reports of a file.
 func readReports(file string) ([]*Report, error) {
-	f, err := os.Open(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
 	var reports []*Report
-	for dec := json.NewDecoder(f); ; {
+	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
 		doc := struct {
 			Kind string `json:"kind"`
 			Report

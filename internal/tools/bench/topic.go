@@ -125,6 +125,6 @@ func (r *run) removeTopic() {
 		err = r.meta.PurgeDeleted(ctx, func(_ string, id uuid.UUID) bool { return id == uuid.UUID(resp.ID) })
 	}
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		r.app.Hintf("could not remove %s: %s\nnext: chronikctl topic delete %s --now", r.topic, metaclient.Cause(err), r.topic)
+		r.app.Hintf("could not remove %s: %s\nnext: %s", r.topic, metaclient.Cause(err), cli.Ctl("topic delete", r.topic).With("--now"))
 	}
 }

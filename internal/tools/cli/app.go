@@ -96,10 +96,15 @@ func (a *App) report(err error) {
 	if errors.As(err, &e) && e.Silent {
 		return
 	}
-	st := a.ErrStyle()
-	fmt.Fprintf(a.Err, "%s %s\n", st.Bad(a.Name+":"), Printable(err.Error()))
+	st, connection := a.ErrStyle(), a.Connection()
+	// Further lines are indented, so that a name with a line break cannot forge the next step.
+	fmt.Fprintf(a.Err, "%s %s\n", st.Bad(a.Name+":"), strings.ReplaceAll(connection.Add(PrintableLines(err.Error())), "\n", "\n  "))
 	if e != nil && e.Next != "" {
-		for i, line := range strings.Split(e.Next, "\n") {
+		next := PrintableLines(e.Next)
+		if !e.retyped {
+			next = connection.Add(next)
+		}
+		for i, line := range strings.Split(next, "\n") {
 			lead := "      "
 			if i == 0 {
 				lead = "next: "
@@ -107,33 +112,6 @@ func (a *App) report(err error) {
 			fmt.Fprintf(a.Err, "%s%s\n", st.Dim(lead), line)
 		}
 	}
-}
-
-// CommandLine returns the running command, as it can be typed in a shell. Secret values of -X are masked.
-func (a *App) CommandLine() string {
-	words := []string{a.Name}
-	for _, arg := range a.args {
-		for _, setting := range a.Settings {
-			if name, value, _ := strings.Cut(setting, "="); Secret(name, value) && strings.HasSuffix(arg, setting) {
-				arg = strings.TrimSuffix(arg, value) + "***"
-			}
-		}
-		if arg == "" || strings.ContainsAny(arg, " \t\n'\"\\$`*?[]{}()<>|&;!#~") {
-			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		}
-		words = append(words, arg)
-	}
-	return strings.Join(words, " ")
-}
-
-// Secret reports whether the value of a setting must not be shown, such as that of sasl.password. The name of a file is not secret.
-func Secret(name, value string) bool {
-	for _, word := range []string{"password", "secret", "token", "credential", "jaas"} {
-		if strings.Contains(strings.ToLower(name), word) {
-			return !strings.HasPrefix(value, "file:")
-		}
-	}
-	return false
 }
 
 // check validates the common flags.
@@ -152,14 +130,14 @@ func (a *App) check() error {
 // Hintf writes a line to standard error, unless --quiet is set.
 func (a *App) Hintf(format string, args ...any) {
 	if !a.Quiet {
-		fmt.Fprintf(a.Err, format+"\n", args...)
+		fmt.Fprintln(a.Err, a.Connection().Add(PrintableLines(message(format, args...))))
 	}
 }
 
 // Verbosef writes a line to standard error if --verbose is set.
 func (a *App) Verbosef(format string, args ...any) {
 	if a.Verbose {
-		fmt.Fprintf(a.Err, format+"\n", args...)
+		fmt.Fprintln(a.Err, PrintableLines(message(format, args...)))
 	}
 }
 

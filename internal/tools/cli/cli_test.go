@@ -380,13 +380,3 @@ func TestFlagErrors(t *testing.T) {
 		}
 	}
 }
-
-// Suggested commands end up in the logs of scripts.
-func TestCommandLineMasksSecrets(t *testing.T) {
-	settings := []string{"sasl.password=a=b", "sasl.oauthbearer.client.secret=c", "sasl.password=file:p", "client.id=me"}
-	app := &App{Name: "tool", Flags: Flags{Settings: settings}, args: []string{"-X", settings[0], "-X" + settings[1], "-X", settings[2], "-X", settings[3]}}
-	want := "tool -X 'sasl.password=***' '-Xsasl.oauthbearer.client.secret=***' -X sasl.password=file:p -X client.id=me"
-	if got := app.CommandLine(); got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
-	}
-}

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 )
 
@@ -28,6 +27,8 @@ type Error struct {
 	Next string // a command or an action; may be empty
 	// Silent errors only set the exit code, because the output already reports the problem.
 	Silent bool
+
+	retyped bool // Next is the running command, which has its connection flags
 }
 
 func (e *Error) Error() string {
@@ -44,17 +45,17 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // Usagef returns an error for invalid arguments, with ExitUsage.
 func Usagef(format string, args ...any) *Error {
-	return &Error{Code: ExitUsage, What: fmt.Sprintf(format, args...)}
+	return &Error{Code: ExitUsage, What: message(format, args...)}
 }
 
 // Failf returns an error with ExitFailed, for failures that have no code of their own.
 func Failf(format string, args ...any) *Error {
-	return &Error{Code: ExitFailed, What: fmt.Sprintf(format, args...)}
+	return &Error{Code: ExitFailed, What: message(format, args...)}
 }
 
 // WithNext sets the suggested next command or action.
 func (e *Error) WithNext(format string, args ...any) *Error {
-	e.Next = fmt.Sprintf(format, args...)
+	e.Next = message(format, args...)
 	return e
 }
 

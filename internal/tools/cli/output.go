@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -95,8 +96,16 @@ type View struct {
 	Text func(w io.Writer, st Style) error
 }
 
-// Print writes a view to standard output in the selected format.
+// Print writes a view to standard output in the selected format. Commands in a text get the flags of the connection.
 func (a *App) Print(o *Output, v View) error {
+	if text := v.Text; text != nil {
+		v.Text = func(w io.Writer, st Style) error {
+			var b strings.Builder
+			err := text(&b, st)
+			_, failed := io.WriteString(w, a.Connection().Add(b.String()))
+			return cmp.Or(err, failed)
+		}
+	}
 	return Write(a.Out, o.Format, a.OutStyle(), v)
 }
 
@@ -114,13 +123,16 @@ func Write(w io.Writer, f Format, st Style, v View) error {
 		err = writeViewCSV(w, v)
 	case Name:
 		for _, n := range v.Names {
-			if _, err = fmt.Fprintln(w, n); err != nil {
+			if _, err = fmt.Fprintln(w, Printable(n)); err != nil {
 				break
 			}
 		}
 	default:
 		if v.Text != nil {
-			return v.Text(w, st)
+			var b strings.Builder
+			err := v.Text(&b, st)
+			_, failed := io.WriteString(w, st.screen(b.String()))
+			return cmp.Or(err, failed)
 		}
 		err = v.Table.Write(w, st, f == Wide)
 	}
@@ -139,7 +151,7 @@ func document(v View) ([]byte, error) {
 	if err := enc.Encode(v.Doc); err != nil {
 		return nil, fmt.Errorf("encode %s: %w", v.Kind, err)
 	}
-	body := bytes.TrimRight(b.Bytes(), "\n")
+	body := InertJSON(bytes.TrimRight(b.Bytes(), "\n"))
 	head := fmt.Sprintf(`{"kind":%q,"version":%d`, v.Kind, version)
 	switch {
 	case bytes.Equal(body, []byte("null")):
@@ -179,10 +191,15 @@ func writeJSONL(w io.Writer, v View) error {
 		_, err = w.Write(append(doc, '\n'))
 		return err
 	}
-	enc := json.NewEncoder(w)
+	var line bytes.Buffer
+	enc := json.NewEncoder(&line)
 	enc.SetEscapeHTML(false)
 	for i := range items.Len() {
+		line.Reset()
 		if err := enc.Encode(items.Index(i).Interface()); err != nil {
+			return err
+		}
+		if _, err := w.Write(InertJSON(line.Bytes())); err != nil {
 			return err
 		}
 	}
@@ -200,17 +217,25 @@ func writeYAML(w io.Writer, v View) error {
 		return err
 	}
 	blockStyle(&n)
-	enc := yaml.NewEncoder(w)
+	var b bytes.Buffer
+	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)
 	if err := enc.Encode(&n); err != nil {
 		return err
 	}
-	return enc.Close()
+	if err := enc.Close(); err != nil {
+		return err
+	}
+	_, err = w.Write(InertJSON(b.Bytes())) // within double quotes, YAML has the escapes of JSON
+	return err
 }
 
 func blockStyle(n *yaml.Node) {
 	if n.Kind == yaml.MappingNode || n.Kind == yaml.SequenceNode || n.Tag == "!!str" {
 		n.Style = 0
+	}
+	if PrintableLines(n.Value) != n.Value {
+		n.Style = yaml.DoubleQuotedStyle
 	}
 	if n.Kind == yaml.SequenceNode && len(n.Content) == 0 || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
 		n.Style = yaml.FlowStyle
@@ -233,7 +258,7 @@ func (g *Grid) writeCSV(w io.Writer) error {
 	for _, r := range g.Rows {
 		row := make([]string, len(r))
 		for i, c := range r {
-			row[i] = c.Text
+			row[i] = csvCell(c.Text)
 		}
 		if err := cw.Write(row); err != nil {
 			return err

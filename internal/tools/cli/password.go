@@ -11,6 +11,8 @@ import (
 
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
+
+	"github.com/chronik-io/chronik/internal/textfile"
 )
 
 // NewPassword is the source of a new password for a command. It is never an argument, because other users of the machine can see arguments.
@@ -74,7 +76,7 @@ func (a *App) Password(ctx context.Context, user string) (string, error) {
 
 // ask reads a password from the terminal without echo. in replaces the terminal in tests.
 func (a *App) ask(ctx context.Context, in *bufio.Reader, prompt string) (string, error) {
-	fmt.Fprint(a.Err, prompt)
+	fmt.Fprint(a.Err, Printable(prompt))
 	defer fmt.Fprintln(a.Err)
 	if f, ok := a.In.(*os.File); ok {
 		return readHidden(ctx, f.Fd())
@@ -120,19 +122,29 @@ func ReadPasswordFile(path string) (string, error) {
 		return "", fmt.Errorf("read password: %w", err)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return "", Usagef("%s is world-readable", path).WithNext("chmod 600 %s   (or --password-file - < %s)", path, path)
+		return "", Usagef("%s is world-readable", path).WithNext("chmod 600 %s   (or --password-file - < %s)", Quote(path), Quote(path))
 	}
 	return firstLine(f)
 }
 
+// maxPasswordBytes is the length of the longest password.
+const maxPasswordBytes = 64 << 10
+
 func firstLine(r io.Reader) (string, error) {
 	in, ok := r.(*bufio.Reader)
 	if !ok {
-		in = bufio.NewReader(r)
+		in = bufio.NewReader(io.LimitReader(r, maxPasswordBytes+1))
 	}
 	line, err := in.ReadString('\n')
 	if err != nil && err != io.EOF {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	return strings.TrimRight(line, "\r\n"), nil
+	if len(line) > maxPasswordBytes {
+		return "", Usagef("read password: the line is longer than %s", Bytes(maxPasswordBytes))
+	}
+	text, err := textfile.Decode([]byte(line))
+	if err != nil {
+		return "", Usagef("read password: %v", err)
+	}
+	return strings.TrimRight(string(text), "\r\n"), nil
 }

@@ -32,12 +32,13 @@ func (a *App) Confirm(c Change, question, word string) (proceed bool, err error)
 		return true, nil
 	}
 	if !a.InTTY {
-		return false, Usagef("%s: cannot ask for confirmation without a terminal", strings.TrimSuffix(question, "?")).WithNext("%s --yes   (or --dry-run)", a.CommandLine())
+		return false, a.Retype(Usagef("%s: cannot ask for confirmation without a terminal", strings.TrimSuffix(question, "?")), "or --dry-run", "--yes")
 	}
+	question = Printable(question)
 	if word == "" {
 		fmt.Fprintf(a.Err, "%s [y/N] ", question)
 	} else {
-		fmt.Fprintf(a.Err, "%s\nType %s to continue: ", question, a.ErrStyle().Bold(word))
+		fmt.Fprintf(a.Err, "%s\nType %s to continue: ", question, a.ErrStyle().Bold(Printable(word)))
 	}
 	line, err := bufio.NewReader(a.In).ReadString('\n')
 	if err != nil && err != io.EOF {

@@ -1,10 +1,6 @@
 package cli
 
-import (
-	"runtime"
-	"strings"
-	"unicode"
-)
+import "runtime"
 
 // Style adds colour to text if it is enabled.
 type Style struct{ on bool }
@@ -69,19 +65,6 @@ func (s Style) Mark(l Level, word string) string {
 		return s.Bad("✗ " + word)
 	}
 	return word
-}
-
-// Printable replaces control characters, so that names from the cluster cannot control the terminal.
-func Printable(s string) string {
-	if strings.IndexFunc(s, func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }) < 0 {
-		return s
-	}
-	return strings.Map(func(r rune) rune {
-		if r == '\n' || unicode.IsPrint(r) {
-			return r
-		}
-		return '·'
-	}, s)
 }
 
 func goVersion() string { return runtime.Version() }

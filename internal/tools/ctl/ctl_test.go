@@ -37,6 +37,8 @@ type shell struct {
 	tty   bool
 	ctx   context.Context
 	until func(out string) bool // interrupts the command once it accepts the output so far
+	// verbatim keeps -b in suggested commands, whose ports differ from run to run.
+	verbatim bool
 }
 
 // watchedOutput interrupts a command when it has printed enough.
@@ -74,7 +76,11 @@ func (s shell) run(t *testing.T, args ...string) result {
 	}
 	code := cli.Run(ctx, env, Tool, args)
 	requireUniqueKeys(t, out.String())
-	return result{code, out.String(), errOut.String()}
+	if s.verbatim || len(s.addrs) == 0 {
+		return result{code, out.String(), errOut.String()}
+	}
+	plain := strings.NewReplacer("chronikctl -b "+args[1]+" ", "chronikctl ")
+	return result{code, plain.Replace(out.String()), plain.Replace(errOut.String())}
 }
 
 // requireUniqueKeys checks that a JSON document has no field of the same name as the "kind" and "version" that precede its fields.
@@ -139,7 +145,9 @@ func TestTopicsFromCreateToDelete(t *testing.T) {
 	ctltest.Golden(t, "topic-describe", sh.run(t, "topic", "describe", "orders").out)
 	ctltest.Golden(t, "topic-describe-json", sh.run(t, "topic", "describe", "orders", "-o", "json").out)
 
-	if r := sh.run(t, "topic", "delete", "orders"); r.code != cli.ExitUsage || !strings.Contains(r.err, "next: chronikctl -b "+sh.addrs[0]+" topic delete orders --yes") || r.out != "" {
+	verbatim := sh
+	verbatim.verbatim = true
+	if r := verbatim.run(t, "topic", "delete", "orders"); r.code != cli.ExitUsage || !strings.Contains(r.err, "next: chronikctl -b "+sh.addrs[0]+" topic delete orders --yes") || r.out != "" {
 		t.Errorf("without a terminal: %+v", r)
 	}
 	asked := sh

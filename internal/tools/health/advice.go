@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // advise sets the next step of each finding.
@@ -53,25 +55,25 @@ func nextStep(s *Status, f *Finding) string {
 		}
 		return next
 	case PartitionUnreadable:
-		return "chronikctl partition verify shows where; then see docs/operations.md, Damage"
+		return "chronikctl partition verify   (shows where; then see docs/operations.md, Damage)"
 	case PartitionRepairing:
-		return "nothing to do; chronikctl partition status shows which"
+		return "nothing to do; to see which: chronikctl partition status"
 	case PartitionUnderReplicated:
 		switch {
 		case len(f.Nodes) == 0:
-			return "they catch up automatically; chronikctl partition status shows which"
+			return "they catch up automatically; to see which: chronikctl partition status"
 		case s.Finding(NodeRefused, f.Nodes[0]) != nil, s.Finding(NodeDiskLost, f.Nodes[0]) != nil:
 			return restoreNode(s, f.Nodes[0])
 		}
-		return "they catch up automatically once the node is back; chronikctl partition status shows which"
+		return "they catch up automatically once the node is back; to see which: chronikctl partition status"
 	case ReplicaBehind:
 		return fmt.Sprintf("check the disk and the network of node %d, or move its replicas away: chronikctl cluster remove-node %d", f.Nodes[0], f.Nodes[0])
 	case MinISRNeedsAll:
 		return lowerMinISR(f.Strict[0])
 	case TransactionOpen:
-		return fmt.Sprintf("if its producer has stopped: chronikctl txn abort %s", f.TransactionalID)
+		return fmt.Sprintf("if its producer has stopped: %s", cli.Ctl("txn abort", f.TransactionalID))
 	case OperationBlocked, OperationStalled:
-		return fmt.Sprintf("chronikctl operation show %d; to end it: chronikctl operation cancel %d", f.Operation, f.Operation)
+		return fmt.Sprintf("chronikctl operation show %d\nto end it: chronikctl operation cancel %d", f.Operation, f.Operation)
 	case MoveStalled:
 		return fmt.Sprintf("the moves continue once node %d is back; to end them: chronikctl partition move TOPIC --cancel", f.Nodes[0])
 	case SingleReplica:
@@ -99,9 +101,10 @@ func restoreNode(s *Status, id int32) string {
 // renewCertificate returns how to replace the certificate of a node by one for the same addresses.
 func renewCertificate(s *Status, id int32) string {
 	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == id })
-	return fmt.Sprintf("chronikctl cert create-node --id %d --host %s; copy node%d.crt and node%d.key to node %d", id, strings.Join(s.Nodes[i].Info.CertificateHosts, ","), id, id, id)
+	return fmt.Sprintf("%s\nthen copy node%d.crt and node%d.key to node %d",
+		cli.Ctl("cert create-node").With("--id", id).With("--host", strings.Join(s.Nodes[i].Info.CertificateHosts, ",")), id, id, id)
 }
 
 func lowerMinISR(t StrictTopic) string {
-	return fmt.Sprintf("chronikctl config set %s min.insync.replicas=%d", t.Topic, t.Replicas-1)
+	return cli.Ctl("config set", t.Topic, fmt.Sprintf("min.insync.replicas=%d", t.Replicas-1)).String()
 }

@@ -47,7 +47,7 @@ func TestAdvice(t *testing.T) {
 		}, map[Code]string{PartitionUnderMinISR: "start node 3 again: chronik-server start --config FILE\nmin.insync.replicas of orders is 3 with 3 replicas; lower it"}},
 		"a certificate ends soon": {func(f *Facts) {
 			f.Nodes[2].SetInfo(&chronikapi.NodeInfoResponse{FaultFrom: chronikapi.None, CertificateEndsMs: f.Now.AddDate(0, 0, 12).UnixMilli(), CertificateHosts: []string{"b2.example.com", "10.0.0.2"}})
-		}, map[Code]string{CertificateEnds: "chronikctl cert create-node --id 2 --host b2.example.com,10.0.0.2; copy node2.crt"}},
+		}, map[Code]string{CertificateEnds: "chronikctl cert create-node --id 2 --host b2.example.com,10.0.0.2\nthen copy node2.crt"}},
 		"no leader though all nodes are up": {func(f *Facts) { f.Partitions[1].Leader = -1 },
 			map[Code]string{PartitionOffline: "chronikctl partition status --offline"}},
 	} {

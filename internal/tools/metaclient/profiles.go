@@ -63,11 +63,11 @@ func (p *Profiles) Get(source, name string) (Profile, error) {
 		return found, nil
 	}
 	if len(p.Profiles) == 0 {
-		return found, cli.Usagef("%s %s: there are no profiles in %s", source, name, p.Path).WithNext("chronikctl profile add %s -b HOST:PORT", name)
+		return found, cli.Usagef("%s %s: there are no profiles in %s", source, name, p.Path).WithNext("%s", cli.Ctl("profile add", name).With("-b", "HOST:PORT"))
 	}
 	e := cli.Usagef("%s: there is no profile %q in %s", source, name, p.Path)
 	if s := cli.Nearest(name, p.Names()); s != "" {
-		return found, e.WithNext("--profile %s", s)
+		return found, e.WithNext("--profile %s", cli.Quote(s))
 	}
 	return found, e.WithNext("known profiles: %s", strings.Join(p.Names(), ", "))
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"golang.org/x/oauth2/clientcredentials"
 
+	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -54,7 +55,7 @@ func checkSettings(settings map[string]string) error {
 		}
 		e := cli.Usagef("-X %s: unknown setting", k)
 		if s := cli.Nearest(k, known); s != "" {
-			return e.WithNext("-X %s=%s", s, settings[k])
+			return e.WithNext("-X %s=VALUE", s)
 		}
 		return e.WithNext("known settings: %s", strings.Join(known, ", "))
 	}
@@ -197,7 +198,7 @@ func secret(v string) (string, error) {
 	if !ok {
 		return v, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	return strings.TrimRight(string(b), "\r\n"), err
 }
 

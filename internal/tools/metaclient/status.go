@@ -68,7 +68,11 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 	if err := ctx.Err(); err != nil {
 		return nil, Explain("read the cluster's state", err)
 	}
-	return health.Judge(f), nil
+	s := health.Judge(f)
+	for i := range s.Findings {
+		s.Findings[i].Next = c.Target.Connection.Add(s.Findings[i].Next)
+	}
+	return s, nil
 }
 
 // readController reads what only the controller knows. Without a controller, a broker reports its own view of the quorum, but holds back a

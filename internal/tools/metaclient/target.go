@@ -22,6 +22,8 @@ type Target struct {
 	Settings  map[string]string
 	// Source describes where the address was configured, for error messages.
 	Source string
+	// Connection is for the commands that the tool suggests.
+	Connection cli.Connection `json:"-"`
 	// Dial replaces the network if it is not nil, so that tests can run on a virtual clock. It cannot be combined with TLS.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
 }
@@ -30,7 +32,7 @@ type Target struct {
 // profile, localhost:9092. The settings of the current profile apply only to its own addresses; those of a named profile always apply. -X
 // overrides them.
 func ResolveTarget(app *cli.App) (Target, error) {
-	t := Target{Settings: map[string]string{}}
+	t := Target{Settings: map[string]string{}, Connection: app.Connection()}
 	p, name, err := chosenProfile(app)
 	if err != nil {
 		return t, err

@@ -43,7 +43,7 @@ func (c *Client) RequireTopics(ctx context.Context, names ...string) (kadm.Topic
 			return nil, cli.Usagef("the topic name must not be empty")
 		}
 		if strings.ContainsAny(n, "*?[") {
-			return nil, cli.Usagef("%s is a pattern, but this command takes the names of topics", n).WithNext("chronikctl topic list '%s' -o csv", n)
+			return nil, cli.Usagef("%s is a pattern, but this command takes the names of topics", n).WithNext("%s", cli.Ctl("topic list", n).With("-o", "csv"))
 		}
 	}
 	var found kadm.TopicDetails
@@ -84,7 +84,7 @@ func (c *Client) UnknownTopic(ctx context.Context, name string) *cli.Error {
 	if resp, err := c.kafka.Request(ctx, &chronikapi.DescribeTrashRequest{}); err == nil { // Kafka has no trash
 		for _, t := range resp.(*chronikapi.DescribeTrashResponse).Topics {
 			if t.Name == name {
-				return cli.Failf("topic %s was deleted", name).WithNext("chronikctl topic restore %s", name)
+				return cli.Failf("topic %s was deleted", name).WithNext("%s", cli.Ctl("topic restore", name))
 			}
 		}
 	}

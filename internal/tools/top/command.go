@@ -148,6 +148,9 @@ func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 		defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 	}
 	m.snap = &Snapshot{Target: target, At: app.Now(), HashOffset: -1, Replay: o.replay != ""}
+	if o.replay == "" {
+		m.connection = new(app.Connection())
+	}
 	p := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(app.In), tea.WithOutput(app.Out), tea.WithFPS(30), tea.WithoutSignalHandler())
 	c := newCollector(target, o.replay != "")
 	collected := make(chan struct{})

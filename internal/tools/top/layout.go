@@ -10,7 +10,7 @@ import (
 )
 
 // printable makes text from the cluster safe to show in one line.
-func printable(s string) string { return strings.ReplaceAll(cli.Printable(s), "\n", " ") }
+func printable(s string) string { return cli.Printable(strings.ReplaceAll(s, "\n", " ")) }
 
 // cutMiddle shortens a name in the middle, because long names often differ only at the end.
 func cutMiddle(s string, width int) string {

@@ -6,6 +6,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
+	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
@@ -89,7 +90,9 @@ type model struct {
 	// asOf is the offset as of which the cluster is shown, -1 for live.
 	asOf     int64
 	asOfTime time.Time // the time that the user asked for; zero for that of the event
-	command  bool      // show the chronikctl command for the selection
+	// connection is nil in a replay, which knows only the addresses.
+	connection *cli.Connection
+	command    bool // show the chronikctl command for the selection
 
 	shown         shownEvents
 	nodeList      list[health.Node]

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
@@ -104,7 +105,14 @@ func readRecording(r io.Reader) (FileHeader, func() (Input, error), error) {
 			return Input{}, io.EOF
 		}
 		var in Input
-		if err := json.Unmarshal(sc.Bytes(), &in); err != nil {
+		text := sc.Bytes()
+		if line == 1 {
+			var err error
+			if text, err = textfile.Decode(text); err != nil {
+				return Input{}, fmt.Errorf("read recording: %w", err)
+			}
+		}
+		if err := json.Unmarshal(text, &in); err != nil {
 			if unfinished { // the recorder was killed, or is still writing
 				return Input{}, io.EOF
 			}
@@ -121,6 +129,9 @@ func readRecording(r io.Reader) (FileHeader, func() (Input, error), error) {
 		return in, nil
 	}
 	first, err := next()
+	if errors.Is(err, textfile.ErrEncoding) {
+		return FileHeader{}, nil, err
+	}
 	if err != nil || first.Header == nil || first.Header.Format != recordingFormat {
 		return FileHeader{}, nil, cli.Failf("this is not a chronik-top recording")
 	}

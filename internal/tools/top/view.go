@@ -3,7 +3,6 @@ package top
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -317,13 +316,13 @@ func (m *model) hint(t theme, keys string) string {
 // commandLine returns the chronikctl command for what is on the screen. For a change made by a user, it returns the
 // command that undoes the change (B12).
 func (m *model) commandLine() string {
-	command := "status"
+	command := cli.Ctl("status")
 	switch m.screen {
 	case screenMetadata:
 		if e := m.selected(); e != nil && !e.Author.IsCluster() {
-			command = fmt.Sprintf("cluster rollback --undo %d", e.Offset)
+			command = cli.Ctl("cluster rollback").With("--undo", e.Offset)
 		} else if e != nil {
-			command = fmt.Sprintf("metadata tail --from %d --entity %s --diff", e.Offset, shellWord(e.Key))
+			command = cli.Ctl("metadata tail").With("--from", e.Offset).With("--entity", e.Key).With("--diff")
 		}
 	case screenNodes:
 		command = m.nodeCommand()
@@ -332,17 +331,10 @@ func (m *model) commandLine() string {
 	case screenGroups:
 		command = m.groupCommand()
 	}
-	return "chronikctl " + command + " -b " + m.snap.Target
-}
-
-var plainWord = regexp.MustCompile(`^[\w./:@=,+-]+$`)
-
-// shellWord quotes a name for the shell if necessary. Any client can choose the name of a group.
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
+	if m.connection == nil {
+		return command.With("-b", m.snap.Target).String()
 	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return m.connection.Add(command.String())
 }
 
 func count(n int) string { return cli.Count(int64(n)) }

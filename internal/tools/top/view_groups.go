@@ -269,13 +269,13 @@ func (m *model) topicReaders(t theme, width, height int) []string {
 }
 
 // groupCommand returns the command for the selected group.
-func (m *model) groupCommand() string {
+func (m *model) groupCommand() cli.Command {
 	name := m.item
 	if g := m.groupList.current(); name == "" && g != nil {
 		name = g.Name
 	}
 	if name == "" {
-		return "group list"
+		return cli.Ctl("group list")
 	}
-	return "group describe " + shellWord(name)
+	return cli.Ctl("group describe", name)
 }

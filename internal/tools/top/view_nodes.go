@@ -204,22 +204,22 @@ func (m *model) operations(t theme, width, height int) []string {
 }
 
 // nodeCommand returns the command for the selected node: the one that follows its operation, or that checks whether it can be restarted.
-func (m *model) nodeCommand() string {
+func (m *model) nodeCommand() cli.Command {
 	n := m.nodeList.current()
 	if n == nil {
-		return "status"
+		return cli.Ctl("status")
 	}
 	if st := m.snap.Status; st != nil {
 		for _, o := range st.Operations {
 			if o.Node == n.ID {
-				return fmt.Sprintf("operation watch %d", o.ID)
+				return cli.Ctl("operation watch", o.ID)
 			}
 		}
 	}
 	if n.State != health.Up {
-		return "doctor"
+		return cli.Ctl("doctor")
 	}
-	return fmt.Sprintf("status --can-stop %d", n.ID)
+	return cli.Ctl("status").With("--can-stop", n.ID)
 }
 
 // noStatus is shown before the first answer of the cluster.

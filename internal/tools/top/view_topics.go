@@ -210,15 +210,15 @@ func isOf(key, topic string) bool {
 }
 
 // topicCommand returns the command for the selected topic or partition.
-func (m *model) topicCommand() string {
+func (m *model) topicCommand() cli.Command {
 	if m.item == "" {
 		if r := m.topicList.current(); r != nil {
-			return "topic describe " + r.Name
+			return cli.Ctl("topic describe", r.Name)
 		}
-		return "topic list"
+		return cli.Ctl("topic list")
 	}
 	if p := m.partitionList.current(); p != nil && troubleOf(&p.Partition) != fine {
-		return "partition status " + m.item
+		return cli.Ctl("partition status", m.item)
 	}
-	return "topic describe " + m.item
+	return cli.Ctl("topic describe", m.item)
 }

@@ -117,7 +117,7 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 	if !o.noRebalance {
 		plan += expectedShare(ctx, app, c)
 	}
-	app.Hintf("%s", plan)
+	app.Hintf("%s", cli.Lines(plan))
 	change := o.change
 	change.Yes = change.Yes || !app.InTTY
 	if proceed, err := app.Confirm(change, fmt.Sprintf("Add node %d?", req.NodeID), ""); err != nil {
@@ -262,7 +262,7 @@ func (r *nodeResult) start(ctx context.Context, app *cli.App, c *metaclient.Clie
 	case started.Needless:
 		r.text += ". There is no data to move: shares follow the size of the disks, and end at 85 % of a disk"
 	case wait:
-		app.Hintf("%s", r.text)
+		app.Hintf("%s", cli.Lines(r.text))
 		return watchOperation(ctx, app, c, out, started.OperationID)
 	default:
 		r.Operation = started.OperationID

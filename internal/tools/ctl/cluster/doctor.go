@@ -60,6 +60,9 @@ The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node 
 				defer x.cluster.Close()
 			}
 			doc := x.diagnose()
+			for i := range doc.Checks {
+				doc.Checks[i].Next = app.Connection().Add(doc.Checks[i].Next)
+			}
 			if bundle != "" {
 				if err := writeBundle(cmd.Context(), app, x, doc, bundle); err != nil {
 					return err

@@ -135,7 +135,7 @@ func checkOffsetsTopic(x *examination) diagnosis {
 	if fewest >= want {
 		return diagnosis{Result: checkOK}
 	}
-	return judge(checkProblem, fmt.Sprintf("chronikctl topic alter %s -r %d", topic, want),
+	return judge(checkProblem, cli.Ctl("topic alter", topic).With("-r", want).String(),
 		[]string{fmt.Sprintf("%s has partitions with %s: groups stop when a node is down", topic, cli.Plural(fewest, "replica"))})
 }
 
@@ -175,7 +175,7 @@ func checkMissed(x *examination) diagnosis {
 			}
 		}
 	}
-	return judge(checkNote, "chronikctl group describe GROUP; if the group is not used any more: chronikctl group delete GROUP", found)
+	return judge(checkNote, "chronikctl group describe GROUP\nif the group is not used any more: chronikctl group delete GROUP", found)
 }
 
 // checkProfileFile finds passwords that other users of this machine can read.

@@ -82,7 +82,7 @@ func TestWatchDetaches(t *testing.T) {
 	defer c.Close()
 	cancel()
 	err = watchOperation(ctx, app, c, &cli.Output{}, 12)
-	if cli.ExitCode(err) != cli.ExitInterrupted || !strings.Contains(errOut.String(), "operation 12 continues on the server. To return to it: chronikctl operation watch 12") {
+	if cli.ExitCode(err) != cli.ExitInterrupted || !strings.Contains(errOut.String(), "operation 12 continues on the server. To return to it: chronikctl -b "+app.Bootstrap[0]+" operation watch 12") {
 		t.Errorf("%v, %s", err, &errOut)
 	}
 }

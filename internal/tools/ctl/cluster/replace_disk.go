@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -102,7 +101,7 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 		return err
 	}
 	return &cli.Error{Code: cli.ExitPartial, What: "the disk was replaced, but partitions without another replica have no leader", Err: errors.Join(offline, err),
-		Next: "chronikctl partition elect --unclean " + strings.Join(slices.Sorted(maps.Keys(single)), " ")}
+		Next: cli.Ctl("partition elect --unclean", slices.Sorted(maps.Keys(single))).String()}
 }
 
 // restartEmpty makes the node the leader of partitions whose only replica was on its lost disk. For partitions with other replicas that is

@@ -50,6 +50,9 @@ func planUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out
 		return err
 	}
 	p := newUpgradePlan(s, finalized, version.Version)
+	for _, r := range p.Restarts {
+		r.Run[0] = app.Connection().Add(r.Run[0])
+	}
 	v := cli.View{Kind: "UpgradePlan", Doc: p, Text: func(w io.Writer, _ cli.Style) error {
 		_, err := io.WriteString(w, p.text())
 		return err

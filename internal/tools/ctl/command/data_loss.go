@@ -24,8 +24,8 @@ func (d *DataLoss) Confirm(app *cli.App, change cli.Change, question, name strin
 	case d.name != "":
 		return false, cli.Usagef("--accept-data-loss %s: the cluster's name is %s", d.name, name)
 	case !app.InTTY:
-		return false, cli.Usagef("%s: records would be lost, which --yes does not confirm", strings.TrimSuffix(question, "?")).
-			WithNext("%s --accept-data-loss %s   (or --dry-run)", app.CommandLine(), name)
+		return false, app.Retype(cli.Usagef("%s: records would be lost, which --yes does not confirm", strings.TrimSuffix(question, "?")),
+			"or --dry-run", "--accept-data-loss", name)
 	}
 	change.Yes = false
 	return app.Confirm(change, question, name)

@@ -24,8 +24,10 @@ type ItemResult struct {
 func FinishNamed(app *cli.App, out *cli.Output, kind, noun string, results []ItemResult) error {
 	g := &cli.Grid{Empty: "nothing has changed", Columns: []cli.Column{{Title: strings.ToUpper(noun)}, {Title: "RESULT"}, {Title: "DETAIL"}}}
 	v := cli.View{Kind: kind, Doc: results, Table: g}
-	failed, code := 0, cli.ExitOK
-	for _, r := range results {
+	failed, code, connection := 0, cli.ExitOK, app.Connection()
+	for i := range results {
+		r := &results[i]
+		r.Detail, r.Error = connection.Add(r.Detail), connection.Add(r.Error)
 		level, detail := cli.LevelGood, r.Detail
 		if r.Code != cli.ExitOK {
 			failed, code = failed+1, max(code, r.Code)

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // ListStream writes a JSON document with a list of items as they arrive. The document is valid after Close, whenever that is called.
@@ -24,8 +26,9 @@ func (s *ListStream) Item(v any) error {
 	if err := enc.Encode(v); err != nil {
 		return err
 	}
+	line := cli.InertJSON(b.Bytes())
 	if s.JSONL {
-		_, err := s.W.Write(b.Bytes())
+		_, err := s.W.Write(line)
 		return err
 	}
 	lead := ",\n    "
@@ -36,7 +39,7 @@ func (s *ListStream) Item(v any) error {
 		return err
 	}
 	s.n++
-	_, err := fmt.Fprintf(s.W, "%s%s", lead, bytes.TrimRight(b.Bytes(), "\n"))
+	_, err := fmt.Fprintf(s.W, "%s%s", lead, bytes.TrimRight(line, "\n"))
 	return err
 }
 

@@ -131,7 +131,7 @@ func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, o
 		}
 	}
 	if len(results) == 0 {
-		return cli.Failf("group %s has no committed offsets in %s", name, strings.Join(some.Topics(), ", ")).WithNext("chronikctl group describe %s", name)
+		return cli.Failf("group %s has no committed offsets in %s", name, strings.Join(some.Topics(), ", ")).WithNext("%s", cli.Ctl("group describe", name))
 	}
 	if !change.Yes && !change.DryRun {
 		for _, r := range results {

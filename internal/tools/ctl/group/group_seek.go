@@ -44,7 +44,7 @@ The members of the group must be stopped first, because their next commit would 
 				return err
 			}
 			if (o.to == "") == (o.toGroup == "") {
-				return cli.Usagef("specify either --to or --to-group").WithNext("chronikctl group seek %s --to start --dry-run", args[0])
+				return cli.Usagef("specify either --to or --to-group").WithNext("%s", cli.Ctl("group seek", args).With("--to", "start").With("--dry-run"))
 			}
 			c, err := command.Connect(cmd.Context(), app)
 			if err != nil {
@@ -95,7 +95,7 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 	if len(g.Partitions) == 0 {
 		switch exists := g.State != "Dead"; {
 		case len(some) == 0 && o.toGroup == "" && exists:
-			return cli.Failf("group %s has no committed offsets, so the topics must be named", name).WithNext("chronikctl group seek %s TOPIC --to %s", name, o.to)
+			return cli.Failf("group %s has no committed offsets, so the topics must be named", name).WithNext("%s", cli.Ctl("group seek", name, "TOPIC").With("--to", o.to))
 		case len(some) == 0 && o.toGroup == "":
 			return c.UnknownGroup(ctx, name)
 		}
@@ -106,7 +106,7 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 		return err
 	}
 	if len(rows) == 0 {
-		return cli.Failf("group %s has no committed offsets there", name).WithNext("chronikctl group describe %s", name)
+		return cli.Failf("group %s has no committed offsets there", name).WithNext("%s", cli.Ctl("group describe", name))
 	}
 	if !o.change.Yes && !o.change.DryRun && app.InTTY {
 		if err := seekView(rows).Table.Write(app.Err, app.ErrStyle(), false); err != nil {
@@ -139,7 +139,7 @@ func refuseActive(g *metaclient.Group, why string) error {
 		who = append(who, fmt.Sprintf("%s at %s", cli.Printable(m.ClientID), strings.TrimPrefix(cli.Printable(m.Host), "/")))
 	}
 	return cli.Failf("group %s has %s (%s): %s", g.Name, cli.Plural(len(g.Members), "active member"), strings.Join(who, ", "), why).
-		WithNext("stop the members, wait until chronikctl group describe %s shows none, and run this again", g.Name)
+		WithNext("stop the members, and run this again when this shows none: %s", cli.Ctl("group describe", g.Name))
 }
 
 // planSeek returns the selected partitions with their new offsets.

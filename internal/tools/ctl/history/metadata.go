@@ -323,7 +323,7 @@ func (t *tailing) writeText(e logreader.Entry, changes []logreader.EntityChange)
 		name = st.Bad(name)
 	}
 	if wide {
-		fmt.Fprintf(&b, "%10d  %5d  %-12s  %-8.8s  %-28s  %s  %s\n", e.Offset, e.Epoch, when, command.OrDash(e.Hash), command.OrDash(e.Key), name, what)
+		fmt.Fprintf(&b, "%10d  %5d  %-12s  %-8.8s  %-28s  %s  %s\n", e.Offset, e.Epoch, when, command.OrDash(e.Hash), cli.Printable(command.OrDash(e.Key)), name, what)
 	} else {
 		fmt.Fprintf(&b, "%10d  %5d  %-12s  %s  %s\n", e.Offset, e.Epoch, when, name, what)
 	}

@@ -158,7 +158,7 @@ func requireEntity(pattern string, known []string, since int64) error {
 	}
 	e := cli.Failf("there is no entity %s, and there was none since offset %d", cli.Printable(pattern), since)
 	if s := nearestEntity(pattern, known); s != "" {
-		return e.WithNext("chronikctl metadata history %s", s)
+		return e.WithNext("%s", cli.Ctl("metadata history", s))
 	}
 	return e.WithNext("chronikctl metadata dump -o name   (lists the entities)")
 }

@@ -191,9 +191,9 @@ func dump(ctx context.Context, p *past, pattern, at string) error {
 func unknownEntity(pattern string, known []string, offset int64) error {
 	e := cli.Failf("there is no entity %s at offset %d", cli.Printable(pattern), offset)
 	if s := nearestEntity(pattern, known); s != "" {
-		return e.WithNext("chronikctl metadata show %s", s)
+		return e.WithNext("%s", cli.Ctl("metadata show", s))
 	}
-	return e.WithNext("chronikctl metadata history %s   (shows whether it existed before)", pattern)
+	return e.WithNext("%s   (shows whether it existed before)", cli.Ctl("metadata history", pattern))
 }
 
 // nearestEntity returns the known entity with the most similar name, of the same kind if there is that kind. It returns "" if none is similar.

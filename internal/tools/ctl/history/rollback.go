@@ -2,10 +2,8 @@ package history
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 
@@ -78,25 +76,6 @@ acl/topic/literal/orders, which may contain wildcards.`,
 	return cmd
 }
 
-// plannedRollback is a plan with the request that it answers. --plan-out writes it, and --apply reads it.
-type plannedRollback struct {
-	Kind    string          `json:"kind"`
-	Version int             `json:"version"`
-	Cluster string          `json:"cluster"`
-	Request rollbackRequest `json:"request"`
-	Plan    *rollbackDoc    `json:"plan"`
-}
-
-type rollbackRequest struct {
-	From     int64  `json:"from"`
-	To       int64  `json:"to"` // -1 for everything since From
-	By       string `json:"by,omitempty"`
-	Only     string `json:"only,omitempty"`
-	Recreate bool   `json:"recreateEmpty,omitempty"`
-}
-
-const rollbackPlanKind = "RollbackPlan"
-
 func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 	for _, term := range o.only {
 		if err := metadata.CheckUndoSelector(term); err != nil {
@@ -114,16 +93,21 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		return err
 	}
 	view := newRollbackView(p.Plan)
+	if len(p.Plan.Steps)+len(p.Plan.Kept) == 0 {
+		if err := explainNoSteps(ctx, app, c, p); err != nil {
+			return err
+		}
+	}
 	switch {
 	case o.planOut != "":
 		if err := writePlan(o.planOut, p); err != nil {
 			return err
 		}
-		again := "--apply " + o.planOut
+		apply := cli.Ctl("cluster rollback").With("--apply", o.planOut)
 		if o.allow {
-			again += " --allow-data-loss"
+			apply = apply.With("--allow-data-loss")
 		}
-		app.Hintf("plan written; to apply it: chronikctl cluster rollback %s", again)
+		app.Hintf("plan written; to apply it: %s", apply)
 		return view.print(app, &o.out, "")
 	case o.change.DryRun:
 		return view.print(app, &o.out, "dry run: nothing was changed")
@@ -134,7 +118,7 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		return cli.SilentExit(cli.ExitFailed)
 	}
 	for _, line := range view.lines(o.out.Format == cli.Wide) {
-		app.Hintf("%s", cli.Printable(line))
+		app.Hintf("%s", line)
 	}
 	if err := confirmRollback(ctx, app, c, o, view); err != nil {
 		return err
@@ -149,6 +133,30 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		return err
 	}
 	return cli.SilentExit(cli.ExitPartial)
+}
+
+// explainNoSteps says why a plan is empty. With --only, it shows what the flag leaves out.
+func explainNoSteps(ctx context.Context, app *cli.App, c *metaclient.Client, p *plannedRollback) error {
+	if p.Request.Only != "" {
+		all := &plannedRollback{Request: p.Request}
+		all.Request.Only = ""
+		planned, err := requestRollback(ctx, app, c, all, false, true)
+		if err != nil && cli.ExitCode(err) != cli.ExitDenied {
+			return err
+		}
+		if err != nil || len(planned.Steps)+len(planned.Kept) > 0 {
+			p.Plan.Reason = fmt.Sprintf("--only %s selects none of the changes at offsets %d to %d", p.Request.Only, p.Plan.From, p.Plan.To)
+			if err == nil {
+				p.Plan.unselected = newRollbackView(newRollbackDoc(planned)).lines(false)
+			}
+			return nil
+		}
+	}
+	p.Plan.Reason = "everything is as it was before these changes, or they are the cluster's own, such as elections"
+	if p.Request.By != "" {
+		p.Plan.Reason = fmt.Sprintf("%s made none of these changes, or they have been undone", p.Request.By)
+	}
+	return nil
 }
 
 // confirmRollback asks for confirmation. If records can be lost, the user must type the cluster's name.
@@ -176,7 +184,11 @@ func planRollback(parent context.Context, app *cli.App, c *metaclient.Client, o 
 		return nil, metaclient.Explain("read the cluster's id", err)
 	}
 	if o.apply != "" {
-		return readPlan(o.apply, m.Cluster)
+		p, err := readPlan(o.apply, m.Cluster)
+		if err != nil {
+			return nil, err
+		}
+		return p, checkPlan(parent, app, c, p, o)
 	}
 	r := rollbackRequest{By: o.by, Only: strings.Join(o.only, ","), Recreate: o.recreate}
 	if r.From, r.To, err = o.offsets(ctx, app, c); err != nil {
@@ -236,34 +248,8 @@ func outdated(err error, o *rollbackOptions) error {
 	if errors.As(err, &e) && e.Next == "" && errors.Is(err, kerr.InvalidUpdateVersion) {
 		e.Next = "run the command again to see the new plan"
 		if o.apply != "" {
-			e.Next = "write a new plan: chronikctl cluster rollback --undo FROM..TO --plan-out " + o.apply
+			e.Next = "write a new plan: " + planAgain(o.apply).String()
 		}
 	}
 	return err
-}
-
-func writePlan(file string, p *plannedRollback) error {
-	b, err := json.MarshalIndent(p, "", "  ")
-	if err == nil {
-		err = os.WriteFile(file, append(b, '\n'), 0o600)
-	}
-	if err != nil {
-		return &cli.Error{Code: cli.ExitFailed, What: "write the plan", Err: err}
-	}
-	return nil
-}
-
-func readPlan(file, cluster string) (*plannedRollback, error) {
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return nil, &cli.Error{Code: cli.ExitFailed, What: "read the plan", Err: err}
-	}
-	var p plannedRollback
-	if err := json.Unmarshal(b, &p); err != nil || p.Kind != rollbackPlanKind || p.Version != 1 || p.Plan == nil {
-		return nil, cli.Failf("%s does not contain a plan of this release", file).WithNext("chronikctl cluster rollback --undo FROM..TO --plan-out %s", file)
-	}
-	if p.Cluster != cluster {
-		return nil, cli.Failf("the plan in %s is for cluster %s, but this one is %s", file, cli.Printable(p.Cluster), cluster)
-	}
-	return &p, nil
 }

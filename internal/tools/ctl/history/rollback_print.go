@@ -27,6 +27,9 @@ type rollbackDoc struct {
 	Last   int64          `json:"last"`
 	Steps  []rollbackItem `json:"steps"`
 	Kept   []rollbackItem `json:"kept"`
+	// Reason says why there are no steps, and unselected describes the plan without --only.
+	Reason     string `json:"reason,omitempty"`
+	unselected []string
 }
 
 type rollbackItem struct {
@@ -97,7 +100,10 @@ func (v *rollbackView) print(app *cli.App, out *cli.Output, end string) error {
 		if end != "" {
 			lines = append(lines, end)
 		}
-		_, err := io.WriteString(w, cli.Printable(strings.Join(lines, "\n"))+"\n")
+		for i := range lines {
+			lines[i] = cli.Printable(lines[i])
+		}
+		_, err := io.WriteString(w, strings.Join(lines, "\n")+"\n")
 		return err
 	}
 	return app.Print(out, view)
@@ -120,7 +126,16 @@ func (v *rollbackView) lines(wide bool) []string {
 	default:
 		head += fmt.Sprintf(", %d of them can lose records:", v.lossy)
 	}
+	if v.doc.Reason != "" {
+		head += ": " + v.doc.Reason
+	}
 	lines := []string{head}
+	for i, line := range v.doc.unselected {
+		if i == 0 {
+			line = "without --only: " + line
+		}
+		lines = append(lines, line)
+	}
 	type group struct {
 		text, reason string
 		names        []string

@@ -112,7 +112,7 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 				return cli.Usagef("%q is not a valid profile name", args[0])
 			}
 			if len(app.Bootstrap) == 0 && app.Config == "" {
-				return cli.Usagef("-b is missing: the addresses of the cluster").WithNext("chronikctl profile add %s -b localhost:9092", args[0])
+				return cli.Usagef("-b is missing: the addresses of the cluster").WithNext("%s", cli.Ctl("profile add", args[0]).With("-b", "localhost:9092"))
 			}
 			all, err := metaclient.LoadProfiles(app)
 			if err != nil {

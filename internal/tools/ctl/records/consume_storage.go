@@ -35,5 +35,5 @@ func (r *consuming) storageError(fe kgo.FetchError) error {
 		what += fmt.Sprintf(" from offset %d on", at)
 	}
 	return &cli.Error{Code: cli.ExitFailed, What: what, Err: fmt.Errorf("%s: the leader cannot read its log, and no other replica has taken over", kerr.KafkaStorageError.Message),
-		Next: "chronikctl partition verify " + fe.Topic + "   (shows where; to read past it, see docs/operations.md, Damage)"}
+		Next: cli.Ctl("partition verify", fe.Topic).String() + "   (shows where; to read past it, see docs/operations.md, Damage)"}
 }

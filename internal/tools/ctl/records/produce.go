@@ -34,6 +34,7 @@ type produceOptions struct {
 	compression string
 	tombstone   bool
 	create      bool
+	raw         bool
 }
 
 // textFormat is the default output format of produce and consume.
@@ -47,6 +48,8 @@ func NewProduceCommand(app *cli.App) *cobra.Command {
 
 The format of the input: %v value, %k key, %t topic, %p partition, %h headers, %d timestamp (ms),
 %K %V %T length prefixes of key, value and topic, and text between them as delimiters. All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordReader
+If a record is one line, the first line tells how the file was saved: a byte order mark and the CR of CR LF are dropped, and UTF-16 is refused.
+A line that lacks a delimiter ends the command, unless it is blank. Other formats are read byte for byte.
 Exit code 0 means that every record was acknowledged.`,
 		Example: `  echo hello | chronikctl produce orders
   chronikctl produce orders -f '%k=%v\n' < pairs.txt
@@ -70,6 +73,7 @@ Exit code 0 means that every record was acknowledged.`,
 	f.StringVar(&o.acks, "acks", "all", "required `acks`: all in-sync replicas (all), the leader (1) or none (0)")
 	f.StringVarP(&o.compression, "compression", "z", "none", "`codec`: none, gzip, snappy, lz4 or zstd")
 	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "an empty value becomes null, which deletes the key in a compacted topic")
+	f.BoolVar(&o.raw, "raw", false, "take lines byte for byte: keep a byte order mark and the CR of CR LF, and accept UTF-16")
 	f.BoolVar(&o.create, "create", false, "let the cluster create a missing topic")
 	return cmd
 }
@@ -78,13 +82,9 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 	if topic == "" && !strings.Contains(o.format, "%t") {
 		return cli.Usagef("no topic: specify one, or a format with %%t").WithNext("chronikctl produce TOPIC")
 	}
-	in := app.In
-	if strings.HasSuffix(o.format, `\n`) || strings.HasSuffix(o.format, "\n") {
-		in = &endedLines{r: in}
-	}
-	reader, err := kgo.NewRecordReader(in, o.format)
+	reader, err := newInput(app, o)
 	if err != nil {
-		return cli.Usagef("-f %q: %v", o.format, err)
+		return err
 	}
 	headers, err := parseHeaders(o.headers)
 	if err != nil {
@@ -136,7 +136,7 @@ func (o *produceOptions) timestamps() bool { return strings.Contains(o.format, "
 func createHint(err error, topic string) error {
 	var e *cli.Error
 	if errors.As(err, &e) && e.Code == cli.ExitFailed && e.Next == "" {
-		return e.WithNext("chronikctl topic create %s   (or produce with --create)", topic)
+		return e.WithNext("%s   (or produce with --create)", cli.Ctl("topic create", topic))
 	}
 	return err
 }
@@ -186,35 +186,6 @@ func parseHeaders(pairs []string) ([]kgo.RecordHeader, error) {
 	return out, nil
 }
 
-// endedLines appends a newline, which the format expects, if the last line has none.
-type endedLines struct {
-	r     io.Reader
-	last  byte
-	any   bool
-	ended bool
-}
-
-func (e *endedLines) Read(b []byte) (int, error) {
-	if e.ended {
-		return 0, io.EOF
-	}
-	n, err := e.r.Read(b)
-	if n > 0 {
-		e.any, e.last = true, b[n-1]
-	}
-	if errors.Is(err, io.EOF) {
-		if n > 0 {
-			return n, nil // the next call returns the error
-		}
-		e.ended = true
-		if e.any && e.last != '\n' && len(b) > 0 {
-			b[0] = '\n'
-			return 1, nil
-		}
-	}
-	return n, err
-}
-
 // producing is the state of one run of produce. mu guards what the acknowledgements change.
 type producing struct {
 	app        *cli.App
@@ -236,15 +207,15 @@ type produceRow struct {
 	Error     string `json:"error,omitempty"`
 }
 
-func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *kgo.RecordReader, o *produceOptions, headers []kgo.RecordHeader) error {
+func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *produceOptions, headers []kgo.RecordHeader) error {
 	records := make(chan *kgo.Record)
 	readErr := make(chan error, 1)
 	go func() { // reading from a terminal cannot be interrupted; the process exits without waiting for this goroutine
 		defer close(records)
 		for {
-			r, err := reader.ReadRecord()
+			r, err := reader.next()
 			if err != nil {
-				if !errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+				if err != io.EOF {
 					readErr <- err
 				}
 				return
@@ -283,7 +254,7 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *kgo.RecordR
 	}
 	select {
 	case rerr := <-readErr:
-		return cli.Failf("read record %d: input does not fit the format: %v", p.acked+p.failed+1, rerr)
+		return cli.Failf("%v (%s written before it)", rerr, cli.Plural(p.acked, "record"))
 	default:
 	}
 	return p.verdict(err)
@@ -329,7 +300,7 @@ func (p *producing) done(r *kgo.Record, err error) {
 		p.code = metaclient.Code(err)
 		row.Offset, row.Error = -1, metaclient.Cause(err)
 		if p.failed <= maxRecordErrors && !p.structured {
-			fmt.Fprintf(p.app.Err, "record to %s not written: %s\n", r.Topic, recordCause(err))
+			fmt.Fprintf(p.app.Err, "record to %s not written: %s\n", cli.Printable(r.Topic), p.app.Connection().Add(recordCause(err)))
 		}
 	}
 	if p.structured && p.outErr == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -110,9 +109,9 @@ func decisionView(args []string, q metadata.ACL, d authz.Decision) cli.View {
 		if !d.Allowed {
 			answer = st.Mark(cli.LevelBad, "no")
 		}
-		_, err := fmt.Fprintf(w, "%s, %s\n", answer, v.Reason)
+		_, err := fmt.Fprintf(w, "%s, %s\n", answer, cli.Printable(v.Reason))
 		if !d.Allowed && d.Reason == authz.NotAllowed && err == nil {
-			_, err = fmt.Fprintf(w, "to allow it: chronikctl acl create %s\n", strings.Join(args, " "))
+			_, err = fmt.Fprintf(w, "to allow it: %s\n", cli.Ctl("acl create", args))
 		}
 		return err
 	}}

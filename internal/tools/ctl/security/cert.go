@@ -40,9 +40,9 @@ func (c *certificates) explain(err error) error {
 	e := cli.Failf("%v", err)
 	switch {
 	case strings.HasPrefix(err.Error(), "read certificate authority"):
-		return e.WithNext("chronikctl cert create-ca --dir %s", c.dir)
+		return e.WithNext("%s", cli.Ctl("cert create-ca").With("--dir", c.dir))
 	case errors.Is(err, certs.ErrNoCertificate):
-		return e.WithNext("ls %s", c.dir)
+		return e.WithNext("ls %s", cli.Quote(c.dir))
 	}
 	return e
 }

@@ -124,9 +124,9 @@ func setPassword(parent context.Context, app *cli.App, out *cli.Output, source c
 	case err != nil:
 		return err
 	case create && len(credentials) > 0:
-		return cli.Failf("user %s exists", name).WithNext("chronikctl user passwd %s", name)
+		return cli.Failf("user %s exists", name).WithNext("%s", cli.Ctl("user passwd", name))
 	case !create && len(credentials) == 0:
-		return cli.Failf("user %s does not exist", name).WithNext("chronikctl user create %s", name)
+		return cli.Failf("user %s does not exist", name).WithNext("%s", cli.Ctl("user create", name))
 	}
 	password, err := app.NewPassword(parent, source, name)
 	if err != nil {

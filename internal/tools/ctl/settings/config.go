@@ -196,7 +196,7 @@ func checkSettingNames(ctx context.Context, c *metaclient.Client, r *metaclient.
 		if s := cli.Nearest(n, known); s != "" {
 			return cli.Failf("%s has no setting %s (did you mean %s?)", r.Name, n, s)
 		}
-		return cli.Failf("%s has no setting %s", r.Name, n).WithNext("chronikctl config get %s --all", r.Name)
+		return cli.Failf("%s has no setting %s", r.Name, n).WithNext("%s", cli.Ctl("config get", r.Name).With("--all"))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ SETTING may be a pattern; without one, all settings are listed.`,
 				if !slices.ContainsFunc(docs, func(d settingDoc) bool { return command.MatchesAny(d.Name, []string{a}) }) {
 					e := cli.Failf("there is no setting %s", a)
 					if s := cli.Nearest(a, command.SettingNames("")); s != "" {
-						return e.WithNext("chronikctl config explain %s", s)
+						return e.WithNext("%s", cli.Ctl("config explain", s))
 					}
 					return e.WithNext("chronikctl config explain   (lists all)")
 				}
@@ -117,7 +117,7 @@ func explainText(st cli.Style, d *settingDoc) string {
 	}
 	if d.Changes == "at once" {
 		resource := map[string]string{"topic": "TOPIC", "node": "cluster"}[d.Of]
-		line("set", fmt.Sprintf("chronikctl config set %s %s=VALUE", resource, d.Name))
+		line("set", cli.Ctl("config set", resource, d.Name+"=VALUE").String())
 	}
 	return b.String()
 }

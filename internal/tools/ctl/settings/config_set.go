@@ -38,7 +38,7 @@ func configSetCommand(app *cli.App) *cobra.Command {
 			for _, kv := range args[1:] {
 				k, v, ok := strings.Cut(kv, "=")
 				if !ok || k == "" {
-					return cli.Usagef("%q: must be SETTING=VALUE", kv).WithNext("chronikctl config unset %s %s   (back to the default)", args[0], kv)
+					return cli.Usagef("%q: must be SETTING=VALUE", kv).WithNext("%s   (back to the default)", cli.Ctl("config unset", args[0], kv))
 				}
 				v = FromUnits(k, v)
 				alter = append(alter, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: &v})
@@ -66,7 +66,7 @@ func configUnsetCommand(app *cli.App) *cobra.Command {
 			var alter []kadm.AlterConfig
 			for _, k := range args[1:] {
 				if name, _, ok := strings.Cut(k, "="); ok {
-					return cli.Usagef("%q: unset takes names, not values", k).WithNext("chronikctl config unset %s %s", args[0], name)
+					return cli.Usagef("%q: unset takes names, not values", k).WithNext("%s", cli.Ctl("config unset", args[0], name))
 				}
 				alter = append(alter, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 			}
@@ -295,7 +295,7 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 	}
 	switch {
 	case failed > 0 && failed == len(resources) && code == cli.ExitFailed:
-		app.Hintf("next: chronikctl config explain %s", alter[0].Name)
+		app.Hintf("next: %s", cli.Ctl("config explain", alter[0].Name))
 	case failed == 0 && !validateOnly && len(resources) == 1:
 		if undo := undoText(rows); undo != "" {
 			app.Hintf("%s", undo)
@@ -311,26 +311,26 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 // undoText returns the commands that undo a change of one resource.
 func undoText(rows []ConfigChange) string {
 	resource := strings.TrimPrefix(rows[0].Resource, "topic/")
-	set, unset := "", ""
+	var set, unset []string
 	for _, r := range rows {
 		if r.Result != "changed" {
 			continue
 		}
 		if r.own && r.From != nil {
-			set += fmt.Sprintf(" %s=%s", r.Name, cli.Printable(*r.From))
+			set = append(set, r.Name+"="+*r.From)
 		} else {
-			unset += " " + r.Name
+			unset = append(unset, r.Name)
 		}
 	}
-	if set+unset == "" {
+	if len(set)+len(unset) == 0 {
 		return ""
 	}
 	var commands []string
-	if set != "" {
-		commands = append(commands, "chronikctl config set "+resource+set)
+	if len(set) > 0 {
+		commands = append(commands, cli.Ctl("config set", resource, set).String())
 	}
-	if unset != "" {
-		commands = append(commands, "chronikctl config unset "+resource+unset)
+	if len(unset) > 0 {
+		commands = append(commands, cli.Ctl("config unset", resource, unset).String())
 	}
 	return "undo: " + strings.Join(commands, " && ")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -364,7 +363,7 @@ func awaitMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows []
 		switch left := len(moving.Sorted()); {
 		case ctx.Err() != nil:
 			progress.Clear()
-			app.Hintf("the move continues on the server. To end it: chronikctl partition move %s --cancel", strings.Join(set.Topics(), " "))
+			app.Hintf("the move continues on the server. To end it: %s", cli.Ctl("partition move", set.Topics()).With("--cancel"))
 			return ctx.Err()
 		case err != nil && metaclient.Code(err) != cli.ExitUnreachable:
 			return metaclient.Explain("list moves in progress", err)

@@ -283,7 +283,7 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int, sizes map[co
 		p := &s.Partitions[i]
 		if p.Topic == t.Topic && len(p.Adding) > 0 { // its replicas include both the old and the new ones
 			return nil, cli.Failf("the replication factor cannot change while %s-%d is moving", p.Topic, p.Partition).
-				WithNext("wait until it has moved, or: chronikctl partition move %s --cancel", p.Topic)
+				WithNext("wait until it has moved, or: %s", cli.Ctl("partition move", p.Topic).With("--cancel"))
 		}
 		for _, id := range p.Replicas {
 			load[id]++

@@ -144,7 +144,7 @@ func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client,
 		default:
 			detail := cli.Plural(len(topics[n].Partitions), "partition")
 			if keep > 0 {
-				detail += fmt.Sprintf("; until %s: chronikctl topic restore %s", app.Now().Add(keep).Format("2006-01-02 15:04"), n)
+				detail += fmt.Sprintf("; until %s: %s", app.Now().Add(keep).Format("2006-01-02 15:04"), cli.Ctl("topic restore", n))
 			}
 			results = append(results, command.ItemResult{Name: n, Result: "deleted", Detail: detail})
 		}

@@ -74,18 +74,18 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	}
 	t := found[0]
 	if len(found) > 1 {
-		app.Hintf("%s deleted topics match %s; this is the last one   (chronikctl topic list --trash %s)", cli.Count(int64(len(found))), arg, t.Name)
+		app.Hintf("%s deleted topics match %s; this is the last one   (%s)", cli.Count(int64(len(found))), arg, cli.Ctl("topic list --trash", t.Name))
 	}
 	next := uuid.UUID(t.SuccessorID)
 	if !next.IsZero() && as == "" && !replace {
 		return cli.Failf("another topic is called %s now; nothing has changed", t.Name).WithNext(
-			"chronikctl topic restore %[1]s --replace   the deleted topic gets its name back, the other one goes to the trash\n"+
-				"chronikctl topic restore %[1]s --as %[2]s-old   both stay", arg, t.Name)
+			"%s   (the deleted topic gets its name back, the other one goes to the trash)\n%s   (both stay)",
+			cli.Ctl("topic restore", arg).With("--replace"), cli.Ctl("topic restore", arg).With("--as", t.Name+"-old"))
 	}
 	req := &chronikapi.RestoreTopicRequest{TopicID: t.TopicID, Name: as, Replace: replace, ValidateOnly: true}
 	if _, err := c.RestoreTopic(ctx, req); err != nil {
 		if e := (*cli.Error)(nil); as != "" && errors.Is(err, kerr.TopicAlreadyExists) && errors.As(err, &e) {
-			return e.WithNext("chronikctl topic restore %s --as %s-old   (or another name that is free)", arg, as)
+			return e.WithNext("%s   (or another name that is free)", cli.Ctl("topic restore", arg).With("--as", as+"-old"))
 		}
 		return err
 	}
@@ -118,7 +118,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	}
 	if replaced := uuid.UUID(r.ReplacedID); !replaced.IsZero() {
 		doc.Replaced = replaced.String()
-		text += fmt.Sprintf("\n  the other topic: chronikctl topic restore %s --as NAME", shortID(replaced))
+		text += fmt.Sprintf("\n  the other topic: %s", cli.Ctl("topic restore", shortID(replaced)).With("--as", "NAME"))
 	}
 	if !proceed {
 		text = r.Name + " can be restored"

@@ -115,7 +115,7 @@ func onlyTrashed(trash *chronikapi.DescribeTrashResponse, arg string) (*chronika
 	for i, t := range found {
 		ids[i] = shortID(t.TopicID)
 	}
-	return nil, cli.Failf("%d deleted topics match %s: %s", len(found), arg, strings.Join(ids, ", ")).WithNext("name one by its id: chronikctl topic list --trash %s", found[0].Name)
+	return nil, cli.Failf("%d deleted topics match %s: %s", len(found), arg, strings.Join(ids, ", ")).WithNext("name one by its id: %s", cli.Ctl("topic list --trash", found[0].Name))
 }
 
 // purgeTrash deletes topics in the trash permanently: those named by args, or all.

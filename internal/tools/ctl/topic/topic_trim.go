@@ -30,7 +30,7 @@ Positions: end (all records), N (offset), @TIME, start+N, end-N. TIME is -1h, a 
 				return err
 			}
 			if before == "" {
-				return cli.Usagef("--before is required: the position before which records are deleted").WithNext("chronikctl topic trim %s --before @-7d --dry-run", args[0])
+				return cli.Usagef("--before is required: the position before which records are deleted").WithNext("%s", cli.Ctl("topic trim", args).With("--before", "@-7d").With("--dry-run"))
 			}
 			pos, err := metaclient.ParsePosition(before, app.Now())
 			if err != nil {

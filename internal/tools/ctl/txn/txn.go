@@ -43,7 +43,7 @@ knows. These have no transactional id and never end by themselves; all others ar
 			}
 			for _, p := range patterns {
 				if _, err := time.ParseDuration(p); err == nil && cmd.Flags().Changed("hanging") {
-					return cli.Usagef("%s would be read as a pattern", p).WithNext("chronikctl txn list --hanging=%s", p)
+					return cli.Usagef("%s would be read as a pattern", p).WithNext("%s", cli.Ctl("txn list").With("--hanging="+p))
 				}
 				if _, err := path.Match(p, ""); err != nil {
 					return cli.Usagef("pattern %q: %v", p, err)

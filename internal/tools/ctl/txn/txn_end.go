@@ -123,7 +123,7 @@ func unknownTransaction(ctx context.Context, app *cli.App, c *metaclient.Client,
 		return nil, cli.Failf("producer %d has no open transaction", producer).WithNext("chronikctl txn list --hanging")
 	}
 	if id := all[i].ID; id != "" {
-		return nil, cli.Failf("the coordinator knows the transaction of producer %d", producer).WithNext("chronikctl txn abort %s", id)
+		return nil, cli.Failf("the coordinator knows the transaction of producer %d", producer).WithNext("%s", cli.Ctl("txn abort", id))
 	}
 	return all[i : i+1], nil
 }
