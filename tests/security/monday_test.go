@@ -156,7 +156,7 @@ func TestThreeMachines(t *testing.T) {
 	m.types("chronikctl cert create-node --id 2 --host 127.0.0.2 --dir certs --days 12", "")
 	m.awaits(2, `certificate loaded`)
 	status := m.types("chronikctl cluster status", "▲ the certificate of node 2 expires in 11 days")
-	renew := regexp.MustCompile(`next: (chronikctl cert create-node --id 2 --host 127\.0\.0\.2);`).FindStringSubmatch(status)
+	renew := regexp.MustCompile(`next: (chronikctl cert create-node --id 2 --host 127\.0\.0\.2)\n`).FindStringSubmatch(status)
 	if renew == nil {
 		t.Fatal("the status does not say how to renew it")
 	}
