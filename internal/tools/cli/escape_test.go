@@ -37,7 +37,7 @@ func TestNamesStayText(t *testing.T) {
 }
 
 func TestCSVHasNoFormulas(t *testing.T) {
-	for _, formula := range []string{"=1+1", " =1", "@SUM(A1)", "+1+1", "-2+3+cmd|x", "-A1", "--SUM(A1)"} {
+	for _, formula := range []string{"=1+1", " =1", "@SUM(1)", "+1+1", "-2+3+cmd|x", "-total", "--SUM(1)"} {
 		if got := csvCell(formula); got != "'"+formula {
 			t.Errorf("%q became %q", formula, got)
 		}
