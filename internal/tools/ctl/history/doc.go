@@ -2,5 +2,5 @@
 // invariants of package ctl apply.
 //
 // Files: metadata.go (tail), metadata_summary.go (its summary), metadata_past.go (dump, show, diff), metadata_history.go,
-// metadata_verify.go, rollback.go, rollback_print.go (plans as output).
+// metadata_verify.go, rollback.go, rollback_file.go (plans as files), rollback_print.go (plans as output).
 package history
