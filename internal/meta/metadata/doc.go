@@ -32,6 +32,7 @@
 //	1  VersionFinalized, reassignment of replicas, nodes that join and leave, operations
 //	2  the trash, authors of changes, compacted topics, transactions, reassignments that belong to operations
 //	3  users, access control lists (ACLs), client quotas
+//	4  settings that earlier builds ignore or refuse
 //
 // # Concurrency
 //

@@ -7,10 +7,14 @@ import (
 
 // LatestVersion is the highest metadata.version that this build supports. New clusters are founded with it. See *Versions* in the package
 // comment for what each version adds.
-const LatestVersion int32 = 3
+const LatestVersion int32 = 4
 
 // CompactionVersion is the first metadata.version with compacted topics. Replicas of earlier builds do not support gaps in their logs.
 const CompactionVersion int32 = 2
+
+// EffectiveSettingsVersion is the first metadata.version in which compression.type, unclean.leader.election.enable and the throttles of
+// replication have an effect. Earlier builds store and ignore them, so that a forgotten value must not act before an operator has seen it.
+const EffectiveSettingsVersion int32 = 4
 
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
