@@ -27,11 +27,13 @@ const (
 	DeleteTopicEnable             = "delete.topic.enable"
 	FetchMaxBytes                 = "fetch.max.bytes"
 	FetchSessionSlots             = "max.incremental.fetch.session.cache.slots"
+	FollowerThrottledRate         = "follower.replication.throttled.rate"
 	GroupInitialRebalanceDelayMs  = "group.initial.rebalance.delay.ms"
 	GroupMaxSessionTimeoutMs      = "group.max.session.timeout.ms"
 	GroupMaxSize                  = "group.max.size"
 	GroupMinSessionTimeoutMs      = "group.min.session.timeout.ms"
 	LeaderImbalanceInterval       = "leader.imbalance.check.interval.seconds"
+	LeaderThrottledRate           = "leader.replication.throttled.rate"
 	Listeners                     = "listeners"
 	ListenerProtocols             = "listener.security.protocol.map"
 	MaxConnections                = "max.connections"
@@ -98,7 +100,7 @@ var brokerSettings = []Setting{
 	number(DefaultReplicationFactor, TypeInt, 1, 1, "Replicas of a new topic; if not set, three or the number of brokers, whichever is smaller.").atMost(math.MaxInt16).readOnly(),
 	boolean(DeleteTopicEnable, true, "Whether topics may be deleted.").readOnly(),
 	number(FetchMaxBytes, TypeInt, 57671680, 1024, "The maximum number of bytes returned for a fetch request.").readOnly(),
-	number("follower.replication.throttled.rate", TypeLong, math.MaxInt64, 0, noThrottle),
+	number(FollowerThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker receives for the replicas in follower.replication.throttled.replicas while they are out of sync."),
 	number("group.consumer.heartbeat.interval.ms", TypeInt, 5000, 1, "For the new consumer group protocol, which this broker does not support yet.").derived(),
 	number("group.consumer.session.timeout.ms", TypeInt, 45000, 1, "For the new consumer group protocol, which this broker does not support yet.").derived(),
 	number(GroupInitialRebalanceDelayMs, TypeInt, 3000, 0, "How long a new group waits for more members.").readOnly(),
@@ -106,7 +108,7 @@ var brokerSettings = []Setting{
 	number(GroupMaxSize, TypeInt, math.MaxInt32, 1, "The maximum number of members of a group.").readOnly(),
 	number(GroupMinSessionTimeoutMs, TypeInt, 6000, 1, "The minimum session timeout of a group member.").readOnly(),
 	number(LeaderImbalanceInterval, TypeLong, 300, 1, "How often the controller checks the balance of leaderships. A restarted broker gets its leaderships back at the second check.").atMost(86400).readOnly(),
-	number("leader.replication.throttled.rate", TypeLong, math.MaxInt64, 0, noThrottle),
+	number(LeaderThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker sends to replicas that are out of sync, for the partitions in leader.replication.throttled.replicas."),
 	word(ListenerProtocols, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", nil, "The protocols of listeners whose names are not protocols, such as INTERNAL:PLAINTEXT,EXTERNAL:SSL.").readOnly(),
 	list(Listeners, "PLAINTEXT://:9092", nil, "The addresses this broker listens on, such as PLAINTEXT://127.0.0.1:9092,SSL://10.0.0.1:9093. They replace bind.kafka and advertise.kafka.").readOnly(),
 	number(CleanerBackoffMs, TypeLong, 15000, 1, "How often the broker checks which logs to compact.").readOnly(),

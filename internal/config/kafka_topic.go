@@ -12,6 +12,9 @@ import (
 // Names of the topic settings that the code uses.
 const (
 	CleanupPolicy             = "cleanup.policy"
+	CompressionGzipLevel      = "compression.gzip.level"
+	CompressionLz4Level       = "compression.lz4.level"
+	CompressionZstdLevel      = "compression.zstd.level"
 	CompressionType           = "compression.type"
 	FileDeleteDelayMs         = "file.delete.delay.ms"
 	FollowerThrottledReplicas = "follower.replication.throttled.replicas"
@@ -40,28 +43,29 @@ var (
 	policies       = []string{"compact", "delete"}
 )
 
-const (
-	verbatim   = "No effect: batches are stored as the producer sent them."
-	noThrottle = "No effect: replicas that move yield to clients. Tools set it during a reassignment."
-)
-
 // topicSettings are all topic settings, sorted by name. Doc tells users if a setting has no effect here.
 var topicSettings = []Setting{
 	list(CleanupPolicy, "delete", policies, "What happens to old records: delete removes old segments, compact keeps the latest record of each key; both may be set.").
 		checked(notEmpty).synonym("log.cleanup.policy"),
-	number("compression.gzip.level", TypeInt, -1, -1, verbatim).atMost(9).checked(notZero).synonym("compression.gzip.level"),
-	number("compression.lz4.level", TypeInt, 9, 1, verbatim).atMost(17).synonym("compression.lz4.level"),
-	word(CompressionType, "producer", codecs, verbatim).synonym("compression.type"),
-	number("compression.zstd.level", TypeInt, 3, -131072, verbatim).atMost(22).synonym("compression.zstd.level"),
+	number(CompressionGzipLevel, TypeInt, -1, -1, "The level at which the leader compresses with gzip; -1 for the codec's default.").
+		atMost(9).checked(notZero).synonym("compression.gzip.level"),
+	number(CompressionLz4Level, TypeInt, 9, 1, "The level at which the leader compresses with lz4.").
+		atMost(17).synonym("compression.lz4.level"),
+	word(CompressionType, "producer", codecs, "The codec in which the leader stores batches; producer keeps the producer's.").
+		synonym("compression.type"),
+	number(CompressionZstdLevel, TypeInt, 3, -131072, "The level at which the leader compresses with zstd.").
+		atMost(22).synonym("compression.zstd.level"),
 	number("delete.retention.ms", TypeLong, 86400000, 0, "How long compaction keeps tombstones.").synonym("log.cleaner.delete.retention.ms"),
 	number(FileDeleteDelayMs, TypeLong, 60000, 0, "How long the file of a deleted segment is kept.").synonym("log.segment.delete.delay.ms"),
 	number("flush.messages", TypeLong, math.MaxInt64, 1, "No effect: every record is on disk before it is acknowledged.").
 		synonym("log.flush.interval.messages"),
 	number("flush.ms", TypeLong, math.MaxInt64, 0, "No effect: every record is on disk before it is acknowledged.").
 		synonym("log.flush.interval.ms"),
-	list(FollowerThrottledReplicas, "", nil, noThrottle).checked(throttled),
+	list(FollowerThrottledReplicas, "", nil, "The followers whose catching up follower.replication.throttled.rate limits: pairs of partition:broker, or * for all.").
+		checked(throttled),
 	number(IndexIntervalBytes, TypeInt, 4096, 0, "Bytes between two entries of the offset index.").synonym("log.index.interval.bytes"),
-	list(LeaderThrottledReplicas, "", nil, noThrottle).checked(throttled),
+	list(LeaderThrottledReplicas, "", nil, "The leaders whose sending to replicas that catch up leader.replication.throttled.rate limits: pairs of partition:broker, or * for all.").
+		checked(throttled),
 	number("local.retention.bytes", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.bytes"),
 	number("local.retention.ms", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.ms"),
 	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The maximum time a record stays uncompacted.").
@@ -91,7 +95,7 @@ var topicSettings = []Setting{
 		synonyms(Synonym{"log.roll.jitter.ms", 1}, Synonym{"log.roll.jitter.hours", 3_600_000}),
 	number(SegmentMs, TypeLong, 604800000, 1, "The age at which a new segment is started.").
 		synonyms(Synonym{"log.roll.ms", 1}, Synonym{"log.roll.hours", 3_600_000}),
-	boolean(UncleanLeaderElection, false, "No effect: a replica that may lack records becomes leader only by command (an unclean ElectLeaders).").
+	boolean(UncleanLeaderElection, false, "Whether a replica that may lack records becomes leader when no complete one is available. The records that it lacks are lost.").
 		synonym("unclean.leader.election.enable"),
 }
 
