@@ -76,8 +76,8 @@ type LogConfig struct {
 	TimestampBeforeMaxMs int64 // message.timestamp.before.max.ms, for recordbatch.Validate
 	TimestampAfterMaxMs  int64 // message.timestamp.after.max.ms
 	ProducerExpirationMs int64 // producer.id.expiration.ms of the broker
-	// PausedMs is how long the topic was in the trash. Retention does not count it toward the age of records from before
-	// ResumedMs (B9).
+	// PausedMs is how long the topic was in the trash. Retention and min.compaction.lag.ms do not count it toward the age of
+	// records from before ResumedMs (B9).
 	PausedMs, ResumedMs int64
 
 	MinCleanableRatio  float64 // min.cleanable.dirty.ratio

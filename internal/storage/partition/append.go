@@ -150,6 +150,9 @@ func (l *Log) enqueue(batch []byte, h *recordbatch.Header, epoch int32) error {
 	l.pushView(viewEntry(h, epoch, ref))
 	if h.MaxTimestamp < 0 {
 		l.untimedMs = l.store.opts.Now().UnixMilli()
+		if len(l.view) == 1 {
+			l.untimedFrom = l.untimedMs
+		}
 	}
 	l.end.Store(next)
 	l.startEpoch(epoch, h.BaseOffset)

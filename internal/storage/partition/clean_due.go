@@ -22,7 +22,7 @@ func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
 	}
 	clean, err := l.newestBatch(stable) // this batch is kept, so that every reader finds a batch that reaches its end offset
 	if err == nil && cfg.MinCompactionLagMs > 0 {
-		young := now.UnixMilli() - cfg.MinCompactionLagMs
+		young := cfg.timeOfAge(cfg.MinCompactionLagMs, now.UnixMilli())
 		var at int64
 		if at, err = l.findTime(from, func(maxTs int64) bool { return maxTs > young }, young+1); at >= 0 {
 			clean = min(clean, at)
@@ -46,6 +46,22 @@ func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
 		return clean, true
 	}
 	return 0, false
+}
+
+// timeOfAge returns the latest timestamp up to which all records have at least the given age; see age.
+func (c *LogConfig) timeOfAge(ageMs, nowMs int64) int64 {
+	at := nowMs - ageMs
+	if at < c.ResumedMs {
+		return at - c.PausedMs
+	}
+	return at
+}
+
+// TombstoneWaitMs returns for how long tombstones stay that have been waiting since sinceMs: delete.retention.ms, plus the time in the
+// trash, in which no consumer could read them (B9).
+func (c *LogConfig) TombstoneWaitMs(sinceMs int64) int64 {
+	paused := max(min(c.PausedMs, c.ResumedMs-sinceMs), 0)
+	return min(c.DeleteRetentionMs, math.MaxInt64-paused) + paused
 }
 
 // olderThan reports whether the first batch from offset from on has only records from before beforeMs.

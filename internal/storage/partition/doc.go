@@ -37,7 +37,7 @@
 // (leader epochs), producer.go (idempotence), uncommitted.go (limits above the high watermark), record.go (WAL
 // payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
 // maintain.go (Run), materialize.go (WAL to segments),
-// recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, segment.go, index.go and
+// recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), segment.go, index.go and
 // files.go (segment files), points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
 // gap.go, snapshot.go (reads while segments are replaced), digest.go. README.md describes the format.

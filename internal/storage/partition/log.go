@@ -66,11 +66,13 @@ type Log struct {
 	movedEnd     int64 // from this offset on, the batches of the view are in the WAL in offset order; earlier ones may have moved
 	carriedBytes int64 // of the batches in the last State
 	untimedMs    int64 // Unix ms; no batch without a timestamp in the view was appended later
+	untimedFrom  int64 // Unix ms; when such a batch was last appended to an empty view
 	viewGen      uint32
 	epochs       []epochStart
 	leaderEpoch  int32
 	held         bool // see Hold
 	producers    *producerTable
+	unsavedAges  bool // producers were replayed or have expired since the last State
 	active       activeMark
 	sub          *wal.Sub
 	ready        bool       // in Store.ready

@@ -161,13 +161,15 @@ func (t *producerTable) truncate(to int64) {
 	}
 }
 
-// expire removes producers without an open transaction whose last append was before beforeMs.
-func (t *producerTable) expire(beforeMs int64) {
+// expire removes producers without an open transaction whose last append was before beforeMs. It reports whether there were any.
+func (t *producerTable) expire(beforeMs int64) bool {
+	known := len(t.m)
 	for id, p := range t.m {
 		if p.seenMs < beforeMs && p.txnStart < 0 {
 			delete(t.m, id)
 		}
 	}
+	return len(t.m) < known
 }
 
 func (t *producerTable) states() []ProducerState {

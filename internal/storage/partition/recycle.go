@@ -220,6 +220,7 @@ func (s *Store) enqueueState(l *Log, n int, carried []byte) error {
 		s.viewBytes.Add(-before)
 	}
 	l.carriedBytes = int64(len(carried))
+	l.unsavedAges = false
 	l.needFrom(l.oldestRef(n, ref.Seq))
 	return nil
 }

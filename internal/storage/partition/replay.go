@@ -102,6 +102,7 @@ func (r *replayer) append(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 	l.startEpoch(p.epoch, h.BaseOffset)
 	if h.HasProducer() {
 		l.addProducer(batch, &h, r.nowMs)
+		l.unsavedAges = true
 	}
 	return nil
 }
@@ -190,6 +191,7 @@ func (r *replayer) state(l *Log, p prefix, rest []byte, ref wal.Ref) error {
 	}
 	l.residency, l.leaderEpoch, l.epochs, l.producers, l.active = st.residency, st.leaderEpoch, st.epochs, producers, st.active
 	l.noteTransactional()
+	l.unsavedAges = false
 	l.carriedBytes = int64(len(st.carried))
 	l.oldest = oldest
 	l.start.Store(st.start)
@@ -223,7 +225,7 @@ func (r *replayer) finish() error {
 	for _, l := range s.logs {
 		l.hw.Store(max(l.hw.Load(), l.segEnd.Load(), l.start.Load()))
 		l.durable.Store(l.end.Load())
-		l.untimedMs = r.nowMs
+		l.untimedMs, l.untimedFrom = r.nowMs, r.nowMs
 		heap.Push(&s.byNeed, l)
 		if l.fault != nil {
 			l.fault = fmt.Errorf("recover %s: %w", l.id, l.fault)

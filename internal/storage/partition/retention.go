@@ -14,8 +14,8 @@ const (
 	clockJump = 30 * time.Second
 	// clockPause is the length of that pause, so that a wrong clock can be corrected before it causes deletions.
 	clockPause = time.Hour
-	// untimedIdle is the time without appends after which records without timestamps move from the WAL to a segment.
-	untimedIdle = time.Hour
+	// untimedStay is the time after which records without timestamps move from the WAL to a segment, unless segment.ms is shorter.
+	untimedStay = time.Hour
 )
 
 // clockWatch compares the wall clock with the monotonic one.
@@ -43,15 +43,6 @@ func wallJump(now, last time.Time, monotonic time.Duration) time.Duration {
 	return now.Round(0).Sub(last.Round(0)) - monotonic
 }
 
-// piece is a part of a log that retention deletes as a whole: a segment, or a segment's worth of records that are only
-// in the WAL.
-type piece struct {
-	end   int64 // exclusive
-	bytes int64
-	maxTs int64 // largest timestamp in ms; if no record has one, the time of the last write
-	open  bool  // the last piece, which retention by size keeps
-}
-
 // clockSteady reports whether decisions by time may be taken now: the clock has not jumped recently (R14).
 func (s *Store) clockSteady() bool {
 	s.clock.mu.Lock()
@@ -70,11 +61,33 @@ func (s *Store) applyRetention() error {
 		if err := s.ending(); err != nil {
 			return err
 		}
-		if err := s.retain(l, now.UnixMilli(), byTime); err != nil {
+		err := s.retain(l, now.UnixMilli(), byTime)
+		if err == nil && byTime {
+			err = s.expireProducers(l, now.UnixMilli())
+		}
+		if err != nil {
 			s.logger.Warn("retention failed", "partition", l.id.String(), "error", err)
 		}
 	}
 	return s.trimPending()
+}
+
+// expireProducers removes the producers that have not appended for too long. A replay takes every batch in the WAL for just
+// appended, so a State follows: otherwise each restart would bring producers back, and begin their expiration again.
+func (s *Store) expireProducers(l *Log, nowMs int64) error {
+	l.mu.Lock()
+	if l.producers != nil && l.cfg.ProducerExpirationMs > 0 && l.producers.expire(nowMs-l.cfg.ProducerExpirationMs) {
+		l.unsavedAges = true
+	}
+	save := l.unsavedAges && l.usable() == nil
+	l.mu.Unlock()
+	if !save || !s.fitsWAL(int(s.opts.CarryBytes), 0) { // the rest of the WAL is for the States that free it
+		return nil
+	}
+	s.maint.Lock()
+	defer s.maint.Unlock()
+	_, err := s.writeState(l, 0) // if the log has changed, the next round tries again
+	return err
 }
 
 // retain applies retention to one log.
@@ -82,16 +95,13 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 	l.mu.Lock()
 	cfg, idle := *l.cfg, len(l.view) == 0 && l.active.base < 0
 	err := l.usable()
-	if l.producers != nil && err == nil && byTime && cfg.ProducerExpirationMs > 0 {
-		l.producers.expire(nowMs - cfg.ProducerExpirationMs)
-	}
 	l.mu.Unlock()
 	if err != nil || idle || l.follower.Load() || !cfg.Delete || cfg.RetentionBytes < 0 && cfg.RetentionMs < 0 {
 		return err
 	}
 	s.maint.Lock()
 	defer s.maint.Unlock()
-	pieces, err := l.pieces(cfg.SegmentBytes)
+	pieces, err := l.pieces(&cfg)
 	if err != nil {
 		return err
 	}
@@ -103,29 +113,28 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 	if err != nil {
 		return err
 	}
-	if !moved {
-		return s.fileUntimed(l, nowMs)
+	if moved {
+		s.logger.Info("retention moved the log start", "partition", l.id.String(), "start", start)
+		s.needTrim(l)
 	}
-	s.logger.Info("retention moved the log start", "partition", l.id.String(), "start", start)
-	s.needTrim(l)
-	return nil
+	return s.fileUntimed(l, nowMs)
 }
 
-// fileUntimed writes a tail of records without timestamps to a segment if the log is idle. Their age is then the age of
-// the file, which a restart does not change. Store.maint is held.
+// fileUntimed writes a tail of records without timestamps to a segment once it has been in the WAL for a while. Their age
+// is then the age of the file, which neither a restart nor appends to later segments change. Store.maint is held.
 func (s *Store) fileUntimed(l *Log, nowMs int64) error {
 	l.mu.Lock()
 	timed := slices.ContainsFunc(l.view, func(e entry) bool { return e.maxTs >= 0 })
-	idle := len(l.view) > 0 && l.cfg.RetentionMs >= 0 && nowMs-l.untimedMs >= untimedIdle.Milliseconds()
+	due := len(l.view) > 0 && l.cfg.RetentionMs >= 0 && nowMs-l.untimedFrom >= min(untimedStay.Milliseconds(), l.cfg.SegmentMs)
 	l.mu.Unlock()
-	if timed || !idle || s.noSpace.Load() {
+	if timed || !due || s.noSpace.Load() {
 		return nil
 	}
 	err := s.materialize(l)
 	if isDamage(err) {
 		l.setDamaged(err)
 	}
-	if err == nil { // a start removes segments that no State names; if the log has changed since, it is not idle
+	if err == nil { // a start removes segments that no State names; if the log has changed since, the next round writes one
 		_, err = s.writeState(l, 0)
 	}
 	return err
@@ -153,63 +162,9 @@ func expired(pieces []piece, cfg *LogConfig, hw, nowMs int64, byTime bool) int64
 // age returns the age of a record that counts for retention.
 func (c *LogConfig) age(timestampMs, nowMs int64) int64 {
 	if timestampMs < c.ResumedMs {
-		return nowMs - timestampMs - c.PausedMs
+		return max(nowMs-timestampMs-c.PausedMs, nowMs-c.ResumedMs) // earlier pauses may have ended before the record was written
 	}
 	return nowMs - timestampMs
-}
-
-// pieces returns the parts of the log. Store.maint is held.
-func (l *Log) pieces(segmentBytes int64) ([]piece, error) {
-	segs, err := l.segments()
-	if err != nil {
-		return nil, err
-	}
-	var out []piece
-	start := l.Start()
-	for _, seg := range segs {
-		if seg.end.Load() <= start || seg.size.Load() == 0 { // K10: a segment without records does not stop retention
-			continue
-		}
-		ts, err := l.segmentMaxTs(seg)
-		if err != nil {
-			return nil, err
-		}
-		if ts < 0 {
-			info, err := l.store.fs.Stat(seg.path + logSuffix)
-			if err != nil {
-				return nil, fmt.Errorf("find age of segment %s: %w", seg.path, err)
-			}
-			ts = info.ModTime().UnixMilli()
-		}
-		out = append(out, piece{end: seg.end.Load(), bytes: seg.size.Load(), maxTs: ts})
-	}
-	l.mu.Lock()
-	carried, untimedMs := l.carriedBytes, l.untimedMs
-	l.mu.Unlock()
-	inWAL := len(out)
-	last := piece{maxTs: noMaxTs, bytes: carried, open: true}
-	l.eachView(max(start, l.segEnd.Load()), func(e *entry) bool {
-		if last.bytes+e.size() > segmentBytes && last.end > 0 {
-			last.open = false
-			out = append(out, last)
-			last = piece{maxTs: noMaxTs, open: true}
-		}
-		last.end = e.last() + 1
-		last.bytes += e.size()
-		last.maxTs = max(last.maxTs, e.maxTs)
-		return true
-	})
-	if last.end > 0 {
-		out = append(out, last)
-	} else if n := len(out); n > 0 {
-		out[n-1].open = true
-	}
-	for i := inWAL; i < len(out); i++ {
-		if out[i].maxTs < 0 {
-			out[i].maxTs = untimedMs
-		}
-	}
-	return out, nil
 }
 
 // trimPending removes segments below the start of logs that were registered for it. After an error other than damage

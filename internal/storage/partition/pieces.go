@@ -1,0 +1,119 @@
+package partition
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+)
+
+// piece is a part of a log that retention deletes as a whole: a segment, or a segment's worth of records that are only
+// in the WAL.
+type piece struct {
+	end   int64 // exclusive
+	bytes int64
+	maxTs int64 // largest timestamp in ms; if no record has one, the time of the last write
+	open  bool  // the last piece, which retention by size keeps
+}
+
+// pieces returns the parts of the log. Store.maint is held.
+func (l *Log) pieces(cfg *LogConfig) ([]piece, error) {
+	out, err := l.segmentPieces()
+	if err != nil {
+		return nil, err
+	}
+	var carried map[int64]int64
+	if cfg.RetentionBytes >= 0 {
+		if carried, err = l.carriedSizes(); err != nil {
+			return nil, err
+		}
+	}
+	out = append(out, l.viewPieces(cfg, carried)...)
+	if n := len(out); n > 0 {
+		out[n-1].open = true
+	}
+	return out, nil
+}
+
+func (l *Log) segmentPieces() ([]piece, error) {
+	segs, err := l.segments()
+	if err != nil {
+		return nil, err
+	}
+	var out []piece
+	start := l.Start()
+	for _, seg := range segs {
+		if seg.end.Load() <= start || seg.size.Load() == 0 { // K10: a segment without records does not stop retention
+			continue
+		}
+		ts, err := l.segmentMaxTs(seg)
+		if err != nil {
+			return nil, err
+		}
+		if ts < 0 {
+			info, err := l.store.fs.Stat(seg.path + logSuffix)
+			if err != nil {
+				return nil, fmt.Errorf("find age of segment %s: %w", seg.path, err)
+			}
+			ts = info.ModTime().UnixMilli()
+		}
+		out = append(out, piece{end: seg.end.Load(), bytes: seg.size.Load(), maxTs: ts})
+	}
+	return out, nil
+}
+
+// viewPieces divides the records in the WAL where segments would end: at segment.bytes and segment.ms. A partition with
+// little traffic may stay in the WAL for months. carried has the sizes of carried batches, if they matter.
+func (l *Log) viewPieces(cfg *LogConfig, carried map[int64]int64) (out []piece) {
+	firstTs := recordbatch.NoTimestamp // the first timestamp in the last piece
+	l.eachView(max(l.Start(), l.segEnd.Load()), func(e *entry) bool {
+		size := e.size()
+		if e.carried() {
+			size = carried[e.base]
+		}
+		late := cfg.SegmentMs > 0 && firstTs >= 0 && e.maxTs > firstTs && e.maxTs-firstTs > cfg.SegmentMs
+		if len(out) == 0 || late || out[len(out)-1].bytes+size > cfg.SegmentBytes {
+			out, firstTs = append(out, piece{maxTs: noMaxTs}), recordbatch.NoTimestamp
+		}
+		if firstTs < 0 {
+			firstTs = e.maxTs
+		}
+		last := &out[len(out)-1]
+		last.end, last.bytes, last.maxTs = e.last()+1, last.bytes+size, max(last.maxTs, e.maxTs)
+		return true
+	})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range out {
+		if out[i].maxTs < 0 {
+			out[i].maxTs = l.untimedMs
+		}
+	}
+	return out
+}
+
+// carriedSizes reads the batches that the last State carries, and returns their sizes by base offset. Store.maint is held.
+func (l *Log) carriedSizes() (map[int64]int64, error) {
+	l.mu.Lock()
+	n := 0
+	for n < len(l.view) && l.view[n].carried() {
+		n++
+	}
+	entries := slices.Clone(l.view[:n])
+	l.mu.Unlock()
+	if n == 0 {
+		return nil, nil
+	}
+	all, err := l.fetchCarried(nil, entries)
+	if err != nil {
+		return nil, err
+	}
+	sizes := make(map[int64]int64, n)
+	for b, err := range recordbatch.Batches(all) {
+		if err != nil {
+			return nil, fmt.Errorf("read carried batches of %s: %w: %w", l.id, ErrCorrupt, err)
+		}
+		sizes[b.BaseOffset] = int64(b.Size())
+	}
+	return sizes, nil
+}
