@@ -51,6 +51,11 @@ const (
 	RequestPartitionLimit         = "max.request.partition.size.limit"
 	SASLMechanisms                = "sasl.enabled.mechanisms"
 	TokenKeysURL                  = "sasl.oauthbearer.jwks.endpoint.url"
+	TokenKeysCA                   = "sasl.oauthbearer.jwks.endpoint.ca.location"
+	TokenKeysRefreshMs            = "sasl.oauthbearer.jwks.endpoint.refresh.ms"
+	TokenKeysBackoffMs            = "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"
+	TokenKeysBackoffMaxMs         = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"
+	SASLMaxReceiveSize            = "sasl.server.max.receive.size"
 	TokenIssuer                   = "sasl.oauthbearer.expected.issuer"
 	TokenAudience                 = "sasl.oauthbearer.expected.audience"
 	TokenUserClaim                = "sasl.oauthbearer.sub.claim.name"
@@ -165,8 +170,13 @@ var brokerSettings = []Setting{
 	list(SASLMechanisms, "", []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"}, "How clients of listeners with SASL can authenticate: SCRAM-SHA-512, SCRAM-SHA-256, and with TLS PLAIN and OAUTHBEARER; default: all of them.").null().readOnly(),
 	list(TokenAudience, "", nil, "For OAUTHBEARER: the audiences of accepted tokens, one of which must be in the token.").null().readOnly(),
 	word(TokenIssuer, "", nil, "For OAUTHBEARER: the issuer of accepted tokens.").null().readOnly(),
+	word(TokenKeysCA, "", nil, "For OAUTHBEARER: a PEM file of the authorities that sign the issuer's certificate; default: those of the system.").null().readOnly(),
+	number(TokenKeysRefreshMs, TypeLong, 3600000, 1000, "For OAUTHBEARER: how often the issuer's keys are read again, unless the issuer asks for a shorter time.").atMost(math.MaxInt64 / 1_000_000).readOnly(),
+	number(TokenKeysBackoffMaxMs, TypeLong, 10000, 1, "For OAUTHBEARER: the longest pause between attempts to read the issuer's keys.").atMost(86400000).readOnly(),
+	number(TokenKeysBackoffMs, TypeLong, 100, 1, "For OAUTHBEARER: the pause after the first failed attempt to read the issuer's keys. It doubles with each attempt.").atMost(86400000).readOnly(),
 	word(TokenKeysURL, "", nil, "For OAUTHBEARER: where the issuer publishes its keys as a JWK set; an address with https, http or file.").null().checked(checkKeysURL).readOnly(),
 	word(TokenUserClaim, "sub", nil, "For OAUTHBEARER: the claim with the name of the user.").readOnly(),
+	number(SASLMaxReceiveSize, TypeInt, 0, 4096, "For OAUTHBEARER: the largest request before a client has authenticated, which limits the size of tokens; default: 64 KiB.").null().readOnly(),
 	number(SocketRequestMaxBytes, TypeInt, 104857600, 1024, "The largest request.").readOnly(),
 	word(SSLClientAuth, "none", []string{"none", "requested", "required"}, "Whether clients of TLS listeners present a certificate, signed by an authority in tls.ca.").readOnly(),
 	word(SSLPrincipalRules, "DEFAULT", nil, "The rules that map client certificates to principal names: the first rule that matches applies.").checked(checkPrincipalRules).readOnly(),

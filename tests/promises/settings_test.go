@@ -16,8 +16,9 @@ var samples = map[string]string{
 	"kafka.listeners": "PLAINTEXT://127.0.0.1:1", "kafka.advertised.listeners": "PLAINTEXT://127.0.0.1:1",
 	"kafka.authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.super.users": "User:anna",
 	"kafka.replica.selector.class": "RackAwareReplicaSelector", "kafka.sasl.enabled.mechanisms": "SCRAM-SHA-512",
-	"kafka.sasl.oauthbearer.jwks.endpoint.url": "file:///keys.json",
-	"kafka.offsets.topic.replication.factor":   "1", "kafka.transaction.state.log.replication.factor": "1",
+	"kafka.sasl.oauthbearer.jwks.endpoint.url": "file:///keys.json", "kafka.sasl.oauthbearer.jwks.endpoint.ca.location": "certs/ca.crt",
+	"kafka.sasl.server.max.receive.size":     "524288",
+	"kafka.offsets.topic.replication.factor": "1", "kafka.transaction.state.log.replication.factor": "1",
 }
 
 // checkedSetting matches a line of "config check": name, value and origin.
