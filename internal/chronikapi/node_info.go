@@ -141,6 +141,8 @@ type NodeInfoResponse struct {
 	// Both are tagged fields: 0 and empty if the node has no certificate or is older.
 	CertificateEndsMs int64
 	CertificateHosts  []string
+	// Certificates is the state of the node's certificate files. It is a tagged field: empty if the node has none or is older.
+	Certificates Certificates
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -205,7 +207,8 @@ func (r *NodeInfoResponse) fields(w *wire) {
 			w.i64(&b.ForMs)
 		})
 	}
-	w.tagged(func(w *wire) { w.i64(&r.CertificateEndsMs) }, func(w *wire) { list(w, &r.CertificateHosts, (*wire).string) })
+	w.tagged(func(w *wire) { w.i64(&r.CertificateEndsMs) }, func(w *wire) { list(w, &r.CertificateHosts, (*wire).string) },
+		r.Certificates.fields)
 }
 
 // AppendTo appends the encoded response to b.

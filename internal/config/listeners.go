@@ -42,9 +42,11 @@ func (c *Config) Listeners() []Listener {
 	return all
 }
 
-// TLSFiles are the paths of the node's certificate files. Either all are set or none.
+// TLSFiles are the paths of the node's certificate files. Either CA, Cert and Key are all set, or nothing is.
 type TLSFiles struct {
 	CA, Cert, Key string
+	// Clients replaces the authorities, the certificate with its key, or both on the listeners for clients.
+	Clients struct{ CA, Cert, Key string }
 }
 
 // Enabled reports whether the node has a certificate.
@@ -55,10 +57,21 @@ func (c *Config) finishTLS() error {
 	if !c.TLS.Enabled() {
 		return nil
 	}
+	clients := &c.TLS.Clients
+	if (clients.Cert == "") != (clients.Key == "") {
+		return fmt.Errorf("%w: tls.clients.cert and tls.clients.key need each other", ErrContradiction)
+	}
 	for _, f := range []struct {
-		key  string
-		path *string
-	}{{"tls.ca", &c.TLS.CA}, {"tls.cert", &c.TLS.Cert}, {"tls.key", &c.TLS.Key}} {
+		key      string
+		path     *string
+		optional bool
+	}{
+		{"tls.ca", &c.TLS.CA, false}, {"tls.cert", &c.TLS.Cert, false}, {"tls.key", &c.TLS.Key, false},
+		{"tls.clients.ca", &clients.CA, true}, {"tls.clients.cert", &clients.Cert, true}, {"tls.clients.key", &clients.Key, true},
+	} {
+		if *f.path == "" && f.optional {
+			continue
+		}
 		if *f.path == "" {
 			return fmt.Errorf("%w: %s is missing; tls needs ca, cert and key", ErrContradiction, f.key)
 		}
