@@ -59,7 +59,7 @@ func (r *Replica) compact() {
 		return
 	}
 	before := r.leading.Points(now)
-	r.leading.Compact(clean, reached, c.DeleteRetentionMs, now)
+	r.leading.Compact(clean, reached, c.TombstoneWaitMs(r.set.o.Now().UnixMilli()-max(before.WaitedMs, 0)), now)
 	p := r.leading.Points(now)
 	late, waitedMs := r.leading.Unreached(now)
 	r.mu.Unlock()
