@@ -47,7 +47,7 @@ func Open(ctx context.Context, app *cli.App, opts ...kgo.Opt) (*Client, error) {
 			return nil, err
 		}
 	}
-	return OpenTarget(app.Name, target, opts...)
+	return OpenTarget(app.Name, keepMark(ctx, app, target), opts...)
 }
 
 // Connect is like Open, but also checks that a broker can be reached.
