@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/shellword"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -207,7 +208,7 @@ func (n *Node) admission(st *state) string {
 // addCommand returns the command that adds this node to a cluster.
 func (n *Node) addCommand() string {
 	a := n.o.Addresses
-	return fmt.Sprintf("chronikctl cluster add-node %d --kafka %s --wal %s --raft %s", n.o.NodeID, a.Kafka, a.WAL, a.Raft)
+	return fmt.Sprintf("chronikctl cluster add-node %d --kafka %s --wal %s --raft %s", n.o.NodeID, shellword.Quote(a.Kafka), shellword.Quote(a.WAL), shellword.Quote(a.Raft))
 }
 
 // ask returns the states of the other founders and the founders that did not answer.

@@ -34,6 +34,7 @@ import (
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
 	"github.com/chronik-io/chronik/internal/server/monitoring"
 	"github.com/chronik-io/chronik/internal/server/resources"
+	"github.com/chronik-io/chronik/internal/shellword"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -318,7 +319,7 @@ func (n *Node) FirstStep() string {
 	if !n.kafka.Closed() {
 		return ""
 	}
-	return "chronikctl --socket " + filepath.Join(n.c.DataDir, datadir.AdminSocket) + " user create NAME --superuser"
+	return fmt.Sprintf("chronikctl --socket %s user create NAME --superuser", shellword.Quote(filepath.Join(n.c.DataDir, datadir.AdminSocket)))
 }
 
 // closeWithin is the part of the shutdown time that is reserved for closing the logs.

@@ -5,7 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/chronik-io/chronik/internal/shellword"
 )
 
 // Command is a chronikctl command that a tool suggests. It can be pasted into a shell, whatever its arguments are. Errors, hints and
@@ -52,49 +53,8 @@ func quoteAll(words []string) string {
 	return strings.Join(quoted, " ")
 }
 
-var plainWord = regexp.MustCompile(`^[\w./:@,+-][\w./:@,+=-]*$`)
-
-// Quote returns a word as bash, zsh and fish read it, on one line. fish refuses a word with control characters.
-func Quote(word string) string {
-	switch {
-	case word == "":
-		return "''"
-	case plainWord.MatchString(word):
-		return word
-	}
-	var b strings.Builder
-	quoted := false
-	quote := func(on bool) {
-		if quoted != on {
-			b.WriteByte('\'')
-		}
-		quoted = on
-	}
-	for i := 0; i < len(word); {
-		r, size := utf8.DecodeRuneInString(word[i:])
-		switch {
-		case r == '\'' || r == '\\': // fish treats both specially within quotes
-			quote(false)
-			b.WriteString(`\` + string(r))
-		case controls(r) || r == utf8.RuneError && size == 1:
-			quote(false)
-			b.WriteString("$'")
-			for _, c := range []byte(word[i : i+size]) {
-				fmt.Fprintf(&b, `\x%02x`, c)
-			}
-			b.WriteByte('\'')
-		default:
-			if r == ' ' && strings.HasSuffix(word[:i], "chronikctl") { // or Connection.Add would take the rest for a command
-				quote(false)
-			}
-			quote(true)
-			b.WriteRune(r)
-		}
-		i += size
-	}
-	quote(false)
-	return b.String()
-}
+// Quote returns a word as a shell reads it.
+func Quote(word string) string { return shellword.Quote(word) }
 
 // Connection holds the flags that make another command reach the same cluster as the same user. It has no secrets.
 type Connection struct {

@@ -5,21 +5,17 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/chronik-io/chronik/internal/shellword"
 )
 
 // Any client can choose the name of a group, a transactional id or a client id. This file keeps such text inert in each output format.
 
-// controls reports whether a terminal would act on a character instead of showing it.
-func controls(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
-}
-
 // Printable replaces control characters and line breaks, so that a name can neither control the terminal nor forge a line.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune { // Map also replaces bytes that are not UTF-8
-		if controls(r) {
+		if shellword.Control(r) {
 			return '·'
 		}
 		return r
@@ -88,7 +84,7 @@ func csvCell(s string) string {
 
 // InertJSON escapes the control characters that encoding/json leaves as they are. The document means the same.
 func InertJSON(doc []byte) []byte {
-	unescaped := func(r rune) bool { return r > '~' && controls(r) }
+	unescaped := func(r rune) bool { return r > '~' && shellword.Control(r) }
 	var out []byte
 	for {
 		i := bytes.IndexFunc(doc, unescaped)

@@ -128,7 +128,7 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		return outdated(err, o)
 	}
 	view = newRollbackView(newRollbackDoc(done))
-	text := fmt.Sprintf("● undone in one step, offset %d.     to redo it: chronikctl cluster rollback --undo %d%s", done.First, done.First, view.redoes())
+	text := fmt.Sprintf("● undone in one step, offset %d.     to redo it: %s", done.First, view.redo(done.First))
 	if err := view.print(app, &o.out, text); err != nil || view.leftOut == 0 {
 		return err
 	}

@@ -178,8 +178,9 @@ func (v *rollbackView) lines(wide bool) []string {
 	return lines
 }
 
-// redoes returns the flag with which a rollback of this rollback includes all of its steps, or "" if it needs none.
-func (v *rollbackView) redoes() string {
+// redo returns the command that undoes all steps of this rollback, which is at an offset.
+func (v *rollbackView) redo(offset int64) cli.Command {
+	command := cli.Ctl("cluster rollback").With("--undo", offset)
 	var terms []string
 	needed := false
 	for i := range v.doc.Steps {
@@ -197,10 +198,10 @@ func (v *rollbackView) redoes() string {
 		terms = append(terms, term)
 	}
 	if !needed {
-		return ""
+		return command
 	}
 	slices.Sort(terms)
-	return " --only " + strings.Join(slices.Compact(terms), ",")
+	return command.With("--only", strings.Join(slices.Compact(terms), ","))
 }
 
 // stepText describes a step that is taken, and its risk.

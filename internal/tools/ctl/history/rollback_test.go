@@ -46,11 +46,11 @@ func TestRollbackMatchesGoldens(t *testing.T) {
 // Steps that a rollback takes only if it names them are named by the command that redoes them.
 func TestRollbackRedoes(t *testing.T) {
 	doc := newRollbackDoc(samplePlan())
-	if got := newRollbackView(doc).redoes(); got != " --only placement,settings,topics" {
+	if got := newRollbackView(doc).redo(7).String(); got != "chronikctl cluster rollback --undo 7 --only placement,settings,topics" {
 		t.Errorf("with replicas:%s", got)
 	}
 	doc.Steps = slices.DeleteFunc(doc.Steps, func(s rollbackItem) bool { return s.Kind == "replicas" })
-	if got := newRollbackView(doc).redoes(); got != "" {
+	if got := newRollbackView(doc).redo(7).String(); got != "chronikctl cluster rollback --undo 7" {
 		t.Errorf("without them:%s", got)
 	}
 }
