@@ -7,6 +7,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"github.com/chronik-io/chronik/internal/textfile"
 )
 
 // maxFileBytes bounds a configuration file.
@@ -48,7 +50,7 @@ func parseDocument(path string, text []byte) (*document, error) {
 		var at *toml.DecodeError
 		if errors.As(err, &at) {
 			row, _ := at.Position()
-			return nil, d.errorf(row, "%w: %v", ErrSyntax, strings.TrimPrefix(err.Error(), "toml: "))
+			return nil, d.errorf(row, "%w: %v%s", ErrSyntax, strings.TrimPrefix(err.Error(), "toml: "), textfile.Lookalike(text, row))
 		}
 		return nil, fmt.Errorf("%s: %w: %v", path, ErrSyntax, err)
 	}

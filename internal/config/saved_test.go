@@ -19,7 +19,8 @@ func TestFilesAsPeopleWriteThem(t *testing.T) {
 	if err != nil || c.NodeID != 7 || c.Kafka[SuperUsers] != "User:CN=a,O=b;User:c" {
 		t.Errorf("%+v, %v", c, err)
 	}
-	for text, want := range map[string]string{"\xff\xfen\x00": "UTF-16", "\ndata_dir = '~/d'": "node.toml:2: data_dir"} {
+	for text, want := range map[string]string{"\xff\xfen\x00": "UTF-16", "\ndata_dir = '~/d'": "node.toml:2: data_dir",
+		"\nnode_id =\u00a07": "a no-break space", "data_dir = “d”": "a typographic quote"} {
 		if _, err := load(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}

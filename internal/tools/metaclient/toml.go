@@ -26,7 +26,7 @@ func readTOML(path string, into any) (unknown []string, err error) {
 	}
 	if at, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ := at.Position()
-		return nil, fmt.Errorf("%s:%d: %w", path, line, err)
+		return nil, fmt.Errorf("%s:%d: %w%s", path, line, err, textfile.Lookalike(text, line))
 	}
 	return nil, err
 }
