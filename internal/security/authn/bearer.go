@@ -4,85 +4,111 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
 )
 
 // Bearer is the mechanism that sends a token signed by an OpenID Connect provider (RFC 7628).
 const Bearer = "OAUTHBEARER"
 
-// ErrToken is returned for a token that is not accepted. Clients may see the error's text.
+// ErrToken is returned for a token that is not accepted. Clients may see the error's text, which is only about their token.
 var ErrToken = errors.New("the token was not accepted")
 
-const (
-	keysTimeout = 5 * time.Second
-	// keysEvery is the shortest interval between two requests for the provider's keys. Without it, any client could trigger requests by sending
-	// tokens with unknown keys.
-	keysEvery = 5 * time.Second
-	// clockSkew is how far the provider's clock may be ahead or behind, as in Kafka.
-	clockSkew = 30 * time.Second
-)
+// clockSkew is how far the provider's clock may be ahead or behind, as in Kafka.
+const clockSkew = 30 * time.Second
+
+// algorithms are the accepted signatures: those with a public key.
+var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384,
+	jose.ES512, jose.EdDSA}
+
+func signs(algorithm string) bool {
+	return slices.Contains(algorithms, jose.SignatureAlgorithm(algorithm))
+}
 
 // Tokens configures which tokens are accepted.
 type Tokens struct {
 	// KeysURL is where the provider publishes its keys, as a JWK set: with the scheme https, http or file.
 	KeysURL string
-	Issuer  string
+	// KeysCA is a PEM file of the authorities of the provider's certificate; "" for those of the system.
+	KeysCA string
+	// Refresh is the longest time between two readings of the keys. After a failure, the pause doubles from Backoff up to MaxBackoff.
+	Refresh, Backoff, MaxBackoff time.Duration
+
+	Issuer string
 	// Audiences are the accepted audiences. A token must match at least one.
 	Audiences []string
 	// UserClaim is the claim with the name of the user, such as sub.
 	UserClaim string
 }
 
-// tokenVerifier verifies tokens. It is nil if none are accepted.
-type tokenVerifier struct {
-	*Tokens
-	verifier *oidc.IDTokenVerifier
+// WatchKeys keeps the provider's keys current until ctx is done. Logins with tokens wait for it. It returns at once if none are accepted.
+func (a *Authenticator) WatchKeys(ctx context.Context, log *slog.Logger) {
+	if a.tokens != nil {
+		a.tokens.run(ctx, log)
+	}
 }
+
+// KeyWithdrawn reports whether the provider has withdrawn a key since the last call, so that some logins may no longer be valid.
+func (a *Authenticator) KeyWithdrawn() bool {
+	return a.tokens != nil && a.tokens.withdrawal.Swap(false)
+}
+
+// tokenVerifier verifies tokens. It is nil if none are accepted.
+type tokenVerifier struct{ *keySet }
 
 func newTokenVerifier(t *Tokens) *tokenVerifier {
 	if t == nil {
 		return nil
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.RegisterProtocol("file", http.NewFileTransport(http.Dir("/")))
-	ctx := oidc.ClientContext(context.Background(), &http.Client{Transport: &seldom{RoundTripper: transport}, Timeout: keysTimeout})
-	return &tokenVerifier{t, oidc.NewVerifier(t.Issuer, oidc.NewRemoteKeySet(ctx, t.KeysURL), &oidc.Config{
-		SkipClientIDCheck: true, // see verify
-		Now:               func() time.Time { return time.Now().Add(-clockSkew) },
-		SupportedSigningAlgs: []string{oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256, oidc.ES384, oidc.ES512,
-			oidc.EdDSA},
-	})}
+	return &tokenVerifier{newKeySet(t)}
 }
 
-// verify returns the user of a token, and the time until which the token is accepted.
-func (v *tokenVerifier) verify(ctx context.Context, raw string) (user string, ends time.Time, err error) {
-	refuse := func(format string, args ...any) (string, time.Time, error) {
-		return "", time.Time{}, fmt.Errorf("%w: "+format, append([]any{ErrToken}, args...)...)
-	}
-	token, err := v.verifier.Verify(ctx, raw)
+func refusal(format string, args ...any) error {
+	return fmt.Errorf("%w: "+format, append([]any{ErrToken}, args...)...)
+}
+
+// verify returns the login of a token.
+func (v *tokenVerifier) verify(ctx context.Context, raw string) (*Login, error) {
+	signed, err := jose.ParseSignedCompact(raw, algorithms)
 	if err != nil {
-		return refuse("%w", err)
+		return nil, refusal("it is not a JWT that is signed with RSA, ECDSA or EdDSA")
+	}
+	key, err := v.signer(ctx, signed)
+	if err != nil {
+		return nil, err
+	}
+	token, err := oidc.NewVerifier(v.Issuer, verified(signed.UnsafePayloadWithoutVerification()), &oidc.Config{
+		SkipClientIDCheck:    true, // see below
+		Now:                  func() time.Time { return time.Now().Add(-clockSkew) },
+		SupportedSigningAlgs: []string{signed.Signatures[0].Header.Algorithm},
+	}).Verify(ctx, raw)
+	if err != nil {
+		return nil, refusal("%w", err)
 	}
 	if !slices.ContainsFunc(token.Audience, func(a string) bool { return slices.Contains(v.Audiences, a) }) {
-		return refuse("it is for the audience %q", token.Audience)
+		return nil, refusal("it is for the audience %q", token.Audience)
 	}
 	var claims map[string]any
 	if err := token.Claims(&claims); err != nil {
-		return refuse("%w", err)
+		return nil, refusal("%w", err)
 	}
-	user, _ = claims[v.UserClaim].(string)
+	user, _ := claims[v.UserClaim].(string)
 	if err := metadata.CheckUserName(user); err != nil {
-		return refuse("claim %s: %w", v.UserClaim, err)
+		return nil, refusal("claim %s: %w", v.UserClaim, err)
 	}
-	return user, token.Expiry.Add(clockSkew), nil
+	return &Login{User: user, Credential: metadata.Credential{Mechanism: Bearer}, Ends: token.Expiry.Add(clockSkew), key: key}, nil
 }
+
+// verified is the payload of a token whose signature keySet.signer has verified. As an oidc.KeySet, it leaves the claims to that library.
+type verified []byte
+
+func (v verified) VerifySignature(context.Context, string) ([]byte, error) { return v, nil }
 
 // checkBearer checks a message of OAUTHBEARER: a header with the identity to act as, and fields that end with a byte of value 1.
 func (e *Exchange) checkBearer(ctx context.Context, message []byte) (*Login, error) {
@@ -97,35 +123,12 @@ func (e *Exchange) checkBearer(ctx context.Context, message []byte) (*Login, err
 			raw = token
 		}
 	}
-	user, ends, err := e.a.tokens.verify(ctx, raw)
+	login, err := e.a.tokens.verify(ctx, raw)
 	if err != nil {
 		return nil, err
 	}
-	if actAs := strings.TrimPrefix(header[1], "a="); actAs != "" && actAs != user {
-		return nil, fmt.Errorf("%w: user %q cannot act as %q", ErrToken, user, actAs)
+	if actAs := strings.TrimPrefix(header[1], "a="); actAs != "" && actAs != login.User {
+		return nil, refusal("user %q cannot act as %q", login.User, actAs)
 	}
-	return &Login{User: user, Credential: metadata.Credential{Mechanism: Bearer}, Ends: ends}, nil
-}
-
-// seldom limits the rate of requests by enforcing a minimum interval between them.
-type seldom struct {
-	http.RoundTripper
-	mu   sync.Mutex // guards last
-	last time.Time
-}
-
-func (s *seldom) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Response != nil { // a redirection
-		return s.RoundTripper.RoundTrip(r)
-	}
-	s.mu.Lock()
-	ago := time.Since(s.last)
-	if ago >= keysEvery {
-		s.last = time.Now()
-	}
-	s.mu.Unlock()
-	if ago < keysEvery {
-		return nil, fmt.Errorf("the provider's keys were requested %v ago", ago.Round(time.Millisecond))
-	}
-	return s.RoundTripper.RoundTrip(r)
+	return login, nil
 }

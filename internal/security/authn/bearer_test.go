@@ -5,13 +5,12 @@ import (
 	"crypto/rsa"
 	"encoding/json"
 	"errors"
-	"net/http"
-	"net/http/httptest"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -70,13 +69,17 @@ func step(t *testing.T, a *Authenticator, message string) (*Login, error) {
 	return l, err
 }
 
-func TestTokens(t *testing.T) {
+func TestTokens(t *testing.T) { synctest.Test(t, testTokens) }
+
+func testTokens(t *testing.T) {
 	p := newProvider(t)
 	path := filepath.Join(t.TempDir(), "keys.json")
 	if err := os.WriteFile(path, p.keys, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := New(metadata.Empty, &Tokens{KeysURL: "file://" + path, Issuer: "https://id", Audiences: []string{"other", "kafka"}, UserClaim: "sub"})
+	a := New(metadata.Empty, &Tokens{KeysURL: "file://" + path, Issuer: "https://id", Audiences: []string{"other", "kafka"}, UserClaim: "sub",
+		Refresh: time.Hour, Backoff: time.Second, MaxBackoff: time.Second})
+	go a.WatchKeys(t.Context(), slog.New(slog.DiscardHandler))
 	ends := time.Now().Add(time.Hour).Truncate(time.Second)
 	l, err := step(t, a, "n,,\x01auth=Bearer "+p.token(map[string]any{"exp": ends.Unix()})+"\x01\x01")
 	if err != nil || l.User != "anna" || !l.Ends.Equal(ends.Add(clockSkew)) || !l.Valid(metadata.Empty()) {
@@ -116,25 +119,3 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// Tokens of unknown keys do not make the node request the provider's keys all the time.
-func TestKeysAreSeldomRequested(t *testing.T) {
-	p, stranger := newProvider(t), newProvider(t)
-	var requests atomic.Int32
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		requests.Add(1)
-		_, _ = w.Write(p.keys) // the client notices
-	}))
-	defer s.Close()
-	a := New(metadata.Empty, &Tokens{KeysURL: s.URL, Issuer: "https://id", Audiences: []string{"kafka"}, UserClaim: "sub"})
-	for range 10 {
-		if _, err := step(t, a, "n,,\x01auth=Bearer "+stranger.token(nil)+"\x01\x01"); !errors.Is(err, ErrToken) {
-			t.Fatal(err)
-		}
-	}
-	if _, err := step(t, a, "n,,\x01auth=Bearer "+p.token(nil)+"\x01\x01"); err != nil {
-		t.Errorf("a good token after ten bad ones: %v", err)
-	}
-	if n := requests.Load(); n != 1 {
-		t.Errorf("the keys were requested %d times", n)
-	}
-}

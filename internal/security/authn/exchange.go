@@ -40,12 +40,13 @@ type Login struct {
 	User       string
 	Credential metadata.Credential // the one that the password was compared with, or only the mechanism Bearer
 	Ends       time.Time           // until when the token is accepted; zero for a password
+	key        *signingKey         // that has signed the token
 }
 
-// Valid reports whether the user still exists and has the same password. A token is valid until it expires.
+// Valid reports whether the user still exists and has the same password. A token is valid while the provider publishes its key.
 func (l *Login) Valid(im *metadata.Image) bool {
 	if l.Credential.Mechanism == Bearer {
-		return true
+		return !l.key.withdrawn.Load()
 	}
 	u := im.User(l.User)
 	return u != nil && slices.ContainsFunc(u.Credentials, func(c metadata.Credential) bool {

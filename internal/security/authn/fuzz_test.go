@@ -51,12 +51,14 @@ func FuzzToken(f *testing.F) {
 	for _, header := range []string{`{"alg":"RS256","kid":"k"}`, `{"alg":"none"}`, `{"alg":"RS256","jwk":{"kty":"RSA","n":"AQAB","e":"AQAB"},"x5c":["MAA="]}`} {
 		f.Add([]byte(header), []byte(`{"iss":"i","aud":["a"],"sub":"anna","exp":99999999999}`))
 	}
+	ctx, cancel := context.WithCancel(f.Context()) // so that nothing waits for keys
+	cancel()
 	encode := base64.RawURLEncoding.EncodeToString
 	f.Fuzz(func(t *testing.T, header, claims []byte) {
 		variants.Each(t, func() {
 			allocs.AtMost(t, 256<<10+1024*(len(header)+len(claims)), func() {
-				if user, _, err := v.verify(t.Context(), encode(header)+"."+encode(claims)+".AAAA"); err == nil {
-					t.Fatalf("%s has logged in", user)
+				if l, err := v.verify(ctx, encode(header)+"."+encode(claims)+".AAAA"); err == nil {
+					t.Fatalf("%s has logged in", l.User)
 				}
 			})
 		}, &header, &claims)

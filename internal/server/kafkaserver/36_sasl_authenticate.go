@@ -13,7 +13,7 @@ import (
 func init() {
 	add(&api{key: kmsg.SASLAuthenticate, min: 0, max: 2, raw: (*Server).saslAuthenticate})
 	mapErrors(errorMapping{errLoginState, kerr.IllegalSaslState})
-	for _, err := range []error{authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, errUserChanged, errOtherUser} {
+	for _, err := range []error{authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, errUserChanged, errKeyWithdrawn, errOtherUser} {
 		mapErrors(errorMapping{err, kerr.SaslAuthenticationFailed})
 	}
 }
@@ -30,6 +30,9 @@ func (s *Server) saslAuthenticate(r *request, body []byte) error {
 	answer, err := r.conn.authenticate(req.SASLAuthBytes)
 	resp.SASLAuthBytes = answer
 	switch {
+	case errors.Is(err, authn.ErrNoKeys): // no response, so that the client retries
+		r.conn.out.completeBlocking(r.slot, nil)
+		return err
 	case errors.Is(err, authn.ErrRefused): // the error itself says whose login it was
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err), kmsg.StringPtr("Authentication failed: "+authn.ErrRefused.Error())
 	case err != nil:

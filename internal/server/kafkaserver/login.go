@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,9 @@ import (
 // Bounds for clients that have not authenticated.
 const (
 	loginFrameBytes = parkedBytes - 4 // an incomplete frame takes no more than a minimal buffer; see park
-	tokenFrameBytes = 16<<10 - 4      // the same if tokens are accepted, which list what their users may do
+	// tokenFrameBytes is the default if tokens are accepted, which list what their users may do. Such a frame fits into a read buffer, so that
+	// strangers take nothing from the budgets for larger requests.
+	tokenFrameBytes = readChunkBytes - 4
 	loginTimeout    = 10 * time.Second
 )
 
@@ -28,6 +31,8 @@ var (
 	errLoginState   = errors.New("unexpected SASL message")
 	errSessionEnded = errors.New("client did not reauthenticate before its session expired")
 	errUserChanged  = errors.New("the user was deleted or has a new password")
+	errKeyWithdrawn = errors.New("the provider has withdrawn the key that signed the token")
+	errLoginSize    = errors.New("request is too large for a client that has not authenticated")
 	errAnonymous    = errors.New("authorization was enabled, and this client has not authenticated")
 	errOtherUser    = errors.New("client reauthenticated as a different user or with a different mechanism")
 )
@@ -64,16 +69,16 @@ func (c *conn) frameSize(b []byte) (int, error) {
 	if !c.login.pending() || len(b) < 4 {
 		return c.s.frameSize(b)
 	}
-	most := loginFrameBytes
+	most, hint := loginFrameBytes, ""
 	if slices.Contains(c.s.mechanisms(c), authn.Bearer) {
-		most = tokenFrameBytes
+		most, hint = c.s.tokenFrameLimit(), "; for larger tokens, raise "+config.SASLMaxReceiveSize
 	}
 	if n := int(int32(binary.BigEndian.Uint32(b))); c.login.raw && n > 0 && n <= most {
 		return n, nil
 	}
 	n, err := c.s.frameSize(b)
 	if n > most {
-		return 0, errFrameSize
+		return 0, fmt.Errorf("%w: %d bytes, and the limit is %d%s", errLoginSize, n, most, hint)
 	}
 	return n, err
 }
@@ -121,10 +126,18 @@ func (c *conn) loggedIn(done *authn.Login) error {
 	}
 	l.current.Store(done)
 	if !done.Valid(c.s.image()) { // changed meanwhile; later changes are noticed by endOldLogins
-		return errUserChanged
+		return whyInvalid(done)
 	}
 	c.established()
 	return nil
+}
+
+// whyInvalid returns why a login is no longer valid.
+func whyInvalid(l *authn.Login) error {
+	if l.Credential.Mechanism == authn.Bearer {
+		return errKeyWithdrawn
+	}
+	return errUserChanged
 }
 
 // serveRawLogin answers a frame that contains only a message of the mechanism.
@@ -144,14 +157,14 @@ func (c *conn) serveRawLogin(frame []byte) error {
 	return nil
 }
 
-// endOldLogins closes the connections of users that were deleted or changed their password since the image before. If authorization has
-// been enabled since then, it also closes those that anonymous clients had opened before.
+// endOldLogins closes the connections of users that were deleted or changed their password since the image before, or whose token
+// has lost its key. If authorization has been enabled since then, it also closes those that anonymous clients had opened before.
 func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
-	im := s.image()
-	if im == before {
+	im, withdrawn := s.image(), s.authn.KeyWithdrawn()
+	if im == before && !withdrawn {
 		return im
 	}
-	users, secured := !im.SameUsers(before), enforces(s.authorizerAt(im)) && !enforces(newAuthorizer(s.brokerLayers(before)))
+	users, secured := withdrawn || !im.SameUsers(before), enforces(s.authorizerAt(im)) && !enforces(newAuthorizer(s.brokerLayers(before)))
 	if !users && !secured {
 		return im
 	}
@@ -162,7 +175,7 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 				c.end(errAnonymous)
 			}
 		case users && !c.login.pending() && !c.login.current.Load().Valid(s.image()): // the login may be newer than im
-			c.end(errUserChanged)
+			c.end(whyInvalid(c.login.current.Load()))
 		}
 	}
 	return im
@@ -170,22 +183,13 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 
 // loginFailed reports whether a connection ended because its client did not authenticate. Such connections are logged.
 func loginFailed(err error) bool {
-	for _, e := range []error{errNoLogin, errDisplaced, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
+	for _, e := range []error{errNoLogin, errDisplaced, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser,
+		errKeyWithdrawn, errLoginSize, authn.ErrNoKeys, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
 		if errors.Is(err, e) {
 			return true
 		}
 	}
 	return false
-}
-
-// acceptedTokens returns which tokens the settings accept, nil for none.
-func acceptedTokens(given map[string]string) *authn.Tokens {
-	l := config.Layers{Static: given}
-	if config.BrokerString(config.TokenKeysURL, l) == "" {
-		return nil
-	}
-	return &authn.Tokens{KeysURL: config.BrokerString(config.TokenKeysURL, l), Issuer: config.BrokerString(config.TokenIssuer, l),
-		Audiences: config.SplitList(config.BrokerString(config.TokenAudience, l)), UserClaim: config.BrokerString(config.TokenUserClaim, l)}
 }
 
 // mechanisms returns the mechanisms that a client may use.

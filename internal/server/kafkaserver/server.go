@@ -136,7 +136,7 @@ type Server struct {
 	closed   bool
 	full     bool           // the refusal of connections has been logged
 	evicting bool           // the closing of idle connections has been logged
-	wg       sync.WaitGroup // connections
+	wg       sync.WaitGroup // connections, and the reader of the provider's keys
 }
 
 // image returns the committed metadata image, from which requests are answered.
@@ -164,7 +164,7 @@ func New(d Deps, l Limits) (*Server, error) {
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes),
 		sessions:    newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
-	s.authn, s.limiter = authn.New(s.image, acceptedTokens(s.given)), quota.New()
+	s.limiter = quota.New()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))
 	var err error
@@ -174,6 +174,10 @@ func New(d Deps, l Limits) (*Server, error) {
 	s.rackAware = selectsByRack(config.BrokerString(config.ReplicaSelector, config.Layers{Static: s.given}))
 	s.now.Store(time.Now().UnixNano())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if err := s.startAuthenticator(); err != nil {
+		s.cancel()
+		return nil, err
+	}
 	if d.Replicas != nil { // send produce responses together, after all waiters of a commit or a follower's ack have been notified
 		d.Replicas.OnCommitted(s.ready.flush)
 	}

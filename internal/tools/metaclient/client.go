@@ -60,6 +60,9 @@ func Connect(ctx context.Context, app *cli.App, opts ...kgo.Opt) (*Client, error
 	ctx, cancel := app.WithTimeout(ctx)
 	defer cancel()
 	if err = c.Reach(ctx); err == nil {
+		err = c.requestToken(ctx)
+	}
+	if err == nil {
 		err = c.dropSilentSeeds(ctx)
 	}
 	if err != nil {

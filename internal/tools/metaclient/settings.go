@@ -1,7 +1,6 @@
 package metaclient
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -14,10 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -37,6 +34,7 @@ var settingDocs = map[string]string{
 	"sasl.oauthbearer.client.secret":      "its secret, or file:PATH",
 	"sasl.oauthbearer.scope":              "the scope of the requested token",
 	"sasl.oauthbearer.token.endpoint.url": "where a token is requested",
+	providerCA:                            "PEM file of the authorities to trust for that address; default: those of the system",
 	"ssl.ca.location":                     "PEM file of the authorities to trust",
 	"ssl.certificate.location":            "PEM file of the client's certificate",
 	"ssl.key.location":                    "PEM file of the client's key",
@@ -200,27 +198,4 @@ func secret(v string) (string, error) {
 	}
 	b, err := textfile.Read(path)
 	return strings.TrimRight(string(b), "\r\n"), err
-}
-
-// tokens returns the mechanism that requests a token with a client id and its secret, and sends it to the broker.
-func tokens(s map[string]string) ([]sasl.Mechanism, error) {
-	for _, k := range []string{"sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret", "sasl.oauthbearer.token.endpoint.url"} {
-		if s[k] == "" {
-			return nil, fmt.Errorf("-X %s is missing", k)
-		}
-	}
-	password, err := secret(s["sasl.oauthbearer.client.secret"])
-	if err != nil {
-		return nil, fmt.Errorf("read the secret: %w", err)
-	}
-	c := clientcredentials.Config{ClientID: s["sasl.oauthbearer.client.id"], ClientSecret: password, TokenURL: s["sasl.oauthbearer.token.endpoint.url"],
-		Scopes: strings.Fields(s["sasl.oauthbearer.scope"])}
-	source := c.TokenSource(context.Background()) // keeps a token until it ends
-	return []sasl.Mechanism{oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-		t, err := source.Token()
-		if err != nil {
-			return oauth.Auth{}, fmt.Errorf("request a token: %w", err)
-		}
-		return oauth.Auth{Token: t.AccessToken}, nil
-	})}, nil
 }
