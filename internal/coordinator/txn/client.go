@@ -48,6 +48,7 @@ const unknownError = -1
 
 // Serve answers the requests of other nodes.
 func (c *Client) Serve() {
+	c.Mesh.Handle(peer.MethodSearch, c.answerSearch)
 	c.Mesh.Handle(peer.MethodTransaction, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
 		var q question
 		if err := json.Unmarshal(payload, &q); err != nil {

@@ -1,6 +1,8 @@
 package kafkaserver
 
 import (
+	"cmp"
+
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -13,7 +15,7 @@ func init() {
 }
 
 // handleWriteTxnMarkers ends transactions in partitions that this node leads. Brokers do this over another port; tools use this request to
-// abort a hanging transaction that its coordinator no longer tracks.
+// abort a hanging transaction that its coordinator no longer tracks. Unlike Kafka, it refuses to end any other (T20).
 func (s *Server) handleWriteTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	for i := range req.Markers {
@@ -50,8 +52,20 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	for i, err := range s.deps.TxnEnds.End(r.ctx, &m) {
+	progress := func(p txn.MarkerPartition) (txn.Progress, error) {
+		r, err := s.leaderOf(im.TopicByID(p.Topic).Name, p.Partition, -1)
+		if err != nil {
+			return txn.Progress{}, err
+		}
+		return txn.ProgressOf(r.Log().Producers(), req.ProducerID), nil
+	}
+	var refused error
+	for i, err := range s.deps.TxnClient.EndHanging(r.ctx, s.deps.TxnEnds, &m, progress) {
 		resp.Topics[where[i].topic].Partitions[where[i].partition].ErrorCode = errorCode(err)
+		refused = cmp.Or(refused, err)
+	}
+	if refused != nil { // the response has no field for the reason
+		s.log.Warn("transaction marker of a client refused", "principal", printable(r.principal()), "producer", req.ProducerID, "error", printable(refused.Error()))
 	}
 	return resp
 }

@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -38,6 +39,9 @@ func (s *Server) handleDescribeCluster(r *request, req *kmsg.DescribeClusterRequ
 	}
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = r.access(s).clusterOperations()
+	}
+	if chronikapi.AsksVisibility(req) {
+		chronikapi.SetVisibility(resp, s.visibility(r))
 	}
 	return resp
 }

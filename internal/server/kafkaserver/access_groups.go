@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"slices"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,8 +65,12 @@ func checkOffsetFetch(x *access, req *kmsg.OffsetFetchRequest) verdict {
 		}
 		return err != nil
 	})
+	asksForHidden := map[string]bool{}
 	for i := range req.Groups {
 		g := &req.Groups[i]
+		if chronikapi.AsksForHiddenOffsets(g) {
+			asksForHidden[g.Group] = true
+		}
 		g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
 			name := x.topicName(t.Topic, t.TopicID)
 			if name == "" {
@@ -82,10 +87,14 @@ func checkOffsetFetch(x *access, req *kmsg.OffsetFetchRequest) verdict {
 		resp := r.(*kmsg.OffsetFetchResponse)
 		for i := range resp.Groups {
 			g := &resp.Groups[i]
+			all := len(g.Topics)
 			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
 				name := x.topicName(t.Topic, t.TopicID)
 				return name != "" && !x.sees(metadata.OpDescribe, metadata.ACLTopic, name)
 			})
+			if asksForHidden[g.Group] && len(g.Topics) == all {
+				chronikapi.SetNoHiddenOffsets(g)
+			}
 			if g.ErrorCode == 0 {
 				g.Topics = append(g.Topics, refusedTopics[g.Group]...)
 			}

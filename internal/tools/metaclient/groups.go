@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -21,13 +25,48 @@ type Group struct {
 	State       string `json:"state"` // Kafka's word: Stable, Empty, PreparingRebalance, ...
 	Protocol    string `json:"protocol"`
 	Coordinator int32  `json:"coordinator"`
-	// Lag is the number of records that the group has not read, in all partitions of the topics that it reads.
+	// Lag is the number of records that the group has not read, in all partitions of the topics that it reads. With LagError it is a lower
+	// bound, or -1 if no lag was found.
 	Lag int64 `json:"lag"`
 	// BehindMs is the age of the oldest of these records in milliseconds: 0 if there is none, -1 if it is unknown.
 	BehindMs   int64            `json:"behindMs"`
 	Members    []GroupMember    `json:"members"`
 	Partitions []GroupPartition `json:"partitions"`
 	Error      string           `json:"error,omitempty"`
+	// LagError says why the lag of some partitions is unknown.
+	LagError string `json:"lagError,omitempty"`
+
+	err    error // the cause of Error
+	hidden bool  // it may have offsets in topics that this client may not describe
+}
+
+// Err returns Error with its exit code, or nil.
+func (g *Group) Err() error {
+	if g.Error == "" {
+		return nil
+	}
+	e := &cli.Error{Code: Code(g.err), What: "describe group " + g.Name + ": " + g.Error}
+	if e.Code != cli.ExitDenied {
+		e.Code, e.Next = cli.ExitUnreachable, cli.Ctl("status").String()
+	}
+	return e
+}
+
+// HasHiddenOffsets reports whether Partitions may lack topics that this client may not describe.
+func (g *Group) HasHiddenOffsets() bool { return g.hidden }
+
+// UnknownLag returns an error if the lag of any of the groups is not completely known.
+func UnknownLag(groups []Group) error {
+	isUnknown := func(g Group) bool { return g.LagError != "" }
+	i := slices.IndexFunc(groups, isUnknown)
+	if i < 0 {
+		return nil
+	}
+	others := ""
+	if n := len(slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !isUnknown(g) })); n > 1 {
+		others = " (and of " + cli.Plural(n-1, "other group") + ")"
+	}
+	return fmt.Errorf("part of the lag of group %s%s is unknown: %s", groups[i].Name, others, groups[i].LagError)
 }
 
 // GroupMember is a member of a group.
@@ -61,6 +100,35 @@ type GroupPartition struct {
 // Next returns the offset of the next record that the group is to read.
 func (p *GroupPartition) Next() int64 { return max(p.Committed, p.Start) }
 
+// topicGone is the Error of a partition whose topic was deleted.
+const topicGone = "the topic does not exist"
+
+// Deleted reports whether the topic does not exist any more.
+func (p *GroupPartition) Deleted() bool { return p.Error == topicGone }
+
+// LagUnknown reports whether the partition may have a lag that could not be read.
+func (p *GroupPartition) LagUnknown() bool { return p.Lag < 0 && !p.Deleted() }
+
+// LagSum adds up the lags of partitions.
+type LagSum struct {
+	known int64
+	// Incomplete is set if the lag of a partition is unknown.
+	Incomplete bool
+}
+
+// Add adds a partition.
+func (s *LagSum) Add(p *GroupPartition) {
+	s.known, s.Incomplete = s.known+max(0, p.Lag), s.Incomplete || p.LagUnknown()
+}
+
+// Lag returns the sum. If it is incomplete, it is a lower bound, and -1 instead of 0, which would mean that nothing is left to read.
+func (s *LagSum) Lag() int64 {
+	if s.Incomplete && s.known == 0 {
+		return -1
+	}
+	return s.known
+}
+
 // GroupNames returns the names of all consumer groups; Kafka's share and streams groups have no committed offsets. If some nodes do not respond, it returns those of the others with an error.
 func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 	var listed kadm.ListedGroups
@@ -74,6 +142,9 @@ func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
 		if g.ProtocolType == "share" || g.ProtocolType == "streams" {
 			delete(listed, name)
 		}
+	}
+	if err == nil {
+		_, err = c.coordinatorsOffline(ctx, metadata.OffsetsTopic)
 	}
 	return listed.Groups(), Explain("list groups", err)
 }
@@ -97,7 +168,10 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 		g := &groups[i]
 		f := fetched[g.Name]
 		if f.Err != nil && g.Error == "" && !errors.Is(f.Err, kerr.GroupIDNotFound) {
-			g.Error = "read committed offsets: " + Cause(f.Err)
+			g.Error, g.err = "read committed offsets: "+Cause(f.Err), f.Err
+		}
+		if err := f.Fetched.Error(); err != nil && g.Error == "" && !Missing(err) {
+			g.Error, g.err = "read committed offsets: "+Cause(err), err
 		}
 		g.place(f.Fetched)
 		for _, p := range g.Partitions {
@@ -109,10 +183,51 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 			return nil, err
 		}
 	}
+	c.findHiddenOffsets(ctx, groups)
 	for i := range groups {
 		groups[i].sum()
 	}
 	return groups, partial
+}
+
+// findHiddenOffsets marks the groups that may have offsets in topics that this client may not describe. OffsetFetch leaves them out.
+func (c *Client) findHiddenOffsets(ctx context.Context, groups []Group) {
+	if v, _ := c.Visibility(ctx); !v.TopicsFiltered {
+		return
+	}
+	req, byName := kmsg.NewPtrOffsetFetchRequest(), map[string]*Group{}
+	for i := range groups {
+		if g := &groups[i]; g.Error == "" {
+			asked := kmsg.NewOffsetFetchRequestGroup()
+			asked.Group = g.Name
+			chronikapi.AskForHiddenOffsets(&asked)
+			req.Groups, byName[g.Name], g.hidden = append(req.Groups, asked), g, true
+		}
+	}
+	if len(req.Groups) == 0 {
+		return
+	}
+	for _, shard := range c.kafka.RequestSharded(ctx, req) {
+		if resp, ok := shard.Resp.(*kmsg.OffsetFetchResponse); ok && shard.Err == nil {
+			for i := range resp.Groups {
+				if r := &resp.Groups[i]; byName[r.Group] != nil && r.ErrorCode == 0 && chronikapi.HasNoHiddenOffsets(r) {
+					byName[r.Group].hidden = false
+				}
+			}
+		}
+	}
+}
+
+// shardErrorOf returns the error of the part of a DescribeGroups request that contained a group.
+func shardErrorOf(err error, group string) error {
+	if parts, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		for _, e := range parts.Errs {
+			if req, ok := e.Req.(*kmsg.DescribeGroupsRequest); ok && slices.Contains(req.Groups, group) {
+				return e.Err
+			}
+		}
+	}
+	return err
 }
 
 // describeGroups reads states and members. Groups of the protocol of KIP-848 have a request of their own.
@@ -141,11 +256,14 @@ func (c *Client) describeGroups(ctx context.Context, names []string) ([]Group, e
 		g := Group{Name: n, State: d.State, Protocol: d.ProtocolType, Coordinator: d.Coordinator.NodeID, Members: []GroupMember{}}
 		switch {
 		case !ok:
-			g.State, g.Coordinator, g.Error = "Unknown", -1, "its coordinator did not answer"
+			g.State, g.Coordinator, g.Error, g.err = "Unknown", -1, "its coordinator did not answer", shardErrorOf(err, n)
+			if isDenied(g.err) {
+				g.Error = Cause(g.err)
+			}
 		case errors.Is(d.Err, kerr.GroupIDNotFound):
 			g.State = "Dead"
 		case d.Err != nil:
-			g.State, g.Error = "Unknown", Cause(d.Err)
+			g.State, g.Error, g.err = "Unknown", Cause(d.Err), d.Err
 		}
 		for _, m := range d.Members {
 			member := GroupMember{ID: m.MemberID, InstanceID: deref(m.InstanceID), ClientID: m.ClientID, Host: m.ClientHost, assigned: kadm.TopicsSet{}}
@@ -249,9 +367,14 @@ func (g *Group) Topics() []string {
 
 // sum sets the totals of the group.
 func (g *Group) sum() {
-	for _, p := range g.Partitions {
-		if p.Lag > 0 {
-			g.Lag += p.Lag
+	if g.LagError = g.Error; g.hidden {
+		g.LagError = "it may read topics that this user may not describe"
+	}
+	var sum LagSum
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		if sum.Add(p); p.LagUnknown() && g.LagError == "" {
+			g.LagError = fmt.Sprintf("%s-%d: %s", p.Topic, p.Partition, p.Error)
 		}
 		if g.BehindMs >= 0 && p.Lag > 0 {
 			if g.BehindMs = max(g.BehindMs, p.BehindMs); p.BehindMs < 0 {
@@ -259,6 +382,10 @@ func (g *Group) sum() {
 			}
 		}
 	}
+	if g.LagError != "" {
+		sum.Incomplete, g.BehindMs = true, -1
+	}
+	g.Lag = sum.Lag()
 }
 
 // RequireGroup returns a group that exists. Otherwise the error suggests the most similar name.
@@ -272,7 +399,7 @@ func (c *Client) RequireGroup(ctx context.Context, now time.Time, name string) (
 	}
 	g := &found[0]
 	if g.Error != "" && g.State == "Unknown" {
-		return nil, &cli.Error{Code: cli.ExitUnreachable, What: "describe group " + name + ": " + g.Error, Next: "chronikctl status"}
+		return nil, g.Err()
 	}
 	if g.State == "Dead" && len(g.Partitions) == 0 {
 		return nil, c.UnknownGroup(ctx, name)

@@ -3,6 +3,7 @@ package metaclient
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,11 @@ const timeReaders = 16
 
 // measureLag sets the offsets and the lag of the groups' partitions.
 func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, topics []string) error {
+	details, denied, err := c.describableTopics(ctx, topics)
+	if err != nil {
+		return Explain("look up topics", err)
+	}
+	topics = slices.DeleteFunc(topics, func(t string) bool { return denied[t] })
 	starts, err := c.listSome(ctx, c.admin.ListStartOffsets, topics)
 	if err != nil {
 		return Explain("read start offsets", err)
@@ -25,10 +31,6 @@ func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, 
 	if err != nil {
 		return Explain("read end offsets", err)
 	}
-	details, err := c.admin.ListTopicsWithInternal(ctx, topics...)
-	if err != nil {
-		return Explain("look up topics", err)
-	}
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	slots := make(chan struct{}, timeReaders)
@@ -36,7 +38,12 @@ func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, 
 		groups[i].complete(details)
 		for k := range groups[i].Partitions {
 			p := &groups[i].Partitions[k]
-			p.measure(starts, ends)
+			switch {
+			case denied[p.Topic]:
+				p.Error = kerr.TopicAuthorizationFailed.Message
+			case p.Error == "": // else its committed offset is unknown
+				p.measure(starts, ends)
+			}
 			if p.Lag <= 0 {
 				continue
 			}
@@ -52,6 +59,19 @@ func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, 
 	return nil
 }
 
+// describableTopics returns the details of topics, and those that this client may not describe. Members may have been assigned such topics.
+func (c *Client) describableTopics(ctx context.Context, topics []string) (details kadm.TopicDetails, denied map[string]bool, err error) {
+	if details, err = c.admin.ListTopicsWithInternal(ctx, topics...); !isDenied(err) {
+		return details, nil, err
+	}
+	details, err = c.admin.ListTopicsWithInternal(ctx)
+	denied = map[string]bool{}
+	for _, t := range topics {
+		denied[t] = !details.Has(t)
+	}
+	return details, denied, err
+}
+
 // measure sets the lag in records.
 func (p *GroupPartition) measure(starts, ends kadm.ListedOffsets) {
 	start, okStart := starts.Lookup(p.Topic, p.Partition)
@@ -59,7 +79,7 @@ func (p *GroupPartition) measure(starts, ends kadm.ListedOffsets) {
 	missing, gone := ends.Lookup(p.Topic, -1)
 	switch {
 	case gone && Missing(missing.Err):
-		p.Error = "the topic does not exist"
+		p.Error = topicGone
 		return
 	case !okStart || !okEnd:
 		p.Error = "the partition has no leader that answers"
@@ -79,6 +99,9 @@ func (p *GroupPartition) measure(starts, ends kadm.ListedOffsets) {
 
 // listSome lists offsets, and retries for a moment while partitions have temporary errors. After that it returns the offsets that it has.
 func (c *Client) listSome(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (kadm.ListedOffsets, error) {
+	if len(topics) == 0 {
+		return nil, nil // the library would list all
+	}
 	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	var listed kadm.ListedOffsets
@@ -88,7 +111,7 @@ func (c *Client) listSome(ctx context.Context, list func(context.Context, ...str
 		}
 		return err
 	})
-	if len(listed) > 0 {
+	if len(listed) > 0 || Temporary(err) {
 		return listed, nil
 	}
 	return nil, err

@@ -1,7 +1,6 @@
 package metaclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,21 +17,27 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
-// Transaction is the state of a transactional id, or an open transaction that exists in partitions but is unknown to any coordinator.
+// Transaction is the state of a transactional id, or an open transaction that was found only in partitions.
 type Transaction struct {
-	ID            string `json:"transactionalId"` // "" if no coordinator knows the transaction
-	State         string `json:"state"`           // Kafka's word: Ongoing, CompleteCommit, ...
+	ID            string `json:"transactionalId"` // "" if the transaction was found only in partitions
+	State         string `json:"state"`           // Kafka's word: Ongoing, CompleteCommit, ...; without an ID, Hanging or Unknown
 	ProducerID    int64  `json:"producerId"`
 	ProducerEpoch int16  `json:"producerEpoch"`
-	Coordinator   int32  `json:"coordinator"` // -1 if no coordinator knows the transaction
+	Coordinator   int32  `json:"coordinator"` // -1 without an ID
 	TimeoutMs     int64  `json:"timeoutMs"`   // -1 if it is unknown
 	// OpenMs is how long the transaction has been open, -1 if none is.
 	OpenMs     int64                  `json:"openMs"`
 	Partitions []TransactionPartition `json:"partitions"`
 
-	startMs          int64 // when the transaction began, according to its coordinator
-	coordinatorEpoch int32 // of the last marker, for transactions that no coordinator knows
+	startMs int64 // when the transaction began, according to its coordinator
+	// The rest is for transactions that were found only in partitions.
+	coordinatorEpoch int32   // of the last marker
+	leaders          []int32 // of its partitions
+	doubt            error   // why its state is Unknown
 }
+
+// Hanging reports whether it is certain that no coordinator knows the transaction.
+func (t *Transaction) Hanging() bool { return t.State == stateHanging }
 
 // Open reports whether consumers wait for the end of the transaction.
 func (t *Transaction) Open() bool { return t.OpenMs >= 0 }
@@ -53,8 +58,11 @@ type TransactionPartition struct {
 // The states in which a transaction is open.
 var openStates = []string{"Ongoing", "PrepareCommit", "PrepareAbort"}
 
-// stateHanging is the state of a transaction that is unknown to any coordinator.
-const stateHanging = "Hanging"
+// The states of a transaction that was found only in partitions.
+const (
+	stateHanging = "Hanging" // no coordinator knows it
+	stateUnknown = "Unknown" // its coordinator may be down, or its transactional id hidden from this client
+)
 
 // Transactions returns transactional ids, sorted; all if none are given. If some nodes do not respond, those of the others are returned with an
 // error. An id that does not exist is left out.
@@ -78,6 +86,9 @@ func (c *Client) Transactions(ctx context.Context, now time.Time, ids ...string)
 		default:
 			found = append(found, describedTransaction(&d, now))
 		}
+	}
+	if err == nil && len(ids) == 0 {
+		_, err = c.coordinatorsOffline(ctx, transactionTopic)
 	}
 	return found, Explain("read transactions", err)
 }
@@ -109,16 +120,21 @@ func (c *Client) LocateTransactions(ctx context.Context, all []Transaction) erro
 	}
 	described, err := c.describeProducers(ctx, where)
 	locate(described.SortedProducers(), all)
-	if onlyDeleted(err) {
-		return nil
-	}
 	return Explain("read the producers of partitions", err)
 }
 
-// describeProducers returns the producers of the given partitions, or of all if where is nil.
+// describeProducers returns the producers of the given partitions, or of all if where is nil. If some partitions cannot be read, those of the
+// others are returned with an error.
 func (c *Client) describeProducers(ctx context.Context, where kadm.TopicsSet) (described kadm.DescribedProducersTopics, err error) {
 	err = c.retryRead(ctx, func(admin *kadm.Client) (err error) {
-		described, err = admin.DescribeProducers(ctx, where)
+		if described, err = admin.DescribeProducers(ctx, where); onlyDeleted(err) {
+			err = nil
+		}
+		for _, p := range described.SortedPartitions() {
+			if err == nil && p.Err != nil && !Missing(p.Err) {
+				err = p.Err
+			}
+		}
 		return err
 	})
 	return described, err
@@ -128,30 +144,6 @@ func (c *Client) describeProducers(ctx context.Context, where kadm.TopicsSet) (d
 func onlyDeleted(err error) bool {
 	var parts *kadm.ShardErrors
 	return errors.As(err, &parts) && !slices.ContainsFunc(parts.Errs, func(e kadm.ShardError) bool { return !errors.Is(e.Err, kerr.UnknownTopicOrPartition) })
-}
-
-// HangingTransactions returns the transactions that have been open for longer than a duration, oldest first. It includes those that exist
-// only in partitions: no coordinator would ever end them.
-func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer time.Duration) ([]Transaction, error) {
-	// Partitions are read first: a transaction that begins afterwards is not mistaken for an unknown one.
-	producers, err := c.describeProducers(ctx, nil)
-	if err != nil && !onlyDeleted(err) {
-		return nil, Explain("read the producers of partitions", err)
-	}
-	all, partial := c.Transactions(ctx, now)
-	if partial != nil {
-		return nil, partial // transactions of the nodes that did not respond would look unknown
-	}
-	unknown := locate(producers.SortedProducers(), all)
-	if len(unknown) > 0 {
-		if unknown, err = c.stillOpen(ctx, unknown); err != nil {
-			return nil, err
-		}
-	}
-	all = append(all, unknownTransactions(unknown, now)...)
-	all = slices.DeleteFunc(all, func(t Transaction) bool { return !t.Open() || t.OpenMs < longer.Milliseconds() })
-	slices.SortStableFunc(all, func(a, b Transaction) int { return cmp.Compare(b.OpenMs, a.OpenMs) })
-	return all, nil
 }
 
 // locate fills in where the transactions begin in their partitions, and returns the producers that have any other open transaction.
@@ -175,38 +167,6 @@ func locate(producers []kadm.DescribedProducer, all []Transaction) (unknown []ka
 		}
 	}
 	return unknown
-}
-
-// stillOpen reads producers again and returns those whose transaction is the same. The others have ended while they were looked up.
-func (c *Client) stillOpen(ctx context.Context, producers []kadm.DescribedProducer) ([]kadm.DescribedProducer, error) {
-	where := kadm.TopicsSet{}
-	for _, d := range producers {
-		where.Add(d.Topic, d.Partition)
-	}
-	again, err := c.describeProducers(ctx, where)
-	if err != nil && !onlyDeleted(err) {
-		return nil, Explain("read the producers of partitions", err)
-	}
-	return slices.DeleteFunc(producers, func(d kadm.DescribedProducer) bool {
-		now, ok := again[d.Topic].Partitions[d.Partition].ActiveProducers[d.ProducerID]
-		return !ok || now.CurrentTxnStartOffset != d.CurrentTxnStartOffset
-	}), nil
-}
-
-// unknownTransactions returns a transaction for each producer.
-func unknownTransactions(producers []kadm.DescribedProducer, now time.Time) []Transaction {
-	var all []Transaction
-	for _, d := range producers {
-		i := slices.IndexFunc(all, func(t Transaction) bool { return t.ProducerID == d.ProducerID })
-		if i < 0 {
-			i = len(all)
-			all = append(all, Transaction{State: stateHanging, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Coordinator: -1, TimeoutMs: -1})
-		}
-		t := &all[i]
-		t.OpenMs, t.coordinatorEpoch = max(t.OpenMs, now.UnixMilli()-d.LastTimestamp), max(t.coordinatorEpoch, d.CoordinatorEpoch)
-		t.Partitions = append(t.Partitions, TransactionPartition{d.Topic, d.Partition, d.CurrentTxnStartOffset})
-	}
-	return all
 }
 
 // AbortTransaction aborts an open transaction and fences its producer. It returns when the transaction has ended in all partitions.
@@ -274,25 +234,6 @@ func (c *Client) endTransaction(ctx context.Context, via *kgo.Client, verb strin
 		case <-time.After(firstPause):
 		}
 	}
-}
-
-// abortHanging ends a transaction that no coordinator knows by writing markers to its partitions.
-func (c *Client) abortHanging(ctx context.Context, t *Transaction) error {
-	m := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.coordinatorEpoch, Topics: kadm.TopicsSet{}}
-	for _, p := range t.Partitions {
-		m.Topics.Add(p.Topic, p.Partition)
-	}
-	what := fmt.Sprintf("abort the transaction of producer %d", t.ProducerID)
-	responses, err := c.admin.WriteTxnMarkers(ctx, m)
-	if err != nil {
-		return Explain(what, err)
-	}
-	for _, p := range responses.SortedPartitions() {
-		if p.Err != nil {
-			return Explain(fmt.Sprintf("%s in %s-%d", what, p.Topic, p.Partition), p.Err)
-		}
-	}
-	return nil
 }
 
 // readTransactions finds transactions that make consumers wait for a long time.

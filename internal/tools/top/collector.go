@@ -160,12 +160,13 @@ func (c *collector) takeGauges(at time.Time, g *Gauges) {
 	}
 	if g.Groups != nil {
 		c.groups.take(at, g.Groups, c.topics)
+		c.groups.err = g.Incomplete
 	}
 	if g.Latencies != nil {
 		c.latencies.take(at, g.Latencies)
 	}
 	if g.Transactions != nil {
-		c.groups.txns, c.groups.txnsAt, c.groups.txnsErr = g.Transactions, at, ""
+		c.groups.txns, c.groups.txnsAt, c.groups.txnsErr = g.Transactions, at, g.Incomplete
 	}
 }
 
@@ -225,7 +226,7 @@ func partitionRates(old, next *TopicRate, known bool, seconds float64) []float64
 	}
 	rates := make([]float64, len(next.Extents))
 	for i := range rates {
-		if old != nil && known && i < len(old.Extents) {
+		if old != nil && known && i < len(old.Extents) && old.Extents[i].End >= 0 {
 			rates[i] = float64(max(0, next.Extents[i].End-old.Extents[i].End)) / seconds
 		}
 	}

@@ -59,7 +59,9 @@ func (f *groupFold) take(at time.Time, g *GroupGauges, topics map[string]*TopicR
 		if k, ok := slices.BinarySearchFunc(f.rates, r.Name, func(g GroupRate, name string) int { return strings.Compare(g.Name, name) }); ok {
 			r.Series = f.rates[k].Series
 		}
-		r.Series = appendBounded(r.Series, float64(r.Lag), groupSeries)
+		if r.LagError == "" { // a lower bound would look like progress
+			r.Series = appendBounded(r.Series, float64(r.Lag), groupSeries)
+		}
 		r.predict(old, since, g.Retention, topics)
 	}
 	f.at, f.err, f.rates, f.retention = at, "", rates, g.Retention
@@ -108,7 +110,13 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 			r.lossIn = f.lossIn
 		}
 	}
+	if r.LagError != "" || old != nil && old.LagError != "" { // the sums lack some partitions
+		r.read, r.written = -1, -1
+	}
 	r.left = caughtUpIn(r.Lag, r.BehindMs, r.read, r.written)
+	if r.LagError != "" {
+		r.left = -1
+	}
 	if r.Lag > 0 && len(r.Members) == 0 && r.read <= 0 { // nobody reads, however new the records are
 		r.left = -1
 		for i := range r.forecasts {

@@ -1,9 +1,12 @@
 package top
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/tools/metaclient/logreader"
@@ -40,6 +43,8 @@ type Gauges struct {
 	Latencies []NodeLatencies `json:"latencies"`
 	// TookMs is the duration of the read.
 	TookMs int64 `json:"tookMs,omitempty"`
+	// Incomplete says what may be missing in Groups or Transactions.
+	Incomplete string `json:"incomplete,omitempty"`
 }
 
 // TopicGauge is the state of one topic at one moment.
@@ -54,8 +59,33 @@ type TopicGauge struct {
 	// Bytes is the size of the leaders' logs, -1 if it is not known.
 	Bytes int64 `json:"bytes"`
 	// Extents and Sizes are those of each partition, by its number. A recording omits them if they are those of the previous sample.
+	// Offsets and sizes are -1 if they are not known.
 	Extents []metaclient.Extent `json:"extents,omitempty"`
 	Sizes   []int64             `json:"sizes,omitempty"`
+}
+
+// recordsText returns the number of records, which is a lower bound if some partitions were never read.
+func (g *TopicGauge) recordsText() string {
+	if !slices.ContainsFunc(g.Extents, func(e metaclient.Extent) bool { return e.End < 0 }) {
+		return dash(g.Records)
+	}
+	return atLeast(g.Records, cli.Count)
+}
+
+// bytesText returns the size, which is a lower bound if that of some partitions is not known.
+func (g *TopicGauge) bytesText() string {
+	if !slices.Contains(g.Sizes, -1) {
+		return cli.Bytes(g.Bytes)
+	}
+	return strings.ReplaceAll(atLeast(g.Bytes, cli.Bytes), " ", "") // the columns have no room for both
+}
+
+// atLeast formats a sum of which parts are unknown.
+func atLeast(n int64, format func(int64) string) string {
+	if n <= 0 {
+		return "-"
+	}
+	return format(n) + "+"
 }
 
 // ReplicaGauge is a replica that is not in sync.

@@ -216,7 +216,9 @@ func addSizes(topics []TopicGauge, st *health.Status) {
 func (l *live) readLagging(ctx context.Context, st *health.Status, last metaclient.Extents) []ReplicaGauge {
 	var out []ReplicaGauge
 	for _, r := range l.client.LaggingReplicas(ctx, st.Partitions, nodesUp(st)) {
-		out = append(out, ReplicaGauge{r.Topic, r.Partition, r.Node, max(0, last[r.Topic][r.Partition].End-r.End)})
+		if end := last[r.Topic][r.Partition].End; end >= 0 {
+			out = append(out, ReplicaGauge{r.Topic, r.Partition, r.Node, max(0, end-r.End)})
+		}
 	}
 	return out
 }
@@ -232,10 +234,12 @@ func gaugesOf(partitions []health.Partition, read, last metaclient.Extents) []To
 		g.Partitions++
 		e, ok := read[p.Topic][p.Partition]
 		if !ok {
-			e = last[p.Topic][p.Partition]
+			if e, ok = last[p.Topic][p.Partition]; !ok {
+				e = metaclient.Extent{Start: -1, End: -1}
+			}
 			g.Unread++
 		}
-		g.EndOffset += e.End
+		g.EndOffset += max(0, e.End)
 		g.Records += e.End - e.Start
 		for int(p.Partition) >= len(g.Extents) {
 			g.Extents = append(g.Extents, metaclient.Extent{})

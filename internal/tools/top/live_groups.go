@@ -1,8 +1,10 @@
 package top
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -32,7 +34,8 @@ func (l *live) groups(ctx context.Context) {
 		}
 		slices.Sort(topics)
 		g.Retention, _ = l.client.Retentions(ctx, slices.Compact(topics)) // without it there is no forecast of losses
-		return &Gauges{Groups: g}, err
+		v, _ := l.client.Visibility(ctx)
+		return &Gauges{Groups: g, Incomplete: incomplete(cmp.Or(err, metaclient.UnknownLag(groups)), v.GroupsFiltered, "groups")}, nil
 	})
 }
 
@@ -40,11 +43,22 @@ func (l *live) groups(ctx context.Context) {
 func (l *live) transactions(ctx context.Context) {
 	l.sample(ctx, transactionInterval, partTransactions, func(ctx context.Context) (*Gauges, error) {
 		found, err := l.client.HangingTransactions(ctx, l.app.Now(), longOpen)
-		if err != nil {
-			return nil, err
-		}
-		return &Gauges{Transactions: append([]metaclient.Transaction{}, found...)}, nil
+		v, _ := l.client.Visibility(ctx)
+		return &Gauges{Transactions: append([]metaclient.Transaction{}, found...),
+			Incomplete: incomplete(err, v.TransactionsFiltered || v.TopicsFiltered, "transactions")}, nil
 	})
+}
+
+// incomplete says what may be missing in a list: because of an error, or because the cluster filters it.
+func incomplete(err error, filtered bool, what string) string {
+	var reasons []string
+	if filtered {
+		reasons = append(reasons, "only the "+what+" that this user may see")
+	}
+	if err != nil {
+		reasons = append(reasons, err.Error())
+	}
+	return strings.Join(reasons, "; ")
 }
 
 // sample reads repeatedly, and sends what was read and the error. It pauses for at least nine times as long as a read took.

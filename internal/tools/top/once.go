@@ -25,6 +25,9 @@ type onceDoc struct {
 	Metadata       *onceMetadata            `json:"metadata"`
 	Trouble        string                   `json:"trouble,omitempty"`
 	OffsetsTrouble string                   `json:"offsetsTrouble,omitempty"`
+	// GroupsTrouble and TransactionsTrouble say what may be missing in those lists.
+	GroupsTrouble       string `json:"groupsTrouble,omitempty"`
+	TransactionsTrouble string `json:"transactionsTrouble,omitempty"`
 }
 
 type onceTopic struct {
@@ -41,6 +44,8 @@ type onceGroup struct {
 	// RecordsAtRisk are deleted by retention before they are read, the first one in LossInMs.
 	RecordsAtRisk int64 `json:"recordsAtRisk"`
 	LossInMs      int64 `json:"lossInMs"`
+	// LagError hides the field of Group, so that it comes last.
+	LagError string `json:"lagError,omitempty"`
 }
 
 // onceLatency is one kind of latency on one node, with percentiles in microseconds.
@@ -76,12 +81,12 @@ const onceEvents = 20
 func newOnceDoc(s *Snapshot) onceDoc {
 	d := onceDoc{At: s.At.UTC(), Target: s.Target, Status: s.Status, RecordsPerSecond: s.Rate, Topics: []onceTopic{}, Trouble: s.Cluster, OffsetsTrouble: s.Offsets,
 		Partitions: append([]health.Partition{}, s.Partitions...), Lagging: append([]ReplicaGauge{}, s.Lagging...), Groups: []onceGroup{},
-		Transactions: append([]metaclient.Transaction{}, s.Transactions...), Latencies: []onceLatency{}}
+		Transactions: append([]metaclient.Transaction{}, s.Transactions...), Latencies: []onceLatency{}, GroupsTrouble: s.GroupsErr, TransactionsTrouble: s.TxnsErr}
 	for _, t := range s.Topics {
 		d.Topics = append(d.Topics, onceTopic{t.TopicGauge, t.Rate})
 	}
 	for _, g := range s.Groups {
-		d.Groups = append(d.Groups, onceGroup{g.Group, g.read, g.written, milliseconds(g.left), g.atRisk, milliseconds(g.lossIn)})
+		d.Groups = append(d.Groups, onceGroup{g.Group, g.read, g.written, milliseconds(g.left), g.atRisk, milliseconds(g.lossIn), g.LagError})
 	}
 	for _, n := range s.Latencies {
 		for i, k := range latencyKinds {

@@ -163,6 +163,9 @@ func (m *model) selectPartitions() []partitionRow {
 		if i := int(p.Partition); i < len(rates.Extents) && i < len(rates.Rates) && i < len(rates.Sizes) {
 			x := rates.Extents[i]
 			r.rate, r.records, r.end, r.bytes = rates.Rates[i], x.End-x.Start, x.End, rates.Sizes[i]
+			if x.End < 0 {
+				r.rate, r.records = -1, -1
+			}
 		}
 		number := fmt.Sprint(p.Partition)
 		if m.filter.empty() || m.filter.matchRow(number, "state", troubleWords[troubleOf(&p)], "leader", fmt.Sprint(p.Leader), "node", fmt.Sprint(p.Replicas)) {

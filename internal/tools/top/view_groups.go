@@ -94,7 +94,7 @@ func (m *model) groupsView(t theme, width, height int) []string {
 	var rows [][]cell
 	for i := range groups {
 		g := &groups[i]
-		rows = append(rows, []cell{{printable(g.Name), t.plain}, t.groupState(&g.Group), {count(len(g.Members)), t.plain}, {cli.Count(g.Lag), t.plain}, {behindTime(g.BehindMs), t.plain},
+		rows = append(rows, []cell{{printable(g.Name), t.plain}, t.groupState(&g.Group), {count(len(g.Members)), t.plain}, {lagText(g.Lag, g.LagError != ""), t.plain}, {behindTime(g.BehindMs), t.plain},
 			{t.spark(g.Series, 12), t.accent}, t.rate(g.read, false), t.rate(g.written, false), t.caughtUp(g.Lag, &g.forecast), t.risk(g.deleted(), &g.forecast)})
 	}
 	return append(append(out, t.table(groupTable, rows, width, at)...), below...)
@@ -131,6 +131,14 @@ func (g *GroupRate) deleted() (n int64) {
 		n += g.Group.Partitions[i].DeletedUnread
 	}
 	return n
+}
+
+// lagText formats the lag in several partitions.
+func lagText(lag int64, incomplete bool) string {
+	if incomplete {
+		return atLeast(lag, cli.Count)
+	}
+	return cli.Count(lag)
 }
 
 func behindTime(ms int64) string {
@@ -209,17 +217,21 @@ func (m *model) transactions(t theme, width, height int) []string {
 	s := m.activity()
 	switch {
 	case s.TxnsErr != "":
-		return append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(s.TxnsErr), width)))
+		if out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(s.TxnsErr), width))); len(s.Transactions) == 0 {
+			return out
+		}
 	case s.TxnsAt.IsZero():
 		return append(out, " "+t.dim.Render("looking for them"))
 	case len(s.Transactions) == 0:
 		return append(out, " "+t.dim.Render("none"))
 	}
 	var rows [][]cell
-	for _, x := range s.Transactions[:min(len(s.Transactions), max(1, height-3))] {
+	for _, x := range s.Transactions[:min(len(s.Transactions), max(1, height-len(out)-1))] {
 		id, st := cell{printable(x.ID), t.plain}, cell{t.glyphs.warn + " " + x.State, t.warn}
-		if x.Coordinator < 0 {
+		if x.Hanging() {
 			id, st = cell{"no coordinator knows it", t.dim}, cell{t.glyphs.bad + " " + x.State, t.bad}
+		} else if x.Coordinator < 0 {
+			id = cell{"-", t.dim}
 		}
 		var where []string
 		for _, p := range x.Partitions {
@@ -235,25 +247,26 @@ func (m *model) topicReaders(t theme, width, height int) []string {
 	out := []string{t.section("GROUPS", "c shows all", width)}
 	type reader struct {
 		name string
-		lag  int64
+		sum  metaclient.LagSum
 	}
 	var readers []reader
 	groups := m.activity().Groups
 	for i := range groups {
 		g := &groups[i]
-		r := reader{name: g.Name, lag: -1}
+		r, reads := reader{name: g.Name}, false
 		for _, p := range g.Group.Partitions {
 			if p.Topic == m.item {
-				r.lag = max(0, r.lag) + max(0, p.Lag)
+				r.sum.Add(&p)
+				reads = true
 			}
 		}
-		if r.lag >= 0 {
+		if reads {
 			readers = append(readers, r)
 		}
 	}
-	slices.SortStableFunc(readers, func(a, b reader) int { return cmp.Compare(b.lag, a.lag) })
+	slices.SortStableFunc(readers, func(a, b reader) int { return cmp.Compare(b.sum.Lag(), a.sum.Lag()) })
 	for _, r := range readers[:min(len(readers), height-1)] {
-		out = append(out, cut(fmt.Sprintf(" %s behind  %s", right(cli.Count(r.lag), 12), printable(r.name)), width))
+		out = append(out, cut(fmt.Sprintf(" %s behind  %s", right(lagText(r.sum.Lag(), r.sum.Incomplete), 12), printable(r.name)), width))
 	}
 	if len(readers) == 0 {
 		text := "none"
@@ -262,6 +275,8 @@ func (m *model) topicReaders(t theme, width, height int) []string {
 			text = "no sample from that time"
 		case m.activity().GroupsAt.IsZero():
 			text = "reading the groups"
+		case m.activity().GroupsErr != "":
+			text = "none of those that could be read"
 		}
 		out = append(out, " "+t.dim.Render(text))
 	}

@@ -201,7 +201,7 @@ func (m *model) topics(t theme, width, height int) []string {
 	}
 	var rows [][]cell
 	for _, tr := range m.topicList.rows[:min(m.topicList.size(), max(0, height-2))] {
-		rows = append(rows, []cell{{printable(tr.Name), t.plain}, t.rate(tr.Rate, tr.Unread == tr.Partitions), {t.spark(tr.Series, 20), t.accent}, {count(tr.Partitions), t.plain}, {cli.Count(tr.Records), t.plain}})
+		rows = append(rows, []cell{{printable(tr.Name), t.plain}, t.rate(tr.Rate, tr.Unread == tr.Partitions), {t.spark(tr.Series, 20), t.accent}, {count(tr.Partitions), t.plain}, {tr.recordsText(), t.plain}})
 	}
 	return append(out, t.table(topicColumns, rows, width, -1)...)
 }

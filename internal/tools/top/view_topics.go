@@ -36,8 +36,8 @@ func (m *model) topicsView(t theme, width, height int) []string {
 	var rows [][]cell
 	for i := range topics {
 		r := &topics[i]
-		rows = append(rows, []cell{{printable(r.Name), t.plain}, t.rate(r.Rate, r.Unread == r.Partitions), t.health(r.worst, r.troubled), {cli.Bytes(r.Bytes), t.plain},
-			{t.spark(r.Series, 20), t.accent}, {count(r.Partitions), t.plain}, {count(r.replicas), t.plain}, {dash(r.Records), t.plain}})
+		rows = append(rows, []cell{{printable(r.Name), t.plain}, t.rate(r.Rate, r.Unread == r.Partitions), t.health(r.worst, r.troubled), {r.bytesText(), t.plain},
+			{t.spark(r.Series, 20), t.accent}, {count(r.Partitions), t.plain}, {count(r.replicas), t.plain}, {r.recordsText(), t.plain}})
 	}
 	return append(out, t.table(topicTable, rows, width, at)...)
 }
@@ -69,7 +69,7 @@ func (m *model) topicView(t theme, width, height int) []string {
 	r := m.ratesOf(m.item)
 	note := []string{cli.Plural(m.partitionList.size(), "partition") + " " + m.partitionList.by()}
 	if r.Bytes >= 0 {
-		note = append(note, right(cli.Bytes(r.Bytes), 8)) // a fixed width, so that the rest of the line does not move
+		note = append(note, right(r.bytesText(), 8)) // a fixed width, so that the rest of the line does not move
 	}
 	if r.Rate >= 0 {
 		note = append(note, right(cli.Count(int64(r.Rate)), 7)+" records/s")

@@ -26,6 +26,9 @@ func (w *world) startClients() {
 		}
 	}
 	w.spawn(w.watch)
+	if w.o.seed%3 == 0 {
+		w.spawn(w.abortAll)
+	}
 }
 
 // keepAlive runs instances of a client, one after the other. Sometimes the next one starts while the previous one is still working.

@@ -145,6 +145,8 @@ var scorecard = []mistake{
 	{"txn-cleaned-while-pending", "T17", "groups", 1000},
 	{"txn-pending-is-stable", "T18", "groups", 1000},
 	{"txn-former-member", "T19", "groups", 1000},
+	{"tool-ends-open-transaction", "T20", "any", 1000},
+	{"tool-ignores-absent-coordinator", "T20", "leaders", 1000},
 }
 
 // mutated are the packages with mutations. Those of packages group and partition whose names do not begin with "txn-" belong to other tests.

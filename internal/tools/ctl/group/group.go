@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,7 +28,8 @@ func groupListCommand(app *cli.App) *cobra.Command {
 		Use: "list [PATTERN...]", Aliases: []string{"ls"}, Short: "List consumer groups with their lag",
 		Long: `List consumer groups with their lag.
 
-LAG is the number of records that a group has not read, and BEHIND the age of the oldest of them.`,
+LAG is the number of records that a group has not read, and BEHIND the age of the oldest of them.
+If a partition is offline or hidden from this user, LAG is a lower bound (500+) or unknown (-), and the exit code is 5.`,
 		Example:           "  chronikctl group list\n  chronikctl group list 'billing*' -o json",
 		ValidArgsFunction: command.CompleteGroups(app),
 		RunE: func(cmd *cobra.Command, patterns []string) error {
@@ -49,10 +51,11 @@ LAG is the number of records that a group has not read, and BEHIND the age of th
 						return err
 					}
 				}
-				if err := app.Print(&out, groupListView(groups)); err != nil {
+				if err := app.Print(&out, groupListView(groups, out.Human())); err != nil {
 					return err
 				}
-				return command.Partly(partial)
+				command.NoteFiltered(ctx, app, c, command.Groups)
+				return command.Partly(cmp.Or(partial, metaclient.UnknownLag(groups)))
 			})
 		},
 	}
@@ -73,13 +76,26 @@ func groupState(g *metaclient.Group) cli.Cell {
 	return cli.Cell{Text: g.State}
 }
 
-func groupListView(groups []metaclient.Group) cli.View {
+// lagText describes the lag of a group in a sentence.
+func lagText(g *metaclient.Group) string {
+	switch {
+	case g.Lag < 0:
+		return "lag unknown"
+	case g.LagError != "":
+		return "lag at least " + cli.Plural(g.Lag, "record")
+	}
+	return "lag " + cli.Plural(g.Lag, "record")
+}
+
+// groupListView marks a lower bound in the column LAG for people, and only in the column ERROR for programs.
+func groupListView(groups []metaclient.Group, human bool) cli.View {
 	grid := &cli.Grid{Empty: "no groups", Columns: []cli.Column{{Title: "GROUP"}, {Title: "STATE"}, {Title: "MEMBERS", Right: true}, {Title: "TOPICS", Right: true},
 		{Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "COORDINATOR", Right: true, Wide: true}, {Title: "PROTOCOL", Wide: true}, {Title: "ERROR", Wide: true}}}
 	v := cli.View{Kind: "GroupList", Doc: groups, Table: grid}
 	for i := range groups {
 		g := &groups[i]
-		grid.Add(g.Name, groupState(g), len(g.Members), len(g.Topics()), cli.Count(g.Lag), command.Behind(g.BehindMs), command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.Error)
+		grid.Add(g.Name, groupState(g), len(g.Members), len(g.Topics()), command.AtLeast(command.CountOrDash(g.Lag), human && g.LagError != ""), command.Behind(g.BehindMs),
+			command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.LagError)
 		v.Names = append(v.Names, "group/"+g.Name)
 	}
 	return v
@@ -114,7 +130,10 @@ LAG is the number of records between the committed offset and the end of the par
 					}
 					groups = append(groups, *g)
 				}
-				return app.Print(&out, groupDescribeView(groups, out.Format == cli.Wide))
+				if err := app.Print(&out, groupDescribeView(groups, out.Format == cli.Wide)); err != nil {
+					return err
+				}
+				return command.Partly(metaclient.UnknownLag(groups))
 			})
 		},
 	}
@@ -145,8 +164,8 @@ func groupDescribeView(groups []metaclient.Group, wide bool) cli.View {
 
 func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error {
 	state := groupState(g)
-	facts := []string{cli.Plural(len(g.Members), "member"), "lag " + cli.Plural(g.Lag, "record")}
-	if g.Lag > 0 {
+	facts := []string{cli.Plural(len(g.Members), "member"), lagText(g)}
+	if g.Lag > 0 && g.LagError == "" {
 		facts = append(facts, command.Behind(g.BehindMs)+" behind")
 	}
 	if g.Coordinator >= 0 {
@@ -159,7 +178,9 @@ func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error
 		fmt.Fprintln(w, st.Mark(cli.LevelBad, cli.Printable(g.Error)))
 	}
 	grid := groupGrid(false)
-	addGroupPartitions(grid, g, false)
+	if addGroupPartitions(grid, g, false); g.LagError != "" {
+		grid.Empty = "no committed offsets could be read"
+	}
 	if err := grid.Write(w, st, wide); err != nil {
 		return err
 	}

@@ -56,8 +56,11 @@ func deleteGroups(parent context.Context, app *cli.App, c *metaclient.Client, ou
 			}
 		}
 		detail := "offsets of " + cli.Plural(committed, "partition")
+		if g.Error != "" || g.HasHiddenOffsets() {
+			detail = "offsets of at least " + cli.Plural(committed, "partition") + ": " + g.LagError
+		}
 		if !change.Yes && !change.DryRun {
-			app.Hintf("  - group %s, %s, lag %s", n, detail, cli.Plural(g.Lag, "record"))
+			app.Hintf("  - group %s, %s, %s", n, detail, lagText(g))
 		}
 		results = append(results, command.ItemResult{Name: n, Result: "would be deleted", Detail: detail})
 	}
@@ -120,6 +123,9 @@ func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, o
 	defer cancel()
 	g, err := c.RequireGroup(ctx, app.Now(), name)
 	if err != nil {
+		return err
+	}
+	if err := requireOffsets(ctx, c, g, some); err != nil {
 		return err
 	}
 	set := kadm.TopicsSet{}

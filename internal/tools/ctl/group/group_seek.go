@@ -86,8 +86,13 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 		return err
 	}
 	g := &found[0]
-	if g.Error != "" {
-		return cli.Failf("describe group %s: %s", name, g.Error)
+	if err := g.Err(); err != nil {
+		return err
+	}
+	if o.toGroup == "" {
+		if err := requireOffsets(ctx, c, g, some); err != nil {
+			return err
+		}
 	}
 	if err := refuseActive(g, "their next commit would undo the change"); err != nil {
 		return err
@@ -125,6 +130,19 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 	return commitRows(commit, app, c, &o.out, name, rows)
 }
 
+// requireOffsets returns an error unless all committed offsets of a group in the selected topics, or in all topics, could be read.
+func requireOffsets(ctx context.Context, c *metaclient.Client, g *metaclient.Group, some command.Selection) error {
+	switch {
+	case !g.HasHiddenOffsets():
+		return g.Err()
+	case len(some) == 0:
+		return &cli.Error{Code: cli.ExitDenied, What: "group " + g.Name + " may have offsets in topics that this user may not describe, so the topics must be named",
+			Next: cli.Ctl("group describe", g.Name).String()}
+	}
+	_, err := c.RequireTopics(ctx, some.Topics()...)
+	return err
+}
+
 // refuseActive returns an error if the group has members. why completes the sentence "stop them first: ...".
 func refuseActive(g *metaclient.Group, why string) error {
 	if len(g.Members) == 0 {
@@ -154,7 +172,7 @@ func planSeek(ctx context.Context, app *cli.App, c *metaclient.Client, o *seekOp
 	topics := some.Topics()
 	if len(topics) == 0 {
 		for _, p := range g.Partitions {
-			if p.Committed >= 0 && p.Error == "" && !slices.Contains(topics, p.Topic) {
+			if p.Committed >= 0 && !p.Deleted() && !slices.Contains(topics, p.Topic) {
 				topics = append(topics, p.Topic)
 			}
 		}
@@ -200,7 +218,7 @@ func relative(to string) bool { return to[0] == '+' || to[0] == '-' }
 
 // seekTarget returns a function with the new offset of a partition. Offsets outside a partition become its start or end.
 func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to string, committed map[command.PartitionID]metaclient.GroupPartition, topics []string) (func(command.PartitionID) int64, error) {
-	ends, err := c.Resolve(ctx, metaclient.Range{From: metaclient.AtEnd}, topics...)
+	whole, err := c.Resolve(ctx, metaclient.Range{To: metaclient.AtEnd, Bounded: true}, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -210,9 +228,8 @@ func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to stri
 			return nil, cli.Usagef("--to %s: not a number of records", to)
 		}
 		return func(id command.PartitionID) int64 {
-			p := committed[id]
-			end := ends[id.Topic][id.Partition].Start
-			return min(max(p.Committed+min(delta, end), p.Start), end)
+			span := whole[id.Topic][id.Partition]
+			return min(max(committed[id].Committed+min(delta, span.End), span.Start), span.End)
 		}, nil
 	}
 	pos, err := metaclient.ParsePosition(to, app.Now())
@@ -224,7 +241,7 @@ func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to stri
 		return nil, err
 	}
 	return func(id command.PartitionID) int64 {
-		return min(spans[id.Topic][id.Partition].Start, ends[id.Topic][id.Partition].Start)
+		return min(spans[id.Topic][id.Partition].Start, whole[id.Topic][id.Partition].End)
 	}, nil
 }
 
@@ -232,6 +249,9 @@ func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to stri
 func planCopy(ctx context.Context, app *cli.App, c *metaclient.Client, from string, committed map[command.PartitionID]metaclient.GroupPartition, some command.Selection) ([]seekRow, error) {
 	other, err := c.RequireGroup(ctx, app.Now(), strings.TrimPrefix(from, "group/"))
 	if err != nil {
+		return nil, err
+	}
+	if err := requireOffsets(ctx, c, other, some); err != nil {
 		return nil, err
 	}
 	rows := []seekRow{}

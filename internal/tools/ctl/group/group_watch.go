@@ -45,13 +45,16 @@ func groupWatchCommand(app *cli.App) *cobra.Command {
 
 // groupSample is the progress of a group in a topic between two samples. Rates are per second, -1 before the second sample.
 type groupSample struct {
-	Topic       string  `json:"topic"`
-	Lag         int64   `json:"lag"`
-	BehindMs    int64   `json:"behindMs"`
-	ReadRate    float64 `json:"readPerSecond"`
-	WriteRate   float64 `json:"writtenPerSecond"`
-	LeftMs      int64   `json:"leftMs"` // until the group has caught up; -1 if it does not catch up
-	read, ended int64
+	Topic     string  `json:"topic"`
+	Lag       int64   `json:"lag"`
+	BehindMs  int64   `json:"behindMs"`
+	ReadRate  float64 `json:"readPerSecond"`
+	WriteRate float64 `json:"writtenPerSecond"`
+	LeftMs    int64   `json:"leftMs"` // until the group has caught up; -1 if it does not catch up
+	// LagIncomplete is set if the lag of a partition is unknown. Lag is then a lower bound or -1, and the other values are -1.
+	LagIncomplete bool `json:"lagIncomplete,omitempty"`
+	read, ended   int64
+	lag           metaclient.LagSum
 }
 
 type groupProgress struct {
@@ -60,6 +63,8 @@ type groupProgress struct {
 	Time   time.Time     `json:"time"`
 	Lag    int64         `json:"lag"`
 	Topics []groupSample `json:"topics"`
+	// LagError says why Lag is only a lower bound, or -1.
+	LagError string `json:"lagError,omitempty"`
 }
 
 func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *groupWatchOptions, name string) error {
@@ -77,7 +82,7 @@ func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *grou
 			app.Hintf("%v; retrying", err)
 		default:
 			now := time.Now()
-			p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at))}
+			p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at)), LagError: g.LagError}
 			at = now
 			if app.OutTTY && o.out.Human() {
 				fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
@@ -89,6 +94,9 @@ func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *grou
 			}
 			if o.until && g.Lag == 0 {
 				return nil
+			}
+			if o.until && g.HasHiddenOffsets() { // waiting would not end
+				return &cli.Error{Code: cli.ExitDenied, What: "cannot tell when group " + name + " has caught up: " + g.LagError}
 			}
 		}
 		if err := cli.Sleep(ctx, o.interval); err != nil {
@@ -106,13 +114,15 @@ func sampleTopics(g *metaclient.Group, before map[string]groupSample, since time
 			samples = append(samples, groupSample{Topic: p.Topic, ReadRate: -1, WriteRate: -1, LeftMs: -1})
 		}
 		s := &samples[len(samples)-1]
-		s.Lag += max(0, p.Lag)
+		s.lag.Add(p)
 		s.BehindMs = max(s.BehindMs, p.BehindMs)
 		s.read, s.ended = s.read+max(0, p.Next()), s.ended+max(0, p.End)
 	}
 	for i := range samples {
 		s := &samples[i]
-		if old, ok := before[s.Topic]; ok && since > 0 {
+		if s.Lag, s.LagIncomplete = s.lag.Lag(), s.lag.Incomplete; s.LagIncomplete {
+			s.BehindMs = -1
+		} else if old, ok := before[s.Topic]; ok && since > 0 && !old.LagIncomplete {
 			s.ReadRate, s.WriteRate = float64(s.read-old.read)/since.Seconds(), float64(s.ended-old.ended)/since.Seconds()
 			if gain := s.ReadRate - s.WriteRate; s.Lag == 0 {
 				s.LeftMs = 0
@@ -135,13 +145,17 @@ func progressView(g *metaclient.Group, p groupProgress) cli.View {
 		return cli.Rate(v)
 	}
 	for _, s := range p.Topics {
-		grid.Add(s.Topic, cli.Count(s.Lag), command.Behind(s.BehindMs), rate(s.ReadRate), rate(s.WriteRate), command.Behind(s.LeftMs))
+		grid.Add(s.Topic, command.AtLeast(command.CountOrDash(s.Lag), s.LagIncomplete), command.Behind(s.BehindMs), rate(s.ReadRate), rate(s.WriteRate), command.Behind(s.LeftMs))
 	}
 	return cli.View{Kind: "GroupProgress", Doc: p, Table: grid, Text: func(w io.Writer, st cli.Style) error {
 		state := groupState(g)
 		if _, err := fmt.Fprintf(w, "%s   %s   %s\n", st.Bold("group "+cli.Printable(g.Name)), st.Mark(state.Level, state.Text),
 			st.Dim(cli.Plural(len(g.Members), "member")+" · "+p.Time.Format(time.TimeOnly))); err != nil {
 			return err
+		}
+		if g.LagError != "" {
+			fmt.Fprintln(w, st.Mark(cli.LevelWarn, cli.Printable(lagText(g)+": "+g.LagError)))
+			grid.Empty = "no committed offsets could be read"
 		}
 		return grid.Write(w, st, false)
 	}}

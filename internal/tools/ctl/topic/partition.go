@@ -101,7 +101,9 @@ func readPartitions(ctx context.Context, app *cli.App, topics []string) (*health
 			return err
 		}
 		var err error
-		s, err = c.Status(ctx)
+		if s, err = c.Status(ctx); err == nil && len(topics) == 0 {
+			command.NoteFiltered(ctx, app, c, command.Topics)
+		}
 		return err
 	})
 	if err != nil {

@@ -66,6 +66,9 @@ func verifyReplicas(ctx context.Context, app *cli.App, dirs, topics []string) (*
 		if _, err := c.Admin().BrokerMetadata(tctx); err != nil {
 			return nil, metaclient.Explain("list brokers", err)
 		}
+		if len(topics) == 0 {
+			command.NoteFiltered(tctx, app, c, command.Topics)
+		}
 		return replicacheck.Cluster(ctx, c, topics...) // has no overall timeout; a node can delay it by one request at most
 	}
 	r, err := replicacheck.Directories(dirs, topics...)

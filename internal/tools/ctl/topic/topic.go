@@ -38,6 +38,8 @@ type topicRow struct {
 	Offline           int    `json:"offline"`
 	Bytes             int64  `json:"bytes"` // of one copy of its partitions; -1 if unknown
 	Error             string `json:"error,omitempty"`
+	// BytesIncomplete is set if Bytes is a lower bound, because the size of some partitions is unknown.
+	BytesIncomplete bool `json:"bytesIncomplete,omitempty"`
 }
 
 func topicListCommand(app *cli.App) *cobra.Command {
@@ -62,6 +64,7 @@ func topicListCommand(app *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			defer command.NoteFiltered(ctx, app, c, command.Topics)
 			return app.Print(&out, topicListView(rows))
 		},
 	}
@@ -100,6 +103,8 @@ func newTopicRow(t kadm.TopicDetail, sizes map[command.PartitionID]int64) topicR
 	for n, p := range t.Partitions {
 		if size, ok := sizes[command.PartitionID{Topic: t.Topic, Partition: n}]; ok {
 			r.Bytes = max(r.Bytes, 0) + size
+		} else {
+			r.BytesIncomplete = true
 		}
 		r.ReplicationFactor = max(r.ReplicationFactor, len(p.Replicas))
 		h := health.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR}
@@ -111,6 +116,7 @@ func newTopicRow(t kadm.TopicDetail, sizes map[command.PartitionID]int64) topicR
 			r.Offline++
 		}
 	}
+	r.BytesIncomplete = r.Bytes >= 0 && (r.BytesIncomplete || r.Offline > 0) // the replicas that answer for an offline partition are out of sync
 	return r
 }
 
@@ -131,7 +137,7 @@ func topicListView(rows []topicRow) cli.View {
 		{Title: "SIZE", Right: true}, {Title: "STATE"}, {Title: "ID", Wide: true}, {Title: "INTERNAL", Wide: true}}}
 	v := cli.View{Kind: "TopicList", Doc: rows, Table: g}
 	for _, r := range rows {
-		g.Add(r.Name, r.Partitions, r.ReplicationFactor, cli.Bytes(r.Bytes), r.state(), r.ID, r.Internal)
+		g.Add(r.Name, r.Partitions, r.ReplicationFactor, command.AtLeast(cli.Bytes(r.Bytes), r.BytesIncomplete), r.state(), r.ID, r.Internal)
 		v.Names = append(v.Names, "topic/"+r.Name)
 	}
 	return v

@@ -152,30 +152,49 @@ func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client,
 	return finishItems(app, out, "TopicDeleteResult", results)
 }
 
-// showDeletePlan prints on standard error what will be deleted. The numbers of records are estimates from offsets, omitted if unavailable.
+// showDeletePlan prints on standard error what will be deleted.
 func showDeletePlan(ctx context.Context, app *cli.App, c *metaclient.Client, topics kadm.TopicDetails) {
 	records := countRecords(ctx, c, topics.Names()...)
 	for _, t := range topics.Sorted() {
-		line := fmt.Sprintf("  - topic %s, %s", t.Topic, cli.Plural(len(t.Partitions), "partition"))
-		if n, ok := records[t.Topic]; ok {
-			line += ", " + cli.Plural(n, "record")
-		}
-		app.Hintf("%s", line)
+		app.Hintf("  - topic %s, %s, %s", t.Topic, cli.Plural(len(t.Partitions), "partition"), records[t.Topic].String())
 	}
 }
 
-// countRecords estimates the record counts in topics from their offsets. The result is nil if they are unavailable.
-func countRecords(ctx context.Context, c *metaclient.Client, names ...string) map[string]int64 {
-	starts, errStart := c.Admin().ListStartOffsets(ctx, names...)
-	ends, errEnd := c.Admin().ListEndOffsets(ctx, names...)
-	if errStart != nil || errEnd != nil {
-		return nil
+// recordCount is the number of records in the partitions of a topic that have answered. The zero value means that none has.
+type recordCount struct {
+	records  int64
+	complete bool
+}
+
+func (n recordCount) String() string {
+	switch {
+	case n.complete:
+		return cli.Plural(n.records, "record")
+	case n.records > 0:
+		return "at least " + cli.Plural(n.records, "record")
 	}
-	records := map[string]int64{}
-	ends.Each(func(e kadm.ListedOffset) {
-		if s, ok := starts.Lookup(e.Topic, e.Partition); ok && e.Err == nil && s.Err == nil {
-			records[e.Topic] += e.Offset - s.Offset
+	return "an unknown number of records"
+}
+
+// countRecords estimates the record counts in topics from their offsets.
+func countRecords(ctx context.Context, c *metaclient.Client, names ...string) map[string]recordCount {
+	// A partition that fails is missing in the results, or has an error there.
+	topics, _ := c.Admin().ListTopicsWithInternal(ctx, names...)
+	starts, _ := c.Admin().ListStartOffsets(ctx, names...)
+	ends, _ := c.Admin().ListEndOffsets(ctx, names...)
+	counts := map[string]recordCount{}
+	for name, t := range topics {
+		n := recordCount{complete: t.Err == nil}
+		for p := range t.Partitions {
+			start, _ := listed(starts, nil, name, p, "")
+			end, _ := listed(ends, nil, name, p, "")
+			if start < 0 || end < 0 {
+				n.complete = false
+			} else {
+				n.records += end - start
+			}
 		}
-	})
-	return records
+		counts[name] = n
+	}
+	return counts
 }

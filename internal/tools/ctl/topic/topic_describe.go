@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,6 +26,8 @@ type topicDoc struct {
 	Internal   bool           `json:"internal"`
 	Partitions []partitionDoc `json:"partitions"`
 	Configs    []configDoc    `json:"configs"`
+	// ConfigsError says why Configs is empty although the topic may have settings.
+	ConfigsError string `json:"configsError,omitempty"`
 }
 
 type partitionDoc struct {
@@ -64,6 +67,11 @@ func topicDescribeCommand(app *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, d := range docs {
+				if d.ConfigsError != "" {
+					app.Hintf("note: the settings of %s are unknown: %s", d.Name, d.ConfigsError)
+				}
+			}
 			return app.Print(&out, describeView(docs, out.Format == cli.Wide))
 		},
 	}
@@ -98,8 +106,14 @@ func describeTopics(ctx context.Context, c *metaclient.Client, names []string, a
 			}
 			d.Partitions = append(d.Partitions, pd)
 		}
-		if configErr == nil {
-			d.Configs = topicConfigs(configs, n, allConfigs)
+		rc, err := configs.On(n, nil)
+		if err != nil {
+			err = cmp.Or(configErr, err)
+		}
+		if err = cmp.Or(err, rc.Err); err != nil {
+			d.ConfigsError = metaclient.Cause(err)
+		} else {
+			d.Configs = topicConfigs(&rc, allConfigs)
 		}
 		docs = append(docs, d)
 	}
@@ -113,6 +127,8 @@ func listed(l kadm.ListedOffsets, err error, topic string, partition int32, befo
 	}
 	o, ok := l.Lookup(topic, partition)
 	switch {
+	case !ok && err != nil:
+		return -1, "the partition has no leader that answers"
 	case !ok:
 		return -1, before
 	case o.Err != nil:
@@ -121,12 +137,8 @@ func listed(l kadm.ListedOffsets, err error, topic string, partition int32, befo
 	return o.Offset, before
 }
 
-func topicConfigs(configs kadm.ResourceConfigs, topic string, all bool) []configDoc {
+func topicConfigs(rc *kadm.ResourceConfig, all bool) []configDoc {
 	out := []configDoc{}
-	rc, err := configs.On(topic, nil)
-	if err != nil || rc.Err != nil {
-		return out
-	}
 	for _, cfg := range rc.Configs {
 		if !all && cfg.Source != kmsg.ConfigSourceDynamicTopicConfig {
 			continue
@@ -172,10 +184,7 @@ func writeTopic(w io.Writer, st cli.Style, d topicDoc, wide bool) error {
 		}
 		records += p.EndOffset - p.StartOffset
 	}
-	count := cli.Plural(records, "record")
-	if unknown {
-		count += " in those that answer"
-	}
+	count := recordCount{records, !unknown}
 	kind := ""
 	if d.Internal {
 		kind = ", internal"

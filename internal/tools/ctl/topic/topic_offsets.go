@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,7 +43,15 @@ NEWEST is the largest timestamp of a record. ` + command.SelectionHelp,
 				if err != nil {
 					return err
 				}
-				return app.Print(&out, offsetsView(rows, at))
+				if err := app.Print(&out, offsetsView(rows, at)); err != nil {
+					return err
+				}
+				for _, r := range rows {
+					if r.Error != "" {
+						return command.Partly(fmt.Errorf("the offsets of %s-%d are unknown: %s", r.Topic, r.Partition, r.Error))
+					}
+				}
+				return nil
 			})
 		},
 	}

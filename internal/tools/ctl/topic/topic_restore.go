@@ -92,11 +92,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	app.Hintf("%s (%s): %s%s, deleted %s ago; groups continue where they were", t.Name, shortID(t.TopicID), cli.Plural(int(t.Partitions), "partition"), sizeText(t.Bytes),
 		cli.Age(time.Duration(trash.NowMs-t.DeletedMs)*time.Millisecond))
 	if replace && !next.IsZero() {
-		records := ""
-		if n, ok := countRecords(ctx, c, t.Name)[t.Name]; ok {
-			records = ", " + cli.Plural(n, "record")
-		}
-		app.Hintf("the present %s (%s%s) goes to the trash for %s", t.Name, shortID(next), records, keptFor(trash.DelayMs))
+		app.Hintf("the present %s (%s, %s) goes to the trash for %s", t.Name, shortID(next), countRecords(ctx, c, t.Name)[t.Name].String(), keptFor(trash.DelayMs))
 	}
 	proceed, err := app.Confirm(change, "Restore the topic?", "")
 	if err != nil {

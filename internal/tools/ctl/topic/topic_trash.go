@@ -40,6 +40,7 @@ func listTrash(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli
 	if err != nil {
 		return err
 	}
+	defer command.NoteFiltered(ctx, app, c, command.Topics)
 	return app.Print(out, trashView(trash, patterns))
 }
 
@@ -135,6 +136,7 @@ func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out 
 		}
 	}
 	if all {
+		command.NoteFiltered(ctx, app, c, command.Topics)
 		for i := range trash.Topics {
 			add(&trash.Topics[i])
 		}

@@ -34,7 +34,8 @@ func txnListCommand(app *cli.App) *cobra.Command {
 
 Consumers with isolation.level=read_committed do not read past the first record of an open transaction.
 --hanging lists only transactions that have been open for longer than a duration, the oldest first, including those that no coordinator
-knows. These have no transactional id and never end by themselves; all others are aborted after their timeout.`,
+knows. These have no transactional id and never end by themselves; all others are aborted after their timeout.
+Their state is Hanging. It is Unknown, and the exit code 5, if a coordinator is down or this user may not describe all transactional ids.`,
 		Example:           "  chronikctl txn list\n  chronikctl txn list 'payments-*' -o json\n  chronikctl txn list --hanging\n  chronikctl txn list --hanging=10s",
 		ValidArgsFunction: command.CompleteTransactions(app),
 		RunE: func(cmd *cobra.Command, patterns []string) error {
@@ -65,6 +66,10 @@ knows. These have no transactional id and never end by themselves; all others ar
 				if err := app.Print(&out, txnListView(all, empty)); err != nil {
 					return err
 				}
+				command.NoteFiltered(ctx, app, c, command.Transactions)
+				if len(all) > 0 || cmd.Flags().Changed("hanging") { // their partitions are filtered too
+					command.NoteFiltered(ctx, app, c, command.Topics)
+				}
 				return command.Partly(err)
 			})
 		},
@@ -91,9 +96,9 @@ func txnListView(all []metaclient.Transaction, empty string) cli.View {
 // txnState returns the state of a transaction with its severity.
 func txnState(t *metaclient.Transaction) cli.Cell {
 	switch {
-	case t.Coordinator < 0, t.Open() && t.TimeoutMs >= 0 && t.OpenMs > t.TimeoutMs:
+	case t.Hanging(), t.Open() && t.TimeoutMs >= 0 && t.OpenMs > t.TimeoutMs:
 		return cli.Cell{Text: t.State, Level: cli.LevelBad}
-	case t.OpenMs > hangingDefault.Milliseconds():
+	case t.Coordinator < 0, t.OpenMs > hangingDefault.Milliseconds():
 		return cli.Cell{Text: t.State, Level: cli.LevelWarn}
 	}
 	return cli.Cell{Text: t.State}
@@ -131,6 +136,7 @@ FIRST OFFSET is that of the transaction's first record in a partition: read_comm
 				if err := c.LocateTransactions(ctx, all); err != nil {
 					return err
 				}
+				command.NoteFiltered(ctx, app, c, command.Topics)
 				return app.Print(&out, txnDescribeView(all))
 			})
 		},

@@ -22,7 +22,8 @@ func txnAbortCommand(app *cli.App) *cobra.Command {
 		Long: `Abort open transactions, so that consumers continue.
 
 The producer of a transactional id is fenced: if it is still running, its next request fails, and it has to start again.
-A transaction that no coordinator knows (txn list --hanging) has no transactional id; name it by its producer's id.`,
+A transaction that no coordinator knows (txn list --hanging) has no transactional id; name it by its producer's id.
+The cluster refuses that while a coordinator has the transaction open, or is down.`,
 		Example: "  chronikctl txn abort payments-1 --dry-run\n  chronikctl txn abort payments-1 --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("producer") == (len(args) > 0) {
@@ -104,6 +105,7 @@ func openTransactions(ctx context.Context, app *cli.App, c *metaclient.Client, i
 	if err != nil {
 		return nil, err
 	}
+	command.NoteFiltered(ctx, app, c, command.Topics) // a transaction ends in the other topics too
 	for i := range all {
 		if !all[i].Open() {
 			return nil, cli.Failf("%s has no open transaction", all[i].ID).WithNext("chronikctl txn list --hanging")
@@ -114,16 +116,26 @@ func openTransactions(ctx context.Context, app *cli.App, c *metaclient.Client, i
 
 // unknownTransaction returns a producer's open transaction that is unknown to any coordinator.
 func unknownTransaction(ctx context.Context, app *cli.App, c *metaclient.Client, producer int64) ([]metaclient.Transaction, error) {
-	all, err := c.HangingTransactions(ctx, app.Now(), 0)
-	if err != nil {
-		return nil, err
-	}
+	all, partial := c.HangingTransactions(ctx, app.Now(), 0)
 	i := slices.IndexFunc(all, func(t metaclient.Transaction) bool { return t.ProducerID == producer })
+	if i < 0 && partial != nil && (len(all) == 0 || cli.ExitCode(partial) != cli.ExitDenied) {
+		return nil, partial
+	}
+	if i >= 0 && all[i].ID != "" {
+		return nil, cli.Failf("the coordinator knows the transaction of producer %d", producer).WithNext("%s", cli.Ctl("txn abort", all[i].ID))
+	}
+	command.NoteFiltered(ctx, app, c, command.Topics)
 	if i < 0 {
 		return nil, cli.Failf("producer %d has no open transaction", producer).WithNext("chronikctl txn list --hanging")
 	}
-	if id := all[i].ID; id != "" {
-		return nil, cli.Failf("the coordinator knows the transaction of producer %d", producer).WithNext("%s", cli.Ctl("txn abort", id))
+	if err := c.CheckAbort(ctx, &all[i]); err != nil {
+		return nil, err
+	}
+	if !all[i].Hanging() {
+		app.Hintf("note: this user may not describe all transactional ids; the cluster aborts the transaction only if it is hanging")
+	}
+	if cli.ExitCode(partial) == cli.ExitUnreachable {
+		app.Hintf("note: the transaction may stay open in other partitions: %v", partial)
 	}
 	return all[i : i+1], nil
 }
