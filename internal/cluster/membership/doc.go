@@ -8,7 +8,7 @@
 // Invariants, each pinned by a test:
 //  1. Heartbeats go through Raft's main loop: the transport ignores SetHeartbeatHandler.
 //  2. Nothing is pipelined: one request in flight per connection.
-//  3. Term and candidate of a vote are written in one transaction.
+//  3. Term and candidate of a vote are written in one transaction, and so are the first term and the first configuration.
 //  4. A failed write, or one that takes 10 s, ends the process. No write is retried on a store in an unknown state.
 //  5. Leadership is learned from LeaderCh as a hint. Only a committed claim with this process's boot nonce is reported, with
 //     the term of its log entry. VerifyLeader, NotifyCh and CurrentTerm are not used.
@@ -21,6 +21,7 @@
 // Concurrency: all methods of Membership are safe for concurrent use. OnClaim runs on Raft's FSM goroutine and must return quickly.
 //
 // Files: membership.go (open, claim, close), lead.go (immediate elections, leadership transfer), align.go and follow.go (members that join and leave),
-// fsm.go (members and claim), store.go (bbolt), reserve_*.go (its space on a full disk), entry.go (its encoding), transport.go (the wrapper), stream.go (connections and their
+// fsm.go (members and claim), store.go (bbolt), found.go (its first entry), check.go (its damage), reserve_*.go (its space on a full disk),
+// entry.go (its encoding), transport.go (the wrapper), stream.go (connections and their
 // handshake), bans.go (banned members), recover.go (a stopped member continues alone), logger.go (Raft's log lines).
 package membership

@@ -26,7 +26,7 @@ var (
 	ErrHandshake = errors.New("raft handshake refused")
 	// ErrStore is returned when a write to the store failed or is stuck.
 	ErrStore = errors.New("raft store failed")
-	// ErrCorrupt is returned when an entry of the store cannot be decoded.
+	// ErrCorrupt is returned when the store is damaged.
 	ErrCorrupt = errors.New("raft store corrupt")
 	// ErrUnknownCommand is returned for a committed command of a newer version.
 	ErrUnknownCommand = errors.New("raft command of an unknown version")
@@ -143,12 +143,25 @@ func (m *Membership) startRaft() error {
 	if err := m.found(config, snapshots); err != nil {
 		return errors.Join(err, m.transport.Close())
 	}
-	m.raft, err = raft.NewRaft(config, m.fsm, m.store, m.store, snapshots, m.transport)
-	if err != nil {
+	if m.raft, err = m.newRaft(config, snapshots); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), m.transport.Close())
 	}
 	m.transport.raft.Store(m.raft)
 	return nil
+}
+
+// newRaft calls raft.NewRaft, which panics if an entry is missing.
+func (m *Membership) newRaft(config *raft.Config, snapshots raft.SnapshotStore) (r *raft.Raft, err error) {
+	defer func() {
+		switch cause := recover(); cause {
+		case nil:
+		case raft.ErrLogNotFound:
+			err = fmt.Errorf("%w: %s: an entry of raft.db, or the snapshot that replaces it, is missing or damaged", ErrCorrupt, m.o.Dir)
+		default:
+			panic(cause)
+		}
+	}()
+	return raft.NewRaft(config, m.fsm, m.store, m.store, snapshots, m.transport)
 }
 
 func raftConfig(id raft.ServerID) *raft.Config {
@@ -165,7 +178,7 @@ func raftConfig(id raft.ServerID) *raft.Config {
 
 // found writes the initial configuration if the store is empty.
 func (m *Membership) found(config *raft.Config, snapshots raft.SnapshotStore) error {
-	has, err := raft.HasExistingState(m.store, m.store, snapshots)
+	has, err := m.store.founded(snapshots)
 	if err != nil {
 		return fmt.Errorf("read raft state: %w", err)
 	}
@@ -176,7 +189,7 @@ func (m *Membership) found(config *raft.Config, snapshots raft.SnapshotStore) er
 	for _, f := range m.o.Founders {
 		first.Servers = append(first.Servers, raft.Server{ID: f.serverID(), Address: encodeAddress(f)})
 	}
-	if err := raft.BootstrapCluster(config, m.store, m.store, snapshots, m.transport, first); err != nil {
+	if err := m.store.found(config, m.transport, first); err != nil {
 		return fmt.Errorf("found raft cluster: %w", err)
 	}
 	return nil

@@ -9,9 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// keyCurrentTerm is the key under which Raft stores its term.
-var keyCurrentTerm = []byte("CurrentTerm")
-
 // Recover makes self the only Raft member and ensures that its next term is above term. The directory must not be in use. Recover can be
 // repeated after a crash. The other members must be kept from voting by other means: they still count each other.
 func Recover(dir string, self Member, term uint64) (err error) {
@@ -30,14 +27,14 @@ func Recover(dir string, self Member, term uint64) (err error) {
 	config.Logger = logger
 	_, transport := raft.NewInmemTransport("") // only encodes addresses
 	alone := raft.Configuration{Servers: []raft.Server{{ID: self.serverID(), Address: encodeAddress(self)}}}
-	has, err := raft.HasExistingState(s, s, snapshots)
+	has, err := s.founded(snapshots)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read raft state: %w", err)
 	case has:
 		err = raft.RecoverCluster(config, &recovered{newFSM(Options{Self: self, OnFatal: func(error) {}, OnClaim: func(Claim) {}}), self}, s, s, snapshots, transport, alone)
 	default:
-		err = raft.BootstrapCluster(config, s, s, snapshots, transport, alone)
+		err = s.found(config, transport, alone)
 	}
 	if err != nil {
 		return fmt.Errorf("recover raft cluster: %w", err)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-	berrors "go.etcd.io/bbolt/errors"
 )
 
 var (
@@ -42,11 +41,11 @@ var (
 )
 
 func openStore(path string, onFatal func(error)) (*store, error) {
+	if err := checkStore(path); err != nil {
+		return nil, err
+	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, NoFreelistSync: true})
-	switch {
-	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
-		return nil, fmt.Errorf("%w: open raft store %s: %w", ErrCorrupt, path, err)
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("open raft store %s: %w", path, err)
 	}
 	if err := reserve(path, reservedBytes); err != nil {
