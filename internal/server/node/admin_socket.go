@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"github.com/chronik-io/chronik/internal/meta/datadir"
@@ -18,11 +19,16 @@ import (
 func (n *Node) adminSocket() net.Listener {
 	path := filepath.Join(n.c.DataDir, datadir.AdminSocket)
 	l, err := listenPrivately(path)
-	if err != nil {
+	switch {
+	case err == nil:
+		return l
+	case n.kafka.Closed():
+		n.logger.Error("cannot open the admin socket, which is needed to create the first user: remove the cause, or use another node",
+			"path", path, "error", err)
+	default:
 		n.logger.Warn("cannot open the admin socket", "path", path, "error", err)
-		return nil
 	}
-	return l
+	return nil
 }
 
 func listenPrivately(path string) (net.Listener, error) {
@@ -33,12 +39,29 @@ func listenPrivately(path string) (net.Listener, error) {
 		// On Linux, the file gets the mode of the descriptor, so nobody else can connect before Chmod.
 		return c.Control(func(fd uintptr) { _ = syscall.Fchmod(int(fd), 0o600) })
 	}}
-	l, err := config.Listen(context.Background(), "unix", path)
+	l := &socketListener{path: path}
+	err := datadir.WithSocketAddress(path, func(address string) (err error) {
+		l.Listener, err = config.Listen(context.Background(), "unix", address)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
+	l.Listener.(*net.UnixListener).SetUnlinkOnClose(false) // the address may no longer lead to the file
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
+}
+
+// socketListener removes its socket when it is closed.
+type socketListener struct {
+	net.Listener
+	path   string
+	remove sync.Once
+}
+
+func (l *socketListener) Close() error {
+	l.remove.Do(func() { _ = os.Remove(l.path) }) // a leftover is removed at the next start
+	return l.Listener.Close()
 }

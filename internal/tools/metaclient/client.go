@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/version"
 )
@@ -213,7 +214,12 @@ func (t Target) dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	var d net.Dialer
 	if path, ok := strings.CutPrefix(address, socketPrefix); ok {
-		return d.DialContext(ctx, "unix", path)
+		var conn net.Conn
+		err := datadir.WithSocketAddress(path, func(address string) (err error) {
+			conn, err = d.DialContext(ctx, "unix", address)
+			return err
+		})
+		return conn, err
 	}
 	return d.DialContext(ctx, "tcp", address)
 }
