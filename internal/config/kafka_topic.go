@@ -70,7 +70,7 @@ var topicSettings = []Setting{
 	number("local.retention.ms", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.ms"),
 	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The maximum time a record stays uncompacted.").
 		synonym("log.cleaner.max.compaction.lag.ms"),
-	number(MaxMessageBytes, TypeInt, 1048588, 0, "The largest record batch, as compressed by the producer.").synonym("message.max.bytes"),
+	number(MaxMessageBytes, TypeInt, 1048588, 0, "The largest record batch, as the producer sent it and as it is stored.").synonym("message.max.bytes"),
 	number(MessageTimestampAfterMax, TypeLong, 3600000, 0, "How far a record's timestamp may be ahead of the broker's clock.").
 		synonym("log.message.timestamp.after.max.ms"),
 	number(MessageTimestampBeforeMax, TypeLong, math.MaxInt64, 0, "How far a record's timestamp may be behind the broker's clock.").

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
 // TopicSettings are the topic settings that a replica uses.
@@ -46,6 +47,12 @@ func topicSettings(lookup Settings, im *metadata.Image, topic string) TopicSetti
 	if policy := lookup(im, topic, "cleanup.policy"); policy != "" {
 		c.Compact = strings.Contains(policy, "compact")
 		c.Delete = strings.Contains(policy, "delete")
+	}
+	if im.Cluster().MetadataVersion >= metadata.EffectiveSettingsVersion {
+		c.Compression = recordbatch.CompressionOf(lookup(im, topic, "compression.type"))
+	}
+	if codec := c.Compression.Codec; codec == recordbatch.Gzip || codec == recordbatch.LZ4 || codec == recordbatch.Zstd {
+		number("compression."+codec.String()+".level", func(v int64) { c.Compression.Level = int32(v) })
 	}
 	return s
 }

@@ -230,7 +230,7 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 		s.pokeSenders()
 		return
 	}
-	if len(d.Brokers) > 0 { // every view contains the brokers' incarnations and whether they are in service
+	if len(d.Brokers) > 0 || d.Cluster { // every view contains the brokers' incarnations and states; settings depend on the metadata.version
 		s.updateAll(cur)
 		s.pokeSenders()
 		return

@@ -106,7 +106,7 @@ func (c *Coordinator) checkJoin(r *JoinRequest) error {
 			return ErrInvalidRequest
 		}
 	}
-	if bytes > c.cfg.MaxBatchBytes {
+	if c.cfg.tooLarge(bytes) {
 		return ErrRecordTooLarge
 	}
 	return nil
@@ -133,7 +133,7 @@ func (c *Coordinator) Sync(ctx context.Context, r SyncRequest) (SyncResult, erro
 	for _, a := range r.Assignments {
 		bytes += len(a.MemberID) + len(a.Data)
 	}
-	if bytes > c.cfg.MaxBatchBytes {
+	if c.cfg.tooLarge(bytes) {
 		return SyncResult{}, ErrRecordTooLarge
 	}
 	if s := c.shard(c.PartitionOf(r.Group)); s != nil && s.loading() {

@@ -55,7 +55,7 @@ func (m *machine) rewriteSome(ids []string, then func(error)) (rest []string, er
 		m.afterWrite(m.appended, then)
 		return ids, nil
 	}
-	return ids, m.writeAll(nil, records, then)
+	return ids, m.appendAll(nil, records, then) // the limit may have been lowered since they were written
 }
 
 // runCleaner rewrites partitions whose log has grown, one at a time.

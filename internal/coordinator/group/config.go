@@ -22,13 +22,16 @@ type Config struct {
 	MaxGroups        int           // groups per node, 100,000
 	MaxStateBytes    int64         // offsets and group metadata per node, 256 MiB
 	MaxPending       int           // members per group that have a member id but have not joined yet, 10,000
-	MaxBatchBytes    int           // one batch of __consumer_offsets, 4 MiB
+	MaxBatchBytes    int           // one batch of __consumer_offsets, unless MaxMessageBytes allows a larger record, 4 MiB
 	NewMemberTimeout time.Duration // a new member whose first JoinGroup is not answered within this time is removed, 5 min
 	LoadWait         time.Duration // how long a request waits for a partition that is loading, 1 s
 
 	// The cleaner rewrites a partition's live state when its log exceeds twice the live state by this much.
 	CleanBytes   int64 // 8 MiB
 	CleanRecords int64 // 100,000
+
+	// MaxMessageBytes returns the max.message.bytes of __consumer_offsets, which may change at any time. [0]
+	MaxMessageBytes func() int
 
 	// Image returns the metadata of this node, which identifies the topics of offsets. [no topics]
 	Image func() *metadata.Image
@@ -72,6 +75,15 @@ func (c Config) withDefaults() Config {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	return c
+}
+
+// tooLarge reports whether a new record of this size is refused. Coordinators before metadata.EffectiveSettingsVersion cannot clean a log
+// with a record above MaxBatchBytes.
+func (c *Config) tooLarge(bytes int) bool {
+	if bytes <= c.MaxBatchBytes {
+		return false
+	}
+	return c.MaxMessageBytes == nil || c.Image().Cluster().MetadataVersion < metadata.EffectiveSettingsVersion || bytes > c.MaxMessageBytes()
 }
 
 func number[T int | int64](n *T, def T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
 // machine is the state of one partition of __consumer_offsets: its groups, their members and offsets. It does no I/O, reads no clock and
@@ -154,10 +155,15 @@ func (m *machine) write(g *group, records []record, then func(error)) error {
 // writeAll is like write, for records of any groups. It appends as many batches as needed, as part of a transaction unless t is nil.
 func (m *machine) writeAll(t *Transaction, records []record, then func(error)) error {
 	for i := range records {
-		if records[i].size() > m.cfg.MaxBatchBytes {
+		if m.cfg.tooLarge(records[i].size()) {
 			return fmt.Errorf("%d bytes: %w", records[i].size(), ErrRecordTooLarge)
 		}
 	}
+	return m.appendAll(t, records, then)
+}
+
+// appendAll is writeAll for records of any size.
+func (m *machine) appendAll(t *Transaction, records []record, then func(error)) error {
 	for first := true; len(records) > 0; first = false {
 		n, bytes := 0, 0
 		for n < len(records) && (n == 0 || bytes+records[n].size() <= m.cfg.MaxBatchBytes) {
@@ -300,6 +306,9 @@ func (m *machine) recost(mem *member) {
 
 // unavailable converts the error of a failed append into one that clients retry.
 func unavailable(err error) error {
+	if errors.Is(err, partition.ErrTooLarge) { // for a segment or the WAL; a retry would not help
+		return fmt.Errorf("%w: %w", ErrRecordTooLarge, err)
+	}
 	for _, own := range []error{ErrRecordTooLarge, statelog.ErrNotCoordinator, ErrStopped, statelog.ErrNotAvailable} {
 		if errors.Is(err, own) {
 			return err

@@ -268,6 +268,13 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 		part.fail(err, -1)
 		return
 	}
+	if config.Compression.Changes(info.Codec()) { // after the wait for room, during which the result would take memory
+		if batch, info, err = p.s.recompressor.convert(p.conn.ctx, batch, info, config.Compression, config.MaxMessageBytes); err != nil {
+			part.fail(err, -1)
+			return
+		}
+		defer p.s.recompressor.release(batch)
+	}
 	res, epoch, err := r.Append(batch, info, p.nowMs, p.acks == -1)
 	for errors.Is(err, partition.ErrHeld) && p.conn.ctx.Err() == nil { // at most a second, until this or another broker leads
 		r.AwaitHandOver(p.conn.ctx)

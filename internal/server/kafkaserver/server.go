@@ -106,6 +106,7 @@ type Server struct {
 	largeBudget   *byteBudget
 	chunkBudget   *byteBudget
 	fetchBudget   *byteBudget
+	recompressor  recompressor
 	sessions      *fetchSessions
 	fetchMax      int64                 // fetch.max.bytes
 	names         config.PrincipalRules // of clients with certificates
@@ -162,8 +163,8 @@ func New(d Deps, l Limits) (*Server, error) {
 	s := &Server{encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1), deps: d, limits: l, log: d.Logger,
 		given:       d.Config.StaticKafka(),
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
-		fetchBudget: newBudget(l.FetchBytes),
-		sessions:    newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(),
+		sessions: newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.limiter = quota.New()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))

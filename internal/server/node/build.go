@@ -355,8 +355,11 @@ func (n *Node) groupConfig() group.Config {
 		OffsetsRetention:      time.Duration(n.setting(config.OffsetsRetentionMinutes)) * time.Minute,
 		RetentionCheck:        ms(config.OffsetsRetentionCheckMs),
 		CommitTimeout:         ms(config.OffsetsCommitTimeoutMs),
-		Image:                 n.meta.Image,
-		Logger:                n.logger,
+		MaxMessageBytes: func() int {
+			return int(config.TopicInt(config.MaxMessageBytes, controller.Layers(n.meta.Image(), n.static, n.id.NodeID, group.TopicName)))
+		},
+		Image:  n.meta.Image,
+		Logger: n.logger,
 	}
 }
 

@@ -80,6 +80,8 @@ type LogConfig struct {
 	// records from before ResumedMs (B9).
 	PausedMs, ResumedMs int64
 
+	Compression recordbatch.Compression // compression.type and its level; the caller applies it before Append
+
 	MinCleanableRatio  float64 // min.cleanable.dirty.ratio
 	MinCompactionLagMs int64   // min.compaction.lag.ms
 	MaxCompactionLagMs int64   // max.compaction.lag.ms

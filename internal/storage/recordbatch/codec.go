@@ -13,7 +13,6 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
 )
 
 // Codec is the compression of the records in a batch, with the values of the attributes field.
@@ -60,14 +59,11 @@ func putBuffer(b *[]byte) {
 
 var (
 	gzipReaders sync.Pool // *gzip.Reader
-	gzipWriters sync.Pool // *gzip.Writer
 	lz4Readers  sync.Pool // *lz4.Reader
-	lz4Writers  sync.Pool // *lz4.Writer
 
 	// zstdDecoders contains one decoder per power of two of the size limit, because the limit of a decoder is fixed. DecodeAll is safe for
 	// concurrent use.
 	zstdDecoders [64]atomic.Pointer[zstd.Decoder]
-	zstdEncoder  = sync.OnceValues(func() (*zstd.Encoder, error) { return zstd.NewWriter(nil) })
 )
 
 // Decompress appends the decompressed src to dst. It returns ErrDecompressedSize if the result exceeds limit bytes, ErrDecompress if src is
@@ -224,53 +220,6 @@ func unsnappyBlock(dst, src []byte, limit int) ([]byte, error) {
 		return dst, err
 	}
 	return dst[:len(dst)+len(out)], nil
-}
-
-// Compress appends the compressed src to dst.
-func Compress(codec Codec, dst, src []byte) ([]byte, error) {
-	switch codec {
-	case None:
-		return append(dst, src...), nil
-	case Gzip:
-		buf := bytes.NewBuffer(dst)
-		z, _ := gzipWriters.Get().(*gzip.Writer)
-		if z == nil {
-			z = gzip.NewWriter(buf)
-		} else {
-			z.Reset(buf)
-		}
-		defer gzipWriters.Put(z)
-		return finish(codec, buf, z, src)
-	case LZ4:
-		buf := bytes.NewBuffer(dst)
-		z, _ := lz4Writers.Get().(*lz4.Writer)
-		if z == nil {
-			z = lz4.NewWriter(buf)
-		} else {
-			z.Reset(buf)
-		}
-		defer lz4Writers.Put(z)
-		return finish(codec, buf, z, src)
-	case Snappy:
-		return xerial(dst, src), nil
-	case Zstd:
-		e, err := zstdEncoder()
-		if err != nil {
-			return dst, fmt.Errorf("create zstd encoder: %w", err)
-		}
-		return e.EncodeAll(src, dst), nil
-	}
-	return dst, fmt.Errorf("compress with codec %d: %w", codec, ErrCodec)
-}
-
-func finish(codec Codec, buf *bytes.Buffer, z io.WriteCloser, src []byte) ([]byte, error) {
-	if _, err := z.Write(src); err != nil {
-		return nil, fmt.Errorf("compress %s: %w", codec, err)
-	}
-	if err := z.Close(); err != nil {
-		return nil, fmt.Errorf("compress %s: %w", codec, err)
-	}
-	return buf.Bytes(), nil
 }
 
 func xerial(dst, src []byte) []byte {

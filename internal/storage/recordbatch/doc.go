@@ -9,11 +9,11 @@
 //  2. Allocations are proportional to the bytes that are present, never to a number from the wire. Decompression stops at the caller's
 //     limit.
 //  3. Only SetTimestamps changes bytes that the CRC covers (from the attributes on), and it updates the CRC. Base offset and leader epoch
-//     are not covered. Filter writes a new batch.
+//     are not covered. Filter and Recompress write a new batch.
 //  4. Iterating over an uncompressed batch allocates nothing.
 //
-// Concurrency: functions are safe for concurrent use on different batches. A Builder must not be used concurrently. Decoders and buffers
-// are pooled.
+// Concurrency: functions are safe for concurrent use on different batches. A Builder must not be used concurrently. Encoders, decoders
+// and buffers are pooled.
 //
 // Layout of a batch, big endian:
 //
@@ -34,5 +34,6 @@
 //	61              records, compressed as one block if a codec is set
 //
 // Files: header.go (parse, patch), errors.go, validate.go (shallow and deep checks), walk.go (varint walk), batches.go and records.go (iterators),
-// build.go (Builder), gap.go (empty batches), filter.go (compaction), codec.go (compression), lz4.go (LZ4 frames).
+// build.go (Builder), gap.go (empty batches), filter.go (compaction), codec.go (decompression), compress.go (encoders and their
+// levels), recompress.go (compression.type), lz4.go (LZ4 frames).
 package recordbatch
