@@ -2,7 +2,7 @@
 // counters (NodeStats), the metadata at an offset (GetImage), the content of a node's replica of a partition (PartitionChecksum), nodes that
 // join or get no new replicas (AddNode, CordonNode), operations, which are changes to the cluster that take time (StartOperation,
 // DescribeOperations, CancelOperation), deleted topics (DescribeTrash, RestoreTopic, PurgeTopics), changes to the metadata that are undone
-// (Rollback), and who needs permissions (ChangeSecurity).
+// (Rollback), who needs permissions (ChangeSecurity), and unclean elections with a plan (ElectUnclean).
 //
 // The tools use only Kafka's protocol on the kafka port, so that one port, one authentication and one set of permissions are enough.
 // These requests therefore use the same protocol, with API keys far above Kafka's. A broker advertises them only to clients whose software
@@ -21,5 +21,5 @@
 // Files: keys.go (the keys and their requests), wire.go (encoding and decoding of fields), reason.go (why a change was
 // made), node_info.go, certificates.go (a part of it), visibility.go (what lists leave out), node_stats.go, latency.go, get_image.go,
 // partition_checksum.go, add_node.go, cordon_node.go, start_operation.go, describe_operations.go, cancel_operation.go,
-// describe_trash.go, restore_topic.go, purge_topics.go, rollback.go, change_security.go.
+// describe_trash.go, restore_topic.go, purge_topics.go, rollback.go, change_security.go, elect_unclean.go.
 package chronikapi

@@ -23,7 +23,8 @@ const (
 	PurgeTopics        int16 = 20011
 	Rollback           int16 = 20012
 	ChangeSecurity     int16 = 20013
-	LastKey            int16 = ChangeSecurity
+	ElectUnclean       int16 = 20014
+	LastKey            int16 = ElectUnclean
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -66,6 +67,8 @@ func RequestForKey(key int16) kmsg.Request {
 		return &RollbackRequest{}
 	case ChangeSecurity:
 		return &ChangeSecurityRequest{}
+	case ElectUnclean:
+		return &ElectUncleanRequest{}
 	}
 	return nil
 }
@@ -101,6 +104,8 @@ func Name(key int16) string {
 		return "Rollback"
 	case ChangeSecurity:
 		return "ChangeSecurity"
+	case ElectUnclean:
+		return "ElectUnclean"
 	}
 	return kmsg.NameForKey(key)
 }

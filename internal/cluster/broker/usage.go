@@ -14,16 +14,17 @@ import (
 
 // The disk usage of a broker is sent to the controller in big endian:
 //
-//	version 1 | capacity 8 | used 8 | per replica: topic id 16 | partition 4 | bytes 8 | from version 2: last epoch 4 | end 8
+//	version 1 | capacity 8 | used 8 | per replica: topic id 16 | partition 4 | bytes 8 | from version 2: last epoch 4 | end 8 |
+//	from version 3: start 8 | damaged 1
 //
 // The request is one byte, the highest version that the controller reads. Earlier releases send none, and answer with version 1.
 const (
-	usageVersion = 2
+	usageVersion = 3
 	usageHeader  = 17
 )
 
 // usageReplica is the size of a replica's entry, by version.
-var usageReplica = map[byte]int{1: 28, 2: 40}
+var usageReplica = map[byte]int{1: 28, 2: 40, 3: 49}
 
 var errUsage = errors.New("malformed disk usage")
 
@@ -47,9 +48,9 @@ func (b *Broker) usageHere() (controller.Usage, error) {
 	}
 	u := controller.Usage{Capacity: int64(total), Used: int64(total - min(free, total))}
 	for _, r := range b.o.Replicas.All() {
-		size := controller.ReplicaUsage{TopicID: r.ID().Topic, Partition: r.ID().Partition, Bytes: -1}
+		size := controller.ReplicaUsage{TopicID: r.ID().Topic, Partition: r.ID().Partition, Bytes: -1, Damaged: r.Damaged() != nil}
 		if log := r.Log(); log != nil {
-			size.LastEpoch, size.End = log.LastEpoch(), log.End()
+			size.Start, size.LastEpoch, size.End = log.Start(), log.LastEpoch(), log.End()
 			if parts, err := log.SegmentInfos(); err == nil {
 				size.Bytes = 0
 				for _, p := range parts {
@@ -86,6 +87,12 @@ func appendUsage(b []byte, u *controller.Usage, version byte) []byte {
 			b = binary.BigEndian.AppendUint32(b, uint32(r.LastEpoch))
 			b = binary.BigEndian.AppendUint64(b, uint64(r.End))
 		}
+		if version >= 3 {
+			b = append(binary.BigEndian.AppendUint64(b, uint64(r.Start)), 0)
+			if r.Damaged {
+				b[len(b)-1] = 1
+			}
+		}
 	}
 	return b
 }
@@ -104,6 +111,9 @@ func readUsage(b []byte) (controller.Usage, error) {
 		r := controller.ReplicaUsage{TopicID: uuid.UUID(b[:16]), Partition: int32(binary.BigEndian.Uint32(b[16:])), Bytes: int64(binary.BigEndian.Uint64(b[20:]))}
 		if version >= 2 {
 			r.LastEpoch, r.End = int32(binary.BigEndian.Uint32(b[28:])), int64(binary.BigEndian.Uint64(b[32:]))
+		}
+		if r.Start = -1; version >= 3 {
+			r.Start, r.Damaged = int64(binary.BigEndian.Uint64(b[40:])), b[48] != 0
 		}
 		u.Replicas = append(u.Replicas, r)
 	}

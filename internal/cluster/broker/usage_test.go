@@ -9,10 +9,14 @@ import (
 )
 
 func TestUsageRoundTrip(t *testing.T) {
-	u := controller.Usage{Capacity: 1 << 40, Used: 77, Replicas: []controller.ReplicaUsage{{TopicID: uuid.New(), Partition: 3, Bytes: 5, LastEpoch: 2, End: 9}, {TopicID: uuid.New(), Bytes: -1}}}
+	u := controller.Usage{Capacity: 1 << 40, Used: 77, Replicas: []controller.ReplicaUsage{{TopicID: uuid.New(), Partition: 3, Bytes: 5, LastEpoch: 2, End: 9, Start: 4, Damaged: true}, {TopicID: uuid.New(), Bytes: -1}}}
 	b := appendUsage(nil, &u, usageVersion)
 	if got, err := readUsage(b); err != nil || !reflect.DeepEqual(got, u) {
 		t.Errorf("%+v, %v; want %+v", got, err, u)
+	}
+	u.Replicas[0].Start, u.Replicas[0].Damaged, u.Replicas[1].Start = -1, false, -1
+	if got, err := readUsage(appendUsage(nil, &u, 2)); err != nil || !reflect.DeepEqual(got, u) {
+		t.Errorf("version 2: %+v, %v; want %+v", got, err, u)
 	}
 	u.Replicas[0].LastEpoch, u.Replicas[0].End = 0, 0
 	if got, err := readUsage(appendUsage(nil, &u, 1)); err != nil || !reflect.DeepEqual(got, u) {

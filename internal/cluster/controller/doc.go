@@ -33,6 +33,8 @@
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go
 //	configs.go        IncrementalAlterConfigs and AlterConfigs
 //	elect.go          ElectLeaders
+//	elect_unclean.go  the plan of an unclean election: which replica leads, and what the others lose
+//	elect_outages.go  unclean.leader.election.enable
 //	run.go            the controller's background work
 //	isr.go            changes of the ISR that leaders propose; ChangeISR
 //	handover.go       planned changes of leader: leaders are asked to hand over, and propose the next one

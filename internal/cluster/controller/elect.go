@@ -7,7 +7,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
-	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // Election is the kind of a leader election.
@@ -15,7 +14,7 @@ type Election int8
 
 // Kinds of elections, with Kafka's values. A preferred election makes the first replica the leader if it is
 // in sync. An unclean election makes the live replica with the latest records the leader if there is none, and loses the records that
-// this replica lacks.
+// this replica lacks. It is refused if that replica is empty or damaged and others may have records: that takes ElectAsPlanned.
 const (
 	ElectPreferred Election = 0
 	ElectUnclean   Election = 1
@@ -103,22 +102,52 @@ func elect(d *draft, sizes *disks, kind Election, tp TopicPartition) (*metadata.
 	if kind != ElectPreferred && kind != ElectUnclean {
 		return nil, refuse(ErrInvalidRequest, "Unknown election type %d", kind)
 	}
-	t := d.image().ClientTopic(tp.Topic)
-	if t == nil {
-		return nil, refuse(ErrUnknownTopic, "No such topic as %s", tp.Topic)
-	}
-	p := t.Partition(tp.Partition)
-	if p == nil {
-		return nil, refuse(ErrUnknownTopic, "No such partition as %s-%d", tp.Topic, tp.Partition)
-	}
-	leader, unclean, err := choose(d.image(), sizes, kind, t.ID, tp.Partition)
+	im := d.image()
+	t, p, err := electedPartition(im, tp)
 	if err != nil {
 		return nil, err
 	}
-	if b := d.image().Broker(p.Leader); kind == ElectPreferred && b != nil && !b.Fenced {
-		return &metadata.HandOver{TopicID: t.ID, Partition: tp.Partition, LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: leader}, nil
+	if kind == ElectUnclean {
+		plan := planUnclean(im, sizes, tp)
+		if err := plan.unattended(); err != nil {
+			return nil, err
+		}
+		return nil, d.add(election(t, tp.Partition, plan.Leader, plan.Unclean))
 	}
-	ev := &metadata.SetLeader{Name: t.Name, TopicID: t.ID, Partition: tp.Partition, Leader: leader, ISR: p.ISR, ELR: p.ELR,
+	preferred := p.Replicas[0]
+	switch {
+	case p.Leader == preferred:
+		return nil, errNotNeeded
+	case !im.InService(preferred) || !p.InISR(preferred):
+		return nil, refuse(ErrPreferredLeaderNotUp, "The preferred leader was not available.")
+	case p.Leader != metadata.NoLeader && slices.Contains(retiring(im), preferred): // it would hand the partition back
+		return nil, refuse(ErrPreferredLeaderNotUp, "The preferred leader, broker %d, is drained or leaving the cluster.", preferred)
+	}
+	if b := im.Broker(p.Leader); b != nil && !b.Fenced {
+		return &metadata.HandOver{TopicID: t.ID, Partition: tp.Partition, LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: preferred}, nil
+	}
+	return nil, d.add(election(t, tp.Partition, preferred, false))
+}
+
+var errNotNeeded = refuse(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
+
+// electedPartition returns the partition that a request names.
+func electedPartition(im *metadata.Image, tp TopicPartition) (*metadata.Topic, *metadata.Partition, error) {
+	t := im.ClientTopic(tp.Topic)
+	if t == nil {
+		return nil, nil, refuse(ErrUnknownTopic, "No such topic as %s", tp.Topic)
+	}
+	p := t.Partition(tp.Partition)
+	if p == nil {
+		return nil, nil, refuse(ErrUnknownTopic, "No such partition as %s-%d", tp.Topic, tp.Partition)
+	}
+	return t, p, nil
+}
+
+// election returns the event that makes a replica the leader of partition n.
+func election(t *metadata.Topic, n, leader int32, unclean bool) metadata.Event {
+	p := t.Partition(n)
+	ev := &metadata.SetLeader{Name: t.Name, TopicID: t.ID, Partition: n, Leader: leader, ISR: p.ISR, ELR: p.ELR,
 		LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1, Unclean: unclean}
 	switch {
 	case unclean: // the other replicas lose the records that the new leader lacks: they are rebuilt from it
@@ -127,42 +156,5 @@ func elect(d *draft, sizes *disks, kind Election, tp TopicPartition) (*metadata.
 		ev.ISR = append(slices.Clone(p.ISR), leader)
 		ev.ELR = slices.DeleteFunc(slices.Clone(p.ELR), func(id int32) bool { return id == leader })
 	}
-	return nil, d.add(ev)
-}
-
-// choose returns the leader that an election would choose, or why there is no election.
-func choose(im *metadata.Image, sizes *disks, kind Election, topic uuid.UUID, n int32) (leader int32, unclean bool, err error) {
-	_, p := im.Partition(topic, n)
-	live := func(id int32) bool { return im.InService(id) }
-	if kind == ElectPreferred {
-		preferred := p.Replicas[0]
-		switch {
-		case p.Leader == preferred:
-			return 0, false, refuse(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
-		case !live(preferred) || !p.InISR(preferred):
-			return 0, false, refuse(ErrPreferredLeaderNotUp, "The preferred leader was not available.")
-		case p.Leader != metadata.NoLeader && slices.Contains(retiring(im), preferred): // it would hand the partition back
-			return 0, false, refuse(ErrPreferredLeaderNotUp, "The preferred leader, broker %d, is drained or leaving the cluster.", preferred)
-		}
-		return preferred, false, nil
-	}
-	if p.Leader != metadata.NoLeader {
-		return 0, false, refuse(ErrElectionNotNeeded, "Leader election not needed for topic partition.")
-	}
-	from := p.ISR
-	if len(from) == 0 {
-		from = p.ELR
-	}
-	if i := slices.IndexFunc(from, live); i >= 0 {
-		return from[i], false, nil
-	}
-	for _, from := range [...][]int32{p.ELR, p.Replicas} { // ELR first: it has every record acknowledged until its members left the ISR
-		if id, ok := sizes.incomparable(from, live); ok {
-			return 0, false, refuse(ErrEligibleLeadersNotUp, unreportedText, id)
-		}
-		if id, ok := sizes.latest(topic, n, from, live); ok { // the first one may be on a replaced disk
-			return id, true, nil
-		}
-	}
-	return 0, false, refuse(ErrEligibleLeadersNotUp, "Eligible topic partition leaders are not available.")
+	return ev
 }

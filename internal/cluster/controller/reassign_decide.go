@@ -44,13 +44,14 @@ func DecideReassignment(im *metadata.Image, topic string, n int32, target []int3
 
 // retarget returns the events that give a partition a new target, and the partition after them. The original
 // replicas stay until the end. So do replicas of a previous target that may have acknowledged records; its
-// other replicas leave at once, unless the leader cannot begin a new epoch because it is not in service yet.
+// other replicas leave at once, unless the leader cannot begin a new epoch because it is not in service yet,
+// or there is no leader: then they may have the last copies of some records.
 func retarget(im *metadata.Image, t *metadata.Topic, n int32, p *metadata.Partition, target []int32) ([]metadata.Event, *metadata.Partition) {
 	original := p.OriginalReplicas()
 	next := *p
 	next.Original, next.Replicas = original, slices.Clone(target)
 	keep := [][]int32{original, p.ISR, p.ELR}
-	if b := im.Broker(p.Leader); b != nil && b.Fenced {
+	if b := im.Broker(p.Leader); b != nil && b.Fenced || p.Leader == metadata.NoLeader {
 		keep = append(keep, p.Replicas)
 	}
 	for _, ids := range keep {

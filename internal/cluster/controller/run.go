@@ -20,14 +20,15 @@ const (
 	tombstoneAgeShort = time.Minute
 )
 
-// Run maintains the voter set, empties the trash, purges old tombstones, ends reassignments, works on operations, and moves
-// leaderships back to preferred leaders while this node is the controller, until ctx is done.
+// Run maintains the voter set, empties the trash, purges old tombstones, ends reassignments, works on operations, elects unclean
+// leaders where that is enabled, and moves leaderships back to preferred leaders while this node is the controller, until ctx is done.
 func (c *Controller) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { c.runEndings(ctx) })
 	running.Go(func() { c.runOperations(ctx) })
 	running.Go(func() { c.runTrash(ctx) })
+	running.Go(func() { c.runOutages(ctx) })
 	every := time.Duration(c.brokerInt(c.log.Image(), config.LeaderImbalanceInterval)) * time.Second
 	purge, rebalance := time.NewTicker(purgeInterval), time.NewTicker(every)
 	defer purge.Stop()

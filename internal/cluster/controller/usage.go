@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -30,6 +29,10 @@ type ReplicaUsage struct {
 	// LastEpoch and End are the leader epoch of the last record and the log end offset. Earlier releases report 0 for both.
 	LastEpoch int32
 	End       int64
+	// Start is the log start offset, -1 if the broker's release does not report it.
+	Start int64
+	// Damaged is set if the log is known not to be readable completely.
+	Damaged bool
 }
 
 type replicaKey struct {
@@ -41,8 +44,9 @@ type replicaKey struct {
 type disks struct {
 	brokers  map[int32]Usage
 	replicas map[replicaKey]ReplicaUsage
-	asked    bool    // brokers were asked; the simulator and some tests have no disks
-	full     []int32 // brokers that accept no records
+	asked    bool            // brokers were asked; some tests have no disks
+	before   *metadata.Image // the metadata before they were asked
+	full     []int32         // brokers that accept no records
 }
 
 func newDisks(brokers map[int32]Usage) *disks {
@@ -79,7 +83,7 @@ func (c *Controller) readDisks(ctx context.Context, im *metadata.Image) *disks {
 	}
 	wg.Wait()
 	d := newDisks(brokers)
-	d.asked, d.full = true, c.full.list()
+	d.asked, d.before, d.full = true, im, c.full.list()
 	return d
 }
 
@@ -120,16 +124,37 @@ func (d *disks) incomparable(brokers []int32, eligible func(id int32) bool) (bro
 	return broker, ok && choices > 1
 }
 
-// latest returns the eligible broker whose replica of a partition has the latest records, the first one if several are equal.
+// latest returns the eligible broker whose replica of a partition has the latest records. Of equal ones, it returns the first that is intact.
 func (d *disks) latest(topic uuid.UUID, n int32, brokers []int32, eligible func(id int32) bool) (broker int32, ok bool) {
-	var best ReplicaUsage
-	for _, id := range brokers {
-		r := d.replicas[replicaKey{topic, n, id}]
-		if eligible(id) && (!ok || cmp.Or(cmp.Compare(r.LastEpoch, best.LastEpoch), cmp.Compare(r.End, best.End)) > 0) {
-			broker, best, ok = id, r, true
+	of := func(id int32) ReplicaUsage { return d.replicas[replicaKey{topic, n, id}] }
+	candidates := slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return !eligible(id) })
+	if len(candidates) == 0 {
+		return 0, false
+	}
+	broker = slices.MaxFunc(candidates, func(a, b int32) int { return compareLogs(of(a), of(b)) })
+	if d.before != nil {
+		if _, p := d.before.Partition(topic, n); p != nil && p.UncleanEpoch > 0 && of(broker).LastEpoch >= p.UncleanEpoch {
+			return broker, true // the offsets of the others may be from before that election
 		}
 	}
-	return broker, ok
+	for _, id := range candidates { // a log whose records were all deleted has no epoch. What ends before it was deleted too
+		if r := of(id); r.LastEpoch < 0 && r.End > of(broker).End {
+			broker = id
+		}
+	}
+	return broker, true
+}
+
+// compareLogs orders logs by their last record. A longer log from an earlier epoch ends in records that were never acknowledged.
+func compareLogs(a, b ReplicaUsage) int {
+	rank := func(r ReplicaUsage) []int64 {
+		intact := int64(1)
+		if r.Damaged {
+			intact = 0
+		}
+		return []int64{min(r.End, 1), int64(r.LastEpoch), r.End, intact}
+	}
+	return slices.Compare(rank(a), rank(b))
 }
 
 // size returns the size of one complete replica of a partition, or -1 if it is unknown. It uses the leader's replica,

@@ -19,6 +19,9 @@ import (
 // ErrNotVoter is returned for a node to keep that is not another voter.
 var ErrNotVoter = errors.New("not another voter")
 
+// ErrChanged is returned if the directory has changed since the plan was read. Nothing was recovered.
+var ErrChanged = errors.New("its metadata has changed since the plan was shown")
+
 // Plan describes the recovery of a node's directory.
 type Plan struct {
 	Self      metadata.Voter
@@ -33,6 +36,8 @@ type Plan struct {
 	Barred []metadata.Voter
 	// Offline are the partitions whose in-sync replicas are all on barred disks, as topic-partition.
 	Offline []string
+	// Lost are those of them that have no replica on any other disk.
+	Lost []string
 }
 
 // Read returns what Run would do to a directory, without changing it. keep are voters that have their disks and stay as observers. It returns
@@ -59,15 +64,28 @@ func Read(dir string, keep []int32) (*Plan, error) {
 	if log.Fault != nil {
 		p.FaultFrom = log.Fault.From
 	}
-	for t := range log.Image.Topics() {
+	p.Offline, p.Lost = affected(log.Image, ids(barred))
+	return p, nil
+}
+
+// affected returns the partitions that have no in-sync replica without the disks of some nodes, and those that have no replica at all.
+func affected(im *metadata.Image, barred []int32) (offline, lost []string) {
+	remains := func(id int32) bool {
+		n := im.Node(id)
+		return !slices.Contains(barred, id) && (n == nil || !metadata.IsLostDisk(n.DiskID))
+	}
+	for t := range im.Topics() {
 		for n, q := range t.Partitions {
-			inSync := append(slices.Clone(q.ISR), q.ELR...)
-			if !slices.ContainsFunc(inSync, func(id int32) bool { return !slices.Contains(ids(barred), id) }) {
-				p.Offline = append(p.Offline, fmt.Sprintf("%s-%d", t.Label(), n))
+			if slices.ContainsFunc(slices.Concat(q.ISR, q.ELR), remains) {
+				continue
+			}
+			name := fmt.Sprintf("%s-%d", t.Label(), n)
+			if offline = append(offline, name); !slices.ContainsFunc(q.Replicas, remains) {
+				lost = append(lost, name)
 			}
 		}
 	}
-	return p, nil
+	return offline, lost
 }
 
 // others returns all voters except self and those to keep.

@@ -38,3 +38,23 @@ func TestRepetitionAcceptsKeptNodes(t *testing.T) {
 		t.Errorf("bars %v, %v", got, err)
 	}
 }
+
+func TestAffectedPartitions(t *testing.T) {
+	events := []metadata.Event{}
+	for id := range int32(3) {
+		events = append(events, &metadata.BrokerRegistered{BrokerID: id + 1, BrokerEpoch: 1, Incarnation: uuid.New(), DiskID: uuid.New(),
+			Endpoints: []metadata.Endpoint{{Listener: metadata.ListenerKafka, Host: "h", Port: 1}}})
+	}
+	events = append(events, &metadata.TopicCreated{Name: "t", TopicID: uuid.New(), Partitions: []metadata.PartitionState{
+		{Replicas: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 2}, {Replicas: []int32{2, 1}, ISR: []int32{2}, Leader: 2}, {Replicas: []int32{2, 3}, ISR: []int32{2}, Leader: 2}}})
+	b := metadata.NewBatch(metadata.Empty())
+	for i, ev := range events {
+		if err := b.Apply(int64(i), ev); err != nil {
+			t.Fatal(err)
+		}
+	}
+	im, _ := b.Done()
+	if offline, lost := affected(im, []int32{2, 3}); !slices.Equal(offline, []string{"t-1", "t-2"}) || !slices.Equal(lost, []string{"t-2"}) {
+		t.Errorf("offline %v, lost %v", offline, lost)
+	}
+}

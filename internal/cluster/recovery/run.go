@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -17,8 +18,8 @@ import (
 )
 
 // Run makes the node of a directory the only voter of its cluster, and bars the disks of the other voters except those to keep. The node must
-// not be running.
-func Run(dir string, keep []int32) (err error) {
+// not be running. It returns ErrChanged unless shown is still the plan.
+func Run(dir string, keep []int32, shown *Plan) (err error) {
 	lock, err := datadir.Lock(dir)
 	if err != nil {
 		return err
@@ -41,6 +42,9 @@ func Run(dir string, keep []int32) (err error) {
 	barred, err := others(stopped.Voters, id.Member(), keep)
 	if err != nil {
 		return err
+	}
+	if id.Member() != shown.Self || stopped.End-1 != shown.Offset || stopped.Epoch != shown.Epoch || !slices.Equal(barred, shown.Barred) {
+		return ErrChanged
 	}
 	epoch, err := metalog.TakeOver(metalog.Options{Dir: log, Self: id.Member(), Boot: id.Boot, Genesis: g.Log(), Logger: slog.New(slog.DiscardHandler)},
 		func(im *metadata.Image) ([]metadata.Event, error) {

@@ -95,6 +95,7 @@ func init() {
 		kmsg.Key(chronikapi.CancelOperation):    onCluster(alter),
 		kmsg.Key(chronikapi.Rollback):           onCluster(alter), // who may do this can grant everything else to himself
 		kmsg.Key(chronikapi.ChangeSecurity):     onCluster(alter),
+		kmsg.Key(chronikapi.ElectUnclean):       onCluster(alter),
 		kmsg.Key(chronikapi.DescribeTrash):      visible(describe, topic, items{to: "Topics", key: "Name"}),
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),

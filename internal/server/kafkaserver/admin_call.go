@@ -96,6 +96,8 @@ func readOnly(req kmsg.Request) bool {
 		return r.ValidateOnly
 	case *chronikapi.RestoreTopicRequest:
 		return r.ValidateOnly
+	case *chronikapi.ElectUncleanRequest:
+		return r.ValidateOnly
 	case *chronikapi.RollbackRequest:
 		return r.ValidateOnly
 	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest:

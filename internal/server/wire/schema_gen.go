@@ -671,4 +671,12 @@ var requestSchemas = map[int16][]schemaField{
 			{name: "", kind: walkString},
 		}},
 	},
+	20014: { // ElectUncleanRequest
+		{name: "Partitions", kind: walkArray, elem: []schemaField{
+			{name: "Topic", kind: walkString},
+			{name: "Partition", kind: walkSkip, size: 4},
+			{name: "Digest", kind: walkSkip, size: 16},
+		}},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+	},
 }

@@ -54,6 +54,7 @@
 //	plane_produce.go  clients
 //	plane_meta.go     the history of metadata, and the controllers' log
 //	plane_control.go  registration, fencing, ISR proposals, elections
+//	plane_unclean.go  unclean elections, by command and by setting
 //	plane_confirm.go  heartbeats, and clients that request the end offset of a log
 //	plane_full.go     the metadata log of a World, which replaces the history
 //	plane_handover.go planned leader changes, and records with acks=1

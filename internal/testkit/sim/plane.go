@@ -28,7 +28,7 @@ type PlaneSometimes struct {
 	StreamsBroken, Expanded, Shrunk, Proposed, ProposedAgain, Rejected, Ineligible, StalePartitionEpoch, HWBlocked, Resigned, MinChanged, MinRefused,
 	Crashes, Wipes, Losses, LossSeen, Materialised, StartsMoved, Isolated, AckedAlone, HandedOver, Held, NotHandedOver, NotEnough, NotEnoughAfter,
 	Confirmed, Unconfirmed, Lively, Excused, Moves, MovesCancelled, MovesEnded, Dropped,
-	Cleaned, Purged, TablesRead int
+	Cleaned, Purged, TablesRead, ElectedAsPlanned, ElectedBySetting int
 }
 
 // machine is a node: a disk, and replicas while its process runs.
@@ -92,6 +92,7 @@ const (
 	pvMove
 	pvClean
 	pvRead
+	pvOutage
 	pvCount
 )
 
@@ -131,6 +132,8 @@ type plane struct {
 	aimed     bool // wipe only nodes that a proposal in flight would add to an ISR
 	former    bool // metadata.version 1: followers join the ISR without the leader's producer table (K6)
 
+	unclean uncleanState
+
 	checks  []*pchecker
 	updated map[int32][]int32 // by partition: the ISR that the last proposal of a leader has set
 	Some    PlaneSometimes
@@ -140,6 +143,7 @@ type plane struct {
 
 func newPlane(o PlaneOptions) *plane {
 	w := &plane{o: o, rng: rand.New(rand.NewPCG(o.Seed, 0xd1b54a32d192ed03)), now: 1_000_000, sessions: map[int]*sessionState{}}
+	w.unclean.offlineMs, w.unclean.registeredMs = map[int32]int64{}, map[int32]int64{}
 	w.drawPlane()
 	for i := range int32(3) {
 		m := &machine{id: i, diskID: w.newID(), view: -1, session: make([]*stream, 3), heard: make([]int64, 3)}
@@ -160,7 +164,7 @@ func newPlane(o PlaneOptions) *plane {
 		return w
 	}
 	w.newController(0)
-	if w.weights[pvMove] > 0 {
+	if w.weights[pvMove] > 0 || w.weights[pvOutage] > 0 {
 		w.found()
 	}
 	for _, m := range w.machines {
@@ -202,6 +206,9 @@ func (w *plane) drawPlane() {
 	}
 	if w.o.Bugs&bugUncleanElection != 0 {
 		w.weights[pvUnclean] = 0
+	}
+	if w.o.Full {
+		w.weights[pvOutage] = 0 // its checks need the time at which the controller sees a change
 	}
 	w.deletes = w.weights[pvStartMoves] > 0
 	w.retention = int64(pick(0, 300, 6000))

@@ -98,6 +98,10 @@ var planeProfiles = map[string]func(w *plane){
 		w.perStep, w.weights[pvHandOver], w.weights[pvTick], w.weights[pvCall], w.weights[pvApply], w.weights[pvProduce] = 10, 40, 200, 40, 15, 150
 		w.weights[pvCrash], w.weights[pvFence] = min(w.weights[pvCrash], 1), min(w.weights[pvFence], 2)
 	},
+	// Nodes stay down for long, so that replicas differ, and an operator elects unclean leaders.
+	"unclean-command": func(w *plane) { w.longOutages(); w.weights[pvUnclean] = 60 },
+	// The same, but the topic's setting elects them.
+	"unclean-setting": func(w *plane) { w.longOutages(); w.weights[pvUnclean], w.weights[pvOutage] = 0, 300 },
 	// Replicas are added and removed.
 	"moves": func(w *plane) {
 		w.weights[pvMove], w.weights[pvTick], w.weights[pvCall], w.weights[pvApply], w.weights[pvServe] = 40, 200, 150, 150, 100
@@ -134,10 +138,18 @@ var planeProfiles = map[string]func(w *plane){
 	},
 }
 
+// longOutages sets the weights under which partitions have no in-sync replica for a while.
+func (w *plane) longOutages() {
+	w.perStep, w.min = 5, 1
+	w.weights[pvCrash], w.weights[pvStart], w.weights[pvFence], w.weights[pvRegister], w.weights[pvServe] = 20, 25, 80, 150, 80
+	w.weights[pvApply], w.weights[pvDial], w.weights[pvTick], w.weights[pvCall] = 300, 100, 60, 100
+	w.weights[pvWipe], w.weights[pvLose], w.weights[pvMin], w.weights[pvResign], w.weights[pvClean] = 0, 0, 0, 0, 0
+}
+
 // planeProfileNames are the profiles that successive seeds use.
 var planeProfileNames = []string{"any", "crashes", "fences", "isr", "wipes", "losses", "unclean", "min", "deletes", "slow", "streams", "swaps", "measured",
 	"returns", "stale", "begins", "hand-overs", "late-hand-overs", "confirmed", "moves",
-	"compaction", "compacted-swaps", "slow-readers", "compacted-moves", "compacted-wipes"}
+	"compaction", "compacted-swaps", "slow-readers", "compacted-moves", "compacted-wipes", "unclean-command", "unclean-setting"}
 
 // planeScorecard has one bug per rule of the data plane, which violates that rule.
 var planeScorecard = []planeBug{

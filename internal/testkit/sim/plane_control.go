@@ -206,17 +206,10 @@ func (w *plane) fence(m *machine, at int) {
 	})
 }
 
-func (w *plane) electUnclean(c *controller.Controller) bool {
+// electUnclean sends Kafka's request for all partitions.
+func (w *plane) electUnclean(c *controller.Controller) {
 	results, err := c.ElectLeaders(background, controller.ElectUnclean, nil)
-	if err != nil {
-		return false
-	}
-	for _, r := range results {
-		if r.Err == nil {
-			return true
-		}
-	}
-	return false
+	w.trace("unclean elections: %v, %v", results, err)
 }
 
 func (w *plane) resign(m *machine, at int) {

@@ -21,6 +21,8 @@ func (w *plane) one() {
 		if at := w.pickController(); at >= 0 {
 			w.reassign(at)
 		}
+	case k == pvOutage:
+		w.outageEvent()
 	case k == pvBeat:
 		w.beatEvent()
 	default:

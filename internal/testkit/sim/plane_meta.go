@@ -50,6 +50,9 @@ func (h *history) view(version, p int) *replicacore.View {
 func (w *plane) commit(im *metadata.Image, end int64) {
 	h := &w.history
 	before := h.head()
+	if before >= 0 {
+		w.noteOutages(h.images[before], im)
+	}
 	h.images, h.ends = append(h.images, im), append(h.ends, end)
 	var views []*replicacore.View
 	if t := im.Topic(planeTopic); t != nil {
@@ -224,7 +227,7 @@ func (w *plane) newController(at int) {
 	l := &metaLog{w: w, at: at}
 	w.logs = append(w.logs, l)
 	w.controllers = append(w.controllers, controller.New(controller.Options{Log: l, NodeID: int32(at), Now: func() time.Time { return time.UnixMilli(w.now) },
-		NewID: w.newID}))
+		NewID: w.newID, Usage: w.usage}))
 }
 
 func (w *plane) newID() uuid.UUID {

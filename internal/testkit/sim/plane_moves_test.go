@@ -2,14 +2,16 @@ package sim
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
 )
 
-// TestReassignmentScorecard verifies that the simulator finds every mutation of the controller.
-func TestReassignmentScorecard(t *testing.T) {
+// TestControllerScorecard verifies that the simulator finds every mutation of the controller. Those of unclean elections begin with the name of
+// their profile.
+func TestControllerScorecard(t *testing.T) {
 	if !mutation.Compiled() {
 		mutation.Run(t, "../../cluster/controller")
 		return
@@ -22,8 +24,14 @@ func TestReassignmentScorecard(t *testing.T) {
 		if err := mutation.Select(name); err != nil {
 			t.Fatal(err)
 		}
+		profile := "moves"
+		for _, p := range []string{"unclean-command", "unclean-setting"} {
+			if strings.HasPrefix(name, p) {
+				profile = p
+			}
+		}
 		start := time.Now()
-		seed, failure, _, _ := huntPlane(PlaneOptions{Steps: planeSteps, Profile: "moves"}, seeds)
+		seed, failure, _, _ := huntPlane(PlaneOptions{Steps: planeSteps, Profile: profile}, seeds)
 		took := time.Since(start).Round(time.Millisecond)
 		if failure == "" {
 			t.Errorf("%-30s NOT FOUND in %d seeds (%v)", name, seeds, took)

@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"slices"
-
-	"github.com/chronik-io/chronik/internal/cluster/controller"
-)
+import "slices"
 
 // produce is a record that a client writes with acks=all. The client is idempotent: it retries the same record.
 type produce struct {
@@ -114,12 +110,4 @@ func (w *plane) acked(r *preplica, pr *produce) {
 	if i >= int64(len(c.committed)) || c.committed[i].val != pr.val && !c.committed[i].gap() {
 		w.fail("R5: value %d of partition %d is acknowledged at offset %d, where it is not committed", pr.val, r.p, i)
 	}
-}
-
-// commandUnclean performs an unclean election as an operator who accepts the data loss.
-func (w *plane) commandUnclean(c *controller.Controller) func() {
-	if w.electUnclean(c) {
-		w.trace("unclean election")
-	}
-	return nil
 }

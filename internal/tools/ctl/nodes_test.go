@@ -116,7 +116,7 @@ func TestMovesWarnOfCordonedAndLeavingNodes(t *testing.T) {
 	answerReplicas(t, cl, sh, func() []int32 { return []int32{0} })
 	for to, want := range map[string]string{"0,1": "▲ node 1 is cordoned", "2": "▲ node 2 is being removed", "0,3": ""} {
 		r := sh.run(t, "partition", "move", "orders:0", "--replicas", to, "--dry-run")
-		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲") != strings.Count(want, "▲") {
+		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲ node") != strings.Count(want, "▲ node") {
 			t.Errorf("to %s: %+v", to, r)
 		}
 	}
@@ -141,7 +141,7 @@ func TestAddNodeWarnsOfAddressesThatAreNotUsed(t *testing.T) {
 		"--kafka localhost:1 --raft h:9": "▲ node 4 advertises h:3, which will be used instead of --raft h:9",
 	} {
 		r := sh.run(t, strings.Fields("cluster add-node 4 --dry-run --wal h:2 "+flags)...)
-		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲") != strings.Count(want, "▲") {
+		if r.code != 0 || !strings.Contains(r.err, want) || strings.Count(r.err, "▲ node") != strings.Count(want, "▲ node") {
 			t.Errorf("%s: %+v", flags, r)
 		}
 	}

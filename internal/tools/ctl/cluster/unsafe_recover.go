@@ -48,7 +48,7 @@ If a majority of the voters can be brought back, do that instead: nothing is los
 				return err
 			}
 			if proceed {
-				if err := recovery.Run(dir, keep); err != nil {
+				if err := recovery.Run(dir, keep, plan); err != nil {
 					return recoverError(dir, err)
 				}
 			}
@@ -77,12 +77,20 @@ func recoveryPlan(p *recovery.Plan) []string {
 	if n := len(p.Offline); n == 0 {
 		lines = append(lines, "partitions whose in-sync replicas are all lost: none")
 	} else {
-		lines = append(lines, fmt.Sprintf("partitions whose in-sync replicas are all lost: %d (%s); they stay offline until you decide", n, shorten(p.Offline, 5)))
+		lines = append(lines, fmt.Sprintf("partitions whose in-sync replicas are all lost: %d (%s); they stay offline until you decide, or unclean.leader.election.enable does",
+			n, shorten(p.Offline, 5)))
+	}
+	if n := len(p.Lost); n > 0 {
+		lines = append(lines, fmt.Sprintf("partitions without any other replica, which lose ALL their records: %d (%s)", n, shorten(p.Lost, 5)))
+	}
+	if len(p.Offline) > 5 {
+		lines = append(lines, "-o json lists all of them")
 	}
 	if len(p.Barred) == 0 {
 		return append(lines, "there is no other voter to bar")
 	}
-	return append(lines, "bars "+votersText(p.Barred)+" permanently")
+	return append(lines, "bars "+votersText(p.Barred)+" permanently",
+		"records that only these disks have are lost. How many is unknown: other replicas may have fallen out of sync after that offset")
 }
 
 func votersText(voters []metadata.Voter) string {
@@ -113,8 +121,9 @@ func recoveryView(p *recovery.Plan, done bool) cli.View {
 		Epoch     uint64           `json:"epoch"`
 		Barred    []metadata.Voter `json:"barred"`
 		Offline   []string         `json:"offlinePartitions"`
+		Lost      []string         `json:"lostPartitions"`
 	}
-	d := doc{p.Self.NodeID, p.ClusterID, done, p.Offset, p.Epoch, p.Barred, p.Offline}
+	d := doc{p.Self.NodeID, p.ClusterID, done, p.Offset, p.Epoch, p.Barred, p.Offline, append([]string{}, p.Lost...)}
 	if d.Offline == nil {
 		d.Offline = []string{}
 	}
@@ -143,6 +152,8 @@ func recoverError(dir string, err error) error {
 		e.Err, e.Next = fmt.Errorf("its node is running as process %d", locked.PID), "stop the node first"
 	case errors.Is(err, recovery.ErrNotVoter):
 		e.Code, e.Next = cli.ExitUsage, "--keep only takes nodes that vote; others are kept anyway"
+	case errors.Is(err, recovery.ErrChanged):
+		e.Next = "keep the node stopped, and run the command again"
 	case errors.Is(err, fs.ErrNotExist):
 		e.Next = "--dir is the data_dir of the node, the directory with meta.properties"
 	}

@@ -3,7 +3,6 @@ package topic
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,8 +26,9 @@ func partitionElectCommand(app *cli.App) *cobra.Command {
 		Use: "elect [TOPIC[:PARTITIONS]...]", Short: "Make the preferred replicas the leaders of their partitions",
 		Long: `Make the preferred replicas the leaders of their partitions, for the given ones or for all. ` + command.SelectionHelp + `
 
---unclean elects a replica that is not in sync for partitions without a leader, when no in-sync replica will return. Records that it lacks
-are lost. The command asks for the cluster's name.`,
+--unclean elects a replica that is not in sync for partitions without a leader, when no in-sync replica will return. It chooses the live replica
+with the latest records. Records that it lacks are erased from all other replicas, also from those that return later. The command shows what
+each node has and loses, and asks for the cluster's name. It elects nothing if that has changed by then.`,
 		Example:           "  chronikctl partition elect\n  chronikctl partition elect orders:0 --dry-run\n  chronikctl partition elect orders:0 --unclean --dry-run",
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,53 +61,61 @@ func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	if err != nil {
 		return err
 	}
-	results := []command.ItemResult{}
-	if len(set) == 0 {
-		what := "every partition is led by its preferred replica"
-		if o.unclean {
-			what = "these partitions have leaders"
-		}
-		app.Hintf("%s: nothing to do", what)
-		return command.FinishNamed(app, &o.out, "LeaderElectionResult", "partition", results)
+	var results []command.ItemResult
+	switch {
+	case len(set) == 0 && o.unclean:
+		app.Hintf("these partitions have leaders: nothing to do")
+	case len(set) == 0:
+		app.Hintf("every partition is led by its preferred replica: nothing to do")
+	case o.unclean:
+		results, err = electUnclean(parent, app, c, o, set)
+	case o.change.DryRun:
+		results = wouldElect(set, "")
+	default:
+		results, err = requestElections(parent, app, c, kadm.ElectPreferredReplica, set)
 	}
-	how, proceed := kadm.ElectPreferredReplica, !o.change.DryRun
-	if o.unclean {
-		how = kadm.ElectLiveReplica
-		word, err := command.ClusterName(ctx, app, c)
-		if err != nil {
-			return err
-		}
-		question := fmt.Sprintf("Elect replicas that are not in sync for %s, and lose the records that they lack?", cli.Plural(len(command.SortedPartitions(set)), "partition"))
-		if proceed, err = o.loss.Confirm(app, o.change, question, word); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
-	if !proceed {
-		for _, id := range command.SortedPartitions(set) {
-			results = append(results, command.ItemResult{Name: id.Name(), Result: "would get another leader"})
-		}
-		return command.FinishNamed(app, &o.out, "LeaderElectionResult", "partition", results)
+	return command.FinishNamed(app, &o.out, "LeaderElectionResult", "partition", append([]command.ItemResult{}, results...))
+}
+
+// plannedResult is the result of a partition in a dry run.
+const plannedResult = "would get another leader"
+
+func wouldElect(set kadm.TopicsSet, detail string) (results []command.ItemResult) {
+	for _, id := range command.SortedPartitions(set) {
+		results = append(results, command.ItemResult{Name: id.Name(), Result: plannedResult, Detail: detail})
 	}
-	ctx, cancel = app.WithTimeout(parent) // the timeout does not include the time at the prompt
+	return results
+}
+
+// requestElections sends Kafka's ElectLeaders.
+func requestElections(parent context.Context, app *cli.App, c *metaclient.Client, how kadm.ElectLeadersHow, set kadm.TopicsSet) (results []command.ItemResult, err error) {
+	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	resp, err := c.Admin().ElectLeaders(ctx, how, set)
 	if err != nil {
-		return metaclient.Explain("elect leaders", err)
+		return nil, metaclient.Explain("elect leaders", err)
 	}
 	for _, id := range command.SortedPartitions(set) {
-		r, ok := resp[id.Topic][id.Partition]
-		switch {
-		case !ok:
+		if r, ok := resp[id.Topic][id.Partition]; ok {
+			results = append(results, electionResult(id.Name(), r.Err, r.ErrMessage))
+		} else {
 			results = append(results, command.ItemResult{Name: id.Name(), Result: "failed", Error: "missing from the cluster's response", Code: cli.ExitFailed})
-		case errors.Is(r.Err, kerr.ElectionNotNeeded):
-			results = append(results, command.ItemResult{Name: id.Name(), Result: "unchanged"})
-		case r.Err != nil:
-			results = append(results, command.FailedItem(id.Name(), r.Err, r.ErrMessage))
-		default:
-			results = append(results, command.ItemResult{Name: id.Name(), Result: "elected"})
 		}
 	}
-	return command.FinishNamed(app, &o.out, "LeaderElectionResult", "partition", results)
+	return results, nil
+}
+
+func electionResult(name string, err error, message string) command.ItemResult {
+	switch {
+	case errors.Is(err, kerr.ElectionNotNeeded):
+		return command.ItemResult{Name: name, Result: "unchanged"}
+	case err != nil:
+		return command.FailedItem(name, err, message)
+	}
+	return command.ItemResult{Name: name, Result: "elected"}
 }
 
 // electable returns the selected partitions that are not led by their preferred replica or, for an unclean election, that have no leader.

@@ -88,6 +88,8 @@ type moveRow struct {
 	Bytes     int64   `json:"bytes"` // to copy; -1 if unknown
 	Result    string  `json:"result"`
 	Error     string  `json:"error,omitempty"`
+
+	offline bool // it has no leader
 }
 
 func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, o *moveOptions, some command.Selection) error {
@@ -171,14 +173,21 @@ func checkMoves(ctx context.Context, app *cli.App, c *metaclient.Client, o *move
 
 // confirmMoves shows the moves and asks whether to start them, unless the flags decide that.
 func confirmMoves(app *cli.App, o *moveOptions, rows []moveRow) (bool, error) {
-	fewer := 0
+	fewer, offline := 0, 0
 	for _, r := range rows {
+		if r.offline {
+			offline++
+		}
 		if r.To != nil && len(r.To) < len(r.From) {
 			fewer++
 		}
 	}
 	if fewer > 0 {
 		app.Hintf("▲ %s will have fewer replicas than now", cli.Plural(fewer, "partition"))
+	}
+	if offline > 0 {
+		app.Hintf("▲ %s without a leader: no replica is copied or removed until there is one. See: %s", cli.Plural(offline, "partition"),
+			cli.Ctl("partition status").With("--offline"))
 	}
 	if !o.change.Yes && !o.change.DryRun {
 		if err := moveView(rows).Table.Write(app.Err, app.ErrStyle(), false); err != nil {
@@ -216,7 +225,8 @@ func planMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, some c
 	set, rows := kadm.TopicsSet{}, []moveRow{}
 	if o.cancel {
 		for _, m := range moving.Sorted() {
-			rows = append(rows, moveRow{Topic: m.Topic, Partition: m.Partition, From: m.Replicas, Bytes: -1, Result: "would be cancelled"})
+			rows = append(rows, moveRow{Topic: m.Topic, Partition: m.Partition, From: m.Replicas, Bytes: -1, Result: "would be cancelled",
+				offline: topics[m.Topic].Partitions[m.Partition].Leader < 0})
 		}
 		return rows, nil
 	}
@@ -228,7 +238,8 @@ func planMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, some c
 		}
 		repeated := inProgress && o.from < 0 // so that --wait waits for it
 		if to := o.target(from); repeated || !slices.Equal(from, to) {
-			rows = append(rows, moveRow{Topic: id.Topic, Partition: id.Partition, From: from, To: to, Bytes: -1, Result: "would be moved"})
+			rows = append(rows, moveRow{Topic: id.Topic, Partition: id.Partition, From: from, To: to, Bytes: -1, Result: "would be moved",
+				offline: topics[id.Topic].Partitions[id.Partition].Leader < 0})
 			set.Add(id.Topic, id.Partition)
 		}
 	}

@@ -173,6 +173,9 @@ func Describe(e Entry) string {
 		if ev.Leader < 0 {
 			return fmt.Sprintf("%s-%d has no leader", ev.Name, ev.Partition)
 		}
+		if ev.Unclean {
+			return fmt.Sprintf("%s-%d is led by %d, epoch %d, after an unclean election", ev.Name, ev.Partition, ev.Leader, ev.LeaderEpoch)
+		}
 		return fmt.Sprintf("%s-%d is led by %d, epoch %d", ev.Name, ev.Partition, ev.Leader, ev.LeaderEpoch)
 	case *metadata.UpdateISR:
 		return fmt.Sprintf("%s-%d in sync: %v", ev.Name, ev.Partition, ev.ISR)

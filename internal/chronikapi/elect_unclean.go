@@ -1,0 +1,110 @@
+package chronikapi
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// ElectUncleanRequest asks the controller to elect replicas that are not in sync for partitions without a leader. Unlike Kafka's
+// ElectLeaders, it can show the plan first, and does nothing else than that.
+type ElectUncleanRequest struct {
+	versioned
+	Partitions []ShownElection
+	// ValidateOnly only returns the plans.
+	ValidateOnly bool
+}
+
+// ShownElection is a partition, and the digest of the plan that was shown for it.
+type ShownElection struct {
+	Topic     string
+	Partition int32
+	Digest    [16]byte
+}
+
+// Key returns ElectUnclean.
+func (*ElectUncleanRequest) Key() int16 { return ElectUnclean }
+
+// ResponseKind returns an empty response.
+func (r *ElectUncleanRequest) ResponseKind() kmsg.Response {
+	return &ElectUncleanResponse{versioned: r.versioned}
+}
+
+func (r *ElectUncleanRequest) fields(w *wire) {
+	list(w, &r.Partitions, func(w *wire, p *ShownElection) {
+		w.string(&p.Topic)
+		w.i32(&p.Partition)
+		w.id(&p.Digest)
+	})
+	w.bool(&r.ValidateOnly)
+}
+
+// AppendTo appends the encoded request to b.
+func (r *ElectUncleanRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a request.
+func (r *ElectUncleanRequest) ReadFrom(b []byte) error {
+	return readMessage("ElectUnclean request", b, r.Version, r)
+}
+
+// ElectionPlan is what an election does to a partition, or why there is none.
+type ElectionPlan struct {
+	ErrorCode    int16
+	ErrorMessage string
+	Leader       int32
+	// Unclean is false if the leader has every acknowledged record.
+	Unclean  bool
+	Replicas []ElectionReplica
+	Digest   [16]byte
+}
+
+// ElectionReplica is a replica in the plan of an election. Numbers are None if they are unknown.
+type ElectionReplica struct {
+	NodeID int32
+	// State is "up", "damaged", "down", or "lost" for a disk that the cluster refuses.
+	State string
+	// InSync is set if the replica has every acknowledged record.
+	InSync bool
+	// Start and End are the offsets of its log, and Erased is how many of those it loses.
+	Start, End, Erased int64
+}
+
+// ElectUncleanResponse contains one plan for each partition of the request, in the same order.
+type ElectUncleanResponse struct {
+	versioned
+	ErrorCode    int16
+	ErrorMessage string
+	Plans        []ElectionPlan
+}
+
+// Key returns ElectUnclean.
+func (*ElectUncleanResponse) Key() int16 { return ElectUnclean }
+
+// RequestKind returns an empty request.
+func (r *ElectUncleanResponse) RequestKind() kmsg.Request {
+	return &ElectUncleanRequest{versioned: r.versioned}
+}
+
+func (r *ElectUncleanResponse) fields(w *wire) {
+	w.i16(&r.ErrorCode)
+	w.string(&r.ErrorMessage)
+	list(w, &r.Plans, func(w *wire, p *ElectionPlan) {
+		w.i16(&p.ErrorCode)
+		w.string(&p.ErrorMessage)
+		w.i32(&p.Leader)
+		w.bool(&p.Unclean)
+		list(w, &p.Replicas, func(w *wire, r *ElectionReplica) {
+			w.i32(&r.NodeID)
+			w.string(&r.State)
+			w.bool(&r.InSync)
+			w.i64(&r.Start)
+			w.i64(&r.End)
+			w.i64(&r.Erased)
+		})
+		w.id(&p.Digest)
+	})
+}
+
+// AppendTo appends the encoded response to b.
+func (r *ElectUncleanResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a response.
+func (r *ElectUncleanResponse) ReadFrom(b []byte) error {
+	return readMessage("ElectUnclean response", b, r.Version, r)
+}
