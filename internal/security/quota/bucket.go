@@ -38,19 +38,34 @@ func (b *bucket) refill(now time.Time) {
 	}
 }
 
-// use takes n tokens and returns the time until the number of tokens is no longer negative.
+// use takes n tokens, or returns them if n is negative, and returns the time until the number of tokens is no longer negative.
 func (b *bucket) use(n float64, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refill(now)
-	b.tokens -= n
+	b.tokens = min(b.tokens-n, b.capacity())
 	if b.maxWait > 0 {
 		b.tokens = max(b.tokens, -b.rate*b.maxWait.Seconds())
 	}
-	if b.tokens >= 0 {
-		return 0
+	return b.wait()
+}
+
+// reserve takes n tokens, or at most one more than a full bucket has, unless the number of tokens is negative.
+func (b *bucket) reserve(n float64, now time.Time) (taken float64, wait time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refill(now)
+	if wait = b.wait(); wait > 0 {
+		return 0, wait
 	}
-	return time.Duration(-b.tokens / b.rate * float64(time.Second))
+	taken = min(n, b.capacity()+1)
+	b.tokens -= taken
+	return taken, 0
+}
+
+// wait returns the time until the number of tokens is no longer negative.
+func (b *bucket) wait() time.Duration {
+	return time.Duration(min(max(-b.tokens/b.rate, 0), longestWait.Seconds()) * float64(time.Second))
 }
 
 // setRate changes the rate. The new rate also applies to tokens that the client already owes.

@@ -30,6 +30,8 @@ const (
 	maxRequestsWait = time.Second
 	// maxConnectWait is how long a new connection waits until the address may open one. Beyond that, it is refused.
 	maxConnectWait = 5 * time.Second
+	// longestWait keeps the wait for a tiny quota from overflowing.
+	longestWait = 365 * 24 * time.Hour
 	// forgetAfter is how long an unused bucket is kept. A Client must not be kept that long.
 	forgetAfter = time.Minute
 	// maxBuckets bounds the memory for clients that change their client ID all the time. Beyond it, new clients share one bucket of each kind.
@@ -97,12 +99,22 @@ func entities(user, clientID string) []metadata.QuotaEntity {
 	return list
 }
 
-// Use counts n units of a kind and returns how long the client has to wait.
+// Use counts n units of a kind, which may be negative after Reserve, and returns how long the client has to wait.
 func (c *Client) Use(k Kind, n float64, now time.Time) time.Duration {
 	if c == nil || c[k] == nil {
 		return 0
 	}
 	return c[k].use(n, now)
+}
+
+// Reserve counts a use that is about to begin and is estimated at n units, so that concurrent uses see it. If the client is over its quota,
+// it counts nothing and returns how long that lasts. A huge estimate is counted in part, enough to exhaust the quota. The caller passes the
+// difference between the actual use and taken to Use.
+func (c *Client) Reserve(k Kind, n float64, now time.Time) (taken float64, wait time.Duration) {
+	if c == nil || c[k] == nil {
+		return 0, 0
+	}
+	return c[k].reserve(n, now)
 }
 
 // Burst returns how much the client may use at once if it has used nothing for a while, or false without a quota.

@@ -82,6 +82,7 @@ type fetcher struct {
 	streaming bool
 	since     time.Time          // when the request arrived, or the last time that it was woken while it waited for records
 	sent      int                // bytes of records in the response
+	reserved  float64            // those that reserveFetch has counted
 	named     map[partKey]int    // for dropRepeated; empty between fetches
 	held      bool               // the response of a partition is held, see fetchPart
 	unwatch   context.CancelFunc // stops watching the metadata log; nil if it is not watched

@@ -38,8 +38,8 @@ func (s *Server) answerFetch(r *request, f *fetcher, session *fetchSession) erro
 	if f.streaming {
 		memory = streamBuffer
 	}
-	if !s.takeFetchMemory(r.ctx, memory) {
-		// No memory in time: send the response without records, so that the client retries.
+	if !s.reserveFetch(r, f, planned) || !s.takeFetchMemory(r.ctx, memory) {
+		// Over a quota, or no memory in time: send the response without records, so that the client retries.
 		planned, memory, f.streaming = 0, 0, false
 	}
 	if f.streaming {

@@ -136,7 +136,7 @@ func (s *Server) namedTopic(r *request, im *metadata.Image, q *kmsg.MetadataRequ
 		return fail(kerr.InvalidTopicException)
 	}
 	switch err := created[name]; {
-	case err == nil:
+	case err == nil, errorCode(err) == kerr.ThrottlingQuotaExceeded.Code: // the client asks again
 		return fail(kerr.UnknownTopicOrPartition)
 	case errorCode(err) == kerr.InvalidTopicException.Code:
 		return fail(kerr.InvalidTopicException)

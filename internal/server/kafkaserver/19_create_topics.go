@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -21,19 +22,28 @@ func (s *Server) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest
 	for i := range req.Topics {
 		topics[i] = newTopic(&req.Topics[i])
 	}
-	return mutate(ctx, s, req.Version >= 6, func() ([]controller.TopicResult, error) {
-		return s.deps.Controller.CreateTopics(ctx, topics, req.ValidateOnly)
-	}, func(t *controller.TopicResult) int {
-		if t.Err != nil || req.ValidateOnly {
-			return 0
-		}
-		return int(t.Partitions)
-	})
+	return mutation[controller.NewTopic, controller.TopicResult]{items: topics, refusable: req.Version >= 6,
+		estimate: func(t *controller.NewTopic) (any, int) {
+			return t.Name, s.createdPartitions(t.Name, cmp.Or(len(t.Assignment), int(t.Partitions)))
+		},
+		refuse: func(t *controller.NewTopic, err error) controller.TopicResult {
+			return controller.TopicResult{Name: t.Name, Err: err}
+		},
+		do: func(topics []controller.NewTopic) ([]controller.TopicResult, error) {
+			return s.deps.Controller.CreateTopics(ctx, topics, req.ValidateOnly)
+		},
+		count: func(t *controller.TopicResult) int {
+			if t.Err != nil || req.ValidateOnly {
+				return 0
+			}
+			return int(t.Partitions)
+		},
+	}.run(ctx, s)
 }
 
 func (s *Server) createTopicsResponse(req *kmsg.CreateTopicsRequest, created mutated[controller.TopicResult], err error) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	resp.ThrottleMillis = mutationThrottle(created.throttleMs, err)
+	resp.ThrottleMillis = created.throttleMs
 	if err != nil {
 		for i := range req.Topics {
 			resp.Topics = append(resp.Topics, createTopicsError(req.Topics[i].Topic, err))

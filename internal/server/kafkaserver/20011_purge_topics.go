@@ -15,11 +15,18 @@ func init() {
 
 // purgeTopics deletes topics permanently.
 func (s *Server) purgeTopics(ctx context.Context, req *chronikapi.PurgeTopicsRequest) ([]controller.DeletedTopic, error) {
-	ids := make([]uuid.UUID, len(req.Topics))
+	refs := make([]controller.TopicRef, len(req.Topics))
 	for i := range req.Topics {
-		ids[i] = req.Topics[i].ID
+		refs[i].ID = req.Topics[i].ID
 	}
-	return s.deps.Controller.PurgeTopics(ctx, ids)
+	purged, err := s.deletion(refs, true, func(refs []controller.TopicRef) ([]controller.DeletedTopic, error) {
+		ids := make([]uuid.UUID, len(refs))
+		for i := range refs {
+			ids[i] = refs[i].ID
+		}
+		return s.deps.Controller.PurgeTopics(ctx, ids)
+	}).run(ctx, s)
+	return purged.results, err
 }
 
 func (s *Server) purgeTopicsResponse(req *chronikapi.PurgeTopicsRequest, topics []controller.DeletedTopic, err error) kmsg.Response {

@@ -18,15 +18,9 @@ func (s *Server) deleteTopics(ctx context.Context, req *kmsg.DeleteTopicsRequest
 	if len(refs) == 0 {
 		return mutated[controller.DeletedTopic]{}, nil
 	}
-	before := s.image()
-	return mutate(ctx, s, req.Version >= 5, func() ([]controller.DeletedTopic, error) {
+	return s.deletion(refs, req.Version >= 5, func(refs []controller.TopicRef) ([]controller.DeletedTopic, error) {
 		return s.deps.Controller.DeleteTopics(ctx, refs)
-	}, func(t *controller.DeletedTopic) int {
-		if was := before.TopicByID(t.ID); was != nil && t.Err == nil {
-			return len(was.Partitions)
-		}
-		return 0
-	})
+	}).run(ctx, s)
 }
 
 func topicRefs(req *kmsg.DeleteTopicsRequest) []controller.TopicRef {
@@ -49,7 +43,7 @@ func topicRefs(req *kmsg.DeleteTopicsRequest) []controller.TopicRef {
 
 func (s *Server) deleteTopicsResponse(req *kmsg.DeleteTopicsRequest, deleted mutated[controller.DeletedTopic], err error) kmsg.Response {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
-	resp.ThrottleMillis = mutationThrottle(deleted.throttleMs, err)
+	resp.ThrottleMillis = deleted.throttleMs
 	results := deleted.results
 	if err != nil {
 		for _, ref := range topicRefs(req) {

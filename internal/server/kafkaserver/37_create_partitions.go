@@ -27,23 +27,34 @@ func (s *Server) createPartitions(ctx context.Context, req *kmsg.CreatePartition
 			topics[i].Assignments[j] = a.Replicas
 		}
 	}
-	before, counts := s.image(), map[string]int{}
+	before, added := s.image(), map[string]int{}
 	for _, t := range topics {
-		counts[t.Topic] = int(t.Count)
-	}
-	return mutate(ctx, s, req.Version >= 3, func() ([]controller.ItemResult, error) {
-		return s.deps.Controller.CreatePartitions(ctx, topics, req.ValidateOnly)
-	}, func(r *controller.ItemResult) int {
-		if was := before.Topic(r.Name); was != nil && r.Err == nil && !req.ValidateOnly {
-			return max(counts[r.Name]-len(was.Partitions), 0)
+		has := 1 // at least, if an earlier request is still creating the topic
+		if was := before.ClientTopic(t.Topic); was != nil {
+			has = len(was.Partitions)
 		}
-		return 0
-	})
+		added[t.Topic] = max(int(t.Count)-has, 0)
+	}
+	return mutation[controller.NewPartitions, controller.ItemResult]{items: topics, refusable: req.Version >= 3,
+		estimate: func(t *controller.NewPartitions) (any, int) { return t.Topic, added[t.Topic] },
+		refuse: func(t *controller.NewPartitions, err error) controller.ItemResult {
+			return controller.ItemResult{Name: t.Topic, Err: err}
+		},
+		do: func(topics []controller.NewPartitions) ([]controller.ItemResult, error) {
+			return s.deps.Controller.CreatePartitions(ctx, topics, req.ValidateOnly)
+		},
+		count: func(r *controller.ItemResult) int {
+			if r.Err != nil || req.ValidateOnly {
+				return 0
+			}
+			return added[r.Name]
+		},
+	}.run(ctx, s)
 }
 
 func (s *Server) createPartitionsResponse(req *kmsg.CreatePartitionsRequest, created mutated[controller.ItemResult], err error) kmsg.Response {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
-	resp.ThrottleMillis = mutationThrottle(created.throttleMs, err)
+	resp.ThrottleMillis = created.throttleMs
 	results := created.results
 	if err != nil {
 		for i := range req.Topics {

@@ -425,6 +425,7 @@ func (c *conn) serveFrame(frame []byte) error {
 			return err
 		}
 	}
+	c.awaitQuotaFor(h.key)
 	c.s.stats.countRequest(h.key)
 	a := lookup(h.key, h.version)
 	switch {

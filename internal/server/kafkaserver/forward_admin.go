@@ -17,7 +17,7 @@ import (
 func (s *Server) createMissing(ctx context.Context, names []string) (results []controller.TopicResult, err error) {
 	err = s.deps.Client.Admin(ctx, &controllerclient.AdminRequest{
 		Here: func(ctx context.Context) (err error) {
-			results, err = s.deps.Controller.AutoCreateTopics(ctx, names)
+			results, err = s.autoCreateHere(ctx, names)
 			return err
 		},
 		Encode: func() []byte {
@@ -54,7 +54,7 @@ func (s *Server) serveForwardedCreation(ctx context.Context, f *forwarded) ([]by
 	if len(f.names) == 0 {
 		return appendCreated(nil, refused), nil
 	}
-	results, err := s.deps.Controller.AutoCreateTopics(ctx, f.names)
+	results, err := s.autoCreateHere(ctx, f.names)
 	if err != nil {
 		return nil, err
 	}

@@ -1,16 +1,13 @@
 package kafkaserver
 
 import (
-	"context"
 	"encoding/binary"
 	"math"
 	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/quota"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -68,6 +65,19 @@ func milliseconds(d time.Duration) int32 {
 // awaitQuota waits until the connection is no longer throttled, or ends.
 func (c *conn) awaitQuota() {
 	c.dropIfEmpty()
+	c.pause()
+}
+
+// awaitQuotaFor waits before a request that was read together with the one that exceeded a quota. Produce does not wait: it is counted all
+// the same, and with acks=0 its client may hang up meanwhile.
+func (c *conn) awaitQuotaFor(key int16) {
+	if c.throttledUntil.Load() != 0 && kmsg.Key(key) != kmsg.Produce {
+		c.pause()
+	}
+}
+
+// pause is awaitQuota, but keeps the read buffer.
+func (c *conn) pause() {
 	c.serving.Store(true)
 	defer c.serving.Store(false)
 	for until := c.throttledUntil.Load(); until != 0; until = c.throttledUntil.Load() {
@@ -99,6 +109,8 @@ var answeredAtOnce = map[kmsg.Key]bool{
 	kmsg.Metadata: true, kmsg.DescribeTopicPartitions: true, kmsg.DescribeCluster: true, kmsg.ListOffsets: true, kmsg.OffsetForLeaderEpoch: true,
 	kmsg.FindCoordinator: true, kmsg.OffsetFetch: true, kmsg.DescribeGroups: true, kmsg.ListGroups: true, kmsg.DescribeConfigs: true,
 	kmsg.ListConfigResources: true, kmsg.DescribeACLs: true, kmsg.DescribeClientQuotas: true, kmsg.DescribeProducers: true,
+	kmsg.DescribeLogDirs: true, kmsg.DescribeUserSCRAMCredentials: true, kmsg.DescribeTransactions: true, kmsg.ListTransactions: true,
+	kmsg.ListPartitionReassignments: true,
 }
 
 // chargeTime counts the time for a request and sets the throttle time in its response.
@@ -113,13 +125,29 @@ func (c *conn) chargeTime(a *api, resp kmsg.Response, began time.Time) {
 	}
 }
 
-// chargeFetch counts the records in an encoded response, and sets the throttle time in it.
+// reserveFetch counts the bytes of records that a response is going to have. It returns false if the client is over a quota: then it gets no
+// records, since it could avoid the wait with a new connection.
+func (s *Server) reserveFetch(r *request, f *fetcher, planned int) bool {
+	f.reserved = 0
+	q := r.quotas(s)
+	if q == nil || planned == 0 {
+		return true
+	}
+	now := time.Now()
+	wait := q.Use(quota.Requests, 0, now)
+	if wait == 0 {
+		f.reserved, wait = q.Reserve(quota.Fetch, float64(planned), now)
+	}
+	return wait == 0
+}
+
+// chargeFetch counts the rest of the records in an encoded response, and sets the throttle time in it.
 func (s *Server) chargeFetch(r *request, f *fetcher, resp []byte) {
 	q := r.quotas(s)
 	if q == nil {
 		return
 	}
-	if ms := r.conn.throttle(max(q.Use(quota.Fetch, float64(f.sent), time.Now()), useTime(q, f.since))); ms > 0 {
+	if ms := r.conn.throttle(max(q.Use(quota.Fetch, float64(f.sent)-f.reserved, time.Now()), useTime(q, f.since))); ms > 0 {
 		binary.BigEndian.PutUint32(resp[throttleAt(r.version >= fetchFlexible):], uint32(ms))
 	}
 }
@@ -131,54 +159,4 @@ func throttleAt(flex bool) int {
 		return 9
 	}
 	return 8
-}
-
-// Changes to topics are limited where they are made, on the controller.
-
-// createsOrDeletes reports whether a request creates or deletes partitions. The responses of these APIs begin with the throttle time.
-func createsOrDeletes(k kmsg.Key) bool {
-	return k == kmsg.CreateTopics || k == kmsg.CreatePartitions || k == kmsg.DeleteTopics
-}
-
-// mutated holds the results of a request that creates or deletes partitions.
-type mutated[R any] struct {
-	results    []R
-	throttleMs int32
-}
-
-// overQuota is the error for a change by a client that has created or deleted too many partitions.
-type overQuota struct{ wait time.Duration }
-
-func (e *overQuota) Error() string {
-	return "The client has created and deleted more partitions than its quota " + metadata.QuotaMutations + " allows. It can continue in " +
-		max(e.wait.Round(time.Millisecond), time.Millisecond).String() + "."
-}
-
-func (e *overQuota) Unwrap() error { return kerr.ThrottlingQuotaExceeded }
-
-// mutate executes a request that creates or deletes partitions, and counts them. If the client is over its quota, the request is refused,
-// unless its version predates that error. A request that has begun is completed.
-func mutate[R any](ctx context.Context, s *Server, refusable bool, do func() ([]R, error), partitions func(*R) int) (mutated[R], error) {
-	by := metalog.AuthorOf(ctx)
-	q := s.quotasOf(s.image(), by.Principal, by.ClientID)
-	if wait := q.Use(quota.Mutations, 0, time.Now()); wait > 0 && refusable {
-		return mutated[R]{}, &overQuota{wait}
-	}
-	results, err := do()
-	if err != nil || q == nil {
-		return mutated[R]{results: results}, err
-	}
-	n := 0
-	for i := range results {
-		n += partitions(&results[i])
-	}
-	return mutated[R]{results, milliseconds(q.Use(quota.Mutations, float64(n), time.Now()))}, nil
-}
-
-// mutationThrottle returns the throttle time for the response to a request that creates or deletes partitions.
-func mutationThrottle(throttleMs int32, err error) int32 {
-	if e, ok := err.(*overQuota); ok {
-		return milliseconds(e.wait)
-	}
-	return throttleMs
 }

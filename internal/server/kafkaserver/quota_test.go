@@ -70,7 +70,7 @@ func testBandwidthQuotas(t *testing.T) {
 		for n := 0; ; n++ {
 			asked = time.Now()
 			r := c.ask(v, fetchRequest("t", 0, map[int32]int64{0: last})).(*kmsg.FetchResponse)
-			if size := len(r.Topics[0].Partitions[0].RecordBatches); size < 100_000 {
+			if size := len(r.Topics[0].Partitions[0].RecordBatches); size < 100_000 && r.ThrottleMillis == 0 {
 				t.Fatalf("fetch %d returned %d bytes", n, size)
 			}
 			if r.ThrottleMillis > 100 {
