@@ -27,7 +27,7 @@ func NewCommand(app *cli.App) *cobra.Command {
 }
 
 // parseResources parses a RESOURCE argument. Patterns select from the topics of the cluster.
-func parseResources(ctx context.Context, c *metaclient.Client, arg string) ([]metaclient.Resource, error) {
+func parseResources(ctx context.Context, app *cli.App, c *metaclient.Client, arg string) ([]metaclient.Resource, error) {
 	var all []metaclient.Resource
 	var known []string
 	for _, s := range strings.Split(arg, ",") {
@@ -60,6 +60,7 @@ func parseResources(ctx context.Context, c *metaclient.Client, arg string) ([]me
 			if known, err = c.TopicNames(ctx); err != nil {
 				return nil, metaclient.Explain("list topics", err)
 			}
+			command.NoteFiltered(ctx, app, c, command.Topics)
 		}
 		before := len(all)
 		for _, t := range known {

@@ -29,7 +29,7 @@ SETTING may be a pattern.`,
 		ValidArgsFunction: CompleteSettings(app, ""),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
-				resources, err := parseResources(ctx, c, args[0])
+				resources, err := parseResources(ctx, app, c, args[0])
 				if err != nil {
 					return err
 				}
@@ -148,7 +148,7 @@ The exit code is 0 if nothing differs, and 10 otherwise.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
-				resources, err := parseResources(ctx, c, strings.Join(args, ","))
+				resources, err := parseResources(ctx, app, c, strings.Join(args, ","))
 				if err != nil {
 					return err
 				}

@@ -100,7 +100,7 @@ func changeConfigs(parent context.Context, app *cli.App, out *cli.Output, change
 	defer c.Close()
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
-	resources, err := parseResources(ctx, c, arg)
+	resources, err := parseResources(ctx, app, c, arg)
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,9 @@ each node has and loses, and asks for the cluster's name. It elects nothing if t
 func electLeaders(parent context.Context, app *cli.App, c *metaclient.Client, o *electOptions, some command.Selection) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
+	if len(some) == 0 {
+		command.NoteFiltered(ctx, app, c, command.Topics)
+	}
 	set, err := electable(ctx, c, some, o.unclean)
 	if err != nil {
 		return err

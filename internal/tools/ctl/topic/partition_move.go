@@ -95,6 +95,9 @@ type moveRow struct {
 func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, o *moveOptions, some command.Selection) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
+	if len(some) == 0 {
+		command.NoteFiltered(ctx, app, c, command.Topics)
+	}
 	rows, err := planMoves(ctx, c, o, some)
 	if err != nil {
 		return err
