@@ -63,10 +63,13 @@ func (r *Replica) chaseFollowers(nowMs int64) {
 		}
 		left := r.log.SizeFrom(from, 1<<62)
 		r.mu.Lock()
-		if ok {
-			l.chase.closer(left, nowMs)
-		} else {
+		switch {
+		case !ok:
 			l.chase = chase{}
+		case left < l.chase.left && r.ratesOf(l) != noRates: // it is meant to be slow
+			l.chase = chase{left, nowMs}
+		default:
+			l.chase.closer(left, nowMs)
 		}
 		r.mu.Unlock()
 	}

@@ -59,12 +59,12 @@
 // goroutine that reads a follower's answers, or on the one that applies metadata. They must not block.
 //
 // Lock order: Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
-// receiver.mu, commitWakes.mu, copies.mu and the log's locks. No other lock is acquired while one of the last
+// receiver.mu, commitWakes.mu, copies.mu, throttles.mu and the log's locks. No other lock is acquired while one of the last
 // group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so
 // the log does not call it during a change of the log.
 //
 // Goroutines. Set.Run starts one goroutine each for expired waits, dropped logs, offline logs, ISRs, repairs,
-// credits and comparisons. Per other node and stream class it runs one sender, plus one goroutine that reads
+// credits, throttles and comparisons. Per other node and stream class it runs one sender, plus one goroutine that reads
 // the answers. Run returns when all of them have. Set.Serve runs one goroutine per incoming stream, plus one
 // that writes answers, and on catch-up streams one that receives ahead. These belong to the mesh and may
 // briefly outlive Run, so the store is closed after the mesh.
@@ -73,6 +73,7 @@
 // (append, reads), role.go (changes of role), waiter.go (waits for the high watermark and for data to fetch), config.go (topic
 // settings to log settings); leader: push.go, isr.go; planned changes of leader: handover.go; follower:
 // follow.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
-// copying.go; followers that do not catch up: behind.go; damage and the log start: damage.go, compare.go, logstart.go;
+// copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
+// followers that do not catch up: behind.go; damage and the log start: damage.go, compare.go, logstart.go;
 // high watermarks below the minimum ISR: save.go.
 package replica

@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -69,22 +71,27 @@ type netNode struct {
 	store    *partition.Store
 	set      *Set
 	shown    *metadata.Image
-	slot     int64           // size of a WAL slot in bytes
-	recovers *metadata.Image // what start loads; nil for everything that is committed
-	lag      bool            // does not follow the metadata
-	version  int32           // metadata.version of its build
+	slot     int64             // size of a WAL slot in bytes
+	recovers *metadata.Image   // what start loads; nil for everything that is committed
+	file     map[string]string // the settings that it is started with
+	lag      bool              // does not follow the metadata
+	version  int32             // metadata.version of its build
 	cancel   context.CancelFunc
 	done     chan struct{}
 	fatal    error
 }
 
 func newNetwork(t testing.TB, nodes int32) *network {
+	return newNetworkAt(t, nodes, metadata.LatestVersion)
+}
+
+func newNetworkAt(t testing.TB, nodes, version int32) *network {
 	n := &network{t: t, im: metadata.Empty(), nodes: map[int32]*netNode{}, cut: map[int32]bool{}}
 	var founders []metadata.Voter
 	for id := int32(1); id <= nodes; id++ {
 		founders = append(founders, metadata.Voter{NodeID: id, DiskID: uuid.UUID{byte(id)}})
 	}
-	n.apply(&metadata.ClusterFounded{ClusterID: "c", TimestampMs: 1, MetadataVersion: metadata.LatestVersion, Founders: founders})
+	n.apply(&metadata.ClusterFounded{ClusterID: "c", TimestampMs: 1, MetadataVersion: version, Founders: founders})
 	n.apply(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"min.insync.replicas": "2"}})
 	for id := int32(1); id <= nodes; id++ {
 		n.nodes[id] = &netNode{id: id, fs: vfs.NewMem(), slot: 1 << 20, version: metadata.LatestVersion}
@@ -119,8 +126,10 @@ func (n *network) start(id int32) {
 		},
 		Compare:      func(_ context.Context, to int32, r *Range) (Comparison, error) { return n.compare(id, to, r) },
 		CompareEvery: 5 * time.Millisecond, CompactEvery: 5 * time.Millisecond,
-		Settings: func(_ *metadata.Image, _, name string) string { return n.settings[name] },
-		Fatal:    func(err error) { x.fatal = err }})
+		Settings: func(im *metadata.Image, _, name string) string {
+			return cmp.Or(im.Config(metadata.ResourceBroker, strconv.Itoa(int(id)))[name], x.file[name], n.settings[name])
+		},
+		Fatal: func(err error) { x.fatal = err }})
 	ctx, cancel := context.WithCancel(context.Background())
 	n.mu.Lock()
 	x.store, x.set, x.cancel, x.done, x.shown = store, set, cancel, make(chan struct{}), n.im

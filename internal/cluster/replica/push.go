@@ -187,9 +187,18 @@ func (r *Replica) appendPush(frame []byte, l *link, s *sender, x *session, maxBy
 		return frame, false // the follower moved to the other stream, or the leader epoch ended
 	}
 	c, p, ok := r.nextPush(l)
+	limits := r.ratesOf(l)
 	r.mu.Unlock()
 	if !ok {
 		return frame, false
+	}
+	if limits != noRates && p.Base >= r.log.End() { // a follower that lacks nothing joins the ISR at any rate
+		limits, maxBytes = noRates, 1
+	}
+	if limits != noRates {
+		if maxBytes = r.set.throttles.admit(l, limits, maxBytes, r.set.nowMs()); maxBytes == 0 {
+			return frame, false
+		}
 	}
 	at := len(frame)
 	head := headSize(&p)
@@ -222,6 +231,9 @@ func (r *Replica) appendPush(frame []byte, l *link, s *sender, x *session, maxBy
 	}
 	if c.WantsProducers(l.node) {
 		p.Producers = r.log.ProducerTable() // after the read too: it has to contain the batches
+	}
+	if limits != noRates {
+		r.set.throttles.charge(l.node, limits, len(out)-at-head)
 	}
 	seq := s.sent(x, r, p.LeaderEpoch, next)
 	c.Sent(l.node, &p, next, seq)
@@ -277,7 +289,7 @@ func (r *Replica) followerAcked(node int32, x *session, upTo uint64, epoch int32
 		if l.carrier == x {
 			c.AckedProducers(node, upTo)
 		}
-		if c.WantsProducers(node) {
+		if c.WantsProducers(node) || r.throttled.Load() != nil && !r.view.InISR(node) { // its throttle may have ended
 			l.mark()
 		}
 		if l.lane.Load().class == peer.ClassCatchUp {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -246,6 +247,12 @@ func (v *receiver) answer(ctx context.Context) error {
 		t := time.NewTicker(aliveEvery)
 		defer t.Stop()
 		alive = t.C
+	}
+	if v.stream.Peer().MetadataMax >= metadata.EffectiveSettingsVersion {
+		if err := v.stream.WriteFrame(frameRate, binary.BigEndian.AppendUint64(nil, uint64(v.set.fileRate))); err != nil {
+			return err
+		}
+		poke(v.wake) // to flush it
 	}
 	for {
 		repeat := false

@@ -56,7 +56,8 @@ type Replica struct {
 	lateDay     int64        // the last day for which warnOfLate has logged; owned by runCompaction
 	compacts    atomic.Bool  // the topic is compacted, or the log may have gaps because it was
 	links       atomic.Pointer[[]*link]
-	urgent      atomic.Uint32 // urgency of copies
+	urgent      atomic.Uint32             // urgency of copies
+	throttled   atomic.Pointer[throttled] // nil if no throttle applies
 
 	reported  atomic.Bool  // damage was reported and is to be verified
 	corruptAt atomic.Int32 // 1 while corrupt is set

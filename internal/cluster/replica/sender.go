@@ -53,6 +53,8 @@ type link struct {
 	left     int64 // bytes that the follower lacks, as of the last report
 	measured int64 // log end at that time
 
+	waits bool // for its turn under a throttle; guarded by throttles.mu
+
 	repairing atomic.Bool // a repair of the follower is queued or running
 }
 
@@ -85,7 +87,8 @@ type sender struct {
 	wake  chan struct{} // capacity 1
 	poked chan struct{} // capacity 1: dial now
 
-	heardMs atomic.Int64 // when the follower's node last sent anything on the stream
+	heardMs  atomic.Int64 // when the follower's node last sent anything on the stream
+	fileRate atomic.Int64 // the follower.replication.throttled.rate that the node was started with; 0 until it has reported it
 
 	mu      sync.Mutex // guards the rest; after Replica.mu in the lock order
 	links   map[*Replica]*link

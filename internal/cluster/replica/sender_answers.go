@@ -64,6 +64,11 @@ func (s *sender) readAnswers(stream peer.Stream, x *session) error {
 				return fmt.Errorf("read credit of %d bytes: %w", len(payload), errFrame)
 			}
 			s.credited(x, int64(binary.BigEndian.Uint64(payload)))
+		case frameRate:
+			if len(payload) != 8 {
+				return fmt.Errorf("read rate of %d bytes: %w", len(payload), errFrame)
+			}
+			s.fileRate.Store(int64(binary.BigEndian.Uint64(payload) & unlimited))
 		default:
 			return fmt.Errorf("frame of type %d: %w", t, errFrame)
 		}

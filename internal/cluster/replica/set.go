@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -59,17 +60,19 @@ type Set struct {
 	o   Options
 	log *slog.Logger
 
-	wakes    commitWakes
-	notified atomic.Pointer[func()] // OnCommitted
-	started  time.Time
-	done     atomic.Bool   // Run has ended
-	isr      chan struct{} // capacity 1: check the ISRs now
-	gather   atomic.Bool   // hand-overs wait for each other, to be proposed together
-	moving   atomic.Bool   // an operation moves replicas
-	taking   atomic.Bool   // the image shows this incarnation: pushes may be accepted
-	reports  chan report   // capacity maxReports
-	copies   copies        // to this node
-	stats    struct{ damaged, repaired, compared, differ atomic.Int64 }
+	wakes     commitWakes
+	notified  atomic.Pointer[func()] // OnCommitted
+	started   time.Time
+	done      atomic.Bool   // Run has ended
+	isr       chan struct{} // capacity 1: check the ISRs now
+	gather    atomic.Bool   // hand-overs wait for each other, to be proposed together
+	moving    atomic.Bool   // an operation moves replicas
+	taking    atomic.Bool   // the image shows this incarnation: pushes may be accepted
+	reports   chan report   // capacity maxReports
+	copies    copies        // to this node
+	throttles throttles
+	fileRate  int64 // this node's rate as a follower, unless the metadata has one
+	stats     struct{ damaged, repaired, compared, differ atomic.Int64 }
 
 	peersMu   sync.Mutex // guards the four below; after Replica.mu in the lock order
 	senders   map[senderID]*sender
@@ -131,6 +134,8 @@ func NewSet(o Options) *Set {
 	s := &Set{o: o, log: o.Logger, topics: map[uuid.UUID]*topicReplicas{}, drops: map[partition.ID]*partition.Log{},
 		wake: make(chan struct{}, 1), started: time.Now(), isr: make(chan struct{}, 1), reports: make(chan report, maxReports), senders: map[senderID]*sender{}, receivers: map[*receiver]struct{}{}}
 	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]chan struct{}{}
+	s.throttles.wake, s.throttles.followers = make(chan struct{}, 1), map[int32]*bucket{}
+	s.fileRate = rateOf(o.Settings(metadata.Empty(), "", config.FollowerThrottledRate))
 	o.Store.OnNotified(s.storeTold)
 	return s
 }
@@ -176,6 +181,7 @@ func (s *Set) Load(im *metadata.Image) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	s.image = im
+	s.throttles.image.Store(im)
 	s.setRegistered(s.isRegistered(im))
 	for t := range im.Topics() {
 		if err := s.updateTopic(im, t); err != nil {
@@ -215,6 +221,7 @@ func (s *Set) removed(l *partition.Log, p *metadata.Partition) bool {
 func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
+	s.throttles.image.Store(cur)
 	s.image = cur
 	s.moving.Store(movesReplicas(cur))
 	for _, t := range d.TopicsDeleted {
@@ -319,6 +326,7 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 		settings.Log.Compact, settings.Log.Delete = false, true // the node's default, which does not apply yet
 	}
 	next := &topicReplicas{name: t.Name, partitions: make([]*Replica, len(t.Partitions))}
+	throttles := s.throttlesOf(im, t)
 	var errs []error
 	var follow []*Replica
 	for n, p := range t.Partitions {
@@ -348,6 +356,7 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 		if r.log == nil {
 			r = r.open(p, settings.Log, &errs)
 		}
+		r.throttled.Store(throttles[n])
 		r.urgent.Store(uint32(urgencyOf(t.Name, p)))
 		if r.log != nil {
 			r.log.SetConfig(settings.Log)
@@ -458,7 +467,7 @@ func (s *Set) queueDrop(id partition.ID) {
 func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runChase} {
+	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()

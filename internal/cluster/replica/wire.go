@@ -24,6 +24,7 @@ import (
 //	  ready   leader epoch 4, partition 20, flags 1 (2: damaged), last epoch 4, end 8, log end 8
 //	  reached leader epoch 4, partition 20, purge point 8
 //	  credit  bytes 8: the leader may send up to so many since the beginning of the stream
+//	  rate    bytes per second 8: the follower's throttle unless the metadata has one; the first frame
 const (
 	framePush    = peer.FrameOther + iota // 48
 	framePing                             // 49
@@ -33,6 +34,7 @@ const (
 	frameDemand                           // 53
 	frameCredit                           // 54
 	frameReached                          // 55
+	frameRate                             // 56
 )
 
 const (

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // Client sends requests from a partition leader to the coordinator of a transactional id, on this node or another one.
@@ -32,6 +33,7 @@ type question struct {
 	ID         string
 	Producer   Producer
 	Partitions []Partition
+	TopicID    uuid.UUID `json:",omitzero"` // as in AddRequest
 }
 
 // reply is its answer. Error is the index of the error in wireErrors plus one, or unknownError.
@@ -71,12 +73,12 @@ func (c *Client) Serve() {
 
 func (c *Client) here(ctx context.Context, q *question) (started int64, err error) {
 	if q.Add {
-		return c.Coordinator.Add(ctx, AddRequest{ID: q.ID, Producer: q.Producer, Partitions: q.Partitions, V2: true})
+		return c.Coordinator.Add(ctx, AddRequest{ID: q.ID, Producer: q.Producer, Partitions: q.Partitions, TopicID: q.TopicID, V2: true})
 	}
 	if len(q.Partitions) != 1 {
 		return 0, ErrNotAdded
 	}
-	return c.Coordinator.Verify(ctx, q.ID, q.Producer, q.Partitions[0])
+	return c.Coordinator.verify(ctx, q.ID, q.Producer, q.Partitions[0], q.TopicID)
 }
 
 const (
@@ -89,7 +91,12 @@ const (
 // partition is added, and the transaction begins if necessary. While the previous transaction is being completed, Begin
 // waits briefly, then it returns ErrConcurrent.
 func (c *Client) Begin(ctx context.Context, id string, p Producer, partition Partition, add bool) (started int64, err error) {
-	q := question{Add: add, ID: id, Producer: p, Partitions: []Partition{partition}}
+	return c.BeginIn(ctx, id, p, partition, uuid.UUID{}, add)
+}
+
+// BeginIn is Begin for a topic that can be deleted and restored. It also returns ErrConcurrent while a marker is owed to the partition (T22).
+func (c *Client) BeginIn(ctx context.Context, id string, p Producer, partition Partition, topicID uuid.UUID, add bool) (started int64, err error) {
+	q := question{Add: add, ID: id, Producer: p, Partitions: []Partition{partition}, TopicID: topicID}
 	return whenFree(ctx, func() (int64, error) { return c.ask(ctx, &q) })
 }
 

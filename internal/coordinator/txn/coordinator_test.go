@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,6 +87,7 @@ type rig struct {
 	log  *memLog
 	stop func()
 	next int64 // producer id
+	im   atomic.Pointer[metadata.Image]
 
 	mu      sync.Mutex
 	away    map[uuid.UUID]bool // topics that commit no marker
@@ -117,13 +119,14 @@ func newRig(t *testing.T) *rig {
 func (r *rig) start(im *metadata.Image) {
 	if r.stop != nil {
 		r.stop()
-		im = r.o.Image()
+	} else {
+		r.im.Store(im)
 	}
 	r.log.mu.Lock()
 	r.log.epoch++
 	epoch := r.log.epoch
 	r.log.mu.Unlock()
-	r.Coordinator = New(Options{Log: r.log, Image: func() *metadata.Image { return im }, SendMarkers: r.send, NewProducerID: func(context.Context) (int64, error) {
+	r.Coordinator = New(Options{Log: r.log, Image: r.im.Load, SendMarkers: r.send, NewProducerID: func(context.Context) (int64, error) {
 		r.next++
 		return r.next, nil
 	}})

@@ -15,6 +15,7 @@
 // transaction that ends has a goroutine until its markers are committed.
 //
 // Files: status.go (the states of a transactional id, pure), record.go (their format), coordinator.go (partitions led here), shard.go (one of
-// them), requests.go (clients' requests), finish.go (markers), upkeep.go (aborting transactions after their timeout, expiration, cleaning), participant.go (the other side:
+// them), requests.go (clients' requests), finish.go (markers), owed.go (markers for topics in the trash),
+// upkeep.go (aborting transactions after their timeout, expiration, cleaning), participant.go (the other side:
 // leaders of partitions), client.go (how they reach a coordinator), hanging.go (markers of tools).
 package txn

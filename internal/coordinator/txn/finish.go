@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
@@ -47,16 +48,44 @@ func (s *shard) resume() {
 	}
 }
 
-// finish sends markers until every partition has committed one (T2), then records that the transaction is complete. Each transaction has its
-// own goroutine, so that an unavailable partition delays no other transaction (T3).
+// place is a partition, whatever its topic is called now.
+type place struct {
+	topic     uuid.UUID
+	partition int32
+}
+
+// target is a partition that needs a marker.
+type target struct {
+	place
+	state *metadata.Partition
+	named bool // clients see the topic under a name in the transaction; otherwise it was deleted, and perhaps restored under another name
+}
+
+// finish sends markers until every partition has committed one (T2) or may get it later (T21), then records that the transaction is complete.
+// Each transaction has its own goroutine, so that an unavailable partition delays no other transaction (T3).
 func (s *shard) finish(id string, st *status) {
 	s.c.spawn(func() {
-		left := st.partitions
-		for delay := time.Duration(0); len(left) > 0; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
+		ended := map[place]bool{}
+		var left []target
+		var deleted time.Time // since when all of left are known to be deleted
+		for delay := time.Duration(0); ; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
 			if wait(s.ctx, delay) != nil {
 				return
 			}
-			left = s.sendMarkers(st, left)
+			left = s.sendMarkers(st, ended)
+			if len(left) == 0 {
+				break
+			}
+			if !s.mayOwe(st, left) {
+				deleted = time.Time{}
+				continue
+			}
+			if deleted.IsZero() {
+				deleted = time.Now()
+			}
+			if st.v2 || time.Since(deleted) >= staleLeader {
+				break
+			}
 		}
 		for delay := time.Duration(0); ; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
 			if wait(s.ctx, delay) != nil {
@@ -66,7 +95,7 @@ func (s *shard) finish(id string, st *status) {
 				if now != st {
 					return now, nil
 				}
-				return now.complete(nowMs()), nil
+				return now.completeOwing(left, nowMs()), nil
 			})
 			if err == nil || errors.Is(err, statelog.ErrNotCoordinator) {
 				return
@@ -75,30 +104,59 @@ func (s *shard) finish(id string, st *status) {
 	})
 }
 
-// sendMarkers sends the markers of a transaction to the current leaders, and returns the partitions without a committed marker.
-func (s *shard) sendMarkers(st *status, partitions []Partition) (left []Partition) {
-	im := s.c.o.Image()
-	byNode := map[int32]*Markers{}
-	names := map[int32][]Partition{}
-	missing := map[Partition]bool{}
-	for _, p := range partitions {
-		for _, t := range topicsOf(im, p.Topic, st.startedMs) {
-			state := t.Partition(p.Partition)
-			if state == nil {
-				continue
-			}
-			if state.Leader == metadata.NoLeader {
-				missing[p] = true
-				continue
-			}
-			m := byNode[state.Leader]
-			if m == nil {
-				m = &Markers{Producer: Producer{st.producer, st.epoch}, Marker: recordbatch.Marker{Commit: st.state == PrepareCommit, CoordinatorEpoch: s.epoch, Started: st.startedMs}}
-				byNode[state.Leader] = m
-			}
-			m.Partitions = append(m.Partitions, MarkerPartition{Topic: t.ID, Partition: p.Partition, LeaderEpoch: state.LeaderEpoch})
-			names[state.Leader] = append(names[state.Leader], p)
+// sendMarkers sends the markers of a transaction to the partitions that are not in ended yet. It adds those that commit it, and returns the others.
+func (s *shard) sendMarkers(st *status, ended map[place]bool) (left []target) {
+	for _, o := range st.owed { // they have no records of this transaction, and its marker would end the earlier one (T22)
+		ended[o.place] = true
+	}
+	targets := slices.DeleteFunc(targetsOf(s.c.o.Image(), st), func(t target) bool { return ended[t.place] })
+	left = s.send(st.ending(), targets)
+	for _, t := range targets {
+		ended[t.place] = true
+	}
+	for _, t := range left {
+		delete(ended, t.place)
+	}
+	return left
+}
+
+// targetsOf returns the partitions that may hold records of a transaction, each once.
+func targetsOf(im *metadata.Image, st *status) (targets []target) {
+	index := map[place]int{}
+	var topics []*metadata.Topic
+	for i, p := range st.partitions {
+		if i == 0 || p.Topic != st.partitions[i-1].Topic {
+			topics = topicsOf(im, p.Topic, st.startedMs)
 		}
+		for _, t := range topics {
+			x := target{place: place{t.ID, p.Partition}, state: t.Partition(p.Partition), named: t.Name == p.Topic}
+			if k, again := index[x.place]; again {
+				targets[k].named = targets[k].named || x.named
+			} else if x.state != nil {
+				index[x.place] = len(targets)
+				targets = append(targets, x)
+			}
+		}
+	}
+	return targets
+}
+
+// send sends markers to the current leaders, and returns the partitions without a committed marker.
+func (s *shard) send(e ending, targets []target) (left []target) {
+	byNode := map[int32]*Markers{}
+	sent := map[int32][]target{}
+	for _, t := range targets {
+		if t.state == nil || t.state.Leader == metadata.NoLeader {
+			left = append(left, t)
+			continue
+		}
+		m := byNode[t.state.Leader]
+		if m == nil {
+			m = e.markers(s.epoch)
+			byNode[t.state.Leader] = m
+		}
+		m.Partitions = append(m.Partitions, MarkerPartition{Topic: t.topic, Partition: t.partition, LeaderEpoch: t.state.LeaderEpoch})
+		sent[t.state.Leader] = append(sent[t.state.Leader], t)
 	}
 	type outcome struct {
 		node int32
@@ -116,14 +174,11 @@ func (s *shard) sendMarkers(st *status, partitions []Partition) (left []Partitio
 	}
 	for range byNode {
 		o := <-outcomes
-		for i, p := range names[o.node] {
+		for i, t := range sent[o.node] {
 			if o.err != nil || i >= len(o.errs) || o.errs[i] != nil {
-				missing[p] = true
+				left = append(left, t)
 			}
 		}
-	}
-	for p := range missing {
-		left = append(left, p)
 	}
 	return left
 }
@@ -131,9 +186,10 @@ func (s *shard) sendMarkers(st *status, partitions []Partition) (left []Partitio
 // clockSkew is how much the clocks of the controller and of this node may differ.
 const clockSkew = time.Minute
 
-// topicsOf returns the topics that may hold records of a transaction, given a topic name: the current one, those in the trash that had
-// the name, and those that were restored since the transaction began, perhaps under another name. A marker in a topic that the transaction did
-// not touch is harmless, and a topic that comes back from the trash must not have an open transaction (T2). A deleted topic needs no marker.
+// topicsOf returns the topics that may hold records of a transaction, given a topic name: the current one, those that were put in the trash
+// under the name since the transaction began, and those that were restored since then, perhaps under another name. A marker in a topic that the
+// transaction did not touch is harmless, and a topic that comes back from the trash must not keep an open transaction (T2). A topic that was
+// deleted permanently needs no marker.
 func topicsOf(im *metadata.Image, name string, startedMs int64) (topics []*metadata.Topic) {
 	if t := im.Topic(name); t != nil {
 		topics = append(topics, t)
@@ -142,13 +198,9 @@ func topicsOf(im *metadata.Image, name string, startedMs int64) (topics []*metad
 	if im.TrashUsedMs() < since {
 		return topics
 	}
-	for t := range im.Trash() {
-		if t.FormerName == name {
-			topics = append(topics, t)
-		}
-	}
-	for t := range im.ClientTopics() {
-		if t.RestoredMs >= since && t.RestoredMs > 0 && t.Name != name {
+	for t := range im.Topics() {
+		deleted := t.InTrash() && t.FormerName == name && t.TrashedMs >= since
+		if restored := t.RestoredMs > 0 && t.RestoredMs >= since; t.Name != name && (deleted || restored) {
 			topics = append(topics, t)
 		}
 	}

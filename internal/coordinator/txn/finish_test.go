@@ -44,6 +44,8 @@ func TestTopicsOfATransaction(t *testing.T) {
 	expect("deleted and created again", "3 1")
 	apply(&metadata.TopicRestored{TopicID: id(1), Name: "orders-old", TimestampMs: began + 5})
 	expect("restored under another name", "3 1")
+	apply(&metadata.TopicTrashed{Name: "orders-old", TopicID: id(1), TrashName: metadata.TrashName(id(1)), TimestampMs: began + 6})
+	expect("deleted again under that name", "3 1")
 	if got := topicsOf(im, "orders", began+10*clockSkew.Milliseconds()); len(got) != 1 {
 		t.Errorf("markers of a later transaction go to %d topics", len(got))
 	}

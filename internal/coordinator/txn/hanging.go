@@ -190,6 +190,7 @@ func (s *shard) openOf(producer int64) (open []Description, err error) {
 		if st := t.status; st != nil && st.producer == producer && (st.state == Ongoing || st.decided()) {
 			open = append(open, st.describe(id))
 		}
+		open = append(open, t.status.describeOwed(id, producer)...)
 	}
 	return open, nil
 }

@@ -28,6 +28,8 @@ const (
 	// tagPreviousEpoch is a tagged field that Kafka does not have: status.previousEpoch, 2 bytes. Kafka forgets it when the coordinator changes,
 	// and a producer that repeats its request is then fenced.
 	tagPreviousEpoch = 1000
+	// tagOwed is another one: status.owed, see owedBytes.
+	tagOwed = 1001
 )
 
 func recordKey(id string) []byte {
@@ -42,6 +44,9 @@ func (s *status) encode() []byte {
 	v.PreviousProducerID, v.NextProducerID = s.previous, s.next
 	if s.previousEpoch != noEpoch {
 		v.UnknownTags.Set(tagPreviousEpoch, binary.BigEndian.AppendUint16(nil, uint16(s.previousEpoch)))
+	}
+	if len(s.owed) > 0 {
+		v.UnknownTags.Set(tagOwed, encodeOwed(s.owed))
 	}
 	if s.v2 {
 		v.ClientTransactionVersion = clientV2
@@ -81,7 +86,13 @@ func decodeRecord(key, value []byte) (id string, s *status, err error) {
 		if tag == tagPreviousEpoch && len(b) == 2 {
 			s.previousEpoch = int16(binary.BigEndian.Uint16(b))
 		}
+		if tag == tagOwed {
+			s.owed, err = decodeOwed(b)
+		}
 	})
+	if err != nil {
+		return "", nil, fmt.Errorf("decode state of %q: %w", k.TransactionalID, err)
+	}
 	for _, t := range v.Topics {
 		for _, n := range t.Partitions {
 			s.partitions = append(s.partitions, Partition{t.Topic, n})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // InitRequest asks for a producer id and epoch with which a producer may use a transactional id.
@@ -62,6 +63,8 @@ type AddRequest struct {
 	ID         string
 	Producer   Producer
 	Partitions []Partition
+	// TopicID is set by the leader of the only partition, which is about to append a batch.
+	TopicID    uuid.UUID
 	V2         bool   // the client gives each transaction an epoch of its own
 	Connection uint64 // on which the request has arrived; larger for newer ones, 0 if it did not come from the producer
 }
@@ -78,6 +81,11 @@ func (c *Coordinator) Add(ctx context.Context, r AddRequest) (started int64, err
 func (c *Coordinator) add(ctx context.Context, r *AddRequest) (started int64, err error) {
 	st, err := c.change(ctx, r.ID, false, func(t *transaction, now *status, _ int64) (*status, error) {
 		next, err := now.add(r.Producer.ref(), r.Partitions, r.V2, nowMs())
+		if err == nil && len(r.Partitions) == 1 {
+			if err := now.admit(c.o.Image(), r.TopicID, r.Partitions[0].Partition); err != nil {
+				return now, err
+			}
+		}
 		if err == nil && t != nil {
 			t.connection = max(t.connection, r.Connection)
 		}
@@ -92,6 +100,11 @@ func (c *Coordinator) add(ctx context.Context, r *AddRequest) (started int64, er
 // Verify returns the start time of the producer's open transaction if the partition is part of it (T14). The transaction may be ending: its marker
 // then prevents late appends.
 func (c *Coordinator) Verify(ctx context.Context, id string, p Producer, partition Partition) (started int64, err error) {
+	return c.verify(ctx, id, p, partition, uuid.UUID{})
+}
+
+// verify is Verify for the leader of the partition, which knows the id of the topic.
+func (c *Coordinator) verify(ctx context.Context, id string, p Producer, partition Partition, topicID uuid.UUID) (started int64, err error) {
 	s, err := c.shardOf(ctx, id)
 	if err != nil {
 		return 0, err
@@ -99,6 +112,9 @@ func (c *Coordinator) Verify(ctx context.Context, id string, p Producer, partiti
 	st, err := s.look(id)
 	if err == nil {
 		err = st.verify(p.ref(), partition)
+	}
+	if err == nil {
+		err = st.admit(c.o.Image(), topicID, partition.Partition)
 	}
 	if err != nil {
 		return 0, err

@@ -32,6 +32,7 @@ type transaction struct {
 	status *status // as committed; nil while the first record is being written
 	size   int64   // of the last record
 	busy   bool    // a change is being written
+	paying bool    // the markers that it owes are being sent
 	// connection is the newest connection on which the producer has sent a request for the current transaction (T9).
 	connection uint64
 }

@@ -59,10 +59,11 @@ type status struct {
 	next          int64 // the producer id after the present transaction, for the same reason
 	timeoutMs     int32
 	state         State
-	partitions    []Partition // sorted
-	startedMs     int64       // of the last transaction; -1 for none. It increases with each transaction of a producer id (T2).
-	updatedMs     int64       // increases too
-	v2            bool        // the client gives each transaction an epoch of its own (KIP-890)
+	partitions    []Partition  // sorted
+	startedMs     int64        // of the last transaction; -1 for none. It increases with each transaction of a producer id (T2).
+	updatedMs     int64        // increases too
+	v2            bool         // the client gives each transaction an epoch of its own (KIP-890)
+	owed          []owedMarker // of earlier transactions (T21)
 }
 
 // producerRef is the producer that a request names.
@@ -192,7 +193,9 @@ func (s *status) end(p producerRef, commit bool, nowMs int64) (*status, error) {
 	}
 	switch s.state {
 	case Ongoing:
-		return s.decide(commit, s.epoch, nowMs), nil
+		next := s.decide(commit, s.epoch, nowMs)
+		next.v2 = false // even if it has added partitions as in version 2
+		return next, nil
 	case PrepareCommit, PrepareAbort:
 		if commit == (s.state == PrepareCommit) {
 			return s, ErrConcurrent

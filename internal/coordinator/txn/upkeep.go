@@ -11,7 +11,8 @@ import (
 // cleanBytes is how much the log of a partition may exceed twice its live state before it is cleaned.
 const cleanBytes = 8 << 20
 
-// upkeep ends transactions that have exceeded their timeout (T7), deletes ids that were not used for a long time, and cleans the log.
+// upkeep ends transactions that have exceeded their timeout (T7), sends the markers that are owed (T21), deletes ids that were not used for a long
+// time, and cleans the log.
 func (s *shard) upkeep(ctx context.Context) {
 	select {
 	case <-s.ready:
@@ -20,6 +21,7 @@ func (s *shard) upkeep(ctx context.Context) {
 	}
 	now := nowMs()
 	var late, unused []string
+	owing := map[*transaction][]owedMarker{}
 	var live int64
 	s.mu.Lock()
 	for id, t := range s.txns {
@@ -31,9 +33,15 @@ func (s *shard) upkeep(ctx context.Context) {
 		case st.unused(now, s.c.o.IDExpiration):
 			unused = append(unused, id)
 		}
+		if t.status != nil && len(t.status.owed) > 0 && !t.paying {
+			owing[t], t.paying = t.status.owed, true
+		}
 	}
 	grown := s.grown > 2*live+cleanBytes
 	s.mu.Unlock()
+	for t, owed := range owing {
+		s.c.spawn(func() { s.pay(t, owed) })
+	}
 	for _, id := range late {
 		s.abortLate(id, now)
 	}
@@ -57,6 +65,9 @@ func (s *status) expired(nowMs int64) bool {
 }
 
 func (s *status) unused(nowMs int64, after time.Duration) bool {
+	if len(s.owed) > 0 {
+		return false
+	}
 	return (s.state == Empty || s.state == CompleteCommit || s.state == CompleteAbort) && nowMs-s.updatedMs > after.Milliseconds()
 }
 

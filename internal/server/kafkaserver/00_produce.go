@@ -253,6 +253,9 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 	if err == nil && info.Codec() == recordbatch.Zstd && p.version < produceZstd {
 		err = kerr.UnsupportedCompressionType
 	}
+	if err == nil && info.Transactional() && config.ResumedMs != t.topic.RestoredMs {
+		err = replica.ErrNotLeader // the log has yet to learn that the topic was restored (T22); the client tries again
+	}
 	if err != nil {
 		part.fail(err, logStartFor(err, log))
 		return

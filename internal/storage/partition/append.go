@@ -81,6 +81,9 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 	}
 	if h.HasProducer() {
 		l.addProducer(batch, &h, o.NowMs)
+		if o.Transaction > 0 && !h.Control() {
+			l.producers.m[h.ProducerID].verifiedIn = l.cfg.ResumedMs
+		}
 	}
 	res.BaseOffset, res.LastOffset = base, h.LastOffset()
 	return res, nil
@@ -104,7 +107,9 @@ func (l *Log) checkProducer(batch []byte, h *recordbatch.Header, o *AppendOption
 	}
 	dup, err := l.producers.check(h)
 	if err == nil && dup == nil && !h.Control() {
-		err = l.producers.checkTransaction(h, o.Transaction)
+		if err = l.producers.checkRestored(h, o.Transaction, l.cfg.ResumedMs); err == nil {
+			err = l.producers.checkTransaction(h, o.Transaction)
+		}
 	}
 	if err != nil {
 		return false, fmt.Errorf("append to %s: %w", l.id, err)

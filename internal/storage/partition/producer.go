@@ -31,11 +31,12 @@ func (b *producerBatch) baseOffset() int64 { return b.lastOffset - int64(b.delta
 
 // producer is the state of one producer id.
 type producer struct {
-	epoch    int16
-	seenMs   int64 // wall clock of the last append, for expiration
-	txnStart int64 // first offset of the open transaction, or noTransaction
-	last     lastMarker
-	batches  []producerBatch // oldest first
+	epoch      int16
+	seenMs     int64 // wall clock of the last append, for expiration
+	txnStart   int64 // first offset of the open transaction, or noTransaction
+	last       lastMarker
+	verifiedIn int64           // LogConfig.ResumedMs when this process last appended a batch that the coordinator had verified; not stored
+	batches    []producerBatch // oldest first
 }
 
 func newProducer(epoch int16) *producer {

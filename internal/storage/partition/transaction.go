@@ -69,6 +69,18 @@ func (t *producerTable) checkTransaction(h *recordbatch.Header, verified int64) 
 	return nil
 }
 
+// checkRestored returns ErrUnverified for a batch that would continue a transaction from before the topic was restored at resumedMs. That one
+// may be complete by now, with its marker still to come (T22).
+func (t *producerTable) checkRestored(h *recordbatch.Header, verified, resumedMs int64) error {
+	if resumedMs == 0 || t == nil || verified > 0 || !h.Transactional() {
+		return nil
+	}
+	if p := t.m[h.ProducerID]; p != nil && p.txnStart >= 0 && p.verifiedIn != resumedMs {
+		return fmt.Errorf("append batch of producer %d to a restored topic: %w", h.ProducerID, ErrUnverified)
+	}
+	return nil
+}
+
 // repeatsMarker reports whether the log has a marker of this transaction, or of a later one, and returns its offset; -1 if it is in a segment.
 func (t *producerTable) repeatsMarker(producerID int64, m *recordbatch.Marker) (offset int64, repeated bool) {
 	if t == nil || m.Started < 0 {

@@ -1,5 +1,7 @@
 package core
 
+import "slices"
+
 // Timing of the ISR. Removing a member is always safe, so it is quick.
 const (
 	// silentMs is how long a disconnected or silent follower stays in the ISR.
@@ -128,6 +130,11 @@ func (c *Leader) Lost(id int32) bool {
 func (c *Leader) Wanted(id int32) bool {
 	f := c.follower(id)
 	return f != nil && c.caughtUp(f)
+}
+
+// Awaits reports whether the high watermark waits for a follower or is about to: it is in the ISR, is proposed for it, or may join it.
+func (c *Leader) Awaits(id int32) bool {
+	return c.view.InISR(id) || c.pending != nil && slices.Contains(c.pending.added, id) || c.Wanted(id)
 }
 
 // caughtUp reports whether a follower may join the ISR: it has all records that it needs, and the producer

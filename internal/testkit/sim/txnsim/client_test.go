@@ -237,6 +237,9 @@ func (c *client) write(p *part, records ...*record) error {
 func (n *node) produce(ctx context.Context, c *client, p *part, producer txn.Producer, batch []byte) error {
 	r := n.copies[p]
 	epoch, _ := r.role()
+	if n.image().ClientTopicByID(p.topic.id) == nil {
+		return replica.ErrNotLeader // clients retry after UNKNOWN_TOPIC_OR_PARTITION too
+	}
 	committed := make(chan error, 1)
 	done := func(err error) { committed <- err }
 	send := func(started int64) error {

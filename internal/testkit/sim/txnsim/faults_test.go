@@ -30,6 +30,7 @@ type profile struct {
 	kills, outages int  // of 10 faults of the nodes; the others are planned changes of leaders
 	lastEpochs     bool // the epochs of some producers are nearly used up
 	deletes        bool // records of a topic are deleted
+	trash          bool // a topic is deleted while it is unavailable, and restored
 }
 
 // draw draws the profile of this seed.
@@ -59,14 +60,20 @@ var profiles = map[string]func(*profile){
 	"late":    func(p *profile) { p.lateRequest, p.lateMarker, p.slowVerify, p.think = 8, 2, 4, 400*time.Millisecond },
 	"groups":  func(p *profile) { p.workers, p.producers, p.pauses, p.cleanRecords = 3, 0, 15, 10 },
 	"deletes": func(p *profile) { p.deletes, p.producers, p.every, p.outages = true, 3, 300*time.Millisecond, 0 },
-	"epochs":  func(p *profile) { p.lastEpochs, p.producers = true, 3 },
+	"trash": func(p *profile) {
+		p.trash, p.producers, p.deletes, p.kills, p.outages, p.length, p.think = true, 3, false, 1, 0, 30*time.Second, 200*time.Millisecond
+	},
+	"epochs": func(p *profile) { p.lastEpochs, p.producers = true, 3 },
 }
 
-var profileNames = []string{"any", "outages", "leaders", "crashes", "late", "groups", "epochs", "deletes"}
+var profileNames = []string{"any", "outages", "leaders", "crashes", "late", "groups", "epochs", "deletes", "trash"}
 
 // runFaults disturbs nodes and partitions for the length of the profile, and then repairs everything.
 func (w *world) runFaults() {
 	end := time.Now().Add(w.p.length)
+	if w.p.trash {
+		w.spawn(w.useTrash)
+	}
 	for w.failure.Load() == nil {
 		d := between(w.rng, w.p.every/10, 2*w.p.every)
 		if time.Now().Add(d).After(end) {
@@ -171,10 +178,11 @@ func (w *world) outage() {
 	})
 }
 
+// partsOf returns the partitions that a transaction may wait for. mu is held.
 func (w *world) partsOf(all []txn.Partition) (parts []*part) {
 	for _, x := range all {
 		for _, p := range w.parts {
-			if p.topic.name == x.Topic && p.n == x.Partition {
+			if p.topic.name == x.Topic && p.n == x.Partition && (p.leader != metadata.NoLeader || !w.im.TopicByID(p.topic.id).InTrash()) { // T21
 				parts = append(parts, p)
 			}
 		}

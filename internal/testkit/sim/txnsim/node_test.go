@@ -129,7 +129,12 @@ func (n *node) refresh() {
 	var leads []lead
 	for _, p := range w.parts {
 		r := n.copies[p]
-		finish(w, r.apply(n.im.Topic(p.topic.name).Partition(p.n)), replica.ErrNotLeader)
+		t, cfg := n.im.TopicByID(p.topic.id), r.log.Config()
+		if cfg.ResumedMs != t.RestoredMs {
+			cfg.ResumedMs = t.RestoredMs
+			r.log.SetConfig(cfg)
+		}
+		finish(w, r.apply(t.Partition(p.n)), replica.ErrNotLeader)
 		leads = append(leads, lead{p, r.epoch, r.leads})
 	}
 	w.mu.Unlock()

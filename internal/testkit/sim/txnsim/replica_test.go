@@ -74,7 +74,7 @@ func (p *part) elect(leader int32) {
 	}
 	p.leader, p.disturbed = leader, time.Now()
 	p.w.trace("%v: node %d leads in epoch %d", p, leader, p.epoch)
-	p.w.publish(&metadata.SetLeader{Name: p.topic.name, TopicID: p.topic.id, Partition: p.n, Leader: leader, ISR: []int32{1, 2}, LeaderEpoch: p.epoch,
+	p.w.publish(&metadata.SetLeader{Name: p.w.im.TopicByID(p.topic.id).Name, TopicID: p.topic.id, Partition: p.n, Leader: leader, ISR: []int32{1, 2}, LeaderEpoch: p.epoch,
 		PartitionEpoch: p.version})
 }
 

@@ -147,6 +147,12 @@ var scorecard = []mistake{
 	{"txn-former-member", "T19", "groups", 1000},
 	{"tool-ends-open-transaction", "T20", "any", 1000},
 	{"tool-ignores-absent-coordinator", "T20", "leaders", 1000},
+	{"waits-for-the-trash", "T21", "trash", 1000},
+	{"owed-marker-not-stored", "T21", "trash", 1000},
+	{"expires-while-owing", "T21", "trash", 1000},
+	{"batch-before-owed-marker", "T22", "trash", 1000},
+	{"marker-before-owed-marker", "T22", "trash", 1000},
+	{"txn-continues-after-restore", "T22", "trash", 1000},
 }
 
 // mutated are the packages with mutations. Those of packages group and partition whose names do not begin with "txn-" belong to other tests.

@@ -26,7 +26,7 @@ type options struct {
 // counts are events that must occur occasionally for the runs to be meaningful.
 type counts struct {
 	Committed, Aborted, Unknown, Fenced, Overtaken, Crashes, Elections, Truncated, Resets, LateRequests, LateCalls, Lost, Outages,
-	Inputs, Rebalances, Unstable, NewProducers, SkippedAborted, Cleaned, Deletes, ToolMarkers int64
+	Inputs, Rebalances, Unstable, NewProducers, SkippedAborted, Cleaned, Deletes, ToolMarkers, Restores int64
 }
 
 // topic is a topic of the simulation.
@@ -204,6 +204,7 @@ func (w *world) boot() {
 	for id := int32(1); id <= 2; id++ {
 		w.publish(&metadata.BrokerRegistered{BrokerID: id, BrokerEpoch: int64(id), Incarnation: uuid.UUID{byte(id)}, DiskID: uuid.UUID{byte(id)}})
 	}
+	w.publish(&metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.LatestVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}}})
 	for _, t := range topics {
 		ev := &metadata.TopicCreated{Name: t.name, TopicID: t.id, Internal: t.name[0] == '_'}
 		for n := range t.partitions {

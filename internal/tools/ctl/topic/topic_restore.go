@@ -70,6 +70,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	}
 	found, err := findTrashed(trash, arg)
 	if err != nil {
+		command.NoteFiltered(ctx, app, c, command.Topics)
 		return err
 	}
 	t := found[0]

@@ -144,6 +144,7 @@ func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out 
 		for _, a := range args {
 			t, err := onlyTrashed(trash, a)
 			if err != nil {
+				command.NoteFiltered(ctx, app, c, command.Topics)
 				return err
 			}
 			add(t)
