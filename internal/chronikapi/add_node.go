@@ -19,6 +19,26 @@ type AddNodeRequest struct {
 	ReplaceDisk bool
 	// ValidateOnly only checks whether the node can be admitted.
 	ValidateOnly bool
+	// Accepted are the only copies that ReplaceDisk may give up, as the response to ValidateOnly has listed them. Any other refuses it.
+	Accepted []OnlyCopy
+	// AcceptListed also accepts the loss of all partitions that Metadata lists for this client. It is set if a request lacks the field:
+	// earlier tools look for only copies in Metadata, and send the request only if the user has accepted their loss.
+	AcceptListed bool
+}
+
+// OnlyCopy is a partition that no other node has in sync, so that it may lose records with the disk of a node.
+type OnlyCopy struct {
+	Topic     string
+	Partition int32
+	// Trashed is set if the topic was deleted and can be restored, and Single if the partition has no other replica.
+	Trashed, Single bool
+}
+
+func (c *OnlyCopy) fields(w *wire) {
+	w.string(&c.Topic)
+	w.i32(&c.Partition)
+	w.bool(&c.Trashed)
+	w.bool(&c.Single)
 }
 
 // Key returns AddNode.
@@ -38,6 +58,17 @@ func (r *AddNodeRequest) fields(w *wire) {
 	})
 	w.bool(&r.ReplaceDisk)
 	w.bool(&r.ValidateOnly)
+	w.tagged(
+		func(w *wire) {
+			list(w, &r.Accepted, func(w *wire, c *OnlyCopy) {
+				w.string(&c.Topic)
+				w.i32(&c.Partition)
+				w.bool(&c.Trashed)
+				w.bool(&c.Single)
+			})
+		},
+		func(w *wire) { w.bool(&r.AcceptListed) },
+	)
 }
 
 // AppendTo appends the encoded request to b.
@@ -45,6 +76,7 @@ func (r *AddNodeRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.V
 
 // ReadFrom decodes a request.
 func (r *AddNodeRequest) ReadFrom(b []byte) error {
+	r.AcceptListed = true
 	return readMessage("AddNode request", b, r.Version, r)
 }
 
@@ -68,6 +100,9 @@ type AddNodeResponse struct {
 	Advertised []NodeEndpoint
 	// FreeBytes and TotalBytes describe its disk. They are 0 if unknown.
 	FreeBytes, TotalBytes int64
+	// OnlyCopies are those on the disk that is replaced. Guarded is false if the controller is older, and neither lists nor protects them.
+	OnlyCopies []OnlyCopy
+	Guarded    bool
 }
 
 // Key returns AddNode.
@@ -95,6 +130,8 @@ func (r *AddNodeResponse) fields(w *wire) {
 		},
 		func(w *wire) { w.i64(&r.FreeBytes) },
 		func(w *wire) { w.i64(&r.TotalBytes) },
+		func(w *wire) { list(w, &r.OnlyCopies, func(w *wire, c *OnlyCopy) { c.fields(w) }) },
+		func(w *wire) { w.bool(&r.Guarded) },
 	)
 }
 

@@ -2,6 +2,9 @@ package chronikapi
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
+// MaxTrashPartitions bounds the partitions of the deleted topics that can be restored.
+const MaxTrashPartitions = 10_000
+
 // DescribeTrashRequest asks the controller for the deleted topics that can be restored.
 type DescribeTrashRequest struct{ versioned }
 

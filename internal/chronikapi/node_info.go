@@ -10,6 +10,8 @@ type NodeInfoRequest struct {
 	versioned
 	// HashAt is the offset of a metadata log entry whose hash is requested, or None.
 	HashAt int64
+	// Outline requests the field of that name. It is a tagged field.
+	Outline bool
 }
 
 // NewNodeInfoRequest returns a request without HashAt.
@@ -26,7 +28,10 @@ func (r *NodeInfoRequest) ResponseKind() kmsg.Response {
 	return &NodeInfoResponse{versioned: r.versioned}
 }
 
-func (r *NodeInfoRequest) fields(w *wire) { w.i64(&r.HashAt) }
+func (r *NodeInfoRequest) fields(w *wire) {
+	w.i64(&r.HashAt)
+	w.tagged(func(w *wire) { w.bool(&r.Outline) })
+}
 
 // AppendTo appends the encoded request to b.
 func (r *NodeInfoRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
@@ -143,6 +148,8 @@ type NodeInfoResponse struct {
 	CertificateHosts  []string
 	// Certificates is the state of the node's certificate files. It is a tagged field: empty if the node has none or is older.
 	Certificates Certificates
+	// Outline is a tagged field too.
+	Outline Outline
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -208,7 +215,7 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		})
 	}
 	w.tagged(func(w *wire) { w.i64(&r.CertificateEndsMs) }, func(w *wire) { list(w, &r.CertificateHosts, (*wire).string) },
-		r.Certificates.fields)
+		r.Certificates.fields, r.Outline.fields)
 }
 
 // AppendTo appends the encoded response to b.

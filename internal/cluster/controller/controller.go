@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -102,7 +103,7 @@ func New(o Options) *Controller {
 		c.limits.Partitions = 100_000
 	}
 	if c.limits.Trash == 0 {
-		c.limits.Trash = 10_000
+		c.limits.Trash = chronikapi.MaxTrashPartitions
 	}
 	if c.limits.Tombstones == 0 {
 		c.limits.Tombstones = 100_000

@@ -140,8 +140,9 @@ func (c *Controller) AddNode(ctx context.Context, id int32, endpoints []metadata
 }
 
 // ReplaceDisk replaces a node's disk with the empty one on which the node is waiting. The old disk is refused from then on. The node keeps
-// its replica assignments and copies the data from other nodes. endpoints are its addresses; nil if they have not changed.
-func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []metadata.Endpoint) (Applicant, error) {
+// its replica assignments and copies the data from other nodes. endpoints are its addresses; nil if they have not changed. It refuses
+// if the old disk has an only copy for which accepted does not return true; nil accepts no loss.
+func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []metadata.Endpoint, accepted func(OnlyCopy) bool) (Applicant, error) {
 	im := c.log.Image()
 	node := im.Node(id)
 	if node == nil {
@@ -156,7 +157,7 @@ func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []meta
 	}
 	for {
 		err := c.proposeParts(ctx, "replace disk", func(im *metadata.Image) ([]metadata.Event, error) {
-			return decideReplacement(im, id, node.DiskID, &metadata.DiskReplaced{NodeID: id, DiskID: a.DiskID, Endpoints: a.Endpoints, TimestampMs: c.nowMs()})
+			return decideReplacement(im, id, node.DiskID, accepted, &metadata.DiskReplaced{NodeID: id, DiskID: a.DiskID, Endpoints: a.Endpoints, TimestampMs: c.nowMs()})
 		})
 		if !errors.Is(err, errVotes) {
 			return a, err
@@ -181,7 +182,7 @@ func EndpointsOf(im *metadata.Image, n *metadata.Node) []metadata.Endpoint {
 
 // decideReplacement removes a broker from all ISRs and ELRs, because its old disk never counts again, and then
 // replaces the disk.
-func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, ev *metadata.DiskReplaced) ([]metadata.Event, error) {
+func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, accepted func(OnlyCopy) bool, ev *metadata.DiskReplaced) ([]metadata.Event, error) {
 	n, b := im.Node(id), im.Broker(id)
 	switch {
 	case n == nil:
@@ -192,7 +193,11 @@ func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, ev *metadata
 		return nil, refuse(ErrNodeExists, "The disk of node %d was replaced by another request.", id)
 	case b != nil && !b.Fenced:
 		return nil, refuse(ErrDuplicateBroker, "Node %d still runs with disk %s. Retry in a few seconds, or stop that process.", id, old)
-	case slices.Contains(im.Voters(), n.Member()):
+	}
+	if err := checkLoss(im, n, accepted); err != nil { // before the disk loses its vote
+		return nil, err
+	}
+	if slices.Contains(im.Voters(), n.Member()) {
 		return nil, errVotes
 	}
 	xs := transitions(im, func(p *metadata.Partition) bool { return p.InISR(id) || p.InELR(id) })

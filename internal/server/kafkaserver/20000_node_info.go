@@ -41,6 +41,9 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	for _, d := range s.deps.Replicas.Damaged(chronikapi.MaxDamaged) {
 		resp.Damaged = append(resp.Damaged, chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error()})
 	}
+	if req.Outline {
+		resp.Outline = s.outlineFor(r, im, resp.Damaged)
+	}
 	for _, b := range s.deps.Replicas.Behind(chronikapi.MaxBehind) {
 		resp.Behind = append(resp.Behind, chronikapi.BehindReplica{Topic: b.Topic, Partition: b.Partition.Partition, NodeID: b.Node, LeftBytes: b.Left, ForMs: b.For.Milliseconds()})
 	}

@@ -19,7 +19,23 @@ func init() {
 type admission struct {
 	controller.Applicant
 	former [16]byte
+	only   []controller.OnlyCopy // on the former disk
 	err    error
+}
+
+// checkAddNode requires the permission to alter the cluster. It narrows AcceptListed to the topics that the client may describe: its user
+// has not been asked about the others.
+func checkAddNode(x *access, req *chronikapi.AddNodeRequest) verdict {
+	err := x.refuse(metadata.OpAlter, metadata.ACLCluster, metadata.ClusterResource)
+	if err == nil && req.ReplaceDisk && req.AcceptListed {
+		req.AcceptListed = false
+		for _, c := range controller.OnlyCopies(x.im, req.NodeID) {
+			if !c.Trashed && x.sees(metadata.OpDescribe, metadata.ACLTopic, c.Topic) {
+				req.Accepted = append(req.Accepted, chronikapi.OnlyCopy(c))
+			}
+		}
+	}
+	return verdict{err: err}
 }
 
 // addNode admits a node, or gives it a new disk.
@@ -39,9 +55,11 @@ func (s *Server) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a
 	case req.ValidateOnly && !req.ReplaceDisk:
 		a.Applicant, err = c.InspectNewNode(ctx, req.NodeID, endpoints)
 	case req.ValidateOnly:
-		a.Applicant, err = c.InspectNode(ctx, req.NodeID, endpoints)
+		if a.Applicant, err = c.InspectNode(ctx, req.NodeID, endpoints); err == nil {
+			a.only = controller.OnlyCopies(c.Image(), req.NodeID)
+		}
 	case req.ReplaceDisk:
-		a.Applicant, err = c.ReplaceDisk(ctx, req.NodeID, endpoints)
+		a.Applicant, err = c.ReplaceDisk(ctx, req.NodeID, endpoints, acceptedLoss(req))
 	default:
 		a.Applicant, err = c.AddNode(ctx, req.NodeID, endpoints)
 	}
@@ -49,6 +67,15 @@ func (s *Server) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a
 		a.err, err = err, nil // the response also describes a node that is refused
 	}
 	return a, err
+}
+
+// acceptedLoss returns the function that reports whether the client of a request has accepted the loss of an only copy.
+func acceptedLoss(req *chronikapi.AddNodeRequest) func(controller.OnlyCopy) bool {
+	named := make(map[controller.OnlyCopy]bool, len(req.Accepted))
+	for _, c := range req.Accepted {
+		named[controller.OnlyCopy(c)] = true
+	}
+	return func(c controller.OnlyCopy) bool { return named[c] || req.AcceptListed && !c.Trashed }
 }
 
 func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, err error) kmsg.Response {
@@ -60,6 +87,10 @@ func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, er
 	resp.Unreachable = errors.Is(err, controller.ErrNodeUnreachable)
 	resp.DiskID, resp.SoftwareVersion, resp.ClockAheadMs, resp.FormerDiskID = a.DiskID, a.Version, a.ClockAheadMs, a.former
 	resp.ReachedBy, resp.FreeBytes, resp.TotalBytes = a.ReachedBy, a.FreeBytes, a.TotalBytes
+	resp.Guarded = true
+	for _, c := range a.only {
+		resp.OnlyCopies = append(resp.OnlyCopies, chronikapi.OnlyCopy(c))
+	}
 	for _, e := range a.Advertised {
 		resp.Advertised = append(resp.Advertised, chronikapi.NodeEndpoint{Listener: e.Listener, Host: e.Host, Port: e.Port})
 	}

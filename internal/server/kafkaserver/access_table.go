@@ -89,7 +89,7 @@ func init() {
 		kmsg.Key(chronikapi.GetImage):           onCluster(describe),
 		kmsg.Key(chronikapi.PartitionChecksum):  onCluster(describe),
 		kmsg.Key(chronikapi.DescribeOperations): onCluster(describe),
-		kmsg.Key(chronikapi.AddNode):            onCluster(alter),
+		kmsg.Key(chronikapi.AddNode):            on(checkAddNode),
 		kmsg.Key(chronikapi.CordonNode):         onCluster(alter),
 		kmsg.Key(chronikapi.StartOperation):     onCluster(alter),
 		kmsg.Key(chronikapi.CancelOperation):    onCluster(alter),

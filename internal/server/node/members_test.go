@@ -212,7 +212,7 @@ func replaceDisk(t *testing.T, nodes []*Node, i int, c *config.Config) {
 	waiting := startLate(t, c)
 	eventually(t, "the command to replace the disk", 20*time.Second, func() bool { return waiting.log.has("chronikctl cluster replace-disk") })
 	onController(t, rest, "replace disk", func(ctx context.Context, ctl *controller.Controller) error {
-		_, err := ctl.ReplaceDisk(ctx, c.NodeID, nil)
+		_, err := ctl.ReplaceDisk(ctx, c.NodeID, nil, nil)
 		if errors.Is(err, controller.ErrNodeExists) {
 			return nil // the outcome of an earlier attempt was unknown
 		}

@@ -592,6 +592,7 @@ var requestSchemas = map[int16][]schemaField{
 	},
 	20000: { // NodeInfoRequest
 		{name: "HashAt", kind: walkSkip, size: 8},
+		{name: "Outline", kind: walkSkip, size: 1, tagged: true},
 	},
 	20001: { // NodeStatsRequest
 	},
@@ -615,6 +616,13 @@ var requestSchemas = map[int16][]schemaField{
 		}},
 		{name: "ReplaceDisk", kind: walkSkip, size: 1},
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
+		{name: "Accepted", kind: walkArray, tagged: true, elem: []schemaField{
+			{name: "Topic", kind: walkString},
+			{name: "Partition", kind: walkSkip, size: 4},
+			{name: "Trashed", kind: walkSkip, size: 1},
+			{name: "Single", kind: walkSkip, size: 1},
+		}},
+		{name: "AcceptListed", kind: walkSkip, size: 1, tagged: true, tag: 1},
 	},
 	20005: { // CordonNodeRequest
 		{name: "NodeID", kind: walkSkip, size: 4},

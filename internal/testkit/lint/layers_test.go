@@ -30,6 +30,7 @@ var siblings = map[string][]string{
 
 	"metalog": {"metadata"},
 	"datadir": {"metadata", "metalog"},
+	"outline": {"metadata"},
 
 	"founding":         {"peer"},
 	"controller":       {"membership", "placement"},

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,20 @@ func nextStep(s *Status, f *Finding) string {
 	switch f.Code {
 	case NodeUnreachable, NodeFenced, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])
+	case AddressUnreachable:
+		return fmt.Sprintf("check advertise.kafka in the config file of node %d, and names, routes and firewalls from this machine to that address", f.Nodes[0])
+	case NodesUnlisted:
+		return "connect with -b to a listener that all nodes have"
+	case ViewPartial:
+		if s.Gap.Denied {
+			return "repeat the command as a user who may describe all topics"
+		}
+		return "repeat the command"
+	case UpgradeUnfinalized:
+		if len(f.Nodes) > 0 {
+			return cli.Ctl("cluster upgrade").With("--plan").String()
+		}
+		return "when no node has to go back to the previous release: " + cli.Ctl("cluster upgrade").With("--finalize").String()
 	case NodeLagging, NodeMetadataDamaged, NoController:
 		return "chronikctl status --watch"
 	case NodeDiskFull:
@@ -32,6 +47,9 @@ func nextStep(s *Status, f *Finding) string {
 		return "chronikctl metadata verify"
 	case NoQuorum:
 		const alone = "the disks of a majority are lost permanently: stop the other nodes and run: chronikctl unsafe-recover --dir DIR"
+		if f.Unconfirmed {
+			return fmt.Sprintf("bring back %d of nodes %s; a majority is enough\nno node has confirmed that they are down: if they run, check their advertised addresses", f.Missing, IDs(f.Nodes))
+		}
 		if len(f.Nodes) < f.Missing {
 			return alone
 		}
@@ -39,6 +57,9 @@ func nextStep(s *Status, f *Finding) string {
 	case PartitionOffline:
 		switch len(f.Nodes) {
 		case 0:
+			if f.Unconfirmed {
+				return "chronikctl partition status --offline"
+			}
 			return "chronikctl partition status --offline\nif the nodes that had the latest records do not come back: chronikctl partition elect TOPIC --unclean"
 		case 1:
 			return restoreNode(s, f.Nodes[0])
@@ -51,7 +72,7 @@ func nextStep(s *Status, f *Finding) string {
 		}
 		if len(f.Strict) > 0 {
 			t := f.Strict[0]
-			next += fmt.Sprintf("\nmin.insync.replicas of %s is %d with %s; lower it: %s", t.Topic, t.MinISR, Plural(t.Replicas, "replica"), lowerMinISR(t))
+			next += fmt.Sprintf("\nmin.insync.replicas of %s is %d with %s; lower it: %s", cmp.Or(t.Topic, "a hidden topic"), t.MinISR, Plural(t.Replicas, "replica"), lowerMinISR(t))
 		}
 		return next
 	case PartitionUnreadable:
@@ -106,5 +127,5 @@ func renewCertificate(s *Status, id int32) string {
 }
 
 func lowerMinISR(t StrictTopic) string {
-	return cli.Ctl("config set", t.Topic, fmt.Sprintf("min.insync.replicas=%d", t.Replicas-1)).String()
+	return cli.Ctl("config set", cmp.Or(t.Topic, "TOPIC"), fmt.Sprintf("min.insync.replicas=%d", t.Replicas-1)).String()
 }

@@ -21,6 +21,7 @@ type StopCheck struct {
 // CanStop checks whether the cluster can spare a node.
 func (s *Status) CanStop(id int32) StopCheck {
 	c := StopCheck{Node: id, Reasons: []string{}}
+	s.spareKnown(&c)
 	s.spareVoter(&c)
 	s.spareReplicas(&c)
 	c.CanStop = len(c.Reasons) == 0
@@ -29,6 +30,18 @@ func (s *Status) CanStop(id int32) StopCheck {
 
 func (c *StopCheck) add(lasting bool, format string, args ...any) {
 	c.Reasons, c.Lasting = append(c.Reasons, fmt.Sprintf(format, args...)), c.Lasting || lasting
+}
+
+// spareKnown checks that nothing is unknown that the answer depends on.
+func (s *Status) spareKnown(c *StopCheck) {
+	if s.Gap != nil {
+		c.add(s.Gap.Denied, "%s", s.Gap.Text)
+	}
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Running && n.ID != c.Node {
+			c.add(false, "node %d cannot be reached from here at its advertised address %s", n.ID, n.Address)
+		}
+	}
 }
 
 // spareVoter checks that a majority of the voters remains.
@@ -63,7 +76,7 @@ func (s *Status) spareVoter(c *StopCheck) {
 // votes reports whether the vote of a node counts now.
 func (s *Status) votes(id int32) bool {
 	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == id })
-	if i < 0 || s.Nodes[i].State != Up {
+	if i < 0 || s.Nodes[i].State != Up && !s.Nodes[i].Running {
 		return false
 	}
 	for _, code := range []Code{NodeRefused, NodeLagging, NodeMetadataDamaged} {
@@ -81,12 +94,13 @@ type shortage struct{ has, needs int }
 func (s *Status) spareReplicas(c *StopCheck) {
 	var single, strict, unknown []string
 	short, away := map[shortage]int{}, map[int32]bool{}
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
+	all := s.AllPartitions()
+	for i := range all {
+		p := &all[i]
 		if !slices.Contains(p.Replicas, c.Node) || slices.Contains(p.Adding, c.Node) && !slices.Contains(p.ISR, c.Node) {
 			continue
 		}
-		name, replicas := fmt.Sprintf("%s-%d", p.Topic, p.Partition), len(p.Replicas)-len(p.Adding)
+		name, replicas := p.name(), len(p.Replicas)-len(p.Adding)
 		left := len(p.Live)
 		if slices.Contains(p.Live, c.Node) {
 			left--

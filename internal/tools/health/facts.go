@@ -17,10 +17,15 @@ type Facts struct {
 	VoterEnds  map[int32]int64 // ends of the metadata log on voters and observers, as the controller knows them
 	Topics     int
 	// Partitions have Topic, Partition, Internal, Leader, LeaderEpoch, Replicas and ISR set, and are sorted by topic and partition.
+	// AddOutlines appends the hidden ones.
 	Partitions []Partition
 	Operations []Operation            // in ascending order of their ids; nil if the cluster has none, or does not report them
 	Apart      []chronikapi.NodeState // the nodes that are cordoned, drained or removed
 	MinISR     map[string]int         // min.insync.replicas by topic; nil if it is not readable
+	// Gap is set if Partitions may be incomplete.
+	Gap *Gap
+	// Witnesses are answers of nodes from after the tool has given up on the unreachable ones.
+	Witnesses []*chronikapi.NodeInfoResponse
 	// Transactions are those that have been open for longer than LongTransaction.
 	Transactions []OpenTransaction
 	// Trash is the size of the deleted topics that can be restored, of all replicas together. It is read only if a disk is nearly full.
@@ -44,7 +49,11 @@ func (f *Facts) Node(id int32) *Node {
 	return n
 }
 
-func (f *Facts) up(id int32) bool { return f.Node(id).State == Up }
+// up reports whether a node works for the cluster.
+func (f *Facts) up(id int32) bool {
+	n := f.Node(id)
+	return n.State == Up || n.Running
+}
 
 // lostDisk reports whether a node has no disk with which it could come back.
 func (f *Facts) lostDisk(id int32) bool {

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -11,6 +12,12 @@ type Code string
 // The codes of findings.
 const (
 	ClusterUnreachable Code = "cluster-unreachable"
+	AddressUnreachable Code = "address-unreachable" // the node runs, and the tool cannot reach its advertised address
+	NodesUnlisted      Code = "nodes-unlisted"      // they have no address on the tool's listener
+	TopicsHidden       Code = "topics-hidden"       // the user may not describe them, and the verdict includes them
+	ViewPartial        Code = "view-partial"        // the verdict may lack topics
+
+	UpgradeUnfinalized Code = "upgrade-unfinalized"
 
 	NodeUnreachable     Code = "node-unreachable"
 	NodeFenced          Code = "node-fenced"
@@ -46,7 +53,7 @@ const (
 	MoveStalled      Code = "move-stalled"      // a reassignment adds a replica on a node that is down
 )
 
-// Finding is one reason for a verdict. A finding of severity Healthy explains why the cluster tolerates no failure.
+// Finding is one reason for a verdict. A finding of severity Healthy is a note, such as why the cluster tolerates no failure.
 type Finding struct {
 	Code     Code  `json:"code"`
 	Severity State `json:"severity"`
@@ -65,14 +72,16 @@ type Finding struct {
 
 	// Missing is how many of Nodes have to return for a quorum (NoQuorum).
 	Missing int `json:"-"`
+	// Unconfirmed is set if the cluster may be fine or recover by itself, so that nothing must be given up (NoQuorum, PartitionOffline).
+	Unconfirmed bool `json:"-"`
 	// Strict are the topics whose min.insync.replicas needs all replicas (PartitionUnderMinISR, MinISRNeedsAll).
 	Strict []StrictTopic `json:"-"`
 }
 
 // StrictTopic is a topic whose min.insync.replicas is at least its number of replicas.
 type StrictTopic struct {
-	Topic    string
-	MinISR   int // as configured: it may exceed Replicas
+	Topic    string // hiddenName if the user may not describe it
+	MinISR   int    // as configured: it may exceed Replicas
 	Replicas int
 }
 
@@ -108,9 +117,15 @@ func IDs(ids []int32) string {
 // some returns the first few names and the number of the others.
 func some(names []string) string {
 	const shown = 3
-	list := strings.Join(names[:min(len(names), shown)], ", ")
-	if more := len(names) - shown; more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
+	known := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == hiddenName })
+	list := strings.Join(known[:min(len(known), shown)], ", ")
+	switch hidden := len(names) - len(known); {
+	case len(known) > shown:
+		list += fmt.Sprintf(" and %d more", len(names)-shown)
+	case hidden > 0 && len(known) > 0:
+		list += fmt.Sprintf(" and %d that this user may not describe", hidden)
+	case hidden > 0:
+		list = fmt.Sprintf("%d that this user may not describe", hidden)
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 func Judge(f *Facts) *Status {
 	s := &Status{ClusterID: f.ClusterID, Controller: f.Controller, Quorum: f.Quorum, Findings: []Finding{}, HashOffset: -1, Tolerates: -1}
 	s.Counts.Topics, s.Counts.Partitions = f.Topics, len(f.Partitions)
+	f.consultWitnesses()
 	if f.Quorum != nil {
 		for id, end := range f.VoterEnds {
 			if n := f.Node(id); n.State == Missing && n.Address == "" && end >= 0 {
@@ -32,6 +33,9 @@ func Judge(f *Facts) *Status {
 	s.judgeOperations(f)
 	s.judgeMoves(f)
 	s.judgeTransactions(f)
+	s.judgeUnlisted(f)
+	s.judgeUpgrade(f)
+	s.judgeView(f)
 	for _, id := range f.ids() {
 		s.Nodes = append(s.Nodes, *f.Nodes[id])
 	}
@@ -53,8 +57,10 @@ func rank(s State) int {
 		return 0
 	case Degraded:
 		return 1
+	case Unknown:
+		return 2
 	}
-	return 2
+	return 3
 }
 
 // tolerates lowers the number of failures that the cluster tolerates to n.

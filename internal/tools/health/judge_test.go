@@ -123,7 +123,7 @@ func TestJudge(t *testing.T) {
 			f.Nodes[3].State = Fenced
 			f.Partitions[2].Leader = 1
 		}, Unavailable, 0, NodeDiskFull},
-		{"settings may not be read", func(f *Facts) { f.MinISR = nil }, Healthy, 1, ""},
+		{"settings may not be read", func(f *Facts) { f.MinISR = nil }, Healthy, -1, ""},
 		{"fewer replicas than min ISR accept writes", func(f *Facts) {
 			f.Quorum, f.VoterEnds = nil, nil
 			f.Partitions = []Partition{{Topic: "orders", Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}}

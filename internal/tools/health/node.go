@@ -44,7 +44,7 @@ func (s *Status) judgeNodes(f *Facts) {
 		}
 		switch n.State {
 		case Unreachable:
-			s.addNode(NodeUnreachable, id, fmt.Sprintf("node %d at %s does not answer: %s", id, n.Address, n.Error))
+			s.addUnreachable(n)
 		case Fenced:
 			s.addNode(NodeFenced, id, fmt.Sprintf("node %d is fenced: the controller has not heard from it", id))
 		case Missing:

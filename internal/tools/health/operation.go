@@ -121,9 +121,9 @@ func (s *Status) judgeMoves(f *Facts) {
 	}
 	for _, id := range f.ids() {
 		var moves []string
-		for i := range s.Partitions {
-			if p := &s.Partitions[i]; slices.Contains(p.Adding, id) && !f.up(id) {
-				moves = append(moves, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		for i := range f.Partitions {
+			if p := &f.Partitions[i]; slices.Contains(p.Adding, id) && !f.up(id) {
+				moves = append(moves, p.name())
 			}
 		}
 		if len(moves) > 0 {

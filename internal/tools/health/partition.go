@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 )
 
 // Assess derives the health of a partition from its leader, replicas and ISR. up reports whether a node answers; minISR is the topic's
@@ -40,6 +39,7 @@ type partitionName struct {
 type troubled struct {
 	offline, underReplicated, underMinISR, unreadable, repairing []partitionName
 	offlineNodes                                                 map[int32]bool // nodes that are not up and hold replicas of offline partitions
+	stranded                                                     bool           // an offline partition has no in-sync replica that is up
 }
 
 // assess fills in the partitions and their counts.
@@ -54,11 +54,15 @@ func (s *Status) assess(f *Facts) *troubled {
 		}
 		p.Assess(f.up, minISR)
 		p.LeaderFull = !p.Offline && f.Node(p.Leader).DiskFull
-		name := partitionName{p.Topic + "-" + strconv.Itoa(int(p.Partition)), p.Internal}
-		if p.Damaged = damaged[name.name]; p.Damaged == nil {
-			p.Damaged = []int32{}
+		name := partitionName{p.name(), p.Internal}
+		if p.Hidden {
+			s.Hidden = append(s.Hidden, p)
+		} else {
+			if p.Damaged = damaged[name.name]; p.Damaged == nil {
+				p.Damaged = []int32{}
+			}
+			s.Partitions = append(s.Partitions, p)
 		}
-		s.Partitions = append(s.Partitions, p)
 		s.count(f, &p)
 		t.add(f, &p, name)
 	}
@@ -67,6 +71,9 @@ func (s *Status) assess(f *Facts) *troubled {
 
 // count adds a partition to the sums.
 func (s *Status) count(f *Facts, p *Partition) {
+	if p.Hidden && p.Partition == 0 {
+		s.Counts.HiddenTopics++
+	}
 	s.Counts.Replicas += len(p.Replicas)
 	for _, id := range p.Replicas {
 		f.Node(id).Replicas++
@@ -97,7 +104,7 @@ func (t *troubled) add(f *Facts, p *Partition, name partitionName) {
 	}
 	switch {
 	case p.Offline:
-		t.offline = append(t.offline, name)
+		t.offline, t.stranded = append(t.offline, name), t.stranded || len(p.Live) == 0
 		for _, id := range p.Replicas {
 			if !f.up(id) && !f.lostDisk(id) {
 				t.offlineNodes[id] = true
@@ -132,7 +139,7 @@ func (t *troubled) report(s *Status, f *Facts) {
 			down = append(down, id)
 		}
 	}
-	away, strict := f.underMinISR(s.Partitions)
+	away, strict := f.underMinISR(s.AllPartitions())
 	for _, r := range []struct {
 		code       Code
 		severity   State
@@ -152,7 +159,8 @@ func (t *troubled) report(s *Status, f *Facts) {
 			if n == 1 {
 				verb = "partition has"
 			}
-			s.add(Finding{Code: r.code, Severity: r.severity, Nodes: r.nodes, Strict: r.strict, Text: fmt.Sprintf("%d %s %s: %s", n, verb, r.what, some(names(r.partitions)))})
+			s.add(Finding{Code: r.code, Severity: r.severity, Nodes: r.nodes, Strict: r.strict, Unconfirmed: r.code == PartitionOffline && !t.stranded,
+				Text: fmt.Sprintf("%d %s %s: %s", n, verb, r.what, some(names(r.partitions)))})
 		}
 	}
 }
@@ -183,5 +191,5 @@ func (f *Facts) underMinISR(partitions []Partition) (away []int32, strict []Stri
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(nodes)), slices.DeleteFunc(f.strict(), func(t StrictTopic) bool { return !topics[t.Topic] })
+	return slices.Sorted(maps.Keys(nodes)), f.strict(func(topic string) bool { return topics[topic] })
 }

@@ -1,6 +1,9 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // judgeQuorum checks that there is a controller and a majority of voters.
 func (s *Status) judgeQuorum(f *Facts) {
@@ -24,7 +27,7 @@ func (s *Status) judgeQuorum(f *Facts) {
 	}
 	spare := live - (len(f.Quorum.Voters)/2 + 1)
 	if spare < 0 {
-		s.add(Finding{Code: NoQuorum, Severity: Unavailable, Nodes: down, Missing: -spare,
+		s.add(Finding{Code: NoQuorum, Severity: Unavailable, Nodes: down, Missing: -spare, Unconfirmed: slices.ContainsFunc(down, f.unconfirmed),
 			Text: fmt.Sprintf("only %d of %d voters %s: metadata cannot change", live, len(f.Quorum.Voters), verb)})
 	}
 	s.tolerates(spare)

@@ -4,10 +4,12 @@ import "fmt"
 
 // judgeRedundancy explains which topic settings keep a cluster with all nodes up from tolerating a failure.
 func (s *Status) judgeRedundancy(f *Facts) {
-	if strict := f.strict(); len(strict) > 0 {
+	if strict := f.strict(func(string) bool { return true }); len(strict) > 0 {
 		names := make([]string, len(strict))
 		for i, t := range strict {
-			names[i] = fmt.Sprintf("%s (%d of %s)", t.Topic, t.MinISR, Plural(t.Replicas, "replica"))
+			if t.Topic != hiddenName {
+				names[i] = fmt.Sprintf("%s (%d of %s)", t.Topic, t.MinISR, Plural(t.Replicas, "replica"))
+			}
 		}
 		s.add(Finding{Code: MinISRNeedsAll, Severity: Healthy, Strict: strict,
 			Text: "min.insync.replicas needs all replicas, so acks=all is refused while one is away: " + some(names)})
@@ -18,14 +20,15 @@ func (s *Status) judgeRedundancy(f *Facts) {
 	}
 }
 
-// strict returns the topics with replicated partitions for which acks=all requires every replica.
-func (f *Facts) strict() (topics []StrictTopic) {
+// strict returns the matching topics with replicated partitions for which acks=all requires every replica.
+func (f *Facts) strict(match func(topic string) bool) (topics []StrictTopic) {
+	last := ""
 	for i := range f.Partitions {
 		p := &f.Partitions[i]
 		n, known := f.MinISR[p.Topic]
 		replicas := len(p.Replicas) - len(p.Adding)
-		if known && replicas > 1 && n >= replicas && (len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic) {
-			topics = append(topics, StrictTopic{p.Topic, n, replicas})
+		if known && replicas > 1 && n >= replicas && p.Topic != last && match(p.Topic) {
+			topics, last = append(topics, StrictTopic{p.topicName(), n, replicas}), p.Topic
 		}
 	}
 	return topics
@@ -33,9 +36,10 @@ func (f *Facts) strict() (topics []StrictTopic) {
 
 // single returns the topics with a partition of one replica in a cluster of several nodes.
 func (f *Facts) single() (topics []string) {
+	last := ""
 	for i := range f.Partitions {
-		if p := &f.Partitions[i]; len(p.Replicas) == 1 && len(f.Nodes) > 1 && (len(topics) == 0 || topics[len(topics)-1] != p.Topic) {
-			topics = append(topics, p.Topic)
+		if p := &f.Partitions[i]; len(p.Replicas) == 1 && len(f.Nodes) > 1 && p.Topic != last {
+			topics, last = append(topics, p.topicName()), p.Topic
 		}
 	}
 	return topics

@@ -22,8 +22,11 @@ type Status struct {
 	HashOffset   int64 `json:"hashOffset"`
 	HashesDiffer bool  `json:"hashesDiffer"`
 
-	// Partitions are all partitions but the metadata log's, by topic and number.
+	// Partitions are those that the user may describe, without the metadata log's, by topic and number. Hidden are the others.
 	Partitions []Partition `json:"-"`
+	Hidden     []Partition `json:"-"`
+	// Gap is set if there may be further partitions.
+	Gap *Gap `json:"-"`
 }
 
 // Partition is the state of a partition: what the metadata says, and what Assess derives from it.
@@ -45,17 +48,21 @@ type Partition struct {
 	UnderReplicated bool `json:"underReplicated"` // fewer live replicas in sync than replicas
 	UnderMinISR     bool `json:"underMinIsr"`     // acks=all is refused
 	AtMinISR        bool `json:"atMinIsr"`        // one more loss, and acks=all is refused
+
+	// Hidden is set if the user may not describe the topic. Topic is a placeholder then, unless the topic is internal.
+	Hidden bool `json:"-"`
 }
 
 // State is the verdict on a cluster, and the severity of a finding.
 type State string
 
 // Healthy: all nodes and replicas are available. Degraded: all partitions are available, with reduced redundancy. Unavailable: some
-// partitions or the metadata are unavailable.
+// partitions or the metadata are unavailable. Unknown: nothing is wrong with the part of the cluster that could be read.
 const (
 	Healthy     State = "HEALTHY"
 	Degraded    State = "DEGRADED"
 	Unavailable State = "UNAVAILABLE"
+	Unknown     State = "UNKNOWN"
 )
 
 // NodeState describes how a node answers.
@@ -106,6 +113,14 @@ type Node struct {
 	HashOffset int64  `json:"hashOffset"`
 	EntryHash  string `json:"entryHash,omitempty"`
 
+	// Running is set for an unreachable node that works for the rest of the cluster.
+	Running bool `json:"running,omitempty"`
+	// Unlisted is set if the node has no address on the tool's listener. Its state is what other nodes report.
+	Unlisted bool `json:"unlisted,omitempty"`
+	// FinalizedVersion is the cluster's metadata.version as the node knows it, and LatestVersion the highest that it supports.
+	FinalizedVersion int32 `json:"-"`
+	LatestVersion    int32 `json:"-"`
+
 	// Sizes are the bytes of the node's replicas by topic and partition, nil if they are not known.
 	Sizes map[string]map[int32]int64 `json:"-"`
 	// Info is the node's full answer, nil if it is not a Chronik node.
@@ -148,4 +163,6 @@ type Counts struct {
 	AtMinISR        int `json:"atMinIsr"`
 	UnderMinISR     int `json:"underMinIsr"`
 	Damaged         int `json:"damaged"` // partitions with a damaged replica
+	// HiddenTopics is how many of Topics the user may not describe.
+	HiddenTopics int `json:"hiddenTopics,omitempty"`
 }

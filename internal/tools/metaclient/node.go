@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -17,7 +19,11 @@ import (
 // NodeInfo returns the state of one node. hashAt is the offset of the entry whose hash to return, or chronikapi.None. Brokers other than
 // Chronik's do not support the request, which results in an error although the connection works.
 func (c *Client) NodeInfo(ctx context.Context, id int32, hashAt int64) (*chronikapi.NodeInfoResponse, error) {
-	resp, err := c.broker(id).Request(ctx, &chronikapi.NodeInfoRequest{HashAt: hashAt})
+	return nodeInfo(ctx, c.broker(id), &chronikapi.NodeInfoRequest{HashAt: hashAt})
+}
+
+func nodeInfo(ctx context.Context, b *kgo.Broker, req *chronikapi.NodeInfoRequest) (*chronikapi.NodeInfoResponse, error) {
+	resp, err := b.Request(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +73,11 @@ type BaseImage struct {
 
 // GetImage returns the newest image at or below an offset from any broker.
 func (c *Client) GetImage(ctx context.Context, offset int64) (*BaseImage, error) {
-	resp, err := c.kafka.Request(ctx, &chronikapi.GetImageRequest{Offset: offset})
+	return getImage(ctx, c.kafka, offset)
+}
+
+func getImage(ctx context.Context, from kmsg.Requestor, offset int64) (*BaseImage, error) {
+	resp, err := from.Request(ctx, &chronikapi.GetImageRequest{Offset: offset})
 	if err != nil {
 		return nil, Explain("read the image", err)
 	}

@@ -156,9 +156,12 @@ func notSent(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
+// ErrNotSupported is the cause in the errors of NotSupported.
+var ErrNotSupported = errors.New("the cluster does not support this request")
+
 // NotSupported returns the error for an action that needs a request that the cluster does not support.
 func NotSupported(what string) error {
-	return &cli.Error{Code: cli.ExitFailed, What: what, Err: errors.New("the cluster does not support this request"),
+	return &cli.Error{Code: cli.ExitFailed, What: what, Err: ErrNotSupported,
 		Next: "upgrade all nodes to the release of this tool; other Kafka-compatible clusters do not have it"}
 }
 

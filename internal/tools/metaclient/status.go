@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -52,7 +53,7 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 	go func() { defer wg.Done(); c.readTransactions(ctx, f) }()
 	go func() { defer wg.Done(); adding = c.readReassignments(ctx) }()
 	wg.Wait()
-	if denied { // what is left would look healthy
+	if denied || c.askWitnesses(ctx, f) { // what is left would look healthy
 		return nil, &cli.Error{Code: cli.ExitDenied, What: "read the cluster's state", Err: errors.New("this user may not describe the cluster"),
 			Next: "chronikctl acl create USER describe cluster   (as a super user)"}
 	}
@@ -60,6 +61,7 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 		p := &f.Partitions[i]
 		p.Adding = adding[p.Topic][p.Partition]
 	}
+	c.fillGaps(ctx, f)
 	rest, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
 	wg.Go(func() { c.readTrash(rest, f) })
 	wg.Go(func() { c.compareHashes(rest, f) })
@@ -193,7 +195,7 @@ func (c *Client) probeNodes(ctx context.Context, f *health.Facts) bool {
 			continue
 		}
 		wg.Go(func() {
-			if isDenied(c.probeNode(ctx, n)) {
+			if isDenied(c.probeNode(ctx, f.ClusterID, n)) {
 				denied.Store(true)
 			}
 		})
@@ -203,11 +205,12 @@ func (c *Client) probeNodes(ctx context.Context, f *health.Facts) bool {
 }
 
 // probeNode asks one node. It returns the error with which the node refuses to describe its disks, if any.
-func (c *Client) probeNode(ctx context.Context, n *health.Node) error {
+func (c *Client) probeNode(ctx context.Context, cluster string, n *health.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	b := c.broker(n.ID)
-	if _, err := b.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
+	versions, err := b.Request(ctx, &kmsg.ApiVersionsRequest{ClientSoftwareName: chronikapi.ClientPrefix, ClientSoftwareVersion: softwareVersion()})
+	if err != nil {
 		n.State, n.Error = health.Unreachable, dialCause(err)
 		if errors.Is(err, kerr.SaslAuthenticationFailed) {
 			n.Error = "authentication failed"
@@ -218,9 +221,18 @@ func (c *Client) probeNode(ctx context.Context, n *health.Node) error {
 	if _, err := b.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil {
 		n.RTTMs = float64(time.Since(begin).Microseconds()) / 1000
 	}
-	if info, err := c.NodeInfo(ctx, n.ID, chronikapi.None); err == nil {
+	info, err := nodeInfo(ctx, b, &chronikapi.NodeInfoRequest{HashAt: chronikapi.None, Outline: true})
+	if err == nil && info.ClusterID != "" && (info.ClusterID != cluster || info.NodeID != n.ID) {
+		n.State, n.RTTMs, n.Error = health.Unreachable, -1, fmt.Sprintf("node %d answers there", info.NodeID)
+		if info.ClusterID != cluster {
+			n.Error = "a node of another cluster answers there"
+		}
+		return nil
+	}
+	if err == nil {
 		n.SetInfo(info)
 	}
+	n.FinalizedVersion, n.LatestVersion = metadataVersions(versions.(*kmsg.ApiVersionsResponse))
 	resp, err := b.Request(ctx, kmsg.NewPtrDescribeLogDirsRequest())
 	if err != nil {
 		return nil
@@ -255,6 +267,25 @@ func (c *Client) probeNode(ctx context.Context, n *health.Node) error {
 		n.TotalBytes, n.FreeBytes = total, free
 	}
 	return nil
+}
+
+// metadataVersions returns the finalized metadata.version and the latest one that a node supports. Both are 0 for brokers other than
+// Chronik's, whose versions mean something else.
+func metadataVersions(r *kmsg.ApiVersionsResponse) (finalized, latest int32) {
+	if !slices.ContainsFunc(r.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == chronikapi.NodeInfo }) {
+		return 0, 0
+	}
+	for _, f := range r.FinalizedFeatures {
+		if f.Name == metadata.VersionFeature {
+			finalized = int32(f.MaxVersionLevel)
+		}
+	}
+	for _, f := range r.SupportedFeatures {
+		if f.Name == metadata.VersionFeature {
+			latest = int32(f.MaxVersion)
+		}
+	}
+	return finalized, latest
 }
 
 // readQuorum returns the voters of the metadata log, or nil if the cluster does not report them.

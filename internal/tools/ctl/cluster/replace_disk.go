@@ -40,8 +40,8 @@ func replaceDiskCommand(app *cli.App) *cobra.Command {
 		Long: `Replace the lost disk of a node with an empty one.
 
 Start the node on an empty directory first, or while the command waits. The cluster never accepts the old disk with its data again. The node
-keeps its replicas and copies them from the others. If the old disk may have the only copy of some partitions, the command lists them and
-asks for the cluster's name. Those without another replica then begin again, empty.`,
+keeps its replicas and copies them from the others. If the old disk may have the only copy of some partitions, also of deleted topics that
+can be restored, the command lists them and asks for the cluster's name. Those without another replica then begin again, empty.`,
 		Example: "  chronikctl cluster replace-disk 2",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: command.CompleteNodes(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -71,7 +71,7 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	if err != nil {
 		return err
 	}
-	only, single, err := onlyCopies(ctx, app, c, id)
+	only, err := onlyCopies(ctx, app, c, id, found)
 	if err != nil {
 		return err
 	}
@@ -83,19 +83,30 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 	}
 	bytes := bytesOfNode(ctx, app, c, id)
 	warnOfSmallDisk(app, id, found, bytes)
-	proceed, err := confirmReplacement(ctx, app, c, o, id, only, bytes, barred)
+	proceed, err := confirmReplacement(ctx, app, c, o, id, copyNames(only), bytes, barred)
 	if err != nil {
 		return err
 	}
 	if !proceed {
 		return admissible(id, found).print(app, &o.out)
 	}
+	req.Accepted = only
 	if _, err := admitNode(ctx, app, c, req); err != nil {
 		return err
 	}
+	var single kadm.TopicsSet
+	trashed := false
+	for _, p := range only {
+		if trashed = trashed || p.Trashed; p.Single && !p.Trashed {
+			single.Add(p.Topic, p.Partition)
+		}
+	}
+	if trashed {
+		app.Hintf("▲ the repair ends when the deleted topics that have lost their only copy leave the trash: %s", cli.Ctl("topic list").With("--trash"))
+	}
 	offline := restartEmpty(ctx, app, c, id, single) // the other partitions are repaired even if this fails
 	result := &nodeResult{Node: id, Disk: uuid.UUID(found.DiskID).String(), text: fmt.Sprintf("● disk of node %d replaced", id)}
-	wait := o.wait && offline == nil // a repair does not end while a partition has no leader
+	wait := o.wait && offline == nil && !trashed // a repair does not end while a partition has no leader
 	err = result.start(ctx, app, c, &o.out, wait, &chronikapi.StartOperationRequest{Kind: "repair", NodeID: id, Reason: fmt.Sprintf("replace-disk %d", id)})
 	if offline == nil || ctx.Err() != nil {
 		return err
@@ -183,23 +194,41 @@ func copying(bytes int64) string {
 	return text
 }
 
-// onlyCopies returns the partitions that no other node has in sync, and those of them that have no other replica.
-func onlyCopies(parent context.Context, app *cli.App, c *metaclient.Client, id int32) (only []string, single kadm.TopicsSet, err error) {
+// onlyCopies returns the partitions that no other node has in sync. An earlier controller does not list them, so they are taken from the
+// status, which must then name all of them.
+func onlyCopies(parent context.Context, app *cli.App, c *metaclient.Client, id int32, found *chronikapi.AddNodeResponse) (only []chronikapi.OnlyCopy, err error) {
+	if found.Guarded {
+		return found.OnlyCopies, nil
+	}
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
 	s, err := c.Status(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	for i := range s.Partitions {
-		p := &s.Partitions[i]
-		others := slices.ContainsFunc(p.ISR, func(n int32) bool { return n != id })
-		if slices.Contains(p.Replicas, id) && !others {
-			only = append(only, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+	if s.Gap != nil {
+		return nil, cli.Failf("cannot tell what is lost with the disk of node %d: %s", id, s.Gap.Text).WithNext("chronikctl status   (nothing has changed)")
+	}
+	for _, p := range s.AllPartitions() {
+		if !slices.Contains(p.Replicas, id) || slices.ContainsFunc(p.ISR, func(n int32) bool { return n != id }) {
+			continue
 		}
-		if slices.Equal(p.Replicas, []int32{id}) {
-			single.Add(p.Topic, p.Partition)
+		if p.Hidden && !p.Internal {
+			return nil, &cli.Error{Code: cli.ExitDenied, What: fmt.Sprintf("the disk of node %d has the only copy of partitions that this user may not describe", id),
+				Next: "is the disk mounted? If it is lost, repeat the command as a user who may describe all topics   (nothing has changed)"}
+		}
+		only = append(only, chronikapi.OnlyCopy{Topic: p.Topic, Partition: p.Partition, Single: len(p.Replicas) == 1})
+	}
+	return only, nil
+}
+
+// copyNames returns the names of partitions for a plan.
+func copyNames(only []chronikapi.OnlyCopy) []string {
+	names := make([]string, len(only))
+	for i, c := range only {
+		if names[i] = fmt.Sprintf("%s-%d", c.Topic, c.Partition); c.Trashed {
+			names[i] += " (in the trash)"
 		}
 	}
-	return only, single, nil
+	return names
 }

@@ -32,7 +32,8 @@ func NewStatusCommand(app *cli.App) *cobra.Command {
 		Long: `Show cluster health and suggested actions.
 
 HEALTHY: all nodes and replicas are available. DEGRADED: all partitions are available, but redundancy is reduced. UNAVAILABLE: some
-partitions or the metadata are unavailable.
+partitions or the metadata are unavailable. UNKNOWN: only a part of the cluster could be read, and nothing is wrong with that part.
+The verdict includes topics that the user may not describe, without their names.
 The exit code is 0 if healthy, 10 if not, 3 if no node could be reached, and 4 if access is denied.
 
 --can-stop ID answers only whether the cluster can spare a node, for example for a restart: all partitions keep a leader and enough in-sync
@@ -89,7 +90,7 @@ func runStatus(ctx context.Context, app *cli.App, o statusOptions) error {
 			s = unreachableStatus(err)
 		}
 		err = printStatus(app, o, s)
-		if err != nil && cli.ExitCode(err) != cli.ExitNo {
+		if err != nil && cli.ExitCode(err) != cli.ExitNo && (o.exitWhenHealthy || !deniedVerdict(s)) {
 			return err
 		}
 		if o.exitWhenHealthy && s.State == health.Healthy {
@@ -115,7 +116,7 @@ func waitHealthy(ctx context.Context, app *cli.App, o statusOptions) error {
 		if ctx.Err() == nil {
 			lastErr = err
 		}
-		if err == nil && s.State == health.Healthy {
+		if err == nil && (s.State == health.Healthy || deniedVerdict(s)) {
 			return printStatus(app, o, s)
 		}
 		if code := cli.ExitCode(err); code == cli.ExitDenied || code == cli.ExitUsage {
@@ -169,10 +170,18 @@ func printStatus(app *cli.App, o statusOptions, s *health.Status) error {
 	if err := app.Print(&o.out, v); err != nil {
 		return err
 	}
-	if s.State != health.Healthy {
+	switch {
+	case deniedVerdict(s):
+		return cli.SilentExit(cli.ExitDenied)
+	case s.State != health.Healthy:
 		return cli.SilentExit(cli.ExitNo)
 	}
 	return nil
+}
+
+// deniedVerdict reports whether there is no verdict because the user lacks permissions.
+func deniedVerdict(s *health.Status) bool {
+	return s.State == health.Unknown && s.Gap != nil && s.Gap.Denied
 }
 
 func statusView(s *health.Status) cli.View {

@@ -8,7 +8,8 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
-var StateLevels = map[health.State]cli.Level{health.Healthy: cli.LevelGood, health.Degraded: cli.LevelWarn, health.Unavailable: cli.LevelBad}
+var StateLevels = map[health.State]cli.Level{health.Healthy: cli.LevelGood, health.Degraded: cli.LevelWarn, health.Unavailable: cli.LevelBad,
+	health.Unknown: cli.LevelWarn}
 
 func WriteFindings(b *strings.Builder, st cli.Style, findings []health.Finding) {
 	if len(findings) > 0 {

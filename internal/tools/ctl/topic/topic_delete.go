@@ -32,7 +32,8 @@ func topicDeleteCommand(app *cli.App) *cobra.Command {
 
 Shows what will be deleted and asks for confirmation. Without a terminal --yes or --dry-run is required.
 A deleted topic can be restored for some time (topic.delete.delay.ms, 24 hours by default) with topic restore. Where that is not possible,
-the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, and in other Kafka-compatible clusters.`,
+the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, at metadata.version 0 or 1, and in other
+Kafka-compatible clusters.`,
 		Example: `  chronikctl topic delete orders
   chronikctl topic delete orders payments --dry-run
   chronikctl topic delete orders --now --yes
@@ -87,7 +88,8 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	}
 	var keep time.Duration // how long the topics can be restored
 	trash, trashErr := c.Trash(ctx)
-	if trashErr == nil && !o.now {
+	final := whyFinal(topics, o.now, trash, trashErr, func() (int32, error) { return c.FinalizedVersion(ctx) })
+	if final == "" {
 		keep = time.Duration(trash.DelayMs) * time.Millisecond
 	}
 	if !o.change.Yes {
@@ -97,6 +99,7 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	if keep > 0 {
 		app.Hintf("can be restored for %s", keptFor(trash.DelayMs))
 	} else {
+		app.Hintf("▲ %s", final)
 		question = fmt.Sprintf("Delete %s with all records?", strings.Join(names, ", "))
 		if word, err = command.ClusterName(ctx, app, c); err != nil {
 			return err

@@ -1,0 +1,97 @@
+package ctl
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+// withhold makes the cluster have the topic payroll on its disk, and deny it in Metadata.
+func withhold(cl *kfake.Cluster) {
+	answer(cl, kmsg.DescribeLogDirs, func(req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+		return &kmsg.DescribeLogDirsResponse{Version: req.Version,
+			Dirs: []kmsg.DescribeLogDirsResponseDir{{Topics: []kmsg.DescribeLogDirsResponseDirTopic{{Topic: "payroll"}}}}}
+	})
+	cl.ControlKey(int16(kmsg.Metadata), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		req := kreq.(*kmsg.MetadataRequest)
+		if len(req.Topics) != 1 || *req.Topics[0].Topic != "payroll" {
+			return nil, nil, false
+		}
+		return &kmsg.MetadataResponse{Version: req.Version,
+			Topics: []kmsg.MetadataResponseTopic{{Topic: req.Topics[0].Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}}}, nil, true
+	})
+}
+
+// Kafka does not tell the state of a topic that the user may not describe. Waiting does not help then.
+func TestStatusWithoutAllTopics(t *testing.T) {
+	cl, sh := newShell(t)
+	withhold(cl)
+	for args, code := range map[string]int{"status": cli.ExitDenied, "status --exit-when-healthy --timeout 1h": cli.ExitDenied,
+		"status --can-stop 0 --wait": cli.ExitNo, "doctor": cli.ExitNo} {
+		if r := sh.run(t, strings.Fields(args)...); r.code != code || !strings.Contains(r.out, "may not describe at least 1 topic") || strings.Contains(r.out, "HEALTHY") {
+			t.Errorf("%s: %+v", args, r)
+		}
+	}
+}
+
+// A controller of an earlier release does not protect only copies, so the tool must know all topics.
+func TestReplaceDiskWithoutAllTopics(t *testing.T) {
+	cl, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		if req, ok := kreq.(*chronikapi.AddNodeRequest); ok && !req.ValidateOnly {
+			t.Error("the disk is replaced")
+		}
+		return acceptAll(kreq)
+	})
+	withhold(cl)
+	if r := sh.run(t, "cluster", "replace-disk", "0", "--yes"); r.code != cli.ExitFailed || !strings.Contains(r.err, "cannot tell what is lost") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestReplaceDiskAcceptsWhatItShows(t *testing.T) {
+	only := []chronikapi.OnlyCopy{{Topic: "old", Partition: 2, Trashed: true, Single: true}}
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		resp := acceptAll(kreq)
+		if req, ok := kreq.(*chronikapi.AddNodeRequest); ok {
+			r := resp.(*chronikapi.AddNodeResponse)
+			r.Guarded, r.OnlyCopies = true, only
+			if req.AcceptListed || !req.ValidateOnly && !slices.Equal(req.Accepted, only) {
+				t.Errorf("%+v", req)
+			}
+		}
+		return resp
+	})
+	for flag, code := range map[string]int{"--yes": cli.ExitUsage, "--accept-data-loss=c-test": 0} {
+		if r := sh.run(t, "cluster", "replace-disk", "0", flag); r.code != code || !strings.Contains(r.err, "lost disk: old-2 (in the trash)") {
+			t.Errorf("%s: %+v", flag, r)
+		}
+	}
+}
+
+func TestDeleteSaysWhenItIsFinal(t *testing.T) {
+	for _, c := range []struct {
+		partitions int32
+		delayMs    int64
+		flag, want string
+	}{
+		{1, 60_000, "--yes", "can be restored for"},
+		{1, 60_000, "--now", "this is final: --now"},
+		{1, 0, "--yes", "this is final: topic.delete.delay.ms is 0"},
+		{chronikapi.MaxTrashPartitions + 1, 60_000, "--yes", "this is final for some or all"},
+	} {
+		_, sh := newChronikShell(t, func(kmsg.Request) kmsg.Response { return &chronikapi.DescribeTrashResponse{DelayMs: c.delayMs} },
+			kfake.SeedTopics(c.partitions, "orders"))
+		r := sh.run(t, "topic", "delete", "orders", "--dry-run", c.flag)
+		if r.code != 0 || !strings.Contains(r.err, c.want) || strings.Contains(r.err, "final") == strings.Contains(r.err, "can be restored") {
+			t.Errorf("%+v: %+v", c, r)
+		}
+	}
+}
