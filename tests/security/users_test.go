@@ -68,6 +68,10 @@ func TestUsers(t *testing.T) {
 	if err := produce(t.Context(), as("anna", "new secret")); err != nil {
 		t.Errorf("after restarts: %v", err)
 	}
+	sha256 := kgo.SASL(scram.Auth{User: "anna", Pass: "new secret"}.AsSha256Mechanism())
+	if err := produce(t.Context(), client(t, c.Addresses(), kgo.DialTLSConfig(clientTLS(t, dir, "")), sha256)); err != nil {
+		t.Errorf("with SCRAM-SHA-256: %v", err)
+	}
 	if out := ctl(c.Nodes[0], "", "metadata", "tail", "-n", "100", "-o", "jsonl"); !strings.Contains(out, `"UserChanged"`) || strings.Contains(out, "storedKey") {
 		t.Errorf("the metadata log:\n%s", out)
 	}

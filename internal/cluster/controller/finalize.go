@@ -36,7 +36,7 @@ func (c *Controller) FinalizeVersion(ctx context.Context, version int32, validat
 		if err := checkRaise(d.image(), version); err != nil || version == d.image().Cluster().MetadataVersion {
 			return err
 		}
-		return d.add(&metadata.VersionFinalized{MetadataVersion: version})
+		return d.add(append([]metadata.Event{&metadata.VersionFinalized{MetadataVersion: version}}, replaceDigests(d.image(), version)...)...)
 	})
 }
 

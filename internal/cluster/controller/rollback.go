@@ -32,6 +32,9 @@ type Rollback struct {
 	// Digest and At are those of the plan that the user has agreed to. The rollback has exactly its steps.
 	Digest string
 	At     int64
+	// Authorize returns an error if the user may not take a step, given the image before the rollback. That refuses the whole rollback,
+	// and its plan. nil allows all steps.
+	Authorize func(im *metadata.Image, s *metadata.UndoStep) error
 }
 
 // KeptChange is a change that is not undone, because another author made it or changed the field again.
@@ -136,6 +139,11 @@ func (c *Controller) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan
 	}
 	if err := c.takeSteps(d, plan.Steps); err != nil {
 		return err
+	}
+	for i := 0; r.Authorize != nil && i < len(plan.Steps); i++ {
+		if err := r.Authorize(now, &plan.Steps[i]); err != nil {
+			return err
+		}
 	}
 	text, err := json.Marshal(plan.Steps)
 	if err != nil {

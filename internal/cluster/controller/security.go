@@ -55,6 +55,12 @@ func (c *Controller) ChangeSecurity(ctx context.Context, ch SecurityChange) erro
 		if settings == nil {
 			settings = map[string]string{}
 		}
+		for _, p := range ch.Remove {
+			if slices.Contains(c.superUsers(nil), p) && !slices.Contains(config.SplitPrincipals(settings[config.SuperUsers]), p) {
+				return refuse(ErrInvalidRequest, "%s is a super user by %s in the configuration of node %d. Remove it there, and restart the node.",
+					p, config.SuperUsers, c.nodeID)
+			}
+		}
 		switch ch.Mode {
 		case SecurityKept:
 		case SecurityOff:
@@ -68,8 +74,8 @@ func (c *Controller) ChangeSecurity(ctx context.Context, ch SecurityChange) erro
 				return refuse(ErrNoSuperUser, "Only an authenticated super user can enable authorization, but the client is %s.", by)
 			}
 			ch.Add = append(slices.Clone(ch.Add), by) // other nodes may not be configured with it
-			settings[config.AuthorizerClass] = config.StandardAuthorizer
-			delete(settings, config.AuthorizerAudit)
+			// An explicit false overrides the files of the nodes.
+			settings[config.AuthorizerClass], settings[config.AuthorizerAudit] = config.StandardAuthorizer, "false"
 		default:
 			return refuse(ErrInvalidRequest, "Unknown security mode %q", ch.Mode)
 		}

@@ -38,10 +38,10 @@ func TestChangeSecurity(t *testing.T) {
 		{"super users", metadata.AdminSocket, SecurityChange{Add: []string{"User:admin", "User:CN=ben", "User:admin"}}, nil, on, "true", all},
 		{"from the admin socket", metadata.AdminSocket, SecurityChange{Mode: SecurityOn}, ErrNoSuperUser, on, "true", all},
 		{"by another user", "User:anna", SecurityChange{Mode: SecurityOn}, ErrNoSuperUser, on, "true", all},
-		{"by a super user", "User:admin", SecurityChange{Mode: SecurityOn}, nil, on, "", all},
-		{"remove one", "User:admin", SecurityChange{Remove: []string{"User:CN=ben"}}, nil, on, "", "User:admin"},
-		{"remove the last one", "User:admin", SecurityChange{Remove: []string{"User:admin"}}, ErrLastSuperUser, on, "", "User:admin"},
-		{"unknown mode", "User:admin", SecurityChange{Mode: "on"}, ErrInvalidRequest, on, "", "User:admin"},
+		{"by a super user", "User:admin", SecurityChange{Mode: SecurityOn}, nil, on, "false", all},
+		{"remove one", "User:admin", SecurityChange{Remove: []string{"User:CN=ben"}}, nil, on, "false", "User:admin"},
+		{"remove the last one", "User:admin", SecurityChange{Remove: []string{"User:admin"}}, ErrLastSuperUser, on, "false", "User:admin"},
+		{"unknown mode", "User:admin", SecurityChange{Mode: "on"}, ErrInvalidRequest, on, "false", "User:admin"},
 	} {
 		expect(t, step.name, c.ChangeSecurity(as(step.by), step.change), step.err)
 		got := log.Image().Config(metadata.ResourceBroker, "")
@@ -83,6 +83,18 @@ func TestChangeSecurity(t *testing.T) {
 	if got := settings(); got[config.AuthorizerClass] != "" || got[config.SuperUsers] != "" {
 		t.Errorf("after the super user was deleted: %v", got)
 	}
+}
+
+// The cluster cannot remove a super user from the file of a node, but overrides its audit mode.
+func TestChangeSecurityWithStaticSettings(t *testing.T) {
+	log := foundedLog(t)
+	c := New(Options{Log: log, NodeID: 1, Static: map[string]string{config.SuperUsers: "User:ben;User:carl", config.AuthorizerAudit: "true"}})
+	ctx := metalog.WithAuthor(t.Context(), metadata.Author{Principal: "User:ben"})
+	expect(t, "enable", c.ChangeSecurity(ctx, SecurityChange{Mode: SecurityOn}), nil)
+	if config.BrokerBool(config.AuthorizerAudit, c.layers(log.Image(), "")) {
+		t.Error("the node still only audits")
+	}
+	expect(t, "remove", c.ChangeSecurity(ctx, SecurityChange{Remove: []string{"User:carl"}}), ErrInvalidRequest)
 }
 
 // foundedLog is the log of a new cluster of two nodes, none of which has registered.

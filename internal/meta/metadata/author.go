@@ -17,8 +17,8 @@ const (
 	AdminSocket = "Socket:admin"
 )
 
-// Author identifies the client that caused a change, and its reason (B11). It is informational: it affects no decision and is not stored in
-// images. The zero value stands for the cluster itself.
+// Author identifies the client that caused a change, and its reason (B11). The controller authorizes requests by it, so only the
+// copy in the log is Bounded. It is not stored in images. The zero value stands for the cluster itself.
 type Author struct {
 	Principal string `json:"principal"`
 	// ClientID is the client id that the client has chosen, and Address its host.
@@ -60,9 +60,11 @@ func (a Author) String() string {
 	return a.Name() + " from " + a.Address
 }
 
-// Is reports whether name identifies the author: it is the principal, the client id, the address, or what String returns.
+// Is reports whether name identifies the author: it is the principal, the client id, the address, or what String returns. A long name matches
+// the part of it that the log has kept.
 func (a Author) Is(name string) bool {
-	return name != "" && (name == a.Principal || name == a.ClientID || name == a.Address || name == a.String())
+	cut := Author{Principal: name}.Bounded().Principal
+	return cut != "" && (cut == a.Principal || cut == a.ClientID || name == a.Address || name == a.String())
 }
 
 // NamesAuthors reports whether changes proposed on this image may record their author in the log.

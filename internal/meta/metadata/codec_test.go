@@ -38,7 +38,8 @@ func samples() []Event {
 		&NodeRemoved{4, idB},
 		&TopicTrashed{"t", idA, TrashName(idA), 4}, &TopicRestored{idA, "u", 5},
 		&ACLsChanged{ACLPattern{ACLTopic, PatternPrefixed, "t"}, []ACLEntry{{"User:a", "*", OpRead, PermissionAllow}}, []ACLEntry{{"User:b", "h", OpAll, PermissionDeny}}},
-		anna("x"),
+		anna("x"), &DigestsReplaced{[]byte("n")},
+		&UserChanged{"u", []Credential{{ScramSHA512, 4096, []byte("d"), DigestRandom}}, anna("x").Secrets, []byte("n")},
 	}
 }
 

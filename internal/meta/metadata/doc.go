@@ -32,7 +32,7 @@
 //	1  VersionFinalized, reassignment of replicas, nodes that join and leave, operations
 //	2  the trash, authors of changes, compacted topics, transactions, reassignments that belong to operations
 //	3  users, access control lists (ACLs), client quotas
-//	4  settings that earlier builds ignore or refuse
+//	4  settings that earlier builds ignore or refuse, random digests of credentials
 //
 // # Concurrency
 //
@@ -51,7 +51,7 @@
 //	apply_*.go    the preconditions and the effect of each event
 //	trash.go      deleted topics that can be restored
 //	acl.go        access control lists; internal/security/authz decides with them
-//	user.go       users and their credentials
+//	user.go       users and their credentials; user_digest.go keeps digests and hashes from exposing passwords
 //	quota.go      whom client quotas limit; they are settings
 //	operation.go  operations: changes to the cluster that take time
 //	version.go    metadata.version: what the log may contain

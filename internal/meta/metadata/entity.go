@@ -229,6 +229,8 @@ type Cluster struct {
 	Features map[string]int16 `json:"features,omitempty"`
 	// Founders are the initial members of the cluster.
 	Founders []Voter `json:"founders"`
+	// HiddenBefore is the offset of DigestsReplaced, or 0. The digests and hashes of earlier entries and images are not for clients.
+	HiddenBefore int64 `json:"hiddenBefore,omitempty"`
 
 	hash Hash
 }

@@ -217,6 +217,7 @@ func init() {
 	register[TopicRestored]()
 	register[ACLsChanged]()
 	register[UserChanged]()
+	register[DigestsReplaced]()
 }
 
 func register[T any, P interface {

@@ -32,6 +32,9 @@ func (c *Cluster) entity() record {
 		w.int("metadataVersion", int64(c.MetadataVersion))
 		w.levelMap("features", c.Features)
 		objects(w, "founders", c.Founders, appendVoter)
+		if c.HiddenBefore != 0 {
+			w.int("hiddenBefore", c.HiddenBefore)
+		}
 	})
 }
 

@@ -221,12 +221,13 @@ func nodeIn(n *Node) value {
 	return value{true, "disk " + n.DiskID.String()}
 }
 
-// userIn describes a user by a prefix of its hash, which changes with each password.
+// userIn describes a user by a short hash, which changes with each password and does not help to guess it.
 func userIn(u *User) value {
 	if u == nil {
 		return value{}
 	}
-	return value{true, "password " + u.hash.String()[:8]}
+	shown := User{Name: u.Name, Credentials: harmless(u.Credentials, u.Secrets)}
+	return value{true, "password " + shown.entity().hash().String()[:8]}
 }
 
 func versionIn(im *Image) value { return value{true, strconv.Itoa(int(im.cluster.MetadataVersion))} }

@@ -258,7 +258,7 @@ func TestUndoSteps(t *testing.T) {
 		{"partitions", []Event{&PartitionsAdded{"orders", uuid.UUID{1}, 1, one}}, nil, UndoOptions{}, "impossible none topic/orders partitions: 2 to 1\n"},
 		{"settings of a topic in the trash", []Event{set("orders", "a", "1"), &TopicTrashed{"orders", uuid.UUID{1}, TrashName(uuid.UUID{1}), 5}}, nil, UndoOptions{},
 			"safe restore-topic topic/orders name: - to orders\nsafe setting config/topic/orders a: 1 to -\n"},
-		{"user", []Event{anna("1")}, nil, UndoOptions{}, "never none user/anna password: password 97a06f72 to -\n"},
+		{"user", []Event{anna("1")}, nil, UndoOptions{}, "never none user/anna password: password 65513b8c to -\n"},
 		{"permissions", []Event{allow("anna", "read")}, nil, UndoOptions{}, "never none acl/topic/literal/orders acls: allow User:anna read to -\n"},
 		{"permissions that are selected", []Event{allow("anna", "read")}, nil, UndoOptions{Only: []string{"acl/topic/*/*"}},
 			"safe acls acl/topic/literal/orders acls: allow User:anna read to -\n"},

@@ -44,8 +44,9 @@ type User struct {
 type Credential struct {
 	Mechanism  string `json:"mechanism"`
 	Iterations int32  `json:"iterations"`
-	// Digest identifies the secret. It does not help to guess the password, because it includes the salt.
-	Digest []byte `json:"digest"`
+	// Digest identifies the secret. See user_digest.go for what it reveals.
+	Digest     []byte     `json:"digest"`
+	DigestKind DigestKind `json:"digestKind,omitempty"`
 }
 
 // CredentialSecret is what a server needs to authenticate a user with SCRAM (RFC 5802).
@@ -55,7 +56,7 @@ type CredentialSecret struct {
 	ServerKey []byte `json:"serverKey"`
 }
 
-// Digest returns the digest of the secret, see Credential.
+// Digest returns the digest of the kind DigestDerived.
 func (s *CredentialSecret) Digest() []byte {
 	h := sha256.New()
 	for _, b := range [...][]byte{s.StoredKey, s.ServerKey, s.Salt} { // only the last one has a variable length
@@ -78,24 +79,37 @@ type UserChanged struct {
 	Name        string             `json:"name"`
 	Credentials []Credential       `json:"credentials"`
 	Secrets     []CredentialSecret `json:"secrets,omitempty"`
+	// Nonce keeps the entry's hash from depending on the secrets alone. It is omitted with them.
+	Nonce []byte `json:"nonce,omitempty"`
 }
 
 func (*UserChanged) Type() string  { return "UserChanged" }
 func (*UserChanged) Version() int  { return 1 }
 func (e *UserChanged) Key() string { return userKey(e.Name) }
-func (*UserChanged) since() int32  { return usersVersion }
+
+func (e *UserChanged) since() int32 {
+	if len(e.Nonce) > 0 || slices.ContainsFunc(e.Credentials, func(c Credential) bool { return c.DigestKind != DigestDerived }) {
+		return RandomDigestsVersion
+	}
+	return usersVersion
+}
 
 const userPrefix = "user/"
 
 func userKey(name string) string { return userPrefix + name }
 
-func (e *UserChanged) appendFields(w *jsonWriter) { appendUser(w, e.Name, e.Credentials, e.Secrets) }
+func (e *UserChanged) appendFields(w *jsonWriter) {
+	appendUser(w, e.Name, e.Credentials, e.Secrets)
+	if len(e.Secrets) > 0 && len(e.Nonce) > 0 {
+		w.bytes("nonce", e.Nonce)
+	}
+}
 
 func (u *User) entity() record {
 	return newRecord(userKey(u.Name), func(w *jsonWriter) { appendUser(w, u.Name, u.Credentials, u.Secrets) })
 }
 
-// secretsField precedes the secrets in the JSON of a user and of UserChanged. No other field follows them. A string cannot contain this text,
+// secretsField precedes the secrets in the JSON of a user and of events. No public field follows them. A string cannot contain this text,
 // because its quotes are escaped.
 const secretsField = `,"secrets":`
 
@@ -105,6 +119,9 @@ func appendUser(w *jsonWriter, name string, credentials []Credential, secrets []
 		w.str("mechanism", c.Mechanism)
 		w.int("iterations", int64(c.Iterations))
 		w.bytes("digest", c.Digest)
+		if c.DigestKind != DigestDerived {
+			w.str("digestKind", string(c.DigestKind))
+		}
 	})
 	if len(secrets) > 0 {
 		objects(w, "secrets", secrets, func(w *jsonWriter, s *CredentialSecret) {
@@ -115,7 +132,7 @@ func appendUser(w *jsonWriter, name string, credentials []Credential, secrets []
 	}
 }
 
-// withoutSecrets returns the JSON of a user or of UserChanged without the secrets. It does not modify b.
+// withoutSecrets returns the JSON of a user or of an event without the secrets. It does not modify b.
 func withoutSecrets(b []byte) []byte {
 	public, _, found := bytes.Cut(b, []byte(secretsField))
 	if !found {
@@ -126,7 +143,7 @@ func withoutSecrets(b []byte) []byte {
 
 // RedactEvent returns the JSON of an event without secrets of users. It does not modify b.
 func RedactEvent(b []byte) []byte {
-	if !bytes.HasPrefix(b, []byte(`{"type":"UserChanged"`)) {
+	if !bytes.HasPrefix(b, []byte(`{"type":"UserChanged"`)) && !bytes.HasPrefix(b, []byte(`{"type":"DigestsReplaced"`)) {
 		return b
 	}
 	return withoutSecrets(b)
@@ -162,7 +179,9 @@ func (e *UserChanged) apply(b *Batch) error {
 			return errors.New("the credentials are not sorted by mechanism")
 		case c.Iterations < MinScramIterations || c.Iterations > MaxScramIterations:
 			return fmt.Errorf("%d iterations", c.Iterations)
-		case len(e.Secrets) > 0 && !bytes.Equal(e.Secrets[i].Digest(), c.Digest):
+		case c.DigestKind != DigestDerived && c.DigestKind != DigestReplaced && c.DigestKind != DigestRandom:
+			return fmt.Errorf("%w: digest of the kind %q", ErrUnknownEvent, c.DigestKind)
+		case c.DigestKind == DigestDerived && len(e.Secrets) > 0 && !bytes.Equal(e.Secrets[i].Digest(), c.Digest):
 			return errors.New("the digest does not match the secret")
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // anna returns an event that gives the user anna a credential, which depends on the password.
 func anna(password string) *UserChanged {
 	s := CredentialSecret{Salt: []byte("salt"), StoredKey: bytes.Repeat([]byte(password), 32), ServerKey: make([]byte, 32)}
-	return &UserChanged{Name: "anna", Credentials: []Credential{{ScramSHA256, 4096, s.Digest()}}, Secrets: []CredentialSecret{s}}
+	return &UserChanged{Name: "anna", Credentials: []Credential{{ScramSHA256, 4096, s.Digest(), DigestDerived}}, Secrets: []CredentialSecret{s}}
 }
 
 func TestUserChanges(t *testing.T) {

@@ -257,6 +257,9 @@ func (l *Log) Deliver(m *Message) {
 func (l *Log) Propose(ctx context.Context, p Proposal) (offset int64, err error) {
 	placed, _ := ctx.Value(placedKey{}).(func())
 	author, _ := ctx.Value(authorKey{}).(*metadata.Author)
+	if author != nil {
+		author = new(author.Bounded())
+	}
 	return l.propose(ctx, &proposal{events: p, placed: placed, author: author})
 }
 

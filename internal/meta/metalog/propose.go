@@ -43,9 +43,8 @@ func NotifyPlaced(ctx context.Context, fn func()) context.Context {
 type authorKey struct{}
 
 // WithAuthor returns a context with which Propose names the author of its events in the log (B11). Without it they are changes of the
-// cluster itself. Clusters below metadata.version 2 do not record authors.
+// cluster itself. Clusters below metadata.version 2 do not record authors. The log cuts long fields; AuthorOf returns them whole.
 func WithAuthor(ctx context.Context, a metadata.Author) context.Context {
-	a = a.Bounded()
 	return context.WithValue(ctx, authorKey{}, &a)
 }
 

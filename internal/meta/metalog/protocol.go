@@ -19,8 +19,9 @@ type (
 const (
 	HashSize = core.HashSize
 
-	EntryEvent  = core.EntryEvent
-	EntryVoters = core.EntryVoters
+	EntryEvent     = core.EntryEvent
+	EntryVoters    = core.EntryVoters
+	EntryImageHash = core.EntryImageHash
 
 	RoleFollower = core.RoleFollower
 	RoleOpening  = core.RoleOpening

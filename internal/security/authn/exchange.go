@@ -1,11 +1,9 @@
 package authn
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -49,9 +47,7 @@ func (l *Login) Valid(im *metadata.Image) bool {
 		return !l.key.withdrawn.Load()
 	}
 	u := im.User(l.User)
-	return u != nil && slices.ContainsFunc(u.Credentials, func(c metadata.Credential) bool {
-		return c.Mechanism == l.Credential.Mechanism && bytes.Equal(c.Digest, l.Credential.Digest)
-	})
+	return u != nil && u.Has(l.Credential)
 }
 
 // Authenticator authenticates clients.

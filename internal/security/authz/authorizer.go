@@ -51,6 +51,9 @@ func (a *Authorizer) Decide(im *metadata.Image, c Client, op metadata.ACLOperati
 	if slices.Contains(a.SuperUsers, c.Principal) {
 		return Decision{Allowed: true, Reason: SuperUser}
 	}
+	if r == (Resource{metadata.ACLTopic, metadata.MetadataTopic}) {
+		return a.decideMetadataLog(im, c, op)
+	}
 	d := Decision{Allowed: a.OpenWithoutACL, Reason: WithoutACL}
 	if !a.OpenWithoutACL {
 		d.Reason = NotAllowed
@@ -71,6 +74,22 @@ func (a *Authorizer) Decide(im *metadata.Image, c Client, op metadata.ACLOperati
 		}
 	}
 	return d
+}
+
+// decideMetadataLog decides for the topic with the metadata log, which describes the whole cluster (A12). Of the ACLs for topics, only
+// a denial that names it counts: patterns are meant for the topics of applications.
+func (a *Authorizer) decideMetadataLog(im *metadata.Image, c Client, op metadata.ACLOperation) Decision {
+	for set := range im.ACLsFor(metadata.ACLTopic, metadata.MetadataTopic) {
+		if set.Name != metadata.MetadataTopic {
+			continue
+		}
+		for i := range set.Entries {
+			if e := &set.Entries[i]; e.Permission == metadata.PermissionDeny && applies(e, c, op) {
+				return Decision{Reason: ByACL, ACL: metadata.ACL{ACLPattern: set.ACLPattern, ACLEntry: *e}}
+			}
+		}
+	}
+	return a.Decide(im, c, metadata.OpDescribe, Resource{metadata.ACLCluster, metadata.ClusterResource})
 }
 
 // DecideAny reports whether a client may use at least one resource of a type for an operation, whether or not such a resource exists.
@@ -98,7 +117,7 @@ func (a *Authorizer) DecideAny(im *metadata.Image, c Client, op metadata.ACLOper
 
 // applies reports whether an ACL concerns an operation of a client.
 func applies(e *metadata.ACLEntry, c Client, op metadata.ACLOperation) bool {
-	if e.Principal != c.Principal && e.Principal != anyUser || e.Host != metadata.Wildcard && e.Host != c.Host {
+	if e.Principal != c.Principal && e.Principal != anyUser || !hostMatches(e, c.Host) {
 		return false
 	}
 	if e.Operation == op || e.Operation == metadata.OpAll {

@@ -7,9 +7,11 @@
 //     denial of an operation does not deny what it implies.
 //  4. What no ACL allows is denied. With allow.everyone.if.no.acl.found, resources without any ACL are open to everyone.
 //
+// Unlike in Kafka, hosts are compared as addresses, and the topic with the metadata log needs describe on the cluster.
+//
 // Which operation and resource each request needs is in internal/server/kafkaserver/access_table.go.
 //
 // Concurrency: an Authorizer is immutable.
 //
-// Files: authorizer.go.
+// Files: authorizer.go, host.go (the hosts of ACLs).
 package authz

@@ -73,9 +73,9 @@ func describeMetadataLog(resp *chronikapi.NodeInfoResponse, st *metalog.Status) 
 	}
 }
 
-// entryHash returns the chain hash of a committed entry, and false if this node does not have the entry.
+// entryHash returns the chain hash of a committed entry, and false if this node does not have the entry or hides its hash.
 func (s *Server) entryHash(offset int64) ([16]byte, bool) {
-	if offset < 0 {
+	if offset < s.image().Cluster().HiddenBefore {
 		return [16]byte{}, false
 	}
 	entries, _, err := s.deps.Meta.ReadEntries(offset, 1)

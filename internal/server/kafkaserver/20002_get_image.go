@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -71,6 +72,14 @@ func (s *Server) fillImage(resp *chronikapi.GetImageResponse, offset int64) erro
 	im, err := s.deps.Meta.ImageAt(offset)
 	if err != nil {
 		return err
+	}
+	return s.describeImage(resp, im)
+}
+
+// describeImage fills a response with what clients may see of an image.
+func (s *Server) describeImage(resp *chronikapi.GetImageResponse, im *metadata.Image) error {
+	if im.Offset() < s.image().Cluster().HiddenBefore {
+		im = im.WithoutDigests()
 	}
 	shown, redacted := im.Redacted()
 	var b bytes.Buffer

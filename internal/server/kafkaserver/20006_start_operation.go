@@ -20,7 +20,7 @@ func init() {
 func (s *Server) startOperation(ctx context.Context, req *chronikapi.StartOperationRequest) (controller.OperationPlan, error) {
 	return s.deps.Controller.StartOperation(ctx, controller.NewOperation{Kind: metadata.OperationKind(req.Kind), Node: req.NodeID, Force: req.Force,
 		AcceptLoss: req.AcceptLoss, Accepted: req.Accepted, WithoutTrash: req.WithoutTrash,
-		Reason: req.Reason, Author: metalog.AuthorOf(ctx).Name()}, req.ValidateOnly)
+		Reason: req.Reason, Author: metalog.AuthorOf(ctx).Bounded().Name()}, req.ValidateOnly)
 }
 
 func (s *Server) startOperationResponse(req *chronikapi.StartOperationRequest, plan controller.OperationPlan, err error) kmsg.Response {

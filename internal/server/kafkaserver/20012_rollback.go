@@ -21,8 +21,12 @@ func (s *Server) rollback(ctx context.Context, req *chronikapi.RollbackRequest) 
 	if req.Only != "" {
 		only = strings.Split(req.Only, ",")
 	}
-	return s.deps.Controller.Rollback(ctx, controller.Rollback{From: req.From, To: req.To, By: req.By, Only: only, RecreateEmpty: req.RecreateEmpty,
-		ValidateOnly: req.ValidateOnly, AllowLoss: req.AllowLoss, Digest: req.Digest, At: req.At})
+	r := controller.Rollback{From: req.From, To: req.To, By: req.By, Only: only, RecreateEmpty: req.RecreateEmpty,
+		ValidateOnly: req.ValidateOnly, AllowLoss: req.AllowLoss, Digest: req.Digest, At: req.At}
+	if x := s.authorAccess(ctx, req.Key()); x != nil {
+		r.Authorize = x.refuseStep
+	}
+	return s.deps.Controller.Rollback(ctx, r)
 }
 
 func (s *Server) rollbackResponse(req *chronikapi.RollbackRequest, plan *controller.RollbackPlan, err error) kmsg.Response {

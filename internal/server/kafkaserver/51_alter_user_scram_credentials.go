@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +31,9 @@ func (s *Server) alterUserSCRAMCredentials(ctx context.Context, req *kmsg.AlterU
 		m := scramMechanisms[u.Mechanism]
 		changes = append(changes, controller.CredentialChange{User: u.Name, Mechanism: m, Iterations: u.Iterations,
 			Secret: authn.NewSecret(m, slices.Clone(u.Salt), u.SaltedPassword)}) // the request aliases its frame
+	}
+	if chronikapi.HasAllMechanisms(req) {
+		return s.deps.Controller.AlterUsers(ctx, changes)
 	}
 	return s.deps.Controller.AlterCredentials(ctx, changes)
 }

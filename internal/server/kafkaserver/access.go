@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"fmt"
 	"math/bits"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
@@ -25,16 +26,32 @@ type access struct {
 type policy struct {
 	im         *metadata.Image
 	authorizer *authz.Authorizer
+	overridden string // see overriddenSecurity
 }
 
 // authorizerAt returns the authorizer configured by the settings of this node and of the cluster, nil for none.
 func (s *Server) authorizerAt(im *metadata.Image) *authz.Authorizer {
 	p := s.policy.Load()
 	if p == nil || p.im != im {
-		p = &policy{im, newAuthorizer(s.brokerLayers(im))}
-		s.policy.Store(p)
+		l := s.brokerLayers(im)
+		p = &policy{im, newAuthorizer(l), overriddenSecurity(l)}
+		if old := s.policy.Swap(p); p.overridden != "" && (old == nil || old.overridden != p.overridden) {
+			s.log.Warn("the cluster overrides security settings of this node", "settings", p.overridden, "next", "chronikctl cluster security status")
+		}
 	}
 	return p.authorizer
+}
+
+// overriddenSecurity lists the node's own settings of the authorizer that have no effect, because the cluster has other values.
+func overriddenSecurity(l config.Layers) string {
+	var found []string
+	for _, name := range []string{config.AuthorizerClass, config.AuthorizerAudit} {
+		own, given := l.Static[name]
+		if cluster, set := l.Default[name]; given && set && !strings.EqualFold(own, cluster) {
+			found = append(found, fmt.Sprintf("%s is '%s' instead of '%s'", name, cluster, own))
+		}
+	}
+	return strings.Join(found, ", ")
 }
 
 func newAuthorizer(l config.Layers) *authz.Authorizer {
@@ -79,9 +96,6 @@ func (x *access) sees(op metadata.ACLOperation, t metadata.ACLResource, name str
 
 // allows is the decision of the authorizer.
 func (x *access) allows(op metadata.ACLOperation, t metadata.ACLResource, name string) bool {
-	if t == metadata.ACLTopic && name == metadata.MetadataTopic { // it describes the whole cluster
-		op, t, name = metadata.OpDescribe, metadata.ACLCluster, metadata.ClusterResource
-	}
 	return x.authorizer.Decide(x.im, x.client, op, authz.Resource{Type: t, Name: name}).Allowed
 }
 

@@ -86,17 +86,17 @@ func init() {
 		// Chronik's own.
 		kmsg.Key(chronikapi.NodeInfo):           onCluster(describe),
 		kmsg.Key(chronikapi.NodeStats):          onCluster(describe),
-		kmsg.Key(chronikapi.GetImage):           onCluster(describe),
-		kmsg.Key(chronikapi.PartitionChecksum):  onCluster(describe),
+		kmsg.Key(chronikapi.GetImage):           checkMetadataLog,
+		kmsg.Key(chronikapi.PartitionChecksum):  on(checkPartitionChecksum),
 		kmsg.Key(chronikapi.DescribeOperations): onCluster(describe),
 		kmsg.Key(chronikapi.AddNode):            on(checkAddNode),
 		kmsg.Key(chronikapi.CordonNode):         onCluster(alter),
 		kmsg.Key(chronikapi.StartOperation):     onCluster(alter),
 		kmsg.Key(chronikapi.CancelOperation):    onCluster(alter),
-		kmsg.Key(chronikapi.Rollback):           onCluster(alter), // who may do this can grant everything else to himself
+		kmsg.Key(chronikapi.Rollback):           all(onCluster(alter), checkMetadataLog), // and the rights of each step: refuseStep
 		kmsg.Key(chronikapi.ChangeSecurity):     onCluster(alter),
 		kmsg.Key(chronikapi.ElectUnclean):       onCluster(alter),
-		kmsg.Key(chronikapi.DescribeTrash):      visible(describe, topic, items{to: "Topics", key: "Name"}),
+		kmsg.Key(chronikapi.DescribeTrash):      on(checkDescribeTrash),
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
 	}

@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -109,6 +108,9 @@ func checkDeleteTopics(x *access, req *kmsg.DeleteTopicsRequest) verdict {
 		if err != nil && x.im.ClientTopic(name) == nil && !reservedName(name) && x.allows(metadata.OpDescribe, metadata.ACLTopic, name) {
 			return kerr.UnknownTopicOrPartition
 		}
+		if byID, ok := t.Interface().(kmsg.DeleteTopicsRequestTopic); ok {
+			return x.unnamed(err, byID.TopicID)
+		}
 		return err
 	})(x, req)
 }
@@ -125,27 +127,4 @@ func eachConfig(op metadata.ACLOperation) check {
 		}
 		return x.refuse(op, metadata.ACLCluster, metadata.ClusterResource)
 	})
-}
-
-// checkRestoreTopic requires the permission to create the topic, and to delete the one that it replaces.
-func checkRestoreTopic(x *access, req *chronikapi.RestoreTopicRequest) verdict {
-	name := req.Name
-	if name == "" {
-		name = x.im.LabelOf(req.TopicID)
-	}
-	err := x.refuseCreation(name)
-	if err == nil && req.Replace {
-		err = x.refuse(metadata.OpDelete, metadata.ACLTopic, name)
-	}
-	return verdict{err: err}
-}
-
-// checkPurgeTopics refuses the request if one of the topics is refused.
-func checkPurgeTopics(x *access, req *chronikapi.PurgeTopicsRequest) (v verdict) {
-	for _, t := range req.Topics {
-		if name := x.im.LabelOf(t.ID); name != "" && v.err == nil {
-			v.err = x.refuse(metadata.OpDelete, metadata.ACLTopic, name)
-		}
-	}
-	return v
 }

@@ -52,12 +52,13 @@ func (s *Server) readMetadataLog(b []byte, from int64, maxBytes int, first bool)
 	if err != nil {
 		return b, fmt.Errorf("read metadata log from %d: %w", from, err)
 	}
+	hiddenBefore := s.image().Cluster().HiddenBefore
 	for len(entries) > 0 {
 		n := 1
 		for n < len(entries) && n < maxEntriesPerBatch && entries[n].Epoch == entries[0].Epoch {
 			n++
 		}
-		batch, err := entryBatch(entries[:n])
+		batch, err := entryBatch(entries[:n], hiddenBefore)
 		if err != nil {
 			return b, fmt.Errorf("read metadata log from %d: %w", entries[0].Offset, err)
 		}
@@ -71,16 +72,24 @@ func (s *Server) readMetadataLog(b []byte, from int64, maxBytes int, first bool)
 	return b, nil
 }
 
-// entryBatch builds a record batch from consecutive entries of one epoch. It omits the secrets of users.
-func entryBatch(entries []metalog.Entry) ([]byte, error) {
+// entryBatch builds a record batch from consecutive entries of one epoch. It omits the secrets of users, and before an offset
+// the digests and hashes that depend on them.
+func entryBatch(entries []metalog.Entry, hiddenBefore int64) ([]byte, error) {
 	builder := recordbatch.NewBuilder()
 	builder.SetBaseOffset(entries[0].Offset)
 	for i := range entries {
 		e := &entries[i]
 		key, timeMs := entryKey(e)
-		builder.Append(timeMs, []byte(key), metadata.RedactEvent(e.Payload),
-			recordbatch.RecordHeader{Key: "type", Value: []byte(e.Type.String())},
-			recordbatch.RecordHeader{Key: "hash", Value: []byte(hex.EncodeToString(e.Hash[:]))})
+		kind := recordbatch.RecordHeader{Key: "type", Value: []byte(e.Type.String())}
+		switch {
+		case e.Offset >= hiddenBefore:
+			builder.Append(timeMs, []byte(key), metadata.RedactEvent(e.Payload), kind,
+				recordbatch.RecordHeader{Key: "hash", Value: []byte(hex.EncodeToString(e.Hash[:]))})
+		case e.Type == metalog.EntryImageHash:
+			builder.Append(timeMs, []byte(key), []byte{}, kind)
+		default:
+			builder.Append(timeMs, []byte(key), metadata.RedactOldEvent(e.Payload), kind)
+		}
 	}
 	batch, err := builder.Build(recordbatch.None)
 	if err != nil {

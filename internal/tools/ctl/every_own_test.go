@@ -63,6 +63,8 @@ func sessionShell(t *testing.T, name string) (sh shell, values map[string]string
 	case "metadata":
 		_, sh = newShell(t, kfake.SeedTopics(1, metaclient.MetadataTopic))
 		writeAuthoredLog(t, sh.addrs)
+	case "security":
+		sh = newSecurityShell(t, nil)
 	case "txn":
 		_, sh = newShell(t, kfake.SeedTopics(1, "orders"))
 		values["PRODUCER"] = fmt.Sprint(openTransaction(t, clientOf(t, sh), "payments-1").ProducerID)

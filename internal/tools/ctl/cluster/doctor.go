@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -94,6 +95,7 @@ type examination struct {
 	status  *health.Status
 	groups  []metaclient.Group
 	configs []metaclient.ResourceConfig // of the topics that groups read
+	image   *metadata.Image
 }
 
 func examine(parent context.Context, app *cli.App) *examination {
@@ -106,6 +108,7 @@ func examine(parent context.Context, app *cli.App) *examination {
 	if x.status, x.err = x.cluster.Status(ctx); x.err != nil {
 		return x
 	}
+	x.image = currentImage(ctx, x.cluster)
 	x.groups, _ = x.cluster.Groups(ctx, app.Now()) // the checks of groups are skipped without them
 	topics := map[string]bool{}
 	var resources []metaclient.Resource

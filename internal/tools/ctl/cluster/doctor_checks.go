@@ -29,6 +29,8 @@ var doctorChecks = []struct {
 	{"offsets-topic-replicas", true, checkOffsetsTopic},
 	{"group-retention-risk", true, checkRetention},
 	{"group-missed-records", true, checkMissed},
+	{"password-exposed", true, checkPasswords},
+	{"acl-host-invalid", true, checkACLHosts},
 	{"profile-readable", false, checkProfileFile},
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/security/authz"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -49,6 +50,9 @@ func principalOf(user string) string {
 
 // parseACLs returns the ACLs for all operations on all resources.
 func parseACLs(user, operations string, resources []string, host string, permission metadata.Permission) ([]metadata.ACL, error) {
+	if !authz.HostCanMatch(host) {
+		return nil, cli.Usagef("--host %q is not an IP address: names and ranges match no client", host)
+	}
 	var all []metadata.ACL
 	for _, r := range resources {
 		p, err := metaclient.ParsePattern(r)
@@ -83,6 +87,11 @@ An ACL allows or denies an operation on resources. Operations that no ACL allows
 				}
 				if len(args) > 0 {
 					all = slices.DeleteFunc(all, func(a metadata.ACL) bool { return a.Principal != principalOf(args[0]) })
+				}
+				for _, a := range all {
+					if !authz.HostCanMatch(a.Host) {
+						app.Hintf("this ACL matches no client, because its host is not an IP address: %s", metaclient.ACLText(a))
+					}
 				}
 				return app.Print(&out, aclView(all))
 			})
@@ -140,7 +149,7 @@ Read, write, delete and alter include describe. A deny ACL takes precedence over
 		},
 	}
 	out.Register(cmd)
-	cmd.Flags().StringVar(&host, "host", metadata.Wildcard, "only for clients from this `address`")
+	cmd.Flags().StringVar(&host, "host", metadata.Wildcard, "only for clients from this IP `address`")
 	cmd.Flags().BoolVar(&deny, "deny", false, "deny the operations")
 	return cmd
 }

@@ -69,13 +69,7 @@ func decide(ctx context.Context, c *metaclient.Client, q metadata.ACL) (authz.De
 	if err != nil {
 		return authz.Decision{}, err
 	}
-	set := func(name string) string {
-		if v := found[0].Value(name); v != nil && v.Value != nil {
-			return *v.Value
-		}
-		return ""
-	}
-	a := authz.Authorizer{SuperUsers: superUsersOf(&found[0]), OpenWithoutACL: set(config.AllowWithoutACL) == "true"}
+	a := authz.Authorizer{SuperUsers: superUsersOf(&found[0]), OpenWithoutACL: isTrue(&found[0], config.AllowWithoutACL)}
 	who := authz.Client{Principal: q.Principal, Host: q.Host}
 	d := a.Decide(im, who, q.Operation, authz.Resource{Type: q.Resource, Name: q.Name})
 	if !d.Allowed && q.Operation == metadata.OpCreate && q.Resource == metadata.ACLTopic { // allowed on the cluster, it is for all topics

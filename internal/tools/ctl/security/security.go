@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -22,54 +21,6 @@ func NewCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "security", Short: "Manage authorization and super users"}
 	cmd.AddCommand(securityStatusCommand(app), securityEnableCommand(app), securityDisableCommand(app), superUserCommand(app, true), superUserCommand(app, false))
 	return cmd
-}
-
-// securityDoc is the state of the cluster's security.
-type securityDoc struct {
-	Mode       string   `json:"mode"` // enabled, audit or disabled
-	SuperUsers []string `json:"superUsers"`
-}
-
-// readSecurity reads the state from the settings of a node.
-func readSecurity(ctx context.Context, c *metaclient.Client) (securityDoc, error) {
-	d := securityDoc{Mode: "disabled", SuperUsers: []string{}}
-	m, err := c.BrokerMetadata(ctx)
-	if err != nil || len(m.Brokers) == 0 {
-		return d, metaclient.Explain("list the nodes", err)
-	}
-	found, err := c.Configs(ctx, metaclient.Resource{Node: m.Brokers[0].NodeID})
-	if err != nil {
-		return d, err
-	}
-	set := func(name string) string {
-		if v := found[0].Value(name); v != nil && v.Value != nil {
-			return *v.Value
-		}
-		return ""
-	}
-	switch {
-	case set(config.AuthorizerClass) == "":
-	case set(config.AuthorizerAudit) == "true":
-		d.Mode = "audit"
-	default:
-		d.Mode = "enabled"
-	}
-	for _, p := range superUsersOf(&found[0]) {
-		d.SuperUsers = append(d.SuperUsers, metaclient.UserName(p))
-	}
-	return d, nil
-}
-
-// superUsersOf returns the super users in the settings of a node: those of the cluster, and those that the node was started with.
-func superUsersOf(r *metaclient.ResourceConfig) []string {
-	var all []string
-	if v := r.Value(config.SuperUsers); v != nil {
-		for _, text := range v.All {
-			all = append(all, config.SplitPrincipals(text)...)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
 }
 
 func securityStatusCommand(app *cli.App) *cobra.Command {
@@ -98,15 +49,19 @@ func showSecurity(ctx context.Context, app *cli.App, out *cli.Output) error {
 func securityView(d securityDoc) cli.View {
 	return cli.View{Kind: "Security", Doc: d, Names: []string{d.Mode}, Text: func(w io.Writer, st cli.Style) error {
 		line := map[string]string{
-			"enabled":  st.Mark(cli.LevelGood, "enabled: clients may do what an ACL allows"),
-			"audit":    st.Mark(cli.LevelWarn, "audit: clients may do everything; the logs of the nodes say what would be denied"),
-			"disabled": st.Mark(cli.LevelWarn, "disabled: every client has full access"),
+			modeEnabled:  st.Mark(cli.LevelGood, "enabled: clients may do what an ACL allows"),
+			modeAudit:    st.Mark(cli.LevelWarn, "audit: clients may do everything; the logs of the nodes say what would be denied"),
+			modeDisabled: st.Mark(cli.LevelWarn, "disabled: every client has full access"),
 		}[d.Mode]
 		users := strings.Join(d.SuperUsers, ", ")
 		if users == "" {
 			users = "none"
 		}
-		_, err := fmt.Fprintf(w, "%s\nsuper users: %s\n", line, cli.Printable(users))
+		text := fmt.Sprintf("%s\nsuper users: %s\n", line, cli.Printable(users))
+		for _, remark := range d.remarks() {
+			text += cli.Printable(remark) + "\n"
+		}
+		_, err := io.WriteString(w, text)
 		return err
 	}}
 }
@@ -123,9 +78,9 @@ With --audit, everything stays allowed, and the logs of the nodes say "access wo
 Run it as a super user who has logged in: that proves that somebody can still manage the cluster afterwards.`,
 		Example: "  chronikctl cluster security enable --audit\n  chronikctl --user admin cluster security enable",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			mode := "enabled"
+			mode := modeEnabled
 			if audit {
-				mode = "audit"
+				mode = modeAudit
 			}
 			return changeSecurity(cmd.Context(), app, &out, &chronikapi.ChangeSecurityRequest{Mode: mode})
 		},
@@ -150,7 +105,7 @@ func securityDisableCommand(app *cli.App) *cobra.Command {
 			if !proceed {
 				return showSecurity(cmd.Context(), app, &out)
 			}
-			return changeSecurity(cmd.Context(), app, &out, &chronikapi.ChangeSecurityRequest{Mode: "disabled"})
+			return changeSecurity(cmd.Context(), app, &out, &chronikapi.ChangeSecurityRequest{Mode: modeDisabled})
 		},
 	}
 	out.Register(cmd)
@@ -168,7 +123,8 @@ chronikctl user create --superuser does it for a new user.`,
 		Example: "  chronikctl cluster security add-superuser anna\n  chronikctl cluster security add-superuser CN=admin",
 	}
 	if !add {
-		cmd.Use, cmd.Short, cmd.Long = "remove-superuser USER...", "Remove super users", "Remove super users, so that ACLs apply to them. The last one cannot be removed."
+		cmd.Use, cmd.Short, cmd.Long = "remove-superuser USER...", "Remove super users", "Remove super users, so that ACLs apply to them. The last one cannot be removed.\n\n"+
+			"It fails for a user in super.users of a node's own configuration, which applies until the node is restarted without it."
 		cmd.Example = "  chronikctl cluster security remove-superuser anna"
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -196,16 +152,15 @@ func changeSecurity(ctx context.Context, app *cli.App, out *cli.Output, req *chr
 		if err := c.ChangeSecurity(ctx, req); err != nil {
 			return refusedSecurity(err, req, len(before.SuperUsers) > 0)
 		}
-		d := before // nodes apply the change within milliseconds, each at its own time
-		if req.Mode != "" {
-			d.Mode = req.Mode
+		d := readBack(ctx, c, before, req)
+		if err := checkEffect(d, req); err != nil {
+			return err
 		}
-		for _, p := range req.Add {
-			d.SuperUsers = append(d.SuperUsers, metaclient.UserName(p))
+		for _, name := range userNames(req.Remove) {
+			if !slices.Contains(before.SuperUsers, name) {
+				app.Hintf("%s was not a super user", name)
+			}
 		}
-		d.SuperUsers = slices.DeleteFunc(d.SuperUsers, func(name string) bool { return slices.Contains(req.Remove, principalOf(name)) })
-		slices.Sort(d.SuperUsers)
-		d.SuperUsers = slices.Compact(d.SuperUsers)
 		return app.Print(out, securityView(d))
 	})
 }

@@ -17,9 +17,6 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
-// passwordIterations slows down offline password guessing from a node's files. Kafka allows 4,096 to 16,384.
-const passwordIterations = 8192
-
 func NewUserCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "user", Aliases: []string{"users"}, Short: "List, create and delete users, and change their passwords"}
 	cmd.AddCommand(userListCommand(app), userCreateCommand(app), userPasswdCommand(app), userDeleteCommand(app))
@@ -76,7 +73,7 @@ func userCreateCommand(app *cli.App) *cobra.Command {
 	var super bool
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create a user, who authenticates with a password",
-		Long: `Create a user, who authenticates with a password: with SCRAM-SHA-512, or with PLAIN over TLS.
+		Long: `Create a user, who authenticates with a password: with SCRAM-SHA-512, SCRAM-SHA-256, or PLAIN over TLS.
 
 ` + cli.NewPasswordHelp + ` The cluster does not store it, only what is needed to check it.`,
 		Example: "  chronikctl user create anna\n  chronikctl --socket /var/lib/chronik/admin.sock user create admin --superuser\n  chronikctl user create billing --password-file billing.secret",
@@ -96,7 +93,7 @@ func userPasswdCommand(app *cli.App) *cobra.Command {
 	var password cli.NewPassword
 	cmd := &cobra.Command{
 		Use: "passwd NAME", Short: "Change the password of a user",
-		Long: `Change the password of a user. Connections with the old password are closed immediately.
+		Long: `Change the password of a user, for all mechanisms. Connections with the old password are closed immediately.
 
 ` + cli.NewPasswordHelp,
 		Example: "  chronikctl user passwd anna\n  chronikctl user passwd billing --password-file billing.secret",
@@ -132,15 +129,9 @@ func setPassword(parent context.Context, app *cli.App, out *cli.Output, source c
 	if err != nil {
 		return err
 	}
-	var old []kadm.DeleteSCRAM // with the old password
-	for _, m := range credentials {
-		if m != kadm.ScramSha512 {
-			old = append(old, kadm.DeleteSCRAM{User: name, Mechanism: m})
-		}
-	}
-	result := command.ItemResult{Name: name, Result: "created"}
+	change := userChange{name: name, mechanisms: []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}, password: &password, done: "created"}
 	if !create {
-		result.Result = "password changed"
+		change.done = "password changed"
 	}
 	ctx, cancel = app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
@@ -148,9 +139,9 @@ func setPassword(parent context.Context, app *cli.App, out *cli.Output, source c
 		if err := c.ChangeSecurity(ctx, &chronikapi.ChangeSecurityRequest{Add: []string{principalOf(name)}}); err != nil {
 			return err
 		}
-		result.Result = "created, super user"
+		change.done = "created, super user"
 	}
-	return alterUsers(ctx, app, c, out, []command.ItemResult{result}, old, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramSha512, Iterations: passwordIterations, Password: password}})
+	return alterUsers(ctx, app, c, out, change)
 }
 
 // credentialsOf returns the mechanisms for which a user has a password; none if the user does not exist.
@@ -167,37 +158,6 @@ func credentialsOf(ctx context.Context, c *metaclient.Client, name string) ([]ka
 		all = append(all, i.Mechanism)
 	}
 	return all, nil
-}
-
-// alterUsers changes credentials and prints the results, using the given outcome for each success. A request can change
-// only one credential of each user.
-func alterUsers(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, results []command.ItemResult, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
-	for len(del)+len(set) > 0 {
-		users := map[string]bool{}
-		for _, s := range set {
-			users[s.User] = true
-		}
-		var now, later []kadm.DeleteSCRAM
-		for _, d := range del {
-			if users[d.User] {
-				later = append(later, d)
-			} else {
-				now = append(now, d)
-			}
-			users[d.User] = true
-		}
-		altered, err := c.Admin().AlterUserSCRAMs(ctx, now, set)
-		if err != nil {
-			return metaclient.Explain("change users", err)
-		}
-		for i, r := range results {
-			if err := altered[r.Name].Err; err != nil {
-				results[i] = command.FailedItem(r.Name, err, altered[r.Name].ErrMessage)
-			}
-		}
-		del, set = later, nil
-	}
-	return command.FinishNamed(app, out, "UserChangeResult", "user", results)
 }
 
 func userDeleteCommand(app *cli.App) *cobra.Command {
@@ -224,7 +184,7 @@ func userDeleteCommand(app *cli.App) *cobra.Command {
 func deleteUsers(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, names []string) error {
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
-	var del []kadm.DeleteSCRAM
+	var del []userChange
 	var results []command.ItemResult
 	for _, n := range names {
 		credentials, err := credentialsOf(ctx, c, n)
@@ -234,9 +194,7 @@ func deleteUsers(parent context.Context, app *cli.App, c *metaclient.Client, out
 		if len(credentials) == 0 {
 			return cli.Failf("user %s does not exist", n).WithNext("chronikctl user list")
 		}
-		for _, m := range credentials {
-			del = append(del, kadm.DeleteSCRAM{User: n, Mechanism: m})
-		}
+		del = append(del, userChange{name: n, mechanisms: credentials, done: "deleted"})
 		results = append(results, command.ItemResult{Name: n, Result: "would be deleted"})
 	}
 	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), "")
@@ -246,10 +204,7 @@ func deleteUsers(parent context.Context, app *cli.App, c *metaclient.Client, out
 	if !proceed {
 		return command.FinishNamed(app, out, "UserChangeResult", "user", results)
 	}
-	for i := range results {
-		results[i].Result = "deleted"
-	}
 	ctx, cancel = app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
-	return alterUsers(ctx, app, c, out, results, del, nil)
+	return alterUsers(ctx, app, c, out, del...)
 }

@@ -198,6 +198,8 @@ func Describe(e Entry) string {
 			return fmt.Sprintf("user %s deleted", ev.Name)
 		}
 		return fmt.Sprintf("password of user %s set", ev.Name)
+	case *metadata.DigestsReplaced:
+		return "digests of passwords replaced; earlier hashes are hidden"
 	case *metadata.ACLsChanged:
 		return describeACLs(ev)
 	case *metadata.OperationStarted:

@@ -68,7 +68,7 @@ func (r *Replay) take(e Entry) bool {
 		return false
 	}
 	r.Entries++
-	if e.Type == TypeImageHash {
+	if e.Type == TypeImageHash && len(e.Value) > 0 {
 		r.Hashes++
 	}
 	r.Image = r.fold.Image
@@ -167,6 +167,9 @@ func Verify(ctx context.Context, c *metaclient.Client) (*Replay, *health.Status,
 	}
 	if err := read(ctx, c, r, last); err != nil {
 		return nil, nil, err
+	}
+	if hidden := r.Image.Cluster().HiddenBefore; hidden > start {
+		r.note("hashes before offset %d are not compared: nodes hide them, because they help to guess passwords", hidden)
 	}
 	r.compareNodes(status)
 	return r, status, nil
