@@ -307,8 +307,8 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 // begin appends the first batch of a transaction to a partition, after asking the coordinator whether the partition is part of it (T14).
 func (p *produceCall) begin(t *produceTopic, part *producePart, batch []byte, info recordbatch.Info) (partition.AppendResult, int32, error) {
 	epoch := part.replica.LeaderEpoch()
-	started, err := p.s.deps.TxnClient.Begin(p.conn.ctx, p.txnID, txn.Producer{ID: info.ProducerID, Epoch: info.ProducerEpoch},
-		txn.Partition{Topic: t.topic.Name, Partition: part.index}, p.version >= produceBegins)
+	started, err := p.s.deps.TxnClient.BeginIn(p.conn.ctx, p.txnID, txn.Producer{ID: info.ProducerID, Epoch: info.ProducerEpoch},
+		txn.Partition{Topic: t.topic.Name, Partition: part.index}, t.topic.ID, p.version >= produceBegins)
 	if err != nil {
 		return partition.AppendResult{}, epoch, produceTxnError(err, p.version)
 	}

@@ -249,7 +249,7 @@ func (n *node) produce(ctx context.Context, c *client, p *part, producer txn.Pro
 	err := send(0)
 	if errors.Is(err, partition.ErrUnverified) {
 		var started int64
-		started, err = n.client.Begin(ctx, c.id, producer, txn.Partition{Topic: p.topic.name, Partition: p.n}, c.v2)
+		started, err = n.client.BeginIn(ctx, c.id, producer, txn.Partition{Topic: p.topic.name, Partition: p.n}, p.topic.id, c.v2)
 		if err != nil {
 			return err
 		}

@@ -37,6 +37,7 @@ func (w *world) useTrash() {
 		steps := []func(){
 			func() {
 				w.trace("%v is restored", p)
+				w.n.Restores++
 				p.disturbed = time.Now()
 				w.publish(&metadata.TopicRestored{TopicID: others.id, Name: others.name, TimestampMs: time.Now().UnixMilli()})
 			},
