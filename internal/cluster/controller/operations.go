@@ -199,7 +199,7 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, nil
 	}
 	goal, _ := goalOf(r.Kind)
-	moves, report := placement.Plan(planInput(next, d, goal == placement.Restore), goal)
+	moves, report := planMoves(next, d, goal)
 	if unmet := report.Unmet; unmet != nil && goal != placement.Rebalance {
 		// If all nodes of a partition are down, the removal of the first one must be able to start, or none of them could ever leave.
 		if waits := goal == placement.Vacate && !im.InService(r.Node) && unmet.OnlyAwaits(); !waits {

@@ -106,7 +106,7 @@ func toPreferred(im *metadata.Image, d *disks) []metadata.HandOver {
 
 // plan adds the moves that a goal needs now, and reports whether no moves are needed.
 func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached bool) {
-	moves, report := placement.Plan(planInput(im, d, goal == placement.Restore), goal)
+	moves, report := planMoves(im, d, goal)
 	if report.Unmet != nil {
 		s.blocked[goal] = report.Unmet
 	}
@@ -207,10 +207,12 @@ func leftOut(im *metadata.Image) string {
 	return ""
 }
 
-// reassigning reports whether any partition is being reassigned.
+// reassigning reports whether any partition is being reassigned, except those that are stuck in the trash.
 func reassigning(im *metadata.Image) bool {
 	for t := range im.Topics() {
-		if slices.ContainsFunc(t.Partitions, (*metadata.Partition).Reassigning) {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
+			return p.Reassigning() && !stuckInTrash(im, t, p, p.TargetReplicas()...)
+		}) {
 			return true
 		}
 	}
@@ -223,8 +225,11 @@ func inSync(im *metadata.Image, broker int32) (synced bool, lost int) {
 	synced = true
 	for t := range im.Topics() {
 		for _, p := range t.Partitions {
+			awaited := func(id int32) bool {
+				return (broker < 0 || id == broker) && !p.InISR(id) && !stuckInTrash(im, t, p, id)
+			}
 			switch {
-			case !slices.ContainsFunc(p.Replicas, func(id int32) bool { return (broker < 0 || id == broker) && !p.InISR(id) }):
+			case !slices.ContainsFunc(p.Replicas, awaited):
 			case len(p.ISR) == 0:
 				lost++
 			default:

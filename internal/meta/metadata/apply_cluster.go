@@ -121,11 +121,20 @@ func (e *ConfigChanged) apply(b *Batch) error {
 	return nil
 }
 
+// KeepsELR reports whether min.insync.replicas may change while a partition of the topic has an empty ISR: the trash must not prevent that. The
+// partition keeps its ELR, which stays true because nothing is acknowledged before the next election. Earlier builds refuse the event.
+func (t *Topic) KeepsELR(c *Cluster) bool {
+	return t.InTrash() && c.MetadataVersion >= EffectiveSettingsVersion
+}
+
 // clearELR empties the ELR of the partitions that take min.insync.replicas from the resource.
 func (b *Batch) clearELR(r Resource) error {
 	var touched []partitionID
 	visit := func(t *Topic) error {
 		for n, p := range t.Partitions {
+			if len(p.ISR) == 0 && t.KeepsELR(b.next.Cluster()) {
+				continue
+			}
 			if len(p.ISR) == 0 {
 				return fmt.Errorf("%s cannot change while the ISR of %s-%d is empty", minISRConfig, t.Name, n)
 			}
