@@ -147,7 +147,13 @@ func configCommand() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			return c.Report(cmd.OutOrStdout())
+			if err := c.Report(cmd.OutOrStdout()); err != nil {
+				return err
+			}
+			for _, w := range c.Warnings(true) { // only a running node knows whether its cluster is finalized
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
+			}
+			return nil
 		},
 	})
 	return cmd

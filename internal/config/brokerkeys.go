@@ -1,14 +1,16 @@
 package config
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
-// kafkaNames returns the names of the Kafka settings that [kafka] may contain. It includes derived settings, so that setting one of them
-// gives a better error than "unknown key".
+// kafkaNames returns the names of the Kafka settings that [kafka] may contain. It includes derived and refused settings, so that setting one
+// of them gives a better error than "unknown key".
 var kafkaNames = sync.OnceValue(func() []string {
-	settings := BrokerSettings()
-	names := make([]string, 0, len(settings))
-	for i := range settings {
-		names = append(names, settings[i].Name)
+	var names []string
+	for _, s := range slices.Concat(brokerSettings, unsupportedSettings) {
+		names = append(names, s.Name)
 	}
 	return names
 })

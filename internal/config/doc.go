@@ -1,12 +1,13 @@
 // Package config holds the server's settings: their names, defaults, sources and validation, and the tables of the
-// Kafka settings that Chronik supports.
+// settings of Kafka.
 //
 // A wrong setting must stop the server before it opens a file or a port, with a message that names the line and suggests the
 // nearest known key. Every other package receives a Config that is already validated.
 //
 // Invariants:
 //  1. All keys have the same precedence: flag > environment > file > default. Source returns the origin of a value.
-//  2. An unknown key is an error, never ignored. So are different values for a key that has two names.
+//  2. An unknown key is an error, never ignored. So are different values for a key that has two names. A setting of Kafka's that has
+//     no effect causes a warning, or an error if it is unsafe to ignore.
 //  3. A non-loopback listener needs TLS and authentication, or its name in `insecure`.
 //  4. A Config is immutable after Load, and contains no secrets.
 //
@@ -14,5 +15,5 @@
 //
 // Files: config.go (types), keys.go (the table of keys), file.go (TOML with line numbers), load.go (precedence), validate.go
 // (contradictions, addresses, security), nearest.go (spelling), kafka_*.go (the tables of Kafka's
-// broker and topic settings), principal_rules.go (names of clients with certificates).
+// broker and topic settings, those that are not supported, and warnings about values without effect), principal_rules.go (names of clients with certificates).
 package config

@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"os"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -62,6 +64,13 @@ func TestDocumentHasEverySetting(t *testing.T) {
 			synonyms = []string{"—"}
 		}
 		row(code(s.Name), value(s.Default), strings.Join(synonyms, ", "), s.Doc)
+	}
+	for _, s := range UnsupportedSettings() { // in a row with the reason, by name or pattern
+		before, _, found := strings.Cut(text, " | "+s.NoEffect+" |")
+		patterns := strings.Split(before[strings.LastIndex(before, "\n"):], "`")
+		if !found || !slices.ContainsFunc(patterns, func(p string) bool { ok, _ := path.Match(p, s.Name); return ok }) {
+			t.Errorf("docs/reference/settings.md has no row for %s with: %s", s.Name, s.NoEffect)
+		}
 	}
 	for _, s := range BrokerSettings() {
 		changes := "restart"

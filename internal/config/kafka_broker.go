@@ -49,6 +49,7 @@ const (
 	ProducerIDExpirationMs        = "producer.id.expiration.ms"
 	ReplicaSelector               = "replica.selector.class"
 	RequestPartitionLimit         = "max.request.partition.size.limit"
+	RetentionCheckMs              = "log.retention.check.interval.ms"
 	SASLMechanisms                = "sasl.enabled.mechanisms"
 	TokenKeysURL                  = "sasl.oauthbearer.jwks.endpoint.url"
 	TokenKeysCA                   = "sasl.oauthbearer.jwks.endpoint.ca.location"
@@ -66,6 +67,7 @@ const (
 	TopicDeleteDelayMs            = "topic.delete.delay.ms"
 	TransactionMaxTimeoutMs       = "transaction.max.timeout.ms"
 	TransactionIDExpirationMs     = "transactional.id.expiration.ms"
+	TransactionTopicMinISR        = "transaction.state.log.min.isr"
 	TransactionTopicPartitions    = "transaction.state.log.num.partitions"
 	TransactionTopicReplication   = "transaction.state.log.replication.factor"
 	TransactionTopicSegmentBytes  = "transaction.state.log.segment.bytes"
@@ -83,9 +85,9 @@ const (
 	StandardAuthorizerShort = "StandardAuthorizer"
 )
 
-// brokerSettings are the supported broker settings, sorted by name. Settings that would have no effect are not in the table, and therefore
-// refused, except for the throttles that tools set, and a few that clients look for, which are marked as derived. Defaults for topics can be
-// changed at run time: a partition uses the new value as soon as the node applies the image that contains it.
+// brokerSettings are the broker settings that DescribeConfigs lists, sorted by name: those with an effect, and a few that clients look for.
+// Kafka's other settings are in unsupportedSettings. Defaults for topics can be changed at run time: a partition uses the new value as soon
+// as the node applies the image that contains it.
 var brokerSettings = []Setting{
 	list(AdvertisedListeners, "", nil, "The addresses that clients connect to, such as SSL://broker1.example.com:9093; default: those of listeners.").null().readOnly(),
 	boolean(AllowWithoutACL, false, "Whether everyone may use a resource to which no ACL applies.").readOnly(),
@@ -93,7 +95,7 @@ var brokerSettings = []Setting{
 	word(AuthorizerClass, "", []string{"", StandardAuthorizer, StandardAuthorizerShort}, "The authorizer that enforces ACLs. If empty, all clients may perform all operations.").readOnly(),
 	boolean(AutoCreateTopics, true, "Whether topics are created automatically on first use.").readOnly(),
 	boolean(AutoLeaderRebalance, true, "Whether leadership returns to the preferred replicas automatically.").readOnly(),
-	number("broker.id", TypeInt, -1, -1, "The id of this broker.").derived(),
+	number("broker.id", TypeInt, -1, -1, "The id of this broker, from node_id.").derived(),
 	word(BrokerRack, "", nil, "The rack of this broker. Replicas are spread over racks.").null().checked(notEmpty).readOnly(),
 	topicDefault("compression.gzip.level"),
 	topicDefault("compression.lz4.level"),
@@ -105,28 +107,28 @@ var brokerSettings = []Setting{
 	number(DefaultReplicationFactor, TypeInt, 1, 1, "Replicas of a new topic; if not set, three or the number of brokers, whichever is smaller.").atMost(math.MaxInt16).readOnly(),
 	boolean(DeleteTopicEnable, true, "Whether topics may be deleted.").readOnly(),
 	number(FetchMaxBytes, TypeInt, 57671680, 1024, "The maximum number of bytes returned for a fetch request.").readOnly(),
-	number(FollowerThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker receives for the replicas in follower.replication.throttled.replicas while they are out of sync."),
-	number("group.consumer.heartbeat.interval.ms", TypeInt, 5000, 1, "For the new consumer group protocol, which this broker does not support yet.").derived(),
-	number("group.consumer.session.timeout.ms", TypeInt, 45000, 1, "For the new consumer group protocol, which this broker does not support yet.").derived(),
+	number(FollowerThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker receives for the replicas in follower.replication.throttled.replicas while they are out of sync.").deferred(throttles),
+	number("group.consumer.heartbeat.interval.ms", TypeInt, 5000, 1, "only classic consumer groups are supported").noEffect().readOnly(),
+	number("group.consumer.session.timeout.ms", TypeInt, 45000, 1, "only classic consumer groups are supported").noEffect().readOnly(),
 	number(GroupInitialRebalanceDelayMs, TypeInt, 3000, 0, "How long a new group waits for more members.").readOnly(),
 	number(GroupMaxSessionTimeoutMs, TypeInt, 1800000, 1, "The maximum session timeout of a group member.").readOnly(),
 	number(GroupMaxSize, TypeInt, math.MaxInt32, 1, "The maximum number of members of a group.").readOnly(),
 	number(GroupMinSessionTimeoutMs, TypeInt, 6000, 1, "The minimum session timeout of a group member.").readOnly(),
 	number(LeaderImbalanceInterval, TypeLong, 300, 1, "How often the controller checks the balance of leaderships. A restarted broker gets its leaderships back at the second check.").atMost(86400).readOnly(),
-	number(LeaderThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker sends to replicas that are out of sync, for the partitions in leader.replication.throttled.replicas."),
+	number(LeaderThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker sends to replicas that are out of sync, for the partitions in leader.replication.throttled.replicas.").deferred(throttles),
 	word(ListenerProtocols, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", nil, "The protocols of listeners whose names are not protocols, such as INTERNAL:PLAINTEXT,EXTERNAL:SSL.").readOnly(),
 	list(Listeners, "PLAINTEXT://:9092", nil, "The addresses this broker listens on, such as PLAINTEXT://127.0.0.1:9092,SSL://10.0.0.1:9093. They replace bind.kafka and advertise.kafka.").readOnly(),
-	number(CleanerBackoffMs, TypeLong, 15000, 1, "How often the broker checks which logs to compact.").readOnly(),
-	number(CleanerDedupeBytes, TypeLong, 128<<20, 1<<20, "Memory for the keys that one run of the log cleaner compares.").readOnly(),
+	number(CleanerBackoffMs, TypeLong, 15000, 1, "How often the broker checks which logs to compact.").newlyDynamic(),
+	number(CleanerDedupeBytes, TypeLong, 128<<20, 1<<20, "Memory for the keys that one run of the log cleaner compares.").newlyDynamic(),
 	topicDefault("log.cleaner.delete.retention.ms"),
-	{Name: CleanerBytesPerSecond, Type: TypeDouble, Default: text("1.7976931348623157E308"), min: 1024, max: math.MaxFloat64, ReadOnly: true,
+	{Name: CleanerBytesPerSecond, Type: TypeDouble, Default: text("1.7976931348623157E308"), min: 1024, max: math.MaxFloat64, wasStatic: true,
 		Doc: "The I/O limit of the log cleaner, in bytes per second."},
 	topicDefault("log.cleaner.max.compaction.lag.ms"),
 	topicDefault("log.cleaner.min.cleanable.ratio"),
 	topicDefault("log.cleaner.min.compaction.lag.ms"),
 	topicDefault("log.cleanup.policy"),
-	list("log.dir", "/tmp/kafka-logs", nil, "The data directory.").derived(),
-	list("log.dirs", "", nil, "The data directory.").null().derived(),
+	list("log.dir", "/tmp/kafka-logs", nil, "The data directory, from data_dir.").derived(),
+	list("log.dirs", "", nil, "The data directory, from data_dir.").null().derived(),
 	topicDefault("log.flush.interval.messages"),
 	topicDefault("log.flush.interval.ms").null(),
 	topicDefault("log.index.interval.bytes"),
@@ -138,11 +140,12 @@ var brokerSettings = []Setting{
 	topicDefault("log.message.timestamp.type"),
 	topicDefault("log.preallocate"),
 	topicDefault("log.retention.bytes"),
+	number(RetentionCheckMs, TypeLong, 300000, 1, "How often the broker deletes the records that retention no longer keeps.").readOnly(),
 	number("log.retention.hours", TypeInt, 168, -1, "Like log.retention.ms, in hours.").synonyms(retentionUnits...).readOnly(),
 	number("log.retention.minutes", TypeInt, 0, -1, "Like log.retention.ms, in minutes.").null().synonyms(retentionUnits...).readOnly(),
 	topicDefault("log.retention.ms").null(),
 	number("log.roll.hours", TypeInt, 168, 1, "Like log.roll.ms, in hours.").synonyms(rollUnits...).readOnly(),
-	number("log.roll.jitter.hours", TypeInt, 0, 0, "Like log.roll.jitter.ms, in hours.").synonyms(jitterUnits...).readOnly(),
+	number("log.roll.jitter.hours", TypeInt, 0, 0, noJitter).noEffect().synonyms(jitterUnits...).readOnly(),
 	topicDefault("log.roll.jitter.ms").null(),
 	topicDefault("log.roll.ms").null(),
 	topicDefault("log.segment.bytes"),
@@ -153,7 +156,7 @@ var brokerSettings = []Setting{
 	number(RequestPartitionLimit, TypeInt, 2000, 1, "The maximum number of partitions in a DescribeTopicPartitions response.").readOnly(),
 	topicDefault("message.max.bytes"),
 	topicDefault("min.insync.replicas"),
-	number("node.id", TypeInt, 0, 0, "The id of this broker.").null().derived(),
+	number("node.id", TypeInt, 0, 0, "The id of this broker, from node_id.").null().derived(),
 	number(NumPartitions, TypeInt, 1, 1, "Partitions of a new topic.").readOnly(),
 	number(OffsetMetadataMaxBytes, TypeInt, 4096, 0, "The maximum size of the metadata of a committed offset.").readOnly(),
 	number(OffsetsCommitTimeoutMs, TypeInt, 5000, 1, "How long an offset commit waits for the replicas.").readOnly(),
@@ -162,10 +165,10 @@ var brokerSettings = []Setting{
 	number(OffsetsTopicPartitions, TypeInt, 50, 1, "Partitions of __consumer_offsets.").atMost(10_000).readOnly(),
 	number(OffsetsTopicReplicationFactor, TypeShort, 3, 1, "Replicas of __consumer_offsets; if not set, three or the number of brokers, whichever is smaller.").readOnly(),
 	number(OffsetsTopicSegmentBytes, TypeInt, 104857600, 1<<20, "The segment size of __consumer_offsets.").readOnly(),
-	list("process.roles", "", nil, "broker,controller.").derived(),
+	list("process.roles", "", []string{"broker", "controller"}, "every node is both a broker and a possible controller").noEffect().checked(bothRoles).readOnly(),
 	number(ProducerIDExpirationMs, TypeInt, 86400000, 1, "How long the state of an inactive idempotent producer is kept."),
-	number("queued.max.requests", TypeInt, 500, 1, "Shown for clients; this broker limits the bytes of requests instead.").derived(),
-	number("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, math.MaxInt64, 0, "No effect: a broker has one data directory."),
+	number("queued.max.requests", TypeInt, 500, 1, "the node limits the bytes of requests instead").noEffect().readOnly(),
+	number("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, math.MaxInt64, 0, "a broker has one data directory").noEffect(),
 	word(ReplicaSelector, "", []string{"", RackAwareSelector, RackAwareSelectorShort}, "Which replica consumers read from: the leader, or one in their rack.").null().readOnly(),
 	list(SASLMechanisms, "", []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"}, "How clients of listeners with SASL can authenticate: SCRAM-SHA-512, SCRAM-SHA-256, and with TLS PLAIN and OAUTHBEARER; default: all of them.").null().readOnly(),
 	list(TokenAudience, "", nil, "For OAUTHBEARER: the audiences of accepted tokens, one of which must be in the token.").null().readOnly(),
@@ -181,8 +184,9 @@ var brokerSettings = []Setting{
 	word(SSLClientAuth, "none", []string{"none", "requested", "required"}, "Whether clients of TLS listeners present a certificate, signed by an authority in tls.ca.").readOnly(),
 	word(SSLPrincipalRules, "DEFAULT", nil, "The rules that map client certificates to principal names: the first rule that matches applies.").checked(checkPrincipalRules).readOnly(),
 	word(SuperUsers, "", nil, "The principals that may do everything, separated by semicolons, such as User:admin;User:CN=anna.").checked(checkPrincipals).readOnly(),
-	number(TopicDeleteDelayMs, TypeLong, 86400000, 0, "How long a deleted topic can be restored with chronikctl topic restore. 0 deletes topics at once. Only the value for all brokers counts."),
+	number(TopicDeleteDelayMs, TypeLong, 86400000, 0, "How long a deleted topic can be restored with chronikctl topic restore. 0 deletes topics at once. Only the value for all brokers counts.").onlyClusterWide(),
 	number(TransactionMaxTimeoutMs, TypeInt, 900000, 1, "The maximum timeout that a transactional producer may request.").readOnly(),
+	number(TransactionTopicMinISR, TypeInt, 2, 1, "The min.insync.replicas with which __transaction_state is created; if not set, that of the cluster applies.").null().readOnly(),
 	number(TransactionTopicPartitions, TypeInt, 50, 1, "Partitions of __transaction_state.").atMost(10_000).readOnly(),
 	number(TransactionTopicReplication, TypeShort, 3, 1, "Replicas of __transaction_state; if not set, three or the number of brokers, whichever is smaller.").readOnly(),
 	number(TransactionTopicSegmentBytes, TypeInt, 104857600, 1<<20, "The segment size of __transaction_state.").readOnly(),
@@ -205,6 +209,14 @@ func SplitPrincipals(v string) []string {
 		}
 	}
 	return all
+}
+
+// bothRoles refuses a node that is meant to be only a broker or only a controller: it would hold data and vote all the same.
+func bothRoles(v string) error {
+	if len(SplitList(v)) == 1 {
+		return errors.New("every node is both a broker and a possible controller; [[peers]] lists the first voters")
+	}
+	return nil
 }
 
 func checkPrincipalRules(v string) error {
@@ -239,8 +251,13 @@ func topicDefault(name string) Setting {
 // BrokerSettings returns the broker settings, sorted by name. The slice is read-only.
 func BrokerSettings() []Setting { return brokerSettings }
 
-// BrokerSetting returns the description of a broker setting, or nil.
-func BrokerSetting(name string) *Setting { return find(brokerSettings, name) }
+// BrokerSetting returns the description of a broker setting, which may be an unsupported one, or nil.
+func BrokerSetting(name string) *Setting {
+	if s := find(brokerSettings, name); s != nil {
+		return s
+	}
+	return find(unsupportedSettings, name)
+}
 
 // NormalizeBroker validates a broker setting from the configuration file and returns it as Kafka would print it.
 func NormalizeBroker(name, value string) (string, error) {
@@ -249,7 +266,7 @@ func NormalizeBroker(name, value string) (string, error) {
 	case s == nil:
 		return "", fmt.Errorf("%w: %s", ErrUnknownSetting, name)
 	case s.Derived:
-		return "", fmt.Errorf("%w: %s cannot be set: it is fixed or derived from other keys", ErrInvalidValue, name)
+		return "", fmt.Errorf("%w: %s cannot be set: it is derived from another key. %s", ErrInvalidValue, name, s.Doc)
 	}
 	return s.Normalize(value)
 }
@@ -263,6 +280,8 @@ func NormalizeDynamicBroker(name, value string) (string, error) {
 	switch {
 	case s == nil:
 		return "", fmt.Errorf("%w: %s", ErrUnknownSetting, name)
+	case s.refusal(value) != nil:
+		return "", s.refusal(value)
 	case s.ReadOnly:
 		return "", fmt.Errorf("%w: Cannot update these configs dynamically: %s", ErrReadOnly, name)
 	}

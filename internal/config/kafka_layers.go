@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 	"strconv"
+	"time"
 )
 
 // ValueSource is the place where the value of a Kafka setting was set. The numbers are those of Kafka's DescribeConfigs.
@@ -180,6 +181,12 @@ func BrokerString(name string, l Layers) string {
 func BrokerInt(name string, l Layers) int64 {
 	n, _ := strconv.ParseInt(BrokerString(name, l), 10, 64)
 	return n
+}
+
+// BrokerDuration returns the effective value of a broker setting in milliseconds as a duration, of at most 100 years.
+func BrokerDuration(name string, l Layers) time.Duration {
+	const longest = 100 * 365 * 24 * time.Hour // the sum with a time must not overflow
+	return time.Duration(min(BrokerInt(name, l), longest.Milliseconds())) * time.Millisecond
 }
 
 // BrokerBool returns the effective boolean of a broker setting.

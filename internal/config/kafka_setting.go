@@ -35,17 +35,28 @@ type Setting struct {
 	Default *string
 	// ReadOnly marks broker settings whose change needs a restart. Others can be changed at run time, through the metadata log.
 	ReadOnly bool
-	// Derived marks broker settings that are fixed or follow from other keys. Clients can see them, but not set them.
+	// Derived marks broker settings that follow from other keys. Clients can see them, but not set them.
 	Derived bool
 	// Synonyms of a topic setting are the broker settings that provide its default, most specific first. Synonyms of a broker setting are
 	// the settings for the same value in different units, including itself, most specific first.
 	Synonyms []Synonym
 	// Doc describes the setting to users in one or two sentences.
 	Doc string
+	// NoEffect says why the setting has no effect, as a clause. It is empty for a setting that has one.
+	NoEffect string
+	// Deferred is set if the setting has an effect only from metadata.EffectiveSettingsVersion on, although it could be stored before. It says
+	// what a value other than the default does, as a clause.
+	Deferred string
+	// Unlisted marks the broker settings that DescribeConfigs shows only where they are set.
+	Unlisted bool
+	// Refused marks unlisted settings that cannot safely be ignored. Only values that change nothing are accepted.
+	Refused bool
 
-	min, max float64  // bounds of a number
-	oneOf    []string // allowed values of a string or of the elements of a list; nil allows any
-	check    func(value string) error
+	clusterWide bool     // a value for one broker is ignored
+	wasStatic   bool     // builds before metadata.EffectiveSettingsVersion refuse or ignore it in the metadata
+	min, max    float64  // bounds of a number
+	oneOf       []string // allowed values of a string or of the elements of a list; nil allows any
+	check       func(value string) error
 }
 
 // Synonym is a broker setting that provides the value of another one in a different unit: its own value times Scale.
@@ -56,6 +67,12 @@ type Synonym struct {
 
 // Normalize validates a value and returns it as Kafka would print it.
 func (s *Setting) Normalize(value string) (string, error) {
+	if s.Refused {
+		if err := s.refusal(value); err != nil {
+			return "", err
+		}
+		return strings.Join(SplitList(value), ","), nil
+	}
 	v := strings.TrimSpace(value)
 	if !utf8.ValidString(v) || strings.ContainsRune(v, 0) {
 		return "", s.invalid(value, "not valid text")
@@ -81,12 +98,16 @@ func (s *Setting) Normalize(value string) (string, error) {
 			return "", s.invalid(value, s.bounds())
 		}
 	case TypeList:
-		v = strings.Join(SplitList(v), ",")
+		var elements []string
 		for _, e := range SplitList(v) {
 			if s.oneOf != nil && !slices.Contains(s.oneOf, e) {
 				return "", s.invalid(value, "Elements must be of "+strings.Join(s.oneOf, ", "))
 			}
+			if s.oneOf == nil || !slices.Contains(elements, e) { // a choice counts once
+				elements = append(elements, e)
+			}
 		}
+		v = strings.Join(elements, ",")
 	default:
 		if s.oneOf != nil && !slices.Contains(s.oneOf, v) {
 			return "", s.invalid(value, "String must be one of: "+strings.Join(s.oneOf, ", "))
@@ -158,12 +179,23 @@ func (s Setting) readOnly() Setting                      { s.ReadOnly = true; re
 func (s Setting) derived() Setting                       { s.ReadOnly, s.Derived = true, true; return s }
 func (s Setting) synonyms(same ...Synonym) Setting       { s.Synonyms = same; return s }
 func (s Setting) synonym(name string) Setting            { s.Synonyms = []Synonym{{name, 1}}; return s }
+func (s Setting) deferred(effect string) Setting         { s.Deferred = effect; return s }
+func (s Setting) newlyDynamic() Setting                  { s.wasStatic = true; return s }
+func (s Setting) onlyClusterWide() Setting               { s.clusterWide = true; return s }
+
+// noEffect marks a setting that has no effect, for the reason that was given as its Doc.
+func (s Setting) noEffect() Setting {
+	s.NoEffect, s.Doc = s.Doc, "No effect: "+s.Doc+"."
+	return s
+}
 
 func text(s string) *string { return &s }
 
 // Allowed describes the valid values to users.
 func (s *Setting) Allowed() string {
 	switch {
+	case s.Refused:
+		return strings.Join(append([]string{"empty"}, s.oneOf[1:]...), " or ")
 	case s.oneOf != nil && s.Type == TypeList:
 		return "a list of " + strings.Join(s.oneOf, ", ")
 	case s.oneOf != nil:

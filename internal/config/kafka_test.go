@@ -106,7 +106,7 @@ func TestBrokerSettingsAreKafkas(t *testing.T) {
 		if d := regexp.MustCompile(`DEFAULT_CONFIG:` + regexp.QuoteMeta(s.Name) + `=(.*?)(?:, |$)`).FindSubmatch(m[2]); d != nil {
 			want = string(d[1])
 		}
-		if *s.Default != want && s.Name != "log.flush.interval.ms" {
+		if *s.Default != want && s.Name != "log.flush.interval.ms" && s.Name != "process.roles" { // the recorded broker had roles
 			t.Errorf("%s is %q by default, Kafka's %q", s.Name, *s.Default, want)
 		}
 	}
@@ -140,7 +140,8 @@ func TestNormalize(t *testing.T) {
 		{RetentionMs, "abc", refused}, {RetentionMs, "1e3", refused}, {RetentionBytes, "9223372036854775807", "9223372036854775807"},
 		{RetentionBytes, "9223372036854775808", refused}, {MaxMessageBytes, "2147483648", refused}, {MaxMessageBytes, "-1", refused},
 		{SegmentBytes, "13", refused}, {SegmentBytes, "1048576", "1048576"}, {MinInsyncReplicas, "0", refused},
-		{CleanupPolicy, "delete , compact", "delete,compact"}, {CleanupPolicy, "shred", refused}, {CleanupPolicy, "", refused},
+		{CleanupPolicy, "delete , compact", "delete,compact"}, {CleanupPolicy, "shred", refused}, {CleanupPolicy, " ", ""},
+		{CleanupPolicy, "delete,delete", "delete"}, {CleanupPolicy, ",", refused}, {CleanupPolicy, "delete,", refused},
 		{CompressionType, "rar", refused}, {CompressionType, "zstd", "zstd"}, {MessageTimestampType, "Never", refused},
 		{UncleanLeaderElection, "TRUE", "true"}, {UncleanLeaderElection, "maybe", refused}, {"min.cleanable.dirty.ratio", "0.3", "0.3"},
 		{"min.cleanable.dirty.ratio", "1.5", refused}, {"min.cleanable.dirty.ratio", "NaN", refused}, {"compression.gzip.level", "0", refused},
@@ -172,7 +173,8 @@ func TestBrokerChecks(t *testing.T) {
 		{"num.partitions", "0", ErrInvalidValue, ErrReadOnly},
 		{"log.retention.ms", "5", nil, nil},
 		{"node.id", "5", ErrInvalidValue, ErrReadOnly},
-		{"ssl.keystore.location", "x", ErrUnknownSetting, ErrUnknownSetting},
+		{"ssl.keystore.location", "x", ErrInvalidValue, ErrInvalidValue},
+		{"no.such", "x", ErrUnknownSetting, ErrUnknownSetting},
 		{"log.cleanup.policy", "compact", nil, nil},
 		{"replica.selector.class", "x", ErrInvalidValue, ErrReadOnly},
 		{"replica.selector.class", RackAwareSelector, nil, ErrReadOnly},

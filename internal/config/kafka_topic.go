@@ -43,31 +43,42 @@ var (
 	policies       = []string{"compact", "delete"}
 )
 
-// topicSettings are all topic settings, sorted by name. Doc tells users if a setting has no effect here.
+// Why several settings have no effect.
+const (
+	alwaysSynced = "every record is on disk before it is acknowledged"
+	noTiers      = "tiered storage is not supported"
+	noJitter     = "segment.ms applies exactly"
+)
+
+// What several deferred settings do.
+const (
+	setsLevel = "leaders use this level where they compress with this codec"
+	throttles = "replicas that catch up are throttled, so they take longer to get back in sync"
+)
+
+// topicSettings are all topic settings, sorted by name.
 var topicSettings = []Setting{
-	list(CleanupPolicy, "delete", policies, "What happens to old records: delete removes old segments, compact keeps the latest record of each key; both may be set.").
-		checked(notEmpty).synonym("log.cleanup.policy"),
+	list(CleanupPolicy, "delete", policies, "What happens to old records: delete removes old segments, compact keeps the latest record of each key; both may be set. An empty list keeps all records.").
+		synonym("log.cleanup.policy"),
 	number(CompressionGzipLevel, TypeInt, -1, -1, "The level at which the leader compresses with gzip; -1 for the codec's default.").
-		atMost(9).checked(notZero).synonym("compression.gzip.level"),
+		atMost(9).deferred(setsLevel).checked(notZero).synonym("compression.gzip.level"),
 	number(CompressionLz4Level, TypeInt, 9, 1, "The level at which the leader compresses with lz4.").
-		atMost(17).synonym("compression.lz4.level"),
+		atMost(17).deferred(setsLevel).synonym("compression.lz4.level"),
 	word(CompressionType, "producer", codecs, "The codec in which the leader stores batches; producer keeps the producer's.").
-		synonym("compression.type"),
+		deferred("leaders convert new batches to this codec, which costs CPU time and changes their size").synonym("compression.type"),
 	number(CompressionZstdLevel, TypeInt, 3, -131072, "The level at which the leader compresses with zstd.").
-		atMost(22).synonym("compression.zstd.level"),
+		atMost(22).deferred(setsLevel).synonym("compression.zstd.level"),
 	number("delete.retention.ms", TypeLong, 86400000, 0, "How long compaction keeps tombstones.").synonym("log.cleaner.delete.retention.ms"),
-	number(FileDeleteDelayMs, TypeLong, 60000, 0, "How long the file of a deleted segment is kept.").synonym("log.segment.delete.delay.ms"),
-	number("flush.messages", TypeLong, math.MaxInt64, 1, "No effect: every record is on disk before it is acknowledged.").
-		synonym("log.flush.interval.messages"),
-	number("flush.ms", TypeLong, math.MaxInt64, 0, "No effect: every record is on disk before it is acknowledged.").
-		synonym("log.flush.interval.ms"),
+	number(FileDeleteDelayMs, TypeLong, 60000, 0, "expired segments are deleted at once").noEffect().synonym("log.segment.delete.delay.ms"),
+	number("flush.messages", TypeLong, math.MaxInt64, 1, alwaysSynced).noEffect().synonym("log.flush.interval.messages"),
+	number("flush.ms", TypeLong, math.MaxInt64, 0, alwaysSynced).noEffect().synonym("log.flush.interval.ms"),
 	list(FollowerThrottledReplicas, "", nil, "The followers whose catching up follower.replication.throttled.rate limits: pairs of partition:broker, or * for all.").
-		checked(throttled),
+		checked(throttled).deferred(throttles),
 	number(IndexIntervalBytes, TypeInt, 4096, 0, "Bytes between two entries of the offset index.").synonym("log.index.interval.bytes"),
 	list(LeaderThrottledReplicas, "", nil, "The leaders whose sending to replicas that catch up leader.replication.throttled.rate limits: pairs of partition:broker, or * for all.").
-		checked(throttled),
-	number("local.retention.bytes", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.bytes"),
-	number("local.retention.ms", TypeLong, -2, -2, "For tiered storage, which this broker does not support.").synonym("log.local.retention.ms"),
+		checked(throttled).deferred(throttles),
+	number("local.retention.bytes", TypeLong, -2, -2, noTiers).noEffect().synonym("log.local.retention.bytes"),
+	number("local.retention.ms", TypeLong, -2, -2, noTiers).noEffect().synonym("log.local.retention.ms"),
 	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The maximum time a record stays uncompacted.").
 		synonym("log.cleaner.max.compaction.lag.ms"),
 	number(MaxMessageBytes, TypeInt, 1048588, 0, "The largest record batch, as the producer sent it and as it is stored.").synonym("message.max.bytes"),
@@ -82,21 +93,21 @@ var topicSettings = []Setting{
 	number("min.compaction.lag.ms", TypeLong, 0, 0, "The minimum time a record stays uncompacted.").synonym("log.cleaner.min.compaction.lag.ms"),
 	number(MinInsyncReplicas, TypeInt, 1, 1, "In-sync replicas that must have a record before it is acknowledged to a producer with acks=all.").
 		synonym("min.insync.replicas"),
-	boolean("preallocate", false, "Whether segments are preallocated; the write-ahead log always is.").synonym("log.preallocate"),
-	boolean("remote.log.copy.disable", false, "For tiered storage, which this broker does not support."),
-	boolean("remote.log.delete.on.disable", false, "For tiered storage, which this broker does not support."),
-	boolean("remote.storage.enable", false, "Tiered storage, which this broker does not support.").checked(notTrue),
+	boolean("preallocate", false, "the write-ahead log is always preallocated, and segments never are").noEffect().synonym("log.preallocate"),
+	boolean("remote.log.copy.disable", false, noTiers).noEffect(),
+	boolean("remote.log.delete.on.disable", false, noTiers).noEffect(),
+	boolean("remote.storage.enable", false, noTiers).noEffect().checked(notTrue),
 	number(RetentionBytes, TypeLong, -1, -1, "The size of a partition above which old segments are deleted; -1 for no limit.").synonym("log.retention.bytes"),
 	number(RetentionMs, TypeLong, 604800000, -1, "The age above which segments are deleted; -1 for no limit.").
 		synonyms(Synonym{"log.retention.ms", 1}, Synonym{"log.retention.minutes", 60_000}, Synonym{"log.retention.hours", 3_600_000}),
 	number(SegmentBytes, TypeInt, 1073741824, 1<<20, "The size at which a new segment is started.").synonym("log.segment.bytes"),
-	number(SegmentIndexBytes, TypeInt, 10485760, 4, "The size of a segment's index.").synonym("log.index.size.max.bytes"),
-	number(SegmentJitterMs, TypeLong, 0, 0, "The maximum random reduction of segment.ms.").
+	number(SegmentIndexBytes, TypeInt, 10485760, 4, "an index grows with its segment").noEffect().synonym("log.index.size.max.bytes"),
+	number(SegmentJitterMs, TypeLong, 0, 0, noJitter).noEffect().
 		synonyms(Synonym{"log.roll.jitter.ms", 1}, Synonym{"log.roll.jitter.hours", 3_600_000}),
 	number(SegmentMs, TypeLong, 604800000, 1, "The age at which a new segment is started.").
 		synonyms(Synonym{"log.roll.ms", 1}, Synonym{"log.roll.hours", 3_600_000}),
 	boolean(UncleanLeaderElection, false, "Whether a replica that may lack records becomes leader when no complete one is available. The records that it lacks are lost.").
-		synonym("unclean.leader.election.enable"),
+		deferred("a replica that lacks acknowledged records can become leader, and those records are lost").synonym("unclean.leader.election.enable"),
 }
 
 // TopicSettings returns all topic settings, sorted by name. The slice is read-only.

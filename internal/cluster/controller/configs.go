@@ -50,10 +50,11 @@ func (c *Controller) AlterConfigs(ctx context.Context, resources []ResourceChang
 }
 
 // settings returns the settings of a resource after a request, given those before.
-type settings func(r *ResourceChanges, before map[string]string) (map[string]string, error)
+type settings func(im *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error)
 
 func (c *Controller) alterConfigs(ctx context.Context, resources []ResourceChanges, validateOnly bool, change settings) ([]error, error) {
 	var results []error
+	var events []metadata.Event
 	err := c.propose(ctx, "alter configs", func(d *draft) error {
 		results = make([]error, len(resources))
 		times := make(map[metadata.Resource]int, len(resources))
@@ -70,11 +71,13 @@ func (c *Controller) alterConfigs(ctx context.Context, resources []ResourceChang
 		if validateOnly {
 			d.events = nil
 		}
+		events = d.events
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	c.warnOfSettings(events)
 	return results, nil
 }
 
@@ -83,7 +86,7 @@ func (c *Controller) alterResource(d *draft, r *ResourceChanges, change settings
 		return err
 	}
 	before := d.image().Config(r.Resource.Type, r.Resource.Name)
-	after, err := change(r, before)
+	after, err := change(d.image(), r, before)
 	if err != nil {
 		return err
 	}
@@ -101,6 +104,9 @@ func (c *Controller) alterResource(d *draft, r *ResourceChanges, change settings
 	}
 	if ev == nil {
 		return nil
+	}
+	if err := checkFinalized(d.image(), r.Resource, ev.Set); err != nil {
+		return err
 	}
 	if err := checkClusterMinISR(ev); err != nil {
 		return err
@@ -155,6 +161,20 @@ func checkCompaction(im *metadata.Image, configs map[string]string) error {
 	for _, name := range [...]string{config.CleanupPolicy, "log." + config.CleanupPolicy} {
 		if slices.Contains(config.SplitList(configs[name]), "compact") {
 			return refuse(ErrInvalidConfig, "%s=%s is not available at metadata.version %d."+finalizeHint, name, configs[name], v)
+		}
+	}
+	return nil
+}
+
+// checkFinalized refuses values that nodes of an earlier release would refuse or misread, as long as there can be such nodes.
+func checkFinalized(im *metadata.Image, r metadata.Resource, values map[string]string) error {
+	v := im.Cluster().MetadataVersion
+	if v >= metadata.EffectiveSettingsVersion {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if s, _ := r.Setting(name); s != nil && s.NeedsFinalizing(values[name]) {
+			return refuse(ErrInvalidConfig, "Setting %s to %q is not available at metadata.version %d."+finalizeHint, name, values[name], v)
 		}
 	}
 	return nil
@@ -283,7 +303,7 @@ func complain(err error) error {
 	return refuse(ErrInvalidConfig, "%s", text)
 }
 
-func (c *Controller) incremental(r *ResourceChanges, before map[string]string) (map[string]string, error) {
+func (c *Controller) incremental(im *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {
 	after := maps.Clone(before)
 	if after == nil {
 		after = make(map[string]string, len(r.Changes))
@@ -299,14 +319,14 @@ func (c *Controller) incremental(r *ResourceChanges, before map[string]string) (
 		}
 	}
 	for _, ch := range r.Changes {
-		if err := c.changeOne(r.Resource, after, before, ch); err != nil {
+		if err := c.changeOne(im, r.Resource, after, before, ch); err != nil {
 			return nil, err
 		}
 	}
 	return after, nil
 }
 
-func (c *Controller) changeOne(r metadata.Resource, after, before map[string]string, ch ConfigChange) error {
+func (c *Controller) changeOne(im *metadata.Image, r metadata.Resource, after, before map[string]string, ch ConfigChange) error {
 	switch ch.Op {
 	case OpSet:
 		v, err := normalize(r, ch.Name, *ch.Value)
@@ -315,12 +335,12 @@ func (c *Controller) changeOne(r metadata.Resource, after, before map[string]str
 		}
 		after[ch.Name] = v
 	case OpDelete:
-		if s := config.BrokerSetting(ch.Name); r.Type == metadata.ResourceBroker && s != nil && s.ReadOnly {
+		if s := config.BrokerSetting(ch.Name); r.Type == metadata.ResourceBroker && s != nil && s.ReadOnly && !s.Unlisted {
 			return refuse(ErrInvalidRequest, "Cannot update these configs dynamically: [%s]", ch.Name)
 		}
 		delete(after, ch.Name)
 	case OpAppend, OpSubtract:
-		current, err := c.currentList(r, before, ch)
+		current, err := c.currentList(im, r, before, ch)
 		if err != nil {
 			return err
 		}
@@ -336,8 +356,8 @@ func (c *Controller) changeOne(r metadata.Resource, after, before map[string]str
 }
 
 // currentList returns the list that an append or subtract applies to: the resource's own, or else the
-// default.
-func (c *Controller) currentList(r metadata.Resource, before map[string]string, ch ConfigChange) ([]string, error) {
+// default, as in Kafka. An empty list that it inherits stays empty, or appending compact to it would add delete.
+func (c *Controller) currentList(im *metadata.Image, r metadata.Resource, before map[string]string, ch ConfigChange) ([]string, error) {
 	var s *config.Setting
 	if r.Type == metadata.ResourceTopic {
 		s = config.TopicSetting(ch.Name)
@@ -350,7 +370,7 @@ func (c *Controller) currentList(r metadata.Resource, before map[string]string, 
 	if own, ok := before[ch.Name]; ok {
 		return config.SplitList(own), nil
 	}
-	if s.Default == nil {
+	if v, ok := c.inherited(im, r, ch.Name); !ok || v == "" || s.Default == nil {
 		return nil, nil
 	}
 	return config.SplitList(*s.Default), nil
@@ -369,7 +389,7 @@ func applyList(current, operand []string, op ConfigOp) []string {
 	return out
 }
 
-func (c *Controller) replace(r *ResourceChanges, before map[string]string) (map[string]string, error) {
+func (c *Controller) replace(_ *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {
 	after := make(map[string]string, len(r.Changes))
 	for _, ch := range r.Changes {
 		if ch.Value == nil {

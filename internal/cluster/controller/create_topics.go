@@ -91,11 +91,15 @@ func (c *Controller) autoTopic(im *metadata.Image, name string) NewTopic {
 			t.Configs = append(t.Configs, ConfigValue{s[0], &s[1]})
 		}
 	}
+	if v, set := c.static[config.TransactionTopicMinISR]; set && name == metadata.TransactionsTopic {
+		t.Configs = append(t.Configs, ConfigValue{config.MinInsyncReplicas, &v})
+	}
 	return t
 }
 
 func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, validateOnly, internal bool) ([]TopicResult, error) {
 	var results []TopicResult
+	var events []metadata.Event
 	err := c.propose(ctx, "create topics", func(d *draft) error {
 		results = make([]TopicResult, 0, len(topics))
 		times := make(map[string]int, len(topics))
@@ -119,11 +123,13 @@ func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, valida
 		if validateOnly {
 			d.events = nil
 		}
+		events = d.events
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	c.warnOfSettings(events)
 	return results, nil
 }
 
@@ -145,6 +151,9 @@ func (c *Controller) createTopic(d *draft, t *NewTopic, internal bool, r *TopicR
 		if err := checkCompaction(d.image(), configs); err != nil {
 			return err
 		}
+	}
+	if err := checkFinalized(d.image(), metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, configs); err != nil {
+		return err
 	}
 	var parts []metadata.PartitionState
 	if len(t.Assignment) > 0 {

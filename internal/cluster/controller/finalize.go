@@ -32,12 +32,16 @@ func (c *Controller) FinalizeVersion(ctx context.Context, version int32, validat
 	if validateOnly {
 		return checkRaise(im, version)
 	}
-	return c.propose(ctx, "finalize version", func(d *draft) error {
+	err := c.propose(ctx, "finalize version", func(d *draft) error {
 		if err := checkRaise(d.image(), version); err != nil || version == d.image().Cluster().MetadataVersion {
 			return err
 		}
 		return d.add(append([]metadata.Event{&metadata.VersionFinalized{MetadataVersion: version}}, replaceDigests(d.image(), version)...)...)
 	})
+	if err == nil && im.Cluster().MetadataVersion < metadata.EffectiveSettingsVersion && version >= metadata.EffectiveSettingsVersion {
+		c.warnOfDeferred()
+	}
+	return err
 }
 
 func checkRaise(im *metadata.Image, version int32) error {

@@ -29,14 +29,22 @@ func (r *Replica) setCompacts(compacts bool) {
 // runCompaction advances the compaction points of the partitions that this node leads. For the other
 // partitions, it reports the local log's progress to the leader.
 func (s *Set) runCompaction(ctx context.Context) {
-	every(ctx, s.o.CompactEvery, func() {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.compaction.C:
+		}
 		for _, r := range s.All() {
 			if r.compacts.Load() && ctx.Err() == nil {
 				r.compact()
 			}
 		}
-	})
+	}
 }
+
+// SetCompactEvery replaces Options.CompactEvery. The interval must be positive, and starts now.
+func (s *Set) SetCompactEvery(interval time.Duration) { s.compaction.Reset(interval) }
 
 func (r *Replica) compact() {
 	c := r.log.Config()

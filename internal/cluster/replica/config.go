@@ -44,10 +44,8 @@ func topicSettings(lookup Settings, im *metadata.Image, topic string) TopicSetti
 		c.MinCleanableRatio = v
 	}
 	c.LogAppendTime = lookup(im, topic, "message.timestamp.type") == "LogAppendTime"
-	if policy := lookup(im, topic, "cleanup.policy"); policy != "" {
-		c.Compact = strings.Contains(policy, "compact")
-		c.Delete = strings.Contains(policy, "delete")
-	}
+	policy := lookup(im, topic, "cleanup.policy") // an empty one keeps all records
+	c.Compact, c.Delete = strings.Contains(policy, "compact"), strings.Contains(policy, "delete")
 	if im.Cluster().MetadataVersion >= metadata.EffectiveSettingsVersion {
 		c.Compression = recordbatch.CompressionOf(lookup(im, topic, "compression.type"))
 	}

@@ -60,6 +60,8 @@ type Set struct {
 	o   Options
 	log *slog.Logger
 
+	compaction *time.Ticker // moves the clean points
+
 	wakes     commitWakes
 	notified  atomic.Pointer[func()] // OnCommitted
 	started   time.Time
@@ -133,6 +135,7 @@ func NewSet(o Options) *Set {
 	}
 	s := &Set{o: o, log: o.Logger, topics: map[uuid.UUID]*topicReplicas{}, drops: map[partition.ID]*partition.Log{},
 		wake: make(chan struct{}, 1), started: time.Now(), isr: make(chan struct{}, 1), reports: make(chan report, maxReports), senders: map[senderID]*sender{}, receivers: map[*receiver]struct{}{}}
+	s.compaction = time.NewTicker(o.CompactEvery)
 	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]chan struct{}{}
 	s.throttles.wake, s.throttles.followers = make(chan struct{}, 1), map[int32]*bucket{}
 	s.fileRate = rateOf(o.Settings(metadata.Empty(), "", config.FollowerThrottledRate))

@@ -44,6 +44,7 @@
 //	entity.go     the entities in an image
 //	isr.go        changes of ISRs, as leaders propose them, and what leaders and controller both derive from an image
 //	node.go       the members of the cluster, which are founders or were added
+//	settings.go   which table describes the settings of a resource
 //	event.go      the events and the table of their types
 //	author.go     who caused a change
 //	codec.go      events and entities as JSON

@@ -58,7 +58,7 @@ func (s *Server) handleDeleteRecords(r *request, req *kmsg.DeleteRecordsRequest)
 
 // deleteRecords advances a log start offset to offset (-1: the high watermark). It returns the new log start offset, or -1 with an error.
 func (s *Server) deleteRecords(im *metadata.Image, topic string, n int32, offset int64) (low int64, err error) {
-	t := im.ClientTopic(topic)
+	t, policy := im.ClientTopic(topic), config.TopicList(config.CleanupPolicy, s.layers(im, topic))
 	switch {
 	case topic == metadata.MetadataTopic:
 		return -1, kerr.InvalidTopicException
@@ -66,7 +66,7 @@ func (s *Server) deleteRecords(im *metadata.Image, topic string, n int32, offset
 		return -1, kerr.UnknownTopicOrPartition
 	case t.Internal:
 		return -1, kerr.InvalidTopicException
-	case !slices.Contains(config.TopicList(config.CleanupPolicy, s.layers(im, topic)), "delete"):
+	case len(policy) > 0 && !slices.Contains(policy, "delete"): // with an empty policy, this is the only way to delete records
 		return -1, kerr.PolicyViolation
 	}
 	replica := s.deps.Replicas.Get(t.ID, n)

@@ -89,8 +89,20 @@ func describeTopic(layers config.Layers) []described {
 	return all
 }
 
+// listedBrokerSettings returns the broker settings to describe. Unsupported ones are included where they are set, so that tools find the
+// values that they have written.
+func listedBrokerSettings(layers config.Layers) []config.Setting {
+	table := slices.Clip(config.BrokerSettings())
+	for _, s := range config.UnsupportedSettings() {
+		if v, _ := config.Broker(&s, layers); v != nil {
+			table = append(table, s)
+		}
+	}
+	return table
+}
+
 func describeBroker(layers config.Layers) []described {
-	table := config.BrokerSettings()
+	table := listedBrokerSettings(layers)
 	all := make([]described, len(table))
 	for i := range table {
 		value, source := config.Broker(&table[i], layers)
@@ -103,7 +115,7 @@ func describeBroker(layers config.Layers) []described {
 func describeDefaults(im *metadata.Image) []described {
 	var all []described
 	set := im.Config(metadata.ResourceBroker, "")
-	table := config.BrokerSettings()
+	table := listedBrokerSettings(config.Layers{Default: set})
 	for i := range table {
 		if v, ok := set[table[i].Name]; ok {
 			values := []config.Value{{Name: table[i].Name, Text: &v, Source: config.SourceBrokerDefault}}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/admission"
@@ -39,7 +37,7 @@ func (n *Node) openStore() error {
 		WAL:          wal.Options{MaxBytes: n.c.WALBytes, OnFatal: n.fatal, Logger: n.logger.With("log", "wal")},
 		MinFreeBytes: uint64(n.c.MinFreeBytes),
 		Logger:       n.logger, MaxOpenSegments: n.fds.Segments,
-		CleanerDedupeBytes: n.setting(config.CleanerDedupeBytes), CleanerBytesPerSecond: n.cleanerRate(),
+		RetentionInterval: n.duration(config.RetentionCheckMs),
 	})
 	if err != nil {
 		return fmt.Errorf("recover partitions: %w", n.withHint(err))
@@ -139,14 +137,14 @@ func (n *Node) build(context.Context) error {
 		Compare: func(ctx context.Context, node int32, x *replica.Range) (replica.Comparison, error) {
 			return n.broker.Compare(ctx, node, x)
 		},
-		CompactEvery: time.Duration(n.setting(config.CleanerBackoffMs)) * time.Millisecond,
-		Fatal:        n.fatal,
-		Retried:      n.refreshCoordinators,
-		Logger:       n.logger,
+		Fatal:   n.fatal,
+		Retried: n.refreshCoordinators,
+		Logger:  n.logger,
 	})
 	n.groups = group.New(n.groupConfig(), storage.Log{Topic: group.TopicName, Metadata: n.meta, Replicas: n.replicas, Store: n.store, Confirmed: func() bool { return n.broker.Confirmed() }})
 	n.groupLeadership = storage.NewLeadership(group.TopicName, n.replicas, n.groups, n.groups.TopicsChanged)
 	n.buildTransactions()
+	n.followCleanerSettings()
 	n.meta.Subscribe(n.replicas.Apply)
 	n.meta.Subscribe(n.controller.Apply)
 	n.meta.SubscribeRole(n.controller.Lead)
@@ -169,7 +167,7 @@ func (n *Node) refreshCoordinators() {
 
 // buildTransactions creates the transaction coordinator and the components that partition leaders use for transactions.
 func (n *Node) buildTransactions() {
-	ms := func(name string) time.Duration { return time.Duration(n.setting(name)) * time.Millisecond }
+	ms := n.duration
 	n.txnEnds = &txn.Participant{NodeID: n.id.NodeID, Replicas: n.replicas, Groups: n.groups, Image: n.meta.Image, Mesh: n.mesh}
 	n.txns = txn.New(txn.Options{
 		Config:        txn.Config{MaxTimeout: ms(config.TransactionMaxTimeoutMs), IDExpiration: ms(config.TransactionIDExpirationMs), Logger: n.logger},
@@ -325,15 +323,6 @@ func (n *Node) setting(name string) int64 {
 	return config.BrokerInt(name, config.Layers{Static: n.static})
 }
 
-// cleanerRate returns how many bytes per second the log cleaner may read and write; 0 for no limit.
-func (n *Node) cleanerRate() int64 {
-	rate, err := strconv.ParseFloat(config.BrokerString(config.CleanerBytesPerSecond, config.Layers{Static: n.static}), 64)
-	if err != nil || rate >= math.MaxInt64 {
-		return 0
-	}
-	return int64(rate)
-}
-
 // topicSetting returns the effective value of a topic's setting: the topic's own value, the broker's, or the default.
 func (n *Node) topicSetting(im *metadata.Image, topic, name string) string {
 	layers := controller.Layers(im, n.static, n.id.NodeID, topic)
@@ -345,7 +334,7 @@ func (n *Node) topicSetting(im *metadata.Image, topic, name string) string {
 
 // groupConfig returns the group settings. Limits without a Kafka setting keep the coordinator's defaults.
 func (n *Node) groupConfig() group.Config {
-	ms := func(name string) time.Duration { return time.Duration(n.setting(name)) * time.Millisecond }
+	ms := n.duration
 	return group.Config{
 		MinSessionTimeout:     ms(config.GroupMinSessionTimeoutMs),
 		MaxSessionTimeout:     ms(config.GroupMaxSessionTimeoutMs),

@@ -182,6 +182,7 @@ func (n *Node) start(ctx context.Context) error {
 		took = append(took, slog.Float64(step.name, float64(time.Since(begin).Microseconds())/1000))
 		begin = time.Now()
 	}
+	n.warnOfSettings()
 	resources.TuneMemory()
 	n.readyMs = time.Since(n.o.Started).Milliseconds()
 	n.serving.Store(true)

@@ -20,6 +20,12 @@ const (
 	shortPause = 5 * time.Millisecond
 )
 
+// SetCleanerLimits replaces StoreOptions.CleanerDedupeBytes from the cleaner's next run on, and CleanerBytesPerSecond at once.
+func (s *Store) SetCleanerLimits(dedupeBytes, bytesPerSecond int64) {
+	s.dedupeBytes.Store(dedupeBytes)
+	s.cleanRate.Store(bytesPerSecond)
+}
+
 // spend waits until n more bytes may be read or written. It returns an error when the store is closing.
 func (p *pacer) spend(n int) error {
 	now := time.Now()
@@ -30,12 +36,16 @@ func (p *pacer) spend(n int) error {
 	if !p.resumed.IsZero() && p.commit != p.s.DurableSeq() {
 		p.due = p.due.Add(now.Sub(p.resumed))
 	}
-	if rate := p.s.opts.CleanerBytesPerSecond; rate > 0 {
+	rate, unlimited := p.s.cleanRate.Load(), p.due
+	if rate > 0 {
 		p.due = p.due.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
 	}
 	for {
 		if err := p.s.ending(); err != nil {
 			return err
+		}
+		if p.s.cleanRate.Load() != rate { // the old limit may have asked for a wait of hours
+			p.due = unlimited
 		}
 		wait := min(time.Until(p.due), pauseStep)
 		if u := p.s.wal.Usage(); u.UsedBytes > u.MaxBytes/100*pausePercent && p.s.running.Load() != nil {

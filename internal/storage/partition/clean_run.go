@@ -47,7 +47,7 @@ type cleanRun struct {
 // findLatest reads the records from the old clean point on and remembers the latest offset of each key. If there are more
 // keys than fit into the memory, it lowers the new clean point to what was read.
 func (r *cleanRun) findLatest() error {
-	limit := int(r.s.opts.CleanerDedupeBytes / bytesPerKey)
+	limit := int(r.s.dedupeBytes.Load() / bytesPerKey)
 	r.seeds, r.latest = keySeeds{maphash.MakeSeed(), maphash.MakeSeed()}, map[keyHash]int64{}
 	for at := r.from; at < r.clean; {
 		var err error

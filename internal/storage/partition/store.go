@@ -45,7 +45,9 @@ type Store struct {
 	uncommitted atomic.Int64 // bytes above the high watermarks; too high for a log until it is counted again
 	noSpace     atomic.Bool  // free space is below the low-water mark, or a write found the disk full
 
-	compaction compactionCounters
+	compaction  compactionCounters
+	dedupeBytes atomic.Int64 // see SetCleanerLimits
+	cleanRate   atomic.Int64
 
 	maint  sync.Mutex // held while segment files are written or removed; guards the next group
 	clock  clockWatch
@@ -135,6 +137,7 @@ func newStore(o StoreOptions) *Store {
 	}
 	s.files = newFileCache(s.fs, o.MaxOpenSegments)
 	s.clock.start(o.Now())
+	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
 	return s
 }
 

@@ -1,6 +1,7 @@
 package metaclient
 
 import (
+	"slices"
 	"context"
 	"errors"
 
@@ -25,6 +26,18 @@ func visibilityIn(resp kmsg.Response, err error) (v chronikapi.Visibility, known
 		return v, false
 	}
 	return chronikapi.VisibilityOf(resp.(*kmsg.DescribeClusterResponse))
+}
+
+// NodesDown reports whether the cluster says that some of its nodes are out of service. Sizes then lack the replicas on these nodes.
+func (c *Client) NodesDown(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
+	defer cancel()
+	resp, err := c.askAny(ctx, func() kmsg.Request {
+		req := kmsg.NewPtrDescribeClusterRequest()
+		req.IncludeFencedBrokers = true
+		return req
+	})
+	return err == nil && slices.ContainsFunc(resp.(*kmsg.DescribeClusterResponse).Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.IsFenced })
 }
 
 // transactionTopic holds the state of the transaction coordinators.

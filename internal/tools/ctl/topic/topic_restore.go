@@ -109,6 +109,9 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	doc := restoreResult{Name: r.Name, ID: uuid.UUID(t.TopicID).String(), DryRun: !proceed}
 	text := "● restored " + r.Name
 	if proceed {
+		if v, _ := c.Visibility(ctx); v.GroupsFiltered {
+			app.Hintf("note: the offsets of all groups are restored, but only the groups that this user may describe are counted")
+		}
 		if doc.Groups = groupsOf(ctx, c, r.Name); doc.Groups > 0 {
 			text += ", with the offsets of " + cli.Plural(doc.Groups, "group")
 		}

@@ -40,6 +40,9 @@ func listTrash(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli
 	if err != nil {
 		return err
 	}
+	if len(trash.Topics) > 0 && c.NodesDown(ctx) {
+		defer app.Hintf("note: the sizes are lower bounds, because they lack the replicas on nodes that are down")
+	}
 	defer command.NoteFiltered(ctx, app, c, command.Topics)
 	return app.Print(out, trashView(trash, patterns))
 }
