@@ -18,5 +18,5 @@
 // Files: target.go and profiles.go (find the cluster), settings.go (-X), tokens.go (OAUTHBEARER), client.go, ask.go and tls.go (connections), contact.go (detects
 // silent clusters), retry.go (temporary errors), explain.go (errors), status*.go (read the facts for internal/tools/health), extents.go and
 // metadatalog.go (start and end of logs), offset.go (offsets and times in arguments). Each other file has the requests about its subject.
-// toml.go reads the files of profiles and nodes, marked_password.go password files with a byte order mark.
+// visibility.go finds out what lists leave out. toml.go reads the files of profiles and nodes, marked_password.go password files with a byte order mark.
 package metaclient
