@@ -212,7 +212,7 @@ func checkMinISR(im *metadata.Image, ev *metadata.ConfigChanged) error {
 			continue
 		}
 		for n, p := range t.Partitions {
-			if len(p.ISR) == 0 {
+			if len(p.ISR) == 0 && !t.KeepsELR(im.Cluster()) {
 				return refuse(ErrInvalidConfig, "%s cannot be changed while partition %d of topic %s has no in-sync replica.", config.MinInsyncReplicas, n, t.Label())
 			}
 		}

@@ -28,7 +28,7 @@
 //	create_topics.go  CreateTopics and automatic creation
 //	delete_topics.go  DeleteTopics and the removal of tombstones
 //	trash.go          deleted topics that can be restored, and when they are deleted permanently (topic.delete.delay.ms)
-//	trash_requests.go what users do with the trash
+//	trash_requests.go what users do with the trash; trash_operations.go: what operations do not wait for
 //	partitions.go     CreatePartitions and checks of manual assignments
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go
 //	configs.go        IncrementalAlterConfigs and AlterConfigs
