@@ -78,3 +78,12 @@ func TestMoveOfAnOfflinePartitionWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestEnablingUncleanElectionsWarns(t *testing.T) {
+	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	for value, warns := range map[string]bool{"true": true, "false": false} {
+		if r := sh.run(t, "config", "set", "orders", "unclean.leader.election.enable="+value, "--dry-run"); strings.Contains(r.err, "offline now") != warns {
+			t.Errorf("%s: %+v", value, r)
+		}
+	}
+}

@@ -88,7 +88,7 @@ func nextStep(s *Status, f *Finding) string {
 		}
 		return "they catch up automatically once the node is back; to see which: chronikctl partition status"
 	case ReplicaBehind:
-		return fmt.Sprintf("check the disk and the network of node %d, or move its replicas away: chronikctl cluster remove-node %d", f.Nodes[0], f.Nodes[0])
+		return fmt.Sprintf("check the disk, the network and the replication throttles of node %d, or move its replicas away: chronikctl cluster remove-node %d", f.Nodes[0], f.Nodes[0])
 	case MinISRNeedsAll:
 		return lowerMinISR(f.Strict[0])
 	case TransactionOpen:

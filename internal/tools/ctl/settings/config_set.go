@@ -186,6 +186,11 @@ func confirmConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, cha
 			loses = rows[i].Name
 		}
 	}
+	if slices.ContainsFunc(rows, func(r ConfigChange) bool {
+		return r.Name == "unclean.leader.election.enable" && r.To != nil && strings.EqualFold(*r.To, "true")
+	}) {
+		app.Hintf("▲ partitions without an in-sync replica, also those that are offline now, will lose the records that their next leader lacks")
+	}
 	if !change.DryRun && loses == "" && resources == 1 {
 		return true, nil
 	}
