@@ -80,7 +80,12 @@ func TestMoveOfAnOfflinePartitionWarns(t *testing.T) {
 }
 
 func TestEnablingUncleanElectionsWarns(t *testing.T) {
-	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	answer(cl, kmsg.DescribeConfigs, func(req *kmsg.DescribeConfigsRequest) kmsg.Response {
+		asked := req.Resources[0]
+		return &kmsg.DescribeConfigsResponse{Resources: []kmsg.DescribeConfigsResponseResource{{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "unclean.leader.election.enable", Value: kmsg.StringPtr("false"), Source: kmsg.ConfigSourceDefaultConfig}}}}}
+	})
 	for value, warns := range map[string]bool{"true": true, "false": false} {
 		if r := sh.run(t, "config", "set", "orders", "unclean.leader.election.enable="+value, "--dry-run"); strings.Contains(r.err, "offline now") != warns {
 			t.Errorf("%s: %+v", value, r)
