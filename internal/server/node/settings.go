@@ -33,6 +33,8 @@ func (n *Node) followCleanerSettings() {
 		s := cleanerSettingsOf(controller.Layers(im, n.static, n.id.NodeID, ""))
 		if s != current { // a new interval starts anew, so other changes must not set it again
 			current = s
+			n.store.SetCleanerLimits(s.dedupeBytes, s.bytesPerSecond)
+			n.replicas.SetCompactEvery(s.every)
 		}
 	}
 	apply(n.meta.Image())
