@@ -96,6 +96,8 @@ type examination struct {
 	groups  []metaclient.Group
 	configs []metaclient.ResourceConfig // of the topics that groups read
 	image   *metadata.Image
+	// someGroups is set if some groups, or some of their offsets, could not be read. Their checks cannot pass then.
+	someGroups bool
 }
 
 func examine(parent context.Context, app *cli.App) *examination {
@@ -109,7 +111,9 @@ func examine(parent context.Context, app *cli.App) *examination {
 		return x
 	}
 	x.image = currentImage(ctx, x.cluster)
-	x.groups, _ = x.cluster.Groups(ctx, app.Now()) // the checks of groups are skipped without them
+	var err error
+	x.groups, err = x.cluster.Groups(ctx, app.Now()) // the checks of groups are skipped without them
+	x.someGroups = err != nil || metaclient.UnknownLag(x.groups) != nil
 	topics := map[string]bool{}
 	var resources []metaclient.Resource
 	for i := range x.groups {

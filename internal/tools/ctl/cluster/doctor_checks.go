@@ -161,6 +161,9 @@ func checkRetention(x *examination) diagnosis {
 			}
 		}
 	}
+	if len(found) == 0 && x.someGroups {
+		return diagnosis{Result: checkSkipped}
+	}
 	return judge(checkProblem, "start or speed up its consumers, or keep records longer: chronikctl config set TOPIC retention.ms=14d", found)
 }
 
@@ -176,6 +179,9 @@ func checkMissed(x *examination) diagnosis {
 				found = append(found, fmt.Sprintf("group %s has not read %s of %s-%d that have since been deleted", x.groups[i].Name, cli.Plural(p.DeletedUnread, "record"), p.Topic, p.Partition))
 			}
 		}
+	}
+	if len(found) == 0 && x.someGroups {
+		return diagnosis{Result: checkSkipped}
 	}
 	return judge(checkNote, "chronikctl group describe GROUP\nif the group is not used any more: chronikctl group delete GROUP", found)
 }
