@@ -59,6 +59,7 @@ func TestGuardsCoverHiddenTopics(t *testing.T) {
 	three := c.Nodes[2]
 	must(t, three.Stop())
 	shown += settles(t, anna, "status", 10, `(?s)UNAVAILABLE.* 1 offline`)
+	shown += settles(t, anna, "partition status", 10, "may not describe them: 1 partition")
 	if strings.Contains(shown, "payroll") {
 		t.Errorf("anna learns the name of the topic:\n%s", shown)
 	}

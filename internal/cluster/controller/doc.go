@@ -50,7 +50,7 @@
 //	failover.go       changes of ISRs and leaders when a broker registers, fails or stops: pure decisions
 //	rebalance.go      when leaderships move back to preferred leaders
 //	nodes.go          nodes that join and leave, and disks that are replaced
-//	only_copies.go    the partitions that are lost with a disk
+//	only_copies.go    the guard against losing partitions with a disk
 //	finalize.go       the metadata.version after an upgrade
 //	abandon.go        partitions that only a removed node has; lost_disks.go is for several nodes at once
 //	estimate.go       how long an operation takes

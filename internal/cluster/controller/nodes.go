@@ -142,7 +142,7 @@ func (c *Controller) AddNode(ctx context.Context, id int32, endpoints []metadata
 // ReplaceDisk replaces a node's disk with the empty one on which the node is waiting. The old disk is refused from then on. The node keeps
 // its replica assignments and copies the data from other nodes. endpoints are its addresses; nil if they have not changed. It refuses
 // if the old disk has an only copy for which accepted does not return true; nil accepts no loss.
-func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []metadata.Endpoint, accepted func(OnlyCopy) bool) (Applicant, error) {
+func (c *Controller) ReplaceDisk(ctx context.Context, id int32, endpoints []metadata.Endpoint, accepted func(metadata.OnlyCopy) bool) (Applicant, error) {
 	im := c.log.Image()
 	node := im.Node(id)
 	if node == nil {
@@ -182,7 +182,7 @@ func EndpointsOf(im *metadata.Image, n *metadata.Node) []metadata.Endpoint {
 
 // decideReplacement removes a broker from all ISRs and ELRs, because its old disk never counts again, and then
 // replaces the disk.
-func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, accepted func(OnlyCopy) bool, ev *metadata.DiskReplaced) ([]metadata.Event, error) {
+func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, accepted func(metadata.OnlyCopy) bool, ev *metadata.DiskReplaced) ([]metadata.Event, error) {
 	n, b := im.Node(id), im.Broker(id)
 	switch {
 	case n == nil:

@@ -6,37 +6,12 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
-// OnlyCopy is a partition that has a replica on some node, and that no other node has in sync.
-type OnlyCopy struct {
-	// Topic is the name of the topic, or its former name if Trashed is set.
-	Topic     string
-	Partition int32
-	// Trashed is set if the topic was deleted and can be restored.
-	Trashed bool
-	// Single is set if the partition has no other replica.
-	Single bool
-}
-
-// OnlyCopies returns the partitions that may lose records with the disk of a node. An eligible leader replica on another node does not
-// count: it is down, or it would lead, and so its disk may be lost too.
-func OnlyCopies(im *metadata.Image, id int32) []OnlyCopy {
-	var only []OnlyCopy
-	for t := range im.Topics() {
-		for n, p := range t.Partitions {
-			if p.HasReplica(id) && !slices.ContainsFunc(p.ISR, func(other int32) bool { return other != id }) {
-				only = append(only, OnlyCopy{Topic: t.Label(), Partition: int32(n), Trashed: t.InTrash(), Single: len(p.Replicas) == 1})
-			}
-		}
-	}
-	return only
-}
-
 // checkLoss refuses to give up the disk of a node unless the operator has accepted the loss of each only copy on it. accepted may be nil.
-func checkLoss(im *metadata.Image, n *metadata.Node, accepted func(OnlyCopy) bool) error {
+func checkLoss(im *metadata.Image, n *metadata.Node, accepted func(metadata.OnlyCopy) bool) error {
 	if metadata.IsLostDisk(n.DiskID) {
 		return nil // unsafe-recover has given it up
 	}
-	lost := OnlyCopies(im, n.ID)
+	lost := im.OnlyCopies(n.ID)
 	if accepted != nil {
 		lost = slices.DeleteFunc(lost, accepted)
 	}

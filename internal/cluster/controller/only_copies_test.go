@@ -31,7 +31,7 @@ func TestOnlyCopiesAreGuarded(t *testing.T) {
 	}
 	fence(t, w.c, w.log, 3)
 	w.down[3] = true
-	only := OnlyCopies(w.log.Image(), 3)
+	only := w.log.Image().OnlyCopies(3)
 	if len(only) != 2 || only[0].Topic != "single" || !only[0].Single || only[0].Trashed || only[1].Topic != "deleted" || !only[1].Trashed {
 		t.Fatalf("%+v", only)
 	}
@@ -41,8 +41,8 @@ func TestOnlyCopiesAreGuarded(t *testing.T) {
 		return Applicant{NodeID: 3, DiskID: uuid.UUID{33}, MetadataVersion: metadata.LatestVersion}, nil
 	}
 	wal := []metadata.Endpoint{{Listener: metadata.ListenerWAL, Host: "h", Port: 2}}
-	replace := func(accepted ...OnlyCopy) error {
-		_, err := w.c.ReplaceDisk(t.Context(), 3, wal, func(c OnlyCopy) bool { return slices.Contains(accepted, c) })
+	replace := func(accepted ...metadata.OnlyCopy) error {
+		_, err := w.c.ReplaceDisk(t.Context(), 3, wal, func(c metadata.OnlyCopy) bool { return slices.Contains(accepted, c) })
 		return err
 	}
 	before := w.log.Image().Offset()
@@ -66,7 +66,7 @@ func TestEligibleReplicaIsNoCopy(t *testing.T) {
 	mustCreate(t, w.c, topic("t", 1, 2, "min.insync.replicas", "2"))
 	replicas := w.log.Image().Topic("t").Partitions[0].Replicas
 	fence(t, w.c, w.log, replicas[0])
-	if only := OnlyCopies(w.log.Image(), replicas[0]); len(only) > 0 {
+	if only := w.log.Image().OnlyCopies(replicas[0]); len(only) > 0 {
 		t.Errorf("while the other replica leads: %+v", only)
 	}
 	fence(t, w.c, w.log, replicas[1])

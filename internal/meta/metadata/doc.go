@@ -45,6 +45,7 @@
 //	isr.go        changes of ISRs, as leaders propose them, and what leaders and controller both derive from an image
 //	node.go       the members of the cluster, which are founders or were added
 //	settings.go   which table describes the settings of a resource
+//	only_copy.go  the partitions that are lost with the disk of a node
 //	event.go      the events and the table of their types
 //	author.go     who caused a change
 //	codec.go      events and entities as JSON

@@ -19,7 +19,7 @@ func init() {
 type admission struct {
 	controller.Applicant
 	former [16]byte
-	only   []controller.OnlyCopy // on the former disk
+	only   []metadata.OnlyCopy // on the former disk
 	err    error
 }
 
@@ -29,7 +29,7 @@ func checkAddNode(x *access, req *chronikapi.AddNodeRequest) verdict {
 	err := x.refuse(metadata.OpAlter, metadata.ACLCluster, metadata.ClusterResource)
 	if err == nil && req.ReplaceDisk && req.AcceptListed {
 		req.AcceptListed = false
-		for _, c := range controller.OnlyCopies(x.im, req.NodeID) {
+		for _, c := range x.im.OnlyCopies(req.NodeID) {
 			if !c.Trashed && x.sees(metadata.OpDescribe, metadata.ACLTopic, c.Topic) {
 				req.Accepted = append(req.Accepted, chronikapi.OnlyCopy(c))
 			}
@@ -56,7 +56,7 @@ func (s *Server) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a
 		a.Applicant, err = c.InspectNewNode(ctx, req.NodeID, endpoints)
 	case req.ValidateOnly:
 		if a.Applicant, err = c.InspectNode(ctx, req.NodeID, endpoints); err == nil {
-			a.only = controller.OnlyCopies(c.Image(), req.NodeID)
+			a.only = c.Image().OnlyCopies(req.NodeID)
 		}
 	case req.ReplaceDisk:
 		a.Applicant, err = c.ReplaceDisk(ctx, req.NodeID, endpoints, acceptedLoss(req))
@@ -70,12 +70,12 @@ func (s *Server) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a
 }
 
 // acceptedLoss returns the function that reports whether the client of a request has accepted the loss of an only copy.
-func acceptedLoss(req *chronikapi.AddNodeRequest) func(controller.OnlyCopy) bool {
-	named := make(map[controller.OnlyCopy]bool, len(req.Accepted))
+func acceptedLoss(req *chronikapi.AddNodeRequest) func(metadata.OnlyCopy) bool {
+	named := make(map[metadata.OnlyCopy]bool, len(req.Accepted))
 	for _, c := range req.Accepted {
-		named[controller.OnlyCopy(c)] = true
+		named[metadata.OnlyCopy(c)] = true
 	}
-	return func(c controller.OnlyCopy) bool { return named[c] || req.AcceptListed && !c.Trashed }
+	return func(c metadata.OnlyCopy) bool { return named[c] || req.AcceptListed && !c.Trashed }
 }
 
 func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, err error) kmsg.Response {

@@ -58,7 +58,13 @@ func TestRefusedRepair(t *testing.T) {
 // The only replica of a partition was on the lost disk. The repair of the others starts whether or not that partition gets a leader.
 func TestReplaceTheOnlyReplica(t *testing.T) {
 	for election, code := range map[int16]int{0: 0, kerr.ClusterAuthorizationFailed.Code: cli.ExitPartial} {
-		cl, sh := newChronikShell(t, acceptAll, kfake.SeedTopics(1, "orders"))
+		cl, sh := newChronikShell(t, func(req kmsg.Request) kmsg.Response {
+			resp := acceptAll(req)
+			if r, ok := resp.(*chronikapi.AddNodeResponse); ok {
+				r.OnlyCopies = []chronikapi.OnlyCopy{{Topic: "orders", Single: true}}
+			}
+			return resp
+		}, kfake.SeedTopics(1, "orders"))
 		answerElections(cl, election)
 		r := sh.run(t, "cluster", "replace-disk", "0", "--accept-data-loss", "c-test")
 		if r.code != code || !strings.Contains(r.out, "operation 12") || strings.Contains(r.err, "next: chronikctl partition elect --unclean orders") != (code != 0) {

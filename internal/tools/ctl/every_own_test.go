@@ -41,6 +41,7 @@ func acceptAll(req kmsg.Request) kmsg.Response {
 		r.Name = "clicks"
 	case *chronikapi.AddNodeResponse:
 		r.DiskID, r.FormerDiskID, r.SoftwareVersion = uuid.UUID{1}, uuid.UUID{2}, "1.4.0"
+		r.Guarded = true
 	case *chronikapi.StartOperationResponse:
 		r.OperationID, r.Replicas, r.Bytes, r.Leaders = 12, 6, 1<<30, 2
 	case *chronikapi.DescribeOperationsResponse:

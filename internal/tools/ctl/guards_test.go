@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // withhold makes the cluster have the topic payroll on its disk, and deny it in Metadata.
@@ -42,17 +45,56 @@ func TestStatusWithoutAllTopics(t *testing.T) {
 	}
 }
 
-// A controller of an earlier release does not protect only copies, so the tool must know all topics.
-func TestReplaceDiskWithoutAllTopics(t *testing.T) {
-	cl, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
-		if req, ok := kreq.(*chronikapi.AddNodeRequest); ok && !req.ValidateOnly {
-			t.Error("the disk is replaced")
+// payrollImage returns the response to GetImage of a cluster whose node 0 has the only replica of the topic payroll.
+func payrollImage(t *testing.T) *chronikapi.GetImageResponse {
+	b := metadata.NewBatch(metadata.Empty())
+	for i, ev := range []metadata.Event{
+		&metadata.ClusterFounded{ClusterID: "c-test", MetadataVersion: 3, Founders: []metadata.Voter{{DiskID: uuid.UUID{1}}}},
+		&metadata.BrokerRegistered{BrokerEpoch: 1, Incarnation: uuid.UUID{1}, DiskID: uuid.UUID{1}},
+		&metadata.TopicCreated{Name: "payroll", TopicID: uuid.UUID{2}, Partitions: []metadata.PartitionState{{Replicas: []int32{0}, ISR: []int32{0}}}},
+	} {
+		if err := b.Apply(int64(i), ev); err != nil {
+			t.Fatal(err)
 		}
-		return acceptAll(kreq)
-	})
-	withhold(cl)
-	if r := sh.run(t, "cluster", "replace-disk", "0", "--yes"); r.code != cli.ExitFailed || !strings.Contains(r.err, "cannot tell what is lost") {
-		t.Errorf("%+v", r)
+	}
+	im, _ := b.Done()
+	var encoded bytes.Buffer
+	if err := im.Encode(&encoded); err != nil {
+		t.Fatal(err)
+	}
+	return &chronikapi.GetImageResponse{Hash: im.Hash().Bytes(), Image: encoded.Bytes()}
+}
+
+// Nodes of an earlier release send no outline and do not protect only copies. The tool then reads the image, or else gives no answer.
+func TestHiddenTopicsOfAnEarlierRelease(t *testing.T) {
+	image, denied := payrollImage(t), &chronikapi.GetImageResponse{ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+	for _, c := range []struct {
+		image      *chronikapi.GetImageResponse
+		args, want string
+		code       int
+	}{
+		{image, "cluster replace-disk 0 --yes", "only copy on the lost disk: payroll-0", cli.ExitUsage},
+		{image, "status --can-stop 0", "1 partition has no replica on another node", cli.ExitNo},
+		{denied, "cluster replace-disk 0 --yes", "cannot tell what is lost", cli.ExitDenied},
+		{denied, "status", "UNKNOWN", cli.ExitDenied},
+	} {
+		cl, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+			switch req := kreq.(type) {
+			case *chronikapi.GetImageRequest:
+				return c.image
+			case *chronikapi.NodeInfoRequest:
+				return &chronikapi.NodeInfoResponse{FaultFrom: chronikapi.None}
+			case *chronikapi.AddNodeRequest:
+				if !req.ValidateOnly {
+					t.Error("the disk is replaced")
+				}
+			}
+			return kreq.ResponseKind()
+		})
+		withhold(cl)
+		if r := sh.run(t, strings.Fields(c.args)...); r.code != c.code || !strings.Contains(r.out+r.err, c.want) {
+			t.Errorf("%s: %+v", c.args, r)
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/outline"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
@@ -86,7 +87,8 @@ func (c *Client) fillGaps(ctx context.Context, f *health.Facts) {
 		f.Gap = c.deniedTopics(ctx, unlistedTopics(f, listed))
 	case damaged || !outlined && mayLack(f, listed):
 		if err := c.deriveOutlines(ctx, f, listed, older); err != nil {
-			f.Gap = &health.Gap{Text: "there may be topics that this user may not describe, and their state could not be read: " + Cause(err), Denied: isDenied(err)}
+			f.Gap = &health.Gap{Text: "there may be topics that this user may not describe, and their state could not be read: " + Cause(err),
+				Denied: cli.ExitCode(err) == cli.ExitDenied}
 		}
 	}
 	f.AddOutlines()

@@ -42,6 +42,14 @@ func judge(result, next string, evidence []string) diagnosis {
 	return diagnosis{Result: result, Evidence: evidence, Next: next}
 }
 
+// judgePart is judge for a check that may have seen only a part of the cluster. It passes only if it has seen the whole.
+func judgePart(whole bool, result, next string, evidence []string) diagnosis {
+	if len(evidence) == 0 && !whole {
+		return diagnosis{Result: checkSkipped}
+	}
+	return judge(result, next, evidence)
+}
+
 // loopback reports whether an address is a loopback address.
 func loopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
@@ -70,16 +78,14 @@ func checkVersions(x *examination) diagnosis {
 			by[n.Version] = append(by[n.Version], n.ID)
 		}
 	}
-	if len(by) == 0 {
-		return diagnosis{Result: checkSkipped}
-	}
 	var found []string
 	if len(by) > 1 {
 		for _, v := range command.SortedTopics(by) {
 			found = append(found, fmt.Sprintf("version %s: nodes %s", v, health.IDs(by[v])))
 		}
 	}
-	return judge(checkNote, "complete the upgrade of all nodes (docs/nodes.md, Upgrade)", found)
+	known := !slices.ContainsFunc(x.status.Nodes, func(n health.Node) bool { return n.Version == "" })
+	return judgePart(known, checkNote, "complete the upgrade of all nodes (docs/nodes.md, Upgrade)", found)
 }
 
 // lowDisk is the free share of a disk below which it is reported.
@@ -87,34 +93,31 @@ const lowDisk = 0.15
 
 func checkDisks(x *examination) diagnosis {
 	var found []string
-	known := false
+	known := true
 	for _, n := range x.status.Nodes {
 		if n.TotalBytes <= 0 || n.FreeBytes < 0 {
+			known = known && n.Address == "" && !n.Unlisted && n.State == health.Up // a controller of Kafka has no replicas
 			continue
 		}
-		known = true
 		if float64(n.FreeBytes) < lowDisk*float64(n.TotalBytes) {
 			found = append(found, fmt.Sprintf("node %d has %s of %s free", n.ID, cli.Bytes(n.FreeBytes), cli.Bytes(n.TotalBytes)))
 		}
 	}
-	if !known {
-		return diagnosis{Result: checkSkipped}
-	}
-	return judge(checkProblem, "chronikctl topic list   (shows the sizes; lower retention.ms, delete topics, or add a node)", found)
+	return judgePart(known, checkProblem, "chronikctl topic list   (shows the sizes; lower retention.ms, delete topics, or add a node)", found)
 }
 
 // checkLeaders finds nodes that lead fewer partitions than they should although they are in sync.
 func checkLeaders(x *examination) diagnosis {
 	away, all := map[int32]int{}, 0
-	for i := range x.status.Partitions {
-		p := &x.status.Partitions[i]
+	partitions := x.status.AllPartitions()
+	for _, p := range partitions {
 		if len(p.Replicas) > 1 && p.Leader != p.Replicas[0] && slices.Contains(p.Live, p.Replicas[0]) {
 			away[p.Replicas[0]]++
 			all++
 		}
 	}
-	if all*10 <= len(x.status.Partitions) {
-		return diagnosis{Result: checkOK}
+	if all*10 <= len(partitions) {
+		return judgePart(x.status.Gap == nil, "", "", nil)
 	}
 	var found []string
 	for _, n := range x.status.Nodes {
@@ -129,13 +132,13 @@ func checkLeaders(x *examination) diagnosis {
 func checkOffsetsTopic(x *examination) diagnosis {
 	const topic = "__consumer_offsets"
 	want, fewest := min(3, len(x.status.Nodes)), math.MaxInt
-	for i := range x.status.Partitions {
-		if p := &x.status.Partitions[i]; p.Topic == topic {
+	for _, p := range x.status.AllPartitions() {
+		if p.Topic == topic {
 			fewest = min(fewest, len(p.Replicas))
 		}
 	}
 	if fewest >= want {
-		return diagnosis{Result: checkOK}
+		return judgePart(x.status.Gap == nil || fewest < math.MaxInt, "", "", nil)
 	}
 	return judge(checkProblem, cli.Ctl("topic alter", topic).With("-r", want).String(),
 		[]string{fmt.Sprintf("%s has partitions with %s: groups stop when a node is down", topic, cli.Plural(fewest, "replica"))})

@@ -195,29 +195,20 @@ func copying(bytes int64) string {
 }
 
 // onlyCopies returns the partitions that no other node has in sync. An earlier controller does not list them, so they are taken from the
-// status, which must then name all of them.
+// image, which unlike Metadata has all topics.
 func onlyCopies(parent context.Context, app *cli.App, c *metaclient.Client, id int32, found *chronikapi.AddNodeResponse) (only []chronikapi.OnlyCopy, err error) {
 	if found.Guarded {
 		return found.OnlyCopies, nil
 	}
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
-	s, err := c.Status(ctx)
+	base, err := c.GetImage(ctx, math.MaxInt64)
 	if err != nil {
-		return nil, err
+		return nil, &cli.Error{Code: cli.ExitCode(err), What: fmt.Sprintf("cannot tell what is lost with the disk of node %d", id), Err: err,
+			Next: "chronikctl status   (nothing has changed)"}
 	}
-	if s.Gap != nil {
-		return nil, cli.Failf("cannot tell what is lost with the disk of node %d: %s", id, s.Gap.Text).WithNext("chronikctl status   (nothing has changed)")
-	}
-	for _, p := range s.AllPartitions() {
-		if !slices.Contains(p.Replicas, id) || slices.ContainsFunc(p.ISR, func(n int32) bool { return n != id }) {
-			continue
-		}
-		if p.Hidden && !p.Internal {
-			return nil, &cli.Error{Code: cli.ExitDenied, What: fmt.Sprintf("the disk of node %d has the only copy of partitions that this user may not describe", id),
-				Next: "is the disk mounted? If it is lost, repeat the command as a user who may describe all topics   (nothing has changed)"}
-		}
-		only = append(only, chronikapi.OnlyCopy{Topic: p.Topic, Partition: p.Partition, Single: len(p.Replicas) == 1})
+	for _, p := range base.Image.OnlyCopies(id) {
+		only = append(only, chronikapi.OnlyCopy(p))
 	}
 	return only, nil
 }

@@ -109,6 +109,11 @@ func (p *upgradePlan) text() string {
 	}
 	b.WriteString("\n")
 	for _, r := range p.Restarts {
+		if r.Version == "" {
+			fmt.Fprintf(&b, "▲ the release of node %d is unknown, so this plan may have needless restarts. Repeat it when the node answers\n", r.Node)
+		}
+	}
+	for _, r := range p.Restarts {
 		fmt.Fprintf(&b, "  node %d, which runs %s:\n    %s\n", r.Node, command.OrDash(r.Version), strings.Join(r.Run, "\n    "))
 	}
 	b.WriteString("Until you finalize, each node can go back to the release that it runs now, and new features are disabled. When all nodes run the new release:\n" + finalize)

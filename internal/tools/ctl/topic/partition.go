@@ -68,7 +68,7 @@ func partitionStatusCommand(app *cli.App) *cobra.Command {
 		Long: `List unhealthy partitions: without a leader, with replicas that are down or out of sync, with a damaged
 replica, or with a leader that rejects records because its disk is full.
 
-The exit code is 0 if no partition is listed, 10 otherwise. Flags limit the list to some kinds of problems.`,
+The exit code is 0 if there is none, 10 otherwise, also if the user may not describe it. Flags limit the list to some kinds of problems.`,
 		Example:           "  chronikctl partition status\n  chronikctl partition status --offline --under-min-isr\n  chronikctl partition status orders -o json",
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, topics []string) error {
@@ -76,13 +76,22 @@ The exit code is 0 if no partition is listed, 10 otherwise. Flags limit the list
 			if err != nil {
 				return err
 			}
-			bad := slices.DeleteFunc(slices.Clone(some), func(p health.Partition) bool {
+			fine := func(p health.Partition) bool {
 				return !f.takes(&p) || !p.Offline && !p.UnderReplicated && !p.LeaderFull && len(p.Damaged) == 0
-			})
-			if err := app.Print(&out, partitionStatusView(s, some, bad)); err != nil {
+			}
+			bad, hidden := slices.DeleteFunc(slices.Clone(some), fine), 0
+			if len(topics) == 0 {
+				hidden = len(slices.DeleteFunc(slices.Clone(s.Hidden), fine))
+			}
+			v := partitionStatusView(s, some, bad)
+			if hidden > 0 {
+				v.Table.Empty = "none that this user may describe"
+				app.Hintf("▲ unhealthy, and not listed because this user may not describe them: %s", cli.Plural(hidden, "partition"))
+			}
+			if err := app.Print(&out, v); err != nil {
 				return err
 			}
-			if len(bad) > 0 {
+			if len(bad)+hidden > 0 {
 				return cli.SilentExit(cli.ExitNo)
 			}
 			return nil
