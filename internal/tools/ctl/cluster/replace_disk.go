@@ -95,18 +95,14 @@ func replaceDisk(ctx context.Context, app *cli.App, c *metaclient.Client, o *rep
 		return err
 	}
 	var single kadm.TopicsSet
-	trashed := false
 	for _, p := range only {
-		if trashed = trashed || p.Trashed; p.Single && !p.Trashed {
+		if p.Single && !p.Trashed {
 			single.Add(p.Topic, p.Partition)
 		}
 	}
-	if trashed {
-		app.Hintf("▲ the repair ends when the deleted topics that have lost their only copy leave the trash: %s", cli.Ctl("topic list").With("--trash"))
-	}
 	offline := restartEmpty(ctx, app, c, id, single) // the other partitions are repaired even if this fails
 	result := &nodeResult{Node: id, Disk: uuid.UUID(found.DiskID).String(), text: fmt.Sprintf("● disk of node %d replaced", id)}
-	wait := o.wait && offline == nil && !trashed // a repair does not end while a partition has no leader
+	wait := o.wait && offline == nil // a repair does not end while a partition has no leader
 	err = result.start(ctx, app, c, &o.out, wait, &chronikapi.StartOperationRequest{Kind: "repair", NodeID: id, Reason: fmt.Sprintf("replace-disk %d", id)})
 	if offline == nil || ctx.Err() != nil {
 		return err
