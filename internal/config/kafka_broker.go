@@ -181,7 +181,7 @@ var brokerSettings = []Setting{
 	word(TokenUserClaim, "sub", nil, "For OAUTHBEARER: the claim with the name of the user.").readOnly(),
 	number(SASLMaxReceiveSize, TypeInt, 0, 4096, "For OAUTHBEARER: the largest request before a client has authenticated, which limits the size of tokens; default: 64 KiB.").null().readOnly(),
 	number(SocketRequestMaxBytes, TypeInt, 104857600, 1024, "The largest request.").readOnly(),
-	word(SSLClientAuth, "none", []string{"none", "requested", "required"}, "Whether clients of TLS listeners present a certificate, signed by an authority in tls.ca.").readOnly(),
+	word(SSLClientAuth, "none", []string{"none", "requested", "required"}, "Whether clients of TLS listeners present a certificate, signed by an authority in tls.clients.ca, or else in tls.ca.").readOnly(),
 	word(SSLPrincipalRules, "DEFAULT", nil, "The rules that map client certificates to principal names: the first rule that matches applies.").checked(checkPrincipalRules).readOnly(),
 	word(SuperUsers, "", nil, "The principals that may do everything, separated by semicolons, such as User:admin;User:CN=anna.").checked(checkPrincipals).readOnly(),
 	number(TopicDeleteDelayMs, TypeLong, 86400000, 0, "How long a deleted topic can be restored with chronikctl topic restore. 0 deletes topics at once. Only the value for all brokers counts.").onlyClusterWide(),

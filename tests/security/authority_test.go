@@ -48,7 +48,7 @@ func connectOnce(addresses []string, config *tls.Config) error {
 	return nil
 }
 
-// The authority and all certificates are replaced in the three steps of docs/security.md, while a client produces and opens new connections.
+// The authority and all certificates are replaced in the three steps of docs/certificates.md, while a client produces and opens new connections.
 func TestReplaceAuthority(t *testing.T) {
 	dir, next := authority(t, 3), authority(t, 3)
 	c := testcluster.StartCluster(t, 3, testcluster.Options{Config: "kafka = { \"ssl.client.auth\" = \"required\", \"authorizer.class.name\" = \"\" }\n",

@@ -16,10 +16,10 @@ import (
 
 var block = regexp.MustCompile("(?s)```(sh|toml)\n(.*?)```")
 
-// section returns a section of the guide or the reference on security.
+// section returns a section of the guides or the reference on security.
 func section(t *testing.T, title string) string {
 	t.Helper()
-	for _, page := range []string{"../../docs/security.md", "../../docs/reference/security.md"} {
+	for _, page := range []string{"../../docs/security.md", "../../docs/certificates.md", "../../docs/reference/security.md"} {
 		b, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/go-jose/go-jose/v4"
 )
@@ -107,15 +108,11 @@ func (t *Tokens) authorities() (*x509.CertPool, error) {
 	if t.KeysCA == "" {
 		return nil, nil
 	}
-	pem, err := textfile.Read(t.KeysCA)
-	if err != nil {
-		return nil, err
+	roots, skipped, err := certs.ReadAuthorities(t.KeysCA)
+	if err == nil && skipped != "" {
+		return nil, errors.New(string(skipped))
 	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s: no certificate in it", t.KeysCA)
-	}
-	return roots, nil
+	return roots, err
 }
 
 // CheckAuthorities returns an error if KeysCA is set and is not a file with certificates.

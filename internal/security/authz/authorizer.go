@@ -20,7 +20,15 @@ type Authorizer struct {
 }
 
 // Client identifies the sender of a request: an authenticated principal such as User:anna, and the address of its host.
-type Client struct{ Principal, Host string }
+type Client struct {
+	Principal, Host string
+	// Aliases are other spellings of the principal. ACLs and super users apply under each.
+	Aliases []string
+}
+
+func (c *Client) is(principal string) bool {
+	return principal == c.Principal || slices.Contains(c.Aliases, principal)
+}
 
 // Resource is what the client wants to use.
 type Resource struct {
@@ -48,7 +56,7 @@ type Decision struct {
 
 // Decide returns whether a client may use a resource for an operation, given the ACLs of an image.
 func (a *Authorizer) Decide(im *metadata.Image, c Client, op metadata.ACLOperation, r Resource) Decision {
-	if slices.Contains(a.SuperUsers, c.Principal) {
+	if slices.ContainsFunc(a.SuperUsers, c.is) {
 		return Decision{Allowed: true, Reason: SuperUser}
 	}
 	if r == (Resource{metadata.ACLTopic, metadata.MetadataTopic}) {
@@ -117,7 +125,7 @@ func (a *Authorizer) DecideAny(im *metadata.Image, c Client, op metadata.ACLOper
 
 // applies reports whether an ACL concerns an operation of a client.
 func applies(e *metadata.ACLEntry, c Client, op metadata.ACLOperation) bool {
-	if e.Principal != c.Principal && e.Principal != anyUser || !hostMatches(e, c.Host) {
+	if !c.is(e.Principal) && e.Principal != anyUser || !hostMatches(e, c.Host) {
 		return false
 	}
 	if e.Operation == op || e.Operation == metadata.OpAll {

@@ -25,6 +25,9 @@ const (
 	clockSkew     = time.Hour
 )
 
+// authorityName begins the name of the authorities that this package creates.
+const authorityName = "Chronik CA "
+
 // ErrExists is returned when the directory already contains an authority.
 var ErrExists = errors.New("the directory already has a certificate authority")
 
@@ -47,7 +50,7 @@ func CreateAuthority(dir string, now time.Time) (Created, error) {
 		return Created{}, fmt.Errorf("create directory of certificates: %w", err)
 	}
 	return write(dir, "ca", nil, x509.Certificate{
-		Subject: pkix.Name{CommonName: "Chronik CA " + now.UTC().Format("2006-01-02")}, NotAfter: now.AddDate(0, 0, authorityDays),
+		Subject: pkix.Name{CommonName: authorityName + now.UTC().Format("2006-01-02")}, NotAfter: now.AddDate(0, 0, authorityDays),
 		IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}, now)
 }
@@ -73,11 +76,35 @@ func CreateClient(dir, name string, days int, now time.Time) (Created, error) {
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, now)
 }
 
+// readAuthority reads the authority of a directory. While one is replaced, ca.crt contains two: it is the one of ca.key.
+func readAuthority(dir string) (tls.Certificate, error) {
+	fail := func(err error) (tls.Certificate, error) {
+		return tls.Certificate{}, fmt.Errorf("read certificate authority: %w", err)
+	}
+	bundle, err := readPEM(filepath.Join(dir, "ca.crt"))
+	if err != nil {
+		return fail(err)
+	}
+	key, err := readPEM(filepath.Join(dir, "ca.key"))
+	if err != nil {
+		return fail(err)
+	}
+	ca, _, first := pairOf(bundle, key)
+	for err = first; err != nil && len(bundle.blocks) > 1; {
+		bundle.blocks = bundle.blocks[1:]
+		ca, _, err = pairOf(bundle, key)
+	}
+	if err != nil {
+		return fail(first)
+	}
+	return ca, nil
+}
+
 // issue signs a certificate with the authority of the directory.
 func issue(dir, name string, c x509.Certificate, now time.Time) (Created, error) {
-	ca, err := tls.LoadX509KeyPair(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"))
+	ca, err := readAuthority(dir)
 	if err != nil {
-		return Created{}, fmt.Errorf("read certificate authority: %w", err)
+		return Created{}, err
 	}
 	if c.NotAfter.After(ca.Leaf.NotAfter) {
 		return Created{}, fmt.Errorf("the certificate authority in %s expires on %s, before the new certificate", dir, ca.Leaf.NotAfter.Format(time.DateOnly))
@@ -118,12 +145,15 @@ func write(dir, name string, ca *tls.Certificate, c x509.Certificate, now time.T
 }
 
 // replaceFile writes a file under another name and renames it, so that no reader sees a partial file.
-func replaceFile(path string, mode os.FileMode, b *pem.Block) error {
+func replaceFile(path string, mode os.FileMode, blocks ...*pem.Block) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".new*") // mode 0600
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	err = errors.Join(pem.Encode(f, b), f.Chmod(mode), f.Sync(), f.Close())
+	for _, b := range blocks {
+		err = errors.Join(err, pem.Encode(f, b))
+	}
+	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

@@ -92,7 +92,7 @@ func TestSubject(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Subject(&x509.Certificate{RawSubject: raw}); got != want || err != nil {
+		if got, err := Subjects(&x509.Certificate{RawSubject: raw}); len(got) != 1 || got[0] != want || err != nil {
 			t.Errorf("got %s, want %s; %v", got, want, err)
 		}
 	}
@@ -106,14 +106,14 @@ func TestReload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := s.current.Load()
+	first := s.current.Load().nodes
 	s.reload(now)
-	if s.current.Load() != first {
+	if s.current.Load().nodes != first {
 		t.Error("unchanged files were loaded again")
 	}
 	makeNode(t, dir, 1, 100)
 	s.reload(now)
-	second := s.current.Load()
+	second := s.current.Load().nodes
 	if second == first || !s.Certificate().NotAfter.Equal(leaf(t, dir, "node1").NotAfter) {
 		t.Errorf("the new certificate is not used: it expires at %v", s.Certificate().NotAfter)
 	}
@@ -130,7 +130,7 @@ func TestReload(t *testing.T) {
 			s.reload(now)
 		}
 	}
-	if s.current.Load() != second {
+	if s.current.Load().nodes != second {
 		t.Error("a broken certificate replaced the previous one")
 	}
 	if n := strings.Count(log.String(), "cannot load new certificate"); n != 2 {
@@ -145,10 +145,13 @@ func TestExpiryIsAnnounced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 3 {
-		s.reload(now)
+	if s.reload(now.AddDate(0, 0, 7)); log.Len() > 0 { // more than a quarter of the lifetime is left
+		t.Errorf("logged too early:\n%s", log.String())
 	}
-	s.reload(now.Add(25 * time.Hour))
+	for range 3 {
+		s.reload(now.AddDate(0, 0, 8))
+	}
+	s.reload(now.AddDate(0, 0, 8).Add(25 * time.Hour))
 	if n := strings.Count(log.String(), "certificate expires soon"); n != 2 {
 		t.Errorf("logged %d times in two days:\n%s", n, log.String())
 	}
@@ -167,11 +170,7 @@ func TestOpenRefuses(t *testing.T) {
 	if _, err := Open(f, nil); err != nil {
 		t.Errorf("the same, allowed: %v", err)
 	}
-	c, err := (&Source{files: f}).read()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := parse(c, now.AddDate(0, 0, 11)); err == nil || !strings.Contains(err.Error(), "expired") {
+	if _, err := loadPair(f.Cert, f.Key, true, nil, now.AddDate(0, 0, 11)); err == nil || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("expired certificate: %v", err)
 	}
 }
@@ -292,7 +291,9 @@ func TestRevoke(t *testing.T) {
 		t.Errorf("revoke an unknown name: %v", err)
 	}
 	s.reload(now)
-	revoked := func(c *x509.Certificate) bool { return errors.Is(s.CheckRevoked(c), ErrRevoked) }
+	revoked := func(c *x509.Certificate) bool {
+		return errors.Is(s.CheckClient(&Peer{sent: []*x509.Certificate{c}, usage: x509.ExtKeyUsageClientAuth}), ErrRevoked)
+	}
 	if !revoked(old) || !revoked(leaf(t, dir, "node2")) || revoked(leaf(t, dir, "node1")) || revoked(leaf(t, dir, "node2-b")) {
 		t.Error("the wrong certificates are revoked")
 	}
@@ -325,7 +326,7 @@ func TestRevoke(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.reload(now)
-	if !revoked(old) || strings.Count(log.String(), "cannot load new certificate") != 2 {
+	if !revoked(old) || strings.Count(log.String(), "no longer has a list") != 1 {
 		t.Errorf("a foreign list or none replaced the previous one:\n%s", log.String())
 	}
 }

@@ -33,23 +33,61 @@ type Nodes struct {
 // Nodes returns the connector for the certificates of s.
 func (s *Source) Nodes(plain bool) *Nodes { return &Nodes{source: s, plain: plain} }
 
-// verifyRole checks that the other side has the certificate of a node. TLS has verified a client's certificate already, but not a server's,
-// whose addresses do not matter.
-func (s *Source) verifyRole(usage x509.ExtKeyUsage) func(tls.ConnectionState) error {
-	return func(state tls.ConnectionState) error {
-		var chain [][]byte
-		for _, c := range state.PeerCertificates {
-			chain = append(chain, c.Raw)
+// watched is a connection between nodes. It ends when the other node's certificate is revoked, or its authority removed.
+type watched struct {
+	*tls.Conn
+	source         *Source
+	reader, writer Peer // the same node, for each of the two goroutines
+}
+
+// watch returns a connection before its handshake, and the configuration for that. The handshake checks that the other side has the
+// certificate of a node, whose addresses do not matter.
+func (s *Source) watch(usage x509.ExtKeyUsage) (*watched, *tls.Config) {
+	m, w := s.current.Load(), &watched{source: s}
+	verify := func(state tls.ConnectionState) error {
+		if m.foreign != nil {
+			return fmt.Errorf("this node cannot be in a cluster: %w", m.foreign)
 		}
-		m := s.current.Load()
-		if err := errors.Join(verify(m, chain, usage, time.Now()), m.refuse(state.PeerCertificates)); err != nil {
+		sent := state.PeerCertificates
+		chains, err := m.nodes.trust.admit(sent, usage, time.Now())
+		if err != nil {
 			return err
 		}
-		if _, ok := NodeID(state.PeerCertificates[0]); !ok {
-			return fmt.Errorf("%w: it was issued to the client %s", ErrNotNode, state.PeerCertificates[0].Subject)
+		if _, ok := NodeID(sent[0]); !ok {
+			return fmt.Errorf("%w: it was issued to the client %s, without a URI chronik://node/ID", ErrNotNode, sent[0].Subject)
 		}
+		w.reader = Peer{sent: sent, chains: chains, usage: usage, checked: m.nodes.trust}
+		w.writer = w.reader
 		return nil
 	}
+	return w, &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
+		Certificates: []tls.Certificate{m.nodes.own.tls}, ClientCAs: m.nodes.trust.pool, VerifyConnection: verify}
+}
+
+func (w *watched) Read(b []byte) (int, error) {
+	n, err := w.Conn.Read(b)
+	if err == nil {
+		err = w.check(&w.reader)
+	}
+	if err != nil {
+		n = 0
+	}
+	return n, err
+}
+
+func (w *watched) Write(b []byte) (int, error) {
+	if err := w.check(&w.writer); err != nil {
+		return 0, err
+	}
+	return w.Conn.Write(b)
+}
+
+func (w *watched) check(p *Peer) error {
+	err := p.check(w.source.current.Load().nodes.trust)
+	if err != nil {
+		_ = w.Close() // the first error is returned
+	}
+	return err
 }
 
 // Dial connects to the port of another node.
@@ -61,11 +99,11 @@ func (n *Nodes) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := n.source.current.Load()
-	t := tls.Client(nc, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{m.pair}, DynamicRecordSizingDisabled: true,
-		InsecureSkipVerify: true, VerifyConnection: n.source.verifyRole(x509.ExtKeyUsageServerAuth)}) // the host name is not verified, but the node
-	if err = t.HandshakeContext(ctx); err == nil {
-		return &watched{Conn: t, source: n.source, checked: m, wrote: m}, nil
+	w, config := n.source.watch(x509.ExtKeyUsageServerAuth)
+	config.InsecureSkipVerify = true // the host name is not verified, but the node
+	w.Conn = tls.Client(nc, config)
+	if err = w.HandshakeContext(ctx); err == nil {
+		return w, nil
 	}
 	_ = nc.Close() // the first error is returned
 	if n.plain && ctx.Err() == nil {
@@ -128,14 +166,13 @@ func (a *accepted) shake() {
 			return
 		}
 	}
-	s := a.nodes.source
-	m := s.current.Load()
-	t := tls.Server(a.stream, &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, Certificates: []tls.Certificate{m.pair}, DynamicRecordSizingDisabled: true,
-		ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: m.trusted, VerifyConnection: s.verifyRole(x509.ExtKeyUsageClientAuth)})
-	if a.err = t.Handshake(); a.err != nil {
+	w, config := a.nodes.source.watch(x509.ExtKeyUsageClientAuth)
+	config.ClientAuth = tls.RequireAndVerifyClientCert
+	w.Conn = tls.Server(a.stream, config)
+	if a.err = w.Handshake(); a.err != nil {
 		a.nodes.refused(a.Conn.RemoteAddr(), a.err)
 	}
-	a.stream = &watched{Conn: t, source: s, checked: m, wrote: m}
+	a.stream = w
 }
 
 // refused logs why a connection was refused, at most once per second. Connections that only probe the port are not logged.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/textfile"
 )
@@ -205,6 +206,32 @@ func ReadAuthorities(path string) (*x509.CertPool, Skipped, error) {
 		return nil, "", err
 	}
 	return poolOf(all), f.skipped(), nil
+}
+
+// AuthoritiesFor returns the file that a client has to trust to accept the certificate in certPath: the first of the candidates that has its
+// authority, or "" for the authorities of the system. If it is none of them, it is certPath itself.
+func AuthoritiesFor(certPath string, candidates ...string) string {
+	var chain []*x509.Certificate
+	f, err := readPEM(certPath)
+	if err == nil {
+		chain, err = f.certificates()
+	}
+	if err != nil {
+		return certPath // whoever reads it reports the error
+	}
+	accepts := func(b *bundle) bool {
+		_, err := b.verify(chain, x509.ExtKeyUsageServerAuth, time.Now())
+		return err == nil
+	}
+	for _, path := range candidates {
+		if b, err := loadBundle(path, nil); err == nil && accepts(b) {
+			return path
+		}
+	}
+	if accepts(&bundle{}) { // without a pool, those of the system apply
+		return ""
+	}
+	return certPath
 }
 
 func poolOf(all []*x509.Certificate) *x509.CertPool {

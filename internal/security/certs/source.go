@@ -1,77 +1,103 @@
 package certs
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
 const (
 	// reloadEvery is how often the files are read. They are compared by content, so replaced files and replaced links are noticed alike.
 	reloadEvery = 2 * time.Second
-	// warnBefore is how long before a certificate expires the log begins to warn, and warnEvery how often.
-	warnBefore = 30 * 24 * time.Hour
-	warnEvery  = 24 * time.Hour
+	// warnEvery is how often the log warns of a certificate whose renewal is overdue.
+	warnEvery = 24 * time.Hour
 )
-
-// ErrReadable is returned for a private key that every user of the machine can read.
-var ErrReadable = errors.New("the private key is world-readable")
 
 // Files are the paths of a node's certificates, in PEM.
 type Files struct {
 	CA   string // the authorities to trust; during a change of the authority it contains the old and the new one. See listOf for revocations
 	Cert string
 	Key  string
+	// Clients replaces CA, or Cert and Key, or all of them on the listeners for clients.
+	Clients struct{ CA, Cert, Key string }
 	// AnyMode accepts a key that every user can read, as some containers provide it.
 	AnyMode bool
+	// InCluster is set if the node is known to have peers, which require that Cert is that of Node. See also Source.FollowCluster.
+	InCluster bool
+	Node      int32
 }
 
 // Source provides a node's current certificates. Its TLS configurations use new files without a restart; connections that are open keep
-// theirs.
+// theirs, as long as the other side is still trusted.
 type Source struct {
-	files   Files
-	logger  *slog.Logger
-	current atomic.Pointer[material]
-	refused []byte    // content that was refused, so that it is logged once; owned by Run
-	warned  time.Time // owned by Run
+	files    Files
+	logger   *slog.Logger
+	current  atomic.Pointer[material]
+	hasPeers atomic.Pointer[func() bool]
+	logged   []chronikapi.CertificateProblem // owned by Run
+	warned   time.Time                       // owned by Run
 }
 
-// material is what the files contained when they were last complete.
+// material is what is in use of the files. It is immutable.
 type material struct {
-	content []byte
-	pair    tls.Certificate
-	trusted *x509.CertPool
-	revoked map[string]bool // see serial
+	nodes, clients side
+	// foreign is set if the node's certificate is not from the authorities of nodes. Those may then be meant for clients, and admit no node.
+	foreign error
+	state   chronikapi.Certificates
 }
 
-// Open loads the files.
+// side is what the node presents and whom it trusts, towards other nodes or towards clients.
+type side struct {
+	own   *pair
+	trust *trust
+}
+
+// Open loads the files. A certificate that other nodes would refuse is no error, because the node can still serve clients: State reports it.
 func Open(files Files, logger *slog.Logger) (*Source, error) {
 	s := &Source{files: files, logger: logger}
-	content, err := s.read()
-	if err != nil {
-		return nil, err
+	m, failed := s.load(&material{}, time.Now())
+	if len(failed) > 0 {
+		return nil, failed[0]
 	}
-	m, err := parse(content, time.Now())
-	if err != nil {
-		return nil, err
+	if m.foreign != nil && (files.InCluster || !errors.As(m.foreign, new(x509.UnknownAuthorityError))) {
+		return nil, fmt.Errorf("certificate: %w", m.foreign)
 	}
 	s.current.Store(m)
 	return s, nil
 }
 
-// Certificate returns the node's current certificate.
-func (s *Source) Certificate() *x509.Certificate { return s.current.Load().pair.Leaf }
+// FollowCluster sets how to find out whether the node has peers, which changes when nodes are added and removed. Run calls hasPeers.
+func (s *Source) FollowCluster(hasPeers func() bool) { s.hasPeers.Store(&hasPeers) }
+
+func (s *Source) inCluster() bool {
+	if hasPeers := s.hasPeers.Load(); hasPeers != nil {
+		return (*hasPeers)()
+	}
+	return s.files.InCluster
+}
+
+// Certificate returns the node's current certificate, that of Files.Cert.
+func (s *Source) Certificate() *x509.Certificate { return s.current.Load().nodes.own.chain[0] }
+
+// State returns when the certificates expire and what is wrong with the files, as of the last reload. The caller must not change it.
+func (s *Source) State() chronikapi.Certificates { return s.current.Load().state }
 
 // Run loads new files until ctx is done.
 func (s *Source) Run(ctx context.Context) error {
+	if m := s.current.Load(); !s.files.InCluster {
+		if err := m.nodes.own.unfit(m.nodes.trust, s.files.Node, time.Now()); err != nil {
+			s.logger.Info("certificate is only good for a single node", "reason", err)
+		}
+	}
 	t := time.NewTicker(reloadEvery)
 	defer t.Stop()
 	for {
@@ -84,110 +110,131 @@ func (s *Source) Run(ctx context.Context) error {
 	}
 }
 
-// reload loads the files if they have changed, and warns before the certificate expires.
+// reload loads the files that have changed. It logs each problem once, and warns before a certificate expires.
 func (s *Source) reload(now time.Time) {
-	content, err := s.read()
-	if err == nil && !bytes.Equal(content.joined(), s.current.Load().content) {
-		var m *material
-		if m, err = parse(content, now); err == nil {
-			s.current.Store(m)
-			s.refused, s.warned = nil, time.Time{}
-			s.logger.Info("certificate loaded", "until", m.pair.Leaf.NotAfter.Format(time.DateOnly), "revoked", len(m.revoked))
+	old := s.current.Load()
+	m, failed := s.load(old, now)
+	s.current.Store(m)
+	if m.nodes != old.nodes || m.clients != old.clients {
+		revoked := m.nodes.trust.revocations()
+		if m.clients.trust != m.nodes.trust {
+			revoked += m.clients.trust.revocations()
+		}
+		s.logger.Info("certificate loaded", "until", day(FirstEnd(m.state)), "revoked", revoked)
+	}
+	for i, p := range m.state.Problems {
+		switch {
+		case slices.Contains(s.logged, p):
+		case i < len(failed):
+			s.logger.Error("cannot load new certificate, the previous one stays in use", "error", failed[i])
+		case p.Kind == chronikapi.CertificateOtherList:
+			s.logger.Warn("revocation list of an unknown authority", "error", p.Text)
+		default:
+			s.logger.Error("certificate files need attention", "error", p.Text)
 		}
 	}
-	if err != nil {
-		if problem := append(content.joined(), err.Error()...); !bytes.Equal(problem, s.refused) {
-			s.refused = problem
-			s.logger.Error("cannot load new certificate, the previous one stays in use", "error", err)
-		}
-	} else {
-		s.refused = nil
+	s.logged = m.state.Problems
+	if now.Sub(s.warned) < warnEvery && slices.Equal(m.state.Ends, old.state.Ends) {
+		return
 	}
-	if left := s.Certificate().NotAfter.Sub(now); left < warnBefore && now.Sub(s.warned) >= warnEvery {
+	for _, e := range m.state.Ends {
+		if now.UnixMilli() < e.DueMs {
+			continue
+		}
 		s.warned = now
-		s.logger.Warn("certificate expires soon", "until", s.Certificate().NotAfter.Format(time.DateOnly), "days", int(left.Hours()/24))
-	}
-}
-
-// contents are the contents of the files. The revocation list is optional.
-type contents struct{ ca, cert, key, crl []byte }
-
-func (c contents) joined() []byte { return bytes.Join([][]byte{c.ca, c.cert, c.key, c.crl}, []byte{0}) }
-
-func (s *Source) read() (c contents, err error) {
-	info, err := os.Stat(s.files.Key)
-	if err != nil {
-		return c, fmt.Errorf("read private key: %w", err)
-	}
-	if info.Mode().Perm()&0o007 != 0 && !s.files.AnyMode {
-		return c, fmt.Errorf("%w: chmod 600 %s", ErrReadable, s.files.Key)
-	}
-	for _, f := range []struct {
-		into *[]byte
-		path string
-	}{{&c.ca, s.files.CA}, {&c.cert, s.files.Cert}, {&c.key, s.files.Key}} {
-		if *f.into, err = os.ReadFile(f.path); err != nil {
-			return contents{}, fmt.Errorf("read certificate: %w", err)
+		attrs := []any{"until", day(e.EndsMs), "days", int(time.UnixMilli(e.EndsMs).Sub(now).Hours() / 24), "setting", e.Setting}
+		if e.Authority != "" {
+			attrs = append(attrs, "authority", e.Authority)
 		}
+		s.logger.Warn("certificate expires soon", attrs...)
 	}
-	c.crl, err = os.ReadFile(listOf(s.files.CA))
-	if m := s.current.Load(); errors.Is(err, fs.ErrNotExist) && (m == nil || len(m.revoked) == 0) {
-		err = nil
-	}
-	if err != nil {
-		return contents{}, fmt.Errorf("read revocation list: %w", err)
-	}
-	return c, nil
 }
 
-// parse checks that the files are consistent: the key belongs to the certificate, an authority has signed it, and it is valid now.
-func parse(c contents, now time.Time) (*material, error) {
-	m := &material{content: c.joined(), trusted: x509.NewCertPool()}
-	if !m.trusted.AppendCertsFromPEM(c.ca) {
-		return nil, errors.New("the CA file contains no certificate")
+func day(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.DateOnly) }
+
+// failures collects why files were not loaded.
+type failures []error
+
+func (f *failures) add(err error) {
+	if err != nil {
+		*f = append(*f, err)
 	}
+}
+
+// load reads all files. Each part that fails stays as it is in old, so that no mistake holds up a revocation or a renewal. The material is
+// nil if old has no such part.
+func (s *Source) load(old *material, now time.Time) (*material, failures) {
+	var failed failures
 	var err error
-	if m.revoked, err = parseLists(c.crl, c.ca); err != nil {
-		return nil, err
+	f, inCluster := &s.files, s.inCluster()
+	m := &material{}
+	m.nodes.trust = loadTrust(f.CA, old.nodes.trust, &failed)
+	m.nodes.own, err = loadPair(f.Cert, f.Key, f.AnyMode, old.nodes.own, now)
+	failed.add(err)
+	if old.nodes.own != nil && m.nodes != old.nodes {
+		m.nodes = s.keepFit(m.nodes, old.nodes, inCluster, now, &failed)
 	}
-	if m.pair, err = tls.X509KeyPair(c.cert, c.key); err != nil {
-		return nil, fmt.Errorf("certificate and private key: %w", err)
+	m.clients = m.nodes
+	if f.Clients.CA != "" {
+		m.clients.trust = loadTrust(f.Clients.CA, old.clients.trust, &failed)
 	}
-	if err := verify(m, m.pair.Certificate, x509.ExtKeyUsageServerAuth, now); err != nil {
-		return nil, fmt.Errorf("certificate: %w", err)
+	if f.Clients.Cert != "" {
+		m.clients.own, err = loadPair(f.Clients.Cert, f.Clients.Key, f.AnyMode, old.clients.own, now)
+		failed.add(err)
 	}
-	return m, nil
+	if old.nodes.own == nil && len(failed) > 0 {
+		return nil, failed
+	}
+	m.foreign = m.nodes.own.untrusted(m.nodes.trust.bundle, now)
+	m.state = chronikapi.Certificates{Ends: m.ends(now), Problems: m.problems(failed, inCluster, f.Node, now)}
+	return m, failed
 }
 
-// verify checks a chain of certificates, the subject's first.
-func verify(m *material, chain [][]byte, usage x509.ExtKeyUsage, now time.Time) error {
-	o := x509.VerifyOptions{Roots: m.trusted, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
-	var leaf *x509.Certificate
-	for i, der := range chain {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			leaf = c
-		} else {
-			o.Intermediates.AddCert(c)
-		}
+// loadTrust reads authorities and their revocation lists. It returns nil if one of them fails and old is nil.
+func loadTrust(path string, old *trust, failed *failures) *trust {
+	was := cmp.Or(old, &trust{})
+	b, err := loadBundle(path, was.bundle)
+	if failed.add(err); b == nil {
+		return nil
 	}
-	if leaf == nil {
-		return errors.New("there is none")
+	file, err := loadLists(b, was.file)
+	if failed.add(err); file == nil {
+		return nil
 	}
-	_, err := leaf.Verify(o)
-	return err
+	return newTrust(b, file, old)
 }
 
-// Server returns the configuration of a listener. Clients must present a certificate of the authority if auth requires it.
+// keepFit returns next without the changes that would take the node out of its cluster, or give it a certificate of a foreign authority.
+func (s *Source) keepFit(next, old side, inCluster bool, now time.Time, failed *failures) side {
+	wasTrusted := old.own.untrusted(old.trust.bundle, now) == nil
+	if next.own != old.own {
+		var err error
+		if inCluster && old.own.unfit(old.trust, s.files.Node, now) == nil {
+			err = next.own.unfit(next.trust, s.files.Node, now)
+		} else if wasTrusted {
+			err = next.own.untrusted(next.trust.bundle, now)
+		}
+		if failed.add(err); err != nil {
+			next.own = old.own
+		}
+	}
+	if inCluster && wasTrusted && next.own.untrusted(next.trust.bundle, now) != nil {
+		failed.add(fmt.Errorf("%s lacks the authority of the node's certificate, %s: renew the certificate first", next.trust.path, next.own.chain[0].Issuer))
+		next.trust = newTrust(old.trust.bundle, next.trust.file, old.trust)
+	}
+	return next
+}
+
+// Server returns the configuration of a listener for clients. They must present a certificate of their authorities if auth requires it.
 //
 // There are no session tickets: a session that is resumed would skip the check of a certificate that may have expired since.
 func (s *Source) Server(auth tls.ClientAuthType) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		m := s.current.Load()
-		return &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, Certificates: []tls.Certificate{m.pair}, ClientAuth: auth, ClientCAs: m.trusted,
-			VerifyConnection: func(state tls.ConnectionState) error { return m.refuse(state.PeerCertificates) }}, nil
+		c := s.current.Load().clients
+		return &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, Certificates: []tls.Certificate{c.own.tls},
+			ClientAuth: auth, ClientCAs: c.trust.pool, VerifyConnection: func(state tls.ConnectionState) error { return c.trust.refuse(state.VerifiedChains) }}, nil
 	}}
 }
+
+// CheckClient returns ErrRevoked or ErrWithdrawn if a client's open connection has to end. It is cheap while the files are unchanged.
+func (s *Source) CheckClient(p *Peer) error { return p.check(s.current.Load().clients.trust) }

@@ -26,8 +26,8 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	describeMetadataLog(resp, &st)
 	im := s.image()
 	if s.deps.Certs != nil {
-		c := s.deps.Certs.Certificate()
-		resp.CertificateEndsMs, resp.CertificateHosts = c.NotAfter.UnixMilli(), certs.Hosts(c)
+		resp.Certificates = s.deps.Certs.State()
+		resp.CertificateEndsMs, resp.CertificateHosts = certs.FirstEnd(resp.Certificates), certs.Hosts(s.deps.Certs.Certificate())
 	}
 	resp.ImageOffset, resp.ImageHash = im.Offset(), im.Hash().Bytes()
 	resp.EntryOffset = chronikapi.None

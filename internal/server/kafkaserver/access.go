@@ -86,7 +86,7 @@ func (s *Server) accessFor(key int16, c authz.Client) *access {
 
 // access returns what the request's client may do.
 func (r *request) access(s *Server) *access {
-	return s.accessFor(r.key, authz.Client{Principal: r.principal(), Host: r.host})
+	return s.accessFor(r.key, authz.Client{Principal: r.principal(), Aliases: r.aliases(), Host: r.host})
 }
 
 // sees reports whether the client may use a resource that it did not name. Resources that it may not use are omitted from the response.

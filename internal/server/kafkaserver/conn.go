@@ -2,9 +2,7 @@ package kafkaserver
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -13,9 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -91,7 +87,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 	c := &conn{s: s, host: host, listener: l.Name, number: s.accepted.Add(1), began: s.now.Load(), gone: make(chan struct{})}
 	c.beganOpen = !enforces(s.authorizerAt(s.image()))
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	t, err := transport.New(nc, l.TLS, transport.Owner{Context: c.ctx, PrincipalOf: s.principalOf, Spoke: func() { c.spoke.Store(true) }})
+	t, err := transport.New(nc, l.TLS, transport.Owner{Context: c.ctx, PrincipalsOf: s.principalsOf, Spoke: func() { c.spoke.Store(true) }})
 	if err != nil {
 		c.cancel()
 		return nil, err
@@ -107,19 +103,6 @@ func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 	c.out.total = &s.stats.bytesOut
 	c.lastActive.Store(s.now.Load())
 	return c, nil
-}
-
-// principalOf returns the principal of a client with a certificate.
-func (s *Server) principalOf(c *x509.Certificate) (string, error) {
-	subject, err := certs.Subject(c)
-	if err != nil {
-		return "", err
-	}
-	name, ok := s.names.Name(subject)
-	if !ok {
-		return "", fmt.Errorf("no rule of %s applies to %s", config.SSLPrincipalRules, subject)
-	}
-	return "User:" + name, nil
 }
 
 // principal returns the connection's principal; see request.principal.

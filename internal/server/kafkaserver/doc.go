@@ -23,6 +23,7 @@
 // Files: server.go (listeners, limits, Shutdown), not_ready.go (clients that connect before the node serves), conn.go (the reader), slot.go
 // (ordered responses, the writer), janitor.go (timeouts), evict.go (idle connections at the limit), frame.go (input checks; those of
 // bodies are in package wire), login*.go (authentication with SASL), pending.go (connections that have not authenticated),
+// principal.go (the names of a client with a certificate),
 // access.go (what a client may do), access_table.go (what
 // each API requires) with the other access_*.go, visibility.go (what lists leave out), dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go, metadata_topic.go (the metadata log as a

@@ -57,8 +57,8 @@ func (c *conn) inspect(now int64) {
 		return
 	}
 	if t, ok := c.nc.(*transport.Encrypted); ok && c.s.deps.Certs != nil {
-		if cert := t.Client(); cert != nil {
-			if err := c.s.deps.Certs.CheckRevoked(cert); err != nil {
+		if client := t.Client(); client != nil {
+			if err := c.s.deps.Certs.CheckClient(client); err != nil {
 				c.end(err)
 				return
 			}

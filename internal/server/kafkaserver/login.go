@@ -184,7 +184,7 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 // loginFailed reports whether a connection ended because its client did not authenticate. Such connections are logged.
 func loginFailed(err error) bool {
 	for _, e := range []error{errNoLogin, errDisplaced, errLoginState, errSessionEnded, errUserChanged, errAnonymous, errOtherUser,
-		errKeyWithdrawn, errLoginSize, authn.ErrNoKeys, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked} {
+		errKeyWithdrawn, errLoginSize, authn.ErrNoKeys, authn.ErrRefused, authn.ErrToken, authn.ErrMalformed, certs.ErrRevoked, certs.ErrWithdrawn} {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -65,6 +65,9 @@ func (n *Node) openMetadata() error {
 		return fmt.Errorf("recover metadata: %w", n.withHint(err))
 	}
 	n.meta = meta
+	if n.certs != nil {
+		n.certs.FollowCluster(func() bool { return !n.single() })
+	}
 	n.onStop("metadata log", func(context.Context) error { return meta.Close() })
 	transport.Deliver(meta.Deliver)
 	n.guard = admission.NewGuard(meta, n.mesh)

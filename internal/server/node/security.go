@@ -17,7 +17,8 @@ func (n *Node) openCertificate() error {
 		return nil
 	}
 	var err error
-	n.certs, err = certs.Open(certs.Files{CA: n.c.TLS.CA, Cert: n.c.TLS.Cert, Key: n.c.TLS.Key, AnyMode: slices.Contains(n.c.Insecure, "key")}, n.logger)
+	n.certs, err = certs.Open(certs.Files{CA: n.c.TLS.CA, Cert: n.c.TLS.Cert, Key: n.c.TLS.Key, Clients: n.c.TLS.Clients, AnyMode: slices.Contains(n.c.Insecure, "key"),
+		Node: n.c.NodeID, InCluster: n.c.Nodes() > 1 || n.c.Joins()}, n.logger)
 	if err != nil {
 		return fmt.Errorf("tls: %w", err)
 	}

@@ -46,8 +46,8 @@ type Transport interface {
 type Owner struct {
 	// Context is done when the connection ends. The owner cancels it before it sets the deadlines that end the connection.
 	Context context.Context
-	// PrincipalOf returns the principal of a client with a certificate. An error refuses the client.
-	PrincipalOf func(*x509.Certificate) (string, error)
+	// PrincipalsOf returns the principal of a client with a certificate, followed by its aliases. An error refuses the client.
+	PrincipalsOf func(*x509.Certificate) ([]string, error)
 	// Spoke is called after each read of the handshake.
 	Spoke func()
 }

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -10,6 +9,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/security/certs"
 )
 
 const (
@@ -31,9 +32,10 @@ type Encrypted struct {
 	nc        net.Conn
 	tls       *tls.Conn
 	owner     Owner
-	principal string                           // by the client's certificate; "" if it has none; written before the first request
-	client    atomic.Pointer[x509.Certificate] // nil before the handshake, and if it has none
-	shaking   bool                             // during the handshake, tls.Conn reads and writes the socket directly
+	principal string                     // by the client's certificate; "" if it has none; written before the first request
+	aliases   []string                   // like principal
+	client    atomic.Pointer[certs.Peer] // nil before the handshake, and if it has none
+	shaking   bool                       // during the handshake, tls.Conn reads and writes the socket directly
 
 	writer  sync.Mutex // held while WriteOnce runs; Close only tries it
 	sending []byte     // guarded by writer
@@ -56,8 +58,11 @@ func newEncrypted(nc net.Conn, config *tls.Config, owner Owner) (*Encrypted, err
 // Principal returns the principal of the client's certificate, or "" if it has none. It is valid from the first request on.
 func (t *Encrypted) Principal() string { return t.principal }
 
-// Client returns the client's certificate; nil before the handshake, and if it has none. Any goroutine may call it.
-func (t *Encrypted) Client() *x509.Certificate { return t.client.Load() }
+// Aliases returns the other principals of the client's certificate. They are valid from the first request on.
+func (t *Encrypted) Aliases() []string { return t.aliases }
+
+// Client returns the client with its certificates; nil before the handshake, and if it has none. Any goroutine may call it.
+func (t *Encrypted) Client() *certs.Peer { return t.client.Load() }
 
 // recordLayer is the connection below tls.Conn.
 type recordLayer struct {
@@ -107,11 +112,13 @@ func (t *Encrypted) Serve(readable func() bool) error {
 			t.lingerUnread()
 			return &HandshakeError{err}
 		}
-		if chain := t.tls.ConnectionState().PeerCertificates; len(chain) > 0 {
-			t.client.Store(chain[0])
-			if t.principal, err = t.owner.PrincipalOf(chain[0]); err != nil {
+		if state := t.tls.ConnectionState(); len(state.PeerCertificates) > 0 {
+			t.client.Store(certs.ClientOf(state))
+			names, err := t.owner.PrincipalsOf(state.PeerCertificates[0])
+			if err != nil {
 				return &HandshakeError{err}
 			}
+			t.principal, t.aliases = names[0], names[1:]
 		}
 		// If the connection has been ended meanwhile, readable notices.
 		if err := t.nc.SetDeadline(time.Time{}); err != nil {

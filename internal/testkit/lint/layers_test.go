@@ -32,6 +32,8 @@ var siblings = map[string][]string{
 	"datadir": {"metadata", "metalog"},
 	"outline": {"metadata"},
 
+	"authn": {"certs"},
+
 	"founding":         {"peer"},
 	"controller":       {"membership", "placement"},
 	"admission":        {"controller", "founding", "membership", "peer"},

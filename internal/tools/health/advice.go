@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
@@ -41,8 +40,8 @@ func nextStep(s *Status, f *Finding) string {
 		return fmt.Sprintf("free space on the disk of node %d, or enlarge it; the node then accepts records again (docs/operations.md, Full disk)", f.Nodes[0])
 	case TrashOnFullDisk:
 		return "chronikctl topic delete --trash --all"
-	case CertificateEnds:
-		return renewCertificate(s, f.Nodes[0])
+	case CertificateEnds, CertificateNotLoaded, CertificateUnfit, CertificateForeignList:
+		return f.Next // see judgeCertificates
 	case MetadataDiverged:
 		return "chronikctl metadata verify"
 	case NoQuorum:
@@ -117,13 +116,6 @@ func restoreNode(s *Status, id int32) string {
 		return fmt.Sprintf("is the disk of node %d mounted? If the old disk is lost: chronikctl cluster replace-disk %d", id, id)
 	}
 	return fmt.Sprintf("start node %d again: chronik-server start --config FILE", id)
-}
-
-// renewCertificate returns how to replace the certificate of a node by one for the same addresses.
-func renewCertificate(s *Status, id int32) string {
-	i := slices.IndexFunc(s.Nodes, func(n Node) bool { return n.ID == id })
-	return fmt.Sprintf("%s\nthen copy node%d.crt and node%d.key to node %d",
-		cli.Ctl("cert create-node").With("--id", id).With("--host", strings.Join(s.Nodes[i].Info.CertificateHosts, ",")), id, id, id)
 }
 
 func lowerMinISR(t StrictTopic) string {

@@ -30,7 +30,10 @@ const (
 	NodeDiskFull        Code = "node-disk-full"
 	TrashOnFullDisk     Code = "trash-on-full-disk" // deleted topics use space on a disk that is nearly full
 
-	CertificateEnds Code = "certificate-ends" // within 30 days, or it has ended
+	CertificateEnds        Code = "certificate-ends"         // its renewal is overdue, or it has ended
+	CertificateNotLoaded   Code = "certificate-not-loaded"   // a file, or a part of it, is not in use
+	CertificateUnfit       Code = "certificate-unfit"        // others refuse it
+	CertificateForeignList Code = "certificate-foreign-list" // a revocation list of an unknown authority
 
 	MetadataDiverged Code = "metadata-diverged" // nodes have different entries or images at one offset
 	NoController     Code = "no-controller"

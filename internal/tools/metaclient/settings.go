@@ -2,10 +2,8 @@ package metaclient
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
@@ -142,18 +141,14 @@ func tlsConfig(s map[string]string) (*tls.Config, error) {
 		cfg.InsecureSkipVerify = !verify
 	}
 	if path := s["ssl.ca.location"]; path != "" {
-		pem, err := os.ReadFile(path)
-		if err != nil {
+		var err error
+		if cfg.RootCAs, _, err = certs.ReadAuthorities(path); err != nil { // see warnOfSkipped
 			return nil, fmt.Errorf("read authorities: %w", err)
-		}
-		cfg.RootCAs = x509.NewCertPool()
-		if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("read authorities %s: no certificate in it", path)
 		}
 	}
 	cert, key := s["ssl.certificate.location"], s["ssl.key.location"]
 	if cert != "" || key != "" {
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, _, err := certs.ReadPair(cert, key)
 		if err != nil {
 			return nil, fmt.Errorf("load the client's certificate: %w", err)
 		}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -93,6 +94,7 @@ func ResolveTarget(app *cli.App) (Target, error) {
 	if p := app.Getenv(PasswordVariable); p != "" && t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" {
 		t.Settings["sasl.password"] = p
 	}
+	warnOfSkipped(app, t.Settings)
 	return t, checkSettings(t.Settings)
 }
 
@@ -148,18 +150,28 @@ func nodeAddress(path string, settings map[string]string) (string, error) {
 			Kafka string `toml:"kafka"`
 		}
 		TLS struct {
-			CA   string `toml:"ca"`
-			Cert string `toml:"cert"`
-			Key  string `toml:"key"`
+			CA      string `toml:"ca"`
+			Cert    string `toml:"cert"`
+			Key     string `toml:"key"`
+			Clients struct {
+				CA   string `toml:"ca"`
+				Cert string `toml:"cert"`
+			} `toml:"clients"`
 		} `toml:"tls"`
 	}
 	if _, err := readTOML(path, &node); err != nil {
 		return "", cli.Usagef("read the node's config: %v", err)
 	}
-	for name, file := range map[string]string{"ssl.ca.location": node.TLS.CA, "ssl.certificate.location": node.TLS.Cert, "ssl.key.location": node.TLS.Key} {
-		if file != "" && !filepath.IsAbs(file) {
-			file = absolute(filepath.Join(filepath.Dir(path), file))
+	files := &node.TLS
+	for _, file := range []*string{&files.CA, &files.Cert, &files.Key, &files.Clients.CA, &files.Clients.Cert} {
+		if *file != "" && !filepath.IsAbs(*file) {
+			*file = absolute(filepath.Join(filepath.Dir(path), *file))
 		}
+	}
+	if files.Clients.Cert != "" {
+		files.CA = certs.AuthoritiesFor(files.Clients.Cert, files.CA, files.Clients.CA)
+	}
+	for name, file := range map[string]string{"ssl.ca.location": files.CA, "ssl.certificate.location": files.Cert, "ssl.key.location": files.Key} {
 		if file != "" {
 			settings[name] = file
 		}

@@ -9,6 +9,9 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // targetTLS returns the TLS configuration that the settings of a target ask for, or nil.
@@ -17,6 +20,18 @@ func targetTLS(settings map[string]string) (*tls.Config, error) {
 		return nil, nil
 	}
 	return tlsConfig(settings)
+}
+
+// warnOfSkipped names the parts of the PEM files that cannot be used. They are no error, because the rest may be all that is needed. Files
+// that cannot be read at all are left to checkSettings.
+func warnOfSkipped(app *cli.App, settings map[string]string) {
+	for _, key := range []string{"ssl.ca.location", "ssl.certificate.location", providerCA} {
+		if path := settings[key]; path != "" {
+			if _, skipped, err := certs.ReadAuthorities(path); err == nil && skipped != "" {
+				app.Hintf("warning: %s; the rest is in use", string(skipped))
+			}
+		}
+	}
 }
 
 // handshake checks that TLS works on a connection to an address.

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
-	"github.com/chronik-io/chronik/internal/textfile"
+	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -42,12 +42,8 @@ func tokens(s map[string]string) ([]sasl.Mechanism, error) {
 	}
 	config := &tls.Config{}
 	if path := s[providerCA]; path != "" {
-		pem, err := textfile.Read(path)
-		if err != nil {
+		if config.RootCAs, _, err = certs.ReadAuthorities(path); err != nil { // see warnOfSkipped
 			return nil, fmt.Errorf("-X %s: %w", providerCA, err)
-		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("-X %s: %s: no certificate in it", providerCA, path)
 		}
 	}
 	source := &tokenSource{turn: make(chan struct{}, 1),
