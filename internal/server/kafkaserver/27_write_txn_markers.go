@@ -53,7 +53,7 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 		resp.Topics = append(resp.Topics, out)
 	}
 	progress := func(p txn.MarkerPartition) (txn.Progress, error) {
-		r, err := s.leaderOf(im.TopicByID(p.Topic).Name, p.Partition, -1)
+		r, err := s.leaderOf(im.ClientTopicByID(p.Topic).Name, p.Partition, -1)
 		if err != nil {
 			return txn.Progress{}, err
 		}

@@ -13,8 +13,8 @@ func (s *Server) visibility(r *request) chronikapi.Visibility {
 		TopicsFiltered:       !x.seesEveryName(metadata.ACLTopic),
 		GroupsFiltered:       !x.sees(metadata.OpDescribe, metadata.ACLCluster, metadata.ClusterResource) && !x.seesEveryName(metadata.ACLGroup),
 		TransactionsFiltered: !x.seesEveryName(metadata.ACLTransactionalID),
-		GroupsOffline:        lacksLeader(im.Topic(metadata.OffsetsTopic)),
-		TransactionsOffline:  lacksLeader(im.Topic(txn.TopicName)),
+		GroupsOffline:        lacksLeader(im.ClientTopic(metadata.OffsetsTopic)),
+		TransactionsOffline:  lacksLeader(im.ClientTopic(txn.TopicName)),
 	}
 }
 
