@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -49,9 +50,15 @@ func startCompany(t *testing.T, replicas int) *company {
 			`"transaction.state.log.num.partitions" = "3", "transaction.state.log.replication.factor" = "%[1]d" }`+"\n", replicas)
 	}})
 	c.homes["socket"] = t.TempDir()
+	socket, err := metaclient.OpenTarget("chronikctl", metaclient.Target{Bootstrap: []string{"unix:" + c.Nodes[0].Dir + "/admin.sock"}})
+	must(t, err)
+	defer socket.Close()
 	for _, user := range companyUsers {
 		c.homes[user] = t.TempDir()
-		c.must(t, "socket", "user create "+user+" --password-file -")
+		// The fewest iterations, because logins take most of the time.
+		created, err := socket.Admin().AlterUserSCRAMs(t.Context(), nil,
+			[]kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: companyPassword}})
+		must(t, cmp.Or(err, created.Error()))
 	}
 	c.must(t, "socket", "acl create app all app-* group/app-* txn/app-*")
 	c.must(t, "socket", "acl create ops all cluster")
