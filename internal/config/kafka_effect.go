@@ -17,8 +17,8 @@ func (s *Setting) NeedsFinalizing(value string) bool {
 
 const logCleanupPolicy = "log." + CleanupPolicy
 
-// Ignored returns why a value from the source has no effect, as a clause, or "" if it has one.
-func (s *Setting) Ignored(source ValueSource) string {
+// ignored returns why a value from the source has no effect, as a clause, or "" if it has one.
+func (s *Setting) ignored(source ValueSource) string {
 	if s.clusterWide && source == SourceBroker {
 		return "only the value for all brokers counts"
 	}
@@ -28,7 +28,7 @@ func (s *Setting) Ignored(source ValueSource) string {
 // Warning returns what somebody who sets a normalized value must be told, or "" if it does what it says. finalized is whether the cluster
 // has reached metadata.EffectiveSettingsVersion.
 func (s *Setting) Warning(value string, source ValueSource, finalized bool) string {
-	if why := s.Ignored(source); why != "" {
+	if why := s.ignored(source); why != "" {
 		return fmt.Sprintf("%s has no effect: %s", s.Name, why)
 	}
 	if !finalized && s.Waits(value) {

@@ -56,8 +56,9 @@ type ConfigValue struct {
 	// Own reports whether the value is set on the resource itself. Inherited is the value that applies without it.
 	Own       bool    `json:"own"`
 	Inherited *string `json:"-"`
-	// File is the value in the node's config file, in the unit of this setting.
-	File *string `json:"-"`
+	// File is the value in the node's config file, in the unit of this setting, and FileName the name that it has there.
+	File     *string `json:"-"`
+	FileName string  `json:"-"`
 	// All are the values from all sources that have one, the effective one first.
 	All []string `json:"-"`
 }
@@ -172,7 +173,7 @@ func configValue(r Resource, cfg kadm.Config) ConfigValue {
 			v.Inherited = inUnitOf(cfg.Key, s)
 		}
 		if s.Source == kmsg.ConfigSourceStaticBrokerConfig && v.File == nil {
-			v.File = inUnitOf(cfg.Key, s)
+			v.File, v.FileName = inUnitOf(cfg.Key, s), s.Key
 		}
 		if s.Source == kmsg.ConfigSourceDefaultConfig && v.Default == nil {
 			v.Default = inUnitOf(cfg.Key, s)

@@ -98,6 +98,8 @@ type examination struct {
 	image   *metadata.Image
 	// someGroups is set if some groups, or some of their offsets, could not be read. Their checks cannot pass then.
 	someGroups bool
+
+	ineffective *command.StoredSettings
 }
 
 func examine(parent context.Context, app *cli.App) *examination {
@@ -125,6 +127,7 @@ func examine(parent context.Context, app *cli.App) *examination {
 		}
 	}
 	x.configs, _ = x.cluster.Configs(ctx, resources...)
+	x.ineffective = x.readIneffective(ctx)
 	return x
 }
 
@@ -218,16 +221,18 @@ func doctorView(doc doctorDoc) cli.View {
 	return v
 }
 
+// shownEvidence is how many lines of evidence the text has for a check.
+const shownEvidence = 5
+
 func writeDiagnosis(b *strings.Builder, st cli.Style, d *diagnosis) {
-	const shown = 5
 	level := cli.LevelWarn
 	if d.Result == checkProblem {
 		level = cli.LevelBad
 	}
 	fmt.Fprintf(b, "\n%s\n", st.Mark(level, d.Check))
 	for i, e := range d.Evidence {
-		if i == shown {
-			fmt.Fprintf(b, "    and %d more: -o json lists them\n", len(d.Evidence)-shown)
+		if i == shownEvidence {
+			fmt.Fprintf(b, "    and %d more: -o json lists them\n", len(d.Evidence)-shownEvidence)
 			break
 		}
 		fmt.Fprintf(b, "    %s\n", cli.Printable(e))

@@ -31,6 +31,7 @@ var doctorChecks = []struct {
 	{"group-missed-records", true, checkMissed},
 	{"password-exposed", true, checkPasswords},
 	{"acl-host-invalid", true, checkACLHosts},
+	{"setting-without-effect", true, checkSettings},
 	{"profile-readable", false, checkProfileFile},
 }
 

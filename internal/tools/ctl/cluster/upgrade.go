@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,7 +25,9 @@ func upgradeCommand(app *cli.App) *cobra.Command {
 --plan shows in which order to restart the nodes with the new release, and with which commands. It changes nothing.
 --finalize ends the upgrade when all nodes run the new release. Until then, every node can go back to the previous release, and what only the
 new one can do is refused. Afterwards no node can go back. It refuses, and changes nothing, if a node does not answer or runs an earlier
-release.`,
+release.
+
+Both list the stored settings that take effect by finalizing, with the commands that remove them.`,
 		Example: "  chronikctl cluster upgrade --plan\n  chronikctl cluster upgrade --finalize --dry-run\n  chronikctl cluster upgrade --finalize",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -63,10 +66,15 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 		return err
 	}
 	text := fmt.Sprintf("● metadata.version %d is already finalized", version)
+	var deferred *command.StoredSettings
 	if now != version {
 		if err := request(true); err != nil {
 			app.Hintf("metadata.version %d cannot be finalized. Nothing has changed", version)
 			return err
+		}
+		deferred = deferredSettings(parent, app, c, now)
+		for line := range strings.Lines(deferredText(deferred)) {
+			app.Hintf("%s", strings.TrimSuffix(line, "\n"))
 		}
 		app.Hintf("metadata.version %d -> %d, which all nodes support. Going back to an earlier release is not possible afterwards", now, version)
 		proceed, err := app.Confirm(change, "Finalize the upgrade?", "")
@@ -82,10 +90,11 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 		}
 	}
 	type doc struct {
-		MetadataVersion int32 `json:"metadataVersion"`
-		DryRun          bool  `json:"dryRun,omitempty"`
+		MetadataVersion int32                   `json:"metadataVersion"`
+		DryRun          bool                    `json:"dryRun,omitempty"`
+		Settings        *command.StoredSettings `json:"settings,omitempty"` // that take effect
 	}
-	return app.Print(out, cli.View{Kind: "FinalizedVersion", Doc: doc{version, change.DryRun}, Names: []string{fmt.Sprint(version)},
+	return app.Print(out, cli.View{Kind: "FinalizedVersion", Doc: doc{version, change.DryRun, deferred}, Names: []string{fmt.Sprint(version)},
 		Text: func(w io.Writer, _ cli.Style) error {
 			_, err := fmt.Fprintln(w, text)
 			return err

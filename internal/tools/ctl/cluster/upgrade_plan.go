@@ -27,6 +27,8 @@ type upgradePlan struct {
 	Done []int32 `json:"done"`
 	// Finalize is set if all nodes run the release of this tool, and it can be finalized.
 	Finalize bool `json:"finalize"`
+	// Settings are the stored values that take effect by finalizing.
+	Settings *command.StoredSettings `json:"settings,omitempty"`
 }
 
 type restartStep struct {
@@ -50,11 +52,12 @@ func planUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out
 		return err
 	}
 	p := newUpgradePlan(s, finalized, version.Version)
+	p.Settings = deferredSettings(parent, app, c, finalized)
 	for _, r := range p.Restarts {
 		r.Run[0] = app.Connection().Add(r.Run[0])
 	}
 	v := cli.View{Kind: "UpgradePlan", Doc: p, Text: func(w io.Writer, _ cli.Style) error {
-		_, err := io.WriteString(w, p.text())
+		_, err := io.WriteString(w, p.text()+deferredText(p.Settings))
 		return err
 	}}
 	for _, r := range p.Restarts {

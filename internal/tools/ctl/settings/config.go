@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -191,7 +192,7 @@ func checkSettingNames(ctx context.Context, c *metaclient.Client, r *metaclient.
 		}
 	}
 	for _, n := range names {
-		if slices.Contains(known, n) {
+		if s := config.BrokerSetting(n); slices.Contains(known, n) || r.Resource.Topic == "" && s != nil && s.Unlisted {
 			continue
 		}
 		if s := cli.Nearest(n, known); s != "" {

@@ -23,6 +23,7 @@ type settingDoc struct {
 	Changes     string   `json:"changes"` // at once, after a restart, or never
 	Description string   `json:"description"`
 	Defaults    []string `json:"defaultFrom,omitempty"` // the node's settings that are the default of a topic's
+	NoEffect    bool     `json:"noEffect,omitempty"`
 }
 
 func configExplainCommand(app *cli.App) *cobra.Command {
@@ -31,14 +32,14 @@ func configExplainCommand(app *cli.App) *cobra.Command {
 		Use: "explain [SETTING...]", Short: "Explain what settings mean, and which values they take",
 		Long: `Explain what settings mean, and which values they take. It needs no cluster.
 
-SETTING may be a pattern; without one, all settings are listed.`,
+SETTING may be a pattern; without one, all settings are listed, except for those of Kafka's that nodes do not show.`,
 		Example: "  chronikctl config explain retention.ms\n  chronikctl config explain 'segment.*'\n  chronikctl config explain -o json",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return slices.DeleteFunc(command.SettingNames(""), func(n string) bool { return slices.Contains(args, n) }), cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			docs := []settingDoc{}
-			for _, d := range settingDocs() {
+			for _, d := range settingDocs(len(args) > 0) {
 				if command.MatchesAny(d.Name, args) {
 					docs = append(docs, d)
 				}
@@ -60,18 +61,26 @@ SETTING may be a pattern; without one, all settings are listed.`,
 }
 
 // settingDocs describes the settings of the server's tables: those of topics first.
-func settingDocs() []settingDoc {
+func settingDocs(unlisted bool) []settingDoc {
 	var docs []settingDoc
 	for _, s := range config.TopicSettings() {
-		d := settingDoc{Name: s.Name, Of: "topic", Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc}
+		d := settingDoc{Name: s.Name, Of: "topic", Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc,
+			NoEffect: s.NoEffect != ""}
 		for _, syn := range s.Synonyms {
 			d.Defaults = append(d.Defaults, syn.Name)
 		}
 		docs = append(docs, d)
 	}
-	for _, s := range config.BrokerSettings() {
-		d := settingDoc{Name: s.Name, Of: "node", Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc}
+	ofBrokers := config.BrokerSettings()
+	if unlisted {
+		ofBrokers = slices.Concat(ofBrokers, config.UnsupportedSettings())
+	}
+	for _, s := range ofBrokers {
+		d := settingDoc{Name: s.Name, Of: "node", Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc,
+			NoEffect: s.NoEffect != ""}
 		switch {
+		case s.Refused:
+			d.Changes = "never: it is refused"
 		case s.Derived:
 			d.Changes = "never: it is read-only"
 		case s.ReadOnly:

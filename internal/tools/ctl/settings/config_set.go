@@ -108,6 +108,9 @@ func changeConfigs(parent context.Context, app *cli.App, out *cli.Output, change
 	if err != nil {
 		return err
 	}
+	if err := Warn(ctx, app, c, resources, alter); err != nil {
+		return err
+	}
 	proceed, err := confirmConfigs(ctx, app, c, change, len(resources), rows)
 	if err != nil {
 		return err
@@ -242,7 +245,9 @@ func (r *ConfigChange) deletesWith(file *string) bool {
 	from, to := r.effective(cmp.Or(r.From, file)), r.effective(cmp.Or(r.To, file))
 	switch {
 	case strings.HasSuffix(r.Name, "cleanup.policy"):
-		return from != to
+		return from != to && to != "" // an empty policy deletes nothing
+	case strings.Contains(r.Name, "local.retention."): // for tiered storage, which keeps the records
+		return false
 	case r.Name != deleteDelay && !strings.Contains(r.Name, "retention.") || strings.HasPrefix(r.Name, "delete.") || strings.HasPrefix(r.Name, "offsets."):
 		return false
 	}

@@ -143,6 +143,9 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 	if err != nil {
 		return err
 	}
+	if err := settings.Warn(ctx, app, c, []metaclient.Resource{{Topic: names[0]}}, alter); err != nil {
+		return err
+	}
 	results := make([]command.ItemResult, len(plan))
 	word, changed := "", 0
 	for i := range plan {
@@ -186,10 +189,7 @@ func (o *alterOptions) settings() ([]kadm.AlterConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	var alter []kadm.AlterConfig
-	for _, name := range command.SortedTopics(set) {
-		alter = append(alter, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: set[name]})
-	}
+	alter := assignments(set)
 	for _, name := range o.unset {
 		if _, ok := set[name]; ok {
 			return nil, cli.Usagef("%s is both set and unset", name)
@@ -197,6 +197,15 @@ func (o *alterOptions) settings() ([]kadm.AlterConfig, error) {
 		alter = append(alter, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
 	return alter, nil
+}
+
+// assignments returns the changes that set the values, sorted by name.
+func assignments(values map[string]*string) []kadm.AlterConfig {
+	var alter []kadm.AlterConfig
+	for _, name := range command.SortedTopics(values) {
+		alter = append(alter, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: values[name]})
+	}
+	return alter
 }
 
 func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter []kadm.AlterConfig, names []string) ([]topicChange, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/ctl/settings"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -68,6 +69,9 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
+	if err := settings.Warn(ctx, app, c, []metaclient.Resource{{Topic: names[0]}}, assignments(configs)); err != nil {
+		return err
+	}
 	create := c.Admin().CreateTopics
 	if o.dryRun {
 		create = c.Admin().ValidateCreateTopics

@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+)
+
+// readIneffective returns the values that have no effect, or none yet. It returns nil for other products, and if the cluster does not answer.
+func (x *examination) readIneffective(ctx context.Context) *command.StoredSettings {
+	if own, err := x.cluster.IsChronik(ctx); err != nil || !own {
+		return nil
+	}
+	version, err := x.cluster.FinalizedVersion(ctx)
+	if err != nil {
+		return nil
+	}
+	return command.ReadStoredSettings(ctx, x.cluster, x.image, func(s *config.Setting, value string, source config.ValueSource) string {
+		return strings.TrimPrefix(s.Warning(value, source, version >= metadata.EffectiveSettingsVersion), s.Name+" ")
+	})
+}
+
+// checkSettings finds values that do not do what they would do in Kafka.
+func checkSettings(x *examination) diagnosis {
+	if x.ineffective == nil {
+		return diagnosis{Result: checkSkipped}
+	}
+	var found, next []string
+	for _, v := range x.ineffective.Values {
+		if v.Place == "trash" {
+			continue // not worth restoring the topic for; the plan of an upgrade lists those that matter
+		}
+		found = append(found, fmt.Sprintf("%s: %s %s", v.Where(), v.Assignment(), v.Effect))
+		if len(next) < shownEvidence && !slices.Contains(next, v.Remove) {
+			next = append(next, v.Remove)
+		}
+	}
+	if len(x.ineffective.Gaps) > 0 {
+		if len(found) == 0 {
+			return diagnosis{Result: checkSkipped}
+		}
+		found = slices.Insert(found, 0, "this list is partial; it leaves out "+strings.Join(x.ineffective.Gaps, "; "))
+	}
+	return judge(checkNote, strings.Join(next, "\n"), found)
+}
