@@ -66,7 +66,7 @@ func TestDecide(t *testing.T) {
 			acl(topic, literal, "orders", "User:anna", "*", "write", allow)}, "describe", "orders", true, ByACL},
 	} {
 		var a Authorizer
-		d := a.Decide(image(t, tt.rules), Client{"User:anna", "10.0.0.1"}, tt.op, Resource{topic, tt.on})
+		d := a.Decide(image(t, tt.rules), Client{Principal: "User:anna", Host: "10.0.0.1"}, tt.op, Resource{topic, tt.on})
 		if d.Allowed != tt.want || d.Reason != tt.why {
 			t.Errorf("%s: got %+v", tt.name, d)
 		}
@@ -122,7 +122,7 @@ func BenchmarkDecide(b *testing.B) {
 	a := Authorizer{SuperUsers: []string{"User:admin"}}
 	b.ReportAllocs()
 	for b.Loop() {
-		if !a.Decide(im, Client{"User:anna", "10.0.0.1"}, "write", Resource{topic, "cd-orders"}).Allowed {
+		if !a.Decide(im, Client{Principal: "User:anna", Host: "10.0.0.1"}, "write", Resource{topic, "cd-orders"}).Allowed {
 			b.Fatal("denied")
 		}
 	}

@@ -25,7 +25,7 @@ func TestHostsAreComparedAsAddresses(t *testing.T) {
 		{"::1", "", false, false},
 	} {
 		decide := func(rules ...rule) bool {
-			return new(Authorizer).Decide(image(t, rules), Client{"User:anna", tt.client}, metadata.OpRead, Resource{topic, "t"}).Allowed
+			return new(Authorizer).Decide(image(t, rules), Client{Principal: "User:anna", Host: tt.client}, metadata.OpRead, Resource{topic, "t"}).Allowed
 		}
 		allows := decide(acl(topic, literal, "t", "User:anna", tt.acl, "read", allow))
 		denies := !decide(acl(topic, literal, "t", "User:anna", "*", "read", allow), acl(topic, literal, "t", "User:anna", tt.acl, "read", deny))
@@ -56,7 +56,7 @@ func TestMetadataLog(t *testing.T) {
 		"denied to another user":    {[]rule{monitor, acl(topic, literal, metadata.MetadataTopic, "User:ben", "*", "read", deny)}, true},
 		"denied to read all topics": {[]rule{monitor, acl(topic, literal, "*", "User:anna", "*", "read", deny)}, true},
 	} {
-		if d := new(Authorizer).Decide(image(t, tt.rules), Client{"User:anna", "10.0.0.1"}, metadata.OpRead, Resource{topic, metadata.MetadataTopic}); d.Allowed != tt.want {
+		if d := new(Authorizer).Decide(image(t, tt.rules), Client{Principal: "User:anna", Host: "10.0.0.1"}, metadata.OpRead, Resource{topic, metadata.MetadataTopic}); d.Allowed != tt.want {
 			t.Errorf("%s: %+v", name, d)
 		}
 	}
