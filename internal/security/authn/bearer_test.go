@@ -118,4 +118,3 @@ func testTokens(t *testing.T) {
 		}
 	}
 }
-

@@ -84,7 +84,7 @@ func (a *Authorizer) Decide(im *metadata.Image, c Client, op metadata.ACLOperati
 	return d
 }
 
-// decideMetadataLog decides for the topic with the metadata log, which describes the whole cluster (A12). Of the ACLs for topics, only
+// decideMetadataLog decides for the topic with the metadata log, which describes the whole cluster. Of the ACLs for topics, only
 // a denial that names it counts: patterns are meant for the topics of applications.
 func (a *Authorizer) decideMetadataLog(im *metadata.Image, c Client, op metadata.ACLOperation) Decision {
 	for set := range im.ACLsFor(metadata.ACLTopic, metadata.MetadataTopic) {

@@ -95,7 +95,7 @@ func (s *Source) State() chronikapi.Certificates { return s.current.Load().state
 func (s *Source) Run(ctx context.Context) error {
 	if m := s.current.Load(); !s.files.InCluster {
 		if err := m.nodes.own.unfit(m.nodes.trust, s.files.Node, time.Now()); err != nil {
-			s.logger.Info("certificate is only good for a single node", "reason", err)
+			s.logger.Info("certificate is only good for a single node", "error", err)
 		}
 	}
 	t := time.NewTicker(reloadEvery)

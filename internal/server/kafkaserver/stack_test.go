@@ -97,7 +97,9 @@ func newStackWith(t testing.TB, l Limits, kafka map[string]string) *stack {
 		t.Fatal(err)
 	}
 	replicas := replica.NewSet(replica.Options{NodeID: 1, Store: store, Logger: logger,
-		Settings: func(im *metadata.Image, topic, name string) string { return im.Config(metadata.ResourceTopic, topic)[name] }})
+		Settings: func(im *metadata.Image, topic, name string) string {
+			return im.Config(metadata.ResourceTopic, topic)[name]
+		}})
 	meta.Subscribe(replicas.Apply)
 	leads := make(chan struct{}, 1)
 	meta.SubscribeRole(func(is bool, _ uint64) {

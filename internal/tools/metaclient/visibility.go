@@ -1,9 +1,9 @@
 package metaclient
 
 import (
-	"slices"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
