@@ -12,8 +12,9 @@ import (
 // incidental matches the JSON fields that are present or not depending on timing or on the machine. They are never listed.
 var incidental = regexp.MustCompile(strings.Join([]string{
 	`^chronik-top .*\$\.(lagging|latencies\[\])`,
-	`\.(tookMs|repairMs|trouble|offsetsTrouble|unread|waitsFor|blocked)\b`,
+	`\.(tookMs|repairMs|trouble|offsetsTrouble|groupsTrouble|transactionsTrouble|unread|waitsFor|blocked)\b`,
 	`^chronik-bench .*\.(errors|firstError|brokerConfigs\.)`,
+	`\.lostPartitions\[\]`,
 }, "|"))
 
 // addCSV records the position of each column.
