@@ -54,7 +54,7 @@ func TestGuardsCoverHiddenTopics(t *testing.T) {
 	awaitApplied(t, c.Nodes[0].Dir, c.Nodes[1].Dir, c.Nodes[2].Dir)
 	shown := settles(t, anna, "status", 0, `(?s)HEALTHY.*tolerates no further failure.*3 partitions.*may not describe 1 of 1 topic`)
 	shown += settles(t, anna, "status --can-stop 3", 10, "1 partition has no replica on another node")
-	settles(t, []string{"--socket", c.Nodes[0].Dir + "/admin.sock"}, "status", 10, `(?s)UNKNOWN.* 0 offline.*nodes 2, 3 are running`)
+	settles(t, []string{"--socket", c.Nodes[0].Dir + "/admin.sock"}, "status", 0, `(?s)HEALTHY.* 0 offline.*nodes 2, 3 are running`)
 
 	three := c.Nodes[2]
 	must(t, three.Stop())

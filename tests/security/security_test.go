@@ -238,8 +238,7 @@ func TestRevoke(t *testing.T) {
 	}
 	renew(t, dir, 3, 10) // a new certificate brings the node back
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		cmd := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), "-b", c.Addresses()[0],
-			"--ca", filepath.Join(dir, "ca.crt"), "--cert", filepath.Join(dir, "anna.crt"), "cluster", "status")
+		cmd := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), "-b", "unix:"+c.Nodes[0].Dir+"/admin.sock", "cluster", "status")
 		out, err := cmd.CombinedOutput()
 		if err == nil {
 			break

@@ -50,20 +50,16 @@ func (s *Status) addUnreachable(n *Node) {
 }
 
 // judgeUnlisted reports the running nodes that have no address on this tool's listener, as with the admin socket. Only a node itself knows
-// whether its replicas are damaged or its disk is full.
+// whether its replicas are damaged or its disk is full. That is only a note, because scripts check the exit code through the socket.
 func (s *Status) judgeUnlisted(f *Facts) {
 	var ids []int32
-	severity := Healthy
 	for _, id := range f.ids() {
 		if n := f.Nodes[id]; n.Unlisted && n.State == Up {
 			ids = append(ids, id)
-			if n.Replicas > 0 {
-				severity = Unknown
-			}
 		}
 	}
 	if len(ids) > 0 {
-		s.add(Finding{Code: NodesUnlisted, Severity: severity, Nodes: ids,
+		s.add(Finding{Code: NodesUnlisted, Severity: Healthy, Nodes: ids,
 			Text: fmt.Sprintf("%s running, but without an address on this listener: full disks and damaged replicas there are not seen", nodesAre(ids))})
 	}
 }

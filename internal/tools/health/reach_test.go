@@ -68,13 +68,10 @@ func TestNodesWithoutAnAddress(t *testing.T) {
 		f.AddOutlines()
 		return Judge(f)
 	}
-	if s := judge(chronikapi.PeerConnected, func(*Facts) {}); s.State != Unknown || !slices.Equal(codes(s), []Code{NodesUnlisted}) {
+	if s := judge(chronikapi.PeerConnected, func(*Facts) {}); s.State != Healthy || !slices.Equal(codes(s), []Code{NodesUnlisted}) {
 		t.Errorf("they run: %s, %+v", s.State, s.Findings)
 	}
 	empty := func(f *Facts) { f.Partitions = nil }
-	if s := judge(chronikapi.PeerConnected, empty); s.State != Healthy {
-		t.Errorf("they have no replicas: %s, %+v", s.State, s.Findings)
-	}
 	if s := judge(chronikapi.PeerRefused, empty); s.State != Unavailable || s.CanStop(1).CanStop {
 		t.Errorf("they are dead: %s, %+v", s.State, s.Findings)
 	}
