@@ -55,6 +55,7 @@ func TestGuardsCoverHiddenTopics(t *testing.T) {
 	shown := settles(t, anna, "status", 0, `(?s)HEALTHY.*tolerates no further failure.*3 partitions.*may not describe 1 of 1 topic`)
 	shown += settles(t, anna, "status --can-stop 3", 10, "1 partition has no replica on another node")
 	settles(t, []string{"--socket", c.Nodes[0].Dir + "/admin.sock"}, "status", 0, `(?s)HEALTHY.* 0 offline.*nodes 2, 3 are running`)
+	settles(t, []string{"--socket", c.Nodes[0].Dir + "/admin.sock"}, "status", 0, `(?m)^ +2 .* -$`) // its certificate is unknown
 
 	three := c.Nodes[2]
 	must(t, three.Stop())

@@ -290,11 +290,19 @@ func nodeGrid(s *health.Status) *cli.Grid {
 			command.CountOrDash(n.MetadataOffset), command.CountOrDash(n.MetadataLag), nodeHash(&n), n.Leaders, n.Replicas,
 			cli.Bytes(n.UsedBytes), cli.Bytes(n.FreeBytes), uptime(&n), cli.Bytes(n.TotalBytes), command.OrDash(n.Version), n.Error}
 		if certificates {
-			row = append(row, fmt.Sprintf("%d d", n.CertificateDays))
+			row = append(row, certificateDays(&n))
 		}
 		g.Add(row...)
 	}
 	return g
+}
+
+// certificateDays returns how long the certificate of a node is valid, if the node has told it.
+func certificateDays(n *health.Node) string {
+	if n.Info == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%d d", n.CertificateDays)
 }
 
 // nodeHash returns the first digits of the hash of the last entry that all nodes have. It must be equal on all of them.

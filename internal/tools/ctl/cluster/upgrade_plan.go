@@ -88,8 +88,13 @@ func newUpgradePlan(s *health.Status, finalized int32, release string) *upgradeP
 				fmt.Sprintf("chronikctl cluster status --can-stop %d --wait", n.ID), fmt.Sprintf("stop node %d, replace its binaries, start it", n.ID)}})
 		}
 	}
-	late := map[string]int{"voter": 1, "controller": 2}
-	slices.SortStableFunc(p.Restarts, func(a, b restartStep) int { return cmp.Compare(late[a.Role], late[b.Role]) })
+	late := func(r restartStep) int {
+		if r.Version == "" && r.Role != "controller" { // while it is down, the cluster may not be able to spare another
+			return -1
+		}
+		return map[string]int{"voter": 1, "controller": 2}[r.Role]
+	}
+	slices.SortStableFunc(p.Restarts, func(a, b restartStep) int { return cmp.Compare(late(a), late(b)) })
 	return p
 }
 

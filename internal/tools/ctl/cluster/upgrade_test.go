@@ -36,8 +36,8 @@ func TestUpgradePlan(t *testing.T) {
 	if p = newUpgradePlan(s, metadata.LatestVersion, "v2"); p.Finalize || len(p.Restarts) != 4 {
 		t.Errorf("finalized, planning the next release: %+v", p)
 	}
-	s.Nodes[3].Version = ""
-	if p = newUpgradePlan(s, before, "v2"); p.Finalize || len(p.Restarts) != 4 {
+	s.Nodes[2].Version = ""
+	if p = newUpgradePlan(s, before, "v2"); p.Finalize || !slices.Equal(order(p), []int32{3, 4, 2, 1}) {
 		t.Errorf("a node is down: %+v", p)
 	}
 }

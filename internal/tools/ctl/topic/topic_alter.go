@@ -284,7 +284,7 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int, sizes map[co
 	var open []int32
 	for i, n := range s.Nodes {
 		nodes[n.ID] = &s.Nodes[i]
-		if n.State == health.Up && n.Address != "" && !n.Cordoned && !n.Leaving {
+		if n.State == health.Up && (n.Address != "" || n.Unlisted) && !n.Cordoned && !n.Leaving {
 			open = append(open, n.ID)
 		}
 	}

@@ -38,6 +38,7 @@ func TestReplicasAreChosen(t *testing.T) {
 			t.Errorf("%v with %d replicas: %s, %v; want %s", c.replicas, c.factor, got, err, c.want)
 		}
 	}
+	s.Nodes[3].Address, s.Nodes[3].Unlisted = "", true // as through the admin socket of another node
 	s.Nodes[3].TotalBytes, s.Nodes[3].FreeBytes = 100, 30
 	two := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {Replicas: []int32{1}}, 1: {Partition: 1, Replicas: []int32{1}}}}
 	if rows, err := planReplicas(s, two, 2, map[command.PartitionID]int64{{Topic: "t", Partition: 0}: 10, {Topic: "t", Partition: 1}: 10}); err != nil || rows[0].To[1] != 4 || rows[1].To[1] != 3 {
