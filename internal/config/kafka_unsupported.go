@@ -146,7 +146,7 @@ var refusedGroups = []unsupportedGroup{
 	{why: "Java classes cannot be loaded; ssl.principal.mapping.rules and sasl.oauthbearer.sub.claim.name choose the name of a client",
 		static:   `principal.builder.class`,
 		harmless: []string{"org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"}},
-	{why: "Java classes cannot be loaded; limit clients with chronikctl acl and chronikctl quota",
+	{why: "Java classes cannot be loaded; limit clients with ACLs and quotas",
 		static: `alter.config.policy.class.name client.quota.callback.class create.topic.policy.class.name`},
 	{why: "placeholders in values are not replaced; pass such values in CHRONIK_KAFKA_ variables",
 		static: `config.providers`},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/shellword"
 )
 
 // This file plans unclean elections: which replica leads, and what the others lose (R9).
@@ -197,7 +198,7 @@ func (p *UncleanPlan) unattended() error {
 		return nil
 	}
 	return refuse(ErrEligibleLeadersNotUp, "The replica on node %d is %s, and electing it would erase the records on nodes %v. Start the nodes that are down, "+
-		"or see and confirm the loss: chronikctl partition elect --unclean -- %s:%d", p.Leader, flaw, others, p.Topic, p.Partition)
+		"or see and confirm the loss: %s", p.Leader, flaw, others, fmt.Sprintf("chronikctl partition elect --unclean -- %s:%d", shellword.Quote(p.Topic), p.Partition))
 }
 
 // leading returns the replica that the plan elects.

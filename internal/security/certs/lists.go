@@ -67,7 +67,7 @@ func loadLists(b *bundle, old *listFile) (*listFile, error) {
 		for _, e := range l.RevokedCertificateEntries {
 			l.serials[e.SerialNumber.String()] = true
 		}
-		l.RevokedCertificateEntries, l.RevokedCertificates = nil, nil //lint:ignore SA1019 the parser fills both, and they may be large
+		l.RevokedCertificateEntries, l.RevokedCertificates = nil, nil // the parser fills both, and they may be large
 		file.all = append(file.all, l)
 	}
 	return file, nil

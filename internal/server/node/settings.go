@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/shellword"
 )
 
 // cleanerSettings are the settings of compaction that belong to the node, not to a topic.
@@ -57,7 +58,8 @@ func (n *Node) warnOfSettings() {
 	if own, set := n.static[config.MinInsyncReplicas]; set {
 		if effective := strconv.Itoa(im.MinISR("", math.MaxInt)); own != effective {
 			warnings = append(warnings, fmt.Sprintf("%s has no effect: a node's value counts only when the cluster is founded, and the cluster's is %s. "+
-				"To change that, run: chronikctl config set cluster %[1]s=%[3]s", config.MinInsyncReplicas, effective, own))
+				"To change that, run: %s", config.MinInsyncReplicas, effective,
+				fmt.Sprintf("chronikctl config set cluster %s", shellword.Quote(config.MinInsyncReplicas+"="+own))))
 		}
 	}
 	for _, w := range warnings {
