@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -153,7 +154,8 @@ func TestThreeMachines(t *testing.T) {
 	m.types("! chronikctl cert create-node --id 4 --host 0.0.0.0", "only an address to listen on")
 
 	// A certificate ends soon, and the status says how to renew it.
-	m.types("chronikctl cert create-node --id 2 --host 127.0.0.2 --dir certs --days 12", "")
+	_, err := certs.CreateNode(filepath.Join(m.dir, "certs"), 2, []string{"127.0.0.2"}, 100, time.Now().Add(-88*24*time.Hour))
+	must(t, err)
 	m.awaits(2, `certificate loaded`)
 	status := m.types("chronikctl cluster status", "▲ the certificate of node 2 expires in 11 days")
 	renew := regexp.MustCompile(`next: (chronikctl cert create-node --id 2 --host 127\.0\.0\.2)\n`).FindStringSubmatch(status)

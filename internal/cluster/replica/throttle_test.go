@@ -82,6 +82,15 @@ func (n throttleNet) copies(least, most int64, topics ...uuid.UUID) {
 	}
 }
 
+// holds waits for a second, and checks how many batches of a topic node 3 has then. A copy without a limit may end before copies begins to count.
+func (n throttleNet) holds(batches int64, topic uuid.UUID) {
+	n.t.Helper()
+	time.Sleep(time.Second)
+	if got := n.replica(3, topic).End(); got != batches {
+		n.t.Errorf("node 3 has %d batches after a second, want %d", got, batches)
+	}
+}
+
 func TestThrottleLimitsACopy(t *testing.T) {
 	for name, tt := range map[string]struct {
 		list, value, broker, rate string
@@ -103,7 +112,7 @@ func TestThrottleLimitsACopy(t *testing.T) {
 					n.copies(15, 21, id)
 					n.copies(18, 21, id)
 				} else {
-					n.copies(45, 45, id)
+					n.holds(45, id)
 				}
 				n.until("node 3 is in sync", func() bool { return slices.Contains(n.isr("t"), 3) })
 				n.equal(id, 45, 1, 3)
@@ -152,7 +161,7 @@ func TestTinyRateStallsNothingElse(t *testing.T) {
 			first := session()
 			n.add("free", removing...)
 			n.add("empty")
-			n.copies(20, 20, free)
+			n.holds(20, free)
 			n.write("in-sync", 20)
 			n.write("slow", 1)
 			time.Sleep(streamSilence + time.Second)
@@ -160,7 +169,7 @@ func TestTinyRateStallsNothingElse(t *testing.T) {
 				t.Errorf("rate %s: the stream has changed: %v; ISRs %v and %v; copied %d", rate, session() != first, n.isr("in-sync"), n.isr("empty"), n.replica(3, slow).End())
 			}
 			n.apply(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Name: "1", Remove: []string{config.LeaderThrottledRate}})
-			n.copies(20, 21, slow)
+			n.holds(21, slow)
 		})
 	}
 }
@@ -188,7 +197,7 @@ func TestThrottlesBeginAtFinalizing(t *testing.T) {
 		n.list("after", config.LeaderThrottledReplicas, "*")
 		n.rate("1", config.LeaderThrottledRate, "0")
 		n.add("before")
-		n.copies(10, 10, before)
+		n.holds(10, before)
 		n.stop(3)
 		n.add("after")
 		n.apply(&metadata.VersionFinalized{MetadataVersion: metadata.EffectiveSettingsVersion})
@@ -196,6 +205,6 @@ func TestThrottlesBeginAtFinalizing(t *testing.T) {
 			t.Error("the throttle waits for another change of the metadata")
 		}
 		n.start(3)
-		n.copies(0, 0, after)
+		n.holds(0, after)
 	})
 }
