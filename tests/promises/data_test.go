@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -28,6 +29,8 @@ type upgrade struct {
 	admin    *kadm.Client
 	producer int64       // id of the idempotent producer
 	open     *kgo.Client // its transaction spans the upgrade
+
+	hidesDigests bool
 }
 
 func kill(s *testcluster.Server) error {
@@ -79,6 +82,7 @@ func (u *upgrade) run(nodes int, stop func(*testcluster.Server) error) {
 	}
 	if latest > current {
 		u.await("chronikctl cluster upgrade --finalize --yes")
+		u.hidesDigests = u.version == 3 // its digests and hashes let readers test passwords
 		u.verify("after finalizing", want)
 	}
 	u.must("echo new | chronikctl produce later")
@@ -115,12 +119,19 @@ func (u *upgrade) reopen(when string, want contents) {
 	u.verify(when, want)
 }
 
+var digestInLog = regexp.MustCompile(`^metadata tail .*\.(hash|digest)$`)
+
 func (u *upgrade) verify(when string, want contents) {
 	u.sendSequence(0)
 	u.sendSequence(1)
 	got := u.contents()
 	for _, path := range slices.Sorted(maps.Keys(want)) {
-		if value, ok := got[path]; !ok || value != want[path] {
+		value, ok := got[path]
+		if u.hidesDigests && digestInLog.MatchString(path) {
+			if value == want[path] {
+				u.t.Errorf("%s: %s is still %q", when, path, value)
+			}
+		} else if !ok || value != want[path] {
 			u.t.Errorf("%s: %s is %q, was %q", when, path, value, want[path])
 		}
 	}
