@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,13 +52,23 @@ Both list the stored settings that take effect by finalizing, with the commands 
 	return cmd
 }
 
+// unknownVersion matches the refusal of a node that takes a later metadata.version for one of Kafka's.
+var unknownVersion = regexp.MustCompile(`This release has no metadata\.version .* metadata\.version=(\d+)`)
+
+func explainUnknownVersion(err error) error {
+	if m := unknownVersion.FindStringSubmatch(fmt.Sprint(err)); m != nil {
+		return cli.Failf("a node runs an earlier release, which supports metadata.version %s at most", m[1]).WithNext("chronikctl cluster upgrade --plan")
+	}
+	return err
+}
+
 // finalizeUpgrade raises the metadata.version to the latest one that this build knows.
 func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change) error {
 	const version = metadata.LatestVersion
 	request := func(validateOnly bool) error {
 		ctx, cancel := app.WithTimeout(parent)
 		defer cancel()
-		return c.FinalizeVersion(ctx, version, validateOnly)
+		return explainUnknownVersion(c.FinalizeVersion(ctx, version, validateOnly))
 	}
 	ctx, cancel := app.WithTimeout(parent)
 	defer cancel()
