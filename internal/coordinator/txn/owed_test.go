@@ -34,7 +34,7 @@ func (r *rig) commitAfterDeletion(version int32, v2 bool) Producer {
 	return p
 }
 
-// owed returns the number of markers that a tool is told of (T20).
+// owed returns the number of markers that the coordinator reports as pending (T20).
 func (r *rig) owed(p Producer) (n int) {
 	r.t.Helper()
 	open, err := r.search(r.t.Context(), &search{Producer: p.ID, Partitions: []int32{0}})

@@ -61,7 +61,7 @@ type side struct {
 	trust *trust
 }
 
-// Open loads the files. A certificate that other nodes would refuse is no error, because the node can still serve clients: State reports it.
+// Open loads the files. It does not fail for a certificate that other nodes would reject, because the node can still serve clients. State reports that.
 func Open(files Files, logger *slog.Logger) (*Source, error) {
 	s := &Source{files: files, logger: logger}
 	m, failed := s.load(&material{}, time.Now())
