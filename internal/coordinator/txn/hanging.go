@@ -16,37 +16,27 @@ import (
 // searchTimeout bounds the search for a producer's transaction at all coordinators.
 const searchTimeout = 5 * time.Second
 
-// Progress is how far a producer has written in a partition. It changes with each of its batches and markers.
-type Progress struct {
-	Open         bool  // a transaction has batches but no marker
-	FirstOffset  int64 // of that transaction
-	Epoch        int16
-	LastSequence int32
-}
-
-// ProgressOf returns the progress of one of the producers of a partition.
-func ProgressOf(producers []partition.ProducerState, id int64) Progress {
-	for _, p := range producers {
-		if p.ProducerID == id {
-			return Progress{Open: p.TxnStartOffset >= 0, FirstOffset: p.TxnStartOffset, Epoch: p.ProducerEpoch, LastSequence: p.LastSequence}
-		}
-	}
-	return Progress{}
+// Producers are the producers of a partition that this node leads. partition.Log implements it.
+type Producers interface {
+	Progress(producerID int64) partition.Progress
+	Pause(producerID int64) (resume func())
 }
 
 // EndHanging appends the markers of a tool to partitions that this node leads, but only where they end a transaction that no coordinator has
-// open (T20). Otherwise its producer could commit a transaction whose records were discarded. progress reads the producer's state in a partition.
+// open (T20). Otherwise its producer could commit a transaction whose records were discarded.
 //
 // It returns an outcome for each partition: nil if the marker is committed or nothing was open, ErrConcurrent if the transaction is in use, and
 // statelog.ErrNotAvailable if some coordinator did not answer.
-func (c *Client) EndHanging(ctx context.Context, ends *Participant, m *Markers, progress func(MarkerPartition) (Progress, error)) []error {
+func (c *Client) EndHanging(ctx context.Context, ends *Participant, m *Markers, producersOf func(MarkerPartition) (Producers, error)) []error {
 	errs := make([]error, len(m.Partitions))
 	if len(errs) == 0 {
 		return errs
 	}
-	before := make([]Progress, len(errs))
+	logs, before := make([]Producers, len(errs)), make([]partition.Progress, len(errs))
 	for i, p := range m.Partitions {
-		before[i], errs[i] = progress(p)
+		if logs[i], errs[i] = producersOf(p); errs[i] == nil {
+			before[i] = logs[i].Progress(m.Producer.ID)
+		}
 	}
 	open, unknown := c.search(ctx, m.Producer.ID)
 	im := c.Image()
@@ -62,13 +52,13 @@ func (c *Client) EndHanging(ctx context.Context, ends *Participant, m *Markers, 
 			continue
 		}
 		// The answers cover only what was written before the coordinators were asked.
-		if now, err := progress(p); err != nil {
-			errs[i] = err
-		} else if now != before[i] {
+		resume := logs[i].Pause(m.Producer.ID)
+		if logs[i].Progress(m.Producer.ID) != before[i] {
 			errs[i] = fmt.Errorf("%w: the producer is writing to the partition", ErrConcurrent)
 		} else {
 			errs[i] = ends.End(ctx, &Markers{Producer: m.Producer, Marker: m.Marker, Partitions: m.Partitions[i : i+1]})[0]
 		}
+		resume()
 	}
 	return errs
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -17,7 +18,8 @@ import (
 type tool struct {
 	im       *metadata.Image
 	handlers map[peer.Method]peer.CallHandler // of node 1
-	progress Progress
+	progress partition.Progress
+	paused   bool
 	asked    func() // runs when the coordinator has answered
 	appended int
 }
@@ -29,7 +31,7 @@ func newTool(r *rig, coordinator int32) *tool {
 	if err := b.Apply(r.o.Image().Offset()+1, ev); err != nil {
 		r.t.Fatal(err)
 	}
-	x := &tool{handlers: map[peer.Method]peer.CallHandler{}, progress: Progress{Open: true}, asked: func() {}}
+	x := &tool{handlers: map[peer.Method]peer.CallHandler{}, progress: partition.Progress{Open: true}, asked: func() {}}
 	x.im, _ = b.Done()
 	(&Client{NodeID: 1, Coordinator: r.Coordinator, Mesh: x}).Serve()
 	return x
@@ -46,16 +48,26 @@ func (x *tool) Call(ctx context.Context, _ int32, method peer.Method, payload []
 }
 
 func (x *tool) AppendMarker(_ uuid.UUID, _ int32, _ []byte, _ int64, done func(error)) error {
+	if !x.paused {
+		return errors.New("the producer could have written before the marker")
+	}
 	x.appended++
 	done(nil)
 	return nil
+}
+
+func (x *tool) Progress(int64) partition.Progress { return x.progress }
+
+func (x *tool) Pause(int64) (resume func()) {
+	x.paused = true
+	return func() { x.paused = false }
 }
 
 func (x *tool) abort(ctx context.Context, p Producer, topic string) error {
 	image := func() *metadata.Image { return x.im }
 	m := &Markers{Producer: p, Marker: recordbatch.Marker{Started: -1}, Partitions: []MarkerPartition{{Topic: topics[topic]}}}
 	c := &Client{NodeID: 2, Image: image, Mesh: x}
-	return c.EndHanging(ctx, &Participant{Replicas: x, Image: image}, m, func(MarkerPartition) (Progress, error) { return x.progress, nil })[0]
+	return c.EndHanging(ctx, &Participant{Replicas: x, Image: image}, m, func(MarkerPartition) (Producers, error) { return x, nil })[0]
 }
 
 // The producer has a transaction in topic a, so one in topic b is hanging (T20).
@@ -100,6 +112,9 @@ func TestToolsEndOnlyHangingTransactions(t *testing.T) {
 				synctest.Wait()
 				if err := x.abort(t.Context(), p, c.topic); !errors.Is(err, c.want) || x.appended != c.appended {
 					t.Errorf("error %v and %d markers, want %v and %d", err, x.appended, c.want, c.appended)
+				}
+				if x.paused {
+					t.Error("the producer stays paused")
 				}
 			})
 		})

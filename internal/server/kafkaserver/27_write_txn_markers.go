@@ -52,15 +52,15 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	progress := func(p txn.MarkerPartition) (txn.Progress, error) {
+	producers := func(p txn.MarkerPartition) (txn.Producers, error) {
 		r, err := s.leaderOf(im.ClientTopicByID(p.Topic).Name, p.Partition, -1)
 		if err != nil {
-			return txn.Progress{}, err
+			return nil, err
 		}
-		return txn.ProgressOf(r.Log().Producers(), req.ProducerID), nil
+		return r.Log(), nil
 	}
 	var refused error
-	for i, err := range s.deps.TxnClient.EndHanging(r.ctx, s.deps.TxnEnds, &m, progress) {
+	for i, err := range s.deps.TxnClient.EndHanging(r.ctx, s.deps.TxnEnds, &m, producers) {
 		resp.Topics[where[i].topic].Partitions[where[i].partition].ErrorCode = errorCode(err)
 		refused = cmp.Or(refused, err)
 	}

@@ -20,6 +20,7 @@ func init() {
 		errorMapping{txn.ErrState, kerr.InvalidTxnState},
 		errorMapping{txn.ErrNotAdded, kerr.TransactionAbortable},
 		errorMapping{txn.ErrNotFound, kerr.TransactionalIDNotFound},
+		errorMapping{partition.ErrPaused, kerr.NotEnoughReplicas}, // all producers retry after it
 		errorMapping{partition.ErrUnverified, kerr.InvalidTxnState},
 		errorMapping{partition.ErrTransactionState, kerr.InvalidTxnState},
 	)

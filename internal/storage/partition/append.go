@@ -104,6 +104,8 @@ func (l *Log) checkProducer(batch []byte, h *recordbatch.Header, o *AppendOption
 		if repeated || m.Started >= 0 {
 			return repeated, nil
 		}
+	} else if l.paused[h.ProducerID] > 0 {
+		return false, fmt.Errorf("append batch of producer %d to %s: %w", h.ProducerID, l.id, ErrPaused)
 	}
 	dup, err := l.producers.check(h)
 	if err == nil && dup == nil && !h.Control() {

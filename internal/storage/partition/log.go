@@ -70,7 +70,8 @@ type Log struct {
 	viewGen      uint32
 	epochs       []epochStart
 	leaderEpoch  int32
-	held         bool // see Hold
+	held         bool          // see Hold
+	paused       map[int64]int // by producer id: the requests that have called Pause
 	producers    *producerTable
 	unsavedAges  bool // producers were replayed or have expired since the last State
 	active       activeMark

@@ -32,8 +32,9 @@ func (b *producerBatch) baseOffset() int64 { return b.lastOffset - int64(b.delta
 // producer is the state of one producer id.
 type producer struct {
 	epoch      int16
-	seenMs     int64 // wall clock of the last append, for expiration
-	txnStart   int64 // first offset of the open transaction, or noTransaction
+	appends    uint32 // see Progress; not stored
+	seenMs     int64  // wall clock of the last append, for expiration
+	txnStart   int64  // first offset of the open transaction, or noTransaction
 	last       lastMarker
 	verifiedIn int64           // LogConfig.ResumedMs when this process last appended a batch that the coordinator had verified; not stored
 	batches    []producerBatch // oldest first
@@ -105,6 +106,7 @@ func (t *producerTable) add(h *recordbatch.Header, marker *recordbatch.Marker, h
 		p = newProducer(h.ProducerEpoch)
 		t.m[h.ProducerID] = p
 	}
+	p.appends++
 	p.seenMs = max(p.seenMs, nowMs)
 	if marker != nil {
 		t.end(p, h, marker)

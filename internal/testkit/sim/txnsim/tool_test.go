@@ -24,8 +24,8 @@ func (w *world) abortAll() {
 			}
 			m := &txn.Markers{Producer: txn.Producer{ID: state.ProducerID, Epoch: state.ProducerEpoch}, Marker: recordbatch.Marker{Started: -1},
 				Partitions: []txn.MarkerPartition{{Topic: p.topic.id, Partition: p.n}}}
-			errs := r.node.client.EndHanging(r.node.ctx, r.node.participant(), m, func(txn.MarkerPartition) (txn.Progress, error) {
-				return txn.ProgressOf(r.log.Producers(), state.ProducerID), nil
+			errs := r.node.client.EndHanging(r.node.ctx, r.node.participant(), m, func(txn.MarkerPartition) (txn.Producers, error) {
+				return r.log, nil
 			})
 			w.trace("%v: a tool aborts the transaction of producer %d: %v", p, state.ProducerID, errs[0])
 			w.count(&w.n.ToolMarkers)
