@@ -146,7 +146,7 @@ func leastLoss(im *metadata.Image, d *disks, t *metadata.Topic, n int32) (leader
 			return id, true, nil
 		}
 	}
-	return 0, false, refuse(ErrEligibleLeadersNotUp, "Eligible topic partition leaders are not available.")
+	return 0, false, refuse(ErrEligibleLeadersNotUp, "Eligible topic partition leaders are not available. Start one of the nodes %v, which have its replicas.", p.Replicas)
 }
 
 // logOf returns a broker's report about its replica of a partition without a leader. It returns false if there is none, or if the broker has
