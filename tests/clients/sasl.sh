@@ -75,7 +75,7 @@ END
 settings SCRAM-SHA-512 anna 'anna, "secret"=1' >anna.properties
 b=(--bootstrap-server "$address" --command-config anna.properties)
 run org.apache.kafka.tools.ConfigCommand "${b[@]}" --alter --entity-type users --entity-name ben --add-config 'SCRAM-SHA-256=[iterations=4096,password=of-ben]' >/dev/null
-check "kafka-configs creates and lists users" "anna SCRAM-SHA-512=iterations=8192 ben SCRAM-SHA-256=iterations=4096" \
+check "kafka-configs creates and lists users" "anna SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=8192 ben SCRAM-SHA-256=iterations=4096" \
   "$(run org.apache.kafka.tools.ConfigCommand "${b[@]}" --describe --entity-type users | sed "s/.*'\(.*\)' are /\1 /" | sort | xargs)"
 
 while read -r mechanism user password; do
