@@ -148,8 +148,9 @@ type NodeInfoResponse struct {
 	CertificateHosts  []string
 	// Certificates is the state of the node's certificate files. It is a tagged field: empty if the node has none or is older.
 	Certificates Certificates
-	// Outline is a tagged field too.
-	Outline Outline
+	// Outline and Troubles are tagged fields too.
+	Outline  Outline
+	Troubles []Trouble // at most MaxTroubles
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -215,7 +216,7 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		})
 	}
 	w.tagged(func(w *wire) { w.i64(&r.CertificateEndsMs) }, func(w *wire) { list(w, &r.CertificateHosts, (*wire).string) },
-		r.Certificates.fields, r.Outline.fields)
+		r.Certificates.fields, r.Outline.fields, func(w *wire) { list(w, &r.Troubles, func(w *wire, t *Trouble) { t.fields(w) }) })
 }
 
 // AppendTo appends the encoded response to b.

@@ -16,6 +16,10 @@ const CompactionVersion int32 = 2
 // replication have an effect. Earlier builds store and ignore them, so that a forgotten value must not act before an operator has seen it.
 const EffectiveSettingsVersion int32 = 4
 
+// ProgressVersion is the first metadata.version in which a node that runs but makes no progress loses its leaderships. Earlier builds neither
+// report their progress nor stop leading when they are told to.
+const ProgressVersion int32 = 4
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

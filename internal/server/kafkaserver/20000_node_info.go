@@ -38,6 +38,10 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	if s.deps.Peers != nil {
 		resp.Peers = s.deps.Peers()
 	}
+	for _, troubles := range s.deps.Troubles {
+		resp.Troubles = append(resp.Troubles, troubles()...)
+	}
+	resp.Troubles = resp.Troubles[:min(len(resp.Troubles), chronikapi.MaxTroubles)]
 	for _, d := range s.deps.Replicas.Damaged(chronikapi.MaxDamaged) {
 		resp.Damaged = append(resp.Damaged, chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error()})
 	}

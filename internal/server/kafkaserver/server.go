@@ -56,6 +56,8 @@ type Deps struct {
 	SyncLatency func() chronikapi.Latency
 	// Peers returns the state of the connections to the other nodes; nil on a single node.
 	Peers func() []chronikapi.Peer
+	// Troubles each return the nodes that one component sees half working.
+	Troubles []func() []chronikapi.Trouble
 	// Certs provides this node's certificate; nil without TLS.
 	Certs *certs.Source
 }
