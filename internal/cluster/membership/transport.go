@@ -20,18 +20,20 @@ const (
 	electSelfTimeout = time.Second
 )
 
-// transport sits between Raft and its network. It works around four defects of Raft: the heartbeat fast path changes state
+// transport sits between Raft and its network. It works around five defects of Raft: the heartbeat fast path changes state
 // outside the main loop; pipelining can wedge a follower; a vote requested on a pooled connection to a process that has ended is
-// lost, and with it the election; and a candidate that still has a leader denies its vote forever.
+// lost, and with it the election; a candidate that still has a leader denies its vote forever; and replication backs off for up to 10 s
+// from a server that was down (redial.go).
 type transport struct {
 	raft.Transport
 	rpcs chan raft.RPC
 	raft atomic.Pointer[raft.Raft]
 	// asked is the highest term in which another server has requested a vote.
-	asked atomic.Uint64
-	stop  chan struct{}
-	once  sync.Once
-	done  sync.WaitGroup
+	asked     atomic.Uint64
+	transfers transfers
+	stop      chan struct{}
+	once      sync.Once
+	done      sync.WaitGroup
 }
 
 var (
