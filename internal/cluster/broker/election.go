@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/session"
@@ -10,7 +11,8 @@ import (
 
 // Raft's own failure detection takes one to two seconds, randomized per voter, and no leader is elected before the last voter has timed
 // out. These constants shorten it: the election starts immediately if the leader's process has certainly ended, and after little more than
-// a second if a majority has received nothing from it on any connection.
+// a second if a majority has received nothing from it on any connection. The waits for other nodes are those on one machine; they grow with
+// the round trip between the voters (H10).
 const (
 	watchEvery    = 100 * time.Millisecond
 	agreeWithin   = 50 * time.Millisecond   // time for a majority to agree that the leader is gone
@@ -18,6 +20,7 @@ const (
 	probeWithin   = 40 * time.Millisecond   // time for this node to probe the leader before it answers
 	rankDelay     = 75 * time.Millisecond   // delay per rank, so that only one of the survivors starts an election
 	electionWait  = 600 * time.Millisecond  // wait for an election that another node has started or is about to start
+	returnWait    = 150 * time.Millisecond  // time for a leader, if there is one, to reach a node that has restarted
 	electOnceIn   = 5 * time.Second         // minimum interval between elections started by this node
 	leaderSilence = 1200 * time.Millisecond // silence of the leader before an election; followers receive something every 500 ms
 	silenceAgreed = session.ConfirmedFor    // silence that another voter must have observed: older confirmations have expired by then
@@ -34,17 +37,23 @@ type leaderWatch struct {
 	term     uint64    // term of the claim that caused the last election
 	yields   time.Time // since when an election is left to another node
 	yielded  uint64    // term of the claim for which it is left to another node
-	lastTick time.Time // last call of tick
-	resumed  time.Time // since when this process has run without a pause
+	complete time.Time // since when all nodes are connected while no claim is known
 	commit   int64     // last observed commit offset, which changed at moved
 	moved    time.Time
 	handed   time.Time
+
+	mu       sync.Mutex // protects the fields below, which observe shares
+	lastTick time.Time  // last call of tick
+	resumed  time.Time  // since when this process has run without a pause
 }
 
 // WatchLeader starts an election as soon as the leader's process is gone. If this node leads but makes no progress, it hands over. It may be
 // called once this node takes part in elections.
 func (d *Detector) WatchLeader(ctx context.Context) error {
 	w := &leaderWatch{d: d, moved: time.Now()}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { w.observe(ctx, &running) })
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
@@ -61,10 +70,25 @@ func (d *Detector) WatchLeader(ctx context.Context) error {
 	}
 }
 
+// observe measures the round trips and notices pauses of this process. It never waits for another node, so such a wait is no pause.
+func (w *leaderWatch) observe(ctx context.Context, running *sync.WaitGroup) {
+	tick := time.NewTicker(watchEvery)
+	defer tick.Stop()
+	for {
+		w.tick(time.Now())
+		w.d.measure(ctx, running)
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
 // considerElection starts an election if the process that made the last claim is gone or silent and a majority agrees.
 func (w *leaderWatch) considerElection(ctx context.Context) {
 	d, members := w.d, w.d.members.Load()
-	w.tick(time.Now())
+	w.tick(time.Now()) // after a pause, this may run before observe
 	claim := members.Claim()
 	if claim.Term == 0 {
 		w.considerFirst()
@@ -86,14 +110,15 @@ func (w *leaderWatch) considerElection(ctx context.Context) {
 		return
 	}
 	select {
-	case <-time.After(time.Duration(d.rank(claim.NodeID)) * rankDelay):
+	case <-time.After(time.Duration(d.rank(claim.NodeID)) * d.trips.allow(rankDelay, 2)):
 	case <-ctx.Done():
 		return
 	}
 	if leader, ok := members.Leader(); members.Claim() != claim || ok && leader.NodeID != claim.NodeID {
 		return
 	}
-	if w.yield(members.ElectionTerm() > claim.Term || d.inquiries.askedBefore(s, d.o.Self.NodeID), claim.Term, time.Now()) {
+	another := members.ElectionTerm() > claim.Term || d.inquiries.askedBefore(s, d.o.Self.NodeID)
+	if w.yield(another, claim.Term, time.Now(), electionWait+d.trips.allow(0, 6)) {
 		return // WatchLeader calls this again soon
 	}
 	w.began, w.term = time.Now(), claim.Term
@@ -103,6 +128,8 @@ func (w *leaderWatch) considerElection(ctx context.Context) {
 
 // tick records that this process is running.
 func (w *leaderWatch) tick(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if now.Sub(w.lastTick) > ownTickGap {
 		w.resumed = now
 	}
@@ -111,23 +138,26 @@ func (w *leaderWatch) tick(now time.Time) {
 
 // silent reports whether the leader counts as silent, given the time since its last message. Pauses of this process do not count.
 func (w *leaderWatch) silent(now time.Time, since time.Duration) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	return min(since, now.Sub(w.resumed)) >= leaderSilence
 }
 
 // yield reports whether to leave the election to another node that has requested votes or is about to. Two concurrent elections cost more
-// than either: the second deposes the winner of the first, and Raft then waits for its own timeout. electionWait allows for a slow
-// election on a busy machine; after it, this node starts its own.
-func (w *leaderWatch) yield(another bool, term uint64, now time.Time) bool {
+// than either: the second deposes the winner of the first, and Raft then waits for its own timeout. wait allows for a slow election on
+// a busy machine, including new connections, the votes and the claim; after it, this node starts its own.
+func (w *leaderWatch) yield(another bool, term uint64, now time.Time, wait time.Duration) bool {
 	if !another {
 		return false
 	}
 	if w.yielded != term {
 		w.yielded, w.yields = term, now
 	}
-	return now.Sub(w.yields) < electionWait
+	return now.Sub(w.yields) < wait
 }
 
-// considerFirst starts the first election of a cluster as soon as all founders are connected. There is no leader to disrupt yet.
+// considerFirst starts the first election of a cluster as soon as all founders are connected. There is no leader to disrupt yet. A node
+// that has restarted knows no claim either, so it first gives a leader the time to reach it.
 func (w *leaderWatch) considerFirst() {
 	d, members := w.d, w.d.members.Load()
 	if _, ok := members.Leader(); ok || d.rank(noNode) != 0 || !w.began.IsZero() {
@@ -135,8 +165,15 @@ func (w *leaderWatch) considerFirst() {
 	}
 	for _, p := range d.o.Mesh.Peers() {
 		if !p.Out || !p.In || p.Hello.Founding {
+			w.complete = time.Time{}
 			return
 		}
+	}
+	if w.complete.IsZero() {
+		w.complete = time.Now()
+	}
+	if st := d.o.Log.Status(); st.Leader != (metalog.Member{}) || st.End > 0 && time.Since(w.complete) < d.trips.allow(returnWait, 4) {
+		return
 	}
 	w.began = time.Now().Add(-electOnceIn) // so that it does not delay the next election
 	members.ElectNow()

@@ -29,16 +29,16 @@ func TestAnElectionIsLeftToTheOtherSurvivor(t *testing.T) {
 	}
 	w := &leaderWatch{}
 	now := time.Now()
-	if w.yield(false, 5, now) {
+	if w.yield(false, 5, now, electionWait) {
 		t.Error("nobody else has begun")
 	}
-	if !w.yield(true, 5, now) || !w.yield(true, 5, now.Add(electionWait-1)) {
+	if !w.yield(true, 5, now, electionWait) || !w.yield(true, 5, now.Add(electionWait-1), electionWait) {
 		t.Error("another one has begun")
 	}
-	if w.yield(true, 5, now.Add(electionWait)) {
+	if w.yield(true, 5, now.Add(electionWait), electionWait) {
 		t.Error("it has had its time")
 	}
-	if !w.yield(true, 6, now.Add(electionWait)) {
+	if !w.yield(true, 6, now.Add(electionWait), electionWait) {
 		t.Error("the next leader's end is another matter")
 	}
 }

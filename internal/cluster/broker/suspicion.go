@@ -68,7 +68,7 @@ func (d *Detector) processGone(s suspicion) bool {
 		if m.NodeID != s.Node {
 			continue
 		}
-		conn, err := net.DialTimeout("tcp", m.Address, probeWithin)
+		conn, err := net.DialTimeout("tcp", m.Address, d.trips.allow(probeWithin, 2))
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -78,14 +78,8 @@ func (d *Detector) processGone(s suspicion) bool {
 }
 
 // agreed asks the other voters and reports whether a majority, including this node, agrees that the process is gone or, if s.Silent is
-// set, silent.
+// set, silent. It returns as soon as a majority does.
 func (d *Detector) agreed(ctx context.Context, s suspicion) bool {
-	within := agreeWithin
-	if s.Silent {
-		within = agreeSilent
-	}
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
 	question, err := json.Marshal(s)
 	if err != nil {
 		return false
@@ -94,23 +88,30 @@ func (d *Detector) agreed(ctx context.Context, s suspicion) bool {
 	if !voters.Has(d.o.Self) {
 		return false
 	}
-	var mu sync.Mutex
-	yes := 1
-	var wg sync.WaitGroup
+	within := agreeWithin
+	if s.Silent {
+		within = agreeSilent
+	}
+	within = d.trips.allow(within, 4) // one for the question, the others for the probe
+	answers, asked := make(chan bool, len(voters.Members)), 0
 	for _, v := range voters.Members {
 		if v.NodeID == d.o.Self.NodeID || v.NodeID == s.Node {
 			continue
 		}
-		wg.Go(func() {
+		asked++
+		go func() { // continues after a majority has answered: every voter has to know who is about to start an election
+			ctx, cancel := context.WithTimeout(ctx, within)
+			defer cancel()
 			answer, err := d.o.Mesh.Call(ctx, v.NodeID, peer.MethodSuspect, question)
-			if err == nil && (string(answer) == answerGone || s.Silent && string(answer) == answerSilent) {
-				mu.Lock()
-				yes++
-				mu.Unlock()
-			}
-		})
+			answers <- err == nil && (string(answer) == answerGone || s.Silent && string(answer) == answerSilent)
+		}()
 	}
-	wg.Wait()
+	yes := 1
+	for ; asked > 0 && yes < voters.Majority(); asked-- {
+		if <-answers {
+			yes++
+		}
+	}
 	return yes >= voters.Majority()
 }
 
@@ -123,9 +124,12 @@ func (d *Detector) handleSuspect(ctx context.Context, from *peer.Hello, payload 
 	if d.members.Load() == nil {
 		return []byte("unknown"), nil
 	}
-	within := probeWithin
+	within := d.trips.allow(probeWithin, 3) // a refused dial of each port
 	if s.Silent {
-		within /= 2
+		within = d.trips.allow(probeWithin/2, 1)
+		if end, ok := ctx.Deadline(); ok { // the answer follows the wait, and the caller may have measured a shorter round trip
+			within = min(within, time.Until(end)/3)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
