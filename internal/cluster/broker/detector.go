@@ -32,6 +32,7 @@ type Detector struct {
 	members   atomic.Pointer[membership.Membership] // nil until this node takes part in elections
 	inquiries inquiries
 	asked     questions
+	trips     roundTrips
 	backing   backing // used while this node is the controller
 }
 

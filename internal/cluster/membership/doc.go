@@ -11,17 +11,19 @@
 //  3. Term and candidate of a vote are written in one transaction, and so are the first term and the first configuration.
 //  4. A failed write, or one that takes 10 s, ends the process. No write is retried on a store in an unknown state.
 //  5. Leadership is learned from LeaderCh as a hint. Only a committed claim with this process's boot nonce is reported, with
-//     the term of its log entry. VerifyLeader, NotifyCh and CurrentTerm are not used.
+//     the term of its log entry. VerifyLeader and NotifyCh are not used, and CurrentTerm only to end redialing.
 //  6. A connection starts with the cluster id and the id of the target server. A mismatch is refused before Raft sees it.
 //  7. Removing a server does not stop its process.
 //  8. Votes are requested on a connection to the running process: dead pooled connections are skipped.
 //  9. A candidate has no leader: one that it learned of during its own campaign is cleared before the next vote request.
 //  10. A banned member (Ban) neither votes nor leads here: no connection to it is opened or kept.
+//  11. A member that returns receives the entries that it lacks with the next dial, without Raft's backoff.
 //
 // Concurrency: all methods of Membership are safe for concurrent use. OnClaim runs on Raft's FSM goroutine and must return quickly.
 //
 // Files: membership.go (open, claim, close), lead.go (immediate elections, leadership transfer), align.go and follow.go (members that join and leave),
 // fsm.go (members and claim), store.go (bbolt), found.go (its first entry), check.go (its damage), reserve_*.go (its space on a full disk),
-// entry.go (its encoding), transport.go (the wrapper), stream.go (connections and their
+// entry.go (its encoding), transport.go (the wrapper), redial.go (replication to a member that is down),
+// stream.go (connections and their
 // handshake), bans.go (banned members), recover.go (a stopped member continues alone), logger.go (Raft's log lines).
 package membership
