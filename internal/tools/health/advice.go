@@ -20,6 +20,8 @@ func nextStep(s *Status, f *Finding) string {
 	switch f.Code {
 	case NodeUnreachable, NodeFenced, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])
+	case NodeStalled, NodeSlow, LinkBroken:
+		return f.Next // see trouble.go and link.go
 	case AddressUnreachable:
 		return fmt.Sprintf("check advertise.kafka in the config file of node %d, and names, routes and firewalls from this machine to that address", f.Nodes[0])
 	case NodesUnlisted:
@@ -80,6 +82,8 @@ func nextStep(s *Status, f *Finding) string {
 		return "nothing to do; to see which: chronikctl partition status"
 	case PartitionUnderReplicated:
 		switch {
+		case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Cause != "" }):
+			return "they catch up automatically once the fault is repaired; to see which: chronikctl partition status"
 		case len(f.Nodes) == 0:
 			return "they catch up automatically; to see which: chronikctl partition status"
 		case s.Finding(NodeRefused, f.Nodes[0]) != nil, s.Finding(NodeDiskLost, f.Nodes[0]) != nil:
@@ -114,6 +118,9 @@ func restoreNode(s *Status, id int32) string {
 		return fmt.Sprintf("stop node %d, move its data directory away, start it on an empty one, and run: chronikctl cluster replace-disk %d", id, id)
 	case s.Finding(NodeWiped, id) != nil:
 		return fmt.Sprintf("is the disk of node %d mounted? If the old disk is lost: chronikctl cluster replace-disk %d", id, id)
+	}
+	if fenced := s.Finding(NodeFenced, id); fenced != nil && fenced.Next != "" {
+		return fenced.Next // set by addFenced if the node runs
 	}
 	return fmt.Sprintf("start node %d again: chronik-server start --config FILE", id)
 }

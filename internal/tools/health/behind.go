@@ -20,7 +20,7 @@ func (s *Status) judgeBehind(f *Facts) {
 		}
 	}
 	for _, id := range f.ids() {
-		if all := partitions[id]; len(all) > 0 {
+		if all := partitions[id]; len(all) > 0 && s.cause(id) == nil {
 			since := (time.Duration(longest[id]) * time.Millisecond).Round(time.Second)
 			s.addNode(ReplicaBehind, id, fmt.Sprintf("node %d has not been catching up with the leaders of %s for %s: %s", id, Plural(len(all), "partition"), since, some(names(all))))
 		}

@@ -41,6 +41,9 @@ func (s *Status) spareKnown(c *StopCheck) {
 		if n := &s.Nodes[i]; n.Running && n.ID != c.Node {
 			c.add(false, "node %d cannot be reached from here at its advertised address %s", n.ID, n.Address)
 		}
+		if id := s.Nodes[i].ID; id != c.Node && s.Finding(NodeStalled, id) != nil {
+			c.add(false, "node %d makes no progress", id)
+		}
 	}
 }
 

@@ -26,6 +26,8 @@ type Facts struct {
 	Gap *Gap
 	// Witnesses are answers of nodes from after the tool has given up on the unreachable ones.
 	Witnesses []*chronikapi.NodeInfoResponse
+	// Later are answers of nodes from when they have had time to reconnect. They are read only if SuspectsLinks.
+	Later []*chronikapi.NodeInfoResponse
 	// Transactions are those that have been open for longer than LongTransaction.
 	Transactions []OpenTransaction
 	// Trash is the size of the deleted topics that can be restored, of all replicas together. It is read only if a disk is nearly full.

@@ -27,6 +27,9 @@ const (
 	NodeDiskLost        Code = "node-disk-lost"        // unsafe-recover has barred its disk
 	NodeLagging         Code = "node-lagging"          // far behind in the metadata log
 	NodeMetadataDamaged Code = "node-metadata-damaged" // it has lost entries of the metadata log
+	NodeStalled         Code = "node-stalled"          // it makes no progress, and is not fenced
+	NodeSlow            Code = "node-slow"             // it delays the partitions that it has replicas of
+	LinkBroken          Code = "link-broken"           // nodes run, and cannot reach each other
 	NodeDiskFull        Code = "node-disk-full"
 	TrashOnFullDisk     Code = "trash-on-full-disk" // deleted topics use space on a disk that is nearly full
 
@@ -72,6 +75,9 @@ type Finding struct {
 
 	// TransactionalID identifies the transaction that the finding is about.
 	TransactionalID string `json:"transactionalId,omitempty"`
+
+	// Cause is why a node that runs only half works: one of chronikapi's causes of a Trouble, or empty.
+	Cause string `json:"cause,omitempty"`
 
 	// Missing is how many of Nodes have to return for a quorum (NoQuorum).
 	Missing int `json:"-"`

@@ -22,7 +22,9 @@ func Judge(f *Facts) *Status {
 		}
 	}
 	partitions := s.assess(f)
-	s.judgeNodes(f)
+	faults := f.findFaults()
+	s.judgeNodes(f, faults)
+	s.judgeFaults(f, faults)
 	s.judgeDisks(f)
 	s.judgeTrash(f)
 	s.judgeCertificates(f)
@@ -36,6 +38,7 @@ func Judge(f *Facts) *Status {
 	s.judgeUnlisted(f)
 	s.judgeUpgrade(f)
 	s.judgeView(f)
+	s.discountStalled()
 	for _, id := range f.ids() {
 		s.Nodes = append(s.Nodes, *f.Nodes[id])
 	}

@@ -14,7 +14,7 @@ import (
 const lagTolerated = 1000
 
 // judgeNodes gives each node its role and lag, and reports those that are not up or lack metadata.
-func (s *Status) judgeNodes(f *Facts) {
+func (s *Status) judgeNodes(f *Facts, x *faults) {
 	head := f.head()
 	for _, id := range f.ids() {
 		n := f.Nodes[id]
@@ -23,7 +23,7 @@ func (s *Status) judgeNodes(f *Facts) {
 			n.MetadataOffset = end
 		}
 		if head >= 0 && n.MetadataOffset >= 0 {
-			if n.MetadataLag = max(0, head-n.MetadataOffset); n.MetadataLag > lagTolerated {
+			if n.MetadataLag = max(0, head-n.MetadataOffset); n.MetadataLag > lagTolerated && !x.nodes[id].stalls() {
 				s.addNode(NodeLagging, id, fmt.Sprintf("node %d is %d entries behind in the metadata log", id, n.MetadataLag))
 			}
 		}
@@ -46,7 +46,7 @@ func (s *Status) judgeNodes(f *Facts) {
 		case Unreachable:
 			s.addUnreachable(n)
 		case Fenced:
-			s.addNode(NodeFenced, id, fmt.Sprintf("node %d is fenced: the controller has not heard from it", id))
+			s.addFenced(f, x, id)
 		case Missing:
 			s.addNode(NodeUnregistered, id, fmt.Sprintf("node %d holds replicas or a vote but is not registered", id))
 		}

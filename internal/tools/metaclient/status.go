@@ -53,7 +53,13 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 	go func() { defer wg.Done(); c.readTransactions(ctx, f) }()
 	go func() { defer wg.Done(); adding = c.readReassignments(ctx) }()
 	wg.Wait()
-	if denied || c.askWitnesses(ctx, f) { // what is left would look healthy
+	if err := ctx.Err(); err != nil { // nodes have not had their time to answer
+		return nil, Explain("read the cluster's state", err)
+	}
+	spare, cancel := beforeDeadline(ctx)
+	defer cancel()
+	c.readFromNewest(spare, f)
+	if denied || c.askWitnesses(spare, f) { // what is left would look healthy
 		return nil, &cli.Error{Code: cli.ExitDenied, What: "read the cluster's state", Err: errors.New("this user may not describe the cluster"),
 			Next: "chronikctl acl create USER describe cluster   (as a super user)"}
 	}
@@ -62,7 +68,8 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 		p.Adding = adding[p.Topic][p.Partition]
 	}
 	c.fillGaps(ctx, f)
-	rest, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
+	rest, cancel := context.WithTimeout(spare, NodeProbeTimeout/2)
+	wg.Go(func() { c.confirmLinks(spare, f) })
 	wg.Go(func() { c.readTrash(rest, f) })
 	wg.Go(func() { c.compareHashes(rest, f) })
 	wg.Wait()
@@ -82,16 +89,20 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 func (c *Client) readController(ctx context.Context, f *health.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout) // the controller may be silent
 	defer cancel()
-	f.Quorum, f.VoterEnds = c.readQuorum(ctx)
+	f.Quorum, f.VoterEnds = readQuorum(ctx, c.askAny)
 	c.readOperations(ctx, f)
 }
 
 // readTopology reads brokers and partitions from Metadata, and fenced brokers from DescribeCluster if the cluster supports it.
 func (c *Client) readTopology(ctx context.Context, f *health.Facts) error {
+	return c.readTopologyFrom(ctx, c.askAny, f)
+}
+
+func (c *Client) readTopologyFrom(ctx context.Context, ask asker, f *health.Facts) error {
 	described := make(chan *kmsg.DescribeClusterResponse, 1)
-	go func() { described <- c.describeCluster(ctx) }() // concurrently, because each of the two requests may reach a silent broker first
+	go func() { described <- describeCluster(ctx, ask) }() // concurrently, because each of the two requests may reach a silent broker first
 	// A request without topics returns all of them.
-	answer, err := c.askAny(ctx, func() kmsg.Request { return kmsg.NewPtrMetadataRequest() })
+	answer, err := ask(ctx, func() kmsg.Request { return kmsg.NewPtrMetadataRequest() })
 	if err != nil {
 		return err
 	}
@@ -152,7 +163,7 @@ func (c *Client) RequireNodes(ctx context.Context, ids ...int32) error {
 
 // FencedNodes returns the ids of the registered nodes that are down, in order. It returns none if the cluster does not report them.
 func (c *Client) FencedNodes(ctx context.Context) (ids []int32) {
-	if resp := c.describeCluster(ctx); resp != nil {
+	if resp := describeCluster(ctx, c.askAny); resp != nil {
 		for _, b := range resp.Brokers {
 			if b.IsFenced {
 				ids = append(ids, b.NodeID)
@@ -173,8 +184,8 @@ func (c *Client) learnNodes(m *kmsg.MetadataResponse) {
 }
 
 // describeCluster returns all brokers, including fenced ones, or nil if the cluster does not support the request or does not respond.
-func (c *Client) describeCluster(ctx context.Context) *kmsg.DescribeClusterResponse {
-	answer, err := c.askAny(ctx, func() kmsg.Request {
+func describeCluster(ctx context.Context, ask asker) *kmsg.DescribeClusterResponse {
+	answer, err := ask(ctx, func() kmsg.Request {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeFencedBrokers = true
 		return req
@@ -289,8 +300,8 @@ func metadataVersions(r *kmsg.ApiVersionsResponse) (finalized, latest int32) {
 }
 
 // readQuorum returns the voters of the metadata log, or nil if the cluster does not report them.
-func (c *Client) readQuorum(ctx context.Context) (*health.Quorum, map[int32]int64) {
-	answer, err := c.askAny(ctx, func() kmsg.Request {
+func readQuorum(ctx context.Context, ask asker) (*health.Quorum, map[int32]int64) {
+	answer, err := ask(ctx, func() kmsg.Request {
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		t := kmsg.NewDescribeQuorumRequestTopic()
 		t.Topic = "__cluster_metadata" // the topic name that Kafka's own tools use
