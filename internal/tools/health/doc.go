@@ -10,9 +10,10 @@
 //  4. A node that does not answer stays in Status.Nodes.
 //  5. The verdict is about all topics, whichever the user may describe. If some are unknown, it is not Healthy, and no node can stop.
 //  6. A node that other nodes are connected to is not down, whether or not the tool reaches it. Advice that loses data needs their word.
+//  7. A node or link that half works is one finding, however many nodes report it or its effects.
 //
 // Files: status.go (the results), facts.go (the input), finding.go (codes), judge.go (the verdict), advice.go (next steps), view.go
 // (topics that the user may not describe), reach.go (nodes that the tool cannot ask).
 // The texts of findings are in partition.go, node.go, disk.go, certificate.go, quorum.go, transaction.go, operation.go, behind.go,
-// upgrade.go and redundancy.go, one subject each.
+// upgrade.go, redundancy.go, trouble.go (nodes that half work) and link.go (connections between nodes), one subject each.
 package health
