@@ -81,8 +81,8 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 	}
 	if h.HasProducer() {
 		l.addProducer(batch, &h, o.NowMs)
-		if o.Transaction > 0 && !h.Control() {
-			l.producers.m[h.ProducerID].verifiedIn = l.cfg.ResumedMs
+		if o.Transaction > 0 && h.Transactional() && !h.Control() {
+			l.producers.m[h.ProducerID].txn.verifiedIn = l.cfg.ResumedMs
 		}
 	}
 	res.BaseOffset, res.LastOffset = base, h.LastOffset()
@@ -182,7 +182,7 @@ func viewEntry(h *recordbatch.Header, epoch int32, ref wal.Ref) entry {
 // addProducer records a batch in the log's producer table. The caller holds mu.
 func (l *Log) addProducer(batch []byte, h *recordbatch.Header, nowMs int64) {
 	if l.producers == nil {
-		l.producers = &producerTable{m: make(map[int64]*producer, 1)}
+		l.setProducers(newProducerTable())
 	}
 	var marker *recordbatch.Marker
 	if h.Control() {
@@ -192,7 +192,8 @@ func (l *Log) addProducer(batch []byte, h *recordbatch.Header, nowMs int64) {
 		}
 		marker = &m
 	}
-	l.producers.add(h, marker, l.hw.Load(), nowMs, l.store.opts.MaxProducers)
+	l.admitProducer(h.ProducerID, nowMs)
+	l.producers.add(h, marker, l.hw.Load(), nowMs)
 	if h.Transactional() {
 		l.noteTransactional()
 	}

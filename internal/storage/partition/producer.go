@@ -3,7 +3,6 @@ package partition
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -29,19 +28,15 @@ type producerBatch struct {
 
 func (b *producerBatch) baseOffset() int64 { return b.lastOffset - int64(b.delta) }
 
-// producer is the state of one producer id.
+// producer is the state of one producer id. See producerBytes before adding a field.
 type producer struct {
-	epoch      int16
-	appends    uint32 // see Progress; not stored
-	seenMs     int64  // wall clock of the last append, for expiration
-	txnStart   int64  // first offset of the open transaction, or noTransaction
-	last       lastMarker
-	verifiedIn int64           // LogConfig.ResumedMs when this process last appended a batch that the coordinator had verified; not stored
-	batches    []producerBatch // oldest first
-}
-
-func newProducer(epoch int16) *producer {
-	return &producer{epoch: epoch, txnStart: noTransaction, last: noMarker}
+	id           int64
+	seenMs       int64        // wall clock of the last append, for expiration and eviction
+	older, newer *producer    // in its producerList
+	txn          *producerTxn // nil for a producer that has had no transaction here
+	batches      window
+	appends      uint32 // see Progress; not stored
+	epoch        int16
 }
 
 // producerTable holds the producers of one partition. Guarded by Log.mu.
@@ -49,6 +44,20 @@ type producerTable struct {
 	m     map[int64]*producer
 	open  []openTxn  // ascending first offsets
 	ended []endedTxn // ascending offsets of the markers, none below the segment end
+
+	idempotent, transactional producerList    // all producers without an open transaction
+	most                      int             // entries that m has had
+	bytes, charged            int64           // memory of the producers; how much of it the budget knows
+	budget                    *producerBudget // nil unless the table belongs to a log
+}
+
+func newProducerTable() *producerTable { return &producerTable{m: map[int64]*producer{}} }
+
+// insert adds a producer. The caller links it, or calls reindex.
+func (t *producerTable) insert(id int64, epoch int16) *producer {
+	p := &producer{id: id, epoch: epoch}
+	t.m[id] = p
+	return p
 }
 
 // check validates a client's batch before it is appended. For a duplicate it returns the batch in the log.
@@ -67,12 +76,15 @@ func (t *producerTable) check(h *recordbatch.Header) (dup *producerBatch, err er
 	if h.Control() || h.BaseSequence == recordbatch.NoSequence { // batches of the cluster itself have no sequences
 		return nil, nil
 	}
-	last := h.LastSequence()
-	for i := len(p.batches) - 1; i >= max(0, len(p.batches)-duplicateWindow); i-- {
-		b := &p.batches[i]
-		if b.epoch == h.ProducerEpoch && b.lastSeq == last && b.delta == h.LastOffsetDelta {
-			return b, nil
+	var newest producerBatch
+	for w, last := p.batches.newest(duplicateWindow), h.LastSequence(); len(w) > 0; {
+		newest, w = w.next()
+		if newest.epoch == h.ProducerEpoch && newest.lastSeq == last && newest.delta == h.LastOffsetDelta {
+			dup = new(newest)
 		}
+	}
+	if dup != nil {
+		return dup, nil
 	}
 	if p.epoch == recordbatch.NoProducerEpoch {
 		return nil, nil
@@ -85,8 +97,8 @@ func (t *producerTable) check(h *recordbatch.Header) (dup *producerBatch, err er
 		return nil, nil
 	}
 	want := int32(0) // if a marker began the epoch
-	if n := len(p.batches); n > 0 && p.batches[n-1].epoch == p.epoch {
-		want = recordbatch.IncrementSequence(p.batches[n-1].lastSeq, 1)
+	if len(p.batches) > 0 && newest.epoch == p.epoch {
+		want = recordbatch.IncrementSequence(newest.lastSeq, 1)
 	}
 	if h.BaseSequence != want {
 		return nil, fmt.Errorf("append batch of producer %d, sequence %d, expected %d: %w", h.ProducerID, h.BaseSequence, want,
@@ -95,49 +107,28 @@ func (t *producerTable) check(h *recordbatch.Header) (dup *producerBatch, err er
 	return nil, nil
 }
 
-// add records an appended batch. marker is that of a control batch. hw determines which batches are kept; limit is the maximum number of
-// producers.
-func (t *producerTable) add(h *recordbatch.Header, marker *recordbatch.Marker, hw, nowMs int64, limit int) {
+// add records an appended batch. marker is that of a control batch. hw determines which batches are kept.
+func (t *producerTable) add(h *recordbatch.Header, marker *recordbatch.Marker, hw, nowMs int64) {
 	p := t.m[h.ProducerID]
 	if p == nil {
-		if len(t.m) >= limit {
-			t.evictOldest()
-		}
-		p = newProducer(h.ProducerEpoch)
-		t.m[h.ProducerID] = p
+		p = t.insert(h.ProducerID, h.ProducerEpoch)
+	} else {
+		t.unlink(p)
 	}
 	p.appends++
 	p.seenMs = max(p.seenMs, nowMs)
 	if marker != nil {
 		t.end(p, h, marker)
-	}
-	p.epoch = max(p.epoch, h.ProducerEpoch)
-	if marker != nil {
-		return
-	}
-	if h.Transactional() {
+	} else if h.Transactional() {
 		t.begin(p, h)
 	}
-	if h.BaseSequence == recordbatch.NoSequence {
-		return
+	p.epoch = max(p.epoch, h.ProducerEpoch)
+	if marker == nil && h.BaseSequence != recordbatch.NoSequence {
+		p.batches = p.batches.push(&producerBatch{lastOffset: h.LastOffset(), timestampMs: h.MaxTimestamp, lastSeq: h.LastSequence(),
+			delta: h.LastOffsetDelta, epoch: h.ProducerEpoch}, hw)
 	}
-	p.batches = append(p.batches, producerBatch{lastOffset: h.LastOffset(), timestampMs: h.MaxTimestamp, lastSeq: h.LastSequence(),
-		delta: h.LastOffsetDelta, epoch: h.ProducerEpoch})
-	drop := 0 // remove the oldest while five newer ones are below the high watermark
-	for len(p.batches)-drop > duplicateWindow && p.batches[drop+duplicateWindow].lastOffset < hw || len(p.batches)-drop > maxRetained {
-		drop++
-	}
-	p.batches = slices.Delete(p.batches, 0, drop)
-}
-
-func (t *producerTable) evictOldest() {
-	oldest, at := int64(math.MaxInt64), int64(-1)
-	for id, p := range t.m {
-		if p.seenMs < oldest && p.txnStart < 0 {
-			oldest, at = p.seenMs, id
-		}
-	}
-	delete(t.m, at)
+	t.link(p)
+	t.settle()
 }
 
 // truncate removes batches from offset to on.
@@ -147,31 +138,29 @@ func (t *producerTable) truncate(to int64) {
 	}
 	t.reopen(to)
 	for id, p := range t.m {
-		n := len(p.batches)
-		for n > 0 && p.batches[n-1].lastOffset >= to {
-			n--
-		}
-		cut := n < len(p.batches)
-		p.batches = p.batches[:n]
-		switch {
-		case n == 0 && p.txnStart < 0 && p.last == noMarker:
+		var cut window
+		p.batches, cut = p.batches.split(to)
+		switch last, some := p.batches.last(); {
+		case !some && p.txnStart() < 0 && p.lastMarker() == noMarker:
 			delete(t.m, id)
-		case cut && n == 0:
-			p.epoch = p.last.producerEpoch
-		case cut:
-			p.epoch = max(p.batches[n-1].epoch, p.last.producerEpoch)
+		case len(cut) > 0 && !some:
+			p.epoch = p.lastMarker().producerEpoch
+		case len(cut) > 0:
+			p.epoch = max(last.epoch, p.lastMarker().producerEpoch)
 		}
 	}
+	t.reindex()
 }
 
 // expire removes producers without an open transaction whose last append was before beforeMs. It reports whether there were any.
 func (t *producerTable) expire(beforeMs int64) bool {
 	known := len(t.m)
-	for id, p := range t.m {
-		if p.seenMs < beforeMs && p.txnStart < 0 {
-			delete(t.m, id)
+	for _, p := range t.m {
+		if p.seenMs < beforeMs && p.txnStart() < 0 {
+			t.forget(p)
 		}
 	}
+	t.settle()
 	return len(t.m) < known
 }
 
@@ -182,9 +171,9 @@ func (t *producerTable) states() []ProducerState {
 	out := make([]ProducerState, 0, len(t.m))
 	for id, p := range t.m {
 		st := ProducerState{ProducerID: id, ProducerEpoch: p.epoch, LastSequence: recordbatch.NoSequence, LastTimestampMs: -1,
-			CoordinatorEpoch: p.last.coordinatorEpoch, TxnStartOffset: p.txnStart}
-		if n := len(p.batches); n > 0 {
-			st.LastSequence, st.LastTimestampMs = p.batches[n-1].lastSeq, p.batches[n-1].timestampMs
+			CoordinatorEpoch: p.lastMarker().coordinatorEpoch, TxnStartOffset: p.txnStart()}
+		if last, ok := p.batches.last(); ok {
+			st.LastSequence, st.LastTimestampMs = last.lastSeq, last.timestampMs
 		}
 		out = append(out, st)
 	}
@@ -200,16 +189,10 @@ func (t *producerTable) encode() []byte {
 	}
 	b := binary.AppendUvarint(make([]byte, 0, 64*len(t.m)), uint64(len(t.m)))
 	for id, p := range t.m {
-		for _, v := range []int64{id, int64(p.epoch), p.seenMs, p.txnStart, int64(p.last.coordinatorEpoch)} {
+		for _, v := range []int64{id, int64(p.epoch), p.seenMs, p.txnStart(), int64(p.lastMarker().coordinatorEpoch)} {
 			b = binary.AppendVarint(b, v)
 		}
-		b = binary.AppendUvarint(b, uint64(len(p.batches)))
-		for i := range p.batches {
-			x := &p.batches[i]
-			for _, v := range []int64{x.lastOffset, x.timestampMs, int64(x.lastSeq), int64(x.delta), int64(x.epoch)} {
-				b = binary.AppendVarint(b, v)
-			}
-		}
+		b = append(binary.AppendUvarint(b, uint64(p.batches.count())), p.batches...)
 	}
 	return b
 }
@@ -219,21 +202,27 @@ func decodeProducers(b []byte) (*producerTable, error) {
 		return nil, nil
 	}
 	d := kbin.Reader{Src: b}
-	t := &producerTable{m: map[int64]*producer{}}
+	t := newProducerTable()
+	var batches window
 	for n := d.Uvarint(); n > 0 && d.Ok(); n-- {
-		id := d.Varlong()
-		p := newProducer(int16(d.Varlong()))
-		p.seenMs, p.txnStart, p.last.coordinatorEpoch = d.Varlong(), d.Varlong(), int32(d.Varlong())
-		for k := d.Uvarint(); k > 0 && d.Ok(); k-- {
-			p.batches = append(p.batches, producerBatch{lastOffset: d.Varlong(), timestampMs: d.Varlong(), lastSeq: int32(d.Varlong()),
-				delta: int32(d.Varlong()), epoch: int16(d.Varlong())})
+		p := t.insert(d.Varlong(), int16(d.Varlong()))
+		p.seenMs = d.Varlong()
+		if start, epoch := d.Varlong(), int32(d.Varlong()); start != noTransaction || epoch != noMarker.coordinatorEpoch {
+			txn := p.transaction()
+			txn.start, txn.last.coordinatorEpoch = start, epoch
 		}
-		t.m[id] = p
+		batches = batches[:0]
+		for k := d.Uvarint(); k > 0 && d.Ok(); k-- {
+			x := producerBatch{lastOffset: d.Varlong(), timestampMs: d.Varlong(), lastSeq: int32(d.Varlong()), delta: int32(d.Varlong()),
+				epoch: int16(d.Varlong())}
+			batches = x.appendTo(batches)
+		}
+		p.batches = slices.Concat(batches)
 	}
 	if !d.Ok() || len(d.Src) != 0 {
 		return nil, fmt.Errorf("read producer snapshot: %w", ErrCorrupt)
 	}
-	t.listOpen()
+	t.reindex()
 	return t, nil
 }
 
@@ -254,7 +243,7 @@ func decodeProducerTable(b []byte) (*producerTable, error) {
 	}
 	t, err := decodeProducers(producers)
 	if t == nil {
-		t = &producerTable{m: map[int64]*producer{}}
+		t = newProducerTable()
 	}
 	if err == nil && len(d.Src) > 0 {
 		err = t.decodeTransactions(d.Src)
@@ -281,27 +270,26 @@ func (l *Log) TakeProducerTable(b []byte, end int64) error {
 	return l.replaceProducers(b, end)
 }
 
-// copyFrom copies the batches and markers from offset from on to another table, which has none there.
+// copyFrom copies the batches and markers from offset from on to another table, which has none there. The caller reindexes that one.
 func (t *producerTable) copyFrom(from int64, to *producerTable) {
 	for id, p := range t.m {
-		i := slices.IndexFunc(p.batches, func(b producerBatch) bool { return b.lastOffset >= from })
-		if i < 0 {
+		_, above := p.batches.split(from)
+		if len(above) == 0 {
 			continue
 		}
 		x := to.m[id]
 		if x == nil {
-			x = newProducer(p.epoch)
-			to.m[id] = x
+			x = to.insert(id, p.epoch)
 		}
 		x.epoch, x.seenMs = max(x.epoch, p.epoch), max(x.seenMs, p.seenMs)
-		x.batches = append(x.batches, p.batches[i:]...)
+		x.batches = slices.Concat(x.batches, above)
 	}
 	for _, e := range t.ended[t.endedBelow(from):] {
 		if p := t.m[e.producer]; p != nil {
 			if to.m[e.producer] == nil {
-				to.m[e.producer] = newProducer(p.epoch)
+				to.insert(e.producer, p.epoch).seenMs = p.seenMs
 			}
-			to.m[e.producer].last = p.last
+			to.m[e.producer].transaction().last = p.lastMarker()
 		}
 	}
 }
@@ -317,8 +305,8 @@ func (l *Log) replaceProducers(b []byte, end int64) error {
 	t.truncate(end)
 	outdated := end != l.end.Load() // this log may have the markers already
 	for _, p := range t.m {
-		if outdated || p.txnStart >= l.start.Load() {
-			p.txnStart = noTransaction
+		if p.txn != nil && (outdated || p.txn.start >= l.start.Load()) {
+			p.txn.start = noTransaction
 		}
 	}
 	t.ended = nil
@@ -328,12 +316,12 @@ func (l *Log) replaceProducers(b []byte, end int64) error {
 			if t.m[o.producer] == nil {
 				t.m[o.producer] = own.m[o.producer]
 			}
-			t.m[o.producer].txnStart = o.first
+			t.m[o.producer].transaction().start = o.first
 		}
 		t.ended = own.ended
 	}
-	t.listOpen()
-	l.producers = t
+	t.reindex()
+	l.setProducers(t)
 	l.noteTransactional()
 	return nil
 }

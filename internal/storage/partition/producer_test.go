@@ -146,9 +146,9 @@ func TestProducersExpireAndAreBounded(t *testing.T) {
 }
 
 func FuzzDecodeState(f *testing.F) {
-	tab := &producerTable{m: map[int64]*producer{}}
+	tab := newProducerTable()
 	h, _ := recordbatch.ParseHeader(idempotent(produced{pid: 1, n: 2}))
-	tab.add(&h, nil, 0, testTime, 10)
+	tab.add(&h, nil, 0, testTime)
 	st := state{start: 1, end: 9, segEnd: 3, keepFrom: 5, active: activeMark{base: 0, bytes: 77}, epochs: []epochStart{{1, 0}, {3, 4}},
 		producers: tab.encode(), carried: makeBatch(1, 5, testTime, nil)}
 	f.Add(st.encode(testID(1, 2)))

@@ -37,6 +37,36 @@ type lastMarker struct {
 
 var noMarker = lastMarker{started: noTransaction, producerEpoch: recordbatch.NoProducerEpoch, coordinatorEpoch: -1}
 
+// producerTxn is the part of a producer's state that only transactions need.
+type producerTxn struct {
+	start      int64 // first offset of the open transaction, or noTransaction
+	last       lastMarker
+	verifiedIn int64 // LogConfig.ResumedMs when this process last appended a batch that the coordinator had verified; not stored
+}
+
+// transaction returns the producer's transaction state for a change, and creates it if necessary.
+func (p *producer) transaction() *producerTxn {
+	if p.txn == nil {
+		p.txn = &producerTxn{start: noTransaction, last: noMarker}
+	}
+	return p.txn
+}
+
+// txnStart returns the first offset of the open transaction, or noTransaction.
+func (p *producer) txnStart() int64 {
+	if p.txn == nil {
+		return noTransaction
+	}
+	return p.txn.start
+}
+
+func (p *producer) lastMarker() lastMarker {
+	if p.txn == nil {
+		return noMarker
+	}
+	return p.txn.last
+}
+
 // endedTxn is a transaction that a marker has ended.
 type endedTxn struct {
 	producer int64
@@ -57,13 +87,13 @@ func (t *producerTable) checkTransaction(h *recordbatch.Header, verified int64) 
 		p = t.m[h.ProducerID]
 	}
 	switch {
-	case p != nil && p.txnStart >= 0 && verified <= 0 && h.Transactional() && h.ProducerEpoch > p.epoch: // the marker of the previous one is in flight
+	case p != nil && p.txnStart() >= 0 && verified <= 0 && h.Transactional() && h.ProducerEpoch > p.epoch: // the marker of the previous one is in flight
 		return fmt.Errorf("append first batch of producer %d in epoch %d: %w", h.ProducerID, h.ProducerEpoch, ErrUnverified)
-	case p != nil && p.txnStart >= 0 && (!h.Transactional() || h.ProducerEpoch != p.epoch):
+	case p != nil && p.txnStart() >= 0 && (!h.Transactional() || h.ProducerEpoch != p.epoch):
 		return fmt.Errorf("append batch of producer %d, epoch %d: %w", h.ProducerID, h.ProducerEpoch, ErrTransactionState)
-	case !h.Transactional() || p != nil && p.txnStart >= 0:
+	case !h.Transactional() || p != nil && p.txnStart() >= 0:
 		return nil
-	case verified <= 0 || p != nil && verified <= p.last.started:
+	case verified <= 0 || p != nil && verified <= p.lastMarker().started:
 		return fmt.Errorf("append first batch of a transaction of producer %d: %w", h.ProducerID, ErrUnverified)
 	}
 	return nil
@@ -75,7 +105,7 @@ func (t *producerTable) checkRestored(h *recordbatch.Header, verified, resumedMs
 	if resumedMs == 0 || t == nil || verified > 0 || !h.Transactional() {
 		return nil
 	}
-	if p := t.m[h.ProducerID]; p != nil && p.txnStart >= 0 && p.verifiedIn != resumedMs {
+	if p := t.m[h.ProducerID]; p != nil && p.txnStart() >= 0 && p.txn.verifiedIn != resumedMs {
 		return fmt.Errorf("append batch of producer %d to a restored topic: %w", h.ProducerID, ErrUnverified)
 	}
 	return nil
@@ -87,7 +117,7 @@ func (t *producerTable) repeatsMarker(producerID int64, m *recordbatch.Marker) (
 		return -1, false
 	}
 	p := t.m[producerID]
-	if p == nil || p.last.started < m.Started {
+	if p == nil || p.lastMarker().started < m.Started {
 		return -1, false
 	}
 	for i := len(t.ended) - 1; i >= 0; i-- {
@@ -100,58 +130,47 @@ func (t *producerTable) repeatsMarker(producerID int64, m *recordbatch.Marker) (
 
 // begin records that a batch belongs to its producer's transaction.
 func (t *producerTable) begin(p *producer, h *recordbatch.Header) {
-	if p.txnStart < 0 {
-		p.txnStart = h.BaseOffset
+	if p.txnStart() < 0 {
+		p.transaction().start = h.BaseOffset
 		t.open = append(t.open, openTxn{producer: h.ProducerID, first: h.BaseOffset})
 	}
 }
 
 // end records a marker.
 func (t *producerTable) end(p *producer, h *recordbatch.Header, m *recordbatch.Marker) {
-	e := endedTxn{producer: h.ProducerID, first: p.txnStart, marker: h.BaseOffset, stable: h.BaseOffset + 1, aborted: !m.Commit, epoch: p.epoch, before: p.last}
-	if p.txnStart >= 0 {
+	txn := p.transaction()
+	e := endedTxn{producer: h.ProducerID, first: txn.start, marker: h.BaseOffset, stable: h.BaseOffset + 1, aborted: !m.Commit, epoch: p.epoch, before: txn.last}
+	if p.txnStart() >= 0 {
 		t.open = slices.DeleteFunc(t.open, func(o openTxn) bool { return o.producer == h.ProducerID })
-		p.txnStart = noTransaction
+		txn.start = noTransaction
 	}
 	if len(t.open) > 0 {
 		e.stable = t.open[0].first
 	}
 	t.ended = append(t.ended, e)
-	p.last = lastMarker{started: max(m.Started, p.last.started), producerEpoch: h.ProducerEpoch, coordinatorEpoch: m.CoordinatorEpoch}
+	txn.last = lastMarker{started: max(m.Started, txn.last.started), producerEpoch: h.ProducerEpoch, coordinatorEpoch: m.CoordinatorEpoch}
 }
 
-// reopen reopens the transactions whose markers are at or above offset to, which are being truncated (T11).
+// reopen reopens the transactions whose markers are at or above offset to, which are being truncated (T11). The caller reindexes the table.
 func (t *producerTable) reopen(to int64) {
 	for _, o := range t.open {
 		if o.first >= to {
-			t.m[o.producer].txnStart = noTransaction
+			t.m[o.producer].txn.start = noTransaction
 		}
 	}
 	for n := len(t.ended); n > 0 && t.ended[n-1].marker >= to; n = len(t.ended) {
 		e := &t.ended[n-1]
 		p := t.m[e.producer]
 		if p == nil { // evicted
-			p = newProducer(e.epoch)
-			t.m[e.producer] = p
+			p = t.insert(e.producer, e.epoch)
 		}
-		p.epoch, p.last, p.txnStart = e.epoch, e.before, noTransaction
+		txn := p.transaction()
+		p.epoch, txn.last, txn.start = e.epoch, e.before, noTransaction
 		if e.first < to {
-			p.txnStart = e.first
+			txn.start = e.first
 		}
 		t.ended = t.ended[:n-1]
 	}
-	t.listOpen()
-}
-
-// listOpen rebuilds the list of open transactions from the producers.
-func (t *producerTable) listOpen() {
-	t.open = t.open[:0]
-	for id, p := range t.m {
-		if p.txnStart >= 0 {
-			t.open = append(t.open, openTxn{producer: id, first: p.txnStart})
-		}
-	}
-	slices.SortFunc(t.open, func(a, b openTxn) int { return int(min(max(a.first-b.first, -1), 1)) })
 }
 
 // stable returns the last stable offset for a high watermark: no transaction that is open, or whose marker is not committed yet, begins below
@@ -262,10 +281,10 @@ func (t *producerTable) encodeTransactions() []byte {
 	}
 	n := 0
 	for id, p := range t.m {
-		if p.last != noMarker {
+		if p.lastMarker() != noMarker {
 			n++
 			b = binary.AppendVarint(b, id)
-			marker(&p.last)
+			marker(&p.txn.last)
 		}
 	}
 	if n == 0 && len(t.ended) == 0 {
@@ -296,7 +315,12 @@ func (t *producerTable) decodeTransactions(b []byte) error {
 	for n := d.Uvarint(); n > 0 && d.Ok(); n-- {
 		id, m := d.Varlong(), marker()
 		if p := t.m[id]; p != nil {
-			p.last = m
+			if p.txn == nil { // its marker had no coordinator epoch
+				t.unlink(p)
+				p.transaction()
+				t.link(p)
+			}
+			p.txn.last = m
 		}
 	}
 	for n := d.Uvarint(); n > 0 && d.Ok(); n-- {
@@ -317,7 +341,7 @@ func (t *producerTable) decodeSections(all []section) (*producerTable, error) {
 			continue
 		}
 		if t == nil {
-			t = &producerTable{m: map[int64]*producer{}}
+			t = newProducerTable()
 		}
 		return t, t.decodeTransactions(s.content)
 	}
