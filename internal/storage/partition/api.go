@@ -114,6 +114,7 @@ type StoreOptions struct {
 	RetentionInterval time.Duration // interval of retention [5 min]
 	MaxOpenSegments   int           // limit for open segments [512]
 	MaxProducers      int           // limit for the producers of each partition [16384]
+	MaxProducerBytes  int64         // memory for the producers of all partitions [128 MiB]
 
 	MaxUncommittedBytes     int64 // of one partition above its high watermark, see AdmitUncommitted [64 MiB, at most the next]
 	MaxNodeUncommittedBytes int64 // of all partitions above their high watermarks [WAL.MaxBytes / 4]

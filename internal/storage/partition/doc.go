@@ -34,7 +34,8 @@
 // Files: api.go (types, errors), log.go (the struct, offsets), append.go, replicate.go (followers: appends, Reset,
 // log start), committed.go (copies that bypass the WAL), truncate.go, read.go, push.go (reads for followers,
 // checksums), inspect.go (stopped nodes), extent.go (sizes before reading), lookup.go (timestamps), lineage.go
-// (leader epochs), producer.go (idempotence), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
+// (leader epochs), producer.go (idempotence), producer_window.go (the last batches of a producer), producer_order.go (eviction
+// within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
 // payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
 // maintain.go (Run), materialize.go (WAL to segments),
 // recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), segment.go, index.go and

@@ -81,7 +81,8 @@ func (l *Log) retire() error {
 	}
 	l.gone = fmt.Errorf("use %s: %w", l.id, ErrDropped)
 	l.dropViewBack(0)
-	l.producers, l.epochs = nil, nil
+	l.setProducers(nil)
+	l.epochs = nil
 	return nil
 }
 

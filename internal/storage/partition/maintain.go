@@ -30,6 +30,7 @@ func (s *Store) Run(ctx context.Context) error {
 	var background sync.WaitGroup
 	background.Go(func() { s.runRemoval(ctx) })
 	background.Go(func() { s.runCleaner(ctx) })
+	background.Go(func() { s.runEviction(ctx) })
 	defer background.Wait()
 	defer cancel()
 	timer := time.NewTimer(tick)

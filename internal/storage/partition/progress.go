@@ -26,9 +26,9 @@ func (l *Log) Progress(producerID int64) Progress {
 		return Progress{}
 	}
 	p := l.producers.m[producerID]
-	out := Progress{Open: p.txnStart >= 0, FirstOffset: p.txnStart, Epoch: p.epoch, LastSequence: recordbatch.NoSequence, Appends: p.appends}
-	if n := len(p.batches); n > 0 {
-		out.LastSequence = p.batches[n-1].lastSeq
+	out := Progress{Open: p.txnStart() >= 0, FirstOffset: p.txnStart(), Epoch: p.epoch, LastSequence: recordbatch.NoSequence, Appends: p.appends}
+	if last, ok := p.batches.last(); ok {
+		out.LastSequence = last.lastSeq
 	}
 	return out
 }

@@ -31,6 +31,7 @@ func (r *replayer) record(rec wal.Record) error {
 	if err != nil {
 		return err
 	}
+	r.s.evictProducers()
 	if rec.Kind == kindDrop {
 		r.drop(p.id)
 		return nil
@@ -85,6 +86,7 @@ func (r *replayer) drop(id ID) {
 	}
 	if l := r.s.logs[id]; l != nil {
 		l.dropViewBack(0)
+		l.setProducers(nil)
 		delete(r.s.logs, id)
 	}
 }
@@ -142,7 +144,8 @@ func (r *replayer) reset(l *Log, p prefix, rest []byte, seq uint64) error {
 	l.dropViewBack(0)
 	l.countFrom, l.movedEnd = p.offset, 0
 	l.forgetClean()
-	l.epochs, l.leaderEpoch, l.producers, l.active, l.fault, l.oldest = nil, -1, nil, activeMark{base: -1}, nil, seq
+	l.setProducers(nil)
+	l.epochs, l.leaderEpoch, l.active, l.fault, l.oldest = nil, -1, activeMark{base: -1}, nil, seq
 	for _, v := range []interface{ Store(int64) }{&l.start, &l.end, &l.segEnd, &l.hw} {
 		v.Store(p.offset)
 	}
@@ -189,7 +192,8 @@ func (r *replayer) state(l *Log, p prefix, rest []byte, ref wal.Ref) error {
 	if next != st.end && l.fault == nil {
 		l.fault = fmt.Errorf("state has log end %d, batches end at %d: %w", st.end, next, ErrCorrupt)
 	}
-	l.residency, l.leaderEpoch, l.epochs, l.producers, l.active = st.residency, st.leaderEpoch, st.epochs, producers, st.active
+	l.residency, l.leaderEpoch, l.epochs, l.active = st.residency, st.leaderEpoch, st.epochs, st.active
+	l.setProducers(producers)
 	l.noteTransactional()
 	l.unsavedAges = false
 	l.carriedBytes = int64(len(st.carried))

@@ -137,7 +137,8 @@ func (l *Log) reset(offset int64) error {
 // created before. The caller holds mu.
 func (l *Log) makeEmpty(offset int64) {
 	l.dropViewBack(0)
-	l.epochs, l.producers, l.active = nil, nil, activeMark{base: -1}
+	l.setProducers(nil)
+	l.epochs, l.active = nil, activeMark{base: -1}
 	l.transactional.Store(false)
 	l.fault, l.damaged, l.ready = nil, nil, false
 	l.countFrom, l.movedEnd = offset, 0

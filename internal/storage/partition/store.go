@@ -45,6 +45,7 @@ type Store struct {
 	uncommitted atomic.Int64 // bytes above the high watermarks; too high for a log until it is counted again
 	noSpace     atomic.Bool  // free space is below the low-water mark, or a write found the disk full
 
+	producers   producerBudget
 	compaction  compactionCounters
 	dedupeBytes atomic.Int64 // see SetCleanerLimits
 	cleanRate   atomic.Int64
@@ -136,6 +137,7 @@ func newStore(o StoreOptions) *Store {
 		}
 	}
 	s.files = newFileCache(s.fs, o.MaxOpenSegments)
+	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
 	s.clock.start(o.Now())
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
 	return s
