@@ -25,9 +25,6 @@ type Proposal struct {
 	// HandOver: To, a member of the ISR that has the whole log, becomes the leader in a new epoch (G20).
 	HandOver bool
 	To       int32
-	// Yield: To, a member of the ISR that this leader cannot reach, becomes the leader in a new epoch (H6).
-	// Withdrawn asks the controller to refuse that. It is the only field that may change, in Propose.
-	Yield, Withdrawn bool
 
 	added []int32 // not in the committed ISR: they count for the high watermark until the outcome is known
 }
@@ -35,7 +32,6 @@ type Proposal struct {
 // Propose returns the change of the ISR that is needed now, or nil. A pending proposal is returned again.
 func (c *Leader) Propose(nowMs int64) *Proposal {
 	if c.pending != nil {
-		c.reconsiderYield(nowMs)
 		return c.pending
 	}
 	if c.pending = c.resignation(); c.pending != nil || c.unusable {
@@ -45,17 +41,14 @@ func (c *Leader) Propose(nowMs int64) *Proposal {
 		c.pending = c.handOverProposal()
 		return c.pending
 	}
-	c.considerSlow(nowMs)
-	c.considerCutOff(nowMs)
 	if !c.changes(nowMs) {
-		c.pending = c.yieldProposal(nowMs)
-		return c.pending
+		return nil
 	}
 	v := c.view
 	isr := make([]int32, 0, len(v.Members))
 	var added, lost []int32
 	for _, id := range v.ISR {
-		if !c.leaves(id, nowMs) {
+		if id == c.self || !c.lagging(id, nowMs) {
 			isr = append(isr, id)
 		}
 	}
@@ -77,7 +70,7 @@ func (c *Leader) Propose(nowMs int64) *Proposal {
 // changes reports whether a replica should leave the ISR or ELR, or join the ISR.
 func (c *Leader) changes(nowMs int64) bool {
 	for _, id := range c.view.ISR {
-		if c.leaves(id, nowMs) {
+		if id != c.self && c.lagging(id, nowMs) {
 			return true
 		}
 	}
@@ -107,15 +100,7 @@ func (c *Leader) measured(isr []int32) []int64 {
 	return epochs
 }
 
-// leaves reports whether a member should leave the ISR.
-func (c *Leader) leaves(id int32, nowMs int64) bool {
-	if id == c.self || c.keeps(id, nowMs) {
-		return false
-	}
-	return c.lagging(id, nowMs) || c.stillSlow(id) && !c.needsSlow
-}
-
-// lagging reports whether a follower has lost records, is silent, or has not had the whole log for too long.
+// lagging reports whether a member should leave the ISR.
 func (c *Leader) lagging(id int32, nowMs int64) bool {
 	f := c.follower(id)
 	switch {
@@ -132,7 +117,7 @@ func (c *Leader) lagging(id int32, nowMs int64) bool {
 // joins reports whether a follower should join the ISR now. One that hangs may have all committed records, and would
 // otherwise leave and join with every tick.
 func (c *Leader) joins(f *followerState, nowMs int64) bool {
-	return !c.view.InISR(f.id) && c.caughtUp(f) && !c.lagging(f.id, nowMs) && !c.KeptOut(f.id)
+	return !c.view.InISR(f.id) && c.caughtUp(f) && !c.lagging(f.id, nowMs)
 }
 
 // Lost reports whether a follower must leave the ISR or ELR, because it lacks acknowledged records (R8).
@@ -141,15 +126,10 @@ func (c *Leader) Lost(id int32) bool {
 	return f != nil && f.lost && c.view.Counts(id)
 }
 
-// anyLost reports whether Lost is true for any follower.
-func (c *Leader) anyLost() bool {
-	return slices.ContainsFunc(c.followers, func(f followerState) bool { return f.lost && c.view.Counts(f.id) })
-}
-
 // Wanted reports whether a follower may join the ISR.
 func (c *Leader) Wanted(id int32) bool {
 	f := c.follower(id)
-	return f != nil && c.caughtUp(f) && !c.KeptOut(id)
+	return f != nil && c.caughtUp(f)
 }
 
 // Awaits reports whether the high watermark waits for a follower or is about to: it is in the ISR, is proposed for it, or may join it.
@@ -178,7 +158,6 @@ func (c *Leader) hasRecords(f *followerState) bool {
 // have caused the newer epoch.
 func (c *Leader) Rejected(p *Proposal) {
 	if c.pending == p {
-		c.yieldEnded(p.ISR)
 		c.pending = nil
 		if p.Resign {
 			c.resignRefused = c.view
@@ -200,9 +179,6 @@ func (c *Leader) Heard(id int32, heardMs, nowMs int64) {
 // Forgive shifts the times from which followers count as silent or lagging by gapMs, because the leader
 // itself was not running.
 func (c *Leader) Forgive(gapMs, nowMs int64) {
-	if c.cutOff.keptMs != 0 {
-		c.cutOff.keptMs = min(c.cutOff.keptMs+gapMs, nowMs)
-	}
 	for i := range c.followers {
 		f := &c.followers[i]
 		f.heardMs, f.caughtUpMs, f.markMs = min(f.heardMs+gapMs, nowMs), min(f.caughtUpMs+gapMs, nowMs), min(f.markMs+gapMs, nowMs)
