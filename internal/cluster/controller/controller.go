@@ -54,6 +54,8 @@ type Options struct {
 	StepDown func(ctx context.Context)
 	// Usage returns the disk usage of a broker. If it is nil, all sizes are unknown, and operations move nothing.
 	Usage func(ctx context.Context, broker int32) (Usage, error)
+	// Liveness returns what the brokers' heartbeats show. If it is nil, no leader may yield (H6).
+	Liveness func() Liveness
 	// History provides past states of Log. If it is nil, nothing can be rolled back.
 	History History
 	// Now and NewID return the time and new topic ids; nil for the defaults.
@@ -84,12 +86,15 @@ type Controller struct {
 	leads  atomic.Bool // this node is the controller, as far as it knows
 	copies copies
 	full   fullDisks
+
+	liveness func() Liveness
+	yields   yields
 }
 
 // New returns a controller. Run does its background work.
 func New(o Options) *Controller {
 	c := &Controller{log: o.Log, history: o.History, nodeID: o.NodeID, static: maps.Clone(o.Static), closed: o.Closed, limits: o.Limits, logger: o.Logger, now: o.Now, newID: o.NewID,
-		askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect, stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage}
+		askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect, stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
 	if c.stepDown == nil {
 		c.stepDown = func(context.Context) {}
 	}

@@ -31,6 +31,7 @@ var (
 	ErrProducerIDsExhausted     = errors.New("producer ids exhausted")
 	ErrStaleLeaderEpoch         = errors.New("stale leader epoch")
 	ErrStalePartitionEpoch      = errors.New("stale partition epoch")
+	ErrYieldUndecided           = errors.New("waiting for heartbeats of the other replicas")
 	ErrUnknownNode              = errors.New("not a member of the cluster")
 	ErrNodeExists               = errors.New("node id in use")
 	ErrNodeUnreachable          = errors.New("node not reachable")
@@ -48,6 +49,7 @@ var (
 	ErrRollbackTooLarge         = errors.New("rollback too large")
 	ErrNodesNeeded              = fmt.Errorf("%w: too few nodes or too little disk space", ErrPlanRefused)
 	ErrIneligibleReplica        = fmt.Errorf("%w: replica may not join", metadata.ErrISRChangeRefused)
+	ErrYieldRefused             = fmt.Errorf("%w: leader may not yield", metadata.ErrISRChangeRefused)
 	ErrInvalidISRChange         = fmt.Errorf("%w: malformed", metadata.ErrISRChangeRefused)
 )
 

@@ -60,8 +60,15 @@ func (c *Controller) handOverSome(ctx context.Context, leader int32, moves []met
 	}
 }
 
-// decideNextLeader makes another member of the ISR the leader, which has the whole log according to the
-// current leader. If the current leader is stopping, it also leaves the ISR if enough members remain. If the
+// nextPartitionEpoch returns an event that only raises the epoch of partition n, which makes a refusal definite (R6).
+func nextPartitionEpoch(im *metadata.Image, t *metadata.Topic, n int32) metadata.Event {
+	p := t.Partition(n)
+	return &metadata.UpdateISR{Name: t.Name, TopicID: t.ID, Partition: n, LeaderEpoch: p.LeaderEpoch,
+		PartitionEpoch: p.PartitionEpoch + 1, ISR: p.ISR, ELR: p.ELR, BrokerEpochs: brokerEpochs(im, p.ISR)}
+}
+
+// decideNextLeader makes another member of the ISR the leader, which the current leader has chosen.
+// If the current leader is stopping, it also leaves the ISR if enough members remain. If the
 // next leader is out of service, an event comes with the refusal, and the refusal is definite once that event
 // is committed; see DecideISR.
 func decideNextLeader(im *metadata.Image, t *metadata.Topic, p *metadata.Partition, from int32, c *metadata.ISRChange, minISR int) (
@@ -77,9 +84,7 @@ func decideNextLeader(im *metadata.Image, t *metadata.Topic, p *metadata.Partiti
 	case b.Epoch > c.BrokerEpochs[i]:
 		return nil, refuse(ErrIneligibleReplica, "Broker %d has epoch %d; it was measured with epoch %d.", c.To, b.Epoch, c.BrokerEpochs[i])
 	case b.Fenced || b.Stopping:
-		ev := &metadata.UpdateISR{Name: t.Name, TopicID: t.ID, Partition: c.Partition, LeaderEpoch: p.LeaderEpoch,
-			PartitionEpoch: p.PartitionEpoch + 1, ISR: p.ISR, ELR: p.ELR, BrokerEpochs: brokerEpochs(im, p.ISR)}
-		return ev, refuse(ErrIneligibleReplica, "Broker %d is not in service.", c.To)
+		return nextPartitionEpoch(im, t, c.Partition), refuse(ErrIneligibleReplica, "Broker %d is not in service.", c.To)
 	}
 	x := &transition{im: im, topic: t, n: c.Partition, old: p, min: minISR, leader: c.To, isr: p.ISR, elr: p.ELR}
 	if im.Broker(from).Stopping && len(x.isr) > x.min {

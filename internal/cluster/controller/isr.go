@@ -10,7 +10,7 @@ import (
 )
 
 // DecideISR decides on an ISR that broker from, in its incarnation fromEpoch, proposes as the leader; minISR
-// is MinISR of the partition.
+// is MinISR of the partition. Of a proposal to yield it checks only what the image shows; ChangeISR checks the rest.
 //
 // Without an error, the returned event makes the change. A Refusal is definite as soon as everything in the
 // image is committed: no copy of this proposal will be accepted, however late it arrives. If the epochs do
@@ -31,7 +31,7 @@ func DecideISR(im *metadata.Image, from int32, fromEpoch int64, c *metadata.ISRC
 	if c.Resign {
 		return decideResign(im, t, p, from, c, minISR)
 	}
-	if c.HandOver {
+	if c.HandOver || c.Yield {
 		return decideNextLeader(im, t, p, from, c, minISR)
 	}
 	out := int32(-1)
@@ -170,11 +170,12 @@ func brokerEpochs(im *metadata.Image, ids []int32) []int64 {
 
 // ChangeISR executes the proposals of broker from, in its incarnation fromEpoch, in one proposal to the log.
 // The results are in the order of changes. Nil means that the change is committed. A *Refusal is definite: it
-// is returned only after everything that it depends on is committed. If the second result is an error, the
-// outcome of all changes is unknown, except for metalog.ErrNotController: then this call has made none of
-// them.
+// is returned only after everything that it depends on is committed. After ErrYieldUndecided the leader has to
+// ask again. If the second result is an error, the outcome of all changes is unknown, except for
+// metalog.ErrNotController: then this call has made none of them.
 func (c *Controller) ChangeISR(ctx context.Context, from int32, fromEpoch int64, changes []metadata.ISRChange) ([]error, error) {
 	var results []error
+	live := c.livenessFor(changes)
 	err := c.propose(ctx, "change ISR", func(d *draft) error {
 		results = make([]error, len(changes))
 		for i := range changes {
@@ -184,6 +185,9 @@ func (c *Controller) ChangeISR(ctx context.Context, from int32, fromEpoch int64,
 				minISR = d.image().MinISR(t.Name, len(p.OriginalReplicas()))
 			}
 			ev, err := DecideISR(d.image(), from, fromEpoch, ch, minISR)
+			if err == nil && ch.Yield {
+				ev, err = c.yields.decide(d.image(), ch, minISR, ev, live, c.now())
+			}
 			if err != nil && !isRefusal(err) {
 				return err
 			}
@@ -199,5 +203,6 @@ func (c *Controller) ChangeISR(ctx context.Context, from int32, fromEpoch int64,
 	if err != nil {
 		return nil, err
 	}
+	c.noteYields(from, changes, results)
 	return results, nil
 }

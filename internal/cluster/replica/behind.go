@@ -75,7 +75,7 @@ func (r *Replica) chaseFollowers(nowMs int64) {
 	}
 }
 
-// outOfSync returns the links to followers that are not in the ISR.
+// outOfSync returns the links to followers that are not in the ISR, except those that are kept out of it (H7).
 func (r *Replica) outOfSync() (some []*link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +84,7 @@ func (r *Replica) outOfSync() (some []*link) {
 		return nil
 	}
 	for _, l := range *links {
-		if r.view.InISR(l.node) {
+		if r.view.InISR(l.node) || r.leading != nil && r.leading.KeptOut(l.node) {
 			l.chase = chase{}
 		} else {
 			some = append(some, l)

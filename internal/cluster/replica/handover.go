@@ -162,9 +162,10 @@ func (r *Replica) handedOver(epoch int32, over bool) (done bool, err error) {
 // stepHandOver advances a hand-over and returns the waiters with acks=1 that can now be answered. mu is held.
 func (r *Replica) stepHandOver(nowMs int64) *Waiter {
 	c := r.leading
-	if c == nil || !c.HandingOver() && !r.held {
+	if c == nil || !c.HandingOver() && !r.held && !r.leaving {
 		return nil
 	}
+	r.leaving = c.MayBeReplaced()
 	if c.StepHandOver(nowMs, r.held) {
 		if !r.held {
 			r.held = true

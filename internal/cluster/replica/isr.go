@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -53,7 +52,7 @@ func (s *Set) runISR(ctx context.Context) {
 		if gap < ownGap {
 			gap = 0
 		}
-		if gap > 0 || time.Now().After(calmUntil) || !s.allAnswer() {
+		if s.watchPace(gap > 0) || gap > 0 || time.Now().After(calmUntil) || !s.allAnswer() {
 			calmUntil = time.Now().Add(s.changeISRs(ctx, gap.Milliseconds()))
 		}
 		last = time.Now() // the duration of the call is not a gap: acks were received meanwhile
@@ -62,10 +61,7 @@ func (s *Set) runISR(ctx context.Context) {
 
 // allAnswer reports whether every node with a follower has answered recently.
 func (s *Set) allAnswer() bool {
-	s.peersMu.Lock()
-	senders := slices.Collect(maps.Values(s.senders))
-	s.peersMu.Unlock()
-	return !slices.ContainsFunc(senders, (*sender).silent)
+	return !slices.ContainsFunc(s.allSenders(), (*sender).silent)
 }
 
 type proposalOf struct {
@@ -78,7 +74,7 @@ func (s *Set) changeISRs(ctx context.Context, gapMs int64) (calm time.Duration) 
 	now, replicas := s.nowMs(), s.All()
 	var all []proposalOf
 	for _, r := range replicas {
-		if p := r.tick(now, gapMs); p != nil {
+		if p := r.tick(now, gapMs, s.pace.slow); p != nil {
 			all = append(all, proposalOf{r, p})
 		}
 	}
@@ -95,7 +91,8 @@ func (s *Set) propose(ctx context.Context, some []proposalOf) {
 	changes := make([]metadata.ISRChange, len(some))
 	for i, x := range some {
 		changes[i] = metadata.ISRChange{TopicID: x.r.id.Topic, Partition: x.r.id.Partition, LeaderEpoch: x.p.LeaderEpoch,
-			PartitionEpoch: x.p.PartitionEpoch, ISR: x.p.ISR, BrokerEpochs: x.p.BrokerEpochs, Lost: x.p.Lost, Resign: x.p.Resign, HandOver: x.p.HandOver, To: x.p.To}
+			PartitionEpoch: x.p.PartitionEpoch, ISR: x.p.ISR, BrokerEpochs: x.p.BrokerEpochs, Lost: x.p.Lost, Resign: x.p.Resign, HandOver: x.p.HandOver, To: x.p.To,
+			Yield: x.p.Yield, Withdrawn: x.p.Withdrawn}
 	}
 	ctx, cancel := context.WithTimeout(ctx, isrTimeout)
 	defer cancel()

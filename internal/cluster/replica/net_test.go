@@ -32,10 +32,11 @@ type network struct {
 	mu    sync.Mutex // guards the rest
 	im    *metadata.Image
 	nodes map[int32]*netNode
-	cut   map[int32]bool // unreachable nodes
-	still bool           // ISRs do not change
-	blind bool           // nothing is compared
-	lies  bool           // followers' checksums are answered wrongly
+	cut   map[int32]bool    // unreachable nodes
+	apart map[[2]int32]bool // pairs of nodes that cannot reach each other, in both orders
+	still bool              // ISRs do not change
+	blind bool              // nothing is compared
+	lies  bool              // followers' checksums are answered wrongly
 	open  []*memStream
 	// refuse delays changes of the ISR that include node 3 until it is closed, and then refuses them; nil
 	// disables this.
@@ -68,6 +69,7 @@ type netNode struct {
 	id       int32
 	nonce    uint64
 	fs       *vfs.Mem
+	disk     *vfs.Faulty // fs, as the running process sees it
 	store    *partition.Store
 	set      *Set
 	shown    *metadata.Image
@@ -112,7 +114,8 @@ func (n *network) start(id int32) {
 	x.nonce++
 	incarnation := uuid.UUID{byte(id)}
 	incarnation[15] = byte(x.nonce)
-	store, err := partition.OpenStore(partition.StoreOptions{FS: x.fs, Dir: "d", Logger: slog.New(slog.DiscardHandler),
+	x.disk = vfs.NewFaulty(x.fs)
+	store, err := partition.OpenStore(partition.StoreOptions{FS: x.disk, Dir: "d", Logger: slog.New(slog.DiscardHandler),
 		WAL: wal.Options{SlotBytes: x.slot, ZeroStep: x.slot, MaxBytes: 16 << 20, OnFatal: func(err error) { n.t.Error(err) }}})
 	if err != nil {
 		n.t.Fatal(err)
@@ -367,7 +370,7 @@ func (n *network) dial(ctx context.Context, from, to int32, class peer.Class) (p
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	x, y := n.nodes[from], n.nodes[to]
-	if y.set == nil || x.set == nil || n.cut[from] || n.cut[to] {
+	if y.set == nil || x.set == nil || n.cut[from] || n.cut[to] || n.apart[[2]int32{from, to}] {
 		return nil, peer.ErrUnreachable
 	}
 	deaf := &atomic.Bool{}

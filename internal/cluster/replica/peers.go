@@ -123,6 +123,7 @@ func (s *Set) storeTold() {
 	s.peersMu.Unlock()
 	s.copies.waits.durable(s.o.Store.DurableSeq())
 	s.committed()
+	s.endCommitMeasurement()
 }
 
 // voidAll refuses everything that was pushed of a partition and not acknowledged (R2). The replica's lock may

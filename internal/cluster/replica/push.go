@@ -235,7 +235,7 @@ func (r *Replica) appendPush(frame []byte, l *link, s *sender, x *session, maxBy
 	if limits != noRates {
 		r.set.throttles.charge(l.node, limits, len(out)-at-head)
 	}
-	seq := s.sent(x, r, p.LeaderEpoch, next)
+	seq := s.sent(x, r, p.LeaderEpoch, next, next > from)
 	c.Sent(l.node, &p, next, seq)
 	l.probe, l.sentHW, l.sentStart, l.sentPoints = false, p.HighWatermark, p.LogStart, p.Points
 	l.last = lastPart{x, seq}
@@ -362,8 +362,8 @@ func (r *Replica) wakeSoon() {
 	}
 }
 
-// tick checks the ISR and returns the change that is needed, or nil.
-func (r *Replica) tick(nowMs, gapMs int64) *core.Proposal {
+// tick checks the ISR and returns the change that is needed, or nil. slow are the nodes to keep out of it.
+func (r *Replica) tick(nowMs, gapMs int64, slow []core.Slow) *core.Proposal {
 	if !r.ticks.Load() {
 		return nil
 	}
@@ -388,7 +388,10 @@ func (r *Replica) tick(nowMs, gapMs int64) *core.Proposal {
 	if r.set.gather.Load() && c.HandOverDue(nowMs) {
 		return nil
 	}
-	return c.Propose(nowMs)
+	c.SetSlow(slow)
+	p := c.Propose(nowMs)
+	r.leaving = r.leaving || c.MayBeReplaced()
+	return p
 }
 
 // refusedISR handles a definite refusal of a proposal. The additions that it proposed no longer hold back the

@@ -74,6 +74,7 @@ type Replica struct {
 	following *core.Follower // otherwise
 	halted    bool           // nothing more is accepted in this leader epoch
 	held      bool           // clients' appends are held for a hand-over
+	leaving   bool           // acks=1 may be waiting for the outcome of a proposal to replace this leader
 	handed    handed         // the last hand-over
 	dropped   bool
 	corrupt   error       // damage of the log, until it is reset
@@ -115,13 +116,13 @@ func (r *Replica) LedWithin(d time.Duration) bool {
 
 // StillLeads reports whether this node's metadata still names it as leader in a leader epoch, so that what
 // was read from the log since the epoch was looked up was the leader's log. It returns false while the
-// outcome of a proposed hand-over is unknown: a broker that stops leaves the ISR right after it, and the next
+// outcome of a proposal to hand over, yield or resign is unknown: this node may have left the ISR, and the next
 // leader then commits records without it. StillLeads does not detect that the controller has fenced this node
 // (R18).
 func (r *Replica) StillLeads(epoch int32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.leads.Load() && r.epoch.Load() == epoch && (r.leading == nil || !r.leading.HandOverProposed())
+	return r.leads.Load() && r.epoch.Load() == epoch && (r.leading == nil || !r.leading.MayBeReplaced())
 }
 
 // CheckLeader returns nil if this node leads in the leader epoch that the client names (-1 for none).

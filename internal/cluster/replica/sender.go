@@ -159,10 +159,13 @@ func (s *sender) idle() bool {
 }
 
 // silent reports whether there are followers on the node, and it has missed a ping.
-func (s *sender) silent() bool {
+func (s *sender) silent() bool { return s.silentFor(2 * pingEvery) }
+
+// silentFor reports whether there are followers on the node, and it has sent nothing for longer than d.
+func (s *sender) silentFor(d time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.links) > 0 && s.set.nowMs()-s.heardMs.Load() > 2*pingEvery.Milliseconds()
+	return len(s.links) > 0 && s.set.nowMs()-s.heardMs.Load() > d.Milliseconds()
 }
 
 // run keeps a stream to the node open until ctx is done.

@@ -86,6 +86,7 @@ func (s *sender) acked(x *session, upTo uint64, parts []ackedPart, nowMs int64) 
 		parts = append(parts, ackedPart{r, epoch, end})
 	})
 	x.flight.acknowledge(upTo)
+	x.delay.Done(upTo, nowMs)
 	x.acked = max(x.acked, upTo)
 	s.mu.Unlock()
 	if s.class == peer.ClassCatchUp {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 )
 
@@ -10,10 +11,11 @@ type session struct {
 	brokerEpoch int64 // constant
 	credits     bool  // constant: the follower's process grants credits
 	window      core.SendWindow[*Replica]
-	flight      flight // only on catch-up streams
-	acked       uint64 // the last frame that was acknowledged
-	granted     int64  // bytes that may be sent, counted from the beginning of the stream
-	pushed      int64  // bytes sent
+	flight      flight     // only on catch-up streams
+	delay       core.Delay // of the acks of frames with records; only on live streams
+	acked       uint64     // the last frame that was acknowledged
+	granted     int64      // bytes that may be sent, counted from the beginning of the stream
+	pushed      int64      // bytes sent
 
 	local intake // this node's credits for a catch-up stream; guarded by Set.copies
 
@@ -81,10 +83,18 @@ func (s *sender) unacked(x *session, seq uint64) bool {
 	return x != nil && s.session == x && seq > x.acked
 }
 
-// sent records a part of the frame that is being built, and returns the frame's sequence.
-func (s *sender) sent(x *session, r *Replica, epoch int32, end int64) uint64 {
+// sent records a part of the frame that is being built, and returns the frame's sequence. records is whether the part has any.
+func (s *sender) sent(x *session, r *Replica, epoch int32, end int64, records bool) uint64 {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	x.window.Sent(r, epoch, end)
-	return x.window.Current()
+	seq := x.window.Current()
+	measures := records && s.class == peer.ClassLive && !x.delay.Running()
+	if measures {
+		x.delay.Begin(seq, s.set.nowMs())
+	}
+	s.mu.Unlock()
+	if measures {
+		s.set.measureCommit()
+	}
+	return seq
 }

@@ -26,6 +26,10 @@ type ISRChange struct {
 	// HandOver: To, a member of the ISR that has the leader's whole log, becomes the leader in a new epoch; see the type HandOver.
 	HandOver bool  `json:",omitempty"`
 	To       int32 `json:",omitempty"`
+	// Yield: To, a member of the ISR that the leader cannot reach, becomes the leader in a new epoch if the controller agrees (H6).
+	// Withdrawn: the leader no longer wants that, and asks for a refusal. A retry may set it. Both need ProgressVersion.
+	Yield     bool `json:",omitempty"`
+	Withdrawn bool `json:",omitempty"`
 }
 
 // HandOver asks broker From, which leads a partition in LeaderEpoch, to hand it over to replica To (G20). When To has the whole log, From

@@ -43,7 +43,7 @@ func (c *Leader) HandOver(to int32, nowMs int64) bool {
 	if choose {
 		to = c.successor(nowMs)
 	}
-	if c.resign || c.unusable || !c.mayLead(to) {
+	if c.resign || c.unusable || c.Yielding() || !c.mayLead(to) {
 		return false
 	}
 	c.handOver = &handOver{to: to, any: choose, end: c.log.End()}
@@ -53,8 +53,11 @@ func (c *Leader) HandOver(to int32, nowMs int64) bool {
 // HandingOver reports whether a hand-over is in progress.
 func (c *Leader) HandingOver() bool { return c.handOver != nil }
 
-// HandOverProposed reports whether the controller may have made another replica the leader already, as this leader asked it to.
-func (c *Leader) HandOverProposed() bool { return c.pending != nil && c.pending.HandOver }
+// MayBeReplaced reports whether the controller may have made another replica the leader already, as this leader asked it to: by a
+// hand-over, by yielding or by resigning.
+func (c *Leader) MayBeReplaced() bool {
+	return c.pending != nil && (c.pending.HandOver || c.pending.Yield || c.pending.Resign)
+}
 
 // mayLead reports whether a replica can become the leader: it is in sync, in service and connected.
 func (c *Leader) mayLead(id int32) bool {
@@ -98,12 +101,23 @@ func (c *Leader) retarget() {
 }
 
 // AckLimit returns the end up to which locally durable records may be acknowledged with acks=1. During a
-// hand-over this is the target's end, because the new epoch may have begun without this leader's knowledge.
+// hand-over, and while MayBeReplaced, this is the next leader's end, because the new epoch may have begun without
+// this leader's knowledge.
 func (c *Leader) AckLimit() int64 {
-	if c.handOver == nil {
-		return math.MaxInt64
+	limit := int64(math.MaxInt64)
+	if c.handOver != nil {
+		limit = c.counted(c.handOver.to)
 	}
-	return c.counted(c.handOver.to)
+	switch p := c.pending; {
+	case p == nil:
+	case p.Yield:
+		limit = min(limit, c.counted(p.To))
+	case p.Resign: // the controller chooses among them
+		for _, id := range p.ISR {
+			limit = min(limit, c.counted(id))
+		}
+	}
+	return limit
 }
 
 // StepHandOver advances a hand-over and reports whether clients' appends must be held now; held is whether
@@ -118,7 +132,7 @@ func (c *Leader) StepHandOver(nowMs int64, held bool) (hold bool) {
 	if h == nil {
 		return false
 	}
-	proposed := c.HandOverProposed()
+	proposed := c.pending != nil && c.pending.HandOver
 	if h.any && !proposed {
 		c.retarget()
 	}
@@ -153,7 +167,7 @@ func (c *Leader) HandOverDue(nowMs int64) bool {
 	switch {
 	case h == nil || h.heldMs == 0 || nowMs-h.heldMs >= holdMs || c.pending != nil || !c.mayLead(h.to):
 		return false
-	case slices.ContainsFunc(c.followers, func(f followerState) bool { return f.lost && c.view.Counts(f.id) }):
+	case c.anyLost():
 		return false
 	}
 	return min(c.counted(h.to), c.durable) >= h.end && (c.hw >= h.end || nowMs-h.heldMs >= settleMs)

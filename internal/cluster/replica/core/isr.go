@@ -25,6 +25,9 @@ type Proposal struct {
 	// HandOver: To, a member of the ISR that has the whole log, becomes the leader in a new epoch (G20).
 	HandOver bool
 	To       int32
+	// Yield: To, a member of the ISR that this leader cannot reach, becomes the leader in a new epoch (H6).
+	// Withdrawn asks the controller to refuse that. It is the only field that may change, in Propose.
+	Yield, Withdrawn bool
 
 	added []int32 // not in the committed ISR: they count for the high watermark until the outcome is known
 }
@@ -32,6 +35,7 @@ type Proposal struct {
 // Propose returns the change of the ISR that is needed now, or nil. A pending proposal is returned again.
 func (c *Leader) Propose(nowMs int64) *Proposal {
 	if c.pending != nil {
+		c.reconsiderYield(nowMs)
 		return c.pending
 	}
 	if c.pending = c.resignation(); c.pending != nil || c.unusable {
@@ -41,14 +45,17 @@ func (c *Leader) Propose(nowMs int64) *Proposal {
 		c.pending = c.handOverProposal()
 		return c.pending
 	}
+	c.considerSlow(nowMs)
+	c.considerCutOff(nowMs)
 	if !c.changes(nowMs) {
-		return nil
+		c.pending = c.yieldProposal(nowMs)
+		return c.pending
 	}
 	v := c.view
 	isr := make([]int32, 0, len(v.Members))
 	var added, lost []int32
 	for _, id := range v.ISR {
-		if id == c.self || !c.lagging(id, nowMs) {
+		if !c.leaves(id, nowMs) {
 			isr = append(isr, id)
 		}
 	}
@@ -70,7 +77,7 @@ func (c *Leader) Propose(nowMs int64) *Proposal {
 // changes reports whether a replica should leave the ISR or ELR, or join the ISR.
 func (c *Leader) changes(nowMs int64) bool {
 	for _, id := range c.view.ISR {
-		if id != c.self && c.lagging(id, nowMs) {
+		if c.leaves(id, nowMs) {
 			return true
 		}
 	}
@@ -100,7 +107,15 @@ func (c *Leader) measured(isr []int32) []int64 {
 	return epochs
 }
 
-// lagging reports whether a member should leave the ISR.
+// leaves reports whether a member should leave the ISR.
+func (c *Leader) leaves(id int32, nowMs int64) bool {
+	if id == c.self || c.keeps(id, nowMs) {
+		return false
+	}
+	return c.lagging(id, nowMs) || c.stillSlow(id) && !c.needsSlow
+}
+
+// lagging reports whether a follower has lost records, is silent, or has not had the whole log for too long.
 func (c *Leader) lagging(id int32, nowMs int64) bool {
 	f := c.follower(id)
 	switch {
@@ -117,7 +132,7 @@ func (c *Leader) lagging(id int32, nowMs int64) bool {
 // joins reports whether a follower should join the ISR now. One that hangs may have all committed records, and would
 // otherwise leave and join with every tick.
 func (c *Leader) joins(f *followerState, nowMs int64) bool {
-	return !c.view.InISR(f.id) && c.caughtUp(f) && !c.lagging(f.id, nowMs)
+	return !c.view.InISR(f.id) && c.caughtUp(f) && !c.lagging(f.id, nowMs) && !c.KeptOut(f.id)
 }
 
 // Lost reports whether a follower must leave the ISR or ELR, because it lacks acknowledged records (R8).
@@ -126,10 +141,15 @@ func (c *Leader) Lost(id int32) bool {
 	return f != nil && f.lost && c.view.Counts(id)
 }
 
+// anyLost reports whether Lost is true for any follower.
+func (c *Leader) anyLost() bool {
+	return slices.ContainsFunc(c.followers, func(f followerState) bool { return f.lost && c.view.Counts(f.id) })
+}
+
 // Wanted reports whether a follower may join the ISR.
 func (c *Leader) Wanted(id int32) bool {
 	f := c.follower(id)
-	return f != nil && c.caughtUp(f)
+	return f != nil && c.caughtUp(f) && !c.KeptOut(id)
 }
 
 // Awaits reports whether the high watermark waits for a follower or is about to: it is in the ISR, is proposed for it, or may join it.
@@ -158,6 +178,7 @@ func (c *Leader) hasRecords(f *followerState) bool {
 // have caused the newer epoch.
 func (c *Leader) Rejected(p *Proposal) {
 	if c.pending == p {
+		c.yieldEnded(p.ISR)
 		c.pending = nil
 		if p.Resign {
 			c.resignRefused = c.view
@@ -179,6 +200,9 @@ func (c *Leader) Heard(id int32, heardMs, nowMs int64) {
 // Forgive shifts the times from which followers count as silent or lagging by gapMs, because the leader
 // itself was not running.
 func (c *Leader) Forgive(gapMs, nowMs int64) {
+	if c.cutOff.keptMs != 0 {
+		c.cutOff.keptMs = min(c.cutOff.keptMs+gapMs, nowMs)
+	}
 	for i := range c.followers {
 		f := &c.followers[i]
 		f.heardMs, f.caughtUpMs, f.markMs = min(f.heardMs+gapMs, nowMs), min(f.caughtUpMs+gapMs, nowMs), min(f.markMs+gapMs, nowMs)

@@ -19,7 +19,12 @@ type Leader struct {
 	resign, unusable bool
 	resignRefused    *View
 	handOver         *handOver // in progress; nil if none
+	cutOff           cutOff
 	compaction       compaction
+	// slow are the followers' nodes that are kept out of the ISR (H7), unless needsSlow: it would be too small
+	// without them.
+	slow      []Slow
+	needsSlow bool
 	// needStart is the log start that a client may have seen. A follower without it cannot join the ISR. -1
 	// if none.
 	needStart int64
@@ -75,6 +80,7 @@ func NewLeader(self int32, v *View, log Lineage, durable, hw, nowMs int64) *Lead
 func (c *Leader) Follow(v *View, nowMs int64) {
 	c.view = v
 	if c.pending != nil && v.PartitionEpoch > c.pending.PartitionEpoch {
+		c.yieldEnded(v.ISR)
 		c.pending = nil
 	}
 	if c.followersAre(v) {

@@ -26,6 +26,9 @@ type View struct {
 	// HandsProducers: followers take over the leader's producer table before they join the ISR (K6). Replicas of
 	// clusters below metadata.version 2 do not support these frames.
 	HandsProducers bool
+	// Yields: a leader that is cut off from its followers yields (H6). Controllers of clusters below
+	// metadata.ProgressVersion may not support that.
+	Yields bool
 	// MinISR is min.insync.replicas of the topic, at most the number of replicas.
 	MinISR int
 }
