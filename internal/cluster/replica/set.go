@@ -73,6 +73,7 @@ type Set struct {
 	reports   chan report   // capacity maxReports
 	copies    copies        // to this node
 	throttles throttles
+	pace      pace
 	fileRate  int64 // this node's rate as a follower, unless the metadata has one
 	stats     struct{ damaged, repaired, compared, differ atomic.Int64 }
 

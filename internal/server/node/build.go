@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/admission"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -280,7 +281,7 @@ func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
 		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Meta: n.meta, Controller: n.controller,
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
-		Certs: n.certs,
+		Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.replicas.Troubles},
 	}, n.limits())
 	if err != nil {
 		return err
