@@ -176,7 +176,7 @@ func (o *operator) admit(ctx context.Context) error {
 	o.run()
 	s := o.nodes[extra-1]
 	_, err := o.c.AddNode(ctx, &chronikapi.AddNodeRequest{NodeID: extra, Endpoints: []chronikapi.NodeEndpoint{endpoint("kafka", s.Kafka),
-		endpoint("wal", s.WAL), endpoint("raft", s.Raft)}})
+		endpoint("wal", s.ProxiedWAL), endpoint("raft", s.ProxiedRaft)}})
 	if errors.Is(err, kerr.DuplicateVoter) {
 		return nil
 	}
@@ -263,7 +263,10 @@ func (o *operator) cancel(ctx context.Context) error {
 }
 
 // rest waits until no operation runs and nothing moves, and removes node 4. Then nodes 1 to 3 have all replicas.
-func (o *operator) rest(ctx context.Context) error {
+func (o *operator) rest(ctx context.Context) error { return o.finish(ctx, true) }
+
+// finish waits until no operation runs and nothing moves. If founders is set, it also removes node 4.
+func (o *operator) finish(ctx context.Context, founders bool) error {
 	<-o.ended
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()
@@ -282,7 +285,7 @@ func (o *operator) rest(ctx context.Context) error {
 					_ = o.c.CancelOperation(ctx, running[i].ID) // it is asked for again
 				}
 			}
-		case !o.runs:
+		case !o.runs || !founders:
 			return nil
 		default:
 			err := o.start(ctx, "remove-node", extra)

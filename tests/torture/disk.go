@@ -3,20 +3,16 @@ package torture
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
-	"time"
 )
 
 const (
-	diskBytes    = 900 << 20 // per node
-	fillChunk    = 4 << 20
-	straceWithin = 30 * time.Second
+	diskBytes = 900 << 20 // per node
+	fillChunk = 4 << 20
 )
 
 // mountDisks mounts a separate in-memory file system for each node's directory, and reports whether mounting was permitted.
@@ -46,11 +42,15 @@ func ballast(dir string) string { return filepath.Join(dir, "ballast") }
 
 // fill uses up all free space on a node's disk.
 func fill(dir string) error {
-	f, err := os.Create(ballast(dir))
+	f, err := os.OpenFile(ballast(dir), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+	var end int64
+	for syscall.Fallocate(int(f.Fd()), 0, end, fillChunk) == nil { // much faster than writing, which takes the rest and reports errors
+		end += fillChunk
+	}
 	zero := make([]byte, fillChunk)
 	for size := len(zero); size > 0; {
 		if _, err := f.Write(zero[:size]); errors.Is(err, syscall.ENOSPC) {
@@ -63,51 +63,3 @@ func fill(dir string) error {
 }
 
 func unfill(dir string) error { return os.Remove(ballast(dir)) }
-
-// hasStrace reports whether strace is available to inject failures into system calls.
-func hasStrace() bool {
-	path, err := exec.LookPath("strace")
-	if err != nil {
-		return false
-	}
-	return exec.Command(path, "-qq", "-o", os.DevNull, "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO", "true").Run() == nil
-}
-
-// tracer is a strace process that changes the results of another process's system calls.
-type tracer struct{ cmd *exec.Cmd }
-
-// inject attaches to a process. what is a strace injection rule for fdatasync.
-func inject(pid int, what string) (*tracer, error) {
-	cmd := exec.Command("strace", "-f", "-o", os.DevNull, "-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:"+what, "-p", strconv.Itoa(pid))
-	said, err := cmd.StderrPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	attached := make(chan error, 1)
-	go func() {
-		_, err := said.Read(make([]byte, 1)) // wait for "attached"
-		attached <- err
-		_, _ = io.Copy(io.Discard, said)
-	}()
-	select {
-	case err := <-attached:
-		if err != nil {
-			_ = cmd.Wait() // it has already failed
-			return nil, fmt.Errorf("strace: %w", err)
-		}
-		return &tracer{cmd}, nil
-	case <-time.After(straceWithin):
-		t := &tracer{cmd}
-		t.detach()
-		return nil, errors.New("strace does not attach")
-	}
-}
-
-// detach stops the injection. The process continues.
-func (t *tracer) detach() {
-	_ = t.cmd.Process.Signal(syscall.SIGINT) // it may have ended together with the process
-	_ = t.cmd.Wait()
-}

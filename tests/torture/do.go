@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +17,10 @@ import (
 
 const (
 	failWithin = 20 * time.Second // time for a process to end after a failed sync
-	slowSync   = 20_000           // additional microseconds per sync
+	slowSync   = 20 * time.Millisecond
+	longDelay  = 400 * time.Millisecond // in each direction
+	distance   = 15 * time.Millisecond  // in each direction
+	measureFor = 2 * time.Second        // for nodes to notice a new round trip time
 )
 
 // Tormentor injects faults into a cluster.
@@ -45,9 +49,12 @@ func (m *Tormentor) stop(s *testcluster.Server) error {
 type Outcome struct {
 	Fault   Fault
 	Victims []int     // node indexes
+	Peers   []int     // for a fault of some links of the victim: their other ends
 	Began   time.Time // start of the damage
 	Healing time.Time // end of the damage: SIGCONT, process start, or network repair
 	Healed  time.Time // all processes are ready again
+
+	hold func() error // returns when the damage is to end
 }
 
 // Majority reports whether a majority of the nodes was undamaged.
@@ -65,42 +72,71 @@ func (o *Outcome) Majority() bool {
 func (m *Tormentor) Do(ctx context.Context, f Fault) (*Outcome, error) {
 	sleep(ctx, f.Before)
 	out := &Outcome{Fault: f, Victims: m.victims(ctx, &f)}
+	out.hold = func() error { sleep(ctx, f.Hold); return nil }
+	if f.Damage == Bridge {
+		out.Peers = []int{m.otherFounder(&f, out.Victims[0])}
+	}
+	return out, m.inject(ctx, out, m.damage)
+}
+
+// otherFounder returns the founder at the other end of a link that is cut.
+func (m *Tormentor) otherFounder(f *Fault, victim int) int {
+	n := len(m.cluster.Nodes)
+	return (victim + 1 + int(f.Pick/7%uint64(n-1))) % n
+}
+
+// inject runs damage, which begins, holds and ends a fault, and notes its times.
+func (m *Tormentor) inject(ctx context.Context, out *Outcome, damage func(context.Context, *Outcome) error) error {
 	out.Began = time.Now()
-	err := m.damage(ctx, out)
+	err := damage(ctx, out)
 	out.Healed = time.Now()
 	if out.Healing.IsZero() {
 		out.Healing = out.Healed
 	}
-	return out, errors.Join(err, ctx.Err())
+	return errors.Join(err, ctx.Err())
 }
+
+// held waits until the damage is to end.
+func (o *Outcome) held() error {
+	err := o.hold()
+	o.Healing = time.Now()
+	return err
+}
+
+// node returns a founder, or the node that joins and leaves.
+func (m *Tormentor) node(index int) *testcluster.Server { return m.cluster.Proxied()[index] }
 
 func (m *Tormentor) damage(ctx context.Context, out *Outcome) error {
 	f := &out.Fault
 	switch f.Damage {
 	case Roll, RollKill:
 		return m.roll(ctx, out)
-	case Isolate, CutOut, CutIn, CutWAL, CutRaft, Bridge, Reset, HalfOpen, Delay:
+	case Isolate, CutOut, CutIn, CutWAL, CutRaft, Bridge, Reset, HalfOpen, Delay, LongDelay, Firewall, Walled, CutFollowers:
+		defer m.cluster.Net.Heal()
 		m.network(out)
-		sleep(ctx, f.Hold)
-		out.Healing = time.Now()
-		m.cluster.Net.Heal()
-		return nil
-	case DiskError, SlowDisk:
-		return m.trace(ctx, out)
+		return out.held()
+	case DiskError:
+		return m.failSync(out)
+	case SlowDisk, CrawlingDisk, HungDisk:
+		return m.delaySyncs(out)
+	case KillDistant:
+		defer m.cluster.Net.Heal()
+		m.spread()
+		sleep(ctx, measureFor)
+		out.Began = time.Now()
 	}
-	err := m.each(out, func(v int) error { return m.hit(f.Damage, m.cluster.Nodes[v]) })
-	sleep(ctx, f.Hold)
-	out.Healing = time.Now()
-	return errors.Join(err, m.each(out, func(v int) error { return m.heal(f, m.cluster.Nodes[v]) }))
+	err := m.each(out, func(v int) error { return m.hit(f.Damage, m.node(v)) })
+	err = errors.Join(err, out.held())
+	return errors.Join(err, m.each(out, func(v int) error { return m.heal(f, m.node(v)) }))
 }
 
 func (m *Tormentor) hit(d Damage, s *testcluster.Server) error {
 	switch d {
-	case Kill, KillInStart:
+	case Kill, KillInStart, KillDistant, MoveKilled:
 		s.Kill()
 	case Pause, PauseThenKill:
 		return s.Pause()
-	case Terminate:
+	case Terminate, Move:
 		return m.stop(s)
 	case DiskFull:
 		return fill(s.Dir)
@@ -165,14 +201,12 @@ func (m *Tormentor) roll(ctx context.Context, out *Outcome) error {
 func (m *Tormentor) network(out *Outcome) {
 	n, f := m.cluster.Net, &out.Fault
 	for _, v := range out.Victims {
-		bridged := false
-		for i := range m.cluster.Nodes {
-			o := (i + int(f.Pick%3)) % len(m.cluster.Nodes)
-			if o == v {
+		for o := range m.cluster.Proxied() {
+			if o == v || out.Peers != nil && !slices.Contains(out.Peers, o) {
 				continue
 			}
 			switch f.Damage {
-			case Isolate:
+			case Isolate, Bridge, CutFollowers:
 				n.Cut(v, o)
 				n.Cut(o, v)
 			case CutOut:
@@ -185,12 +219,11 @@ func (m *Tormentor) network(out *Outcome) {
 			case CutRaft:
 				n.Cut(v, o, testcluster.RaftPort)
 				n.Cut(o, v, testcluster.RaftPort)
-			case Bridge:
-				if !bridged {
-					bridged = true
-					n.Cut(v, o)
-					n.Cut(o, v)
-				}
+			case Firewall, Walled:
+				n.Firewall(o, v)
+			case LongDelay:
+				n.Delay(v, o, longDelay)
+				n.Delay(o, v, longDelay)
 			case Reset:
 				n.Reset(v, o)
 			case HalfOpen:
@@ -204,32 +237,43 @@ func (m *Tormentor) network(out *Outcome) {
 	}
 }
 
-// trace makes the syncs of one node fail or slow down.
-func (m *Tormentor) trace(ctx context.Context, out *Outcome) error {
-	s := m.cluster.Nodes[out.Victims[0]]
-	what := "error=EIO:when=1"
-	if out.Fault.Damage == SlowDisk {
-		what = fmt.Sprintf("delay_exit=%d", slowSync)
+// spread delays the traffic between all nodes.
+func (m *Tormentor) spread() {
+	nodes := len(m.cluster.Proxied())
+	for from := range nodes {
+		for to := range nodes {
+			m.cluster.Net.Delay(from, to, distance)
+		}
 	}
-	t, err := inject(s.Pid(), what)
+}
+
+// delaySyncs slows down the disk of one node.
+func (m *Tormentor) delaySyncs(out *Outcome) error {
+	by := map[Damage]time.Duration{SlowDisk: slowSync, CrawlingDisk: time.Second, HungDisk: testcluster.Hang}[out.Fault.Damage]
+	t, err := m.node(out.Victims[0]).DelaySyncs(by)
 	if err != nil {
 		return err
 	}
-	defer t.detach()
-	if out.Fault.Damage == SlowDisk {
-		sleep(ctx, out.Fault.Hold)
-		out.Healing = time.Now()
-		return nil
+	defer t.Detach()
+	out.Began = time.Now()
+	return out.held()
+}
+
+// failSync makes a sync of one node fail, which must end its process.
+func (m *Tormentor) failSync(out *Outcome) error {
+	s := m.node(out.Victims[0])
+	t, err := s.FailSync()
+	if err != nil {
+		return err
 	}
+	defer t.Detach()
 	select {
 	case <-s.Exited():
 	case <-time.After(failWithin):
 		return fmt.Errorf("node %d runs %v after its sync has failed", out.Victims[0]+1, failWithin)
 	}
-	t.detach()
-	sleep(ctx, out.Fault.Hold)
-	out.Healing = time.Now()
-	return s.TryRestart()
+	t.Detach()
+	return errors.Join(out.held(), s.TryRestart())
 }
 
 func (m *Tormentor) each(out *Outcome, do func(node int) error) error {

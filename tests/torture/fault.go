@@ -31,12 +31,24 @@ const (
 	DiskFull                    // the node's disk has no free space
 	DiskError                   // a sync fails, and the process is restarted after the hold
 	SlowDisk                    // syncs are slow
+	HungDisk                    // syncs do not finish
+	CrawlingDisk                // each sync takes a second
+	LongDelay                   // a round trip to the node takes most of a second
+	Firewall                    // the controller cannot connect to the node's ports; the node's own connections work
+	Walled                      // the same for all other nodes
+	CutFollowers                // a leader reaches the controller, but none of its followers
+	KillDistant                 // SIGKILL, while all nodes are as far apart as data centres
+	Move                        // SIGTERM, and a restart at other addresses
+	MoveKilled                  // SIGKILL, and a restart at other addresses with --moved-from
+	Replace                     // a founder is lost, and a machine with another address and an empty disk takes its place
 	damages
 )
 
 var damageNames = [damages]string{"kill -9", "kill -9, again in start", "SIGSTOP", "SIGSTOP then kill -9", "SIGTERM", "rolling restart", "rolling kill -9",
 	"isolated", "cut outwards", "cut inwards", "wal port cut", "raft port cut", "cut from one other", "connections reset", "connections half-open",
-	"slow network", "disk full", "sync fails", "slow disk"}
+	"slow network", "disk full", "sync fails", "slow disk", "disk hangs", "1 s per sync", "round trip of 800 ms", "firewall against the controller",
+	"firewall against all nodes", "cut from its followers", "kill -9 at a round trip of 30 ms", "new address", "new address after kill -9",
+	"replaced by a new machine"}
 
 // String returns the name used in reports.
 func (d Damage) String() string { return damageNames[d] }
@@ -51,11 +63,14 @@ const (
 	Random
 	Two
 	All
+	Broker   // the founder that leads most partitions of the main topic, among those that are not the controller
+	Follower // the founder that leads the fewest
+	Founder  // each founder in turn
 )
 
 // String returns the name used in reports.
 func (t Target) String() string {
-	return [...]string{"leader", "controller", "any node", "two", "all"}[t]
+	return [...]string{"leader", "controller", "any node", "two", "all", "broker", "follower", "founder"}[t]
 }
 
 // Fault is one damage to one target.
@@ -67,19 +82,28 @@ type Fault struct {
 	Pick   uint64 // selects among the nodes
 	// Hurry starts the next fault as soon as all partitions acknowledge again, without waiting for all replicas to be in sync.
 	Hurry bool
+	// Alone makes it the only fault of a cluster that is whole. If it hits one node, it has no Hold: it lasts until all partitions
+	// acknowledge records and the status names it.
+	Alone bool
 }
 
 // Kind returns the name of the fault's kind: its damage and target.
-func (f *Fault) Kind() string { return fmt.Sprintf("%v: %v", f.Damage, f.Target) }
+func (f *Fault) Kind() string {
+	if f.Alone {
+		return fmt.Sprintf("%v: %v, alone", f.Damage, f.Target)
+	}
+	return fmt.Sprintf("%v: %v", f.Damage, f.Target)
+}
 
 // needs lists the optional capabilities of a machine that some faults require.
 type needs struct{ disks, strace bool }
 
 // kinds returns the faults of one round.
 func kinds(have needs, match *regexp.Regexp) (all []Fault) {
+	alone := false
 	add := func(d Damage, targets ...Target) {
 		for _, t := range targets {
-			if f := (Fault{Damage: d, Target: t}); match == nil || match.MatchString(f.Kind()) {
+			if f := (Fault{Damage: d, Target: t, Alone: alone}); match == nil || match.MatchString(f.Kind()) {
 				all = append(all, f)
 			}
 		}
@@ -106,6 +130,29 @@ func kinds(have needs, match *regexp.Regexp) (all []Fault) {
 	if have.strace {
 		add(DiskError, Leader, Controller)
 		add(SlowDisk, Leader, Random)
+	}
+	alone = true
+	add(Kill, Broker, Controller)
+	add(KillDistant, Controller)
+	add(Pause, Broker, Controller)
+	add(Isolate, Broker, Controller)
+	add(CutOut, Leader)
+	add(CutIn, Leader)
+	add(CutWAL, Controller)
+	add(Bridge, Leader)
+	add(Firewall, Broker)
+	add(Walled, Broker, Controller)
+	add(CutFollowers, Leader)
+	add(LongDelay, Follower)
+	add(Move, Leader, All)
+	add(MoveKilled, Leader, All)
+	add(Replace, Founder, Founder)
+	if have.disks {
+		add(DiskFull, Leader)
+	}
+	if have.strace {
+		add(HungDisk, Broker, Controller)
+		add(CrawlingDisk, Follower)
 	}
 	return all
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -80,14 +81,42 @@ func (o *operator) loseDisk(ctx context.Context) error {
 }
 
 // replaceDisk admits the empty disk of loseDisk.
-func (o *operator) replaceDisk(ctx context.Context) error {
-	return until(ctx, fmt.Sprint("replace the disk of node ", o.wiped), func(ctx context.Context) error {
-		_, err := o.c.AddNode(ctx, &chronikapi.AddNodeRequest{NodeID: o.wiped, ReplaceDisk: true})
+func (o *operator) replaceDisk(ctx context.Context) error { return o.admitDisk(ctx, o.wiped) }
+
+// admitDisk replaces the disk of a node with the empty one on which it waits, at new addresses if there are any.
+func (o *operator) admitDisk(ctx context.Context, id int32, at ...chronikapi.NodeEndpoint) error {
+	return until(ctx, fmt.Sprint("replace the disk of node ", id), func(ctx context.Context) error {
+		_, err := o.c.AddNode(ctx, &chronikapi.AddNodeRequest{NodeID: id, ReplaceDisk: true, Endpoints: at})
 		if errors.Is(err, kerr.DuplicateVoter) { // an earlier attempt has succeeded
 			return nil
 		}
 		return err
 	})
+}
+
+// replaceMachine loses a founder for good. A machine with other addresses and an empty disk takes its place.
+func (r *run) replaceMachine(ctx context.Context, out *Outcome) error {
+	v := out.Victims[0]
+	s := r.cluster.Nodes[v]
+	status, err := r.awaitWhole(ctx)
+	if err != nil {
+		return err
+	}
+	out.Began = time.Now()
+	if err := errors.Join(wipe(s), out.held()); err != nil {
+		return err
+	}
+	r.cluster.Move(v)
+	s.SetConfig(func(old string) string { // as an operator does after the first start (H3)
+		line := fmt.Sprintf("cluster_id = %q\n", status.ClusterID)
+		return line + strings.TrimPrefix(old, line)
+	})
+	ready := make(chan error, 1)
+	go func() { ready <- s.TryRestart() }()
+	ctx, cancel := context.WithTimeout(ctx, lastWithin)
+	defer cancel()
+	err = r.operator.admitDisk(ctx, int32(v+1), endpoint("wal", s.ProxiedWAL), endpoint("raft", s.ProxiedRaft))
+	return errors.Join(err, <-ready)
 }
 
 // renewFounder removes one of the first three nodes, and adds it again. Meanwhile node 4 has its replicas and its vote.

@@ -66,6 +66,9 @@ type run struct {
 	gaps     map[string][]time.Duration // longest time without an ack in any partition, for faults that hit one of three nodes
 	returns  map[string][]time.Duration // from the end of the damage until all partitions acknowledge
 	fulls    map[string][]time.Duration // from then until all replicas are in sync
+	outages  outages
+	turn     int       // counts the founders that were replaced
+	yielded  time.Time // when a leader that was cut off from its followers last had to yield
 	settled  int
 	verdict  testcluster.Verdict // result of the last rest
 	bursts   testcluster.Verdict // sum over all bursts
@@ -76,7 +79,7 @@ type run struct {
 
 func newRun(t *testing.T, seed uint64) (*run, needs) {
 	dir := t.TempDir()
-	have := needs{disks: mountDisks(t, dir, 3), strace: hasStrace()}
+	have := needs{disks: mountDisks(t, dir, 3), strace: testcluster.CanTrace() == nil}
 	c := testcluster.StartCluster(t, 3, testcluster.Options{Dir: dir, Proxied: true, Config: config, NodeConfig: rack})
 	o, err := nemesis.NewObserver(c.Addresses())
 	if err != nil {
@@ -122,12 +125,16 @@ func (r *run) leader(ctx context.Context) int {
 func (r *run) round(ctx context.Context, f Fault) {
 	t := r.t
 	t.Helper()
-	if err := r.operator.begin(ctx); err != nil {
-		t.Fatalf("%v\n%s", err, r.state())
+	do := r.amidChanges
+	if f.Alone {
+		do = r.alone
 	}
-	out, err := r.tormentor.Do(ctx, f)
+	out, err := do(ctx, f)
 	if err != nil {
-		t.Fatalf("%s: %v", f.Kind(), err)
+		t.Fatalf("fault %d, %s: %v\n%s", r.faults+1, f.Kind(), err, r.state())
+	}
+	if f.Alone {
+		f.Hold = out.Healing.Sub(out.Began)
 	}
 	r.faults++
 	r.byKind[f.Kind()]++
@@ -151,6 +158,7 @@ func (r *run) round(ctx context.Context, f Fault) {
 	}
 	back := last.Sub(out.Healing)
 	r.returns[f.Kind()] = append(r.returns[f.Kind()], back)
+	r.outages.ended(f.Damage, back)
 	line := fmt.Sprintf("fault %d: %s %v, held %v; all acknowledge after %v", r.faults, f.Kind(), victims(out), f.Hold.Round(time.Millisecond), back.Round(time.Millisecond))
 	if out.Majority() {
 		sleep(ctx, afterRecovery)
@@ -173,6 +181,14 @@ func (r *run) round(ctx context.Context, f Fault) {
 	for _, acks := range r.load.acks {
 		acks.Forget(time.Now().Add(-time.Second))
 	}
+}
+
+// amidChanges injects a fault while the operator changes the cluster.
+func (r *run) amidChanges(ctx context.Context, f Fault) (*Outcome, error) {
+	if err := r.operator.begin(ctx); err != nil {
+		return nil, err
+	}
+	return r.tormentor.Do(ctx, f)
 }
 
 func victims(o *Outcome) string {
@@ -217,6 +233,9 @@ func TestTorture(t *testing.T) {
 		match = regexp.MustCompile(v)
 	}
 	all := kinds(have, match)
+	if testing.Short() && match == nil {
+		all = slices.DeleteFunc(all, func(f Fault) bool { return f.Alone }) // they wait for the servers' timeouts
+	}
 	if len(all) == 0 {
 		t.Fatal("no kind of fault matches CHRONIK_TORTURE_KINDS")
 	}
@@ -263,6 +282,7 @@ func (r *run) report(took time.Duration) {
 		}
 		t.Log(line)
 	}
+	t.Logf("longest outages:\n\n%s", r.outages.tables())
 	t.Logf("%d faults in %v: %v; failed %d; divergent %d (%d batches compared, %d times at rest)", r.faults, took.Round(time.Second), r.verdict, l.failed,
 		r.diverged, r.compared, r.settled)
 	t.Log(r.operator.report())

@@ -3,6 +3,8 @@ package testcluster
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,10 +19,13 @@ type Cluster struct {
 	t     testing.TB
 	o     Options
 	peers string // [[peers]] of the configurations
+
+	mu      sync.Mutex
+	proxied []*Server // by their number in Net; guarded by mu
 }
 
 // Join starts another node, whose id is its place in Nodes plus one. It waits until it is added to the cluster; ready receives the result of
-// the start. Options.Proxied and Options.NodeConfig do not apply to it.
+// the start. Options.NodeConfig does not apply to it.
 func (c *Cluster) Join() (s *Server, ready <-chan error) {
 	c.t.Helper()
 	s = c.Prepare()
@@ -37,7 +42,10 @@ func (c *Cluster) Prepare() *Server {
 	s := &Server{t: c.t, o: c.o, Kafka: FreeAddress(c.t), WAL: FreeAddress(c.t), Raft: FreeAddress(c.t), HTTP: FreeAddress(c.t),
 		Dir: filepath.Join(c.o.Dir, fmt.Sprintf("node%d", id))}
 	s.o.Dir = s.Dir
-	s.o.Config = fmt.Sprintf("node_id = %d\n%s%s", id, c.o.Config, c.peers)
+	if c.o.Proxied {
+		c.proxy(s)
+	}
+	s.o.Config = fmt.Sprintf("node_id = %d\n%s%s%s", id, c.o.Config, s.advertise(), c.peers)
 	c.cleanup(id, s)
 	return s
 }
@@ -66,19 +74,15 @@ func StartCluster(t testing.TB, n int, o Options) *Cluster {
 	var peers strings.Builder
 	c := &Cluster{t: t, o: o}
 	free := func() string { return FreeAddress(t) }
-	advertise := make([]string, n)
 	for i := range n {
 		s := &Server{t: t, Kafka: free(), WAL: free(), Raft: free(), HTTP: free(), Dir: filepath.Join(o.Dir, fmt.Sprintf("node%d", i+1))}
 		wal, raft := s.WAL, s.Raft
 		if o.Proxied {
-			wal, raft = free(), free()
-			advertise[i] = fmt.Sprintf("\n[advertise]\nwal = %q\nraft = %q\n", wal, raft)
+			c.proxy(s)
+			wal, raft = s.ProxiedWAL, s.ProxiedRaft
 		}
 		fmt.Fprintf(&peers, "\n[[peers]]\nid = %d\nkafka = %q\nwal = %q\nraft = %q\n", i+1, s.Kafka, wal, raft)
 		c.Nodes = append(c.Nodes, s)
-		if o.Proxied {
-			c.proxy(s, wal, raft)
-		}
 	}
 	if c.Net != nil {
 		t.Cleanup(c.Net.Close)
@@ -91,7 +95,7 @@ func StartCluster(t testing.TB, n int, o Options) *Cluster {
 		if o.NodeConfig != nil {
 			extra = strings.ReplaceAll(o.NodeConfig(i), "KAFKA", s.Kafka)
 		}
-		s.o.Config = fmt.Sprintf("node_id = %d\n%s%s%s%s", i+1, o.Config, extra, advertise[i], peers.String())
+		s.o.Config = fmt.Sprintf("node_id = %d\n%s%s%s%s", i+1, o.Config, extra, s.advertise(), peers.String())
 		c.cleanup(i+1, s)
 	}
 	var wg sync.WaitGroup
@@ -109,19 +113,54 @@ func StartCluster(t testing.TB, n int, o Options) *Cluster {
 }
 
 // proxy puts a proxy in front of a node's ports for other nodes while the process is running.
-func (c *Cluster) proxy(s *Server, wal, raft string) {
+func (c *Cluster) proxy(s *Server) {
 	if c.Net == nil {
 		c.Net = newNetwork(func() []int {
-			pids := make([]int, len(c.Nodes))
-			for i, s := range c.Nodes {
-				pids[i] = s.Pid()
+			var pids []int
+			for _, s := range c.Proxied() {
+				pids = append(pids, s.Pid())
 			}
 			return pids
 		})
 	}
-	s.ProxiedWAL = wal
-	node := c.Net.add(s.t, [2]string{wal, raft}, [2]string{s.WAL, s.Raft})
+	c.mu.Lock()
+	c.proxied = append(c.proxied, s)
+	c.mu.Unlock()
+	s.ProxiedWAL, s.ProxiedRaft = FreeAddress(c.t), FreeAddress(c.t)
+	node := c.Net.add(s.t, [2]string{s.ProxiedWAL, s.ProxiedRaft}, [2]string{s.WAL, s.Raft})
 	s.up, s.down = func() { c.Net.up(s.t, node) }, func() { c.Net.downed(node) }
+}
+
+// Proxied returns the nodes by their number in Net: the founders, and then those of Prepare and Join.
+func (c *Cluster) Proxied() []*Server {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.proxied)
+}
+
+// advertise returns the part of the configuration that directs other nodes to the proxy, if there is one.
+func (s *Server) advertise() string {
+	if s.ProxiedWAL == "" {
+		return ""
+	}
+	return fmt.Sprintf("\n[advertise]\nwal = %q\nraft = %q\n", s.ProxiedWAL, s.ProxiedRaft)
+}
+
+// Move gives a node of Net other wal and raft addresses from its next start on, and returns the former wal address. The address for
+// clients stays. The other nodes get the new addresses in their configuration files, also for their next start.
+func (c *Cluster) Move(node int) (from string) {
+	c.t.Helper()
+	all := c.Proxied()
+	s, wal, raft := all[node], FreeAddress(c.t), FreeAddress(c.t)
+	q := strconv.Quote
+	change := strings.NewReplacer(q(s.ProxiedWAL), q(wal), q(s.ProxiedRaft), q(raft)).Replace
+	for _, each := range all {
+		each.SetConfig(change)
+	}
+	c.peers = change(c.peers)
+	c.Net.move(node, [2]string{wal, raft})
+	from, s.ProxiedWAL, s.ProxiedRaft = s.ProxiedWAL, wal, raft
+	return from
 }
 
 // Addresses returns the Kafka addresses of all nodes.

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -56,6 +57,7 @@ type route struct {
 
 type link struct {
 	cut   bool
+	wall  bool // a firewall stops the connections that from dials, in both directions
 	delay time.Duration
 }
 
@@ -79,6 +81,13 @@ func (n *Network) add(t testing.TB, front, back [2]string) (node int) {
 	defer n.mu.Unlock()
 	n.nodes = append(n.nodes, &proxied{front: front, back: back})
 	return len(n.nodes) - 1
+}
+
+// move gives a node other addresses from its next start on.
+func (n *Network) move(node int, front [2]string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.nodes[node].front = front
 }
 
 // up opens the listeners of a node that is about to start.
@@ -120,8 +129,9 @@ func (n *Network) downed(node int) {
 func (n *Network) Close() {
 	n.mu.Lock()
 	n.closed = true
+	nodes := len(n.nodes)
 	n.mu.Unlock()
-	for node := range n.nodes {
+	for node := range nodes {
 		n.downed(node)
 	}
 	n.mu.Lock()
@@ -137,12 +147,18 @@ func (n *Network) Cut(from, to int, some ...Port) {
 	n.set(from, to, some, func(l *link) { l.cut = true })
 }
 
+// Firewall stops the connections that one node opens to the ports of another. Those that the other node opens still work in both
+// directions.
+func (n *Network) Firewall(from, to int) {
+	n.set(from, to, nil, func(l *link) { l.wall = true })
+}
+
 // Delay delays all data from one node to another; 0 ends the delay.
 func (n *Network) Delay(from, to int, by time.Duration) {
 	n.set(from, to, nil, func(l *link) { l.delay = by })
 }
 
-// Heal removes all cuts and delays.
+// Heal removes all cuts, firewalls and delays.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -163,6 +179,13 @@ func (n *Network) set(from, to int, some []Port, fn func(*link)) {
 		n.links[r] = l
 	}
 	n.changed()
+}
+
+// linkOf returns the state of one direction of a connection. The caller holds mu.
+func (n *Network) linkOf(c *conn, r route) link {
+	l := n.links[r]
+	l.cut = l.cut || n.links[route{c.dialer, c.target, c.port}].wall
+	return l
 }
 
 func (n *Network) changed() {
@@ -249,7 +272,10 @@ func (n *Network) serve(front *net.TCPConn, node int, port Port) {
 		hardClose(front)
 		return
 	}
-	back, err := net.DialTimeout("tcp", n.nodes[node].back[port], dialWithin)
+	n.mu.Lock()
+	address := n.nodes[node].back[port]
+	n.mu.Unlock()
+	back, err := net.DialTimeout("tcp", address, dialWithin)
 	if err != nil {
 		hardClose(front)
 		return
@@ -283,11 +309,11 @@ func (n *Network) forward(c *conn, from, to *net.TCPConn, r route) {
 	flight := make(chan chunk, inFlight)
 	go func() {
 		defer close(flight)
+		b := make([]byte, chunkBytes)
 		for {
-			b := make([]byte, chunkBytes)
 			k, err := from.Read(b)
 			if k > 0 {
-				flight <- chunk{b: b[:k], at: time.Now()}
+				flight <- chunk{b: bytes.Clone(b[:k]), at: time.Now()}
 			}
 			if err != nil {
 				flight <- chunk{err: err, at: time.Now()}
@@ -326,7 +352,7 @@ func (n *Network) forward(c *conn, from, to *net.TCPConn, r route) {
 func (n *Network) arrives(c *conn, r route, sent time.Time) bool {
 	for {
 		n.mu.Lock()
-		l, change := n.links[r], n.change
+		l, change := n.linkOf(c, r), n.change
 		n.mu.Unlock()
 		var late <-chan time.Time
 		if !l.cut {
@@ -354,7 +380,7 @@ func (n *Network) passes(c *conn, from, to int) bool {
 	defer wait.Stop()
 	for {
 		n.mu.Lock()
-		l, change, closed := n.links[route{from, to, c.port}], n.change, n.closed
+		l, change, closed := n.linkOf(c, route{from, to, c.port}), n.change, n.closed
 		n.mu.Unlock()
 		if closed {
 			return false

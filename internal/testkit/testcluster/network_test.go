@@ -154,3 +154,20 @@ func TestNobodyListensForANodeThatIsDown(t *testing.T) {
 	c.send("a")
 	c.want("a")
 }
+
+func TestFirewallStopsOnlyTheConnectionsOfOneDialer(t *testing.T) {
+	n := proxiedEcho(t)
+	c := dialLines(t, n)
+	n.Firewall(0, 1)
+	c.send("a")
+	c.want("a")
+	n.Firewall(1, 0)
+	late := dialLines(t, n)
+	for _, each := range []*lines{c, late} {
+		each.send("b")
+		each.wantNothing()
+	}
+	n.Heal()
+	c.want("b")
+	late.want("b")
+}

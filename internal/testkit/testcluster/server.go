@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -42,11 +43,11 @@ type Options struct {
 
 // Server is a server process.
 type Server struct {
-	Kafka, WAL, Raft, HTTP string // bound addresses
-	ProxiedWAL             string // where other nodes reach WAL if Options.Proxied is set
-	Dir                    string
-	ReadyMs                int64 // as reported by the server
-	StartTook              time.Duration
+	Kafka, WAL, Raft, HTTP  string // bound addresses
+	ProxiedWAL, ProxiedRaft string // where other nodes reach WAL and Raft if Options.Proxied is set
+	Dir                     string
+	ReadyMs                 int64 // as reported by the server
+	StartTook               time.Duration
 
 	o      Options
 	t      testing.TB
@@ -153,7 +154,10 @@ func (s *Server) Restart() {
 }
 
 // TryRestart is like Restart, but returns an error if the start fails.
-func (s *Server) TryRestart() error {
+func (s *Server) TryRestart() error { return s.TryRestartWith() }
+
+// TryRestartWith is like TryRestart, with more flags for this start only.
+func (s *Server) TryRestartWith(flags ...string) error {
 	args := []string{"start", "--data-dir", s.Dir, "--wal", s.WAL, "--raft", s.Raft, "--http", s.HTTP}
 	if !strings.Contains(s.o.Config, "listeners") { // which contain the address
 		args = append(args, "--kafka", s.Kafka)
@@ -165,7 +169,7 @@ func (s *Server) TryRestart() error {
 		}
 		args = append(args, "--config", path)
 	}
-	cmd := exec.Command(s.o.Binary, append(args, s.o.Args...)...)
+	cmd := exec.Command(s.o.Binary, slices.Concat(args, s.o.Args, flags)...)
 	cmd.Env = append(os.Environ(), s.o.Env...)
 	cmd.Stderr = &s.log
 	out, err := cmd.StdoutPipe()
@@ -279,6 +283,9 @@ func (s *Server) Exited() <-chan struct{} {
 	defer s.mu.Unlock()
 	return s.exited
 }
+
+// StoppedCleanly reports whether the process has exited with code 0.
+func (s *Server) StoppedCleanly() bool { return closed(s.Exited()) && s.exitError() == nil }
 
 func (s *Server) exitError() error {
 	s.mu.Lock()
