@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz)
 waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes race)
-alone=(tests cluster)
+alone=(hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 nice -n 19 make scorecards TESTFLAGS=-v; }
@@ -23,6 +23,7 @@ step_sim() {
 step_crash() { CHRONIK_KILL_TIME=60s go test -count=1 -v -timeout 10m -run '^TestKillNineLosesNothing$' ./tests/crash; }
 step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
 step_torture() { make torture DURATION="${DURATION:-60s}"; }
+step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
 step_conformance() { make conformance; }
 step_clients() { tests/clients/run.sh python java transactions console sasl; }
 step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions apps; }
@@ -38,7 +39,7 @@ step_releases() {
 
 # Without the tests that are parts of their own.
 step_tests() {
-  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture|TestHosts.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 }
 
 step_cluster() {

@@ -18,9 +18,15 @@
 //  7. After each fault all partitions acknowledge records again within a time limit.
 //  8. Transactions copy each record exactly once and in order. Consumers of committed records, also those that read from followers, receive all
 //     of a transaction or nothing, and nothing of one that was aborted. At rest they reach the end within a time limit.
+//  9. While a single fault lasts in a cluster that was whole, all partitions acknowledge records again, and the status names the node or
+//     link. The limit for the outage is 10 s with CHRONIK_SPEED=1, and a minute otherwise.
 //
-// During each fault the cluster is also changed: a fourth node joins and leaves, founders are removed and added again, any node gets another disk,
-// replicas and leaderships move, and operations are cancelled.
+// The faults of check 9 are called "alone". They include disks that hang or crawl, one-way firewalls, a leader that reaches only the
+// controller, long round trips, new addresses, and founders that are replaced by new machines. Each ends as soon as the check is met. The
+// report has the longest outage for each kind of damage, as tables for the manual.
+//
+// During each other fault the cluster is also changed: a fourth node joins and leaves, founders are removed and added again, any node gets
+// another disk, replicas and leaderships move, and operations are cancelled.
 //
 // TestIsolatedLeaders examines one fault in detail: the node that leads most partitions is isolated from the other nodes, but not from
 // clients. All nodes are continuously asked for the offsets and epochs that clients use to move their positions. No answer may be older
@@ -31,10 +37,11 @@
 // Environment: CHRONIK_TORTURE_FAULTS (number of faults), CHRONIK_TORTURE_TIME (duration, instead of a number), CHRONIK_SEED,
 // CHRONIK_TORTURE_KINDS (a regular expression for the kinds of faults), and CHRONIK_ISOLATIONS (number of partition leaders to isolate).
 // Full disks require the permission to mount; failing and slow disks require strace. Without them these kinds are skipped, and the report
-// says so.
+// says so. With -short, faults that are alone occur only if CHRONIK_TORTURE_KINDS is set.
 //
-// Files: fault.go (faults and their schedule), do.go (fault injection), disk.go (disks), load_test.go (producers), burst_test.go,
+// Files: fault.go (faults and their schedule), do.go (fault injection), disk.go (full disks), load_test.go (producers), burst_test.go,
 // consume_test.go (consumers, commits), table_test.go (a compacted topic), transfer_test.go (transactions), tally_test.go
 // (their checks), change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
-// isolate_test.go, settle_test.go (checks at rest), torture_test.go (the run).
+// alone_test.go (check 9), move_test.go (new addresses), outage_test.go (the tables), isolate_test.go,
+// settle_test.go (checks at rest), torture_test.go (the run).
 package torture

@@ -10,5 +10,6 @@
 // Concurrency: only one goroutine may use a Server, except for Kill, which any goroutine may call.
 //
 // Files: server.go (one process), cluster.go (a cluster of them), network.go (a proxy between nodes that cuts, delays and resets
-// connections), owner.go (finds the process that opened a connection), ledger.go (compares acknowledged with stored records), offsets.go.
+// connections), owner.go (finds the process that opened a connection), syncs.go (slow, hung and failing disks, through strace), status.go
+// (which node a status blames), ledger.go (compares acknowledged with stored records), offsets.go.
 package testcluster
