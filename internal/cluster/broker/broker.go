@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,9 @@ const (
 	// heartbeatTimeout and heartbeatsMost bound the heartbeats in flight, so that a late one does not delay the next.
 	heartbeatTimeout = 2 * time.Second
 	heartbeatsMost   = 4
+	// answersMost bounds the answers that wait for their metadata. They do not count as in flight: a broker that receives no metadata must
+	// not become silent.
+	answersMost = 32
 )
 
 // Options configure a Broker.
@@ -42,13 +46,15 @@ type Options struct {
 	Detector    *Detector
 	// DiskFull reports whether this node accepts no records because its disk is full; nil if that never happens.
 	DiskFull func() bool
+	// Disk lists the logs whose commits the heartbeats describe (H4).
+	Disk []CommitLog
 	// Changed is called after Replicas has started or stopped to lead because contact with the controller was lost or restored.
 	Changed func()
 	Logger  *slog.Logger
 }
 
 // Broker is this node's role as a broker of the cluster. It sends heartbeats and the offset of its metadata image to the controller and
-// stops leading when no controller answers.
+// stops leading when no controller answers, or when one reports a fence that the image lacks.
 //
 // Run maintains the lease; the other fields are atomics. Heartbeats are sent from their own goroutines, which wait for no disk and no
 // lock.
@@ -65,6 +71,8 @@ type Broker struct {
 	ran      atomic.Int64 // when run last looped, on the same clock; long ago if the process was paused
 
 	confirmation session.Confirmation // of this broker's leadership
+	standing     session.Standing
+	lacksFence   atomic.Bool // the controller has fenced this broker, and the image does not show it
 
 	began     time.Time
 	kick      chan struct{} // capacity 1: requests an immediate heartbeat
@@ -72,12 +80,14 @@ type Broker struct {
 	changed   chan struct{} // capacity 1: the controller or the brokers in the image have changed
 	onlyVoter func() bool   // reports whether no other node can become the controller
 	slots     chan struct{} // heartbeats in flight
+	answers   chan struct{} // answers that wait for their metadata
+	lease     chan struct{} // capacity 1: isolated has changed
 }
 
 // New connects a broker to the metadata log, which must not run yet.
 func New(o Options) *Broker {
 	b := &Broker{o: o, began: time.Now(), kick: make(chan struct{}, 1), newImage: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		slots: make(chan struct{}, heartbeatsMost), onlyVoter: o.Detector.OnlyVoter}
+		slots: make(chan struct{}, heartbeatsMost), answers: make(chan struct{}, answersMost), lease: make(chan struct{}, 1), onlyVoter: o.Detector.OnlyVoter}
 	o.Log.Subscribe(func(_, _ *metadata.Image, d *metadata.Delta) {
 		notify(b.newImage)
 		if len(d.Brokers) > 0 {
@@ -120,11 +130,9 @@ func (b *Broker) Enter(ctx context.Context) error {
 func (b *Broker) Run(ctx context.Context) error {
 	tick := time.NewTicker(session.HeartbeatEvery)
 	defer tick.Stop()
-	defer func() { // heartbeats in flight end with ctx
-		for range heartbeatsMost {
-			b.slots <- struct{}{}
-		}
-	}()
+	var running sync.WaitGroup
+	defer running.Wait() // heartbeats in flight end with ctx
+	running.Go(func() { b.applyLease(ctx) })
 	for {
 		now := b.clock()
 		if paused := time.Duration(now - b.ran.Load()); paused > pausedFor {
@@ -137,10 +145,7 @@ func (b *Broker) Run(ctx context.Context) error {
 		b.ran.Store(now) // after checkLease, so that Isolated returns true throughout
 		select {
 		case b.slots <- struct{}{}:
-			go func() {
-				defer func() { <-b.slots }()
-				b.beat(ctx)
-			}()
+			running.Go(func() { b.beat(ctx) })
 		default: // the controller does not answer; wait for the heartbeats in flight
 		}
 		select {
@@ -152,12 +157,14 @@ func (b *Broker) Run(ctx context.Context) error {
 	}
 }
 
-// beat sends one heartbeat.
+// beat sends one heartbeat, and frees its slot.
 func (b *Broker) beat(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 	sent, asked := b.clock(), time.Now()
-	answer, err := b.o.Client.Heartbeat(ctx, session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull()})
+	answer, err := b.o.Client.Heartbeat(ctx, session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull(),
+		Commits: b.commits(), Verdict: b.standing.Verdict()})
+	<-b.slots
 	switch {
 	case err != nil:
 		b.o.Logger.Debug("heartbeat failed", "error", err)
@@ -165,15 +172,28 @@ func (b *Broker) beat(ctx context.Context) {
 		b.o.Logger.Warn("heartbeat refused", "error", controllerclient.ErrNotRegistered)
 	default:
 		raise(&b.heard, sent)
-		if b.o.Log.WaitApplied(ctx, answer.Offset) == nil { // otherwise a later heartbeat does this
-			raise(&b.current, sent)
-			if answer.ConfirmedAgo > 0 {
-				b.confirmation.Renew(asked.Add(-answer.ConfirmedAgo))
-			}
+		b.noteProgress(asked, &answer)
+		if !b.awaitApplied(ctx, answer.Offset) {
+			return // a later heartbeat does the rest
+		}
+		raise(&b.current, sent)
+		if answer.ConfirmedAgo > 0 {
+			b.confirmation.Renew(asked.Add(-answer.ConfirmedAgo))
 		}
 		if b.isolated.Load() {
 			notify(b.kick) // resume leading without delay
 		}
+	}
+}
+
+// awaitApplied reports whether this node has applied the metadata up to offset before ctx ends.
+func (b *Broker) awaitApplied(ctx context.Context, offset int64) bool {
+	select {
+	case b.answers <- struct{}{}:
+		defer func() { <-b.answers }()
+		return b.o.Log.WaitApplied(ctx, offset) == nil
+	default:
+		return false
 	}
 }
 
@@ -202,23 +222,40 @@ func raise(at *atomic.Int64, to int64) {
 // controller's metadata; before that it might lead partitions that others lead by now.
 func (b *Broker) checkLease() {
 	now := b.clock()
+	b.lacksFence.Store(b.standing.LacksFence(b.o.Log.Image(), b.o.NodeID))
 	silent, isolated := time.Duration(now-b.heard.Load()), b.over(now)
 	if !b.isolated.CompareAndSwap(!isolated, isolated) {
 		return
 	}
-	if isolated {
+	switch {
+	case !isolated:
+		b.o.Logger.Info("controller contact restored: this broker can lead again")
+	case b.lacksFence.Load():
+		raise(&b.resumed, now)
+		b.o.Logger.Warn("fenced by the controller: this broker stops leading", "reason", b.standing.Verdict().Reason())
+	default:
 		raise(&b.resumed, now)
 		b.o.Logger.Warn("lost contact with the controller: this broker stops leading", "silent_ms", silent.Milliseconds())
-	} else {
-		b.o.Logger.Info("controller contact restored: this broker can lead again")
 	}
-	b.o.Replicas.SetIsolated(isolated)
-	b.o.Changed()
+	notify(b.lease)
+}
+
+// applyLease makes the replicas follow the lease. It has a goroutine of its own, because their locks may be held while the disk hangs.
+func (b *Broker) applyLease(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.lease:
+		}
+		b.o.Replicas.SetIsolated(b.isolated.Load())
+		b.o.Changed()
+	}
 }
 
 // over reports whether this broker must stop leading. The only voter never has to: no other controller can exist.
 func (b *Broker) over(now int64) bool {
-	return !b.onlyVoter() && (time.Duration(now-b.heard.Load()) > IsolatedAfter || b.current.Load() < b.resumed.Load())
+	return !b.onlyVoter() && (b.lacksFence.Load() || time.Duration(now-b.heard.Load()) > IsolatedAfter || b.current.Load() < b.resumed.Load())
 }
 
 // Confirmed reports whether a controller with a majority has confirmed this node's leaderships recently. If it returns false, it also triggers a heartbeat to request a confirmation.

@@ -55,17 +55,14 @@ func (d *Detector) leading() bool {
 // SetMembership makes this node take part in elections from now on.
 func (d *Detector) SetMembership(m *membership.Membership) { d.members.Store(m) }
 
-// Silent returns the time since this process last received anything from a node. It returns 0 if the connections are closed, because the
-// node's state is then unknown. A node that was never connected counts as silent since this process started.
+// Silent returns the time since this process last received anything from a node, also after the connections have closed (H9). A node that
+// was never connected counts as silent since this process started.
 func (d *Detector) Silent(node int32) time.Duration {
 	p := d.o.Mesh.Peer(node)
-	switch {
-	case p.HeardMs != 0:
-		return max(0, time.Since(time.UnixMilli(p.HeardMs)))
-	case p.Hello.Nonce == 0:
-		return time.Since(d.began)
+	if heardMs := max(p.HeardMs, p.LastHeardMs); heardMs != 0 {
+		return max(0, time.Since(time.UnixMilli(heardMs)))
 	}
-	return 0
+	return time.Since(d.began)
 }
 
 // Suspects returns the nodes to which this node was connected and has lost the connections in both directions.

@@ -99,7 +99,11 @@ func (d *Detector) handleFollows(_ context.Context, _ *peer.Hello, payload []byt
 // SilentToMajority reports whether a majority of the voters has received nothing from a node for silenceAgreed. Confirmations sent to such
 // a node have expired.
 func (d *Detector) SilentToMajority(ctx context.Context, node int32) bool {
-	return d.agreed(ctx, suspicion{Node: node, Nonce: d.o.Mesh.Peer(node).Hello.Nonce, Silent: true})
+	nonce := d.o.Mesh.Peer(node).Hello.Nonce
+	if b := d.o.Log.Image().Broker(node); nonce == 0 && b != nil { // never connected: to the voters, any other nonce is a process that has ended
+		nonce = b.Nonce()
+	}
+	return d.agreed(ctx, suspicion{Node: node, Nonce: nonce, Silent: true})
 }
 
 // OnlyVoter reports whether no other node can become the controller, so that this node cannot lose its lease.

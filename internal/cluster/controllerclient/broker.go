@@ -57,6 +57,10 @@ type HeartbeatResponse struct {
 	// ConfirmedAgo is the maximum time since a majority of the voters followed the controller. It is 0, which means that the broker's
 	// leadership is not confirmed, if the controller has made a decision about the broker that Offset does not cover.
 	ConfirmedAgo time.Duration `json:"confirmedAgo,omitempty"`
+	// FencedIn, Probe and Verdict are those of session.BrokerState. Earlier builds do not send them.
+	FencedIn int64           `json:"fencedIn,omitempty"`
+	Probe    bool            `json:"probe,omitempty"`
+	Verdict  session.Verdict `json:"verdict,omitzero"`
 }
 
 // Heartbeat sends a heartbeat of this broker. It fills in the broker, its epoch and the metadata offset that this node has applied.
@@ -87,7 +91,7 @@ func (c *Client) heartbeat(ctx context.Context, h session.Heartbeat) (HeartbeatR
 	case err != nil:
 		return HeartbeatResponse{}, err
 	}
-	response := HeartbeatResponse{Fenced: state.Fenced, Offset: c.o.Log.End() - 1}
+	response := HeartbeatResponse{Fenced: state.Fenced, Offset: c.o.Log.End() - 1, FencedIn: state.FencedIn, Probe: state.Probe, Verdict: state.Verdict}
 	if state.Settled {
 		response.ConfirmedAgo = c.o.Followed(ctx)
 	}

@@ -16,7 +16,8 @@ import (
 // ConfirmedFor. A controller fences no live broker that has been silent for less than LeastSilence, and a new
 // controller starts that count when it takes over. For its predecessor, which stops receiving from the others
 // before that, it counts only the silence that a majority has observed. A broker is not confirmed while a
-// proposal to fence it is pending.
+// proposal to fence it is pending. One that is stalled but not silent gets no confirmation for LeastSilence
+// before it is fenced.
 //
 // Limitation: a process that has ended is fenced at once, and one whose ports refuse connections counts as
 // ended. If a firewall resets the connections of a live broker instead of dropping packets, the broker may be

@@ -53,6 +53,10 @@ type Heartbeat struct {
 	PausedMs int64 `json:"pausedMs,omitempty"`
 	// DiskFull: the broker accepts no records, because its disk is full.
 	DiskFull bool `json:"diskFull,omitempty"`
+	// Commits describes the node WAL and the metadata log. Earlier builds do not send it.
+	Commits []Commits `json:"commits,omitempty"`
+	// Verdict is the last one that the broker has received, so that a new controller continues its probation.
+	Verdict Verdict `json:"verdict,omitzero"`
 }
 
 type decisionKind uint8
@@ -61,6 +65,7 @@ const (
 	decideFence decisionKind = iota + 1
 	decideUnfence
 	decideHandOver
+	decideAsk // the voters, about the silent brokers (H9)
 )
 
 // decision is an action that the sessions require.
@@ -69,6 +74,7 @@ type decision struct {
 	broker int32
 	epoch  int64
 	reason string
+	silent []int32 // of decideAsk
 }
 
 // session is the controller's state for one incarnation of a broker. Times are by the owner's clock.
@@ -94,6 +100,9 @@ type session struct {
 	joining bool          // fenced and in ISRs since it registered; until it is in service or has left them
 	factor  float64       // multiplies the allowed silence after false fences; at since
 	since   time.Duration // when factor was set
+
+	fencedIn int64 // while fenced: the offset of the first image in which this controller saw that
+	progress
 }
 
 // sessions is a pure state machine: no clock, no I/O. Every input includes the time. take returns the
@@ -101,9 +110,12 @@ type session struct {
 type sessions struct {
 	self     int32
 	all      map[int32]*session // bound: registered brokers
+	im       *metadata.Image    // the latest
 	lastTick time.Duration
 	fencedAt time.Duration // the last fence for silence
 	handedAt time.Duration // the last hand-over
+	askedAt  time.Duration // the last question to the voters
+	doubts   bool          // some broker may be stalled, so that the pace of the voters' commits matters
 	out      []decision
 }
 
@@ -116,7 +128,8 @@ func newSessions(self int32) *sessions { return &sessions{self: self, all: map[i
 // voter that elected it: voters do not elect another leader while they receive from the current one. Its
 // silence therefore counts from when it started, and against the shorter timeout.
 func (s *sessions) begin(now time.Duration, im *metadata.Image, former int32, silent time.Duration) {
-	*s = sessions{self: s.self, all: map[int32]*session{}, lastTick: now, fencedAt: now - fenceEvery, handedAt: now - handOverEvery}
+	*s = sessions{self: s.self, all: map[int32]*session{}, lastTick: now, fencedAt: now - fenceEvery, handedAt: now - handOverEvery,
+		askedAt: now - handOverEvery}
 	s.follow(now, im)
 	if x := s.all[former]; x != nil && former != s.self && silent > HeartbeatEvery+lateBy {
 		x.deposed, x.heard = true, now-min(silent, silence)
@@ -142,6 +155,7 @@ func (s *sessions) deposed() (ids []int32) {
 
 // follow applies the registrations and fencing states of a new image.
 func (s *sessions) follow(now time.Duration, im *metadata.Image) {
+	s.im = im
 	for id := range s.all {
 		if im.Broker(id) == nil {
 			delete(s.all, id)
@@ -150,7 +164,8 @@ func (s *sessions) follow(now time.Duration, im *metadata.Image) {
 	for b := range im.Brokers() {
 		x := s.all[b.ID]
 		if x == nil || x.epoch != b.Epoch {
-			next := &session{id: b.ID, epoch: b.Epoch, nonce: b.Nonce(), fenced: b.Fenced, joining: b.Fenced && inAnyISR(im, b.ID), heard: now, late: now, factor: 1, since: now}
+			next := &session{id: b.ID, epoch: b.Epoch, nonce: b.Nonce(), fenced: b.Fenced, joining: b.Fenced && inAnyISR(im, b.ID), heard: now, late: now, factor: 1, since: now,
+				fencedIn: im.Offset()}
 			if x != nil {
 				next.factor, next.since = x.factor, x.since
 			}
@@ -158,10 +173,11 @@ func (s *sessions) follow(now time.Duration, im *metadata.Image) {
 			continue
 		}
 		if x.fenced != b.Fenced {
-			x.fenced, x.asked, x.ticks = b.Fenced, 0, 0
+			x.fenced, x.fencedIn, x.asked, x.ticks = b.Fenced, im.Offset(), 0, 0
 			if !b.Fenced {
 				x.fresh, x.blamed, x.joining = false, false, false
 			}
+			x.fencingChanged(now)
 		}
 	}
 }
@@ -194,8 +210,8 @@ func (s *sessions) heartbeat(now time.Duration, h *Heartbeat) (fenced, known boo
 		x.late, x.beats = now, 0
 	}
 	x.beats = min(x.beats+1, unfenceAfter)
+	s.noteProgress(now, x, h)
 	x.got, x.heard, x.ticks, x.gone, x.deposed, x.ready = now, now, 0, false, false, h.Ready
-	x.applied = max(x.applied, h.Applied)
 	x.paused = max(x.paused, time.Duration(h.PausedMs)*time.Millisecond)
 	s.considerUnfence(now, x)
 	return x.fenced, true
@@ -205,7 +221,7 @@ func (s *sessions) considerUnfence(now time.Duration, x *session) {
 	if !x.fenced || !x.ready || x.applied < x.epoch || x.waits(now) {
 		return
 	}
-	if x.fresh || x.beats >= unfenceAfter {
+	if x.fresh || x.beats >= unfenceAfter && s.mayReturn(x) {
 		x.asked = now
 		s.judge(now, x)
 		s.out = append(s.out, decision{kind: decideUnfence, broker: x.id, epoch: x.epoch})
@@ -256,6 +272,7 @@ func (s *sessions) tick(now time.Duration) {
 		}
 	}
 	s.lastTick = now
+	s.checkProgress(now)
 	live, silent := 0, []*session(nil)
 	for _, x := range s.all {
 		if x.fenced {
@@ -283,10 +300,7 @@ func (s *sessions) tick(now time.Duration) {
 	switch {
 	case len(silent) == 0:
 	case 2*len(silent) >= live:
-		if now-s.handedAt >= handOverEvery {
-			s.handedAt = now
-			s.out = append(s.out, decision{kind: decideHandOver, broker: s.self, reason: "half of the brokers or more are silent"})
-		}
+		s.askVoters(now, silent)
 	case now-s.fencedAt >= fenceEvery:
 		worst := slices.MinFunc(silent, func(a, b *session) int {
 			if a.heard != b.heard {
@@ -294,10 +308,22 @@ func (s *sessions) tick(now time.Duration) {
 			}
 			return int(a.id - b.id)
 		})
-		if s.fence(now, worst, "it has been silent for "+(now-worst.heard).Round(time.Millisecond).String()) {
-			worst.blamed, worst.paused = true, 0
-			s.fencedAt = now
-		}
+		s.fenceSilent(now, worst)
+	}
+}
+
+func (s *sessions) fenceSilent(now time.Duration, x *session) {
+	if s.fence(now, x, "it has been silent for "+(now-x.heard).Round(time.Millisecond).String()) {
+		x.blamed, x.paused = true, 0
+		s.fencedAt = now
+	}
+}
+
+// handOver gives up the leadership of the metadata log, unless that was tried recently.
+func (s *sessions) handOver(now time.Duration, reason string) {
+	if now-s.handedAt >= handOverEvery {
+		s.handedAt = now
+		s.out = append(s.out, decision{kind: decideHandOver, broker: s.self, reason: reason})
 	}
 }
 
@@ -318,10 +344,20 @@ func (s *sessions) proposed(id int32, epoch int64) {
 	}
 }
 
-// settled reports whether all decisions to fence a broker are in the log.
+// settled reports whether all decisions to fence a broker are in the log, and none is being prepared.
 func (s *sessions) settled(id int32) bool {
 	x := s.all[id]
-	return x != nil && x.fencing == 0
+	return x != nil && x.fencing == 0 && x.withheld == 0
+}
+
+// state returns the response to a heartbeat of a registered broker.
+func (s *sessions) state(now time.Duration, id int32) BrokerState {
+	x := s.all[id]
+	state := BrokerState{Fenced: x.fenced, Settled: s.settled(id), Probe: s.wantsProbe(now, x), Verdict: s.verdict(now, x)}
+	if x.fenced {
+		state.FencedIn = x.fencedIn
+	}
+	return state
 }
 
 // left records that a fenced broker is no longer in any ISR.

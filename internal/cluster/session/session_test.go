@@ -2,6 +2,7 @@ package session
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -45,7 +46,7 @@ func newBench(t testing.TB, brokers int) *bench {
 func (b *bench) decide() []decision {
 	ds := b.s.take()
 	for _, d := range ds {
-		if d.kind != decideHandOver {
+		if d.kind == decideFence || d.kind == decideUnfence {
 			b.fenced[d.broker] = d.kind == decideFence
 		}
 	}
@@ -241,15 +242,30 @@ func TestOwnPause(t *testing.T) {
 	}
 }
 
-func TestHalfSilentHandsOver(t *testing.T) {
+func TestHalfSilentAsksTheVoters(t *testing.T) {
 	b := newBench(t, 5)
 	b.run(time.Second, 2, 3, 4, 5)
-	ds, _ := b.run(time.Minute, 2)
-	b.want(ds, decideHandOver, 1)
-	again, after := b.run(time.Minute, 2)
-	b.want(again, decideHandOver, 1)
-	if after < handOverEvery {
-		t.Errorf("handed over again after %v", after)
+	ds, after := b.run(time.Minute, 2)
+	b.want(ds, decideAsk, 1)
+	if after <= silenceMost || !slices.Equal(ds[0].silent, []int32{3, 4, 5}) {
+		t.Errorf("asked about %v after %v", ds[0].silent, after)
+	}
+	for _, answer := range []struct {
+		followed bool
+		silent   []int32
+	}{{false, []int32{3, 4, 5}}, {true, nil}} {
+		b.s.votersAnswered(b.now, answer.followed, answer.silent)
+		b.want(b.decide(), decideHandOver, 1)
+		ds, after = b.run(time.Minute, 2)
+		b.want(ds, decideAsk, 1)
+		if after < handOverEvery {
+			t.Errorf("asked again after %v", after)
+		}
+	}
+	b.beat(4) // while the voters are asked
+	b.s.votersAnswered(b.now, true, []int32{3, 4, 5})
+	if ds = b.decide(); len(ds) != 2 || !b.fenced[3] || !b.fenced[5] {
+		t.Errorf("decided %+v, want the fences of 3 and 5", ds)
 	}
 	// Two of five are silent: they are fenced one after the other.
 	b = newBench(t, 5)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -40,15 +41,18 @@ type SessionsOptions struct {
 	Silent func(node int32) time.Duration
 	// SilentToMajority reports whether a majority of the voters has received nothing from a node for
 	// ConfirmedFor. It is called once for the former leader, if that is silent here: others may have
-	// confirmed its leadership since. nil means that they have not.
+	// confirmed its leadership since. nil means that they have not. It is also called for H9.
 	SilentToMajority func(ctx context.Context, node int32) bool
+	// Followed returns how long ago a majority of the voters followed this node, or 0 if that is unknown. nil
+	// means that it is unknown.
+	Followed func(ctx context.Context) time.Duration
 	// HandOver transfers the leadership of the metadata log to another node; nil if that is not possible.
 	HandOver func(reason string)
 	Logger   *slog.Logger
 }
 
 // Sessions monitor the brokers while this node leads the metadata log. They handle heartbeats, fence brokers
-// that have ended or are silent, and put healthy ones back into service. They also track the metadata offset
+// that have ended, are silent or stalled, and put healthy ones back into service. They also track the metadata offset
 // that each broker has applied.
 type Sessions struct {
 	o       SessionsOptions
@@ -102,13 +106,14 @@ func (s *Sessions) Lead(leads bool, _ uint64) {
 
 // Follow applies a new image; it subscribes to the log.
 func (s *Sessions) Follow(_, cur *metadata.Image, d *metadata.Delta) {
-	if len(d.Brokers) == 0 {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.leads {
+	switch {
+	case !s.leads:
+	case len(d.Brokers) > 0:
 		s.core.follow(s.now(), cur)
+	default:
+		s.core.im = cur
 	}
 }
 
@@ -172,14 +177,44 @@ func (s *Sessions) look(ctx context.Context) {
 // act starts to execute the core's decisions. mu is held.
 func (s *Sessions) act(ctx context.Context) {
 	for _, d := range s.core.take() {
-		if d.kind == decideHandOver {
+		switch d.kind {
+		case decideHandOver:
 			s.o.Logger.Warn("transferring controller leadership", "reason", d.reason)
 			if s.o.HandOver != nil {
 				s.wg.Go(func() { s.o.HandOver(d.reason) })
 			}
-			continue
+		case decideAsk:
+			askedAt := s.core.askedAt
+			s.wg.Go(func() { s.ask(ctx, askedAt, d.silent) })
+		default:
+			s.wg.Go(func() { s.propose(ctx, d) })
 		}
-		s.wg.Go(func() { s.propose(ctx, d) })
+	}
+}
+
+// ask asks the voters whether they follow this node, and which of the brokers are silent to them too (H9).
+func (s *Sessions) ask(ctx context.Context, askedAt time.Duration, silent []int32) {
+	var ago time.Duration
+	if s.o.Followed != nil && s.o.SilentToMajority != nil {
+		ago = s.o.Followed(ctx)
+	}
+	followed := ago > 0 && ago < ConfirmedFor
+	if followed {
+		var wg sync.WaitGroup
+		for i, id := range silent {
+			wg.Go(func() {
+				if !s.o.SilentToMajority(ctx, id) {
+					silent[i] = metadata.NoLeader
+				}
+			})
+		}
+		wg.Wait()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.leads && s.core.askedAt == askedAt { // otherwise the question is from an earlier leadership
+		s.core.votersAnswered(s.now(), followed, slices.DeleteFunc(silent, func(id int32) bool { return id == metadata.NoLeader }))
+		s.act(ctx)
 	}
 }
 
@@ -229,6 +264,11 @@ type BrokerState struct {
 	Fenced bool
 	// Settled: no decision to fence the broker is pending.
 	Settled bool
+	// FencedIn is the offset of an image that shows the broker as fenced, or 0 if it is in service.
+	FencedIn int64
+	// Probe asks the broker to write a commit to its idle logs (H8).
+	Probe   bool
+	Verdict Verdict
 }
 
 // Heartbeat handles a broker's heartbeat and returns the broker's state. It returns metalog.ErrNotController
@@ -241,7 +281,7 @@ func (s *Sessions) Heartbeat(ctx context.Context, h Heartbeat) (BrokerState, err
 	if !s.leads {
 		return BrokerState{}, fmt.Errorf("heartbeat of broker %d: %w", h.BrokerID, metalog.ErrNotController)
 	}
-	fenced, known := s.core.heartbeat(s.now(), &h)
+	_, known := s.core.heartbeat(s.now(), &h)
 	s.act(context.WithoutCancel(ctx))
 	if !known {
 		return BrokerState{Fenced: true}, fmt.Errorf("heartbeat of broker %d, epoch %d: %w", h.BrokerID, h.Epoch, ErrUnknownIncarnation)
@@ -250,7 +290,25 @@ func (s *Sessions) Heartbeat(ctx context.Context, h Heartbeat) (BrokerState, err
 	if len(voters) > 1 && s.core.heardFrom(s.now(), majorityWithin, voters) <= len(voters)/2 {
 		return BrokerState{}, fmt.Errorf("heartbeat of broker %d: a majority of the voters is silent: %w", h.BrokerID, metalog.ErrNotController)
 	}
-	return BrokerState{Fenced: fenced, Settled: s.core.settled(h.BrokerID)}, nil
+	return s.core.state(s.now(), h.BrokerID), nil
+}
+
+// Troubles returns the brokers that are stalled or on probation, if this node is the controller.
+func (s *Sessions) Troubles() []chronikapi.Trouble {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.leads {
+		return nil
+	}
+	var all []chronikapi.Trouble
+	for b := range s.core.im.Brokers() {
+		if x := s.core.all[b.ID]; x != nil {
+			if v := s.core.verdict(s.now(), x); v.Cause != "" {
+				all = append(all, v.Trouble(b.ID))
+			}
+		}
+	}
+	return all
 }
 
 // Applied records the metadata offset that a broker has applied.

@@ -22,6 +22,13 @@ func (w *WAL) commitLoop() {
 				return
 			}
 		}
+		if c == nil && w.pace.probe.Swap(false) {
+			var err error
+			if c, err = w.probeCommit(); err != nil {
+				w.fatal(err)
+				return
+			}
+		}
 		if c == nil {
 			select {
 			case <-w.kick:
@@ -126,6 +133,8 @@ func (w *WAL) makeSeal(clean bool) *commit {
 
 // write makes a commit durable. For a Roll, it first makes the header of the next slot durable (invariant 3).
 func (w *WAL) write(c *commit) error {
+	w.pace.begin()
+	defer w.pace.end()
 	if c.next != nil {
 		w.mu.Lock()
 		oldest := w.oldest
