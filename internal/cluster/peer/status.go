@@ -58,6 +58,7 @@ type nodeState struct {
 	refusals  [2]string // last logged refusal in each direction
 	dials     int64
 	connects  int64
+	latest    [2]*conn // in each direction, open or closed
 }
 
 // way returns the index of a direction: 0 for connections that the other node dials, 1 for those that this node dials. One direction may be
@@ -81,7 +82,9 @@ type PeerStatus struct {
 	Refused   bool
 	RefusedAt time.Time
 	// HeardMs is the time of the last received frame in Unix milliseconds, 0 if there was none.
-	HeardMs     int64
+	HeardMs int64
+	// LastHeardMs is HeardMs including connections that have closed.
+	LastHeardMs int64
 	Connects    int64
 	QueueFrames int
 	QueueBytes  int
@@ -139,6 +142,7 @@ func (m *Mesh) connected(c *conn) {
 	s.refused, s.said = false, ""
 	s.errs[way(c.out)], s.refusals[way(c.out)] = nil, ""
 	s.connects++
+	s.latest[way(c.out)] = c
 	m.mu.Unlock()
 	if other {
 		m.emit(Event{Kind: OtherNonce, Node: id, Out: c.out, Hello: c.peer})
@@ -244,6 +248,11 @@ func (m *Mesh) peer(id int32) PeerStatus {
 		p.Hello, p.Refused, p.RefusedAt, p.Connects = s.hello, s.refused, s.refusedAt, s.connects
 		if p.Err = s.errs[way(true)]; p.Err == nil {
 			p.Err = s.errs[way(false)]
+		}
+		for _, c := range s.latest {
+			if c != nil {
+				p.LastHeardMs = max(p.LastHeardMs, c.heard.Load())
+			}
 		}
 	}
 	if l := m.links[id]; l != nil {

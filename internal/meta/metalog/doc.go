@@ -35,6 +35,6 @@
 //	codec_*.go    encoding of entries, frames and messages
 //	inspect.go    reading the directory of a stopped node
 //	takeover.go   one member continues alone, when a majority of the voters is lost
-//	status.go, errors.go, wait.go
+//	status.go, pace.go, errors.go, wait.go
 //	README.md     bytes on disk and on the wire
 package metalog

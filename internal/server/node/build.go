@@ -189,7 +189,7 @@ func (n *Node) buildTransactions() {
 // buildBroker creates what this node needs as a broker, and as the controller of the other brokers.
 func (n *Node) buildBroker() {
 	n.sessions = session.NewSessions(session.SessionsOptions{Controller: n.controller, Ended: n.detector.Ended, Former: func() int32 { return n.client.Former() },
-		Silent: n.detector.Silent, SilentToMajority: n.detector.SilentToMajority,
+		Silent: n.detector.Silent, SilentToMajority: n.detector.SilentToMajority, Followed: n.detector.Followed,
 		HandOver: func(reason string) { n.detector.HandOver(context.Background(), reason) }, Logger: n.logger})
 	n.meta.Subscribe(n.sessions.Follow)
 	n.meta.SubscribeRole(n.sessions.Lead)
@@ -197,7 +197,7 @@ func (n *Node) buildBroker() {
 		Sessions: n.sessions, Followed: n.detector.Followed, Logger: n.logger})
 	n.client.Serve()
 	n.broker = broker.New(broker.Options{NodeID: n.id.NodeID, Incarnation: n.incarnation, DataDir: n.c.DataDir, Log: n.meta, Client: n.client, Replicas: n.replicas,
-		Mesh: n.mesh, Detector: n.detector, DiskFull: n.store.NoSpace, Changed: n.refreshCoordinators, Logger: n.logger})
+		Mesh: n.mesh, Detector: n.detector, DiskFull: n.store.NoSpace, Disk: []broker.CommitLog{n.store, n.meta}, Changed: n.refreshCoordinators, Logger: n.logger})
 }
 
 // startMetadata loads the recovered image, connects to the other nodes, and registers this process as a new incarnation of the broker.
@@ -281,7 +281,7 @@ func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
 		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Meta: n.meta, Controller: n.controller,
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
-		Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.replicas.Troubles},
+		Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.replicas.Troubles},
 	}, n.limits())
 	if err != nil {
 		return err
@@ -318,7 +318,7 @@ func (n *Node) startHTTP() {
 		}
 		return &monitoring.Sources{Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store, ReadyMs: n.readyMs}
 	}
-	h := monitoring.Serve(n.ports.http, monitoring.Metrics(n.disk, sources, n.space.Free), n.healthy, n.ready, n.logger)
+	h := monitoring.Serve(n.ports.http, monitoring.Metrics(n.disk, sources, n.space.Free), n.healthy, n.inService, n.logger)
 	n.onStop("http port", h.Stop)
 }
 

@@ -294,6 +294,14 @@ func (n *Node) ready() error {
 	return nil
 }
 
+// inService returns nil if the node serves, and is not fenced because it is stalled.
+func (n *Node) inService() error {
+	if err := n.ready(); err != nil {
+		return err
+	}
+	return n.broker.Stalled()
+}
+
 // ReadyAttrs returns log attributes of the serving node: addresses, identity, and milliseconds since the start.
 func (n *Node) ReadyAttrs() []any {
 	http := config.HTTPOff

@@ -216,6 +216,12 @@ func (s *Store) Close() error {
 // found it full.
 func (s *Store) NoSpace() bool { return s.noSpace.Load() || s.wal.Usage().NoSpace }
 
+// Pace returns how long the commits of the node WAL take. It does not wait for the disk.
+func (s *Store) Pace() wal.Pace { return s.wal.Pace() }
+
+// Probe makes an idle WAL write a commit; see wal.WAL.Probe.
+func (s *Store) Probe() { s.wal.Probe() }
+
 // OnLastReserve reports whether the disk is full, with less than half of MinFreeBytes and less than two WAL slots free.
 // Replicated records should wait then, because the WAL may still grow: dropping a log, which frees space, needs room in it.
 func (s *Store) OnLastReserve() bool {

@@ -26,6 +26,7 @@ type WAL struct {
 
 	durable  atomic.Uint64          // sequence of the last durable commit
 	notified atomic.Pointer[func()] // OnNotified
+	pace     pace
 
 	mu      sync.Mutex
 	changed sync.Cond // appenders and Close wait here for space, memory, and unpinned readers
@@ -132,6 +133,7 @@ func (w *WAL) active() *slot { return w.slots[len(w.slots)-1] }
 
 // start runs the log's goroutines.
 func (w *WAL) start() {
+	w.pace.opened = time.Now()
 	w.committer.Add(1)
 	go func() {
 		defer w.committer.Done()
@@ -150,6 +152,9 @@ func (w *WAL) start() {
 
 // wait sleeps until the state changes. mu is held.
 func (w *WAL) wait() {
+	if w.waiters == 0 {
+		w.pace.waited = w.pace.now()
+	}
 	w.waiters++
 	w.changed.Wait()
 	w.waiters--
@@ -158,6 +163,7 @@ func (w *WAL) wait() {
 // wake wakes all waiting goroutines. mu is held.
 func (w *WAL) wake() {
 	if w.waiters > 0 {
+		w.pace.waited = w.pace.now()
 		w.changed.Broadcast()
 	}
 }
