@@ -497,7 +497,7 @@ func TestRetentionOfCleanedLog(t *testing.T) {
 	f.replicate(l, 0, recordbatch.AppendGap(nil, 0, 99, 0), leaderBatch(100, 0, 1, 100), leaderBatch(101, 0, 1, 100), leaderBatch(102, 0, 1, 100))
 	f.settle(l)
 	f.materialize(l)
-	pieces, err := l.pieces(&cfg)
+	pieces, err := l.pieces(&cfg, l.readFiledPieces())
 	if got := expired(pieces, &cfg, l.HighWatermark(), testTime+1_000_000_000, true); got != 103 || err != nil {
 		t.Errorf("retention deletes up to %d: %v", got, err)
 	}

@@ -45,18 +45,18 @@ func (l *Log) AppendCommitted(leaderEpoch int32, batches []byte, nowMs int64) (a
 	if m == nil || err != nil {
 		return false, s.appendFailed(l, err)
 	}
-	defer func() { s.buffer = m.buf[:0] }()
-	if err = m.openLast(active); err == nil {
+	if err = m.open(active); err == nil {
 		err = m.writeAll(batches)
+	}
+	m.close()
+	if err == nil {
+		err = s.syncDirs(m.dirs)
 	}
 	if err == nil {
 		err = m.publishCommitted(leaderEpoch, batches, nowMs)
 	}
-	if m.h != nil {
-		s.files.release(m.h)
-	}
-	if err != nil {
-		return false, s.appendFailed(l, m.abandon(err))
+	if failure := m.conclude(err); err != nil { // nil if the log has changed
+		return false, s.appendFailed(l, failure)
 	}
 	return true, nil
 }
@@ -117,7 +117,7 @@ func (s *Store) continueSegments(l *Log, from int64) (*materializer, activeMark,
 	if l.dirty || l.cfg.Compact || l.verbatim.Load() > 0 || !l.endsInSegments(from) {
 		return nil, activeMark{}, nil
 	}
-	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0], cfg: *l.cfg, next: from, gen: l.viewGen}
+	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), cfg: *l.cfg, next: from, gen: l.viewGen}
 	return m, l.active, nil
 }
 

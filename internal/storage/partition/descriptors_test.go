@@ -124,5 +124,12 @@ func TestSegmentsInUseAreBounded(t *testing.T) {
 	}
 }
 
+// materializeOne writes a group of one log.
+func (s *Store) materializeOne(l *Log, enough int64) error {
+	var g group
+	g.add(l, enough)
+	return s.writeGroup(&g)
+}
+
 // maintain makes room in the WAL like a round of Run.
 func (s *Store) maintain() error { return errors.Join(s.materializeReady(), s.recycle()) }

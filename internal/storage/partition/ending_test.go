@@ -33,7 +33,9 @@ func TestRunEndsBetweenPartitions(t *testing.T) {
 		created.Add(1)
 		cancel()
 	}}
-	f := newFixture(t, disk, func(o *StoreOptions) { o.WAL.SlotBytes, o.WAL.MaxBytes = 1<<20, 8<<20 })
+	f := newFixture(t, disk, func(o *StoreOptions) {
+		o.WAL.SlotBytes, o.WAL.MaxBytes, o.MaxOpenSegments = 1<<20, 8<<20, 2*writersShare
+	})
 	logs := make([]*Log, 8)
 	for i := range logs {
 		logs[i] = f.create(testID(1, int32(i)))
@@ -44,7 +46,7 @@ func TestRunEndsBetweenPartitions(t *testing.T) {
 	go func() { done <- f.s.Run(ctx) }()
 	select {
 	case err := <-done:
-		if err != nil || created.Load() != 1 {
+		if err != nil || created.Load() > 2 { // one for each writer
 			t.Errorf("%d segments created, %v", created.Load(), err)
 		}
 	case <-time.After(30 * time.Second):

@@ -194,10 +194,10 @@ func (h *segmentFiles) measure(pos, at, base, stop, limit int64) (Extent, error)
 }
 
 // lookupBefore returns the last batch in the index that begins at or before position stop and at or below offset limit.
-// It returns -1, -1 if there is none or the index cannot be read.
+// It returns -1, -1 if there is none or the index cannot be read. The caller must compare the entry with the segment.
 func (h *segmentFiles) lookupBefore(stop, limit int64) (position, base int64) {
 	var buf [indexEntry]byte
-	failed := false
+	failed, size := false, h.seg.size.Load()
 	read := func(i int) (offset, position int64) {
 		if _, err := h.index.ReadAt(buf[:], int64(i)*indexEntry); err != nil {
 			failed = true
@@ -206,13 +206,13 @@ func (h *segmentFiles) lookupBefore(stop, limit int64) (position, base int64) {
 	}
 	i := sort.Search(int(h.seg.entries.Load()), func(i int) bool {
 		offset, position := read(i)
-		return failed || position > stop || offset > limit
+		return failed || position > stop || position >= size || offset > limit
 	})
 	if failed || i == 0 {
 		return -1, -1
 	}
 	base, position = read(i - 1)
-	if failed {
+	if failed || position > stop || position >= size || base > limit { // a repair may have replaced the entry
 		return -1, -1
 	}
 	return position, base

@@ -19,8 +19,9 @@ type segmentFiles struct {
 	index vfs.File
 	time  vfs.File
 
-	refs int           // guarded by fileCache.mu
-	elem *list.Element // in fileCache.idle while refs is 0; nil once forgotten
+	opening bool // the files are not there yet; guarded by fileCache.mu, like the following fields
+	refs    int
+	elem    *list.Element // in fileCache.idle while refs is 0; nil once forgotten
 }
 
 // fileCache limits the number of segments with open files. If all of them are in use, acquire waits. So a goroutine
@@ -30,7 +31,7 @@ type fileCache struct {
 	max int // segments
 
 	mu     sync.Mutex // guards the following fields
-	freed  sync.Cond  // signalled when a segment becomes idle or is closed
+	freed  sync.Cond  // signalled when a segment is opened, becomes idle or is closed
 	files  map[*segment]*segmentFiles
 	idle   list.List      // least recently used first
 	opened int            // segments with open files, including forgotten ones that are still in use
@@ -43,16 +44,13 @@ func newFileCache(fsys vfs.FS, max int) *fileCache {
 	return c
 }
 
-// defaultIndexInterval is used when a reader rebuilds indexes, because it does not have the topic's setting.
-const defaultIndexInterval = 4096
-
 // open returns the files of a segment after checking its indexes. The caller must release them.
 func (c *fileCache) open(s *segment) (*segmentFiles, error) {
 	h, err := c.acquire(s, os.O_RDWR)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.prepare(defaultIndexInterval); err != nil {
+	if err := h.prepare(); err != nil {
 		c.release(h)
 		return nil, err
 	}
@@ -66,36 +64,59 @@ func (c *fileCache) create(s *segment) (*segmentFiles, error) {
 }
 
 // acquire returns the files of a segment and opens them with flag if necessary. It waits while the maximum number is in
-// use.
+// use. Users of other segments do not wait while it opens files.
 func (c *fileCache) acquire(s *segment, flag int) (*segmentFiles, error) {
+	h, found := c.reserve(s)
+	if found {
+		return h, nil
+	}
+	files, err := c.openFiles(s, flag)
+	for vfs.OutOfDescriptors(err) && c.closeIdle() {
+		files, err = c.openFiles(s, flag)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		if c.files[s] == h {
+			delete(c.files, s)
+		}
+		c.close(h)
+		return nil, err
+	}
+	h.log, h.index, h.time, h.opening = files.log, files.index, files.time, false
+	c.freed.Broadcast()
+	return h, nil
+}
+
+// reserve returns the open files of a segment, or else a place in the cache that the caller must fill or close.
+func (c *fileCache) reserve(s *segment) (h *segmentFiles, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		if h := c.files[s]; h != nil {
+		switch h = c.files[s]; {
+		case h != nil && !h.opening:
 			if h.refs == 0 {
 				c.idle.Remove(h.elem)
 			}
 			h.refs++
-			return h, nil
-		}
-		if c.opened < c.max {
-			break
-		}
-		if !c.dropOldest() {
+			return h, true
+		case h == nil && c.opened < c.max:
+			h = &segmentFiles{seg: s, refs: 1, opening: true}
+			c.files[s] = h
+			c.opened++
+			c.paths[s.path]++
+			return h, false
+		case h != nil || !c.dropOldest():
 			c.freed.Wait()
 		}
 	}
-	h, err := c.openFiles(s, flag)
-	for vfs.OutOfDescriptors(err) && c.dropOldest() {
-		h, err = c.openFiles(s, flag)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c.files[s] = h
-	c.opened++
-	c.paths[s.path]++
-	return h, nil
+}
+
+// closeIdle is dropOldest for callers that do not hold mu.
+func (c *fileCache) closeIdle() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dropOldest()
 }
 
 // openFiles opens all three files of a segment, or none.

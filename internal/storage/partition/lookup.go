@@ -92,18 +92,13 @@ func (l *Log) largestTime(start int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	for i, s := range segs {
+	for _, s := range segs {
 		if s.end.Load() <= start {
 			continue
 		}
-		ts, err := l.segmentMaxTs(s)
+		ts, err := l.scanMaxTs(s, start)
 		if err != nil {
 			return 0, err
-		}
-		if i == 0 || s.base < start { // its largest timestamp may lie below the start
-			if ts, err = l.scanMaxTs(s, start); err != nil {
-				return 0, err
-			}
 		}
 		largest = max(largest, ts)
 	}
@@ -116,14 +111,19 @@ func (l *Log) largestTime(start int64) (int64, error) {
 
 // scanMaxTs returns the largest batch timestamp in a segment from offset start on.
 func (l *Log) scanMaxTs(s *segment, start int64) (int64, error) {
+	overall, err := l.segmentMaxTs(s)
+	if err != nil || start <= s.base {
+		return overall, err
+	}
+	// Usually a batch from start on has the largest timestamp of the whole segment, and the index finds it.
+	if at, err := l.findTimeInSegment(s, start, func(maxTs int64) bool { return maxTs >= overall }, overall); err != nil || at >= 0 {
+		return overall, err
+	}
 	h, err := l.store.files.open(s)
 	if err != nil {
 		return 0, fmt.Errorf("read timestamps of %s: %w", l.id, err)
 	}
 	defer l.store.files.release(h)
-	if start <= s.base {
-		return s.maxTs.Load(), nil
-	}
 	pos, err := h.lookupOffset(start)
 	if err != nil {
 		return 0, err
@@ -275,7 +275,7 @@ func (l *Log) findTimeInSegment(s *segment, from int64, want func(maxTs int64) b
 		pos = max(pos, p)
 	}
 	found := int64(-1)
-	err = h.scan(pos, s.size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
+	err = h.scanBy(walkBlock, pos, s.size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
 		if hdr.LastOffset() >= from && want(hdr.MaxTimestamp) {
 			found = max(hdr.BaseOffset, from)
 			return false

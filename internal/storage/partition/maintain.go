@@ -17,8 +17,6 @@ const (
 	spaceInterval = time.Second
 	// recyclePercent is the share of the WAL that is kept. Above it, the oldest slots are recycled.
 	recyclePercent = 50
-	// turnBytes is the minimum that a log writes to its segment in one turn, if it has that much. Each turn costs a sync.
-	turnBytes = 2 << 20
 )
 
 // Run writes segments, recycles WAL slots, applies retention and compacts logs until ctx ends, then returns nil. Removing
@@ -111,7 +109,7 @@ func (s *Store) failed(err error) {
 		if !s.noSpace.Swap(true) {
 			s.logger.Error("disk is full: refusing appends", "error", err)
 		}
-	case isDamage(err), errors.Is(err, ErrWALFull), errors.Is(err, errNoRoom), vfs.OutOfDescriptors(err):
+	case isDamage(err), isTemporary(err):
 	default:
 		s.fatal(err)
 	}
@@ -120,88 +118,9 @@ func (s *Store) failed(err error) {
 // isDamage reports whether an error concerns the data of one partition only.
 func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, errSegmentGone) }
 
-// materializeReady writes the larger tails to segments in turn, but only as much as excess returns. This keeps disk
-// writes steady as records arrive; writing a whole slot at once would delay commits.
-func (s *Store) materializeReady() error {
-	if slot := s.opts.WAL.SlotBytes; s.viewBytes.Load() >= slot && s.uncommitted.Load() >= min(slot, turnBytes) {
-		s.countAllUncommitted() // followers do not update the count
-	}
-	s.mu.Lock()
-	turns := len(s.ready)
-	s.mu.Unlock()
-	var corrupt error
-	for ; turns > 0 && s.excess() >= 0; turns-- {
-		l := s.takeReady()
-		if l == nil { // dropped in the meantime
-			break
-		}
-		err := s.materializeOne(l, max(s.excess(), turnBytes))
-		if isDamage(err) { // it does not return to the list; the others continue
-			l.setDamaged(err)
-			corrupt = errors.Join(corrupt, err)
-			continue
-		}
-		if err != nil {
-			s.addReady(l)
-			return err
-		}
-	}
-	if corrupt != nil {
-		return corrupt
-	}
-	if s.viewEntries.Load()*entryBytes < s.opts.MaxIndexBytes {
-		return nil
-	}
-	for _, l := range s.All() { // many small tails: write all of them
-		if err := s.materializeOne(l, allBytes); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// excess returns by how many bytes the committed tails exceed a WAL slot, or allBytes if their index is too large.
-func (s *Store) excess() int64 {
-	if s.viewEntries.Load()*entryBytes >= s.opts.MaxIndexBytes/2 {
-		return allBytes
-	}
-	return s.viewBytes.Load() - s.uncommitted.Load() - s.opts.WAL.SlotBytes
-}
-
-// takeReady removes the log that has waited longest from the list of larger tails. It returns nil if there is none.
-func (s *Store) takeReady() (l *Log) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.ready) > 0 {
-		l, s.ready[0] = s.ready[0], nil
-		s.ready = s.ready[1:]
-	}
-	return l
-}
-
-func (s *Store) materializeOne(l *Log, enough int64) error {
-	if err := s.ending(); err != nil {
-		return err
-	}
-	s.maint.Lock()
-	defer s.maint.Unlock()
-	l.mu.Lock()
-	l.ready = false
-	gone := l.usable()
-	l.mu.Unlock()
-	if gone != nil {
-		return nil
-	}
-	err := s.materializeSome(l, enough, noSeal)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil {
-		l.ready = true
-	} else if l.viewBytes >= readyBytes {
-		l.ready = true
-		s.addReady(l)
-	}
-	return err
+// isTemporary reports whether an error of the maintenance needs no handling but another attempt.
+func isTemporary(err error) bool {
+	return errors.Is(err, ErrWALFull) || errors.Is(err, errNoRoom) || vfs.OutOfDescriptors(err)
 }
 
 // recycle frees the oldest slots while too much of the WAL is in use, each at most once per round. It stops when all

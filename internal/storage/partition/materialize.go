@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
@@ -27,17 +28,23 @@ const (
 // errAbandoned is returned when a change of the log has invalidated the written data.
 var errAbandoned = errors.New("partition: log changed while a segment was written")
 
-// materializer moves the batches of one log from the WAL to its segments. Store.maint is held during its lifetime.
+// writeBuffers holds the buffers of materializers between their turns.
+var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// materializer moves the batches of one log from the WAL to its segments. Store.maint is held during its lifetime, which
+// ends with conclude. Those of different logs may write at the same time.
 type materializer struct {
 	l       *Log
 	segs    []*segment
 	known   int           // number of segs that were already published
-	h       *segmentFiles // of the last segment
+	h       *segmentFiles // of the last segment, until close
+	last    *segment      // the one that is written to
 	cfg     LogConfig
 	buf     []byte
 	at      int64 // position of buf in the file
 	left    int64 // bytes still to take from the WAL
 	created []*segment
+	dirs    []string     // directories that must be synced before the created segments are published
 	done    []segmentEnd // segments sealed so far
 	next    int64        // offset after the last batch written
 	gaps    bool         // the last segment may have gaps
@@ -60,18 +67,25 @@ func (s *Store) materialize(l *Log) error { return s.materializeSome(l, allBytes
 // materializeSome is materialize that stops once it has written enough bytes. It also seals the last segment if that
 // begins below offset seal. Store.maint is held.
 func (s *Store) materializeSome(l *Log, enough, seal int64) error {
+	turns := []turn{{l: l, enough: enough, seal: seal}}
+	s.takeTurns(turns)
+	return turns[0].err
+}
+
+// writeSegments writes and syncs the files for materializeSome. Unless there was nothing to write or an error, it returns a
+// materializer, which the caller must conclude. Store.maint is held.
+func (s *Store) writeSegments(l *Log, enough, seal int64) (*materializer, error) {
 	if err := s.trimLog(l); err != nil {
-		return err
+		return nil, err
 	}
 	if s.noSpace.Load() {
-		return fmt.Errorf("materialize %s: %w", l.id, ErrNoSpace)
+		return nil, fmt.Errorf("materialize %s: %w", l.id, ErrNoSpace)
 	}
 	segs, err := l.segments()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), buf: s.buffer[:0], left: enough}
-	defer func() { s.buffer = m.buf[:0] }()
+	m := &materializer{l: l, segs: segs[:len(segs):len(segs)], known: len(segs), left: enough}
 	l.mu.Lock()
 	m.gen = l.viewGen
 	active, dirty := l.active, l.dirty
@@ -81,10 +95,10 @@ func (s *Store) materializeSome(l *Log, enough, seal int64) error {
 	l.mu.Unlock()
 	mustSeal := active.base < seal && active.bytes > 0
 	if err != nil || m.next >= bound && !mustSeal || dirty { // if dirty again, segs may be from before a Reset
-		return err
+		return nil, err
 	}
 	from := m.next
-	err = m.openLast(active)
+	err = m.open(active)
 	for err == nil && m.left > 0 {
 		if err = s.ending(); err != nil {
 			break
@@ -104,25 +118,45 @@ func (s *Store) materializeSome(l *Log, enough, seal int64) error {
 	if err == nil && m.next > from {
 		err = l.indexAborted(m.segs, from, m.next)
 	}
-	if err == nil && (m.next > from || sealed) {
-		err = m.publish()
+	m.close()
+	if err != nil || m.next == from && !sealed {
+		return nil, m.conclude(err)
 	}
-	if m.h != nil {
-		s.files.release(m.h)
-	}
-	if err != nil {
-		return m.abandon(err)
-	}
-	return nil
+	return m, nil
 }
 
-// openLast opens the last segment, if there is one, to continue it.
-func (m *materializer) openLast(active activeMark) (err error) {
-	m.firstTs = noMaxTs
+// close releases the files and the buffer, so that the other logs of a group can use them.
+func (m *materializer) close() {
+	if m.h != nil {
+		m.l.store.files.release(m.h)
+	}
+	if buf := m.buf[:0]; cap(buf) <= groupBytes {
+		writeBuffers.Put(&buf)
+	}
+	m.h, m.buf = nil, nil
+}
+
+// conclude ends the work of a closed materializer. After an error it removes what was written.
+func (m *materializer) conclude(err error) error {
+	if err != nil {
+		err = m.abandon(err)
+	}
+	if m.known > 0 {
+		m.segs[m.known-1].setGrowing(false)
+	}
+	return err
+}
+
+// open takes a buffer and opens the last segment, if there is one, to continue it. The caller must call close, even after
+// an error.
+func (m *materializer) open(active activeMark) (err error) {
+	m.buf, m.firstTs = *writeBuffers.Get().(*[]byte), noMaxTs
 	if active.base < 0 {
 		return nil
 	}
 	last := m.segs[len(m.segs)-1]
+	last.setGrowing(true)
+	m.last = last
 	if m.h, err = m.l.store.files.open(last); err != nil {
 		return err
 	}
@@ -130,7 +164,7 @@ func (m *materializer) openLast(active activeMark) (err error) {
 	if err = m.cutRest(); err != nil {
 		return err
 	}
-	err = m.h.scan(0, m.at, func(hdr *recordbatch.Header, _ int64) bool {
+	err = m.h.scanBy(recordbatch.HeaderSize, 0, m.at, func(hdr *recordbatch.Header, _ int64) bool {
 		m.firstTs = hdr.MaxTimestamp
 		return false
 	})
@@ -290,14 +324,9 @@ func (m *materializer) roll(base int64) error {
 	}
 	m.h, m.at, m.firstTs, m.gaps = h, 0, noMaxTs, false
 	m.segs = append(m.segs, seg)
-	dirs := []string{dir}
+	m.last, m.dirs = seg, append(m.dirs, dir)
 	if first {
-		dirs = append(dirs, filepath.Dir(dir), s.topicsDir, s.opts.Dir)
-	}
-	for _, d := range dirs {
-		if err := s.fs.SyncDir(d); err != nil {
-			return fmt.Errorf("sync directory %s: %w", d, err)
-		}
+		m.dirs = append(m.dirs, filepath.Dir(dir), s.topicsDir, s.opts.Dir)
 	}
 	return nil
 }
@@ -366,7 +395,7 @@ func (m *materializer) publish() error {
 
 // show adds the written data to the log's segments. The caller holds the log's segMu and mu.
 func (m *materializer) show() {
-	for _, d := range append(m.done, segmentEnd{seg: m.h.seg, size: m.at, end: m.next, gaps: m.gaps}) {
+	for _, d := range append(m.done, segmentEnd{seg: m.last, size: m.at, end: m.next, gaps: m.gaps}) {
 		d.seg.end.Store(d.end) // first, because no batch may end above it
 		d.seg.size.Store(d.size)
 		d.seg.gaps.Store(d.gaps)
@@ -378,7 +407,7 @@ func (m *materializer) show() {
 }
 
 // mark identifies what was written to the last segment.
-func (m *materializer) mark() activeMark { return activeMark{base: m.h.seg.base, bytes: m.at} }
+func (m *materializer) mark() activeMark { return activeMark{base: m.last.base, bytes: m.at} }
 
 // abandon removes what was written and not published. The batches are still in the WAL.
 func (m *materializer) abandon(cause error) error {
@@ -400,7 +429,6 @@ func (m *materializer) abandon(cause error) error {
 		if err := cutAborted(s.fs, last, last.end.Load()); err != nil {
 			s.logger.Warn("cannot truncate an unfinished list of aborted transactions", "segment", last.path, "error", err)
 		}
-		last.w = indexWriter{maxTs: noMaxTs}
 		last.prepared.Store(false)
 	}
 	if errors.Is(cause, errAbandoned) {

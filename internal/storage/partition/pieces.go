@@ -16,9 +16,29 @@ type piece struct {
 	open  bool  // the last piece, which retention by size keeps
 }
 
-// pieces returns the parts of the log. Store.maint is held.
-func (l *Log) pieces(cfg *LogConfig) ([]piece, error) {
-	out, err := l.segmentPieces()
+// filedPieces are the pieces of a log's segments at one time.
+type filedPieces struct {
+	segs   *[]*segment // every write to segments replaces this list
+	pieces []piece
+	err    error
+}
+
+// readFiledPieces reads the pieces of the segments. It needs no lock, which matters because it opens each of them after a start.
+func (l *Log) readFiledPieces() (f filedPieces) {
+	if _, f.err = l.segments(); f.err == nil {
+		f.segs = l.segs.Load()
+		f.pieces, f.err = l.segmentPieces()
+	}
+	return f
+}
+
+// pieces returns the parts of the log. It uses filed unless the segments have changed since; those that were there already
+// are not read again. Store.maint is held.
+func (l *Log) pieces(cfg *LogConfig, filed filedPieces) ([]piece, error) {
+	if filed.segs != l.segs.Load() {
+		filed = l.readFiledPieces()
+	}
+	out, err := filed.pieces, filed.err
 	if err != nil {
 		return nil, err
 	}

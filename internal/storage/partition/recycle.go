@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 )
 
 const (
@@ -22,6 +23,9 @@ func (s *Store) recycleOldest() (bool, error) {
 		return false, nil
 	}
 	last := slots[0].LastSeq
+	if err := s.writeTails(s.tooLargeToCarry(last)); err != nil && !isDamage(err) {
+		return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
+	}
 	for l := s.neediest(last); l != nil; l = s.neediest(last) {
 		if err := s.releaseOne(l, last); err != nil {
 			return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
@@ -34,6 +38,20 @@ func (s *Store) recycleOldest() (bool, error) {
 		return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
 	}
 	return true, nil
+}
+
+// tooLargeToCarry returns the logs that have more bytes in WAL records up to sequence last than a State may carry.
+func (s *Store) tooLargeToCarry(last uint64) []*Log {
+	var logs []*Log
+	s.mu.Lock()
+	for _, l := range s.byNeed {
+		if l.oldest <= last {
+			logs = append(logs, l)
+		}
+	}
+	s.mu.Unlock()
+	limit := s.carryLimit()
+	return slices.DeleteFunc(logs, func(l *Log) bool { return l.tailBytes(last) <= limit })
 }
 
 // neediest returns the log that needs the oldest WAL sequence, or nil if that is above last.

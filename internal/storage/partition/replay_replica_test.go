@@ -35,6 +35,10 @@ func epochOf(batch []byte) int32 { return int32(binary.BigEndian.Uint32(batch[12
 // interfere changes a log while the maintenance works on it without its lock. It is called in a file system call for
 // path.
 func (r *run) interfere(path string) {
+	if !r.interfering.TryLock() {
+		return
+	}
+	defer r.interfering.Unlock()
 	if r.s == nil || r.inside {
 		return
 	}

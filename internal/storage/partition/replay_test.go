@@ -71,14 +71,17 @@ type run struct {
 	ids  []ID
 	seq  int
 
+	writers int // of a group; with one, a seed decides the order of their calls
+
 	fullDisk atomic.Int64
 	copied   int           // appends past the WAL
 	told     atomic.Uint64 // commits whose subscribers were notified
 
-	cleaning   bool                  // the cleaner runs
-	inside     bool                  // in interfere: Store.maint is held
-	interfered error                 // of interfere
-	fatal      atomic.Pointer[error] // the first error that would have ended the process
+	interfering sync.Mutex            // held in interfere, which the writers of a group call
+	cleaning    bool                  // the cleaner runs
+	inside      bool                  // in interfere: Store.maint is held
+	interfered  error                 // of interfere
+	fatal       atomic.Pointer[error] // the first error that would have ended the process
 
 	history   []model // history[i] is the model after i operations
 	committed map[ID]int64
@@ -196,7 +199,8 @@ func (f *crashFile) Truncate(size int64) error { f.c.maybe(); return f.File.Trun
 
 // options returns options with small sizes, so that all limits are reached often.
 func (r *run) options(fsys vfs.FS) StoreOptions {
-	return StoreOptions{FS: fsys, Dir: "/data", MinFreeBytes: 1, CarryBytes: 700, MaxOpenSegments: 3, Logger: quiet(), CleanerDedupeBytes: 5 * bytesPerKey,
+	return StoreOptions{FS: fsys, Dir: "/data", MinFreeBytes: 1, CarryBytes: 700, MaxOpenSegments: r.writers*writersShare + 1, Logger: quiet(),
+		CleanerDedupeBytes: 5 * bytesPerKey,
 		WAL: wal.Options{SlotBytes: 32 << 10, MaxBytes: 8 * 32 << 10, ZeroStep: 8 << 10, RingBytes: 32 << 10, SealAfter: -1,
 			OnFatal: func(err error) { r.fatal.CompareAndSwap(nil, &err) }}}
 }
@@ -209,6 +213,7 @@ func (r *run) config() LogConfig {
 
 func newRun(seed uint64) (*run, error) {
 	r := &run{rng: rand.New(rand.NewPCG(seed, 1)), mem: vfs.NewMem(), history: []model{{}}, committed: map[ID]int64{}, seqs: map[int64]int32{}}
+	r.writers = []int{1, 3}[seed%2]
 	for i := range 3 {
 		r.ids = append(r.ids, testID(byte(i), int32(i)))
 	}
@@ -309,6 +314,8 @@ func (r *run) step() error {
 		return r.followStart(id, m, l)
 	case k < 63:
 		return r.drop(id)
+	case k < 66:
+		return errors.Join(r.writeAll(), r.interfered)
 	case k < 72:
 		r.s.maint.Lock()
 		defer r.s.maint.Unlock()
@@ -332,6 +339,20 @@ func (r *run) step() error {
 	default:
 		return r.restart()
 	}
+}
+
+// writeAll commits all logs and writes them as one group.
+func (r *run) writeAll() error {
+	var logs []*Log
+	for _, id := range r.ids {
+		if l := r.s.Get(id); l != nil {
+			logs = append(logs, l)
+			if err := r.commit(id); err != nil {
+				return err
+			}
+		}
+	}
+	return spaceIsFine(r.s.writeTails(logs))
 }
 
 // spaceIsFine ignores the error of a full disk, which stops the maintenance temporarily.

@@ -99,9 +99,10 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 	if err != nil || idle || l.follower.Load() || !cfg.Delete || cfg.RetentionBytes < 0 && cfg.RetentionMs < 0 {
 		return err
 	}
+	filed := l.readFiledPieces()
 	s.maint.Lock()
 	defer s.maint.Unlock()
-	pieces, err := l.pieces(&cfg)
+	pieces, err := l.pieces(&cfg, filed)
 	if err != nil {
 		return err
 	}

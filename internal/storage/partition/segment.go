@@ -54,12 +54,15 @@ type segment struct {
 	sum   uint32       // checksum of a segment that the cleaner has written, see BatchSum.Extend; 0 for others
 	hint  atomic.Pointer[readHint]
 
-	mu       sync.Mutex   // held by prepare
-	prepared atomic.Bool  // the indexes were checked against the file since the start
-	entries  atomic.Int64 // valid entries of both indexes
+	mu          sync.Mutex // held while the indexes are prepared or repaired; guards the next two fields
+	growing     bool       // the maintenance is adding to the indexes, so they must not be repaired
+	unindexable bool       // a repair has found the segment itself damaged
+
+	prepared atomic.Bool  // the end of the indexes was checked against the file since the start
+	entries  atomic.Int64 // of both indexes
 	aborts   atomic.Int32 // whether there is a file of aborted transactions; see abortsUnknown
 
-	w indexWriter // used by the maintenance only
+	w indexWriter // used by the maintenance while the segment is growing or new, else guarded by mu
 }
 
 const noMaxTs = math.MinInt64
@@ -79,6 +82,13 @@ func (n segmentName) segment(dir string) *segment {
 	s.maxTs.Store(noMaxTs)
 	s.w.maxTs = noMaxTs
 	return s
+}
+
+// setGrowing marks the beginning or the end of a write to the segment. It waits for a repair of the indexes.
+func (s *segment) setGrowing(growing bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.growing = growing
 }
 
 // segmentOf returns the index of the last segment whose base is <= offset, or -1.
