@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-io/chronik/internal/meta/metalog/core"
 )
@@ -69,7 +70,11 @@ func AppendMessage(dst []byte, m *Message) []byte {
 }
 
 func appendEntries(dst []byte, entries []Entry) []byte {
-	dst = binary.BigEndian.AppendUint32(dst, uint32(len(entries)))
+	size := int64(4)
+	for i := range entries {
+		size += entries[i].Size()
+	}
+	dst = binary.BigEndian.AppendUint32(slices.Grow(dst, int(size)), uint32(len(entries)))
 	for i := range entries {
 		dst = appendEntry(dst, &entries[i])
 	}

@@ -116,11 +116,13 @@ func (o *owner) append(p *proposal) error {
 	}
 	b := metadata.NewBatch(o.working)
 	size := 0
+	var scratch []byte
 	for i, ev := range events {
 		if err := b.Apply(first+int64(i), ev); err != nil {
 			return fmt.Errorf("propose: %w", err)
 		}
-		entries[i] = core.NewEntry{Type: EntryEvent, Payload: metadata.AppendEventAt(nil, ev, nowMs, author)}
+		scratch = metadata.AppendEventAt(scratch[:0], ev, nowMs, author)
+		entries[i] = core.NewEntry{Type: EntryEvent, Payload: slices.Clone(scratch)}
 		if len(entries[i].Payload) > MaxEntryBytes {
 			return fmt.Errorf("propose %s: %w: %d bytes", ev.Key(), ErrTooLarge, len(entries[i].Payload))
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -198,7 +199,11 @@ func (s *storage) write(batch int64, frames []core.Frame) error {
 		}
 		s.scrape = s.scrape[:0]
 		if frames[i].Kind == core.FrameEntry {
-			s.scrape = appendFrameHeader(s.scrape, frames[i].Known, now)
+			size := int64(0)
+			for j := i; j < n; j++ {
+				size += frames[j].Entry.Size()
+			}
+			s.scrape = slices.Grow(appendFrameHeader(s.scrape, frames[i].Known, now), int(size))
 			for j := i; j < n; j++ {
 				s.scrape = appendEntry(s.scrape, &frames[j].Entry)
 			}

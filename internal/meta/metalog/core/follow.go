@@ -113,6 +113,7 @@ func (c *Consensus) onAppend(m *Message) {
 
 // takeEntries appends entries. It skips those that the log already has and truncates at the first that differs (M9).
 func (c *Consensus) takeEntries(entries []Entry) {
+	c.reserve(len(entries))
 	for i := range entries {
 		e := &entries[i]
 		if e.Offset < c.log.End() {

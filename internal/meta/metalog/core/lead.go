@@ -246,6 +246,7 @@ func (c *Consensus) open() {
 
 // extend appends new entries of this leader's epoch as one group.
 func (c *Consensus) extend(entries []NewEntry) {
+	c.reserve(len(entries))
 	for i, n := range entries {
 		last := c.log.last()
 		e := Entry{Type: n.Type, Epoch: c.lead.ballot.Term, Offset: last.End, PrevHash: last.Hash, More: i+1 < len(entries), Payload: n.Payload}

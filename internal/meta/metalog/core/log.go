@@ -1,5 +1,13 @@
 package core
 
+import "slices"
+
+// reserve makes room for n more entries at once. Growing step by step would copy a large proposal several times.
+func (c *Consensus) reserve(n int) {
+	c.log.ents = slices.Grow(c.log.ents, n)
+	c.out.Frames = slices.Grow(c.out.Frames, n)
+}
+
 // appendEntry appends an entry that has its offset, epoch and hashes. It halts if the entry does not follow the last one.
 func (c *Consensus) appendEntry(e Entry) {
 	last := c.log.last()
