@@ -12,5 +12,6 @@
 //
 // Files: offsets.go (acknowledged offsets, compared with those that clients fetch). Tests: cluster_test.go (the cluster and its leaders),
 // consumer_test.go (members of a group), group_test.go, static_test.go, clean_test.go, producer_test.go, damage_test.go (bits flipped in
-// segments of a follower and of a leader), unclean_test.go (unclean elections), throttle_test.go (throttled moves).
+// segments of a follower and of a leader), unclean_test.go (unclean elections), throttle_test.go (throttled moves),
+// many_test.go (a benchmark with 20,000 partitions).
 package failover

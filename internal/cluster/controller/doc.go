@@ -48,6 +48,7 @@
 //	full.go           leaderships that move off brokers with full disks
 //	usage.go          the sizes of disks and replicas, and the planner's input
 //	failover.go       changes of ISRs and leaders when a broker registers, fails or stops: pure decisions
+//	many_partitions.go  proposals that change thousands of partitions
 //	rebalance.go      when leaderships move back to preferred leaders
 //	nodes.go          nodes that join and leave, and disks that are replaced
 //	only_copies.go    the guard against losing partitions with a disk

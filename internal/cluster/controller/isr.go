@@ -178,22 +178,23 @@ func (c *Controller) ChangeISR(ctx context.Context, from int32, fromEpoch int64,
 	live := c.livenessFor(changes)
 	err := c.propose(ctx, "change ISR", func(d *draft) error {
 		results = make([]error, len(changes))
+		images := partitionImages{d: d}
 		for i := range changes {
 			ch := &changes[i]
-			minISR := 1
-			if t, p := d.image().Partition(ch.TopicID, ch.Partition); p != nil {
-				minISR = d.image().MinISR(t.Name, len(p.OriginalReplicas()))
+			im, minISR := images.of(ch.TopicID, ch.Partition), 1
+			if t, p := im.Partition(ch.TopicID, ch.Partition); p != nil {
+				minISR = im.MinISR(t.Name, len(p.OriginalReplicas()))
 			}
-			ev, err := DecideISR(d.image(), from, fromEpoch, ch, minISR)
+			ev, err := DecideISR(im, from, fromEpoch, ch, minISR)
 			if err == nil && ch.Yield {
-				ev, err = c.yields.decide(d.image(), ch, minISR, ev, live, c.now())
+				ev, err = c.yields.decide(im, ch, minISR, ev, live, c.now())
 			}
 			if err != nil && !isRefusal(err) {
 				return err
 			}
 			results[i] = err
 			if ev != nil {
-				if err := d.add(FollowUp(d.image(), ev)...); err != nil {
+				if err := d.add(FollowUp(im, ev)...); err != nil {
 					return err
 				}
 			}

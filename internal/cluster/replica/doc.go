@@ -70,7 +70,8 @@
 // briefly outlive Run, so the store is closed after the mesh.
 //
 // Files: set.go (the table, metadata deltas, drops), view.go (a partition's state in an image), replica.go
-// (append, reads), role.go (changes of role), waiter.go (waits for the high watermark and for data to fetch), config.go (topic
+// (append, reads), role.go (changes of role), role_changes.go (only for the partitions that have changed),
+// waiter.go (waits for the high watermark and for data to fetch), config.go (topic
 // settings to log settings); leader: push.go, isr.go; planned changes of leader: handover.go; follower:
 // follow.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;

@@ -250,8 +250,8 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	for _, t := range d.TopicsCreated {
 		touched[t.ID] = t
 	}
-	for i := range d.Partitions {
-		touched[d.Partitions[i].Topic.ID] = d.Partitions[i].Topic
+	for _, t := range d.TopicsRenamed {
+		touched[t.ID] = t
 	}
 	for _, c := range d.Configs {
 		switch c.Type {
@@ -264,7 +264,7 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 			return
 		}
 	}
-	for _, t := range touched {
+	for _, t := range s.updateChanged(cur, d.Partitions, touched) {
 		s.update(cur, t)
 	}
 }
@@ -361,16 +361,11 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 			r = r.open(p, settings.Log, &errs)
 		}
 		r.throttled.Store(throttles[n])
-		r.urgent.Store(uint32(urgencyOf(t.Name, p)))
 		if r.log != nil {
 			r.log.SetConfig(settings.Log)
 			r.setCompacts(settings.Log.Compact && !t.Internal)
-			if r.log.Fault() != nil {
-				r.noteFault() // before it takes its role
-			}
 		}
-		leads := s.registered && !s.isolated && p.Leader == s.o.NodeID
-		follows, err := r.update(NewView(im, t.Name, p), leads)
+		follows, err := s.applyState(im, t, p, r)
 		if err != nil {
 			errs = append(errs, err)
 		}
@@ -380,7 +375,9 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 		next.partitions[n] = r
 	}
 	s.mu.Lock()
-	s.topics[t.ID], s.all = next, nil
+	if s.topics[t.ID] = next; old == nil || !slices.Equal(old.partitions, next.partitions) {
+		s.all = nil
+	}
 	s.mu.Unlock()
 	for _, r := range follow { // only now can a push that this causes find the replica
 		s.announce(r)

@@ -268,8 +268,9 @@ func (s *Store) internConfig(c LogConfig) *LogConfig {
 	if len(s.configs) >= maxInterned {
 		clear(s.configs)
 	}
-	s.configs[c] = &c
-	return &c
+	own := c // so that c stays on the stack if it is known
+	s.configs[c] = &own
+	return &own
 }
 
 const maxInterned = 1024
