@@ -31,7 +31,7 @@ type Addresses struct {
 	Raft  string // election and membership
 }
 
-// Peer is one founder of the cluster.
+// Peer is one founder of the cluster, or a later member whose address may have changed.
 type Peer struct {
 	ID int32
 	Addresses
@@ -41,6 +41,8 @@ type Peer struct {
 type Config struct {
 	File              string // path of the configuration file; "" if there is none
 	NodeID            int32
+	ClusterID         string // the only cluster that this node belongs to; "" for any
+	MovedFrom         string // the flag --moved-from; Load does not set it
 	DataDir           string
 	ReplicationFactor int // of new topics
 	MinInsyncReplicas int // of new topics

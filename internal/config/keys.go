@@ -58,6 +58,7 @@ var keys = []key{
 		func(c *Config) string { return strconv.FormatInt(c.WALBytes, 10) }, func(c *Config, v any) { c.WALBytes = int64(v.(int)) }},
 	{"min_free_bytes", "", defaultMinFreeBytes, "free disk space in bytes below which appends are refused",
 		func(c *Config) string { return strconv.FormatInt(c.MinFreeBytes, 10) }, func(c *Config, v any) { c.MinFreeBytes = int64(v.(int)) }},
+	textKey("cluster_id", "", "", "id of the cluster, to be set after its first start: the node then founds no cluster and joins no other one", func(c *Config) *string { return &c.ClusterID }),
 }
 
 // textKey returns a key with a string value.

@@ -74,7 +74,7 @@ func Load(o Options) (*Config, error) {
 	if err := c.loadKafka(v, doc); err != nil {
 		return nil, err
 	}
-	if c.Peers, err = loadPeers(doc); err != nil {
+	if c.Peers, err = loadPeers(doc, c.ClusterID != ""); err != nil {
 		return nil, err
 	}
 	return c, c.finish(doc)
@@ -237,10 +237,14 @@ func propertyText(name string, v any) (string, error) {
 	return "", fmt.Errorf("%w: %v", ErrInvalidValue, v)
 }
 
-// loadPeers reads [[peers]], which can only be set in the file.
-func loadPeers(doc *document) ([]Peer, error) {
+// loadPeers reads [[peers]], which can only be set in the file. founded is set if the cluster exists.
+func loadPeers(doc *document, founded bool) ([]Peer, error) {
+	most, hint := maxPeers, "; to list later members too, set cluster_id"
+	if founded {
+		most, hint = maxMembers, ""
+	}
 	var peers []Peer
-	for i := range maxPeers + 1 {
+	for i := range most + 1 {
 		prefix := fmt.Sprintf("peers[%d].", i)
 		var p Peer
 		found := false
@@ -259,7 +263,7 @@ func loadPeers(doc *document) ([]Peer, error) {
 		}
 		peers = append(peers, p)
 	}
-	return nil, doc.errorf(doc.line("peers[0].id"), "%w: more than %d peers", ErrInvalidValue, maxPeers)
+	return nil, doc.errorf(doc.line("peers[0].id"), "%w: more than %d peers%s", ErrInvalidValue, most, hint)
 }
 
 func (p *Peer) set(name string, v any) error {

@@ -10,10 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // maxPeers bounds the founders of a cluster. They are its voters; observers can join later.
 const maxPeers = 5
+
+// maxMembers bounds [[peers]] if cluster_id is set. The node then founds nothing, and the list only gives addresses.
+const maxMembers = 256
 
 // checkNames returns an error for the first unknown key in the file.
 func checkNames(doc *document) error {
@@ -59,6 +63,9 @@ func checkEnvironment(environ []string) error {
 		group := slices.ContainsFunc([]string{"BIND_", "ADVERTISE_", "TLS_", "KAFKA_"}, func(g string) bool {
 			return strings.HasPrefix(name, envPrefix+g)
 		})
+		if strings.HasPrefix(name, envPrefix+"CLUSTER_") { // such as CHRONIK_CLUSTER_DIR or _IP, which are no misspellings of _ID
+			continue
+		}
 		if k := nearest(name, known); group || k != "" && distance(name, k) <= 2 {
 			return fmt.Errorf("environment: %w %s%s", ErrUnknownKey, name, didYouMean(name, known))
 		}
@@ -82,6 +89,9 @@ func (c *Config) finish(doc *document) error {
 func (c *Config) checkIdentity() error {
 	if c.DataDir == "" {
 		return c.where("data_dir", fmt.Errorf("data_dir: %w: empty", ErrInvalidValue))
+	}
+	if strings.ContainsFunc(c.ClusterID, func(r rune) bool { return !unicode.IsPrint(r) || strings.ContainsRune(`"'“”‘’=`, r) }) {
+		return c.where("cluster_id", fmt.Errorf("cluster_id: %w: %+q; write only the id, as in cluster.id of meta.properties in the data directory", ErrInvalidValue, c.ClusterID))
 	}
 	return nil
 }
