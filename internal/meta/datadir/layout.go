@@ -11,6 +11,9 @@ const (
 // IdentityFile identifies the node and disk that a directory belongs to. The data directory has one, and each subdirectory a copy.
 const IdentityFile = "meta.properties"
 
+// RunsFile holds the marks of clean stops and the checkpoints; see Runs.
+const RunsFile = "runs"
+
 // AdminSocket is the socket on which a running node serves local users who can read its files.
 const AdminSocket = "admin.sock"
 
