@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"os/signal"
 	"syscall"
@@ -28,7 +29,7 @@ const stopWithin = 5 * time.Second
 const flushWithin = time.Second
 
 func startCommand() *cobra.Command {
-	var file string
+	var file, movedFrom string
 	cmd := &cobra.Command{
 		Use:   "start",
 		Short: "Run the node until SIGTERM or SIGINT",
@@ -43,10 +44,15 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 			if err != nil {
 				return usageError{err}
 			}
+			if _, _, err := net.SplitHostPort(movedFrom); err != nil && movedFrom != "" {
+				return usageError{fmt.Errorf("--moved-from: %q is not a host:port address; use the one that the refusal in the log names", movedFrom)}
+			}
+			c.MovedFrom = movedFrom
 			return serve(c)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", os.Getenv("CHRONIK_CONFIG"), "configuration file (TOML)")
+	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "former wal address of a node that has moved without a clean stop; confirms that this is its original disk, not a copy")
 	config.RegisterFlags(cmd.Flags())
 	return cmd
 }

@@ -18,16 +18,20 @@ const handshakeTimeout = time.Second
 
 // Guard accepts or refuses the processes that connect to this node as members of the cluster.
 type Guard struct {
-	log  *metalog.Log
-	mesh *peer.Mesh
+	log   *metalog.Log
+	mesh  *peer.Mesh
+	nodes *Nodes
+	runs  *Runs
 
 	mu       sync.Mutex             // protects the two fields below: other nodes may be refused before the election starts
 	election *membership.Membership // nil before SetElection
 	pending  []metalog.Member       // disks to ban from the election when it starts
 }
 
-// NewGuard returns a guard that checks processes against the records in a metadata log.
-func NewGuard(log *metalog.Log, mesh *peer.Mesh) *Guard { return &Guard{log: log, mesh: mesh} }
+// NewGuard returns a guard that checks processes against the records in the metadata log of nodes, and against runs.
+func NewGuard(nodes *Nodes, runs *Runs) *Guard {
+	return &Guard{log: nodes.log, mesh: nodes.mesh, nodes: nodes, runs: runs}
+}
 
 // Admit implements peer.Options.Admit: it returns an error unless the process is the current one of the node id that it uses.
 func (g *Guard) Admit(h *peer.Hello) error {
@@ -45,6 +49,9 @@ func (g *Guard) Admit(h *peer.Hello) error {
 	if last := len(h.Boots) - 1; last < 0 || h.Boots[last].Member != h.Member || h.Boots[last].Boot != h.Boot || h.Boots[last].Nonce != h.Nonce {
 		return refuse(peer.RefusedIdentity, "its boot history does not end with the current boot")
 	}
+	if err := g.checkCopy(h); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	switch err := g.log.Handshake(ctx, h.Boots, h.Superseded); {
@@ -55,7 +62,22 @@ func (g *Guard) Admit(h *peer.Hello) error {
 	case err != nil:
 		return errors.Join(errors.New("the metadata log did not answer in time"), err)
 	}
+	if h.Marks != nil {
+		g.runs.record(h, h.Marks.CheckpointMs)
+	}
 	return nil
+}
+
+// checkCopy refuses a process that may run on a copy of a running node's disk (H2). It comes before the log records the process: otherwise a
+// start on a copy would get the original disk banned (M15).
+func (g *Guard) checkCopy(h *peer.Hello) error {
+	if slices.Contains(g.log.Status().Banned, h.Member) {
+		return nil // the log refuses it, and the advice of these checks would be wrong
+	}
+	if err := g.runs.check(h); err != nil {
+		return err
+	}
+	return g.checkMove(h)
 }
 
 func refuse(code peer.RefusalCode, format string, args ...any) *peer.Refusal {

@@ -40,6 +40,9 @@ func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address stri
 		h := &in.Hello
 		a := controller.Applicant{NodeID: h.Member.NodeID, DiskID: h.Member.DiskID, ClusterID: h.ClusterID, Version: h.Version,
 			MetadataVersion: h.MetadataMax, ClockAheadMs: in.ClockAheadMs, Advertised: h.Endpoints, FreeBytes: h.FreeBytes, TotalBytes: h.TotalBytes}
+		if in.Foreign {
+			a.ClusterID = h.Joins
+		}
 		if err == nil && a.ClusterID == "" { // it asks to join
 			a.ReachedBy, a.UnreachedBy = reach(ctx, mesh, node, address)
 		}

@@ -92,29 +92,28 @@ func sameBrokers(a, b *metadata.Image) bool {
 }
 
 // Address returns the address of a node's listener in an image: as registered, else as admitted, else as recorded in the genesis; "" if it
-// is unknown.
+// is unknown. It skips wildcards, which earlier releases have registered (H1).
 func (n *Nodes) Address(im *metadata.Image, id int32, listener string) string {
-	find := func(endpoints []metadata.Endpoint) string {
+	var stored []string
+	add := func(endpoints []metadata.Endpoint) {
 		for _, e := range endpoints {
 			if e.Listener == listener {
-				return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+				stored = append(stored, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
 			}
 		}
-		return ""
 	}
 	m := im.Node(id)
 	if b := im.Broker(id); b != nil && (m == nil || b.DiskID == m.DiskID) {
-		if a := find(b.Endpoints); a != "" {
-			return a
-		}
+		add(b.Endpoints)
 	}
 	if m != nil {
-		if a := find(m.Endpoints); a != "" {
-			return a
-		}
+		add(m.Endpoints)
 	}
 	if f := n.genesis.Find(id); f != nil {
-		return map[string]string{metadata.ListenerWAL: f.WAL, metadata.ListenerRaft: f.Raft}[listener]
+		stored = append(stored, map[string]string{metadata.ListenerWAL: f.WAL, metadata.ListenerRaft: f.Raft}[listener])
+	}
+	if all := peer.Dialable(stored...); len(all) > 0 {
+		return all[0]
 	}
 	return ""
 }

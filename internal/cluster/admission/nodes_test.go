@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// A node is reached at its registered address, unless another disk registered it; then as admitted, then as founded.
+// A node is reached at its registered address, unless that is a wildcard or another disk registered it; then as admitted, then as founded.
 func TestAddress(t *testing.T) {
 	at := func(port int32) []metadata.Endpoint {
 		return []metadata.Endpoint{{Listener: metadata.ListenerWAL, Host: "host", Port: port}}
@@ -23,6 +23,8 @@ func TestAddress(t *testing.T) {
 		{&metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.LatestVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: old}}}, "founded:1"},
 		{&metadata.BrokerRegistered{BrokerID: 1, BrokerEpoch: 1, Incarnation: uuid.UUID{3}, DiskID: old, Endpoints: at(2)}, "host:2"},
 		{&metadata.DiskReplaced{NodeID: 1, DiskID: disk, Endpoints: at(3)}, "host:3"},
+		{&metadata.BrokerRegistered{BrokerID: 1, BrokerEpoch: 3, Incarnation: uuid.UUID{5}, DiskID: disk,
+			Endpoints: []metadata.Endpoint{{Listener: metadata.ListenerWAL, Host: "::", Port: 9}}}, "host:3"},
 		{&metadata.BrokerRegistered{BrokerID: 1, BrokerEpoch: 4, Incarnation: uuid.UUID{4}, DiskID: disk, Endpoints: at(4)}, "host:4"},
 	} {
 		next, _, err := metadata.Apply(im, metadata.Entry{Offset: im.Offset() + 1, Event: step.event})

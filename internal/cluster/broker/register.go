@@ -76,6 +76,8 @@ func (b *Broker) waitsFor(err error) (why string, never bool) {
 			away = append(away, fmt.Sprintf("node %d at %s runs on another disk", v.NodeID, p.Address))
 		case errors.As(p.Err, &refusal) && refusal.Remote && (refusal.Code == peer.RefusedBoot || refusal.Code == peer.RefusedDisk):
 			return fmt.Sprintf("an operator: node %d at %s refuses this node permanently: %s", v.NodeID, p.Address, refusal.Text), true
+		case errors.As(p.Err, &refusal) && refusal.Remote && refusal.PossibleCopy():
+			return fmt.Sprintf("an operator: node %d at %s refuses this node: %s", v.NodeID, p.Address, refusal.Text), true
 		case errors.As(p.Err, &refusal):
 			away = append(away, fmt.Sprintf("node %d at %s: %v", v.NodeID, p.Address, refusal))
 		default:

@@ -81,6 +81,8 @@ func (n *Node) pledge(to metadata.Voter, list string) (state, error) {
 		return st, nil // it contains the genesis
 	case n.removed:
 		return st, fmt.Errorf("pledge: node %d was removed from a cluster and does not found another one", n.o.NodeID)
+	case n.o.ClusterID != "":
+		return st, fmt.Errorf("pledge: node %d has cluster_id %s and does not found another cluster", n.o.NodeID, n.o.ClusterID)
 	case list != n.list:
 		return st, fmt.Errorf("pledge: node %d lists different founders than node %d", n.o.NodeID, to.NodeID)
 	case to.NodeID != n.o.Peers[0].ID:

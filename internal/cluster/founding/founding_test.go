@@ -31,7 +31,8 @@ type founders struct {
 	lists map[int32][]config.Peer
 	added map[int32]uuid.UUID // disks that an operator has admitted
 	// callers are the members that have connected to the nodes outside the cluster.
-	callers []int32
+	callers    []int32
+	clusterIDs map[int32]string // cluster_id of the nodes that have one
 }
 
 func threeFounders() []config.Peer {
@@ -101,7 +102,7 @@ func (c *founders) start(id int32) {
 			return uuid.UUID{}
 		})
 	} else {
-		f, err = Open(Options{FS: disk, Dir: "/data", NodeID: id, Peers: c.lists[id], NowMs: func() int64 { return 1 }, Logger: quiet,
+		f, err = Open(Options{FS: disk, Dir: "/data", NodeID: id, Peers: c.lists[id], ClusterID: c.clusterIDs[id], NowMs: func() int64 { return 1 }, Logger: quiet,
 			Callers: func() []int32 { return c.callers },
 			Call: func(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error) {
 				return c.call(ctx, id, node, method, payload)

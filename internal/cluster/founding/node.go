@@ -37,6 +37,8 @@ type Options struct {
 	FS     vfs.FS
 	Dir    string // data directory, locked by this process
 	NodeID int32  // of this node
+	// ClusterID is the only cluster that this node accepts, or "" for any. With it the node founds none (H3).
+	ClusterID string
 	// Peers are all founders, in any order. If this node is not among them, it waits until the cluster admits it.
 	Peers []config.Peer
 	// Addresses are this node's advertised addresses. They are only used in the add-node command that is logged for the operator.
@@ -54,7 +56,7 @@ type Options struct {
 type Node struct {
 	o       Options
 	list    string    // hash of o.Peers
-	founds  bool      // this node is one of o.Peers, and has never been in a cluster
+	founds  bool      // this node is one of o.Peers, has never been in a cluster, and names none
 	removed bool      // a cluster has refused this directory's former disk
 	disk    uuid.UUID // of this node; set before the node is used, never changed
 	// known returns the disk recorded for a node, or zero if the node is unknown. It is nil until this node belongs to a cluster.
@@ -80,9 +82,9 @@ func Open(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.removed = n.draft != nil && !n.draft.Replaces.IsZero()
-	n.founds = !n.removed && n.lists(o.NodeID)
+	n.founds = !n.removed && o.ClusterID == "" && n.lists(o.NodeID)
 	if count := len(o.Peers); n.founds && (count > maxFounders || count%2 == 0) {
-		return nil, fmt.Errorf("found a cluster of %d: %w: founders are voters, and there are 1, 3 or 5 of them", count, ErrNotSupported)
+		return nil, fmt.Errorf("found a cluster of %d: %w: founders are voters, and there are 1, 3 or 5 of them; if the cluster exists, set cluster_id", count, ErrNotSupported)
 	}
 	left, err := n.draft.left(o.FS, o.Dir)
 	if err != nil {
@@ -97,6 +99,8 @@ func Open(o Options) (*Node, error) {
 	case n.draft == nil && n.genesis != nil:
 		return nil, fmt.Errorf("%w: %s holds %s, but %s is missing: restore the file, or start on an empty directory",
 			datadir.ErrIdentity, o.Dir, datadir.GenesisFile, datadir.IdentityFile)
+	case n.foreign(n.genesis):
+		return nil, fmt.Errorf("%w: cluster_id is %q, but %s belongs to cluster %q", datadir.ErrIdentity, o.ClusterID, o.Dir, n.genesis.ClusterID)
 	case n.draft != nil && n.draft.NodeID != o.NodeID:
 		return nil, fmt.Errorf("%w: %s was created by node %d, this is node %d", datadir.ErrIdentity, o.Dir, n.draft.NodeID, o.NodeID)
 	case n.draft != nil:
@@ -123,6 +127,11 @@ func Founded(id datadir.Identity, g *Genesis, known func(node int32) uuid.UUID) 
 // lists reports whether a node is in [[peers]].
 func (n *Node) lists(id int32) bool {
 	return slices.ContainsFunc(n.o.Peers, func(p config.Peer) bool { return p.ID == id })
+}
+
+// foreign reports whether a genesis is that of another cluster than Options.ClusterID. g may be nil.
+func (n *Node) foreign(g *Genesis) bool {
+	return g != nil && n.o.ClusterID != "" && g.ClusterID != n.o.ClusterID
 }
 
 // Member returns this node as a member of the cluster to be founded.
@@ -157,6 +166,12 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) step(ctx context.Context) (why string, err error) {
 	states, missing := n.ask(ctx)
 	states = append(states, n.askCallers(ctx)...)
+	states = slices.DeleteFunc(states, func(st state) bool {
+		if n.foreign(st.Genesis) {
+			missing = append(missing, fmt.Sprintf("node %d belongs to cluster %s", st.Member.NodeID, st.Genesis.ClusterID))
+		}
+		return n.foreign(st.Genesis)
+	})
 	for _, st := range states {
 		if st.Genesis != nil && (st.Admitted || st.Genesis.Has(n.Member())) && st.Genesis.check() == nil {
 			n.o.Logger.Info("cluster adopted", "cluster", st.Genesis.ClusterID, "from", st.Member.NodeID)
@@ -178,6 +193,11 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 		case st.List != n.list && n.founds:
 			return fmt.Sprintf("a change to the configuration: node %d lists different founders in [[peers]] than node %d; give all nodes the same [[peers]] and restart them", st.Member.NodeID, n.o.NodeID), nil
 		}
+	}
+	if n.o.ClusterID != "" {
+		reasons := append([]string{"no node in [[peers]] answers for it"}, missing...)
+		return fmt.Sprintf("cluster %s, which cluster_id names: %s; to found a new cluster, remove cluster_id; to join that one: %s",
+			n.o.ClusterID, strings.Join(reasons, ", "), n.addCommand()), nil
 	}
 	if n.removed {
 		return "the cluster that has removed this node: no node in [[peers]] answers for it; to join again: " + n.addCommand(), nil

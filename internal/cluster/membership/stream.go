@@ -42,23 +42,24 @@ const (
 // streamLayer creates connections for Raft and refuses those meant for another server or cluster. Raft itself attributes votes
 // and acknowledgements to the configured address, whichever server answers there.
 type streamLayer struct {
-	listener net.Listener
-	dial     func(ctx context.Context, address string) (net.Conn, error) // nil: without encryption
-	cluster  string
-	self     Member
-	bans     *bans
-	accepted chan net.Conn
-	closing  context.Context // done once Close was called
-	close    context.CancelFunc
-	once     sync.Once
-	done     sync.WaitGroup
+	listener  net.Listener
+	dial      func(ctx context.Context, address string) (net.Conn, error) // nil: without encryption
+	addresses func(Member) []string                                       // nil: the address in the configuration
+	cluster   string
+	self      Member
+	bans      *bans
+	accepted  chan net.Conn
+	closing   context.Context // done once Close was called
+	close     context.CancelFunc
+	once      sync.Once
+	done      sync.WaitGroup
 }
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(o Options) *streamLayer {
 	s := &streamLayer{
-		listener: o.Listener, dial: o.Dial, cluster: o.ClusterID, self: o.Self, bans: o.bans,
+		listener: o.Listener, dial: o.Dial, addresses: o.Addresses, cluster: o.ClusterID, self: o.Self, bans: o.bans,
 		accepted: make(chan net.Conn),
 	}
 	if s.bans == nil {
@@ -150,12 +151,34 @@ func (s *streamLayer) answer(conn net.Conn) (from string, err error) {
 	return from, conn.SetDeadline(time.Time{})
 }
 
-// Dial connects to a server and verifies its identity.
+// Dial connects to a server and verifies its identity. Its addresses share the timeout, because one that it has left may stay silent (H2).
 func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	address, id := decodeAddress(to)
 	if s.bans.has(id) {
 		return nil, fmt.Errorf("dial raft server %s: %w", id, ErrBanned)
 	}
+	all := []string{address}
+	if m, err := parseMember(raft.Server{ID: raft.ServerID(id), Address: to}); err == nil && s.addresses != nil {
+		all = s.addresses(m)
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("dial raft server %s: %w: it has no address, or refuses this process", id, ErrHandshake)
+	}
+	var first error
+	for _, address := range all {
+		conn, err := s.dialAt(address, id, timeout/time.Duration(len(all)))
+		if err == nil {
+			return conn, nil
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	return nil, first
+}
+
+// dialAt is Dial for one address.
+func (s *streamLayer) dialAt(address, id string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.closing, timeout)
 	defer cancel()
 	dial := s.dial

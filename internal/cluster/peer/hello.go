@@ -78,6 +78,29 @@ type Hello struct {
 	Offset int64 `json:"offset,omitempty"`
 	// TimeMs is the clock of the process that answers a handshake, in Unix milliseconds.
 	TimeMs int64 `json:"timeMs,omitempty"`
+	// Joins is the only cluster that a founding process accepts (H3), or "" for any.
+	Joins string `json:"joins,omitempty"`
+	// Marks is nil while Founding, and for a process of a release that cannot move.
+	Marks *Marks `json:"marks,omitempty"`
+}
+
+// Marks show that a process runs on the original disk of its node, not on a copy that was taken while the node ran (H2).
+type Marks struct {
+	// Registered is the last registration of the disk in the process's own metadata.
+	Registered Registration `json:"registered,omitzero"`
+	// Stopped are the nonces of recent processes that have stopped cleanly on this disk.
+	Stopped []uint64 `json:"stopped,omitempty"`
+	// CheckpointMs is the last durable checkpoint of this disk.
+	CheckpointMs int64 `json:"checkpointMs,omitempty"`
+	// MovedFrom is the wal address from which the operator says that the original disk has moved.
+	MovedFrom string `json:"movedFrom,omitempty"`
+}
+
+// Registration is a process that has registered as a broker.
+type Registration struct {
+	Epoch   int64  `json:"epoch"`
+	Nonce   uint64 `json:"nonce"`
+	Address string `json:"address"` // of its wal port
 }
 
 const (
@@ -180,7 +203,7 @@ func verifyNode(conn net.Conn, other *Hello) error {
 }
 
 // dialHandshake performs the dialer's side of the handshake. It returns the Hello of this process and that of the other one.
-func (m *Mesh) dialHandshake(conn net.Conn, want int32, class Class) (*Hello, *Hello, error) {
+func (m *Mesh) dialHandshake(conn net.Conn, address string, want int32, class Class) (*Hello, *Hello, error) {
 	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, nil, err
 	}
@@ -208,6 +231,9 @@ func (m *Mesh) dialHandshake(conn net.Conn, want int32, class Class) (*Hello, *H
 	}
 	if r := m.judge(&own, &g.Hello); r != nil {
 		return nil, &g.Hello, r
+	}
+	if err := m.checkRelease(&own, &g.Hello, address); err != nil {
+		return nil, &g.Hello, err
 	}
 	return &own, &g.Hello, conn.SetDeadline(time.Time{})
 }

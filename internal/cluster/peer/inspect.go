@@ -12,6 +12,8 @@ type Inspection struct {
 	// ClockAheadMs is how far its clock is ahead of this node's, accurate to half of RoundTrip; 0 if the process does not report its time.
 	ClockAheadMs int64
 	RoundTrip    time.Duration
+	// Foreign is set if the process waits to join another cluster than this node's.
+	Foreign bool
 }
 
 // Inspect returns the identity of the process that listens on a wal port. The process may belong to no cluster or to another
@@ -38,7 +40,7 @@ func (m *Mesh) Inspect(ctx context.Context, address string, node int32) (Inspect
 	if err := verifyNode(nc, &g.Hello); err != nil {
 		return Inspection{}, err
 	}
-	in := Inspection{Hello: g.Hello, RoundTrip: time.Since(began)}
+	in := Inspection{Hello: g.Hello, RoundTrip: time.Since(began), Foreign: g.Hello.Joins != "" && g.Hello.Joins != m.o.Hello().ClusterID}
 	if g.Hello.TimeMs != 0 {
 		in.ClockAheadMs = g.Hello.TimeMs - began.Add(in.RoundTrip/2).UnixMilli()
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -24,9 +25,16 @@ type link struct {
 	m      *Mesh
 	node   int32
 	conn   atomic.Pointer[conn]
+	trying atomic.Pointer[attempt]
 	wake   chan struct{} // bound 1
 	quit   chan struct{}
 	closed sync.Once
+}
+
+// attempt is a dial in progress.
+type attempt struct {
+	cancel func()
+	others []string // the node's addresses besides the one that is dialed
 }
 
 func newLink(m *Mesh, node int32) *link {
@@ -38,6 +46,14 @@ func (l *link) poke() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
+	}
+}
+
+// redirect ends a dial in progress if the node has announced another one of its addresses. An address that the node has left may stay silent
+// until the dial times out.
+func (l *link) redirect(announced string) {
+	if a := l.trying.Load(); a != nil && slices.Contains(a.others, announced) {
+		a.cancel()
 	}
 }
 
@@ -84,32 +100,47 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// once dials the node and serves the connection until it ends. It reports whether the handshake succeeded.
+// once dials the node and serves the connection until it ends. It reports whether a handshake succeeded.
 func (l *link) once(ctx context.Context) (connected bool) {
-	address := l.m.address(l.node)
-	if address == "" {
-		return false
+	all := l.m.addresses(l.node)
+	for i := range all {
+		if l.try(ctx, all, i) {
+			return true
+		}
 	}
+	return false
+}
+
+// try is once for the i-th of the node's addresses. The first one decides the node's status, unless the node itself answers at another.
+func (l *link) try(ctx context.Context, all []string, i int) (connected bool) {
 	gen := l.m.gen.Load()
-	nc, err := l.m.o.Dial(ctx, address)
+	dialing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l.trying.Store(&attempt{cancel: cancel, others: slices.Delete(slices.Clone(all), i, i+1)})
+	nc, err := l.m.o.Dial(dialing, all[i])
 	if err != nil {
-		l.m.unreachable(l.node, err)
+		if i == 0 && dialing.Err() == nil {
+			l.m.unreachable(l.node, err, l.m.refusedWhereReached(dialing, l.node, err))
+		}
 		return false
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
-	own, other, err := l.m.dialHandshake(nc, l.node, ClassControl)
+	own, other, err := l.m.dialHandshake(nc, all[i], l.node, ClassControl)
 	if err != nil {
 		_ = nc.Close()
 		var r *Refusal
-		if asRefusal(err, &r) {
+		switch {
+		case i > 0 && (other == nil || other.Member.NodeID != l.node):
+		case asRefusal(err, &r):
 			l.m.refused(l.node, true, r)
-		} else {
-			l.m.unreachable(l.node, err)
+		default:
+			l.m.unreachable(l.node, err, false)
 		}
 		return false
 	}
 	c := newConn(l.m, nc, own, other, true)
+	l.m.reachedAt(l.node, place{nonce: other.Nonce, address: all[i], socket: nc.RemoteAddr().String()})
 	l.conn.Store(c)
 	if l.m.gen.Load() != gen || ctx.Err() != nil {
 		l.conn.Store(nil)

@@ -21,6 +21,9 @@ type Options struct {
 	Hello func() Hello
 	// Addr returns the address of a node's wal port, or "" if it is not known yet.
 	Addr func(nodeID int32) string
+	// Configured returns the address that the operator has given for a node's wal port, or "". It is tried if the node is not at Addr. It
+	// may be nil.
+	Configured func(nodeID int32) string
 	// Admit reports whether a process of the same cluster may communicate with this one: it returns nil or a *Refusal. Both sides call it
 	// in every handshake, after cluster and genesis have matched. If Admit is nil, all processes are admitted.
 	Admit  func(h *Hello) error
@@ -61,6 +64,9 @@ type Mesh struct {
 func New(o Options) *Mesh {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
+	}
+	if o.Configured == nil {
+		o.Configured = func(int32) string { return "" }
 	}
 	if o.Dial == nil {
 		o.Dial = func(ctx context.Context, address string) (net.Conn, error) {
@@ -126,19 +132,6 @@ func (m *Mesh) adjustLink(id int32) {
 		l.stop()
 		delete(m.links, id)
 	}
-}
-
-// address returns the address at which to dial a node: the one that it has announced if it has later metadata than this node, else that of
-// Options.Addr. Following every announcement would let a process on a copy of a disk replace the node before the copy is detected.
-func (m *Mesh) address(id int32) string {
-	m.mu.Lock()
-	in := m.inbound[id]
-	m.mu.Unlock()
-	known := m.o.Addr(id)
-	if in != nil && in.peer.Address != "" && (known == "" || in.peer.Offset > m.o.Hello().Offset) {
-		return in.peer.Address
-	}
-	return known
 }
 
 // start runs a link. m.mu must be held.
@@ -273,6 +266,7 @@ func (m *Mesh) enter(c *conn, gen uint64) bool {
 		if out := l.conn.Load(); out != nil && out.peer.Nonce != c.peer.Nonce && out.peer.Boot < c.peer.Boot {
 			out.close(errReplaced) // it belongs to a process that has ended
 		}
+		l.redirect(c.peer.Address)
 		l.poke() // the node is up, so dial now
 	}
 	m.adjustLink(id)

@@ -41,10 +41,12 @@ const (
 	RefusedIdentity   RefusalCode = 9  // any other problem with the identity
 	RefusedRemoved    RefusalCode = 10 // the disk was a member, and was removed permanently
 	RefusedSuperseded RefusalCode = 11 // a later process has run on the disk; see Hello.Superseded
+	RefusedMoved      RefusalCode = 12 // at another address, and not known to have the original disk
+	RefusedSnapshot   RefusalCode = 13 // the disk lacks a checkpoint of its last run
 )
 
 func (c RefusalCode) String() string {
-	names := [...]string{"", "version", "cluster", "genesis", "node", "disk", "metadata version", "boot", "class", "identity", "removed", "superseded"}
+	names := [...]string{"", "version", "cluster", "genesis", "node", "disk", "metadata version", "boot", "class", "identity", "removed", "superseded", "moved", "snapshot"}
 	if int(c) < len(names) && c > 0 {
 		return names[c]
 	}
@@ -67,6 +69,9 @@ func (r *Refusal) Error() string {
 	}
 	return fmt.Sprintf("%v: %s (%s): %s", ErrRefused, who, r.Code, r.Text)
 }
+
+// PossibleCopy reports whether the process may run on a copy of a running node's disk. An operator has to act, but the disk is not banned.
+func (r *Refusal) PossibleCopy() bool { return r.Code == RefusedMoved || r.Code == RefusedSnapshot }
 
 // Unwrap returns ErrRefused.
 func (r *Refusal) Unwrap() error { return ErrRefused }

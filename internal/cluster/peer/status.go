@@ -53,6 +53,8 @@ type nodeState struct {
 	met       bool
 	refused   bool // the last dial found no process listening, and there was no connection since
 	refusedAt time.Time
+	reached   place     // where this node's last connection led
+	ended     bool      // the port there has refused a connection since
 	errs      [2]error  // of the last attempt in each direction; see way
 	said      string    // last logged dial failure, which is not logged again
 	refusals  [2]string // last logged refusal in each direction
@@ -72,7 +74,8 @@ func way(out bool) int {
 
 // PeerStatus is the state of the connections to a node.
 type PeerStatus struct {
-	Node    int32
+	Node int32
+	// Address is that of this node's own connection, or without one the stored address.
 	Address string
 	// Out is set if this node's own control connection is up, In if the other node's is.
 	Out, In bool
@@ -81,6 +84,8 @@ type PeerStatus struct {
 	// Refused is set if the last dial found no process listening on the port.
 	Refused   bool
 	RefusedAt time.Time
+	// Ended is set if that also holds where the newest known process was reached. Any other port says nothing about this process (H2).
+	Ended bool
 	// HeardMs is the time of the last received frame in Unix milliseconds, 0 if there was none.
 	HeardMs int64
 	// LastHeardMs is HeardMs including connections that have closed.
@@ -91,8 +96,8 @@ type PeerStatus struct {
 	Err         error // of the last attempt, preferably this node's own; nil after a success
 }
 
-// Gone reports whether the last known process has certainly ended: both connections are down and no process listens on the port.
-func (s *PeerStatus) Gone() bool { return !s.Out && !s.In && s.Refused && s.Hello.Nonce != 0 }
+// Gone reports whether the last known process has certainly ended: both connections are down and no process listens on its port.
+func (s *PeerStatus) Gone() bool { return !s.Out && !s.In && s.Refused && s.Ended }
 
 // Watch registers a callback for events. Call it before Run.
 func (m *Mesh) Watch(fn func(Event)) { m.watchers = append(m.watchers, fn) }
@@ -131,6 +136,14 @@ func (m *Mesh) state(node int32) *nodeState {
 	return s
 }
 
+// reachedAt records where a process has completed a handshake.
+func (m *Mesh) reachedAt(node int32, at place) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.state(node)
+	s.reached, s.ended = at, false
+}
+
 func (m *Mesh) connected(c *conn) {
 	id := c.peer.Member.NodeID
 	m.mu.Lock()
@@ -139,7 +152,7 @@ func (m *Mesh) connected(c *conn) {
 	if !s.met || s.hello.Member != c.peer.Member || s.hello.Boot <= c.peer.Boot {
 		s.hello, s.met = c.peer, true
 	}
-	s.refused, s.said = false, ""
+	s.refused, s.ended, s.said = false, false, ""
 	s.errs[way(c.out)], s.refusals[way(c.out)] = nil, ""
 	s.connects++
 	s.latest[way(c.out)] = c
@@ -175,8 +188,8 @@ func reasonOf(err error) string {
 	return "error"
 }
 
-// unreachable records a failed dial. It is logged once until something changes.
-func (m *Mesh) unreachable(node int32, err error) {
+// unreachable records a failed dial. It is logged once until something changes. ended is the result of refusedWhereReached.
+func (m *Mesh) unreachable(node int32, err error, ended bool) {
 	kind, said := Unreachable, "unreachable"
 	if refusedDial(err) {
 		kind, said = Refused, "refused"
@@ -184,7 +197,7 @@ func (m *Mesh) unreachable(node int32, err error) {
 	m.mu.Lock()
 	s := m.state(node)
 	s.dials++
-	s.errs[way(true)], s.refused = err, kind == Refused
+	s.errs[way(true)], s.refused, s.ended = err, kind == Refused, ended
 	if s.refused {
 		s.refusedAt = time.Now()
 	}
@@ -215,8 +228,8 @@ func (m *Mesh) refused(node int32, out bool, r *Refusal) {
 	m.mu.Unlock()
 	if news {
 		level := slog.LevelWarn
-		if r.Code == RefusedBoot {
-			level = slog.LevelError // this condition is permanent
+		if r.Code == RefusedBoot || r.Code == RefusedSnapshot {
+			level = slog.LevelError // this directory is never accepted
 		}
 		m.o.Logger.Log(context.Background(), level, "node refused", "node", node, "dialed", out, "error", r)
 	}
@@ -244,7 +257,9 @@ func (m *Mesh) Peer(node int32) PeerStatus {
 
 func (m *Mesh) peer(id int32) PeerStatus {
 	p := PeerStatus{Node: id, Address: m.o.Addr(id)}
-	if s := m.nodes[id]; s != nil {
+	s := m.nodes[id]
+	if s != nil {
+		p.Ended = s.ended && s.reached.nonce == s.hello.Nonce
 		p.Hello, p.Refused, p.RefusedAt, p.Connects = s.hello, s.refused, s.refusedAt, s.connects
 		if p.Err = s.errs[way(true)]; p.Err == nil {
 			p.Err = s.errs[way(false)]
@@ -258,6 +273,9 @@ func (m *Mesh) peer(id int32) PeerStatus {
 	if l := m.links[id]; l != nil {
 		if c := l.conn.Load(); c != nil {
 			p.Out = true
+			if s != nil {
+				p.Address = s.reached.address
+			}
 			p.HeardMs = c.heard.Load()
 			p.QueueFrames, p.QueueBytes = c.q.depth()
 		}
@@ -265,6 +283,10 @@ func (m *Mesh) peer(id int32) PeerStatus {
 	if c := m.inbound[id]; c != nil {
 		p.In = true
 		p.HeardMs = max(p.HeardMs, c.heard.Load())
+	}
+	var r *Refusal
+	if p.In && p.Out && asRefusal(p.Err, &r) && r.Code == RefusedNode {
+		p.Err = nil // it was looking for another node, whose address this one has taken over
 	}
 	return p
 }

@@ -58,12 +58,18 @@ func (m *Mesh) Open(ctx context.Context, node int32, class Class) (Stream, error
 	if class != ClassLive && class != ClassCatchUp {
 		return nil, fmt.Errorf("open %s stream to node %d: %w", class, node, ErrNoHandler)
 	}
-	nc, err := m.o.Dial(ctx, m.address(node))
+	address := "" // no dial succeeds without one
+	if l := m.link(node); l != nil && l.conn.Load() != nil {
+		address = m.Peer(node).Address
+	} else if all := m.addresses(node); len(all) > 0 {
+		address = all[0]
+	}
+	nc, err := m.o.Dial(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("open %s stream to node %d: %w: %w", class, node, ErrUnreachable, err)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	_, other, err := m.dialHandshake(nc, node, class)
+	_, other, err := m.dialHandshake(nc, address, node, class)
 	if stop(); err != nil {
 		_ = nc.Close() // the handshake's error is returned
 		return nil, fmt.Errorf("open %s stream to node %d: %w", class, node, err)

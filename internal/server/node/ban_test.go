@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -122,8 +121,8 @@ func TestADiskThatWasPutBackIsNamed(t *testing.T) {
 	startInVain(t, configs[2], "level=ERROR", "waiting_for=", "permanently", "not even with its newest directory")
 }
 
-// A process on a copy of a running node's directory is first taken for the node's next process. The copy is refused, and logs this, as
-// soon as the node itself reconnects and is no longer recognized.
+// A process on a copy of a running node's directory, for which the operator vouches, is first taken for the node's next process. The copy is
+// refused, and logs this, as soon as the node itself reconnects and is no longer recognized.
 func TestACopyOfADiskIsNamed(t *testing.T) {
 	configs := threeConfigs(t)
 	nodes := startAll(t, configs...)
@@ -133,14 +132,10 @@ func TestACopyOfADiskIsNamed(t *testing.T) {
 		}
 	}()
 	twin := *configs[2]
-	twin.DataDir = t.TempDir() + "/copy"
+	twin.DataDir = snapshot(t, configs[2].DataDir)
 	twin.Bind.Kafka, twin.Bind.WAL, twin.Bind.Raft = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	if err := os.Remove(filepath.Join(configs[2].DataDir, datadir.AdminSocket)); err != nil { // CopyFS refuses sockets
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(twin.DataDir, os.DirFS(configs[2].DataDir)); err != nil {
-		t.Fatal(err)
-	}
+	twin.MovedFrom = configs[2].Bind.WAL
+	editRuns(t, twin.DataDir, func(r *datadir.Runs) { r.CheckpointMs = time.Now().Add(time.Hour).UnixMilli() }) // as if none had followed
 	startInVain(t, &twin, "level=ERROR", "waiting_for=", "permanently", "the disk of node 3")
 	for _, n := range nodes[:2] {
 		if state := seenAs(n, 3); state != chronikapi.PeerBanned {

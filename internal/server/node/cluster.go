@@ -7,7 +7,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/founding"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
-	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/version"
 )
@@ -18,12 +17,13 @@ var ErrRemoved = errors.New("removed from the cluster")
 // newMesh creates this node's endpoint for connections between wal ports. Until the node has joined a cluster it only handles founding.
 func (n *Node) newMesh() *peer.Mesh {
 	m := peer.New(peer.Options{
-		Listener: n.nodeListener("wal", n.ports.wal),
-		Dial:     n.nodeDialer("wal"),
-		Hello:    n.identity,
-		Addr:     n.address,
-		Admit:    func(h *peer.Hello) error { return n.guard.Admit(h) },
-		Logger:   n.logger,
+		Listener:   n.nodeListener("wal", n.ports.wal),
+		Dial:       n.nodeDialer("wal"),
+		Hello:      n.identity,
+		Addr:       n.address,
+		Configured: func(id int32) string { return n.configured(id).WAL },
+		Admit:      func(h *peer.Hello) error { return n.guard.Admit(h) },
+		Logger:     n.logger,
 	})
 	m.Watch(n.onPeer)
 	return m
@@ -34,6 +34,8 @@ func (n *Node) identity() peer.Hello {
 	h := *n.hello.Load()
 	if !h.Founding { // n.meta is set from then on
 		h.Offset = n.meta.Commit()
+		h.Marks = n.runs.Marks()
+		h.Marks.Registered, h.Marks.MovedFrom = n.nodes.Registration(h.Member), n.c.MovedFrom
 	}
 	return h
 }
@@ -41,8 +43,7 @@ func (n *Node) identity() peer.Hello {
 // found waits until this node, whose data directory is empty, has founded or adopted the cluster of its [[peers]].
 func (n *Node) found(ctx context.Context) error {
 	f, err := founding.Open(founding.Options{FS: n.disk, Dir: n.c.DataDir, NodeID: n.c.NodeID, Peers: n.c.Peers, Call: n.mesh.Call, Callers: n.callers,
-		Addresses: config.Addresses{Kafka: advertised(n.c.Advertise.Kafka, n.ports.kafka), WAL: advertised(n.c.Advertise.WAL, n.ports.wal), Raft: advertised(n.c.Advertise.Raft, n.ports.raft)},
-		NowMs:     func() int64 { return time.Now().UnixMilli() }, Logger: n.logger})
+		ClusterID: n.c.ClusterID, Addresses: n.advertised(), NowMs: func() int64 { return time.Now().UnixMilli() }, Logger: n.logger})
 	if err != nil {
 		return err
 	}
@@ -50,7 +51,8 @@ func (n *Node) found(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hello := &peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true}
+	hello := &peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true,
+		Joins: n.c.ClusterID}
 	if free, total, err := n.disk.FreeSpace(n.c.DataDir); err == nil {
 		hello.FreeBytes, hello.TotalBytes = int64(free), int64(total)
 	}
@@ -81,8 +83,12 @@ func (n *Node) callers() (ids []int32) {
 func (n *Node) join() {
 	connected := n.hello.Load() != nil // since founding
 	n.hello.Store(&peer.Hello{ClusterID: n.id.ClusterID, Genesis: n.genesis.Hash(), Member: n.self(), Boot: n.id.Boot, Nonce: n.nonce,
-		Address: advertised(n.c.Advertise.WAL, n.ports.wal), Boots: n.meta.Boots(), Version: version.Version, MetadataMax: metadata.LatestVersion})
+		Address: n.advertised().WAL, Boots: n.meta.Boots(), Version: version.Version, MetadataMax: metadata.LatestVersion})
 	founding.Founded(n.id, n.genesis, n.nodes.Disk).Serve(n.mesh.Handle)
+	if from, to := n.nodes.Registration(n.self()).Address, n.advertised().WAL; from != "" && from != to && !n.single() {
+		n.logger.Info("wal address changed; unless the old one still leads here, the other nodes need the new one in [[peers]]", "from", from, "to", to)
+	}
+	n.runs.Serve(n.mesh)
 	n.detector.Serve()
 	n.nodes.Connect()
 	if connected {
@@ -90,21 +96,6 @@ func (n *Node) join() {
 	} else {
 		n.run("mesh", n.mesh.Run)
 	}
-}
-
-// address returns the address of a node's wal port: that of the cluster's metadata, else the configured one.
-func (n *Node) address(id int32) string {
-	if h := n.hello.Load(); h != nil && !h.Founding { // n.nodes is set from then on
-		if a := n.nodes.Address(n.meta.Image(), id, metadata.ListenerWAL); a != "" {
-			return a
-		}
-	}
-	for _, p := range n.c.Peers {
-		if p.ID == id {
-			return p.WAL
-		}
-	}
-	return ""
 }
 
 // founded reports whether this disk is in the genesis of the cluster. Others were admitted later.

@@ -80,18 +80,3 @@ func (l *listeners) close() error {
 	}
 	return errors.Join(errs...)
 }
-
-// advertised returns the address that is sent to others: the configured one, or the bound one. A configured port 0 is replaced by the
-// bound port.
-func advertised(configured string, bound net.Listener) string {
-	actual := bound.Addr().String()
-	if configured == "" {
-		return actual
-	}
-	host, port, err := net.SplitHostPort(configured)
-	if err != nil || port != "0" {
-		return configured
-	}
-	_, port, _ = net.SplitHostPort(actual) // a listener's address always has a port
-	return net.JoinHostPort(host, port)
-}

@@ -25,7 +25,13 @@ func (n *Node) register(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	return n.broker.Register(ctx, r)
+	if err := n.broker.Register(ctx, r); err != nil {
+		return err
+	}
+	n.run("checkpoints", func(ctx context.Context) error {
+		return n.runs.Run(ctx, n.mesh, func() uint64 { return n.store.DurableSeq() + uint64(n.meta.Commit()) })
+	})
+	return nil
 }
 
 // registration returns the registration of this process.
@@ -40,18 +46,16 @@ func (n *Node) registration() (controller.Registration, error) {
 
 // endpoints returns the addresses at which others reach this node.
 func (n *Node) endpoints() ([]metadata.Endpoint, error) {
-	type listener struct {
-		name, configured string
-		bound            net.Listener
-	}
+	type listener struct{ name, address string }
 	var listeners []listener
 	for i, l := range n.c.Listeners() {
-		listeners = append(listeners, listener{l.Name, l.Advertise, n.ports.clients[i]})
+		listeners = append(listeners, listener{l.Name, clientAddress(l.Advertise, n.configured(n.c.NodeID).Kafka, n.ports.clients[i].Addr())})
 	}
-	listeners = append(listeners, listener{metadata.ListenerWAL, n.c.Advertise.WAL, n.ports.wal}, listener{metadata.ListenerRaft, n.c.Advertise.Raft, n.ports.raft})
+	own := n.advertised()
+	listeners = append(listeners, listener{metadata.ListenerWAL, own.WAL}, listener{metadata.ListenerRaft, own.Raft})
 	var all []metadata.Endpoint
 	for _, l := range listeners {
-		host, port, err := net.SplitHostPort(advertised(l.configured, l.bound))
+		host, port, err := net.SplitHostPort(l.address)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.name, err)
 		}
