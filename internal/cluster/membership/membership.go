@@ -81,6 +81,8 @@ type Options struct {
 	Listener  net.Listener // already bound; Close closes it
 	// Dial connects to another member. By default the connection is not encrypted.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Addresses returns where to dial a member, in order. By default that is Member.Address, from Raft's configuration.
+	Addresses func(Member) []string
 	// OnClaim is called with each committed claim of this process.
 	OnClaim func(Claim)
 	// OnFatal must end the process. It is called when the store fails, when a write is stuck, and for commands of an unknown version.

@@ -71,8 +71,8 @@ func (n *Node) openMetadata() error {
 	}
 	n.onStop("metadata log", func(context.Context) error { return meta.Close() })
 	transport.Deliver(meta.Deliver)
-	n.guard = admission.NewGuard(meta, n.mesh)
 	n.nodes = admission.NewNodes(n.id.NodeID, n.genesis, meta, n.mesh)
+	n.guard = admission.NewGuard(n.nodes, n.runs)
 	n.detector = broker.NewDetector(broker.DetectorOptions{Self: self, Log: meta, Mesh: n.mesh, Suspected: n.suspected, Logger: n.logger})
 	if !n.single() {
 		return nil // the node must not vote before it can follow
@@ -83,7 +83,7 @@ func (n *Node) openMetadata() error {
 // startElection starts Raft. Its first configuration is the genesis, which is the same on every founder; nodes that joined later have none.
 func (n *Node) startElection() error {
 	self := n.self()
-	member := membership.Member{NodeID: self.NodeID, DiskID: self.DiskID, Address: advertised(n.c.Advertise.Raft, n.ports.raft), Voter: true}
+	member := membership.Member{NodeID: self.NodeID, DiskID: self.DiskID, Address: n.advertised().Raft, Voter: true}
 	founders := []membership.Member{member}
 	switch {
 	case !n.founded():
@@ -103,6 +103,7 @@ func (n *Node) startElection() error {
 		Founders:  founders,
 		Listener:  n.nodeListener("raft", n.ports.raft),
 		Dial:      n.nodeDialer("raft"),
+		Addresses: n.raftAddresses,
 		OnClaim:   func(c membership.Claim) { n.meta.Claimed(c.Term, n.ballot()) },
 		OnFatal:   n.fatal,
 		Logger:    n.logger,

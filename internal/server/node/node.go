@@ -85,6 +85,7 @@ type Node struct {
 	members  *membership.Membership
 	guard    *admission.Guard // accepts or refuses processes of other nodes
 	nodes    *admission.Nodes // the other nodes
+	runs     *admission.Runs  // clean stops and checkpoints
 
 	// incarnation identifies this process in the broker registration. A restarted broker is a new incarnation.
 	incarnation     uuid.UUID
@@ -211,6 +212,9 @@ func Format(c *config.Config, clusterID string) (datadir.Identity, error) {
 	if err != nil {
 		return datadir.Identity{}, err
 	}
+	if err := checkClusterID(vfs.OS, c, false); err != nil {
+		return datadir.Identity{}, errors.Join(err, lock.Close())
+	}
 	id, err := datadir.Open(vfs.OS, c.DataDir, c.NodeID, clusterID)
 	return id, errors.Join(err, lock.Close())
 }
@@ -234,22 +238,6 @@ func (n *Node) bind(context.Context) error {
 	n.nonce, err = newNonce()
 	n.mesh = n.newMesh()
 	n.startHTTP()
-	return err
-}
-
-// identify reads or creates this node's identity. With [[peers]], a node without a cluster waits here until it belongs to
-// one.
-func (n *Node) identify(ctx context.Context) error {
-	outside, err := founding.Outside(n.disk, n.c.DataDir)
-	if err != nil {
-		return err
-	}
-	if outside && (n.c.Nodes() > 1 || n.c.Joins()) {
-		if err := n.found(ctx); err != nil {
-			return err
-		}
-	}
-	n.id, n.genesis, err = founding.OpenIdentity(n.disk, n.c.DataDir, n.c.NodeID)
 	return err
 }
 
