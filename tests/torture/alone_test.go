@@ -20,7 +20,6 @@ import (
 const (
 	promised   = 10 * time.Second // the longest outage after a single fault
 	lastWithin = time.Minute      // the same on a busy machine, and the time for the status to name the fault
-	yieldEvery = time.Minute      // how often the leader of a partition may yield (H6)
 	waitOneIn  = 4                // of the nodes that must prove to be well; the others are restarted, which is quicker (H8)
 )
 
@@ -157,7 +156,6 @@ func (r *run) aim(ctx context.Context, out *Outcome) error {
 // aimBesideController moves a partition to the three nodes that are not the controller, and chooses its leader and the links to its followers.
 func (r *run) aimBesideController(ctx context.Context, out *Outcome) error {
 	o := r.operator
-	sleep(ctx, yieldEvery-time.Since(r.yielded))
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()
 	if err := until(ctx, "add node 4", o.admit); err != nil {
@@ -215,9 +213,6 @@ func (r *run) awaitService(ctx context.Context, out *Outcome) error {
 	outage := time.Duration(0)
 	for _, acks := range r.load.acks {
 		outage = max(outage, acks.LongestGap(out.Began, time.Now()))
-	}
-	if f.Damage == CutFollowers {
-		r.yielded = time.Now()
 	}
 	r.outages.lasted(f.Damage, outage, named)
 	r.t.Logf("named after %v: %s", named.Round(time.Millisecond), blame.Text)

@@ -67,8 +67,7 @@ type run struct {
 	returns  map[string][]time.Duration // from the end of the damage until all partitions acknowledge
 	fulls    map[string][]time.Duration // from then until all replicas are in sync
 	outages  outages
-	turn     int       // counts the founders that were replaced
-	yielded  time.Time // when a leader that was cut off from its followers last had to yield
+	turn     int // counts the founders that were replaced
 	settled  int
 	verdict  testcluster.Verdict // result of the last rest
 	bursts   testcluster.Verdict // sum over all bursts
