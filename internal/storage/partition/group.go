@@ -11,15 +11,23 @@ import (
 // With thousands of partitions, segment writes are small and most of their time is spent waiting for syncs. So several
 // logs are written as a group: their syncs overlap, and a directory that they share is synced once.
 const (
-	// groupLogs limits the logs of a group, and with that how long it holds Store.maint.
-	groupLogs = 32
+	// groupLogs limits the logs of a group, and with that how long it holds Store.maint. Their directories and the three above
+	// them can be synced at once.
+	groupLogs = maxWriters - 3
 	// groupBytes ends a group. More unsynced data would delay WAL commits. It also bounds the buffers in use.
 	groupBytes = 4 << 20
-	// maxWriters limits the goroutines that write a group. Each uses one open segment and one more descriptor.
-	maxWriters = 16
+	// maxWriters limits the goroutines that write a group.
+	maxWriters = 32
 	// writersShare is the inverse of the share of open segments that they may use. The rest is for readers.
 	writersShare = 4
 )
+
+// writers returns how many goroutines write a group.
+func (o *StoreOptions) writers() int { return min(max(o.MaxOpenSegments/writersShare, 1), maxWriters) }
+
+// cachedSegments returns how many segments may be open. Each writer also opens one directory or list of aborted transactions
+// at a time. The descriptors for that, except the first, come out of those of the segments, which have three each.
+func (o *StoreOptions) cachedSegments() int { return o.MaxOpenSegments - (o.writers()+1)/3 }
 
 // turn is the part of one log in a group.
 type turn struct {
@@ -140,7 +148,7 @@ func (s *Store) inParallel(n int, fn func(i int)) {
 		}
 	}
 	var others sync.WaitGroup
-	for range min(n, maxWriters, s.opts.MaxOpenSegments/writersShare) - 1 {
+	for range min(n, s.opts.writers()) - 1 {
 		others.Go(work)
 	}
 	work()

@@ -37,15 +37,15 @@ func TestFirstSegmentsAreSyncedTogether(t *testing.T) {
 	const logs, syncTime = 2 * groupLogs, time.Millisecond
 	recycle := func(s *Store) error { _, err := s.recycleOldest(); return err }
 	for _, tt := range []struct {
-		name                string
-		size, open, writers int
-		indexBytes          int64
-		step                func(*Store) error
+		name                 string
+		size, open, together int
+		indexBytes           int64
+		step                 func(*Store) error
 	}{
-		{name: "recycling", size: 2000, open: 512, writers: maxWriters, step: recycle},
-		{name: "few descriptors", size: 2000, open: 8, writers: 2, step: recycle},
-		{name: "index too large", size: 2000, open: 512, writers: maxWriters, indexBytes: 1, step: (*Store).materializeReady},
-		{name: "large tails", size: readyBytes, open: 512, writers: maxWriters, indexBytes: 1, step: (*Store).writeLargeTails},
+		{name: "recycling", size: 2000, open: 512, together: groupLogs, step: recycle},
+		{name: "few descriptors", size: 2000, open: 8, together: 2, step: recycle},
+		{name: "index too large", size: 2000, open: 512, together: groupLogs, indexBytes: 1, step: (*Store).materializeReady},
+		{name: "large tails", size: readyBytes, open: 512, together: groupBytes / readyBytes, indexBytes: 1, step: (*Store).writeLargeTails},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestFirstSegmentsAreSyncedTogether(t *testing.T) {
 					t.Fatal(err)
 				}
 				inSeries := int(time.Since(began) / syncTime)
-				if syncs > 2*logs+logs/4 || most != tt.writers || inSeries > 3*logs/tt.writers {
+				if syncs > 2*logs+logs/3 || most < tt.together || most > f.s.opts.writers() || inSeries > 3*logs/tt.together {
 					t.Errorf("%d syncs, at most %d at once, %d in series", syncs, most, inSeries)
 				}
 				for _, l := range all {
@@ -253,5 +253,21 @@ func TestOpeningASegmentDelaysNoOther(t *testing.T) {
 	f.materialize(logs[1])
 	if during.Load() != nil {
 		t.Fatal("no segment was opened")
+	}
+}
+
+func TestKeptBuffersAreBounded(t *testing.T) {
+	var b bufferList
+	for range maxWriters {
+		b.put(make([]byte, 1, writeBytes))
+	}
+	kept := 0
+	for buf := b.take(); buf != nil; buf = b.take() {
+		if kept += cap(buf); len(buf) > 0 {
+			t.Fatal("a buffer is not empty")
+		}
+	}
+	if kept != keptBufferBytes || b.bytes != 0 {
+		t.Fatalf("%d bytes were kept, %d are left", kept, b.bytes)
 	}
 }

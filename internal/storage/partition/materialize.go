@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
@@ -27,9 +26,6 @@ const (
 
 // errAbandoned is returned when a change of the log has invalidated the written data.
 var errAbandoned = errors.New("partition: log changed while a segment was written")
-
-// writeBuffers holds the buffers of materializers between their turns.
-var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // materializer moves the batches of one log from the WAL to its segments. Store.maint is held during its lifetime, which
 // ends with conclude. Those of different logs may write at the same time.
@@ -130,9 +126,7 @@ func (m *materializer) close() {
 	if m.h != nil {
 		m.l.store.files.release(m.h)
 	}
-	if buf := m.buf[:0]; cap(buf) <= groupBytes {
-		writeBuffers.Put(&buf)
-	}
+	m.l.store.buffers.put(m.buf)
 	m.h, m.buf = nil, nil
 }
 
@@ -150,7 +144,7 @@ func (m *materializer) conclude(err error) error {
 // open takes a buffer and opens the last segment, if there is one, to continue it. The caller must call close, even after
 // an error.
 func (m *materializer) open(active activeMark) (err error) {
-	m.buf, m.firstTs = *writeBuffers.Get().(*[]byte), noMaxTs
+	m.buf, m.firstTs = m.l.store.buffers.take(), noMaxTs
 	if active.base < 0 {
 		return nil
 	}

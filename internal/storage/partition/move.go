@@ -42,8 +42,8 @@ func (s *Store) moveTail(l *Log, last uint64) error {
 	l.mu.Lock()
 	some := append([]entry(nil), l.view[:l.needed(last)]...)
 	l.mu.Unlock()
-	buf := s.buffer[:0]
-	defer func() { s.buffer = buf[:0] }()
+	buf := s.buffers.take()
+	defer func() { s.buffers.put(buf) }()
 	for i := range some {
 		e := &some[i]
 		if e.carried() || e.seq > last {
