@@ -50,9 +50,9 @@ type Store struct {
 	dedupeBytes atomic.Int64 // see SetCleanerLimits
 	cleanRate   atomic.Int64
 
-	maint  sync.Mutex // held while segment files are written or removed; guards the next group
-	clock  clockWatch
-	buffer []byte
+	maint   sync.Mutex // held while segment files are written or removed; guards the next group
+	clock   clockWatch
+	buffers bufferList
 
 	mu      sync.Mutex // guards the following fields
 	closed  bool
@@ -136,7 +136,7 @@ func newStore(o StoreOptions) *Store {
 			os.Exit(1)
 		}
 	}
-	s.files = newFileCache(s.fs, o.MaxOpenSegments)
+	s.files = newFileCache(s.fs, o.cachedSegments())
 	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
 	s.clock.start(o.Now())
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
