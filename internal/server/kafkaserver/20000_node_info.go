@@ -38,10 +38,7 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	if s.deps.Peers != nil {
 		resp.Peers = s.deps.Peers()
 	}
-	for _, troubles := range s.deps.Troubles {
-		resp.Troubles = append(resp.Troubles, troubles()...)
-	}
-	resp.Troubles = resp.Troubles[:min(len(resp.Troubles), chronikapi.MaxTroubles)]
+	resp.Troubles = s.Troubles()
 	for _, d := range s.deps.Replicas.Damaged(chronikapi.MaxDamaged) {
 		resp.Damaged = append(resp.Damaged, chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error()})
 	}
@@ -52,6 +49,14 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 		resp.Behind = append(resp.Behind, chronikapi.BehindReplica{Topic: b.Topic, Partition: b.Partition.Partition, NodeID: b.Node, LeftBytes: b.Left, ForMs: b.For.Milliseconds()})
 	}
 	return resp
+}
+
+// Troubles returns the nodes that this one sees half working, at most chronikapi.MaxTroubles.
+func (s *Server) Troubles() (all []chronikapi.Trouble) {
+	for _, troubles := range s.deps.Troubles {
+		all = append(all, troubles()...)
+	}
+	return all[:min(len(all), chronikapi.MaxTroubles)]
 }
 
 func (s *Server) uptime() time.Duration { return time.Since(s.deps.Started) }

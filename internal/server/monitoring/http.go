@@ -30,12 +30,14 @@ type Server struct {
 	done   chan struct{}
 }
 
-// Serve starts a server on l. healthy and serving return nil, or the reason why the node is not healthy or not serving.
-func Serve(l net.Listener, metrics prometheus.Gatherer, healthy, serving func() error, logger *slog.Logger) *Server {
+// Serve starts a server on l. healthy, serving and inSync return nil, or the reason why their probe fails. inSync is called only while
+// the node serves.
+func Serve(l net.Listener, metrics prometheus.Gatherer, healthy, serving, inSync func() error, logger *slog.Logger) *Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	mux.HandleFunc("GET /healthz", probe(healthy))
 	mux.HandleFunc("GET /readyz", probe(serving))
+	mux.HandleFunc("GET /syncz", probe(both(serving, inSync)))
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
@@ -85,6 +87,16 @@ type boundedConn struct {
 func (c *boundedConn) Close() error {
 	defer c.release()
 	return c.Conn.Close()
+}
+
+// both returns a check that runs the second one if the first has passed.
+func both(first, second func() error) func() error {
+	return func() error {
+		if err := first(); err != nil {
+			return err
+		}
+		return second()
+	}
 }
 
 // probe returns a handler that answers 200 with "ok", or 503 with the reason.

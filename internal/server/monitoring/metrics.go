@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -103,6 +104,7 @@ var (
 	descBuild    = prometheus.NewDesc(metricPrefix+"build_info", "always 1", []string{"version"}, nil)
 	descRequests = prometheus.NewDesc(metricPrefix+"requests_total", "requests by API", []string{"api"}, nil)
 	descLatency  = prometheus.NewDesc(metricPrefix+"request_seconds", "latency of requests: produce, fetch (without the wait for records) and commit", []string{"request"}, nil)
+	descTroubles = prometheus.NewDesc(metricPrefix+"troubles", "nodes that this one sees half working, by cause; alert if above 0", []string{"cause"}, nil)
 	descFree     = prometheus.NewDesc(metricPrefix+"disk_free_bytes", "bytes that may still be written on the disk of the data directory", nil, nil)
 )
 
@@ -113,6 +115,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- descRequests
 	ch <- descLatency
 	ch <- descFree
+	ch <- descTroubles
 	for _, r := range readings {
 		ch <- prometheus.NewDesc(metricPrefix+r.name, r.help, nil, nil)
 	}
@@ -132,6 +135,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	for _, r := range readings {
 		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(metricPrefix+r.name, r.help, nil, nil), r.kind, r.read(s))
 	}
+	for cause, nodes := range troubledNodes(s.Kafka.Troubles()) {
+		ch <- prometheus.MustNewConstMetric(descTroubles, prometheus.GaugeValue, float64(len(nodes)), cause)
+	}
 	sums := s.Kafka.LatencySums()
 	for i, l := range s.Kafka.Latencies() {
 		ch <- latencyHistogram(&l, sums[i])
@@ -139,6 +145,18 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	for key, count := range s.Kafka.Stats().Requests {
 		ch <- prometheus.MustNewConstMetric(descRequests, prometheus.CounterValue, float64(count), apiName(key))
 	}
+}
+
+// troubledNodes returns the nodes that troubles are about, by cause. Every cause is present, so that an alert sees it return to 0.
+func troubledNodes(troubles []chronikapi.Trouble) map[string][]int32 {
+	by := map[string][]int32{chronikapi.TroubleDiskHangs: nil, chronikapi.TroubleNoMetadata: nil, chronikapi.TroubleCutOff: nil,
+		chronikapi.TroubleSlowFollower: nil, chronikapi.TroubleSlowLeader: nil}
+	for _, t := range troubles {
+		if !slices.Contains(by[t.Cause], t.NodeID) {
+			by[t.Cause] = append(by[t.Cause], t.NodeID)
+		}
+	}
+	return by
 }
 
 // latencyBounds are the upper bounds of the buckets of latencies in microseconds: 128 us to 8.4 s. All of them are bounds of kafkaserver's

@@ -16,7 +16,7 @@ func TestDocumentListsTheMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{"ready", "build_info", "requests_total", "disk_free_bytes", "sync_seconds", "request_seconds"}
+	names := []string{"ready", "build_info", "requests_total", "disk_free_bytes", "sync_seconds", "request_seconds", "troubles"}
 	for _, r := range readings {
 		names = append(names, r.name)
 	}
