@@ -54,6 +54,7 @@ type fetchPart struct {
 	meta    bool                // the metadata log
 	unknown bool                // no such partition, or the client may not read it; does not end a wait
 	held    bool                // the response waits for the confirmation that this node leads; err is returned if there is none
+	unsure  bool                // there are no records to serve, and the end is not known (H11); does not end a wait
 
 	err                  error
 	code                 int16
@@ -311,7 +312,7 @@ func (s *Server) resolveFetch(im *metadata.Image, r *request, f *fetcher) {
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.lookedEpoch = -1
-		p.replica, p.state, p.meta, p.unknown, p.err = nil, nil, false, false, nil
+		p.replica, p.state, p.meta, p.unknown, p.unsure, p.err = nil, nil, false, false, false, nil
 		if x != nil {
 			x.im = im
 			if p.err = x.refuseFetch(p); p.err != nil {
@@ -364,7 +365,7 @@ func (f *fetcher) look(s *Server, q *fetchQuery) bool {
 		due = false
 		p.look(s, q)
 		f.held = f.held || p.held
-		if p.err != nil && !p.held || p.divergingEnd >= 0 || p.preferred != noReplica {
+		if p.err != nil && !p.held && !p.unsure || p.divergingEnd >= 0 || p.preferred != noReplica {
 			failed = true
 		}
 		total += min(p.available, int64(max(p.maxBytes, 0)))
@@ -374,7 +375,7 @@ func (f *fetcher) look(s *Server, q *fetchQuery) bool {
 
 // look updates the state of one partition.
 func (p *fetchPart) look(s *Server, q *fetchQuery) {
-	p.held = false
+	p.held, p.unsure = false, false
 	if p.meta {
 		s.lookMetadataLog(p)
 		return
@@ -393,12 +394,13 @@ func (p *fetchPart) look(s *Server, q *fetchQuery) {
 		return
 	}
 	log := p.replica.Log()
+	knowsEnd := p.knowsEnd() // before the high watermark is read, which may advance meanwhile
 	hw, start, leaderEpoch := log.HighWatermark(), log.Start(), p.replica.LeaderEpoch()
 	if p.lookedEpoch >= 0 && p.lookedEpoch == leaderEpoch && p.hw == hw && p.logStart == start {
 		return // unchanged: keeps a wake-up for another partition cheap
 	}
 	p.lookedEpoch = -1
-	if !p.follows {
+	if !p.follows && knowsEnd {
 		if id := s.preferredReplica(p, q, hw, start); id != noReplica {
 			p.settle(hw, start, nil)
 			p.preferred = id
@@ -422,6 +424,9 @@ func (p *fetchPart) look(s *Server, q *fetchQuery) {
 	p.lookedEpoch = leaderEpoch
 	if limit := p.limit(q); p.offset < limit {
 		p.available = log.SizeUpTo(p.offset, limit, int64(max(p.maxBytes, 1)))
+	} else if !knowsEnd {
+		p.settle(-1, -1, endUnknown(q.version))
+		p.unsure, p.lookedEpoch = true, -1
 	}
 }
 

@@ -127,6 +127,9 @@ func (f *fetcher) plan(q *fetchQuery, budget int64, incremental bool) (planned i
 		p.include = !incremental || n > 0 || p.code != 0 || p.divergingEnd >= 0 || p.preferred != noReplica ||
 			p.hw != p.knownHW || p.logStart != p.knownStart
 	}
+	if incremental && bytes > 0 {
+		f.omitUnsure()
+	}
 	return int(bytes), bytes
 }
 

@@ -155,7 +155,7 @@ func (w *plane) resides(m *machine, n int, v *replicacore.View) bool {
 
 func (w *plane) join(m *machine, n int, log plog) {
 	w.gens += 1 << 20 // operations of earlier replicas do not count for this one
-	m.replicas[n] = &preplica{m: m, p: n, log: log, durable: log.End(), cleaned: log.clean, gen: w.gens}
+	m.replicas[n] = &preplica{m: m, p: n, log: log, durable: log.End(), recovered: log.End(), cleaned: log.clean, gen: w.gens}
 }
 
 // drop ends a machine's replica, if it runs, and drops its log. A new one begins with this residency, or none if it is noLog.

@@ -16,6 +16,8 @@ type preplica struct {
 	gen     int
 	durable int64 // end of the durable part of its own log
 	cleaned int64 // durable clean point of its own log
+	// recovered is where its log ended when the process opened it.
+	recovered int64
 
 	view      *replicacore.View
 	leads     bool
@@ -107,6 +109,7 @@ func (w *plane) advance(r *preplica) {
 	w.checkAdvance(r, before, hw)
 	r.log.hw = max(r.log.hw, hw)
 	w.trace("node %d partition %d: high watermark %d", r.m.id, r.p, hw)
+	w.fetchAtEnd(r)
 	for len(r.waits) > 0 && r.waits[0].end <= hw {
 		w.acked(r, r.waits[0])
 		r.waits = r.waits[1:]
@@ -136,6 +139,7 @@ func (w *plane) update(r *preplica, v *replicacore.View, leads bool) {
 		w.follow(r, newEpoch)
 	}
 	w.advance(r)
+	w.fetchAtEnd(r)
 	if len(v.ISR) < v.MinISR {
 		w.failWaits(r)
 	}
@@ -227,6 +231,7 @@ func (w *plane) receive(x *stream, pt *part) (*replicacore.Refusal, bool) {
 	if hw := r.following.Verify(p, p.Base+int64(len(pt.recs))); hw > r.log.hw {
 		r.log.hw = hw
 		w.checkFollowerMark(r)
+		w.fetchAtEnd(r)
 	}
 	if start := min(p.LogStart, r.log.hw, r.log.End()); start > r.log.start {
 		w.op(r, walOp{kind: opStart, off: start})
