@@ -76,5 +76,5 @@
 // follow.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; damage and the log start: damage.go, compare.go, logstart.go;
-// high watermarks below the minimum ISR: save.go.
+// saved high watermarks: save.go.
 package replica

@@ -319,7 +319,8 @@ func (n *Node) startHTTP() {
 		}
 		return &monitoring.Sources{Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store, ReadyMs: n.readyMs}
 	}
-	h := monitoring.Serve(n.ports.http, monitoring.Metrics(n.disk, sources, n.space.Free), n.healthy, n.inService, n.logger)
+	inSync := monitoring.InSync(n.c.NodeID, func() *metadata.Image { return n.meta.Image() })
+	h := monitoring.Serve(n.ports.http, monitoring.Metrics(n.disk, sources, n.space.Free), n.healthy, n.inService, inSync, n.logger)
 	n.onStop("http port", h.Stop)
 }
 

@@ -503,7 +503,7 @@ func TestReadErrorWhileSavingHighWatermarksIsFatal(t *testing.T) {
 	f.settle(l)
 	rule := faulty.Inject(vfs.Rule{Ops: vfs.OpRead, Err: syscall.EIO})
 	defer rule.Remove()
-	if err := f.s.SaveHighWatermarks([]*Log{l}); !errors.Is(err, syscall.EIO) || !errors.Is(fatal, syscall.EIO) {
+	if _, err := f.s.SaveHighWatermarks([]*Log{l}, 1); !errors.Is(err, syscall.EIO) || !errors.Is(fatal, syscall.EIO) {
 		t.Errorf("returned %v, fatal %v", err, fatal)
 	}
 }

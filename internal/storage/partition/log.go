@@ -50,7 +50,10 @@ type Log struct {
 	segEnd  atomic.Int64 // end of the synced records in segments; the view begins here
 	durable atomic.Int64
 	hw      atomic.Int64
-	savedHW atomic.Int64 // by SaveHighWatermarks
+	savedHW atomic.Int64 // by SaveHighWatermarks, or recovered
+
+	stateBytes   atomic.Int64 // size of the last State that this process has written
+	recoveredEnd int64        // does not change after the recovery
 
 	transactional atomic.Bool // a transaction may be open, or its marker may not be committed; written under mu
 

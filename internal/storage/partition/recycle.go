@@ -96,14 +96,14 @@ func (s *Store) release(l *Log, last uint64) error {
 }
 
 // SaveHighWatermarks makes the high watermarks of logs durable, with one sync for all. Otherwise a restart finds those of
-// their last States, which may be much older. It skips logs whose high watermark has not changed since the last call. An I/O
-// error is fatal, as in the maintenance. After other errors the caller may try again.
-func (s *Store) SaveHighWatermarks(logs []*Log) error {
+// their last States, which may be much older. It skips logs whose high watermark is saved, stops when it has written
+// maxBytes, and returns the bytes written. An I/O error is fatal, as in the maintenance. After other errors the caller
+// may try again.
+func (s *Store) SaveHighWatermarks(logs []*Log, maxBytes int64) (written int64, _ error) {
 	var errs []error
-	written := false
 	for _, l := range logs {
 		hw := l.hw.Load()
-		if hw == l.savedHW.Load() || s.ending() != nil {
+		if hw == l.savedHW.Load() || written >= maxBytes || s.ending() != nil {
 			continue
 		}
 		s.maint.Lock()
@@ -112,17 +112,23 @@ func (s *Store) SaveHighWatermarks(logs []*Log) error {
 		switch {
 		case err == nil:
 			l.savedHW.Store(hw)
-			written = true
+			written += l.stateBytes.Load()
 		case errors.As(err, new(*fs.PathError)):
 			s.failed(err)
 		}
 		errs = append(errs, err)
 	}
-	if written {
+	if written > 0 {
 		errs = append(errs, s.syncWAL())
 	}
-	return errors.Join(errs...)
+	return written, errors.Join(errs...)
 }
+
+// HighWatermarkSaved reports whether the high watermark is the one that was last saved or recovered.
+func (l *Log) HighWatermarkSaved() bool { return l.hw.Load() == l.savedHW.Load() }
+
+// RecoveredEnd returns where the log ended when the store was opened, and 0 for a log that was created later.
+func (l *Log) RecoveredEnd() int64 { return l.recoveredEnd }
 
 // renewState writes a State that refers to nothing up to sequence last. Store.maint is held.
 func (s *Store) renewState(l *Log, last uint64) error {
@@ -238,6 +244,7 @@ func (s *Store) enqueueState(l *Log, n int, carried []byte) error {
 		s.viewBytes.Add(-before)
 	}
 	l.carriedBytes = int64(len(carried))
+	l.stateBytes.Store(int64(len(payload)))
 	l.unsavedAges = false
 	l.needFrom(l.oldestRef(n, ref.Seq))
 	return nil

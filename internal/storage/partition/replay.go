@@ -228,6 +228,8 @@ func (r *replayer) finish() error {
 	}
 	for _, l := range s.logs {
 		l.hw.Store(max(l.hw.Load(), l.segEnd.Load(), l.start.Load()))
+		l.savedHW.Store(l.hw.Load())
+		l.recoveredEnd = l.end.Load()
 		l.durable.Store(l.end.Load())
 		l.untimedMs, l.untimedFrom = r.nowMs, r.nowMs
 		heap.Push(&s.byNeed, l)

@@ -56,6 +56,7 @@
 //	plane_control.go  registration, fencing, ISR proposals, elections
 //	plane_unclean.go  unclean elections, by command and by setting
 //	plane_confirm.go  heartbeats, and clients that request the end offset of a log
+//	plane_ends.go     consumers that have read all that a replica serves
 //	plane_full.go     the metadata log of a World, which replaces the history
 //	plane_handover.go planned leader changes, and records with acks=1
 //	plane_moves.go    reassignments, and the logs of replicas that are added and removed

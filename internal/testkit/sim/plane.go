@@ -27,7 +27,7 @@ type PlaneSometimes struct {
 	Committed, Acked, Retried, Duplicates, Led, Elections, ElectedELR, Unclean, LostUnclean, Truncated, Resets, Refused, Ready,
 	StreamsBroken, Expanded, Shrunk, Proposed, ProposedAgain, Rejected, Ineligible, StalePartitionEpoch, HWBlocked, Resigned, MinChanged, MinRefused,
 	Crashes, Wipes, Losses, LossSeen, Materialised, StartsMoved, Isolated, AckedAlone, HandedOver, Held, NotHandedOver, NotEnough, NotEnoughAfter,
-	Confirmed, Unconfirmed, Lively, Excused, Moves, MovesCancelled, MovesEnded, Dropped,
+	Confirmed, Unconfirmed, EndUnknown, Lively, Excused, Moves, MovesCancelled, MovesEnded, Dropped,
 	Cleaned, Purged, TablesRead, ElectedAsPlanned, ElectedBySetting int
 }
 
@@ -37,6 +37,8 @@ type machine struct {
 	diskID uuid.UUID
 	wal    nodeWAL
 	wiped  bool // the disk is not the one registered in the metadata
+	// reported is the last end that a fetch was told, by partition (H11).
+	reported map[int]int64
 	// replaced is set if the disk was ever wiped or has lost its last commit.
 	replaced bool
 

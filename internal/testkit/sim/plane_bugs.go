@@ -4,25 +4,27 @@ package sim
 type planeBugs uint32
 
 const (
-	bugUncleanElection     planeBugs = 1 << iota // R9: an ineligible replica is elected if no eligible one is left
-	bugAlterAnyIncarnation                       // R6: the controller does not compare the broker epochs
-	bugNoPartitionEpoch                          // R6: the controller does not compare the partition epoch
-	bugWipedStaysISR                             // R8
-	bugWipedStaysELR                             // R8
-	bugMinKeepsELR                               // R9: the ELR is kept when min.insync.replicas changes
-	bugMaterialiseAbove                          // segments contain uncommitted records
-	bugDuplicateAcked                            // R12: a duplicate does not wait for the high watermark
-	bugSpeaksUnconfirmed                         // R18: a leader returns the end offset of its log without a confirmation
-	bugConfirmedFromAnswer                       // R18: a confirmation is valid from the arrival of the answer
-	bugTruncateToHW                              // R2: a follower truncates its log to the high watermark on a new epoch
-	bugStaleClears                               // R6: a refusal for a stale partition epoch ends the proposal
-	bugLeadsUnregistered                         // R7: a node leads although the image shows another incarnation as registered
-	bugKeepsFormerLog                            // G3: a replica that is added again continues its former log
-	bugCleansNewest                              // K3: the clean point passes the newest committed batch
-	bugCleansUncommitted                         // K4: a follower compacts records above its high watermark
-	bugDigestTombstones                          // K13: digests cover tombstones
-	bugGapOverEpochs                             // K1: a gap covers records of two leader epochs
-	bugCleanPointEarly                           // K8: the clean point is restored although the files were not replaced
+	bugUncleanElection       planeBugs = 1 << iota // R9: an ineligible replica is elected if no eligible one is left
+	bugAlterAnyIncarnation                         // R6: the controller does not compare the broker epochs
+	bugNoPartitionEpoch                            // R6: the controller does not compare the partition epoch
+	bugWipedStaysISR                               // R8
+	bugWipedStaysELR                               // R8
+	bugMinKeepsELR                                 // R9: the ELR is kept when min.insync.replicas changes
+	bugMaterialiseAbove                            // segments contain uncommitted records
+	bugDuplicateAcked                              // R12: a duplicate does not wait for the high watermark
+	bugSpeaksUnconfirmed                           // R18: a leader returns the end offset of its log without a confirmation
+	bugConfirmedFromAnswer                         // R18: a confirmation is valid from the arrival of the answer
+	bugLeaderReportsOldEnd                         // H11: a new leader reports its high watermark as the end at once
+	bugFollowerReportsOldEnd                       // H11: a follower reports the high watermark that it has recovered as the end
+	bugTruncateToHW                                // R2: a follower truncates its log to the high watermark on a new epoch
+	bugStaleClears                                 // R6: a refusal for a stale partition epoch ends the proposal
+	bugLeadsUnregistered                           // R7: a node leads although the image shows another incarnation as registered
+	bugKeepsFormerLog                              // G3: a replica that is added again continues its former log
+	bugCleansNewest                                // K3: the clean point passes the newest committed batch
+	bugCleansUncommitted                           // K4: a follower compacts records above its high watermark
+	bugDigestTombstones                            // K13: digests cover tombstones
+	bugGapOverEpochs                               // K1: a gap covers records of two leader epochs
+	bugCleanPointEarly                             // K8: the clean point is restored although the files were not replaced
 )
 
 // planeBug is one line of the scorecard: a mutation of the core with the same name (internal/cluster/replica/core/testdata/mutations), or bugs of
@@ -181,6 +183,8 @@ var planeScorecard = []planeBug{
 	{"hand-over-behind", 0, "hand-overs", 1000},
 	{"hand-over-acks-alone", 0, "late-hand-overs", 4000},
 	{"duplicate-acked-at-once", bugDuplicateAcked, "any", 1000},
+	{"leader-reports-old-end", bugLeaderReportsOldEnd, "crashes", 1000},
+	{"follower-reports-old-end", bugFollowerReportsOldEnd, "crashes", 1000},
 	{"speaks-unconfirmed", bugSpeaksUnconfirmed, "confirmed", 1000},
 	{"keeps-former-log", bugKeepsFormerLog, "compacted-moves", 4000},
 	{"confirmed-from-the-answer", bugConfirmedFromAnswer, "confirmed", 4000},
