@@ -137,7 +137,8 @@ func (b *Broker) Run(ctx context.Context) error {
 		now := b.clock()
 		if paused := time.Duration(now - b.ran.Load()); paused > pausedFor {
 			b.o.Logger.Warn("process was paused", "ms", paused.Milliseconds())
-			b.paused.Store(int64(paused - session.HeartbeatEvery)) // the process may have run for up to one interval
+			// The process may have run for up to one interval. Pauses in quick succession add up: one commit may span them all.
+			b.paused.Store(int64(time.Duration(b.pausedMsAt(b.ran.Load()))*time.Millisecond + paused - session.HeartbeatEvery))
 			b.resumed.Store(now)
 			b.pauseEnd.Store(now)
 		}
@@ -198,8 +199,10 @@ func (b *Broker) awaitApplied(ctx context.Context, offset int64) bool {
 }
 
 // pausedMs returns the duration of the last pause of this process while heartbeats still report it, or 0.
-func (b *Broker) pausedMs() int64 {
-	if end := b.pauseEnd.Load(); end == 0 || b.clock()-end > int64(pauseReportedFor) {
+func (b *Broker) pausedMs() int64 { return b.pausedMsAt(b.clock()) }
+
+func (b *Broker) pausedMsAt(now int64) int64 {
+	if end := b.pauseEnd.Load(); end == 0 || now-end > int64(pauseReportedFor) {
 		return 0
 	}
 	return b.paused.Load() / int64(time.Millisecond)

@@ -34,9 +34,10 @@ func (x *session) exclude() {
 	x.excluded, x.wellFor = x.cause, 0
 }
 
-// adopt continues the probation that an earlier controller began.
+// adopt continues from what an earlier controller knew.
 func (x *session) adopt(now time.Duration, v *Verdict) {
 	x.length, x.returned = min(max(ms(v.ProbationMs), 0), probationMost), now
+	x.slowAt = now - StalledAfter + min(ms(v.SlowForMs), StalledAfter)
 	if x.fenced && v.Excluded && x.length > 0 {
 		x.excluded, x.began = v.Cause, now-ms(v.ForMs)
 	}

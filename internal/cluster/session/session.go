@@ -273,7 +273,7 @@ func (s *sessions) tick(now time.Duration) {
 	}
 	s.lastTick = now
 	s.checkProgress(now)
-	live, silent := 0, []*session(nil)
+	live, overdue, silent := 0, 0, []*session(nil)
 	for _, x := range s.all {
 		if x.fenced {
 			if x.joining && x.id != s.self && (x.gone || now-x.heard > silenceMost) {
@@ -288,6 +288,9 @@ func (s *sessions) tick(now time.Duration) {
 			s.fence(now, x, "its process has ended")
 		default:
 			live++
+			if now-x.heard > HeartbeatEvery+lateBy {
+				overdue++
+			}
 			if now-x.heard > x.patience(now) {
 				if x.ticks++; x.ticks >= 2 {
 					silent = append(silent, x)
@@ -299,7 +302,7 @@ func (s *sessions) tick(now time.Duration) {
 	}
 	switch {
 	case len(silent) == 0:
-	case 2*len(silent) >= live:
+	case 2*overdue >= live: // brokers that fall silent together reach their timeouts one after the other
 		s.askVoters(now, silent)
 	case now-s.fencedAt >= fenceEvery:
 		worst := slices.MinFunc(silent, func(a, b *session) int {

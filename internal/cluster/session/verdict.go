@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
-// Verdict is what the controller has concluded about the progress of a broker. The zero value means that all is well.
+// Verdict is what the controller has concluded about the progress of a broker. Without a Cause, all is well.
 type Verdict struct {
 	// Cause, ForMs, DelayMs, Excluded and ReturnsInMs are those of chronikapi.Trouble.
 	Cause       string `json:"cause,omitempty"`
@@ -18,18 +18,23 @@ type Verdict struct {
 	DelayMs     int64  `json:"delayMs,omitempty"`
 	Excluded    bool   `json:"excluded,omitempty"`
 	ReturnsInMs int64  `json:"returnsInMs,omitempty"`
-	// ProbationMs is the length of the broker's last probation, which a relapse doubles.
+	// ProbationMs is the length of the broker's last probation, which a relapse doubles. SlowForMs is for how much longer its last slow commit
+	// keeps it from counting as fast. The broker reports both back, for the next controller.
 	ProbationMs int64 `json:"probationMs,omitempty"`
+	SlowForMs   int64 `json:"slowForMs,omitempty"`
 }
 
 // verdict returns the state of a broker's progress. It has no cause if the broker is silent, because the last one may be out of date.
 func (s *sessions) verdict(now time.Duration, x *session) Verdict {
-	v := Verdict{ProbationMs: x.length.Milliseconds()}
+	v := Verdict{ProbationMs: x.length.Milliseconds(), SlowForMs: max(0, x.slowAt+StalledAfter-now).Milliseconds()}
+	if now-x.got > silenceMost {
+		return v
+	}
 	if v.Cause = x.cause; v.Cause == "" && x.fenced {
 		v.Cause = x.excluded
 	}
-	if v.Cause == "" || now-x.got > silenceMost {
-		return Verdict{ProbationMs: v.ProbationMs}
+	if v.Cause == "" {
+		return v
 	}
 	v.Controller, v.ForMs, v.Excluded = s.self, (now - x.began).Milliseconds(), x.fenced
 	if x.cause == chronikapi.TroubleDiskHangs {
