@@ -23,14 +23,15 @@ type Guard struct {
 	nodes *Nodes
 	runs  *Runs
 
-	mu       sync.Mutex             // protects the two fields below: other nodes may be refused before the election starts
+	mu       sync.Mutex             // protects the fields below: other nodes may be refused before the election starts
 	election *membership.Membership // nil before SetElection
 	pending  []metalog.Member       // disks to ban from the election when it starts
+	copies   map[int32]possibleCopy // the last refusal of checkCopy for each node
 }
 
 // NewGuard returns a guard that checks processes against the records in the metadata log of nodes, and against runs.
 func NewGuard(nodes *Nodes, runs *Runs) *Guard {
-	return &Guard{log: nodes.log, mesh: nodes.mesh, nodes: nodes, runs: runs}
+	return &Guard{log: nodes.log, mesh: nodes.mesh, nodes: nodes, runs: runs, copies: map[int32]possibleCopy{}}
 }
 
 // Admit implements peer.Options.Admit: it returns an error unless the process is the current one of the node id that it uses.
@@ -62,22 +63,8 @@ func (g *Guard) Admit(h *peer.Hello) error {
 	case err != nil:
 		return errors.Join(errors.New("the metadata log did not answer in time"), err)
 	}
-	if h.Marks != nil {
-		g.runs.record(h, h.Marks.CheckpointMs)
-	}
+	g.learnCheckpoints(h)
 	return nil
-}
-
-// checkCopy refuses a process that may run on a copy of a running node's disk (H2). It comes before the log records the process: otherwise a
-// start on a copy would get the original disk banned (M15).
-func (g *Guard) checkCopy(h *peer.Hello) error {
-	if slices.Contains(g.log.Status().Banned, h.Member) {
-		return nil // the log refuses it, and the advice of these checks would be wrong
-	}
-	if err := g.runs.check(h); err != nil {
-		return err
-	}
-	return g.checkMove(h)
 }
 
 func refuse(code peer.RefusalCode, format string, args ...any) *peer.Refusal {

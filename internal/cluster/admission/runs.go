@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -61,7 +62,11 @@ func OpenRuns(fsys vfs.FS, dir string, disk uuid.UUID, logger *slog.Logger) (*Ru
 func (r *Runs) Marks() *peer.Marks {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &peer.Marks{Stopped: r.state.Stopped, CheckpointMs: r.state.CheckpointMs}
+	m := &peer.Marks{Stopped: r.state.Stopped, CheckpointMs: r.state.CheckpointMs}
+	for id, c := range r.state.Others {
+		m.Others = append(m.Others, peer.Checkpoint{Member: peer.Member{NodeID: id, DiskID: c.DiskID}, Boot: c.Boot, TimeMs: c.TimeMs})
+	}
+	return m
 }
 
 // Serve records the checkpoints of other nodes from now on.
@@ -70,26 +75,26 @@ func (r *Runs) Serve(mesh *peer.Mesh) {
 		if len(payload) != 8 {
 			return nil, fmt.Errorf("read checkpoint: %w: %d bytes", peer.ErrMalformed, len(payload))
 		}
-		r.record(from, int64(binary.BigEndian.Uint64(payload)))
+		r.record(peer.Checkpoint{Member: from.Member, Boot: from.Boot, TimeMs: int64(binary.BigEndian.Uint64(payload))})
 		return nil, nil
 	})
 }
 
-// record remembers a checkpoint of an accepted process.
-func (r *Runs) record(h *peer.Hello, timeMs int64) {
+// record remembers a checkpoint, unless a later one of its disk is known.
+func (r *Runs) record(c peer.Checkpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, known := r.state.Others[h.Member.NodeID]
-	if timeMs == 0 || last.DiskID == h.Member.DiskID && timeMs <= last.TimeMs {
+	last, known := r.state.Others[c.Member.NodeID]
+	if c.TimeMs == 0 || c.Member.DiskID == r.state.DiskID || last.DiskID == c.Member.DiskID && c.TimeMs <= last.TimeMs {
 		return
 	}
 	if !known && len(r.state.Others) >= maxOthers { // most of them have left the cluster
 		oldest := slices.MinFunc(slices.Collect(maps.Keys(r.state.Others)), func(a, b int32) int {
-			return int(r.state.Others[a].TimeMs - r.state.Others[b].TimeMs)
+			return cmp.Compare(r.state.Others[a].TimeMs, r.state.Others[b].TimeMs)
 		})
 		delete(r.state.Others, oldest)
 	}
-	r.state.Others[h.Member.NodeID] = datadir.Checkpoint{DiskID: h.Member.DiskID, Boot: h.Boot, TimeMs: timeMs}
+	r.state.Others[c.Member.NodeID] = datadir.Checkpoint{DiskID: c.Member.DiskID, Boot: c.Boot, TimeMs: c.TimeMs}
 	r.unsaved = true
 }
 

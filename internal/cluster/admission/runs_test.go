@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
@@ -68,8 +69,8 @@ func TestTheStopOfTheRegisteredProcessStaysOnRecord(t *testing.T) {
 func TestCheckpointsOfOthers(t *testing.T) {
 	r := openRuns(t, vfs.NewMem(), uuid.UUID{1})
 	member := peer.Member{NodeID: 2, DiskID: uuid.UUID{2}}
-	r.record(&peer.Hello{Member: member, Boot: 4}, 100)
-	r.record(&peer.Hello{Member: member, Boot: 4}, 90) // late
+	r.record(peer.Checkpoint{Member: member, Boot: 4, TimeMs: 100})
+	r.record(peer.Checkpoint{Member: member, Boot: 4, TimeMs: 90}) // late
 	for name, tc := range map[string]struct {
 		hello   peer.Hello
 		refused bool
@@ -85,7 +86,10 @@ func TestCheckpointsOfOthers(t *testing.T) {
 		}
 	}
 	for id := range int32(2 * maxOthers) {
-		r.record(&peer.Hello{Member: peer.Member{NodeID: id}}, 1000+int64(id))
+		r.record(peer.Checkpoint{Member: peer.Member{NodeID: id}, TimeMs: time.Now().UnixMilli() + int64(id)})
+	}
+	if marks, err := json.Marshal(r.Marks()); err != nil || len(marks) > 32<<10 {
+		t.Errorf("the marks take %d bytes, more than half of the largest greeting: %v", len(marks), err)
 	}
 	if _, newest := r.state.Others[2*maxOthers-1]; len(r.state.Others) != maxOthers || !newest {
 		t.Errorf("%d nodes on record; the newest: %t", len(r.state.Others), newest)

@@ -22,6 +22,9 @@ func (g *Guard) States() []chronikapi.Peer {
 		if p.Err != nil {
 			s.Error = p.Err.Error()
 		}
+		if c, ok := g.refusedCopy(p.Node); ok && !p.Out && !p.In {
+			s.State, s.Address, s.Error = c.state, c.from, c.err.Error()
+		}
 		all = append(all, s)
 	}
 	return all

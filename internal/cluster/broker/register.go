@@ -77,7 +77,7 @@ func (b *Broker) waitsFor(err error) (why string, never bool) {
 		case errors.As(p.Err, &refusal) && refusal.Remote && (refusal.Code == peer.RefusedBoot || refusal.Code == peer.RefusedDisk):
 			return fmt.Sprintf("an operator: node %d at %s refuses this node permanently: %s", v.NodeID, p.Address, refusal.Text), true
 		case errors.As(p.Err, &refusal) && refusal.Remote && refusal.PossibleCopy():
-			return fmt.Sprintf("an operator: node %d at %s refuses this node: %s", v.NodeID, p.Address, refusal.Text), true
+			return fmt.Sprintf("an operator: node %d refuses this node: %s", v.NodeID, refusal.Text), true
 		case errors.As(p.Err, &refusal):
 			away = append(away, fmt.Sprintf("node %d at %s: %v", v.NodeID, p.Address, refusal))
 		default:

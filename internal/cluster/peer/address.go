@@ -18,7 +18,7 @@ func (m *Mesh) addresses(id int32) []string {
 	if in := m.inbound[id]; in != nil {
 		announced, offset = in.peer.Address, in.peer.Offset
 	}
-	likely := m.state(id).reached.address
+	likely := m.state(id).answered
 	m.mu.Unlock()
 	all := []string{m.o.Addr(id), m.o.Configured(id)}
 	if announced != "" && (all[0] == "" || offset > m.o.Hello().Offset) {

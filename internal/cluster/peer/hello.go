@@ -92,8 +92,17 @@ type Marks struct {
 	Stopped []uint64 `json:"stopped,omitempty"`
 	// CheckpointMs is the last durable checkpoint of this disk.
 	CheckpointMs int64 `json:"checkpointMs,omitempty"`
+	// Others are the last checkpoints of other disks that the process knows, for nodes that have missed them.
+	Others []Checkpoint `json:"others,omitempty"`
 	// MovedFrom is the wal address from which the operator says that the original disk has moved.
 	MovedFrom string `json:"movedFrom,omitempty"`
+}
+
+// Checkpoint is a checkpoint of a disk, as reported by the process with the boot counter Boot.
+type Checkpoint struct {
+	Member Member `json:"member"`
+	Boot   uint64 `json:"boot"`
+	TimeMs int64  `json:"timeMs"`
 }
 
 // Registration is a process that has registered as a broker.

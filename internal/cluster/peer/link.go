@@ -127,11 +127,15 @@ func (l *link) try(ctx context.Context, all []string, i int) (connected bool) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
 	own, other, err := l.m.dialHandshake(nc, all[i], l.node, ClassControl)
+	itself := other != nil && other.Member.NodeID == l.node
+	if itself {
+		l.m.answeredAt(l.node, all[i])
+	}
 	if err != nil {
 		_ = nc.Close()
 		var r *Refusal
 		switch {
-		case i > 0 && (other == nil || other.Member.NodeID != l.node):
+		case i > 0 && !itself:
 		case asRefusal(err, &r):
 			l.m.refused(l.node, true, r)
 		default:

@@ -53,6 +53,7 @@ type nodeState struct {
 	met       bool
 	refused   bool // the last dial found no process listening, and there was no connection since
 	refusedAt time.Time
+	answered  string    // the address at which the node has last answered a handshake, even with a refusal
 	reached   place     // where this node's last connection led
 	ended     bool      // the port there has refused a connection since
 	errs      [2]error  // of the last attempt in each direction; see way
@@ -134,6 +135,13 @@ func (m *Mesh) state(node int32) *nodeState {
 		m.nodes[node] = s
 	}
 	return s
+}
+
+// answeredAt records the address that is dialed first from now on.
+func (m *Mesh) answeredAt(node int32, address string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state(node).answered = address
 }
 
 // reachedAt records where a process has completed a handshake.

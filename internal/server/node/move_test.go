@@ -107,6 +107,20 @@ func (c *trio) awaitWhole() {
 	}
 }
 
+// refuses runs node 3 until it has logged a reason, and both others report it in a state.
+func (c *trio) refuses(state, reason string) {
+	c.t.Helper()
+	c.t.Run(state, func(t *testing.T) { // the node stops when it ends
+		l := startLate(t, c.configs[2])
+		eventually(t, "the refusal", 20*time.Second, func() bool {
+			if len(l.node) > 0 {
+				t.Fatal("the node serves")
+			}
+			return l.log.has("an operator: ") && l.log.has(reason) && seenAs(c.nodes[0], 3) == state && seenAs(c.nodes[1], 3) == state
+		})
+	})
+}
+
 // snapshot copies the directory of a running node.
 func snapshot(t *testing.T, dir string) string {
 	t.Helper()
@@ -139,6 +153,7 @@ func TestAllNodesMoveAtOnceWithTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, each := range c.configs {
+		each.Kafka[config.AuthorizerClass] = ""
 		if _, err := certs.CreateNode(dir, each.NodeID, []string{"localhost"}, 30, time.Now()); err != nil {
 			t.Fatal(err)
 		}
@@ -146,6 +161,7 @@ func TestAllNodesMoveAtOnceWithTLS(t *testing.T) {
 		each.TLS = config.TLSFiles{CA: filepath.Join(dir, "ca.crt"), Cert: name + ".crt", Key: name + ".key"}
 	}
 	c.start(0, 1, 2)
+	create(t, c.nodes[0], "t", 3)
 	c.stop(0, 1, 2)
 	// Nodes 1 and 2 swap their addresses, and node 3 gets new ones.
 	to := []config.Addresses{c.configs[1].Bind, c.configs[0].Bind, freeAddresses(t)}
@@ -157,6 +173,9 @@ func TestAllNodesMoveAtOnceWithTLS(t *testing.T) {
 	}
 	c.start(0, 1, 2)
 	c.awaitWhole()
+	if err := produceOne(t, c.nodes[2], time.Minute); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestAMoveWithoutACleanStopNeedsTheOperator(t *testing.T) {
@@ -174,7 +193,7 @@ func TestAMoveWithoutACleanStopNeedsTheOperator(t *testing.T) {
 	// A clean stop of the refused process proves nothing either, nor does another address.
 	for _, vouched := range []string{"", "127.0.0.1:1"} {
 		c.configs[2].MovedFrom = vouched
-		startInVain(t, c.configs[2], "waiting_for=", "an operator", "--moved-from "+from)
+		c.refuses(chronikapi.PeerMoved, "--moved-from "+from)
 	}
 	c.configs[2].MovedFrom = from
 	c.start(2)
@@ -183,6 +202,9 @@ func TestAMoveWithoutACleanStopNeedsTheOperator(t *testing.T) {
 
 // Another name for the same address is no move. Earlier releases have registered IP addresses where the operator wrote names.
 func TestAnotherNameIsNoMove(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster")
+	}
 	c := newTrio(t)
 	c.start(0, 1, 2)
 	c.stop(2)
@@ -208,12 +230,13 @@ func TestASnapshotOfTheLatestRunIsRefused(t *testing.T) {
 		}
 	}
 	c.stop(2)
-	if !testing.Short() { // the others remember it
+	if !testing.Short() { // node 2 remembers it, and tells node 1
 		c.stop(0, 1)
+		editRuns(t, c.configs[0].DataDir, func(r *datadir.Runs) { r.Others = nil })
 		c.start(0, 1)
 	}
 	c.configs[2].DataDir = old
-	startInVain(t, c.configs[2], "waiting_for=", "an operator", "older copy", "replace-disk 3")
+	c.refuses(chronikapi.PeerSnapshot, "older copy")
 	c.configs[2].DataDir = original // which the attempt has not got banned
 	c.start(2)
 	c.awaitWhole()
