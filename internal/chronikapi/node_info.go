@@ -49,6 +49,8 @@ const (
 	PeerUnreachable = "unreachable" // no connection, for another reason
 	PeerEmpty       = "empty"       // a process with its id runs on an empty directory and waits to be admitted
 	PeerBanned      = "banned"      // its disk was restored to an older state, or a copy of it has run; the metadata log ignores it
+	PeerMoved       = "moved"       // it has left Address without a clean stop, and needs --moved-from
+	PeerSnapshot    = "snapshot"    // its directory is a copy from its last run
 )
 
 // Peer is the state of the connections between the node and another one.

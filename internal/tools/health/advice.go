@@ -114,6 +114,8 @@ func restoreNode(s *Status, id int32) string {
 		return fmt.Sprintf("is the disk of node %d mounted? It cannot be replaced without a majority of the voters", id)
 	case s.Finding(NodeDiskLost, id) != nil:
 		return fmt.Sprintf("start node %d on an empty directory and run: chronikctl cluster replace-disk %d\nor remove it: chronikctl cluster remove-node %d --force", id, id, id)
+	case s.Finding(NodeRefused, id) != nil && s.Finding(NodeRefused, id).Next != "":
+		return s.Finding(NodeRefused, id).Next // set by addPossibleCopy
 	case s.Finding(NodeRefused, id) != nil:
 		return fmt.Sprintf("stop node %d, move its data directory away, start it on an empty one, and run: chronikctl cluster replace-disk %d", id, id)
 	case s.Finding(NodeWiped, id) != nil:

@@ -78,4 +78,6 @@ func (f *Facts) seenAs(id int32, state string) (by []int32) {
 }
 
 // refused reports whether other nodes refuse the disk of a node.
-func (f *Facts) refused(id int32) bool { return len(f.seenAs(id, chronikapi.PeerBanned)) > 0 }
+func (f *Facts) refused(id int32) bool {
+	return len(f.seenAs(id, chronikapi.PeerBanned))+len(f.seenAs(id, chronikapi.PeerMoved))+len(f.seenAs(id, chronikapi.PeerSnapshot)) > 0
+}

@@ -23,7 +23,7 @@ const (
 	NodeFenced          Code = "node-fenced"
 	NodeUnregistered    Code = "node-unregistered"     // it holds replicas or a vote
 	NodeWiped           Code = "node-wiped"            // it runs on an empty directory instead of its own
-	NodeRefused         Code = "node-refused"          // other nodes refuse its disk permanently
+	NodeRefused         Code = "node-refused"          // other nodes refuse its disk
 	NodeDiskLost        Code = "node-disk-lost"        // unsafe-recover has barred its disk
 	NodeLagging         Code = "node-lagging"          // far behind in the metadata log
 	NodeMetadataDamaged Code = "node-metadata-damaged" // it has lost entries of the metadata log

@@ -38,6 +38,9 @@ func (s *Status) judgeNodes(f *Facts, x *faults) {
 			s.addNode(NodeRefused, id, fmt.Sprintf("node %d is refused by %s permanently: its disk was restored to an older state, or a copy of it ran elsewhere. Its vote does not count there", id, nodeNames(by)))
 			continue
 		}
+		if n.State != Up && s.addPossibleCopy(f, id) {
+			continue
+		}
 		if by := f.seenAs(id, chronikapi.PeerEmpty); len(by) > 0 && n.State != Up {
 			s.addNode(NodeWiped, id, fmt.Sprintf("node %d runs on an empty directory, as reported by node %d: the cluster knows it with another disk", id, by[0]))
 			continue
