@@ -16,6 +16,7 @@
 //  4. The data of a disk that has left its cluster is never used again, and never deleted: it is set aside when the node is admitted with
 //     a new disk id.
 //  5. A node that was removed never founds a cluster. Otherwise removed founders would serve an empty one at the addresses that clients know.
+//  6. Nor does a node with cluster_id, which also adopts no other cluster (H3).
 //
 // Concurrency: Run is called once. The RPC handlers may run at any time; Node.mu protects what they share with Run.
 //
