@@ -164,16 +164,17 @@ func (s *Server) describeTopic(r *request, im *metadata.Image, t *metadata.Topic
 		rt.AuthorizedOperations = r.access(s).operations(metadata.ACLTopic, t.Name)
 	}
 	rt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
+	leaderErrors := map[int32]int16{} // many partitions share a few leaders
 	for n, p := range t.Partitions {
 		rp := kmsg.NewMetadataResponseTopicPartition()
 		rp.Partition, rp.Leader, rp.LeaderEpoch, rp.Replicas, rp.ISR = int32(n), p.Leader, p.LeaderEpoch, p.Replicas, p.ISR
-		if !s.leaderServes(im, p.Leader) {
-			rp.ErrorCode, rp.Leader = kerr.LeaderNotAvailable.Code, metadata.NoLeader
-		} else if _, ok := s.brokerEndpoint(im.Broker(p.Leader), r.listener()); !ok {
-			rp.ErrorCode, rp.Leader = kerr.ListenerNotFound.Code, metadata.NoLeader
-			if r.version < 6 { // has no such error
-				rp.ErrorCode = kerr.LeaderNotAvailable.Code
-			}
+		code, known := leaderErrors[p.Leader]
+		if !known {
+			code = s.leaderError(r, im, p.Leader)
+			leaderErrors[p.Leader] = code
+		}
+		if code != 0 {
+			rp.ErrorCode, rp.Leader = code, metadata.NoLeader
 		}
 		for _, b := range p.Replicas {
 			if !live(im, b) {
@@ -186,6 +187,20 @@ func (s *Server) describeTopic(r *request, im *metadata.Image, t *metadata.Topic
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt
+}
+
+// leaderError returns the error code of the partitions that a broker leads, 0 if the client may be directed to it.
+func (s *Server) leaderError(r *request, im *metadata.Image, leader int32) int16 {
+	if !s.leaderServes(im, leader) {
+		return kerr.LeaderNotAvailable.Code
+	}
+	switch _, ok := s.brokerEndpoint(im.Broker(leader), r.listener()); {
+	case ok:
+		return 0
+	case r.version < 6: // has no such error
+		return kerr.LeaderNotAvailable.Code
+	}
+	return kerr.ListenerNotFound.Code
 }
 
 // hideOffline removes offline replicas from a response whose version has no field for them, as Kafka does.
@@ -210,7 +225,13 @@ const (
 	suspectPoll = 50 * time.Millisecond
 )
 
-// settledImage returns the image to answer from. It waits up to suspectWait for an image in which no leader of the requested topics appears
+// failoverWait is suspectWait for Metadata responses. It grows with the cluster, as a failover does: by 1 s for 20,000 partitions, and
+// to at most 3 s.
+func failoverWait(partitions int) time.Duration {
+	return min(suspectWait+time.Duration(partitions)*50*time.Microsecond, 3*suspectWait)
+}
+
+// settledImage returns the image to answer from. It waits up to failoverWait for an image in which no leader of the requested topics appears
 // to have failed, and, if this node was isolated, for current metadata. It probes the leaders, because a client may refresh its metadata
 // after a broker failure before this node has detected the failure.
 func (s *Server) settledImage(ctx context.Context, req *kmsg.MetadataRequest) *metadata.Image {
@@ -218,7 +239,7 @@ func (s *Server) settledImage(ctx context.Context, req *kmsg.MetadataRequest) *m
 	if !s.forwards() {
 		return im
 	}
-	deadline := time.Now().Add(suspectWait)
+	deadline := time.Now().Add(failoverWait(im.PartitionCount()))
 	lost := s.deps.Cluster.Lost(ctx, s.leadersOf(im, req))
 	for {
 		im = s.image()
