@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -24,5 +25,20 @@ func TestAChangeTouchesOnlyItsReplica(t *testing.T) {
 	c.apply(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"log.retention.ms": "1000"}})
 	if &c.set.All()[0] != &all[0] {
 		t.Error("the list of replicas was rebuilt, although it is the same")
+	}
+}
+
+// A silent node makes a leader check all its partitions ten times a second. That ends when the node is fenced.
+func TestAFencedNodeIsNotWatched(t *testing.T) {
+	c := newCluster(t)
+	silent := newSender(c.set, 1, peer.ClassLive)
+	silent.links[&Replica{}] = &link{}
+	c.set.senders[senderID{1, peer.ClassLive}] = silent
+	if c.set.allAnswer() {
+		t.Error("a silent node in service is not watched")
+	}
+	c.apply(&metadata.BrokerFenced{BrokerID: 1, BrokerEpoch: c.im.Broker(1).Epoch})
+	if !c.set.allAnswer() {
+		t.Error("a fenced node is watched")
 	}
 }
