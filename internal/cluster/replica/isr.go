@@ -59,9 +59,12 @@ func (s *Set) runISR(ctx context.Context) {
 	}
 }
 
-// allAnswer reports whether every node with a follower has answered recently.
+// allAnswer reports whether every node with a follower has answered recently, or is fenced and needs no watching.
 func (s *Set) allAnswer() bool {
-	return !slices.ContainsFunc(s.allSenders(), (*sender).silent)
+	im := s.throttles.image.Load()
+	return !slices.ContainsFunc(s.allSenders(), func(x *sender) bool {
+		return x.silent() && (im == nil || im.Broker(x.node) == nil || !im.Broker(x.node).Fenced)
+	})
 }
 
 type proposalOf struct {
