@@ -48,6 +48,8 @@ type Options struct {
 	DiskFull func() bool
 	// Disk lists the logs whose commits the heartbeats describe (H4).
 	Disk []CommitLog
+	// Interrupt ends the appends that wait for a disk that has hung for this long; nil if none do.
+	Interrupt func(after time.Duration)
 	// Changed is called after Replicas has started or stopped to lead because contact with the controller was lost or restored.
 	Changed func()
 	Logger  *slog.Logger

@@ -39,6 +39,9 @@ func (b *Broker) noteProgress(asked time.Time, answer *controllerclient.Heartbea
 	if v.Excluded && !b.lacksFence.Load() && b.standing.LacksFence(b.o.Log.Image(), b.o.NodeID) {
 		notify(b.kick) // stop leading without delay
 	}
+	if answer.Fenced && b.o.Interrupt != nil { // appends hold locks that the replicas need to stop leading, and keep clients from the new leaders
+		b.o.Interrupt(session.StalledAfter)
+	}
 	for _, l := range b.o.Disk {
 		if answer.Probe && commitsOf(l).Stale() {
 			l.Probe()

@@ -21,7 +21,10 @@ type pace struct {
 	probe  atomic.Bool // Probe was called, and no commit has begun since
 
 	began, ended, took atomic.Int64 // written by the commit goroutine; began is 0 between commits
-	waited             int64        // when appenders began to wait, or were last woken; guarded by WAL.mu
+
+	// Guarded by WAL.mu.
+	waited      int64 // when appenders began to wait, or were last woken
+	interrupted bool  // appenders are refused until the log makes progress
 }
 
 func (p *pace) now() int64 { return int64(time.Since(p.opened)) + 1 }
@@ -41,11 +44,8 @@ func (p *pace) end() {
 // Pace returns how long commits take. It does not wait for the disk.
 func (w *WAL) Pace() Pace {
 	p := &w.pace
-	since := p.began.Load()
 	w.mu.Lock()
-	if w.waiters > 0 && (since == 0 || p.waited < since) {
-		since = p.waited
-	}
+	since := w.pendingSince()
 	w.mu.Unlock()
 	took, ended, now := p.took.Load(), p.ended.Load(), p.now()
 	out := Pace{Took: time.Duration(took), Ago: time.Duration(now - ended)}
@@ -53,6 +53,27 @@ func (w *WAL) Pace() Pace {
 		out.Pending = time.Duration(now - since)
 	}
 	return out
+}
+
+// pendingSince returns since when the log has been busy without progress, or 0. mu is held.
+func (w *WAL) pendingSince() int64 {
+	p := &w.pace
+	since := p.began.Load()
+	if (w.waiters > 0 || p.interrupted) && (since == 0 || p.waited < since) {
+		return p.waited
+	}
+	return since
+}
+
+// Interrupt does nothing unless Pace.Pending has reached after. Then appends that need more room fail with ErrFull until the log makes progress,
+// including those that are waiting, so that their callers release their locks. Records that were accepted stay pending.
+func (w *WAL) Interrupt(after time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if since := w.pendingSince(); since != 0 && w.pace.now()-since >= int64(after) {
+		w.pace.waited, w.pace.interrupted = since, true
+		w.changed.Broadcast()
+	}
 }
 
 // Probe makes an idle log write an empty commit, so that Pace describes the disk as it is now. It does not wait.
@@ -73,9 +94,12 @@ func (w *WAL) probeCommit() (*commit, error) {
 		return nil, nil
 	}
 	w.pace.begin()
-	defer w.pace.end()
 	if err := s.f.Sync(); err != nil {
 		return nil, fmt.Errorf("sync %s: %w", s.path, err)
 	}
+	w.pace.end()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.wake()
 	return nil, nil
 }

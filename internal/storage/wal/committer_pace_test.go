@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -54,6 +55,45 @@ func TestProbesFillASlot(t *testing.T) {
 		defer mustClose(t, w)
 		if records != 2 {
 			t.Errorf("%d records were replayed, want 2", records)
+		}
+	})
+}
+
+func TestInterrupt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaulty(vfs.NewMem())
+		o := testOptions(disk)
+		w, _ := mustOpen(t, o, nil)
+		w.Interrupt(0) // nothing is pending
+		synctest.Wait()
+		hung := disk.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: time.Hour})
+		accepted, refused := 0, make(chan error, 1)
+		go func() {
+			for ; ; accepted++ {
+				if _, err := w.Append(testKind, blockSize, func([]byte) {}, nil, 0); err != nil {
+					refused <- err
+					return
+				}
+			}
+		}()
+		time.Sleep(time.Minute)
+		w.Interrupt(time.Minute + 1)
+		if synctest.Wait(); len(refused) > 0 {
+			t.Fatalf("refused too early: %v", <-refused)
+		}
+		w.Interrupt(time.Minute)
+		if err := <-refused; !errors.Is(err, ErrFull) || w.Pace().Pending != time.Minute {
+			t.Errorf("error %v, pace %+v", err, w.Pace())
+		}
+		hung.Remove()
+		mustSync(t, w)
+		appendRecord(t, w, payload(1, 100), nil, 0)
+		mustClose(t, w)
+		records := 0
+		w, _ = mustOpen(t, o, func(Record) error { records++; return nil })
+		defer mustClose(t, w)
+		if records != accepted+1 {
+			t.Errorf("%d records were replayed, want %d", records, accepted+1)
 		}
 	})
 }
