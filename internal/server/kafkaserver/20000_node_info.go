@@ -45,6 +45,9 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	if req.Outline {
 		resp.Outline = s.outlineFor(r, im, resp.Damaged)
 	}
+	if s.deps.Store.Pace().Pending > time.Second { // appends may hold the locks of the replicas until the disk responds
+		return resp
+	}
 	for _, b := range s.deps.Replicas.Behind(chronikapi.MaxBehind) {
 		resp.Behind = append(resp.Behind, chronikapi.BehindReplica{Topic: b.Topic, Partition: b.Partition.Partition, NodeID: b.Node, LeftBytes: b.Left, ForMs: b.For.Milliseconds()})
 	}

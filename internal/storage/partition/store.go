@@ -219,6 +219,9 @@ func (s *Store) NoSpace() bool { return s.noSpace.Load() || s.wal.Usage().NoSpac
 // Pace returns how long the commits of the node WAL take. It does not wait for the disk.
 func (s *Store) Pace() wal.Pace { return s.wal.Pace() }
 
+// Interrupt makes appends fail with ErrWALFull while the disk has hung for this long; see wal.WAL.Interrupt.
+func (s *Store) Interrupt(after time.Duration) { s.wal.Interrupt(after) }
+
 // Probe makes an idle WAL write a commit; see wal.WAL.Probe.
 func (s *Store) Probe() { s.wal.Probe() }
 

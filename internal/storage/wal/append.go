@@ -119,6 +119,9 @@ func (w *WAL) makeRoom(need int) error {
 	if w.closing {
 		return ErrClosed
 	}
+	if w.pace.interrupted {
+		return fmt.Errorf("%w: the disk hangs", ErrFull)
+	}
 	if w.pending > 0 && w.pending+int64(need) > w.o.MaxPendingBytes {
 		w.startDeferred()
 		w.wait()

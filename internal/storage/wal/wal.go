@@ -162,6 +162,7 @@ func (w *WAL) wait() {
 
 // wake wakes all waiting goroutines. mu is held.
 func (w *WAL) wake() {
+	w.pace.interrupted = false
 	if w.waiters > 0 {
 		w.pace.waited = w.pace.now()
 		w.changed.Broadcast()
