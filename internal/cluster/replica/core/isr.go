@@ -29,6 +29,7 @@ type Proposal struct {
 	// Withdrawn asks the controller to refuse that. It is the only field that may change, in Propose.
 	Yield, Withdrawn bool
 
+	view  *View   // in which the leader resigned: a refusal says nothing about a newer one
 	added []int32 // not in the committed ISR: they count for the high watermark until the outcome is known
 }
 
@@ -181,7 +182,7 @@ func (c *Leader) Rejected(p *Proposal) {
 		c.yieldEnded(p.ISR)
 		c.pending = nil
 		if p.Resign {
-			c.resignRefused = c.view
+			c.resignRefused = p.view
 		}
 		if p.HandOver {
 			c.handOver = nil

@@ -48,7 +48,7 @@ func (c *Leader) resignation() *Proposal {
 	if !c.resign || c.resignRefused == v {
 		return nil
 	}
-	p := &Proposal{LeaderEpoch: v.LeaderEpoch, PartitionEpoch: v.PartitionEpoch, Resign: true}
+	p := &Proposal{LeaderEpoch: v.LeaderEpoch, PartitionEpoch: v.PartitionEpoch, Resign: true, view: v}
 	live := false
 	for _, id := range v.ISR {
 		f := c.follower(id)
