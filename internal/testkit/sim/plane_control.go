@@ -32,6 +32,7 @@ func (w *plane) tick(r *preplica) {
 		c.Heard(l.to, r.m.heard[l.to], w.now)
 	}
 	w.stepHandOver(r)
+	c.SetSlow(w.slowFor(r.m))
 	had := c.Pending()
 	p := c.Propose(w.now)
 	w.checkLoss(r, had, p)
@@ -42,7 +43,7 @@ func (w *plane) tick(r *preplica) {
 	t, _ := w.history.partition(r.m.view, r.p)
 	ch := metadata.ISRChange{TopicID: t.ID, Partition: int32(r.p), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		ISR: slices.Clone(p.ISR), BrokerEpochs: slices.Clone(p.BrokerEpochs),
-		Lost: slices.Clone(p.Lost), Resign: p.Resign, HandOver: p.HandOver, To: p.To}
+		Lost: slices.Clone(p.Lost), Resign: p.Resign, HandOver: p.HandOver, To: p.To, Yield: p.Yield, Withdrawn: p.Withdrawn}
 	w.trace("node %d proposes for partition %d: %+v, epochs %d/%d", r.m.id, r.p, p.ISR, p.LeaderEpoch, p.PartitionEpoch)
 	w.Some.Proposed++
 	if had {
@@ -113,7 +114,14 @@ func (w *plane) changeISR(at int, call0 *call) {
 		}
 		back := *call0
 		back.answer, back.err = true, results[0]
-		return func() { w.send(&back) }
+		committed := func() {}
+		if ch.Yield {
+			committed = w.checkYield(im, &ch, results[0])
+		}
+		return func() {
+			committed()
+			w.send(&back)
+		}
 	})
 }
 

@@ -61,6 +61,7 @@ func (w *plane) ackAlone(r *preplica) {
 		r.alone = r.alone[1:]
 		w.Some.AckedAlone++
 		w.trace("node %d acknowledges %d of partition %d at %d with acks=1", r.m.id, pr.val, r.p, pr.end-1)
+		w.checkYielded(r, pr)
 		rc, next := rec{pr.epoch, pr.val}, c.planned[pr.epoch+1]
 		switch {
 		case pr.epoch == c.newest:

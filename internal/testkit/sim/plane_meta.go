@@ -60,6 +60,7 @@ func (w *plane) commit(im *metadata.Image, end int64) {
 			old := h.view(before, n)
 			v := replica.NewView(im, planeTopic, p)
 			v.HandsProducers = !w.former // also before the cluster is founded with a metadata.version
+			v.Yields = w.half.yields
 			views = append(views, v)
 			w.checkVersion(n, old, v)
 			if _, last := h.partition(before, n); last != nil {
@@ -227,7 +228,7 @@ func (w *plane) newController(at int) {
 	l := &metaLog{w: w, at: at}
 	w.logs = append(w.logs, l)
 	w.controllers = append(w.controllers, controller.New(controller.Options{Log: l, NodeID: int32(at), Now: func() time.Time { return time.UnixMilli(w.now) },
-		NewID: w.newID, Usage: w.usage}))
+		NewID: w.newID, Usage: w.usage, Liveness: w.brokerLiveness}))
 }
 
 func (w *plane) newID() uuid.UUID {

@@ -18,6 +18,7 @@ type stream struct {
 	brokerEpoch int64
 	window      replicacore.SendWindow[int]
 	building    *pushFrame
+	delay       replicacore.Delay
 
 	receiving bool // the receiver's end is open
 	queue     replicacore.AckQueue
@@ -238,6 +239,9 @@ func (w *plane) appendPush(f *pushFrame, x *stream, r *preplica, limit int) bool
 	c.Sent(x.to.id, &p, next, f.seq)
 	l.probe, l.sentHW, l.sentStart, l.sent = false, p.HighWatermark, p.LogStart, p.Points
 	x.window.Sent(r.p, p.LeaderEpoch, next)
+	if len(recs) > 0 {
+		x.delay.Begin(f.seq, w.now)
+	}
 	pt := part{p: r.p, push: p, recs: recs}
 	if p.Producers != nil {
 		pt.producers = slices.Clone(r.log.producers)
@@ -354,6 +358,7 @@ func (w *plane) hear(x *stream) {
 
 func (w *plane) hearAck(x *stream, upTo uint64) {
 	a := x.from
+	x.delay.Done(upTo, w.now)
 	ok := x.window.Acked(upTo, func(p int, epoch int32, end int64) {
 		r := a.replicas[p]
 		if r == nil || r.leading == nil || w.failure != "" {

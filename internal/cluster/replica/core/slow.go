@@ -41,4 +41,6 @@ func (c *Leader) considerSlow(nowMs int64) {
 }
 
 // KeptOut reports whether a follower may not join the ISR, even if it has caught up, because it is slow or on probation.
-func (c *Leader) KeptOut(id int32) bool { return !c.needsSlow && c.slowOf(id) != nil }
+func (c *Leader) KeptOut(id int32) bool {
+	return !c.needsSlow && c.slowOf(id) != nil
+}
