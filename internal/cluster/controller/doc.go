@@ -39,6 +39,7 @@
 //	run.go            the controller's background work
 //	isr.go            changes of the ISR that leaders propose; ChangeISR
 //	handover.go       planned changes of leader: leaders are asked to hand over, and propose the next one
+//	yield.go          whether a leader that is cut off from its followers may yield
 //	reassign.go       AlterPartitionReassignments, and the loop that ends reassignments
 //	reassign_decide.go  how a reassignment starts, changes its target and ends: pure decisions
 //	operations.go     operations: how they are planned, started and cancelled

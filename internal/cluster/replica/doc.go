@@ -59,7 +59,7 @@
 // goroutine that reads a follower's answers, or on the one that applies metadata. They must not block.
 //
 // Lock order: Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
-// receiver.mu, commitWakes.mu, copies.mu, throttles.mu and the log's locks. No other lock is acquired while one of the last
+// receiver.mu, commitWakes.mu, copies.mu, throttles.mu, pace.mu and the log's locks. No other lock is acquired while one of the last
 // group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so
 // the log does not call it during a change of the log.
 //
@@ -75,6 +75,7 @@
 // settings to log settings); leader: push.go, isr.go; planned changes of leader: handover.go; follower:
 // follow.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
-// followers that do not catch up: behind.go; damage and the log start: damage.go, compare.go, logstart.go;
+// followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
+// damage and the log start: damage.go, compare.go, logstart.go;
 // saved high watermarks: save.go.
 package replica

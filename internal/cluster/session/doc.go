@@ -23,6 +23,7 @@
 //	outage.go        its rules for the silence of half of the brokers or more
 //	verdict.go       what the controller reports about a stalled broker, and what the broker makes of it
 //	sessions.go      Sessions, which runs it
+//	liveness.go      what the controller asks before a leader may yield
 //	applied.go       the metadata offset that each broker has applied
 //	confirmation.go  how long a broker can be sure that it still leads
 package session

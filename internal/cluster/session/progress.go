@@ -153,7 +153,7 @@ func (s *sessions) actsOnStalls() bool {
 // checkProgress fences stalled brokers. They may hold a confirmation (R18), so they first get none for LeastSilence. The controller cannot fence
 // its own broker, and leaves that to its successor.
 func (s *sessions) checkProgress(now time.Duration) {
-	s.doubts = false
+	s.doubts = s.yieldAt != 0 && now-s.yieldAt < doubtAfter
 	if !s.actsOnStalls() {
 		return
 	}

@@ -115,6 +115,7 @@ type sessions struct {
 	fencedAt time.Duration // the last fence for silence
 	handedAt time.Duration // the last hand-over
 	askedAt  time.Duration // the last question to the voters
+	yieldAt  time.Duration // the last proposal of a leader to yield
 	doubts   bool          // some broker may be stalled, so that the pace of the voters' commits matters
 	out      []decision
 }

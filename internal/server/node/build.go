@@ -128,6 +128,7 @@ func (n *Node) build(context.Context) error {
 		},
 		StepDown: func(ctx context.Context) { n.detector.HandOver(ctx, "this node leaves the cluster") },
 		Usage:    func(ctx context.Context, broker int32) (controller.Usage, error) { return n.broker.Usage(ctx, broker) },
+		Liveness: func() controller.Liveness { return n.sessions.Liveness() },
 		Logger:   n.logger})
 	n.incarnation = session.Incarnation(n.nonce)
 	n.replicas = replica.NewSet(replica.Options{

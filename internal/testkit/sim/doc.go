@@ -59,6 +59,8 @@
 //	plane_ends.go     consumers that have read all that a replica serves
 //	plane_full.go     the metadata log of a World, which replaces the history
 //	plane_handover.go planned leader changes, and records with acks=1
+//	plane_yield.go    leaders that are cut off or resign, and followers that count as slow
+//	plane_trials.go   single faults of that kind, and the times of their remedies
 //	plane_moves.go    reassignments, and the logs of replicas that are added and removed
 //	plane_clean.go    log compaction, and consumers that build a table
 //	plane_check.go    the invariants

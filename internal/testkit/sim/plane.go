@@ -27,7 +27,7 @@ type PlaneSometimes struct {
 	Committed, Acked, Retried, Duplicates, Led, Elections, ElectedELR, Unclean, LostUnclean, Truncated, Resets, Refused, Ready,
 	StreamsBroken, Expanded, Shrunk, Proposed, ProposedAgain, Rejected, Ineligible, StalePartitionEpoch, HWBlocked, Resigned, MinChanged, MinRefused,
 	Crashes, Wipes, Losses, LossSeen, Materialised, StartsMoved, Isolated, AckedAlone, HandedOver, Held, NotHandedOver, NotEnough, NotEnoughAfter,
-	Confirmed, Unconfirmed, EndUnknown, Lively, Excused, Moves, MovesCancelled, MovesEnded, Dropped,
+	Yielded, Trials, Confirmed, Unconfirmed, EndUnknown, Lively, Excused, Moves, MovesCancelled, MovesEnded, Dropped,
 	Cleaned, Purged, TablesRead, ElectedAsPlanned, ElectedBySetting int
 }
 
@@ -95,6 +95,7 @@ const (
 	pvClean
 	pvRead
 	pvOutage
+	pvHalfWork
 	pvCount
 )
 
@@ -135,6 +136,7 @@ type plane struct {
 	former    bool // metadata.version 1: followers join the ISR without the leader's producer table (K6)
 
 	unclean uncleanState
+	half    halfWork
 
 	checks  []*pchecker
 	updated map[int32][]int32 // by partition: the ISR that the last proposal of a leader has set
@@ -362,6 +364,9 @@ func RunPlane(o PlaneOptions) (failure string, some PlaneSometimes) {
 	}
 	if w.failure == "" && !w.excused {
 		w.liveness()
+	}
+	if w.failure == "" && w.Some.Lively > 0 && w.weights[pvHalfWork] > 0 && w.full == nil {
+		w.runTrial()
 	}
 	if w.excused {
 		return "", w.Some

@@ -16,6 +16,8 @@ const (
 	bugConfirmedFromAnswer                         // R18: a confirmation is valid from the arrival of the answer
 	bugLeaderReportsOldEnd                         // H11: a new leader reports its high watermark as the end at once
 	bugFollowerReportsOldEnd                       // H11: a follower reports the high watermark that it has recovered as the end
+	bugYieldsOnOldHeartbeats                       // H6: heartbeats from before a proposal to yield count
+	bugYieldsWhileAllSlow                          // H8: a leader may yield although the commits of the voters are slow
 	bugTruncateToHW                                // R2: a follower truncates its log to the high watermark on a new epoch
 	bugStaleClears                                 // R6: a refusal for a stale partition epoch ends the proposal
 	bugLeadsUnregistered                           // R7: a node leads although the image shows another incarnation as registered
@@ -104,6 +106,18 @@ var planeProfiles = map[string]func(w *plane){
 	"unclean-command": func(w *plane) { w.longOutages(); w.weights[pvUnclean] = 60 },
 	// The same, but the topic's setting elects them.
 	"unclean-setting": func(w *plane) { w.longOutages(); w.weights[pvUnclean], w.weights[pvOutage] = 0, 300 },
+	// Leaders are cut off from their followers, and see the outcome of their proposals late. A trial follows.
+	"cut-offs": func(w *plane) {
+		w.halfWorks()
+		w.parts, w.perStep, w.weights[pvApply], w.weights[pvCrash], w.weights[pvFence] = 1, 20, 40, 1, 2
+		w.half.yields = w.rng.IntN(8) > 0
+	},
+	// Leaders resign while their leadership is confirmed.
+	"resignations": func(w *plane) {
+		w.halfWorks()
+		w.parts, w.perStep, w.weights[pvBeat], w.weights[pvAskEnd], w.weights[pvAway], w.weights[pvCrash] = 1, 1, 600, 300, 8, 1
+		w.weights[pvResign], w.weights[pvLose], w.weights[pvWipe] = 0, 0, 0
+	},
 	// Replicas are added and removed.
 	"moves": func(w *plane) {
 		w.weights[pvMove], w.weights[pvTick], w.weights[pvCall], w.weights[pvApply], w.weights[pvServe] = 40, 200, 150, 150, 100
@@ -150,7 +164,7 @@ func (w *plane) longOutages() {
 
 // planeProfileNames are the profiles that successive seeds use.
 var planeProfileNames = []string{"any", "crashes", "fences", "isr", "wipes", "losses", "unclean", "min", "deletes", "slow", "streams", "swaps", "measured",
-	"returns", "stale", "begins", "hand-overs", "late-hand-overs", "confirmed", "moves",
+	"returns", "stale", "begins", "hand-overs", "late-hand-overs", "confirmed", "moves", "cut-offs", "resignations",
 	"compaction", "compacted-swaps", "slow-readers", "compacted-moves", "compacted-wipes", "unclean-command", "unclean-setting"}
 
 // planeScorecard has one bug per rule of the data plane, which violates that rule.
@@ -188,6 +202,25 @@ var planeScorecard = []planeBug{
 	{"speaks-unconfirmed", bugSpeaksUnconfirmed, "confirmed", 1000},
 	{"keeps-former-log", bugKeepsFormerLog, "compacted-moves", 4000},
 	{"confirmed-from-the-answer", bugConfirmedFromAnswer, "confirmed", 4000},
+
+	{"resigned-leader-speaks", 0, "resignations", 1000},
+	{"cut-off-shrinks", 0, "cut-offs", 500},
+	{"yields-at-once", 0, "cut-offs", 500},
+	{"yields-before-version", 0, "cut-offs", 500},
+	{"yield-acks-alone", 0, "cut-offs", 1000},
+	{"refused-yield-repeats", 0, "cut-offs", 500},
+	{"yield-counts-pauses", 0, "cut-offs", 500},
+	{"slow-follower-stays", 0, "cut-offs", 500},
+	{"slow-at-once", 0, "cut-offs", 500},
+	{"slow-rejoins-caught-up", 0, "cut-offs", 500},
+	{"slow-leaves-although-needed", 0, "cut-offs", 500},
+	{"needed-kept-out", 0, "cut-offs", 500},
+	{"probation-constant", 0, "cut-offs", 500},
+	{"probation-outlives-restart", 0, "cut-offs", 500},
+	{"slow-without-own-commits", 0, "cut-offs", 1000},
+	{"slow-without-other-followers", 0, "cut-offs", 1000},
+	{"yields-on-old-heartbeats", bugYieldsOnOldHeartbeats, "cut-offs", 500},
+	{"yields-while-all-slow", bugYieldsWhileAllSlow, "cut-offs", 500},
 
 	{"purge-without-followers", 0, "compaction", 8000},
 	{"purge-counts-isr-only", 0, "compaction", 8000},

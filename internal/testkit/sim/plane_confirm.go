@@ -132,7 +132,7 @@ func (f *fullMeta) followed(at int) bool {
 // offset.
 func (w *plane) askEnd(m *machine) {
 	for _, r := range m.replicas {
-		if r == nil || !r.leads {
+		if r == nil || !r.leads || r.leading.MayBeReplaced() {
 			continue
 		}
 		if !m.confirmed.Holds(time.UnixMilli(w.now)) && w.o.Bugs&bugSpeaksUnconfirmed == 0 {
@@ -142,6 +142,8 @@ func (w *plane) askEnd(m *machine) {
 		w.Some.Confirmed++
 		if n := int64(len(w.checks[r.p].committed)); r.log.End() < n {
 			w.fail("R18: node %d says in epoch %d that partition %d ends at %d; %d are committed", m.id, r.view.LeaderEpoch, r.p, r.log.End(), n)
+		} else if n > 0 && w.checks[r.p].committed[n-1].by > r.view.LeaderEpoch {
+			w.fail("R18: node %d says in epoch %d where partition %d ends; a later leader has committed records", m.id, r.view.LeaderEpoch, r.p)
 		}
 	}
 }

@@ -23,6 +23,8 @@ func (w *plane) one() {
 		}
 	case k == pvOutage:
 		w.outageEvent()
+	case k == pvHalfWork:
+		w.halfWorkEvent()
 	case k == pvBeat:
 		w.beatEvent()
 	default:

@@ -18,6 +18,9 @@
 //	leader.go    a leader: followers' progress, and the high watermark
 //	isr.go       changes of the ISR that a leader proposes
 //	handover.go  planned changes of leader
+//	yield.go     a leader that is cut off from its followers
+//	pace.go      which nodes are slow
+//	slow.go      slow followers and the ISR
 //	follower.go  a follower: which pushes fit, and what becomes of its log
 //	repair.go    damaged logs, and the log start
 //	clean.go     log compaction, and the producer table of a follower that joins the ISR
