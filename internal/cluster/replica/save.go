@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -28,12 +29,14 @@ type unsaved struct {
 	log   *partition.Log
 	hw    int64
 	since time.Time // when it was first seen
+	round int64     // in which it was last seen
 }
 
 // saver is the state of runSaves.
 type saver struct {
 	set     *Set
-	pending map[*partition.Log]unsaved
+	pending map[*partition.Log]*unsaved
+	round   int64 // calls of collect
 	debt    int64 // bytes by which the last periods have exceeded saveBytes
 }
 
@@ -59,24 +62,30 @@ func (r *Replica) needsSave() (needs, urgent bool) {
 
 // collect returns the logs to be saved: those below the minimum ISR, and those whose high watermark has been unchanged for idle, oldest first.
 func (v *saver) collect(now time.Time, idle time.Duration) (urgent, others []*partition.Log) {
-	pending := make(map[*partition.Log]unsaved, len(v.pending))
-	var due []unsaved
+	if len(v.pending) == 0 { // also releases its memory
+		v.pending = map[*partition.Log]*unsaved{}
+	}
+	v.round++
+	var due []*unsaved
 	for _, r := range v.set.All() {
 		switch needs, short := r.needsSave(); {
 		case short:
 			urgent = append(urgent, r.log)
 		case needs:
-			u, seen := v.pending[r.log]
-			if hw := r.log.HighWatermark(); !seen || u.hw != hw {
-				u = unsaved{r.log, hw, now}
+			u, hw := v.pending[r.log], r.log.HighWatermark()
+			if u == nil {
+				u = &unsaved{log: r.log, hw: hw, since: now}
+				v.pending[r.log] = u
+			} else if u.hw != hw {
+				u.hw, u.since = hw, now
 			}
-			if pending[r.log] = u; now.Sub(u.since) >= idle {
+			if u.round = v.round; now.Sub(u.since) >= idle {
 				due = append(due, u)
 			}
 		}
 	}
-	v.pending = pending
-	slices.SortFunc(due, func(a, b unsaved) int { return a.since.Compare(b.since) })
+	maps.DeleteFunc(v.pending, func(_ *partition.Log, u *unsaved) bool { return u.round != v.round })
+	slices.SortFunc(due, func(a, b *unsaved) int { return a.since.Compare(b.since) })
 	for _, u := range due {
 		others = append(others, u.log)
 	}
