@@ -38,17 +38,18 @@ func linkOf(links *[]link, a, b int32) *link {
 }
 
 // runs reports whether a process of a node is known to run, in service or not.
-func (f *Facts) runs(id int32) bool {
+// Another node's word counts if it has heard from it within some milliseconds.
+func (f *Facts) runs(id int32, withinMs int64) bool {
 	n := f.Nodes[id]
-	return n != nil && (n.State == Up || n.Running || n.Info != nil || heardOf(f.Witnesses, id))
+	return n != nil && (n.State == Up || n.Running || n.Info != nil || heardOf(f.Witnesses, id, withinMs))
 }
 
-// heardOf reports whether a node is among those that have answered, or one of them has just heard from it.
-func heardOf(answers []*chronikapi.NodeInfoResponse, id int32) bool {
+// heardOf reports whether a node is among those that have answered, or one of them has recently heard from it.
+func heardOf(answers []*chronikapi.NodeInfoResponse, id int32, withinMs int64) bool {
 	return slices.ContainsFunc(answers, func(a *chronikapi.NodeInfoResponse) bool {
 		return a.NodeID == id || slices.ContainsFunc(a.Peers, func(p chronikapi.Peer) bool {
 			open := p.State == chronikapi.PeerConnected || p.State == chronikapi.PeerHalf
-			return p.NodeID == id && open && p.HeardMsAgo >= 0 && p.HeardMsAgo <= heardWithinMs
+			return p.NodeID == id && open && p.HeardMsAgo >= 0 && p.HeardMsAgo <= withinMs
 		})
 	})
 }
@@ -57,7 +58,7 @@ func heardOf(answers []*chronikapi.NodeInfoResponse, id int32) bool {
 func (f *Facts) linksIn(answers []*chronikapi.NodeInfoResponse) (links []link) {
 	member := map[int32]bool{}
 	for id := range f.Nodes {
-		member[id] = heardOf(answers, id) && !f.refused(id) && !f.lostDisk(id) && len(f.seenAs(id, chronikapi.PeerEmpty)) == 0
+		member[id] = heardOf(answers, id, heardWithinMs) && !f.refused(id) && !f.lostDisk(id) && len(f.seenAs(id, chronikapi.PeerEmpty)) == 0
 	}
 	for _, a := range answers {
 		for _, p := range a.Peers {
@@ -85,13 +86,27 @@ func (f *Facts) brokenLinks() []link {
 	})
 	for _, t := range f.troubles() {
 		// A follower that was down for some of that time had another reason to be silent.
-		if follower := f.Nodes[t.Peer]; t.Cause == chronikapi.TroubleCutOff && f.runs(t.NodeID) && follower != nil && follower.State == Up &&
+		if follower := f.Nodes[t.Peer]; t.Cause == chronikapi.TroubleCutOff && f.runs(t.NodeID, heardWithinMs) && follower != nil && follower.State == Up &&
 			(follower.UptimeMs < 0 || follower.UptimeMs > t.ForMs) {
 			linkOf(&links, t.NodeID, t.Peer)
 		}
 	}
 	slices.SortFunc(links, func(a, b link) int { return slices.Compare(a.ends[:], b.ends[:]) })
 	return links
+}
+
+// controllerLink returns the link between a fenced node and the controller, if the controller does not hear from it although others do. The
+// fence confirms that this has lasted. A refused connection does not count: the node may have started since.
+func (f *Facts) controllerLink(id, controller int32) []link {
+	for _, w := range f.Witnesses {
+		for _, p := range w.Peers {
+			silent := p.HeardMsAgo > 2*heardWithinMs || p.State == chronikapi.PeerUnreachable
+			if w.NodeID == controller && p.NodeID == id && silent && f.runs(id, heardWithinMs) {
+				return []link{{ends: [2]int32{min(id, controller), max(id, controller)}, errs: [2]string{p.Error}}}
+			}
+		}
+	}
+	return nil
 }
 
 // of returns the broken links of a node.

@@ -47,7 +47,7 @@ func (f *Facts) findFaults() *faults {
 	x := &faults{nodes: map[int32]*fault{}, links: f.brokenLinks()}
 	for _, r := range f.troubles() {
 		order := slices.Index(causes, r.Cause)
-		if order < 0 || !f.runs(r.NodeID) {
+		if order < 0 || !f.runs(r.NodeID, linkSilentMs) { // the pings of such a node may be late
 			continue
 		}
 		t := x.nodes[r.NodeID]
@@ -77,15 +77,18 @@ func (t *fault) add(r *chronikapi.Trouble) {
 func (s *Status) addFenced(f *Facts, x *faults, id int32) {
 	finding := Finding{Code: NodeFenced, Severity: Degraded, Nodes: []int32{id}}
 	why := "the controller has not heard from it"
-	switch t := x.nodes[id]; {
+	t, links := x.nodes[id], f.controllerLink(id, s.Controller)
+	if t.stalls() || slices.ContainsFunc(x.of(id), func(l link) bool { return l.joins(s.Controller) }) {
+		links = x.take(id)
+	}
+	switch {
 	case t.stalls():
 		finding.Cause = t.cause
-		why, finding.Next = t.describe(id, x.take(id))
-	case slices.ContainsFunc(x.links, func(l link) bool { return l.joins(id) && l.joins(s.Controller) }):
-		links := x.take(id)
+		why, finding.Next = t.describe(id, links)
+	case len(links) > 0:
 		finding.Cause, finding.Next = chronikapi.TroubleCutOff, checkLinks(id, links)
 		why = "it runs, but " + describeLinks(id, links)
-	case f.runs(id):
+	case f.runs(id, heardWithinMs):
 		why, finding.Next = "it runs, but is not in service", fmt.Sprintf("wait if it is starting or stopping; otherwise read the log of node %d", id)
 	}
 	delete(x.nodes, id)

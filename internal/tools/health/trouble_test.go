@@ -90,6 +90,12 @@ func TestOneFaultIsOneFinding(t *testing.T) {
 			NodeFenced, Degraded, "no metadata from the controller for 7s; node 1 cannot connect to node 3", "from node 1 to the wal and raft ports of node 3"},
 		"fenced, and cut off from the controller only": {3, func(a infos) { cut(a, 1, 3) },
 			NodeFenced, Degraded, "node 3 is fenced: it runs, but node 3 is cut off from node 1", "between node 3 and node 1"},
+		"fenced before its silent connection is closed": {3, func(a infos) {
+			sees(a[1], chronikapi.Peer{NodeID: 3, State: chronikapi.PeerConnected, HeardMsAgo: 3500})
+		}, NodeFenced, Degraded, "node 3 is cut off from node 1", "between node 3 and node 1"},
+		"fenced for its disk, with late pings": {3, func(a infos) {
+			a[1].Troubles, a[1].Peers[1].HeardMsAgo, a[2].Peers[1].HeardMsAgo = troubles{hangs}, 2500, 2500
+		}, NodeFenced, Degraded, "its disk hangs", "check the disk of node 3"},
 		"fenced while it starts": {3, func(infos) {}, NodeFenced, Degraded, "it runs, but is not in service", "wait"},
 		"fenced and down": {3, func(a infos) { cut(a, 1, 3); cut(a, 2, 3); a[1].Troubles = troubles{silent(1, 3), slow(1), hangs} },
 			NodeFenced, Degraded, "the controller has not heard from it", "start node 3 again"},
