@@ -8,11 +8,12 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+	"time"
 )
 
 const (
-	diskBytes = 900 << 20 // per node
-	fillChunk = 4 << 20
+	diskBytes    = 900 << 20 // per node
+	fillAttempts = 1000
 )
 
 // mountDisks mounts a separate in-memory file system for each node's directory, and reports whether mounting was permitted.
@@ -38,28 +39,27 @@ func mountDisks(t testing.TB, dir string, n int) bool {
 
 func nodeDir(dir string, node int) string { return filepath.Join(dir, fmt.Sprintf("node%d", node+1)) }
 
-func ballast(dir string) string { return filepath.Join(dir, "ballast") }
-
-// fill uses up all free space on a node's disk.
-func fill(dir string) error {
-	f, err := os.OpenFile(ballast(dir), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	var end int64
-	for syscall.Fallocate(int(f.Fd()), 0, end, fillChunk) == nil { // much faster than writing, which takes the rest and reports errors
-		end += fillChunk
-	}
-	zero := make([]byte, fillChunk)
-	for size := len(zero); size > 0; {
-		if _, err := f.Write(zero[:size]); errors.Is(err, syscall.ENOSPC) {
-			size /= 4
-		} else if err != nil {
+// fill takes all free space from a node's disk, by shrinking it to what is in use. Writing a large file would take seconds.
+func fill(dir string) (err error) {
+	for range fillAttempts {
+		var st syscall.Statfs_t
+		if err := syscall.Statfs(dir, &st); err != nil {
 			return fmt.Errorf("fill disk: %w", err)
 		}
+		used := max(1, int64(st.Blocks-st.Bfree)) * int64(st.Bsize)   // a size of 0 is unlimited
+		if err = resize(dir, used); !errors.Is(err, syscall.EINVAL) { // otherwise the node has used more meanwhile
+			return err
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return err
+}
+
+func unfill(dir string) error { return resize(dir, diskBytes) }
+
+func resize(dir string, bytes int64) error {
+	if err := syscall.Mount("", dir, "", syscall.MS_REMOUNT, "size="+strconv.FormatInt(bytes, 10)); err != nil {
+		return fmt.Errorf("resize disk %s: %w", dir, err)
 	}
 	return nil
 }
-
-func unfill(dir string) error { return os.Remove(ballast(dir)) }
