@@ -149,6 +149,7 @@ func (m *Membership) startRaft() error {
 		return errors.Join(fmt.Errorf("start raft: %w", err), m.transport.Close())
 	}
 	m.transport.raft.Store(m.raft)
+	m.store.leads.Store(new(m.Leading))
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,6 +23,10 @@ var (
 // with its heartbeats indefinitely.
 const stuckAfter = 10 * time.Second
 
+// followerPatience multiplies stuckAfter while this node does not lead. It then holds nobody up, and must survive the election that replaces
+// it (H4). The limit remains, because the requests of other members pile up behind the write.
+const followerPatience = 30
+
 // reservedBytes is more than the store ever needs, with its last few hundred entries.
 const reservedBytes = 1 << 20
 
@@ -30,6 +35,7 @@ type store struct {
 	db      *bbolt.DB
 	onFatal func(error)
 	stuck   time.Duration
+	leads   atomic.Pointer[func() bool] // nil until Raft runs
 
 	mu       sync.Mutex // guards voteTerm
 	voteTerm []byte     // term of a vote whose candidate is not known yet; neither durable nor visible to reads
@@ -81,16 +87,30 @@ func (s *store) ready() bool {
 
 // update runs one transaction. An error is fatal, because memory and file may differ after it.
 func (s *store) update(what string, fn func(*bbolt.Tx) error) error {
-	timer := time.AfterFunc(s.stuck, func() {
-		s.onFatal(fmt.Errorf("%s: %w: not written within %v", what, ErrStore, s.stuck))
-	})
-	defer timer.Stop()
+	done := make(chan struct{})
+	defer close(done)
+	go s.watch(what, done)
 	if err := s.db.Update(fn); err != nil {
 		err = fmt.Errorf("%s: %w: %v", what, ErrStore, err)
 		s.onFatal(err)
 		return err
 	}
 	return nil
+}
+
+// watch ends the process unless a write is done in time.
+func (s *store) watch(what string, done <-chan struct{}) {
+	for round := 1; ; round++ {
+		select {
+		case <-done:
+			return
+		case <-time.After(s.stuck):
+		}
+		if leads := s.leads.Load(); leads == nil || (*leads)() || round == followerPatience {
+			s.onFatal(fmt.Errorf("%s: %w: not written within %v", what, ErrStore, time.Duration(round)*s.stuck))
+			return
+		}
+	}
 }
 
 // Close closes the file.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -220,6 +221,20 @@ func TestStuckWriteIsFatal(t *testing.T) {
 	close(release)
 	if err := <-done; err != nil {
 		t.Error(err)
+	}
+}
+
+// A controller whose disk hangs transfers its role, and then has to write its successor's term.
+func TestStuckWriteOfAFollowerWaitsLonger(t *testing.T) {
+	for leads, want := range map[bool]time.Duration{true: stuckAfter, false: 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			began, fatal := time.Now(), time.Duration(0)
+			s := &store{stuck: stuckAfter, onFatal: func(error) { fatal = time.Since(began) }}
+			s.leads.Store(new(func() bool { return leads }))
+			if s.watch("write", nil); fatal != want {
+				t.Errorf("leads %t: the process ended after %v, want %v", leads, fatal, want)
+			}
+		})
 	}
 }
 
