@@ -27,6 +27,15 @@ func (f *fixture) withTails(n, size int) (logs []*Log, batch []byte) {
 	return logs, batch
 }
 
+// writeAndSave writes logs to segments, and makes States that name these durable.
+func (f *fixture) writeAndSave(logs []*Log) error {
+	if err := f.s.writeTails(logs); err != nil {
+		return err
+	}
+	_, err := f.s.SaveHighWatermarks(logs, allBytes)
+	return err
+}
+
 func isSegmentSync(op vfs.Op, path string) bool {
 	return op&(vfs.OpSync|vfs.OpSyncDir) != 0 && !strings.Contains(path, "/wal")
 }
@@ -149,7 +158,7 @@ func TestPowerFailsWhileAGroupIsWritten(t *testing.T) {
 	}
 	logs, batch := f.withTails(8, 1000)
 	armed.Store(true)
-	if err := errors.Join(f.s.writeTails(logs), f.s.SaveHighWatermarks(logs)); err != nil {
+	if err := f.writeAndSave(logs); err != nil {
 		t.Fatal(err)
 	}
 	armed.Store(false)
@@ -181,7 +190,7 @@ func TestFullDiskInAGroup(t *testing.T) {
 		if isNoSpace(err) != (rule.Hits() > 0) {
 			t.Fatalf("call %d: %v after %d faults", skip, err, rule.Hits())
 		}
-		if err := errors.Join(f.s.writeTails(logs), f.s.SaveHighWatermarks(logs)); err != nil {
+		if err := f.writeAndSave(logs); err != nil {
 			t.Fatalf("call %d: %v", skip, err)
 		}
 		f.reopen()
