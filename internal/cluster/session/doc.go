@@ -26,4 +26,7 @@
 //	liveness.go      what the controller asks before a leader may yield
 //	applied.go       the metadata offset that each broker has applied
 //	confirmation.go  how long a broker can be sure that it still leads
+//
+// The tests sim_test.go and sim_world_test.go simulate clusters with hung disks, firewalls and pauses. To replay
+// a seed: CHRONIK_SEED=n go test ./internal/cluster/session -run TestSeeds.
 package session
