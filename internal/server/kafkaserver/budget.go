@@ -15,13 +15,14 @@ type byteBudget struct {
 
 	mu      sync.Mutex // guards the rest
 	used    int64
+	pinned  int64          // the part of used that waiters hold, and so cannot return
 	newest  bool           // serve the newest waiter next, not the oldest
 	waiters []budgetWaiter // oldest first; bounded by the number of connections
 }
 
 type budgetWaiter struct {
-	n     int64
-	ready chan struct{}
+	n, held int64
+	ready   chan struct{}
 }
 
 // newBudget returns a budget of limit bytes.
@@ -39,13 +40,18 @@ func (b *byteBudget) try(n int64) bool {
 }
 
 // take waits until n bytes are free. A request for more than the limit is granted only when the budget is otherwise unused.
-func (b *byteBudget) take(ctx context.Context, n int64) error {
+func (b *byteBudget) take(ctx context.Context, n int64) error { return b.takeMore(ctx, n, 0) }
+
+// takeMore is take for a caller that holds some bytes of the budget while it waits. If waiters hold all that is in use, one of them is served
+// even over the limit: otherwise they would wait for each other, or one for itself.
+func (b *byteBudget) takeMore(ctx context.Context, n, held int64) error {
 	if b.try(n) {
 		return nil
 	}
-	w := budgetWaiter{n: n, ready: make(chan struct{})}
+	w := budgetWaiter{n: n, held: held, ready: make(chan struct{})}
 	b.mu.Lock()
 	b.waiters = append(b.waiters, w)
+	b.pinned += held
 	b.wakeLocked()
 	b.mu.Unlock()
 	select {
@@ -58,6 +64,7 @@ func (b *byteBudget) take(ctx context.Context, n int64) error {
 	for i := range b.waiters {
 		if b.waiters[i].ready == w.ready {
 			b.waiters = slices.Delete(b.waiters, i, i+1)
+			b.pinned -= held
 			b.wakeLocked()
 			return ctx.Err()
 		}
@@ -92,10 +99,11 @@ func (b *byteBudget) wakeLocked() {
 			i = len(b.waiters) - 1
 		}
 		w := b.waiters[i]
-		if b.used+w.n > b.limit && b.used > 0 {
+		if b.used+w.n > b.limit && b.used > b.pinned {
 			return
 		}
 		b.used += w.n
+		b.pinned -= w.held
 		b.newest = !b.newest
 		b.waiters = slices.Delete(b.waiters, i, i+1)
 		close(w.ready)
@@ -118,6 +126,13 @@ func (b *byteBudget) hasRoom() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiters) == 0 && b.used <= b.limit/2
+}
+
+// contended reports whether there are waiters.
+func (b *byteBudget) contended() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.waiters) > 0
 }
 
 // inUse returns the bytes in use, for metrics and tests.

@@ -185,10 +185,19 @@ func (c *conn) readable() (over bool) {
 		if c.ctx.Err() != nil {
 			return true
 		}
+		// A client that pipelines would keep its large buffer forever. While others wait for one, it keeps it for one frame.
+		yields := c.buf != nil && cap(c.buf.b) > readChunkBytes && c.buf.taken.contended()
+		if yields {
+			c.dropIfEmpty()
+		}
 		if c.err = c.room(); c.err != nil {
 			return true
 		}
 		free := c.buf.b[len(c.buf.b):cap(c.buf.b)]
+		if yields && cap(c.buf.b) > readChunkBytes {
+			size, _ := c.s.frameSize(c.buf.b[c.r:])
+			free = free[:min(len(free), 4+size-len(c.buf.b[c.r:]))]
+		}
 		n, err := c.nc.ReadAvailable(free)
 		switch {
 		case err == syscall.EINTR:
@@ -301,15 +310,16 @@ func (c *conn) newBuffer(n int, data []byte) error {
 	}
 	budget := c.s.budgetFor(n)
 	if !budget.try(int64(n)) {
-		var own int64
+		var held int64
 		if c.buf != nil && c.buf.taken != nil {
 			budget.force(c.buf.cost)
 			c.buf.taken.give(c.buf.cost)
 			c.buf.taken = budget
 			c.heldIn.Store(budget)
-			own = min(c.buf.cost, int64(n))
+			held = c.buf.cost
 		}
-		if !c.await(budget, int64(n)-own) {
+		own := min(held, int64(n))
+		if !c.await(budget, int64(n)-own, held) {
 			return errNoMemory
 		}
 		if own > 0 {
@@ -326,12 +336,13 @@ func (c *conn) newBuffer(n int, data []byte) error {
 	return nil
 }
 
-// await waits for n bytes of a budget. The server does not read meanwhile, so this time does not count as client inactivity.
-func (c *conn) await(budget *byteBudget, n int64) bool {
+// await waits for n bytes of a budget, of which the connection has held already. The server does not read meanwhile, so this time does not
+// count as client inactivity.
+func (c *conn) await(budget *byteBudget, n, held int64) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, memoryWait)
 	defer cancel()
 	c.waiting.Store(true)
-	err := budget.take(ctx, n)
+	err := budget.takeMore(ctx, n, held)
 	now := c.s.now.Load()
 	c.lastActive.Store(now)
 	if c.frameSince.Load() != 0 {
