@@ -249,7 +249,7 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 	}
 	log := r.Log()
 	config := log.Config()
-	info, err := recordbatch.Validate(part.records, config.Limits(p.nowMs))
+	info, err := p.s.validator.validate(p.conn.ctx, part.records, config.Limits(p.nowMs))
 	if err == nil && info.Codec() == recordbatch.Zstd && p.version < produceZstd {
 		err = kerr.UnsupportedCompressionType
 	}

@@ -14,12 +14,16 @@ const recompressedBytes = 64 << 20
 // recompressor gives batches the codec of their topic's compression.type. It runs on the goroutines of the connections, without a lock of
 // a partition.
 type recompressor struct {
-	turns   *byteBudget // one for each processor, because each needs an encoder and the decompressed records
+	turns   *byteBudget // one for each processor or for each 256 MiB of a small node, because each needs an encoder and the decompressed records
 	results *byteBudget
 }
 
-func newRecompressor() recompressor {
-	return recompressor{turns: newBudget(int64(runtime.GOMAXPROCS(0))), results: newBudget(recompressedBytes)}
+func newRecompressor(l Limits) recompressor {
+	turns := int64(runtime.GOMAXPROCS(0))
+	if l.MemoryShare < 1 {
+		turns = min(turns, max(l.scale(8), 1))
+	}
+	return recompressor{turns: newBudget(turns), results: newBudget(l.scale(recompressedBytes))}
 }
 
 // convert returns the batch to append in place of a validated one. Unless it fails, the caller must pass that batch to release.

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"math/bits"
 	"sync"
+	"sync/atomic"
 )
 
 // Buffer sizes are powers of two from smallestBuffer to largestBuffer. Larger buffers are allocated on demand and not kept. The free lists
@@ -10,7 +11,7 @@ import (
 const (
 	smallestBuffer = 1 << 10
 	largestBuffer  = 16 << 20
-	keptPerClass   = 8 << 20 // free bytes kept per size, at least one buffer
+	keptPerClass   = 8 << 20 // free bytes kept per size with full budgets
 )
 
 // buffer is a byte slice that release returns to its free list.
@@ -28,6 +29,11 @@ type bufferClass struct {
 }
 
 var bufferClasses [15]bufferClass // 1 KiB ... 16 MiB
+
+// keptBytes is keptPerClass for the memory of this process. One buffer of up to twice the size is kept too.
+var keptBytes atomic.Int64
+
+func init() { keptBytes.Store(keptPerClass) }
 
 // getBuffer returns an empty buffer with room for n bytes.
 func getBuffer(n int) *buffer {
@@ -66,7 +72,7 @@ func (b *buffer) release() {
 	b.b = b.b[:0]
 	c := &bufferClasses[b.class]
 	c.mu.Lock()
-	if len(c.free) == 0 || len(c.free) < keptPerClass>>(10+b.class) {
+	if kept := keptBytes.Load(); int64(len(c.free)) < kept>>(10+b.class) || len(c.free) == 0 && int64(cap(b.b)) <= 2*kept {
 		c.free = append(c.free, b)
 	}
 	c.mu.Unlock()

@@ -37,9 +37,14 @@ var defaultLimits = Limits{
 	LoginFailureDelay: 100 * time.Millisecond,
 }
 
-// withDefaults replaces zero fields by their defaults.
+// scale returns the size on this node of a budget with the given full size.
+func (l Limits) scale(full int64) int64 { return int64(float64(full) * l.MemoryShare) }
+
+// withDefaults replaces zero fields by their defaults, reduced to MemoryShare. A request that exceeds its budget is still served, alone.
 func (l Limits) withDefaults() Limits {
+	l.MemoryShare = cmp.Or(l.MemoryShare, 1)
 	d := defaultLimits
+	d.MaxConnections = min(d.MaxConnections, int(l.scale(2*int64(d.MaxConnections)))) // an idle one takes little
 	l.RequestMaxBytes = cmp.Or(l.RequestMaxBytes, d.RequestMaxBytes)
 	l.MaxConnections = cmp.Or(l.MaxConnections, d.MaxConnections)
 	if l.Descriptors > 0 {
@@ -47,10 +52,10 @@ func (l Limits) withDefaults() Limits {
 	}
 	l.MaxPerIP = cmp.Or(l.MaxPerIP, d.MaxPerIP)
 	l.IdleTimeout = cmp.Or(l.IdleTimeout, d.IdleTimeout)
-	l.FrameBytes = cmp.Or(l.FrameBytes, d.FrameBytes)
-	l.LargeFrameBytes = cmp.Or(l.LargeFrameBytes, max(d.LargeFrameBytes, int64(l.RequestMaxBytes)+4))
-	l.ChunkBytes = cmp.Or(l.ChunkBytes, d.ChunkBytes)
-	l.FetchBytes = cmp.Or(l.FetchBytes, d.FetchBytes)
+	l.FrameBytes = cmp.Or(l.FrameBytes, l.scale(d.FrameBytes))
+	l.LargeFrameBytes = cmp.Or(l.LargeFrameBytes, l.scale(max(d.LargeFrameBytes, int64(l.RequestMaxBytes)+4)))
+	l.ChunkBytes = cmp.Or(l.ChunkBytes, l.scale(d.ChunkBytes))
+	l.FetchBytes = cmp.Or(l.FetchBytes, l.scale(d.FetchBytes))
 	l.MaxInFlight = cmp.Or(l.MaxInFlight, d.MaxInFlight)
 	l.LoginFailureDelay = cmp.Or(l.LoginFailureDelay, d.LoginFailureDelay)
 	l.MaxResponseBytes = cmp.Or(l.MaxResponseBytes, d.MaxResponseBytes)

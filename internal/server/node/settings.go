@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/server/resources"
 	"github.com/chronik-io/chronik/internal/shellword"
 )
 
@@ -19,8 +20,11 @@ type cleanerSettings struct {
 	bytesPerSecond int64 // 0 for no limit
 }
 
-func cleanerSettingsOf(l config.Layers) cleanerSettings {
+func cleanerSettingsOf(l config.Layers, m resources.Memory) cleanerSettings {
 	s := cleanerSettings{every: config.BrokerDuration(config.CleanerBackoffMs, l), dedupeBytes: config.BrokerInt(config.CleanerDedupeBytes, l)}
+	if _, source := config.Broker(config.BrokerSetting(config.CleanerDedupeBytes), l); source == config.SourceDefault {
+		s.dedupeBytes = m.Scale(s.dedupeBytes)
+	}
 	if rate, err := strconv.ParseFloat(config.BrokerString(config.CleanerBytesPerSecond, l), 64); err == nil && rate < math.MaxInt64 {
 		s.bytesPerSecond = int64(rate)
 	}
@@ -31,7 +35,7 @@ func cleanerSettingsOf(l config.Layers) cleanerSettings {
 func (n *Node) followCleanerSettings() {
 	var current cleanerSettings
 	apply := func(im *metadata.Image) {
-		s := cleanerSettingsOf(controller.Layers(im, n.static, n.id.NodeID, ""))
+		s := cleanerSettingsOf(controller.Layers(im, n.static, n.id.NodeID, ""), n.memory)
 		if s != current { // a new interval starts anew, so other changes must not set it again
 			current = s
 			n.store.SetCleanerLimits(s.dedupeBytes, s.bytesPerSecond)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/server/resources"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -87,9 +88,10 @@ func TestCleanerSettingsChangeAtRunTime(t *testing.T) {
 	r.setForCluster(config.CleanerBackoffMs, "10")
 	eventually(t, "the log is compacted", time.Minute, func() bool { return log.CleanPoints().Clean > 0 })
 
+	small := resources.Memory{Share: 0.125}
 	got := cleanerSettingsOf(config.Layers{Broker: map[string]string{config.CleanerBytesPerSecond: "2048.5"},
-		Default: map[string]string{config.CleanerBytesPerSecond: "4096", config.CleanerDedupeBytes: "2000000"}})
-	if want := (cleanerSettings{15 * time.Second, 2000000, 2048}); got != want || cleanerSettingsOf(config.Layers{}).bytesPerSecond != 0 {
+		Default: map[string]string{config.CleanerBytesPerSecond: "4096", config.CleanerDedupeBytes: "2000000"}}, small)
+	if want := (cleanerSettings{15 * time.Second, 2000000, 2048}); got != want || cleanerSettingsOf(config.Layers{}, small) != (cleanerSettings{15 * time.Second, 16 << 20, 0}) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

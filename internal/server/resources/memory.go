@@ -13,7 +13,7 @@ import (
 // once. Below the limit, garbage may reach three times the live heap; with half the live heap, the collector took a quarter of the time of
 // metadata changes. The WAL's ring, 128 MiB at most, is outside the heap and not counted.
 //
-// During startup most of what is read stays live, so a memory limit or a small percentage would only cause repeated collections.
+// During startup most of what is read stays live, so a low memory limit or a small percentage would only cause repeated collections.
 const (
 	startPercent  = 200
 	gcPercent     = 300
@@ -26,32 +26,35 @@ const (
 	spareBytes = 24 << 20
 )
 
-// TuneMemoryForStart sets the garbage collector for the recovery, unless the environment configures it.
-func TuneMemoryForStart() {
+// TuneForStart sets the garbage collector for the recovery, unless the environment configures it.
+func (m Memory) TuneForStart() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(startPercent)
 	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(m.goLimit)
+	}
 }
 
-// TuneMemory sets the garbage collector for a serving node, unless the environment configures it.
-func TuneMemory() {
+// Tune sets the garbage collector for a serving node, unless the environment configures it.
+func (m Memory) Tune() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
-		debug.SetMemoryLimit(memoryLimit(live[0].Value.Uint64()))
+		debug.SetMemoryLimit(m.memoryLimit(live[0].Value.Uint64()))
 	}
 }
 
 // memoryLimit returns the memory limit for a live heap of the given size.
-func memoryLimit(live uint64) int64 {
-	return max(leastLimit, limitPerLive*int64(live)+limitHeadroom)
+func (m Memory) memoryLimit(live uint64) int64 {
+	return min(max(leastLimit, limitPerLive*int64(live)+limitHeadroom), m.goLimit)
 }
 
-// WatchMemory adapts the limit, and returns memory to the system when the node is idle.
-func WatchMemory(ctx context.Context) error {
+// Watch adapts the limit, and returns memory to the system when the node is idle.
+func (m Memory) Watch(ctx context.Context) error {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
 	}
@@ -67,7 +70,7 @@ func WatchMemory(ctx context.Context) error {
 		}
 		metrics.Read(samples)
 		if adapt {
-			debug.SetMemoryLimit(memoryLimit(samples[0].Value.Uint64()))
+			debug.SetMemoryLimit(m.memoryLimit(samples[0].Value.Uint64()))
 		}
 		quiet := samples[1].Value.Uint64()-allocated < quietBytes
 		allocated = samples[1].Value.Uint64()
