@@ -56,6 +56,7 @@ type Config struct {
 	Insecure          []string // listeners that may bind non-loopback addresses without TLS and authentication
 	WALBytes          int64    // maximum total size of the node WAL
 	MinFreeBytes      int64    // free disk space below which appends are refused
+	ProducerBytes     int64    // memory for the state of producers; 0: derived from the memory of the node
 	Kafka             map[string]string
 	sources           map[string]Source
 	listeners         []Listener // without the addresses of the first one, which are Bind.Kafka and Advertise.Kafka

@@ -176,6 +176,7 @@ func TestRefusals(t *testing.T) {
 		{"two ways to set the address", "bind = { kafka = \"127.0.0.1:1\" }\n[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:2\"\n", ErrContradiction, []string{":1:", "listeners"}},
 		{"advertised without a listener", "[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:2\"\nadvertised.listeners = \"SSL://h:2\"\n", ErrContradiction, []string{":3:", "SSL"}},
 		{"small WAL", "wal_max_bytes = 5\n", ErrInvalidValue, []string{":1:"}},
+		{"too little memory for producers", "producer_state_bytes = 128\n", ErrInvalidValue, []string{":1:", "producer_state_bytes", "at least 1048576"}},
 		{"free space below a WAL file", "min_free_bytes = 67108863\n", ErrInvalidValue, []string{":1:", "min_free_bytes", "at least 67108864"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

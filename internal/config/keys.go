@@ -59,6 +59,8 @@ var keys = []key{
 	{"min_free_bytes", "", defaultMinFreeBytes, "free disk space in bytes below which appends are refused",
 		func(c *Config) string { return strconv.FormatInt(c.MinFreeBytes, 10) }, func(c *Config, v any) { c.MinFreeBytes = int64(v.(int)) }},
 	textKey("cluster_id", "", "", "id of the cluster, to be set after its first start: the node then founds no cluster and joins no other one", func(c *Config) *string { return &c.ClusterID }),
+	{"producer_state_bytes", "", 0, "memory in bytes for the producer ids that the partitions remember; 0 is 128 MiB, or less on a small node",
+		func(c *Config) string { return strconv.FormatInt(c.ProducerBytes, 10) }, func(c *Config, v any) { c.ProducerBytes = int64(v.(int)) }},
 }
 
 // textKey returns a key with a string value.

@@ -280,6 +280,10 @@ func (c *Config) checkForms() error {
 	if c.MinFreeBytes < leastFree {
 		return c.where("min_free_bytes", fmt.Errorf("min_free_bytes: %w: %d; it must be at least %d", ErrInvalidValue, c.MinFreeBytes, leastFree))
 	}
+	const leastProducers = 1 << 20
+	if c.ProducerBytes != 0 && c.ProducerBytes < leastProducers {
+		return c.where("producer_state_bytes", fmt.Errorf("producer_state_bytes: %w: %d; it must be 0 or at least %d", ErrInvalidValue, c.ProducerBytes, leastProducers))
+	}
 	return nil
 }
 

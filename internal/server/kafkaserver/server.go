@@ -90,6 +90,8 @@ type Limits struct {
 	// LoginFailureDelay is connection.failed.authentication.delay.ms.
 	LoginFailureDelay time.Duration
 	MaxResponseBytes  int // unsent response bytes per connection; reading pauses at this limit
+	// MemoryShare is the fraction of their defaults that the budgets get on a node with little memory; 0 means 1.
+	MemoryShare float64
 }
 
 // Server serves the Kafka protocol. Create it with New, run it with Serve, stop it with Shutdown.
@@ -108,6 +110,7 @@ type Server struct {
 	largeBudget   *byteBudget
 	chunkBudget   *byteBudget
 	fetchBudget   *byteBudget
+	validator     validator
 	recompressor  recompressor
 	sessions      *fetchSessions
 	fetchMax      int64                 // fetch.max.bytes
@@ -165,8 +168,9 @@ func New(d Deps, l Limits) (*Server, error) {
 	s := &Server{encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1), deps: d, limits: l, log: d.Logger,
 		given:       d.Config.StaticKafka(),
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
-		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(),
+		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
 		sessions: newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+	keptBytes.Store(l.scale(keptPerClass))
 	s.limiter = quota.New()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))

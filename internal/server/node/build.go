@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,6 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
 	"github.com/chronik-io/chronik/internal/server/monitoring"
-	"github.com/chronik-io/chronik/internal/server/resources"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
@@ -35,10 +35,12 @@ func (n *Node) openStore() error {
 	store, err := partition.OpenStore(partition.StoreOptions{
 		FS:           n.disk,
 		Dir:          n.c.DataDir,
-		WAL:          wal.Options{MaxBytes: n.c.WALBytes, OnFatal: n.fatal, Logger: n.logger.With("log", "wal")},
+		WAL:          wal.Options{MaxBytes: n.c.WALBytes, RingBytes: n.memory.WALRing, MaxPendingBytes: n.memory.WALPending, OnFatal: n.fatal, Logger: n.logger.With("log", "wal")},
 		MinFreeBytes: uint64(n.c.MinFreeBytes),
 		Logger:       n.logger, MaxOpenSegments: n.fds.Segments,
 		RetentionInterval: n.duration(config.RetentionCheckMs),
+		MaxIndexBytes:     n.memory.Index,
+		MaxProducerBytes:  cmp.Or(n.c.ProducerBytes, n.memory.Producers),
 	})
 	if err != nil {
 		return fmt.Errorf("recover partitions: %w", n.withHint(err))
@@ -56,7 +58,7 @@ func (n *Node) openMetadata() error {
 	meta, err := metalog.Open(metalog.Options{
 		FS:   n.disk,
 		Dir:  filepath.Join(n.c.DataDir, datadir.Metadata),
-		Self: self, Boot: n.id.Boot, Nonce: n.nonce, HistoryBytes: n.fds.HistoryBytes,
+		Self: self, Boot: n.id.Boot, Nonce: n.nonce, HistoryBytes: n.fds.HistoryBytes, TailBytes: n.memory.MetadataTail,
 		Genesis:   n.genesis.Log(),
 		Transport: transport,
 		OnHalt:    n.fatal,
@@ -240,7 +242,7 @@ func (n *Node) serve(ctx context.Context) error {
 	n.run("groups", n.groups.Run)
 	n.run("transactions", n.txns.Run)
 	n.run("space", n.space.Run)
-	n.run("memory", resources.WatchMemory)
+	n.run("memory", n.memory.Watch)
 	n.run("controller", n.controller.Run)
 	n.run("sessions", n.sessions.Run)
 	n.run("heartbeats", n.broker.Run)
@@ -351,6 +353,7 @@ func (n *Node) groupConfig() group.Config {
 		OffsetsRetention:      time.Duration(n.setting(config.OffsetsRetentionMinutes)) * time.Minute,
 		RetentionCheck:        ms(config.OffsetsRetentionCheckMs),
 		CommitTimeout:         ms(config.OffsetsCommitTimeoutMs),
+		MaxStateBytes:         n.memory.Groups,
 		MaxMessageBytes: func() int {
 			return int(config.TopicInt(config.MaxMessageBytes, controller.Layers(n.meta.Image(), n.static, n.id.NodeID, group.TopicName)))
 		},
@@ -372,6 +375,7 @@ func (n *Node) limits() kafkaserver.Limits {
 		MaxConnections:  given(config.MaxConnections),
 		MaxPerIP:        given(config.MaxConnectionsPerIP),
 		Descriptors:     n.fds.Clients,
+		MemoryShare:     n.memory.Share,
 		IdleTimeout:     time.Duration(given(config.ConnectionsMaxIdleMs)) * time.Millisecond,
 		SessionLifetime: time.Duration(given(config.ConnectionsMaxReauthMs)) * time.Millisecond,
 

@@ -71,6 +71,7 @@ type Node struct {
 	logger   *slog.Logger
 	disk     *monitoring.Disk
 	fds      resources.Descriptors
+	memory   resources.Memory
 	space    *resources.DiskSpace
 	nonce    uint64
 	id       datadir.Identity
@@ -138,7 +139,6 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	if o.Started.IsZero() {
 		o.Started = time.Now()
 	}
-	resources.TuneMemoryForStart()
 	n := &Node{o: o, c: o.Config, static: o.Config.StaticKafka(), logger: o.Logger, disk: monitoring.NewDisk(o.disk, o.Config.DataDir), suspected: make(chan struct{}, 1),
 		removed: make(chan struct{})}
 	if err := n.start(ctx); err != nil {
@@ -162,6 +162,8 @@ func (n *Node) start(ctx context.Context) error {
 	if n.fds, err = resources.AllocateDescriptors(n.c, n.disk, n.o.limit, n.logger); err != nil {
 		return err
 	}
+	n.memory = resources.AllocateMemory(n.logger)
+	n.memory.TuneForStart()
 	n.space = resources.NewDiskSpace(n.disk, n.c.DataDir, uint64(n.c.MinFreeBytes), n.logger)
 	begin := n.o.Started
 	var took []any // duration of each step in milliseconds
@@ -184,7 +186,7 @@ func (n *Node) start(ctx context.Context) error {
 		begin = time.Now()
 	}
 	n.warnOfSettings()
-	resources.TuneMemory()
+	n.memory.Tune()
 	n.readyMs = time.Since(n.o.Started).Milliseconds()
 	n.serving.Store(true)
 	n.logger.Info("started", slog.Group("ms", took...))

@@ -7,7 +7,8 @@
 //  1. No number of connections prevents the node from opening a file.
 //  2. A setting in the environment (GOGC, GOMEMLIMIT) overrides the node's own.
 //
-// Concurrency: AllocateDescriptors, CoalesceTimers and the Tune functions are called during the start; the others run in the background.
+// Concurrency: the Allocate and Tune functions and CoalesceTimers are called during the start; the others run in the background.
 //
-// Files: descriptors.go (limit of open files), memory.go (garbage collector), space.go (free disk space), timers*.go (wake-ups by timers).
+// Files: descriptors.go (limit of open files), budgets.go (the memory of the node), memory.go (garbage collector), space.go (free disk
+// space), timers*.go (wake-ups by timers).
 package resources
