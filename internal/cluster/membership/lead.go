@@ -59,7 +59,7 @@ func (m *Membership) HandOver(ctx context.Context, nodeID int32, diskID uuid.UUI
 		if x.NodeID != nodeID || x.DiskID != diskID || !x.Voter {
 			continue
 		}
-		m.transport.transfers.add(x.serverID(), m.raft.CurrentTerm())
+		m.transport.leadership.transferTo(x.serverID())
 		f := m.raft.LeadershipTransferToServer(x.serverID(), encodeAddress(x))
 		done := make(chan error, 1)
 		go func() { done <- f.Error() }()

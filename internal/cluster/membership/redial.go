@@ -2,7 +2,6 @@ package membership
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,6 +21,7 @@ const (
 //
 // Repeating is what Raft does too, so it is safe. Heartbeats fail as usual: their backoff ends at 500 ms, and their errors are logged.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	t.leadership.sends(req.Term)
 	heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 	for {
 		err := t.Transport.AppendEntries(id, to, req, resp)
@@ -37,43 +37,52 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 			return err
 		case <-time.After(pause):
 		}
-		if !t.replicatesTo(id, to, req.Term) || t.transfers.tried(id, req.Term) {
+		if !t.replicatesTo(id, to) || !t.leadership.repeats(id, req.Term) {
 			return err
 		}
 		*resp = raft.AppendEntriesResponse{} // it may have been decoded in part
 	}
 }
 
-// replicatesTo reports whether this node leads in a term, and its latest configuration has the server at this address.
-func (t *transport) replicatesTo(id raft.ServerID, to raft.ServerAddress, term uint64) bool {
+// replicatesTo reports whether this node leads, and its latest configuration has the server at this address.
+func (t *transport) replicatesTo(id raft.ServerID, to raft.ServerAddress) bool {
 	r := t.raft.Load()
-	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term {
+	if r == nil || r.State() != raft.Leader {
 		return false
 	}
 	f := r.GetConfiguration() // does not wait for Raft's main loop
 	return f.Error() == nil && slices.ContainsFunc(f.Configuration().Servers, func(s raft.Server) bool { return s.ID == id && s.Address == to })
 }
 
-// transfers records the servers to which this node has tried to transfer its leadership. Requests to them are not repeated for the rest
-// of the term: a transfer can wait for the replication to its target without a timeout, and Raft refuses all changes meanwhile. It is
-// safe for concurrent use.
-type transfers struct {
-	mu    sync.Mutex               // guards terms
-	terms map[raft.ServerID]uint64 // only those of the last term with a transfer
+// leadership is what the transport knows of the last term in which this node has led. It is safe for concurrent use.
+type leadership struct {
+	mu   sync.Mutex // guards the rest
+	term uint64
+	// targets are the servers to which this node has tried to transfer its leadership. Requests to them are not repeated for the rest
+	// of the term: a transfer can wait for the replication to its target without a timeout, and Raft refuses all changes meanwhile.
+	targets []raft.ServerID
 }
 
-func (x *transfers) add(id raft.ServerID, term uint64) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.terms == nil {
-		x.terms = map[raft.ServerID]uint64{}
+// sends records the term of a request of this node's Raft.
+func (l *leadership) sends(term uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if term > l.term {
+		l.term, l.targets = term, nil
 	}
-	maps.DeleteFunc(x.terms, func(_ raft.ServerID, t uint64) bool { return t < term })
-	x.terms[id] = term
 }
 
-func (x *transfers) tried(id raft.ServerID, term uint64) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.terms[id] == term
+func (l *leadership) transferTo(id raft.ServerID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !slices.Contains(l.targets, id) {
+		l.targets = append(l.targets, id)
+	}
+}
+
+// repeats reports whether a request of a term may be repeated to a server.
+func (l *leadership) repeats(id raft.ServerID, term uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return term == l.term && !slices.Contains(l.targets, id)
 }

@@ -29,11 +29,11 @@ type transport struct {
 	rpcs chan raft.RPC
 	raft atomic.Pointer[raft.Raft]
 	// asked is the highest term in which another server has requested a vote.
-	asked     atomic.Uint64
-	transfers transfers
-	stop      chan struct{}
-	once      sync.Once
-	done      sync.WaitGroup
+	asked      atomic.Uint64
+	leadership leadership
+	stop       chan struct{}
+	once       sync.Once
+	done       sync.WaitGroup
 }
 
 var (
