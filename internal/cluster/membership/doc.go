@@ -11,7 +11,7 @@
 //  3. Term and candidate of a vote are written in one transaction, and so are the first term and the first configuration.
 //  4. A failed write, or one that takes 10 s on the leader or 5 minutes elsewhere, ends the process. No write is retried on a store in an unknown state.
 //  5. Leadership is learned from LeaderCh as a hint. Only a committed claim with this process's boot nonce is reported, with
-//     the term of its log entry. VerifyLeader and NotifyCh are not used, and CurrentTerm only to end redialing.
+//     the term of its log entry. VerifyLeader, NotifyCh and CurrentTerm are not used.
 //  6. A connection starts with the cluster id and the id of the target server. A mismatch is refused before Raft sees it.
 //  7. Removing a server does not stop its process.
 //  8. Votes are requested on a connection to the running process: dead pooled connections are skipped.
