@@ -6,7 +6,7 @@
 //
 //  1. A broker is not fenced for silence or a stall while its confirmation holds (R18).
 //  2. A pause of this process does not count as silence of the brokers.
-//  3. If half of the brokers or more are silent, only those that are silent to a majority of the voters are
+//  3. If two brokers, or half of them, are silent, only those that are silent to a majority of the voters are
 //     fenced. If there are none, this node hands its leadership over (H9).
 //  4. A broker is fenced for a stall only while a majority of the voters makes progress (H8).
 //
@@ -20,7 +20,7 @@
 //	session.go       the pure state machine of the brokers' sessions: when brokers are fenced
 //	progress.go      its rules for stalled brokers, whose disk hangs or whose metadata does not advance
 //	probation.go     its rules for their return
-//	outage.go        its rules for the silence of half of the brokers or more
+//	outage.go        its rules for the silence of several brokers
 //	verdict.go       what the controller reports about a stalled broker, and what the broker makes of it
 //	sessions.go      Sessions, which runs it
 //	liveness.go      what the controller asks before a leader may yield

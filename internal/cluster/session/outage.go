@@ -5,8 +5,14 @@ import (
 	"time"
 )
 
-// This file decides what happens when half of the brokers or more are silent (H9). Either they have failed together, or this node is cut off
+// This file decides what happens when several brokers are silent (H9). Either they have failed together, or this node is cut off
 // from them. Only the voters can tell which.
+
+// needsVoters reports whether too many of the live brokers are overdue to fence them without asking the voters. Two are enough where leaders
+// can yield (H6): if this node is cut off from both, fencing them would leave the partitions that it leads without a follower.
+func (s *sessions) needsVoters(overdue, live int) bool {
+	return 2*overdue >= live || overdue >= 2 && s.actsOnStalls()
+}
 
 // askVoters asks the voters about the silent brokers, once one of them has been silent for the longest session timeout.
 func (s *sessions) askVoters(now time.Duration, silent []*session) {
@@ -26,7 +32,7 @@ func (s *sessions) askVoters(now time.Duration, silent []*session) {
 func (s *sessions) votersAnswered(now time.Duration, followed bool, silent []int32) {
 	if !followed || len(silent) == 0 {
 		if s.anySilent() {
-			s.handOver(now, "half of the brokers or more are silent")
+			s.handOver(now, "several brokers are silent")
 		}
 		return
 	}

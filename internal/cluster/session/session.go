@@ -303,7 +303,7 @@ func (s *sessions) tick(now time.Duration) {
 	}
 	switch {
 	case len(silent) == 0:
-	case 2*overdue >= live: // brokers that fall silent together reach their timeouts one after the other
+	case s.needsVoters(overdue, live): // brokers that fall silent together reach their timeouts one after the other
 		s.askVoters(now, silent)
 	case now-s.fencedAt >= fenceEvery:
 		worst := slices.MinFunc(silent, func(a, b *session) int {

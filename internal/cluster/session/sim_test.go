@@ -21,6 +21,7 @@ var scenarios = map[string]func(*rand.Rand){
 	"needed":   simNeeded,
 	"outage":   simOutage,
 	"deaf":     simDeafController,
+	"two":      simTwoOfFive,
 	"slow":     simEquallySlow,
 	"starved":  simStarved,
 	"upgrade":  simUpgrade,
@@ -87,6 +88,7 @@ var scorecard = map[string]string{
 	"needed-replica-kept-out":    "needed",  // H8
 	"always-hands-over":          "outage",  // H9
 	"fences-the-first-of-many":   "deaf",    // H9
+	"fences-two-of-five":         "two",     // H9
 	"fences-without-asking":      "deaf",    // H9
 }
 
@@ -233,6 +235,27 @@ func simOutage(rng *rand.Rand) {
 	}
 	w.expectWritable(lost...)
 	w.expectSpared(lost...)
+}
+
+// simTwoOfFive makes two of five brokers silent to the controller. If they are only cut off from it, it must give way.
+func simTwoOfFive(rng *rand.Rand) {
+	w := newWorld(rng, 5, 5, 5, metadata.ProgressVersion)
+	w.run(w.upTo(2 * calmAfter))
+	c, down := w.controller, rng.IntN(2) == 0
+	two := slices.DeleteFunc(slices.Clone(w.nodes), func(n *simNode) bool { return n == c })[:2]
+	for _, n := range two {
+		n.down, n.cut[c.id], c.cut[n.id] = down, true, true
+	}
+	if down {
+		w.expectWritable(two...)
+		w.expectSpared(two...)
+		return
+	}
+	if !w.until(writableWithin, func() bool { return w.controller != c }) {
+		w.fail("the controller has kept its role; decided %+v", w.decided)
+	}
+	w.run(writableWithin)
+	w.expectSpared(c)
 }
 
 // simDeafController lets no node dial the controller. It is the one that must give way.
