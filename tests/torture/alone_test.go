@@ -121,9 +121,14 @@ func (r *run) aim(ctx context.Context, out *Outcome) error {
 		return err
 	}
 	controller := int(s.Controller) - 1
-	led := map[int]int{}
+	led, followed := map[int]int{}, map[int]int{}
 	for _, p := range mainPartitions(s) {
 		led[int(p.Leader)-1]++
+		for _, id := range p.Replicas {
+			if id != p.Leader {
+				followed[int(id)-1]++
+			}
+		}
 	}
 	founders := []int{0, 1, 2}
 	slices.SortStableFunc(founders, func(a, b int) int { return led[b] - led[a] })
@@ -135,7 +140,7 @@ func (r *run) aim(ctx context.Context, out *Outcome) error {
 	case Broker:
 		out.Victims = slices.DeleteFunc(founders, func(v int) bool { return v == controller })[:1]
 	case Follower:
-		out.Victims = founders[len(founders)-1:]
+		out.Victims = []int{slices.MaxFunc(founders, func(a, b int) int { return followed[a] - followed[b] })}
 	case Founder:
 		out.Victims = []int{r.turn % len(founders)}
 		r.turn++
@@ -194,10 +199,11 @@ func (r *run) awaitService(ctx context.Context, out *Outcome) error {
 	ctx, cancel := context.WithTimeout(ctx, lastWithin)
 	defer cancel()
 	f := &out.Fault
-	if f.Damage == Firewall || f.Damage == Walled { // a node lacks no metadata as long as there is none
-		if err := until(ctx, "change the metadata", r.touchMetadata); err != nil {
-			return err
-		}
+	touched := make(chan error, 1)
+	if stalls(f.Damage) { // a node without replicas can only stall on the metadata
+		go func() { touched <- until(ctx, "change the metadata", r.touchMetadata) }()
+	} else {
+		touched <- nil
 	}
 	var blame *health.Finding
 	var named time.Duration
@@ -207,7 +213,10 @@ func (r *run) awaitService(ctx context.Context, out *Outcome) error {
 		}
 		return blame != nil && remedied(s, out)
 	})
-	if err := errors.Join(err, r.awaitAcks(ctx)); err != nil {
+	if err == nil {
+		err = r.awaitAcks(ctx)
+	}
+	if err := errors.Join(err, <-touched); err != nil {
 		return err
 	}
 	outage := time.Duration(0)

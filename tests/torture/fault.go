@@ -64,7 +64,7 @@ const (
 	Two
 	All
 	Broker   // the founder that leads most partitions of the main topic, among those that are not the controller
-	Follower // the founder that leads the fewest
+	Follower // the founder that follows most of them
 	Founder  // each founder in turn
 )
 

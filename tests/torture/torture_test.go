@@ -245,6 +245,7 @@ func TestTorture(t *testing.T) {
 	defer func() {
 		r.load.end()
 		<-r.operator.ended
+		t.Logf("longest outages:\n\n%s", r.outages.tables()) // also if the run has failed
 	}()
 	for r.faults < faults && time.Now().Before(until) && !t.Failed() {
 		r.round(r.load.ctx, schedule.Next())
@@ -281,7 +282,6 @@ func (r *run) report(took time.Duration) {
 		}
 		t.Log(line)
 	}
-	t.Logf("longest outages:\n\n%s", r.outages.tables())
 	t.Logf("%d faults in %v: %v; failed %d; divergent %d (%d batches compared, %d times at rest)", r.faults, took.Round(time.Second), r.verdict, l.failed,
 		r.diverged, r.compared, r.settled)
 	t.Log(r.operator.report())
