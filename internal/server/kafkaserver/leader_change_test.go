@@ -226,7 +226,7 @@ func testListOffsetsOfNewLeader(t *testing.T) {
 		}
 	}
 	fetched := l.dial(t).ask(12, l.fetchAt(12, "t", 7, nil)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
-	if fetched.ErrorCode != 0 || fetched.HighWatermark != 5 || len(fetched.RecordBatches) != 0 {
+	if fetched.ErrorCode != unknown || fetched.HighWatermark != -1 || len(fetched.RecordBatches) != 0 {
 		t.Errorf("fetch between high watermark and end: %s, %d, %d bytes", code(fetched.ErrorCode), fetched.HighWatermark, len(fetched.RecordBatches))
 	}
 	topic := l.image().Topic("t")
