@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
@@ -169,38 +170,40 @@ func TestDamagedLeaderResigns(t *testing.T) {
 
 // A damaged leader continues to lead while no other replica can, and resigns as soon as one can.
 func TestDamagedLeaderAlone(t *testing.T) {
-	n := newNetwork(t, 3)
-	n.set(&n.blind, true)
-	id := n.topic("t", 7, 1, 2, 3)
-	leader := n.replica(1, id)
-	end := n.fillSegments(leader, id, 48, 1)
-	n.stop(2)
-	n.stop(3)
-	n.until("node 1 is alone in the ISR", func() bool { return len(n.isr("t")) == 1 })
-	n.flip(1)
-	n.readDamage(leader)
-	n.until("it knows of the damage", func() bool { return leader.Damaged() != nil })
-	n.until("the log says that no other replica can lead", func() bool { return n.said.has("partition data damaged: no other replica is in sync") })
-	if n.said.has("another in-sync replica becomes the leader") {
-		t.Error("the log says that another replica is to lead, and there is none")
-	}
-	if all := n.nodes[1].set.Damaged(10); len(all) != 1 || all[0].Replica != leader || all[0].Err == nil {
-		t.Errorf("node 1 lists as damaged: %v", all)
-	}
-	time.Sleep(300 * time.Millisecond)
-	if n.leader("t") != 1 || !leader.Leads() || leader.Start() != 0 || leader.End() != end {
-		t.Fatalf("leader %d; node 1 leads: %t, has %d to %d", n.leader("t"), leader.Leads(), leader.Start(), leader.End())
-	}
-	if _, err := leader.Log().Read(nil, end-1, end, 1, true); err != nil {
-		t.Errorf("what is not damaged is not served: %v", err)
-	}
-	n.start(2)
-	n.until("node 2 leads", func() bool { return n.leader("t") == 2 })
-	n.until("node 1 is repaired", func() bool { return n.nodes[1].set.Stats().Repaired == 1 && slices.Contains(n.isr("t"), 1) })
-	n.equal(id, end, 1, 2)
-	if all := n.nodes[1].set.Damaged(10); len(all) != 0 {
-		t.Errorf("node 1 lists as damaged what is repaired: %v", all)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, 3)
+		n.set(&n.blind, true)
+		id := n.topic("t", 7, 1, 2, 3)
+		leader := n.replica(1, id)
+		end := n.fillSegments(leader, id, 48, 1)
+		n.stop(2)
+		n.stop(3)
+		n.until("node 1 is alone in the ISR", func() bool { return len(n.isr("t")) == 1 })
+		n.flip(1)
+		n.readDamage(leader)
+		n.until("it knows of the damage", func() bool { return leader.Damaged() != nil })
+		n.until("the log says that no other replica can lead", func() bool { return n.said.has("partition data damaged: no other replica is in sync") })
+		if n.said.has("another in-sync replica becomes the leader") {
+			t.Error("the log says that another replica is to lead, and there is none")
+		}
+		if all := n.nodes[1].set.Damaged(10); len(all) != 1 || all[0].Replica != leader || all[0].Err == nil {
+			t.Errorf("node 1 lists as damaged: %v", all)
+		}
+		time.Sleep(300 * time.Millisecond)
+		if n.leader("t") != 1 || !leader.Leads() || leader.Start() != 0 || leader.End() != end {
+			t.Fatalf("leader %d; node 1 leads: %t, has %d to %d", n.leader("t"), leader.Leads(), leader.Start(), leader.End())
+		}
+		if _, err := leader.Log().Read(nil, end-1, end, 1, true); err != nil {
+			t.Errorf("what is not damaged is not served: %v", err)
+		}
+		n.start(2)
+		n.until("node 2 leads", func() bool { return n.leader("t") == 2 })
+		n.until("node 1 is repaired", func() bool { return n.nodes[1].set.Stats().Repaired == 1 && slices.Contains(n.isr("t"), 1) })
+		n.equal(id, end, 1, 2)
+		if all := n.nodes[1].set.Damaged(10); len(all) != 0 {
+			t.Errorf("node 1 lists as damaged what is repaired: %v", all)
+		}
+	})
 }
 
 // The comparison finds damage of a follower that no read has found, here a lost file, and the follower is
@@ -288,58 +291,60 @@ func TestFaultyFollowerCore(t *testing.T) {
 
 // When DeleteRecords succeeds, the records are deleted on all replicas that may lead next.
 func TestLogStartIsAdoptedBeforeTheAnswer(t *testing.T) {
-	n := newNetwork(t, 3)
-	id := n.topic("t", 7, 1, 2, 3)
-	leader := n.replica(1, id)
-	wait := func(low int64, d time.Duration) error {
-		ctx, cancel := context.WithTimeout(context.Background(), d)
-		defer cancel()
-		return leader.AwaitStart(ctx, low)
-	}
-	for i := range int64(50) {
-		if err := ended(t, n.produce(leader, "x", true)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, 3)
+		id := n.topic("t", 7, 1, 2, 3)
+		leader := n.replica(1, id)
+		wait := func(low int64, d time.Duration) error {
+			ctx, cancel := context.WithTimeout(context.Background(), d)
+			defer cancel()
+			return leader.AwaitStart(ctx, low)
+		}
+		for i := range int64(50) {
+			if err := ended(t, n.produce(leader, "x", true)); err != nil {
+				t.Fatal(err)
+			}
+			low, err := leader.AdvanceStart(i + 1)
+			if err != nil || low != i+1 {
+				t.Fatal(low, err)
+			}
+			if err := wait(low, 20*time.Second); err != nil {
+				t.Fatal(err)
+			}
+			for node := int32(2); node <= 3; node++ {
+				if start := n.replica(node, id).Start(); start < low {
+					t.Fatalf("a client was told of log start %d, node %d begins at %d", low, node, start)
+				}
+			}
+		}
+		n.set(&n.still, true)
+		n.stop(3)
+		if err := ended(t, n.produce(leader, "x", false)); err != nil {
 			t.Fatal(err)
 		}
-		low, err := leader.AdvanceStart(i + 1)
-		if err != nil || low != i+1 {
-			t.Fatal(low, err)
+		if err := wait(51, 200*time.Millisecond); !errors.Is(err, ErrTimeout) {
+			t.Errorf("node 3 is in the ISR and away: %v", err)
+		}
+		n.set(&n.still, false)
+		n.until("node 3 has left", func() bool { return len(n.isr("t")) == 2 })
+		low, err := leader.AdvanceStart(-1)
+		if err != nil {
+			t.Fatal(err)
 		}
 		if err := wait(low, 20*time.Second); err != nil {
 			t.Fatal(err)
 		}
-		for node := int32(2); node <= 3; node++ {
-			if start := n.replica(node, id).Start(); start < low {
-				t.Fatalf("a client was told of log start %d, node %d begins at %d", low, node, start)
-			}
+		n.stop(2) // alone in the ISR: node 2 is eligible and may lead next
+		n.until("node 2 has left", func() bool { return len(n.isr("t")) == 1 })
+		if err := wait(low, 200*time.Millisecond); !errors.Is(err, ErrTimeout) {
+			t.Errorf("with too few in sync: %v", err)
 		}
-	}
-	n.set(&n.still, true)
-	n.stop(3)
-	if err := ended(t, n.produce(leader, "x", false)); err != nil {
-		t.Fatal(err)
-	}
-	if err := wait(51, 200*time.Millisecond); !errors.Is(err, ErrTimeout) {
-		t.Errorf("node 3 is in the ISR and away: %v", err)
-	}
-	n.set(&n.still, false)
-	n.until("node 3 has left", func() bool { return len(n.isr("t")) == 2 })
-	low, err := leader.AdvanceStart(-1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := wait(low, 20*time.Second); err != nil {
-		t.Fatal(err)
-	}
-	n.stop(2) // alone in the ISR: node 2 is eligible and may lead next
-	n.until("node 2 has left", func() bool { return len(n.isr("t")) == 1 })
-	if err := wait(low, 200*time.Millisecond); !errors.Is(err, ErrTimeout) {
-		t.Errorf("with too few in sync: %v", err)
-	}
-	n.start(3)
-	n.until("node 3 is in the ISR", func() bool { return slices.Contains(n.isr("t"), 3) })
-	if start := n.replica(3, id).Start(); start < low {
-		t.Errorf("node 3 joined the ISR with log start %d, a client was told of %d", start, low)
-	}
+		n.start(3)
+		n.until("node 3 is in the ISR", func() bool { return slices.Contains(n.isr("t"), 3) })
+		if start := n.replica(3, id).Start(); start < low {
+			t.Errorf("node 3 joined the ISR with log start %d, a client was told of %d", start, low)
+		}
+	})
 }
 
 // The flags of answers survive encoding and decoding.

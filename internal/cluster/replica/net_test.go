@@ -245,6 +245,10 @@ func (n *network) changeISR(from int32, changes []metadata.ISRChange) ([]error, 
 			return nil, fmt.Errorf("partition %s-%d: unknown", c.TopicID, c.Partition)
 		}
 		ev, err := controller.DecideISR(n.im, from, n.im.Broker(from).Epoch, c, n.im.MinISR(t.Name, len(p.Replicas)))
+		if err == nil && c.Yield && !n.mayYield(t, p, c) {
+			ev, err = &metadata.UpdateISR{Name: t.Name, TopicID: t.ID, Partition: c.Partition, LeaderEpoch: p.LeaderEpoch,
+				PartitionEpoch: p.PartitionEpoch + 1, ISR: p.ISR, ELR: p.ELR, BrokerEpochs: c.BrokerEpochs}, controller.ErrYieldRefused
+		}
 		results[i] = err
 		if ev != nil {
 			if err := n.commit(ev); err != nil {
@@ -253,6 +257,12 @@ func (n *network) changeISR(from int32, changes []metadata.ISRChange) ([]error, 
 		}
 	}
 	return results, nil
+}
+
+// mayYield reports whether enough replicas would send the heartbeats that a leader needs to yield. mu is held.
+func (n *network) mayYield(t *metadata.Topic, p *metadata.Partition, c *metadata.ISRChange) bool {
+	alive := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == p.Leader || n.nodes[id].set == nil || n.cut[id] })
+	return !c.Withdrawn && slices.Contains(alive, c.To) && len(alive) >= n.im.MinISR(t.Name, len(p.Replicas))
 }
 
 // lead makes a node the leader of a partition.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
@@ -419,35 +420,37 @@ func TestIsolationEndsLeading(t *testing.T) {
 // A wait for the high watermark, to load the records below it, continues while too few replicas are in sync,
 // and ends with the leadership.
 func TestAwaitHighWatermarkOutlastsTheISR(t *testing.T) {
-	n := newNetwork(t, 3)
-	id := n.topic("t", 7, 1, 2, 3)
-	r := n.replica(1, id)
-	n.until("node 1 leads", r.Leads)
-	n.stop(2)
-	n.stop(3)
-	n.produce(r, "a", false)
-	epoch := r.LeaderEpoch()
-	wait := func(end int64) chan error {
-		done := make(chan error, 1)
-		go func() { done <- r.AwaitHighWatermark(context.Background(), epoch, end) }()
-		return done
-	}
-	reached := wait(1)
-	n.until("the ISR is node 1 alone", func() bool { return len(n.isr("t")) == 1 })
-	select {
-	case err := <-reached:
-		t.Fatalf("the wait ended with one of two replicas in sync: %v", err)
-	case <-time.After(50 * time.Millisecond):
-	}
-	n.start(2)
-	if err := ended(t, reached); err != nil {
-		t.Errorf("with two replicas in sync: %v", err)
-	}
-	lost := wait(100)
-	n.lead("t", 2, 1, 2)
-	if err := ended(t, lost); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("when another node leads: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, 3)
+		id := n.topic("t", 7, 1, 2, 3)
+		r := n.replica(1, id)
+		n.until("node 1 leads", r.Leads)
+		n.stop(2)
+		n.stop(3)
+		n.produce(r, "a", false)
+		epoch := r.LeaderEpoch()
+		wait := func(end int64) chan error {
+			done := make(chan error, 1)
+			go func() { done <- r.AwaitHighWatermark(context.Background(), epoch, end) }()
+			return done
+		}
+		reached := wait(1)
+		n.until("the ISR is node 1 alone", func() bool { return len(n.isr("t")) == 1 })
+		select {
+		case err := <-reached:
+			t.Fatalf("the wait ended with one of two replicas in sync: %v", err)
+		case <-time.After(50 * time.Millisecond):
+		}
+		n.start(2)
+		if err := ended(t, reached); err != nil {
+			t.Errorf("with two replicas in sync: %v", err)
+		}
+		lost := wait(100)
+		n.lead("t", 2, 1, 2)
+		if err := ended(t, lost); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("when another node leads: %v", err)
+		}
+	})
 }
 
 // Retried is called after offline replicas were retried, because no new image results from that.

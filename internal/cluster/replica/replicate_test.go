@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
@@ -139,24 +140,26 @@ func TestFollowerWithOldMetadata(t *testing.T) {
 
 // With too few in-sync replicas, nothing is acknowledged with acks=all, neither before nor after the append.
 func TestTooFewInSync(t *testing.T) {
-	n := newNetwork(t, 3)
-	id := n.topic("t", 7, 1, 2, 3)
-	leader := n.replica(1, id)
-	n.stop(3)
-	n.stop(2)
-	done := n.produce(leader, "a", true)
-	if err := ended(t, done); !errors.Is(err, ErrNotEnoughReplicasAfterAppend) {
-		t.Errorf("after the append: %v", err)
-	}
-	if err := ended(t, n.produce(leader, "b", true)); !errors.Is(err, ErrNotEnoughReplicas) {
-		t.Errorf("before the append: %v", err)
-	}
-	if hw := leader.HighWatermark(); hw != 0 {
-		t.Errorf("the high watermark is %d with one of three in sync", hw)
-	}
-	n.start(2)
-	n.until("the ISR has two", func() bool { return len(n.isr("t")) == 2 })
-	n.equal(id, 1, 1, 2)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, 3)
+		id := n.topic("t", 7, 1, 2, 3)
+		leader := n.replica(1, id)
+		n.stop(3)
+		n.stop(2)
+		done := n.produce(leader, "a", true)
+		if err := ended(t, done); !errors.Is(err, ErrNotEnoughReplicasAfterAppend) {
+			t.Errorf("after the append: %v", err)
+		}
+		if err := ended(t, n.produce(leader, "b", true)); !errors.Is(err, ErrNotEnoughReplicas) {
+			t.Errorf("before the append: %v", err)
+		}
+		if hw := leader.HighWatermark(); hw != 0 {
+			t.Errorf("the high watermark is %d with one of three in sync", hw)
+		}
+		n.start(2)
+		n.until("the ISR has two", func() bool { return len(n.isr("t")) == 2 })
+		n.equal(id, 1, 1, 2)
+	})
 }
 
 // A follower that lacks records which its leader has deleted is reset to the leader's log start.
