@@ -249,14 +249,17 @@ func blameOf(s *health.Status, out *Outcome) *health.Finding {
 	return f
 }
 
-// remedied reports whether the cluster has done what a fault requires. Before that, acknowledgements do not show that the outage is over.
-// Faults that stop the victim's partitions at once need no such condition.
+// remedied reports whether the partitions of all topics can be written, and the cluster has done what a fault requires. Before that,
+// acknowledgements do not show that the outage is over.
 func remedied(s *health.Status, out *Outcome) bool {
 	d, victim := out.Fault.Damage, int32(out.Victims[0]+1)
-	return !slices.ContainsFunc(mainPartitions(s), func(p health.Partition) bool {
-		if p.Leader == victim {
-			return stalls(d)
+	return !slices.ContainsFunc(s.Partitions, func(p health.Partition) bool {
+		switch {
+		case p.Offline || p.UnderMinISR || p.LeaderFull:
+			return true
+		case p.Leader == victim:
+			return stalls(d) || d == CutFollowers && !slices.Contains(p.Replicas, s.Controller)
 		}
-		return slows(d) && slices.Contains(p.ISR, victim)
+		return slows(d) && p.Topic == topic && slices.Contains(p.ISR, victim)
 	})
 }
