@@ -139,7 +139,7 @@ func (c *Client) readTopologyFrom(ctx context.Context, ask asker, f *health.Fact
 		for _, b := range resp.Brokers {
 			n := f.Node(b.NodeID)
 			n.Address, n.Rack = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), deref(b.Rack)
-			if b.IsFenced {
+			if b.IsFenced || n.State == health.Missing { // its state has changed between the two answers
 				n.State = health.Fenced
 			}
 		}

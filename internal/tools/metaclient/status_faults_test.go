@@ -19,6 +19,8 @@ import (
 type scripted struct {
 	// fenced returns the node that is fenced in the metadata of a node, or 0.
 	fenced func(at int32) int32
+	// justFenced is set if DescribeCluster was answered before the fence.
+	justFenced bool
 	// info completes the answer of a node, whose connections all work. It may take its time.
 	info func(*chronikapi.NodeInfoResponse)
 }
@@ -36,7 +38,7 @@ func (s *scripted) answer(at int32, key, version int16) kmsg.Response {
 	case int16(kmsg.DescribeCluster):
 		resp := &kmsg.DescribeClusterResponse{Version: version}
 		for id := int32(1); id <= 3; id++ {
-			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: id, Host: "127.0.0.1", Port: id, IsFenced: id == s.fenced(at)})
+			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: id, Host: "127.0.0.1", Port: id, IsFenced: id == s.fenced(at) && !s.justFenced})
 		}
 		return resp
 	case chronikapi.NodeInfo:
@@ -155,6 +157,15 @@ func TestStatusWithANodeThatHangs(t *testing.T) {
 		}}).status(t, 3*time.Second)
 		if s.Finding(health.NodeStalled, 2) == nil {
 			t.Errorf("%+v", s.Findings)
+		}
+	})
+}
+
+func TestNodeFencedBetweenTwoAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &scripted{fenced: func(int32) int32 { return 2 }, justFenced: true, info: func(*chronikapi.NodeInfoResponse) {}}
+		if status := s.status(t, 10*time.Second); status.Finding(health.NodeFenced, 2) == nil {
+			t.Errorf("node 2 is not reported as fenced: %+v", status.Findings)
 		}
 	})
 }
