@@ -47,6 +47,7 @@ func init() {
 		errorMapping{controller.ErrNodeUnreachable, kerr.RequestTimedOut},
 		errorMapping{controller.ErrNodeLeaves, kerr.RequestTimedOut},
 		errorMapping{controller.ErrNodeDown, kerr.BrokerNotAvailable},
+		errorMapping{controller.ErrYieldUndecided, kerr.RequestTimedOut},
 		errorMapping{controller.ErrPlanRefused, kerr.InvalidReplicaAssignment},
 		errorMapping{controller.ErrOperationConflict, kerr.ReassignmentInProgress},
 		errorMapping{controller.ErrUnknownOperation, kerr.ResourceNotFound},
