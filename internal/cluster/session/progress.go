@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 const (
 	// StalledAfter is how long a commit may take, and how long a broker's metadata may be behind without moving.
 	StalledAfter = 5 * time.Second
+	// stepAsideAfter is how long a commit of the controller may take. Its successor needs time to be elected before it can fence it.
+	stepAsideAfter = 3500 * time.Millisecond
 
 	doubtAfter = 2 * time.Second // a stall of this length makes the voters probe their disks
 	fastCommit = time.Second     // slower commits show that a voter's own disk is in trouble
@@ -165,12 +168,13 @@ func (s *sessions) checkProgress(now time.Duration) {
 		}
 		matters := (!x.fenced || x.joining || x.id == s.self) && now-x.got <= silenceMost
 		s.doubts = s.doubts || matters && max(x.hung, x.stuck) >= doubtAfter
+		early := x.id == s.self && x.hung >= stepAsideAfter
 		switch {
-		case !matters || !fast || x.cause == "":
+		case !matters || !fast || x.cause == "" && !early:
 			x.withheld = 0
 		case now-x.got > HeartbeatEvery+lateBy: // it may have recovered since
 		case x.id == s.self:
-			s.handOver(now, s.verdict(now, x).Reason())
+			s.handOver(now, Verdict{Cause: cmp.Or(x.cause, chronikapi.TroubleDiskHangs), Controller: s.self}.Reason())
 		case x.withheld == 0:
 			x.withheld = now
 		case now-x.withheld >= LeastSilence && s.fence(now, x, s.verdict(now, x).Reason()):
