@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	routes = []string{"/healthz", "/readyz", "/metrics", "/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/symbol", "/debug/pprof/heap",
+	routes = []string{"/healthz", "/readyz", "/syncz", "/metrics", "/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/symbol", "/debug/pprof/heap",
 		"/debug/pprof/goroutine", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"}
 	metricLabel = regexp.MustCompile(`(\w+)="([^"]*)"`)
 )
