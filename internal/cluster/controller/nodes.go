@@ -83,7 +83,7 @@ func checkApplicant(im *metadata.Image, id int32, address string, a *Applicant) 
 	case known != nil && known.DiskID == a.DiskID:
 		return refuse(ErrNodeExists, "Node %d is already a member of the cluster with this disk. To replace it, start the node on an empty directory.", id)
 	case a.ClusterID != "" && a.ClusterID != im.Cluster().ID:
-		return refuse(ErrNodeRefused, "Node %d belongs to cluster %s. Start it on an empty directory.", id, a.ClusterID)
+		return refuse(ErrNodeRefused, "Node %d belongs to cluster %s. Start it on an empty directory, and if it has a cluster_id, correct that to %s.", id, a.ClusterID, im.Cluster().ID)
 	case a.ClusterID != "":
 		return refuse(ErrNodeRefused, "Disk %s of node %d is not accepted with its data. Restart the node: it then waits to be added with a new disk id.", a.DiskID, id)
 	case a.MetadataVersion < im.Cluster().MetadataVersion:

@@ -34,7 +34,7 @@ func TestClusterIDAcceptsOnlyItsCluster(t *testing.T) {
 	c.clusterIDs = map[int32]string{3: "other"}
 	c.start(3)
 	c.added[3] = c.up[3].disk
-	if why := c.step(3); c.up[3].genesis != nil || !strings.Contains(why[0], "node 1 belongs to cluster "+g.ClusterID) {
+	if why := c.step(3); c.up[3].genesis != nil || !strings.Contains(why[0], "node 1 belongs to cluster "+g.ClusterID) || !strings.Contains(why[0], "correct cluster_id") {
 		t.Fatalf("it has adopted %v, and waits for %q", c.up[3].genesis, why)
 	}
 	c.clusterIDs[3] = g.ClusterID

@@ -166,8 +166,10 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) step(ctx context.Context) (why string, err error) {
 	states, missing := n.ask(ctx)
 	states = append(states, n.askCallers(ctx)...)
+	foreign := false
 	states = slices.DeleteFunc(states, func(st state) bool {
 		if n.foreign(st.Genesis) {
+			foreign = true
 			missing = append(missing, fmt.Sprintf("node %d belongs to cluster %s", st.Member.NodeID, st.Genesis.ClusterID))
 		}
 		return n.foreign(st.Genesis)
@@ -193,6 +195,9 @@ func (n *Node) step(ctx context.Context) (why string, err error) {
 		case st.List != n.list && n.founds:
 			return fmt.Sprintf("a change to the configuration: node %d lists different founders in [[peers]] than node %d; give all nodes the same [[peers]] and restart them", st.Member.NodeID, n.o.NodeID), nil
 		}
+	}
+	if foreign {
+		return fmt.Sprintf("cluster %s, which cluster_id names: %s; correct cluster_id or [[peers]]", n.o.ClusterID, strings.Join(missing, ", ")), nil
 	}
 	if n.o.ClusterID != "" {
 		reasons := append([]string{"no node in [[peers]] answers for it"}, missing...)
