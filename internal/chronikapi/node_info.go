@@ -50,6 +50,7 @@ const (
 	PeerEmpty       = "empty"       // a process with its id runs on an empty directory and waits to be admitted
 	PeerBanned      = "banned"      // its disk was restored to an older state, or a copy of it has run; the metadata log ignores it
 	PeerMoved       = "moved"       // it has left Address without a clean stop, and needs --moved-from
+	PeerRefuses     = "refuses"     // it knows a later state of the reporting node's disk
 	PeerSnapshot    = "snapshot"    // its directory is a copy from its last run
 )
 

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -32,11 +33,14 @@ func (g *Guard) States() []chronikapi.Peer {
 
 func peerState(p *peer.PeerStatus, st *metalog.Status) string {
 	banned := func(m metalog.Member) bool { return m.NodeID == p.Node && st.Voters.Has(m) } // former members do not matter
+	var r *peer.Refusal
 	switch {
 	case slices.ContainsFunc(st.Banned, banned):
 		return chronikapi.PeerBanned
 	case (p.Out || p.In) && p.Hello.Founding:
 		return chronikapi.PeerEmpty
+	case errors.As(p.Err, &r) && r.Remote && (r.Code == peer.RefusedBoot || r.Code == peer.RefusedSnapshot):
+		return chronikapi.PeerRefuses
 	case p.Out && p.In:
 		return chronikapi.PeerConnected
 	case p.Out || p.In:

@@ -8,7 +8,8 @@ import (
 )
 
 func TestAPossibleCopyIsNamedWithItsRemedy(t *testing.T) {
-	for state, next := range map[string]string{chronikapi.PeerMoved: "--moved-from '[fd00::3]:9291'", chronikapi.PeerSnapshot: "on its newest directory"} {
+	for state, next := range map[string]string{chronikapi.PeerMoved: "--moved-from '[fd00::3]:9291'", chronikapi.PeerSnapshot: "on its newest directory",
+		chronikapi.PeerRefuses: "continue with node 3 alone"} {
 		for _, node := range []NodeState{Fenced, Up} { // if it is up, the original runs
 			f := threeNodes()
 			f.Partitions = nil

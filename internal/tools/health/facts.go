@@ -79,5 +79,6 @@ func (f *Facts) seenAs(id int32, state string) (by []int32) {
 
 // refused reports whether other nodes refuse the disk of a node.
 func (f *Facts) refused(id int32) bool {
-	return len(f.seenAs(id, chronikapi.PeerBanned))+len(f.seenAs(id, chronikapi.PeerMoved))+len(f.seenAs(id, chronikapi.PeerSnapshot)) > 0
+	return len(f.seenAs(id, chronikapi.PeerBanned))+len(f.seenAs(id, chronikapi.PeerMoved))+len(f.seenAs(id, chronikapi.PeerSnapshot)) > 0 ||
+		!f.up(id) && len(f.seenAs(id, chronikapi.PeerRefuses)) > 0
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
 // causes are those of a node's own faults. Each can bring about the ones after it, so only the first that is reported counts.
@@ -116,6 +117,9 @@ func (s *Status) judgeFaults(f *Facts, x *faults) {
 		if leads := f.Nodes[id].Leaders; t.cause == chronikapi.TroubleDiskHangs && t.returnsIn == 0 && leads > 0 {
 			finding.Severity = Unavailable
 			finding.Text += fmt.Sprintf("; it leads %s, which cannot be written", Plural(leads, "partition"))
+			if f.Nodes[id].FinalizedVersion < metadata.ProgressVersion {
+				finding.Next += "; kill it to let its in-sync replicas take over, because it is not fenced until the upgrade is finalized"
+			}
 		}
 		s.add(finding)
 	}

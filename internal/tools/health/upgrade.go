@@ -14,6 +14,7 @@ var disabledBelow = []struct {
 	{1, "replicas cannot move, and nodes cannot join or leave"},
 	{2, "there are no transactions or compacted topics"},
 	{3, "there are no users, ACLs or quotas"},
+	{4, "a leader that half works is not replaced"},
 	{4, "compression.type, unclean.leader.election.enable and replication throttles have no effect"},
 }
 

@@ -16,7 +16,7 @@ func TestUnfinalizedUpgrade(t *testing.T) {
 		{4, [3]int32{4, 4, 4}, "", ""},
 		{3, [3]int32{3, 3, 3}, "", ""},
 		{0, [3]int32{}, "", ""}, // not Chronik
-		{3, [3]int32{4, 4, 4}, "(metadata.version 3 of 4): compression.type", "upgrade --finalize"},
+		{3, [3]int32{4, 4, 4}, "(metadata.version 3 of 4): a leader that half works is not replaced; compression.type", "upgrade --finalize"},
 		{3, [3]int32{4, 3, 4}, "(metadata.version 3 of 4)", "upgrade --plan"},
 		{1, [3]int32{4, 4, 0}, "(metadata.version 1 of 4): deleted topics cannot be restored; there are no transactions", "upgrade --plan"},
 	} {
