@@ -152,18 +152,22 @@ func (c *Controller) ResignBroker(ctx context.Context, id int32, epoch int64, le
 func (c *Controller) proposeParts(ctx context.Context, what string, decide func(im *metadata.Image) ([]metadata.Event, error)) error {
 	for {
 		more := false
-		err := c.propose(ctx, what, func(d *draft) error {
-			evs, err := decide(d.image())
-			if err != nil {
-				return err
-			}
-			n := fitting(evs)
-			more = n < len(evs)
-			return d.add(evs[:n]...)
-		})
-		if err != nil || !more {
+		if err := c.propose(ctx, what, firstPart(decide, &more)); err != nil || !more {
 			return err
 		}
+	}
+}
+
+// firstPart returns a function that drafts as many of the events of decide as fit into one proposal, and sets more if some remain.
+func firstPart(decide func(im *metadata.Image) ([]metadata.Event, error), more *bool) func(d *draft) error {
+	return func(d *draft) error {
+		evs, err := decide(d.image())
+		if err != nil {
+			return err
+		}
+		n := fitting(evs)
+		*more = n < len(evs)
+		return d.add(evs[:n]...)
 	}
 }
 

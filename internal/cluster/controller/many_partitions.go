@@ -23,15 +23,7 @@ func (c *Controller) proposeAhead(ctx context.Context, what string, decide func(
 			once.Do(func() { go func() { rest <- c.proposeAhead(ctx, what, decide) }() })
 		}
 	}
-	err := c.propose(metalog.NotifyPlaced(ctx, next), what, func(d *draft) error {
-		evs, err := decide(d.image())
-		if err != nil {
-			return err
-		}
-		n := fitting(evs)
-		more = n < len(evs)
-		return d.add(evs[:n]...)
-	})
+	err := c.propose(metalog.NotifyPlaced(ctx, next), what, firstPart(decide, &more))
 	if err == nil {
 		next()
 	}
