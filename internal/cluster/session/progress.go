@@ -148,7 +148,7 @@ func (s *sessions) wantsProbe(now time.Duration, x *session) bool {
 	return x.commit >= StalledAfter || s.doubts && voter && now-x.slowAt >= doubtAfter
 }
 
-// actsOnStalls reports whether all brokers report their progress, and stop leading when they are told to.
+// actsOnStalls reports whether all brokers report their progress, and stop leading when a heartbeat response reports their fence.
 func (s *sessions) actsOnStalls() bool {
 	return s.im.Cluster().MetadataVersion >= metadata.ProgressVersion
 }

@@ -17,7 +17,7 @@ const CompactionVersion int32 = 2
 const EffectiveSettingsVersion int32 = 4
 
 // ProgressVersion is the first metadata.version in which a node that runs but makes no progress loses its leaderships. Earlier builds neither
-// report their progress nor stop leading when they are told to.
+// report their progress nor stop leading when a heartbeat response reports their fence.
 const ProgressVersion int32 = 4
 
 // VersionFeature is the name under which Kafka's tools see the version.
