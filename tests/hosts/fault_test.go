@@ -60,6 +60,22 @@ func TestHostsLeaderBehindAOneWayFirewallIsReplaced(t *testing.T) {
 	r.finish()
 }
 
+// H5: the node's heartbeats arrive, but nothing reaches it, and the metadata does not change.
+func TestHostsLeaderThatReceivesNothingIsReplaced(t *testing.T) {
+	parallel(t)
+	r := start(t, 3)
+	r.serve(rotations(1, 2, 3)...)
+	controller, others := r.roles()
+	victim := others[0]
+	r.Net.Cut(int(controller)-1, int(victim)-1)
+	r.Net.Cut(int(others[1])-1, int(victim)-1)
+	began := time.Now()
+	r.await("the fence", func(s *health.Status) bool { return leadsNothing(victim)(s) && inNoISR(victim)(s) })
+	r.awaitWritable(began)
+	r.Net.Heal()
+	r.finish()
+}
+
 // H6: the followers have all acknowledged records and reach each other, and the leader reaches only the controller.
 func TestHostsLeaderThatIsCutOffFromItsFollowersYields(t *testing.T) {
 	parallel(t)

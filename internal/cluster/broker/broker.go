@@ -66,7 +66,8 @@ type Broker struct {
 	ready    atomic.Bool
 	isolated atomic.Bool
 	heard    atomic.Int64 // send time of the newest answered heartbeat, on the clock of began
-	current  atomic.Int64 // the same for heartbeats whose answer's metadata this node has applied
+	answered atomic.Int64 // when the last answer arrived
+	current  atomic.Int64 // like heard, for heartbeats whose answer's metadata this node has applied
 	paused   atomic.Int64 // minimum duration of the last pause of this process, in nanoseconds
 	pauseEnd atomic.Int64 // when the last pause ended
 	resumed  atomic.Int64 // when this process resumed after a pause or a loss of the controller: older metadata may be stale
@@ -166,7 +167,7 @@ func (b *Broker) beat(ctx context.Context) {
 	defer cancel()
 	sent, asked := b.clock(), time.Now()
 	answer, err := b.o.Client.Heartbeat(ctx, session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull(),
-		Commits: b.commits(), Verdict: b.standing.Verdict()})
+		Commits: b.commits(), Verdict: b.standing.Verdict(), Unanswered: time.Duration(sent-b.answered.Load()) > session.UnansweredAfter})
 	<-b.slots
 	switch {
 	case err != nil:
@@ -175,6 +176,7 @@ func (b *Broker) beat(ctx context.Context) {
 		b.o.Logger.Warn("heartbeat refused", "error", controllerclient.ErrNotRegistered)
 	default:
 		raise(&b.heard, sent)
+		raise(&b.answered, b.clock())
 		b.noteProgress(asked, &answer)
 		if !b.awaitApplied(ctx, answer.Offset) {
 			return // a later heartbeat does the rest

@@ -15,6 +15,8 @@ import (
 const (
 	// StalledAfter is how long a commit may take, and how long a broker's metadata may be behind without moving.
 	StalledAfter = 5 * time.Second
+	// UnansweredAfter is the time without a response after which a broker's heartbeats say so.
+	UnansweredAfter = HeartbeatEvery + lateBy
 	// stepAsideAfter is how long a commit of the controller may take. Its successor needs time to be elected before it can fence it.
 	stepAsideAfter = 3500 * time.Millisecond
 
@@ -45,7 +47,8 @@ type progress struct {
 	measured time.Duration // when each of its logs had last finished a commit; 0 if it reports none
 	slowAt   time.Duration // when it last had a slow commit
 	behind   bool          // at the last heartbeat, a majority of the voters had applied more
-	stuck    time.Duration // for how long it has been behind without moving
+	answered bool          // at the last heartbeat, it was receiving the responses
+	stuck    time.Duration // for how long it has been behind or unanswered, without moving
 
 	cause    string        // why it is stalled; empty if it is not
 	began    time.Duration // when it last became stalled
@@ -60,7 +63,10 @@ func (s *sessions) noteProgress(now time.Duration, x *session, h *Heartbeat) {
 	}
 	passed := min(now-x.got, HeartbeatEvery+lateBy) // in a longer gap, one of the two processes may have been paused
 	x.noteCommits(now, h)
-	if x.behind && h.Applied <= x.applied {
+	x.answered = !h.Unanswered
+	// A broker that gets no responses stops leading, so it must be replaced even if the metadata does not change.
+	deaf := h.Unanswered && s.majorityIsAnswered(now)
+	if (x.behind || deaf) && h.Applied <= x.applied {
 		x.stuck += passed
 	} else {
 		x.stuck = 0
@@ -139,6 +145,17 @@ func (s *sessions) majorityIsFast(now time.Duration) bool {
 		}
 	}
 	return fast > len(s.im.Voters())/2
+}
+
+// majorityIsAnswered reports whether a majority of the voters receives the responses of this controller. If not, the controller may be at fault.
+func (s *sessions) majorityIsAnswered(now time.Duration) bool {
+	answered := 0
+	for _, v := range s.im.Voters() {
+		if x := s.all[v.NodeID]; x != nil && x.answered && now-x.got <= recentFor {
+			answered++
+		}
+	}
+	return answered > len(s.im.Voters())/2
 }
 
 // wantsProbe reports whether a broker's idle logs must write a commit: to show that its disk no longer hangs, or that the disks of the voters

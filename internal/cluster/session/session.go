@@ -57,6 +57,8 @@ type Heartbeat struct {
 	Commits []Commits `json:"commits,omitempty"`
 	// Verdict is the last one that the broker has received, so that a new controller continues its probation.
 	Verdict Verdict `json:"verdict,omitzero"`
+	// Unanswered: the broker has received no response to a heartbeat for UnansweredAfter.
+	Unanswered bool `json:"unanswered,omitempty"`
 }
 
 type decisionKind uint8

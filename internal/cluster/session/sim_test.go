@@ -21,6 +21,7 @@ var scenarios = map[string]func(*rand.Rand){
 	"needed":   simNeeded,
 	"outage":   simOutage,
 	"deaf":     simDeafController,
+	"inwards":  simUnanswered,
 	"two":      simTwoOfFive,
 	"slow":     simEquallySlow,
 	"starved":  simStarved,
@@ -70,6 +71,7 @@ var scorecard = map[string]string{
 	"hung-disk-ignored":          "stall",   // H4
 	"hung-controller-stays":      "stall",   // H4
 	"stuck-metadata-ignored":     "stall",   // H5
+	"unanswered-ignored":         "inwards", // H5
 	"behind-the-commit":          "starved", // H5
 	"confirms-while-withholding": "stall",   // R18
 	"fences-without-withholding": "stall",   // R18
@@ -144,6 +146,7 @@ func (w *world) heal() {
 		n.logs[nodeWAL].hung, n.logs[metadataLog].hung = false, false
 		n.slow(0, 0)
 		clear(n.cut)
+		n.deaf = false
 	}
 }
 
@@ -200,6 +203,25 @@ func simStall(rng *rand.Rand) {
 			w.fail("node %d is fenced for %v after it has recovered, want %v", n.id, w.now-healed, probation)
 		}
 		w.run(3*time.Second + w.upTo(10*time.Second))
+	}
+	w.expectSpared(n)
+}
+
+// simUnanswered lets a broker send, but receive nothing, while the metadata does not change.
+func simUnanswered(rng *rand.Rand) {
+	w := someWorld(rng, metadata.ProgressVersion)
+	n := w.nodes[int(w.controller.id)%len(w.nodes)]
+	for _, v := range w.nodes {
+		v.cut[n.id] = v != n
+	}
+	n.deaf = true
+	if !w.until(writableWithin, func() bool { return w.fenced(n) }) {
+		w.fail("node %d is still in service", n.id)
+	}
+	w.heal()
+	w.run(probationLeast + 5*time.Second)
+	if w.fenced(n) {
+		w.fail("node %d has not returned", n.id)
 	}
 	w.expectSpared(n)
 }

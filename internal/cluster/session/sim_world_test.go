@@ -34,6 +34,7 @@ type simNode struct {
 	id      int32
 	busy    bool // clients write to it all the time
 	down    bool
+	deaf    bool          // it receives no responses
 	wakes   time.Duration // the end of its pause
 	applies time.Duration // how long it takes to apply a change
 	logs    [2]simLog
@@ -45,6 +46,7 @@ type simNode struct {
 	applying                         time.Duration // the work done on the next change
 
 	ran, paused, pauseEnd time.Duration
+	answered              time.Duration
 	confirmation          Confirmation
 	standing              Standing
 	answers               []simAnswer // that wait for their metadata
@@ -267,7 +269,7 @@ func (w *world) beat(n *simNode) {
 		return
 	}
 	h := Heartbeat{BrokerID: n.id, Epoch: int64(n.id), Applied: w.history[n.applied].Offset(), Ready: true, Verdict: n.standing.Verdict(),
-		Commits: []Commits{w.commits(&n.logs[nodeWAL]), w.commits(&n.logs[metadataLog])}}
+		Commits: []Commits{w.commits(&n.logs[nodeWAL]), w.commits(&n.logs[metadataLog])}, Unanswered: w.now-n.answered > UnansweredAfter}
 	if w.now-n.pauseEnd <= 5*time.Second {
 		h.PausedMs = n.paused.Milliseconds()
 	}
@@ -280,6 +282,10 @@ func (w *world) beat(n *simNode) {
 		w.act()
 		state, a := w.core.state(w.now, n.id), simAnswer{asked, asked - (w.now - w.followed), len(w.history) - 1}
 		w.send(n, func() {
+			if n.deaf {
+				return
+			}
+			n.answered = w.now
 			n.standing.Update(wall(asked), state.FencedIn, state.Verdict)
 			for i := range n.logs {
 				n.logs[i].wanted = n.logs[i].wanted || state.Probe && w.commits(&n.logs[i]).Stale()
