@@ -83,7 +83,7 @@ func (c *Controller) ElectAsPlanned(ctx context.Context, shown []PlannedElection
 	return plans, nil
 }
 
-// planUnclean plans the election of the live replica that loses the fewest records.
+// planUnclean plans the election of the live replica with the latest records.
 func planUnclean(im *metadata.Image, d *disks, tp TopicPartition) UncleanPlan {
 	plan := UncleanPlan{TopicPartition: tp, Leader: metadata.NoLeader}
 	t, p, err := electedPartition(im, tp)
@@ -122,7 +122,7 @@ func planUnclean(im *metadata.Image, d *disks, tp TopicPartition) UncleanPlan {
 	return plan
 }
 
-// leastLoss returns the live replica that lacks the fewest acknowledged records, or why there is no election.
+// leastLoss returns the live replica with the latest records, or why there is no election.
 func leastLoss(im *metadata.Image, d *disks, t *metadata.Topic, n int32) (leader int32, unclean bool, err error) {
 	p := t.Partition(n)
 	if p.Leader != metadata.NoLeader {

@@ -34,14 +34,20 @@ func (w *plane) usage(_ context.Context, broker int32) (controller.Usage, error)
 	var u controller.Usage
 	for p, r := range m.replicas {
 		if t, _ := w.history.partition(m.view, p); r != nil && t != nil {
-			last, ok := r.log.EpochAt(r.log.End() - 1)
-			if !ok {
-				last = -1
-			}
-			u.Replicas = append(u.Replicas, controller.ReplicaUsage{TopicID: t.ID, Partition: int32(p), Start: r.log.start, End: r.log.End(), LastEpoch: last})
+			u.Replicas = append(u.Replicas, controller.ReplicaUsage{TopicID: t.ID, Partition: int32(p), Start: r.log.start, End: r.log.End(), LastEpoch: w.lastEpoch(broker, p)})
 		}
 	}
 	return u, nil
+}
+
+// lastEpoch returns the epoch of the last record of a replica, or -1.
+func (w *plane) lastEpoch(broker int32, n int) int32 {
+	if r := w.machines[broker].replicas[n]; r != nil {
+		if last, ok := r.log.EpochAt(r.log.End() - 1); ok {
+			return last
+		}
+	}
+	return -1
 }
 
 // noteOutages records what a new version of the metadata changes.
@@ -135,8 +141,11 @@ func (w *plane) checkLeastLoss(im *metadata.Image, n int, old *metadata.Partitio
 		}
 		return end
 	}
+	// A log may end with the records of a leader that no successor has followed. Nothing tells them from acknowledged ones of that epoch.
+	abandoned := w.machines[leader].replicas[n] != nil && w.machines[leader].replicas[n].log.End() > reach(leader)
 	for _, id := range old.Replicas {
-		if im.InService(id) && (!w.machines[id].up || reach(id) > reach(leader)) {
+		outdates := abandoned && w.lastEpoch(leader, n) > w.lastEpoch(id, n)
+		if im.InService(id) && (!w.machines[id].up || reach(id) > reach(leader) && !outdates) {
 			w.fail("R9: node %d is elected for partition %d with the acked records up to %d; node %d has them up to %d, or cannot have answered",
 				leader, n, reach(leader), id, reach(id))
 		}
