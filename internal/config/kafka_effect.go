@@ -47,8 +47,8 @@ func (c *Config) Warnings(finalized bool) []string {
 	}
 	variable := envName(kafkaPrefix + logCleanupPolicy)
 	if v, set := os.LookupEnv(variable); set && v == "" && c.Source(kafkaPrefix+logCleanupPolicy).Kind == FromDefault {
-		all = append(all, fmt.Sprintf("environment %s: an empty variable has no effect, so old records are deleted; to keep them, write %s = [] in [kafka]",
-			variable, logCleanupPolicy))
+		all = append(all, fmt.Sprintf("environment %s: an empty variable has no effect, so old records are deleted; to keep them, set it to %s",
+			variable, emptyVariable))
 	}
 	return all
 }

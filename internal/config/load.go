@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -62,22 +61,43 @@ func Load(o Options) (*Config, error) {
 	c := &Config{File: o.File, Kafka: map[string]string{}, sources: map[string]Source{}}
 	for _, k := range keys {
 		c.sources[k.name] = sourceOf(k.name, k.flag, doc, o.Flags)
-		value, err := convert(v.Get(k.name), k.fallback)
+		value, err := k.parse(v.Get(k.name))
 		if err != nil {
 			return nil, c.where(k.name, fmt.Errorf("%s: %w", k.name, err))
-		}
-		if n, ok := value.(int); ok && k.name == "node_id" && (n < 0 || n > math.MaxInt32) {
-			return nil, c.where(k.name, fmt.Errorf("%s: %w: %d", k.name, ErrInvalidValue, n))
 		}
 		k.set(c, value)
 	}
 	if err := c.loadKafka(v, doc); err != nil {
 		return nil, err
 	}
-	if c.Peers, err = loadPeers(doc, c.ClusterID != ""); err != nil {
+	if err := c.loadPeers(doc); err != nil {
 		return nil, err
 	}
 	return c, c.finish(doc)
+}
+
+// parse converts a value from any source to the type of the key.
+func (k key) parse(value any) (any, error) {
+	if k.name != "node_id" {
+		return convert(value, k.fallback)
+	}
+	value, err := resolveNodeID(value, os.Hostname)
+	if err != nil {
+		return nil, err
+	}
+	id, err := convertID(value)
+	return int(id), err
+}
+
+func convertID(value any) (int32, error) {
+	n, err := convert(value, 0)
+	if err != nil {
+		return 0, err
+	}
+	if n.(int) < 0 || n.(int) > math.MaxInt32 {
+		return 0, fmt.Errorf("%w: %d", ErrInvalidValue, n)
+	}
+	return int32(n.(int)), nil
 }
 
 func readFile(path string) ([]byte, error) {
@@ -205,6 +225,9 @@ func (c *Config) loadKafka(v *viper.Viper, doc *document) error {
 		if err != nil {
 			return c.where(full, fmt.Errorf("%s: %w", name, err))
 		}
+		if source.Kind == FromEnv && text == emptyVariable {
+			text = ""
+		}
 		if text, err = NormalizeBroker(name, text); err != nil {
 			return c.where(full, err)
 		}
@@ -235,68 +258,6 @@ func propertyText(name string, v any) (string, error) {
 		return strings.Join(parts, ","), nil
 	}
 	return "", fmt.Errorf("%w: %v", ErrInvalidValue, v)
-}
-
-// loadPeers reads [[peers]], which can only be set in the file. founded is set if the cluster exists.
-func loadPeers(doc *document, founded bool) ([]Peer, error) {
-	most, hint := maxPeers, "; to list later members too, set cluster_id"
-	if founded {
-		most, hint = maxMembers, ""
-	}
-	var peers []Peer
-	for i := range most + 1 {
-		prefix := fmt.Sprintf("peers[%d].", i)
-		var p Peer
-		found := false
-		for _, name := range peerKeys {
-			v, ok := doc.values[prefix+name]
-			if !ok {
-				continue
-			}
-			found = true
-			if err := p.set(name, v); err != nil {
-				return nil, doc.errorf(doc.line(prefix+name), "peers.%s: %w", name, err)
-			}
-		}
-		if !found {
-			return peers, nil
-		}
-		peers = append(peers, p)
-	}
-	return nil, doc.errorf(doc.line("peers[0].id"), "%w: more than %d peers%s", ErrInvalidValue, most, hint)
-}
-
-func (p *Peer) set(name string, v any) error {
-	if name == "id" {
-		n, err := convert(v, 0)
-		if err != nil {
-			return err
-		}
-		if n.(int) < 0 || n.(int) > math.MaxInt32 {
-			return fmt.Errorf("%w: %d", ErrInvalidValue, n)
-		}
-		p.ID = int32(n.(int))
-		return nil
-	}
-	s, err := convert(v, "")
-	if err != nil {
-		return err
-	}
-	switch name {
-	case "host":
-		at := func(address string) string {
-			_, port, _ := net.SplitHostPort(address) // a constant
-			return net.JoinHostPort(s.(string), port)
-		}
-		p.Addresses = Addresses{Kafka: at(DefaultKafkaAddress), WAL: at(DefaultWALAddress), Raft: at(DefaultRaftAddress)}
-	case "kafka":
-		p.Kafka = s.(string)
-	case "wal":
-		p.WAL = s.(string)
-	default:
-		p.Raft = s.(string)
-	}
-	return nil
 }
 
 // where adds the origin of a key's value to an error.

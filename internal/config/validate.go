@@ -13,12 +13,6 @@ import (
 	"unicode"
 )
 
-// maxPeers bounds the founders of a cluster. They are its voters; observers can join later.
-const maxPeers = 5
-
-// maxMembers bounds [[peers]] if cluster_id is set. The node then founds nothing, and the list only gives addresses.
-const maxMembers = 256
-
 // checkNames returns an error for the first unknown key in the file.
 func checkNames(doc *document) error {
 	known := Keys()
@@ -48,7 +42,7 @@ func checkNames(doc *document) error {
 // checkEnvironment refuses misspelled variables: those that start like a group of Chronik's keys, and those within two letters of a known
 // one. Others may belong to tools and tests, which use the same prefix.
 func checkEnvironment(environ []string) error {
-	var known []string
+	known := []string{envName(peersKey)}
 	for _, k := range Keys() {
 		known = append(known, envName(k))
 	}
@@ -56,14 +50,17 @@ func checkEnvironment(environ []string) error {
 		known = append(known, envName(kafkaPrefix+name))
 	}
 	for _, e := range environ {
-		name, _, _ := strings.Cut(e, "=")
-		if !strings.HasPrefix(name, envPrefix) || slices.Contains(known, name) {
+		name, value, _ := strings.Cut(e, "=")
+		if !strings.HasPrefix(name, envPrefix) || slices.Contains(known, name) || IsServiceVariable(name, value) {
 			continue
 		}
 		group := slices.ContainsFunc([]string{"BIND_", "ADVERTISE_", "TLS_", "KAFKA_"}, func(g string) bool {
 			return strings.HasPrefix(name, envPrefix+g)
 		})
 		if strings.HasPrefix(name, envPrefix+"CLUSTER_") { // such as CHRONIK_CLUSTER_DIR or _IP, which are no misspellings of _ID
+			continue
+		}
+		if name == envPrefix+"SEEDS" { // of the tests, two letters from CHRONIK_PEERS
 			continue
 		}
 		if k := nearest(name, known); group || k != "" && distance(name, k) <= 2 {
@@ -128,31 +125,6 @@ func checkKeysURL(v string) error {
 	u, err := url.Parse(v)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" && u.Scheme != "file" {
 		return errors.New("must be an address such as https://issuer/keys")
-	}
-	return nil
-}
-
-func (c *Config) checkPeers(doc *document) error {
-	if len(c.Peers) == 0 {
-		return nil
-	}
-	seen := map[string]string{}
-	for i, p := range c.Peers {
-		at := doc.line(fmt.Sprintf("peers[%d].id", i))
-		for _, a := range []struct{ name, value string }{{"kafka", p.Kafka}, {"wal", p.WAL}, {"raft", p.Raft}} {
-			if err := checkAddress(a.value, false); err != nil {
-				return doc.errorf(at, "peer %d: %s: %w", p.ID, a.name, err)
-			}
-			if who, ok := seen[a.value]; ok {
-				return doc.errorf(at, "%w: peer %d: %s is the address %s of %s", ErrContradiction, p.ID, a.value, a.name, who)
-			}
-			seen[a.value] = fmt.Sprintf("peer %d", p.ID)
-		}
-		id := "id " + strconv.Itoa(int(p.ID))
-		if _, ok := seen[id]; ok {
-			return doc.errorf(at, "%w: two peers have %s", ErrContradiction, id)
-		}
-		seen[id] = id
 	}
 	return nil
 }
