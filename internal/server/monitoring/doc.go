@@ -7,5 +7,6 @@
 //
 // Concurrency: everything may be called from any goroutine.
 //
-// Files: http.go (the port), sync.go (the probe for rolling restarts), metrics.go (the list of metrics), disk.go (duration of syncs).
+// Files: http.go (the port), sync.go (the probe for rolling restarts), metrics.go (the list of metrics), descriptions.go,
+// partitions.go (unhealthy partitions), certificates.go (expiry), disk.go (duration of syncs).
 package monitoring

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/version"
@@ -21,6 +22,8 @@ const metricPrefix = "chronik_"
 // Sources are the components of a serving node from which its metrics are read. Nothing is counted twice: every value belongs to the
 // package that reports it.
 type Sources struct {
+	NodeID   int32
+	Certs    *certs.Source // nil without TLS
 	Kafka    *kafkaserver.Server
 	Metadata *metalog.Log
 	Replicas *replica.Set
@@ -53,6 +56,7 @@ var readings = []reading{
 	{"connections_closed_total", "Kafka connections ended by the server: malformed input, timeouts, limits", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().Closed) }},
 	{"throttled_total", "times that clients had to wait because of a quota", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().Throttled) }},
 	{"kafka_bytes_in_total", "bytes read from clients", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().BytesIn) }},
+	{"kafka_bytes_out_total", "bytes written to clients", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().BytesOut) }},
 	{"kafka_frame_bytes", "memory held by requests", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().FrameBytes) }},
 	{"kafka_fetch_bytes", "memory held by requests being decoded and by responses", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().FetchBytes) }},
 	{"fetch_sessions", "fetch sessions kept", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Kafka.Stats().FetchSessions) }},
@@ -81,9 +85,12 @@ var readings = []reading{
 	{"compaction_waiting_partitions", "partitions waiting for the cleaner", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Store.CompactionStats().Waiting) }},
 	{"metadata_commit_offset", "end of the committed metadata log", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Metadata.Commit()) }},
 	{"metadata_end_offset", "end of this node's metadata log", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Metadata.End()) }},
+	{"metadata_log_commit_offset", "end of the committed metadata log", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Metadata.Commit()) }},
+	{"metadata_log_end_offset", "end of this node's metadata log", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Metadata.End()) }},
 	{"metadata_epoch", "epoch of the last metadata entry", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Metadata.Status().Epoch) }},
 	{"controller", "1 if this node is the controller", prometheus.GaugeValue, func(s *Sources) float64 { return oneIf(s.Metadata.Status().Role == metalog.RoleLeader) }},
 	{"ready_ms", "milliseconds from start to ready", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.ReadyMs) }},
+	{"startup_seconds", "time from start to ready", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.ReadyMs) / 1000 }},
 }
 
 func oneIf(b bool) float64 {
@@ -100,22 +107,19 @@ type collector struct {
 }
 
 var (
-	descReady    = prometheus.NewDesc(metricPrefix+"ready", "1 while the node serves", nil, nil)
-	descBuild    = prometheus.NewDesc(metricPrefix+"build_info", "always 1", []string{"version"}, nil)
-	descRequests = prometheus.NewDesc(metricPrefix+"requests_total", "requests by API", []string{"api"}, nil)
-	descLatency  = prometheus.NewDesc(metricPrefix+"request_seconds", "latency of requests: produce, fetch (without the wait for records) and commit", []string{"request"}, nil)
-	descTroubles = prometheus.NewDesc(metricPrefix+"troubles", "nodes that this one sees half working, by cause; alert if above 0", []string{"cause"}, nil)
-	descFree     = prometheus.NewDesc(metricPrefix+"disk_free_bytes", "bytes that may still be written on the disk of the data directory", nil, nil)
+	descReady    = describe("ready", "1 while the node serves")
+	descBuild    = describe("build_info", "always 1", "version")
+	descRequests = describe("requests_total", "requests by API", "api")
+	descLatency  = describe("request_seconds", "latency of requests: produce, fetch (without the wait for records) and commit", "request")
+	descTroubles = describe("troubles", "nodes that this one sees half working, by cause; alert if above 0", "cause")
+	descFree     = describe("disk_free_bytes", "bytes that may still be written on the disk of the data directory")
 )
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
-	ch <- descReady
-	ch <- descBuild
-	ch <- descRequests
-	ch <- descLatency
-	ch <- descFree
-	ch <- descTroubles
+	for _, d := range descriptions {
+		ch <- d
+	}
 	for _, r := range readings {
 		ch <- prometheus.NewDesc(metricPrefix+r.name, r.help, nil, nil)
 	}
@@ -134,6 +138,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, r := range readings {
 		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(metricPrefix+r.name, r.help, nil, nil), r.kind, r.read(s))
+	}
+	countPartitions(s.Metadata.Image(), s.NodeID, s.Metadata.Status().Role == metalog.RoleLeader).collect(ch)
+	if s.Certs != nil {
+		collectCertificates(ch, s.Certs.State().Ends)
 	}
 	for cause, nodes := range troubledNodes(s.Kafka.Troubles()) {
 		ch <- prometheus.MustNewConstMetric(descTroubles, prometheus.GaugeValue, float64(len(nodes)), cause)

@@ -2,6 +2,7 @@ package monitoring
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +17,10 @@ func TestDocumentListsTheMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{"ready", "build_info", "requests_total", "disk_free_bytes", "sync_seconds", "request_seconds", "troubles"}
+	names := []string{"sync_seconds"}
+	for _, d := range descriptions {
+		names = append(names, regexp.MustCompile(`"` + metricPrefix + `(\w+)"`).FindStringSubmatch(d.String())[1])
+	}
 	for _, r := range readings {
 		names = append(names, r.name)
 	}

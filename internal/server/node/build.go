@@ -320,7 +320,7 @@ func (n *Node) startHTTP() {
 		if n.ready() != nil {
 			return nil
 		}
-		return &monitoring.Sources{Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store, ReadyMs: n.readyMs}
+		return &monitoring.Sources{NodeID: n.c.NodeID, Certs: n.certs, Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store, ReadyMs: n.readyMs}
 	}
 	inSync := monitoring.InSync(n.c.NodeID, func() *metadata.Image { return n.meta.Image() })
 	h := monitoring.Serve(n.ports.http, monitoring.Metrics(n.disk, sources, n.space.Free), n.healthy, n.inService, inSync, n.logger)
