@@ -1,7 +1,7 @@
 # Chronik: build, run and test. `make` lists the targets.
 GO       ?= go
 BIN      := bin
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION  ?= $(shell git describe --tags --match 'v[0-9]*' --always --abbrev=8 --dirty 2>/dev/null || echo dev)
 LDFLAGS  := -w -X github.com/chronik-io/chronik/internal/version.Version=$(VERSION)
 BINARIES := chronik-server chronikctl chronik-bench chronik-top
 # tests/promises builds earlier releases from git, so it has a target of its own.
@@ -12,6 +12,9 @@ RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list ./internal/...))
 # The tests that build seeded mistakes into a package; internal/testkit/mutation refuses other names.
 SCORECARDS := Scorecard|SeededBugs
 SKIPPED   = $(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)
+PREFIX   ?= /usr/local
+# Only some shells expand the tilde of PREFIX=~/.local.
+DESTINATION = $(DESTDIR)$(if $(filter ~/%,$(firstword $(PREFIX))),$(PREFIX:~/%=$(HOME)/%),$(PREFIX))
 TESTFLAGS ?=
 GOTEST    = CHRONIK_TEST_TOOLS='$(abspath $(BIN))/test' $(GO) test -count=1 -timeout 20m $(TESTFLAGS)
 FUZZTIME ?= 20s
@@ -25,7 +28,7 @@ FAULTS   ?= 100
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster conformance conformance-cluster sim sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -33,6 +36,16 @@ help: ## list the targets
 build: ## the four static binaries in bin/
 	@mkdir -p $(BIN)
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ $(BINARIES:%=./cmd/%)
+
+# Under sudo it does not build, which would leave files of root in the checkout.
+install: $(if $(SUDO_USER),,build) ## programs, manual pages and completions into PREFIX=/usr/local, below DESTDIR if that is set
+	@scripts/install.sh install '$(BIN)' '$(DESTINATION)'
+
+uninstall: ## delete what install copied; it keeps data and configuration
+	@scripts/install.sh uninstall '$(BIN)' '$(DESTINATION)'
+
+dist: ## archives, deb and rpm packages and checksums in dist/, for all or PLATFORMS='linux/amd64 darwin/arm64'
+	scripts/dist.sh '$(VERSION)' $(PLATFORMS)
 
 run: build ## one broker on 127.0.0.1:9092, data in ./chronik-data
 	$(BIN)/chronik-server start
@@ -127,4 +140,4 @@ screens: build ## draw the screens of chronik-top in docs/screens from a recordi
 	scripts/screens.sh
 
 manual: ## write man/ and docs/reference/commands.md from the help texts
-	$(GO) test ./man -run TestManual -update
+	$(GO) test ./man ./cmd/chronik-server -run TestManual -update

@@ -54,7 +54,7 @@ func TestPagesAreValid(t *testing.T) {
 		}
 		t.Skip("groff is not installed")
 	}
-	for _, page := range []string{"chronikctl.1", "chronik-bench.1", "chronik-top.1"} {
+	for _, page := range []string{"chronik-server.1", "chronikctl.1", "chronik-bench.1", "chronik-top.1"} {
 		out, err := exec.Command(groff, "-man", "-Tutf8", "-ww", "-z", page).CombinedOutput()
 		if err != nil || len(out) > 0 {
 			t.Errorf("%s: %v\n%.2000s", page, err, out)

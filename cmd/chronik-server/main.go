@@ -38,26 +38,8 @@ func run(args []string) int {
 	if len(args) > 0 && args[0] == "cluster" { // with the flags and exit codes of chronikctl
 		return cli.Main(cli.OSEnv(), ctl.ServerTool, args)
 	}
-	root := &cobra.Command{
-		Use:           "chronik-server",
-		Short:         "Run a node of a Chronik cluster, a Kafka-compatible streaming platform",
-		SilenceUsage:  true,
-		SilenceErrors: true,
-		Version:       version.Version,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return usageError{fmt.Errorf("unknown command %q (there are start, cluster, format, config check and version)", args[0])}
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
+	root := rootCommand()
 	root.SetArgs(args)
-	completion := cli.CompletionCommand(root.Name())
-	completion.Hidden = true
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{cli.FlagError(err)} })
-	root.AddCommand(startCommand(), formatCommand(), configCommand(), versionCommand(), completion,
-		&cobra.Command{Use: "cluster", Short: "Inspect and change the cluster, as chronikctl cluster does", DisableFlagParsing: true, Run: func(*cobra.Command, []string) {}})
 	err := root.Execute()
 	if err == nil {
 		return 0
@@ -74,6 +56,29 @@ func run(args []string) int {
 	default:
 		return exitFailed
 	}
+}
+
+func rootCommand() *cobra.Command {
+	root := &cobra.Command{
+		Use:           "chronik-server",
+		Short:         "Run a node of a Chronik cluster, a Kafka-compatible streaming platform",
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		Version:       version.Version,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return usageError{fmt.Errorf("unknown command %q (there are start, cluster, format, config check and version)", args[0])}
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	completion := cli.CompletionCommand(root.Name())
+	completion.Hidden = true
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{cli.FlagError(err)} })
+	root.AddCommand(startCommand(), formatCommand(), configCommand(), versionCommand(), completion,
+		&cobra.Command{Use: "cluster", Short: "Inspect and change the cluster, as chronikctl cluster does", DisableFlagParsing: true, Run: func(*cobra.Command, []string) {}})
+	return root
 }
 
 func versionCommand() *cobra.Command {
