@@ -65,7 +65,7 @@ func TestSuggestionsCanBePasted(t *testing.T) {
 }
 
 // local lists the commands that reach no cluster.
-var local = []string{"cert", "completion", "profile", "unsafe-recover", "version"}
+var local = []string{"cert", "completion", "help", "profile", "unsafe-recover", "version"}
 
 // judge returns what is wrong with the arguments that a shell has passed to chronikctl.
 func judge(args []string) string {

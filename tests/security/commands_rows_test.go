@@ -24,6 +24,7 @@ type commandRow struct {
 var commandRows = []commandRow{
 	// Without a cluster.
 	{want: "CCCC", args: "version", whole: `chronikctl`},
+	{want: "CCCC", args: "help topic", whole: `Commands:`},
 	{want: "CCCC", args: "completion bash", whole: `__start_chronikctl`},
 	{want: "CCCC", args: "cert create-ca --dir HOME/certs", whole: `ca\.crt`},
 	{want: "CCCC", args: "cert create-node --id 1 --host localhost --dir HOME/certs", whole: `node1\.crt`},

@@ -33,7 +33,7 @@ type Tool struct {
 	Build func(app *App, root *cobra.Command)
 }
 
-// NewRoot returns the tool's root command with the common flags, `version` and `completion`.
+// NewRoot returns the tool's root command with the common flags, `version`, `completion` and `help`.
 func NewRoot(app *App, tool Tool) *cobra.Command {
 	app.Name = tool.Name
 	root := &cobra.Command{
@@ -51,7 +51,7 @@ func NewRoot(app *App, tool Tool) *cobra.Command {
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return flagError(c, err) })
 	app.register(root)
 	tool.Build(app, root)
-	root.AddCommand(versionCommand(app), CompletionCommand(app.Name))
+	root.AddCommand(versionCommand(app), CompletionCommand(app.Name), helpCommand(app.Name))
 	root.SetHelpCommand(&cobra.Command{Hidden: true, Use: "no-help"})
 	root.InitDefaultHelpFlag()
 	requireKnownCommands(root)
@@ -243,14 +243,11 @@ func requireKnownCommands(c *cobra.Command) {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		var names []string
-		for _, sub := range cmd.Commands() {
-			if sub.IsAvailableCommand() {
-				names = append(names, sub.Name())
-			}
+		if args[0] == "help" {
+			return showHelp(cmd, args[1:])
 		}
 		e := Usagef("unknown command %q for %s", args[0], cmd.CommandPath())
-		if s := Nearest(args[0], names); s != "" {
+		if s := Nearest(args[0], commandNames(cmd)); s != "" {
 			return e.WithNext("%s %s", cmd.CommandPath(), s)
 		}
 		return e.WithNext("%s --help", cmd.CommandPath())

@@ -29,6 +29,9 @@ const (
 	Name  Format = "name"
 )
 
+// plainCSV selects CSV with exact numbers, wherever there is CSV.
+const plainCSV = "csv-plain"
+
 // AllFormats are the formats of commands that print a table.
 var AllFormats = []Format{Table, Wide, JSON, JSONL, YAML, CSV, Name}
 
@@ -36,6 +39,7 @@ var AllFormats = []Format{Table, Wide, JSON, JSONL, YAML, CSV, Name}
 type Output struct {
 	Formats []Format // the first is the default
 	Format  Format
+	plain   bool
 }
 
 // Register adds -o/--output with its completion.
@@ -49,30 +53,30 @@ func (o *Output) Register(cmd *cobra.Command) {
 }
 
 func (o *Output) complete(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return o.names(), cobra.ShellCompDirectiveNoFileComp
+}
+
+func (o *Output) names() []string {
 	var names []string
 	for _, f := range o.Formats {
 		names = append(names, string(f))
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	if slices.Contains(o.Formats, CSV) {
+		names = append(names, plainCSV)
+	}
+	return names
 }
 
-func (o *Output) list() string {
-	var b strings.Builder
-	for i, f := range o.Formats {
-		if i > 0 {
-			b.WriteByte('|')
-		}
-		b.WriteString(string(f))
-	}
-	return b.String()
-}
+func (o *Output) list() string { return strings.Join(o.names(), "|") }
 
 // Set implements pflag.Value.
 func (o *Output) Set(s string) error {
-	if !slices.Contains(o.Formats, Format(s)) {
+	if !slices.Contains(o.names(), s) {
 		return fmt.Errorf("must be one of %s", o.list())
 	}
-	o.Format = Format(s)
+	if o.Format, o.plain = Format(s), s == plainCSV; o.plain {
+		o.Format = CSV
+	}
 	return nil
 }
 
@@ -105,6 +109,9 @@ func (a *App) Print(o *Output, v View) error {
 			_, failed := io.WriteString(w, a.Connection().Add(b.String()))
 			return cmp.Or(err, failed)
 		}
+	}
+	if o.plain && v.Table != nil {
+		v.Table = v.Table.plain()
 	}
 	return Write(a.Out, o.Format, a.OutStyle(), v)
 }

@@ -13,12 +13,16 @@ type Column struct {
 	Title string
 	Right bool // right-aligned, for numbers
 	Wide  bool // shown only with -o wide and -o csv
+	// Plain is the title in plain CSV if it differs: it names the unit. Several titles, separated by commas, split the column.
+	Plain string
 }
 
 // Cell is one value. Level adds a symbol and a colour.
 type Cell struct {
 	Text  string
 	Level Level
+	// Plain has a value for each of the column's titles in plain CSV. Whole numbers in right-aligned columns need none.
+	Plain []string
 }
 
 // Grid is a table. Each row has a cell for each column.

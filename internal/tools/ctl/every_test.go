@@ -56,6 +56,7 @@ var forms = []struct{ command, works, fails string }{
 	{"group list", "", "["},
 	{"group seek", "billing --to start --dry-run", "billing"},
 	{"group watch", "audit --exit-when-caught-up", "biling"},
+	{"help", "", "topic craete"},
 	{"metadata diff", "", "x"},
 	{"metadata dump", "", "--at x"},
 	{"metadata history", "", ""},
@@ -105,7 +106,7 @@ var forms = []struct{ command, works, fails string }{
 }
 
 // elsewhere finds the commands whose output other tests check, or that have none.
-var elsewhere = regexp.MustCompile(`^(cert|cluster [a-r]|cluster security|cluster up|cluster un|operation|rollback|completion|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
+var elsewhere = regexp.MustCompile(`^(cert|cluster [a-r]|cluster security|cluster up|cluster un|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
 
 // TestEveryCommandHasGoldens compares the table, the JSON document and an error of every command.
 func TestEveryCommandHasGoldens(t *testing.T) {

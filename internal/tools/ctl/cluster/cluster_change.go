@@ -327,16 +327,18 @@ type nodePlan struct {
 func printStart(app *cli.App, out *cli.Output, ch *change, r *chronikapi.StartOperationResponse, text string) error {
 	doc := startResult{Operation: r.OperationID, Kind: ch.req.Kind, Node: ch.req.NodeID, Needless: r.Needless, Replicas: r.Replicas, Bytes: r.Bytes, Leaders: r.Leaders,
 		Unmet: r.Unmet, EstimateMs: r.EstimateMs, Lost: r.Lost, Nodes: []nodePlan{}}
-	g := &cli.Grid{Columns: []cli.Column{{Title: "NODE", Right: true}, {Title: "REPLICAS", Right: true}, {Title: "PREFERRED", Right: true}, {Title: "DATA", Right: true}, {Title: "PEAK", Right: true}}}
+	g := &cli.Grid{Columns: []cli.Column{{Title: "NODE", Right: true}, {Title: "REPLICAS", Plain: "replicas_before,replicas_after", Right: true},
+		{Title: "PREFERRED", Plain: "preferred_before,preferred_after", Right: true}, {Title: "DATA", Plain: "bytes_before,bytes_after", Right: true},
+		{Title: "PEAK", Plain: "peak_percent", Right: true}}}
 	for i := range r.Nodes {
 		n := &r.Nodes[i]
 		doc.Nodes = append(doc.Nodes, nodePlan(*n))
-		peak := "-"
+		peak := cli.Cell{Text: "-"}
 		if n.DiskBytes > 0 {
-			peak = fmt.Sprintf("%.0f %%", 100*diskShare(n))
+			peak = cli.Amount(fmt.Sprintf("%.0f %%", 100*diskShare(n)), 100*diskShare(n))
 		}
-		g.Add(n.NodeID, fmt.Sprintf("%d -> %d", n.ReplicasBefore, n.ReplicasAfter), fmt.Sprintf("%d -> %d", n.LeadersBefore, n.LeadersAfter),
-			cli.Bytes(n.BytesBefore)+" -> "+cli.Bytes(n.BytesAfter), peak)
+		g.Add(n.NodeID, fromTo(n.ReplicasBefore, n.ReplicasAfter), fromTo(n.LeadersBefore, n.LeadersAfter),
+			cli.Cell{Text: cli.Bytes(n.BytesBefore) + " -> " + cli.Bytes(n.BytesAfter), Plain: fromTo(n.BytesBefore, n.BytesAfter).Plain}, peak)
 	}
 	v := cli.View{Kind: "OperationStart", Doc: doc, Table: g, Text: func(w io.Writer, st cli.Style) error {
 		if _, err := fmt.Fprintln(w, text); err != nil || out.Format != cli.Wide || len(r.Nodes) == 0 {
@@ -374,4 +376,9 @@ func adviseTrash(parent context.Context, app *cli.App, c *metaclient.Client, req
 		e.Next = fmt.Sprintf("chronikctl topic list --trash   (deleted topics use %s in the whole cluster)\n%s", cli.Bytes(bytes), e.Next)
 	}
 	return e
+}
+
+// fromTo returns a cell with a number before and after a change.
+func fromTo[N int32 | int64](before, after N) cli.Cell {
+	return cli.Cell{Text: fmt.Sprintf("%d -> %d", before, after), Plain: []string{fmt.Sprint(before), fmt.Sprint(after)}}
 }

@@ -73,32 +73,33 @@ func unknownOperation(id int64) error {
 var operationLevels = map[string]cli.Level{"done": cli.LevelGood, "failed": cli.LevelBad, "cancelled": cli.LevelWarn}
 
 func operationsView(all []health.Operation, now time.Time) cli.View {
-	g := &cli.Grid{Empty: "no operations", Columns: []cli.Column{{Title: "ID", Right: true}, {Title: "OPERATION"}, {Title: "STATE"}, {Title: "COPIED", Right: true},
-		{Title: "OF", Right: true}, {Title: "RATE", Right: true}, {Title: "LEFT", Right: true}, {Title: "STALLED", Right: true}, {Title: "STARTED", Right: true}, {Title: "REASON"}}}
+	g := &cli.Grid{Empty: "no operations", Columns: []cli.Column{{Title: "ID", Right: true}, {Title: "OPERATION"}, {Title: "STATE"}, {Title: "COPIED", Plain: "copied_bytes", Right: true},
+		{Title: "OF", Plain: "of_bytes", Right: true}, {Title: "RATE", Plain: "bytes_per_second", Right: true}, {Title: "LEFT", Plain: "left_ms", Right: true}, {Title: "STALLED", Right: true}, {Title: "STARTED", Plain: "started_ms_ago", Right: true}, {Title: "REASON"}}}
 	v := cli.View{Kind: "OperationList", Doc: all, Table: g}
 	for _, o := range all {
-		left, stalled := "-", "-"
-		copied, rate := cli.Bytes(o.DoneBytes), cli.Bytes(o.BytesPerSecond)+"/s"
+		none := cli.Cell{Text: "-"}
+		left, stalled := none, "-"
+		copied, rate := cli.BytesCell(o.DoneBytes), cli.Amount(cli.Bytes(o.BytesPerSecond)+"/s", o.BytesPerSecond)
 		state := cli.Cell{Text: o.State, Level: operationLevels[o.State]}
 		switch {
 		case o.Blocked != "":
-			state, rate = cli.Cell{Text: "blocked", Level: cli.LevelWarn}, "-"
+			state, rate = cli.Cell{Text: "blocked", Level: cli.LevelWarn}, none
 			if !hasProgress(&o) {
-				copied = "-"
+				copied = none
 			}
 		case o.State == "done" && o.Kind == "rebalance" && o.Detail != "": // it has left out a node
-			state, copied, rate = cli.Cell{Text: "partly done", Level: cli.LevelWarn}, "-", "-"
+			state, copied, rate = cli.Cell{Text: "partly done", Level: cli.LevelWarn}, none, none
 		case !o.Running() && o.State != "done": // how far it got is not recorded
-			copied, rate = "-", "-"
+			copied, rate = none, none
 		}
 		if o.Running() {
 			stalled = strconv.Itoa(o.StalledCount)
 			if o.LeftMs >= 0 {
-				left = cli.Age(o.Left())
+				left = cli.AgeCell(o.Left(), "")
 			}
 		}
-		g.Add(o.ID, o.Name(), state, copied, cli.Bytes(o.PlannedBytes), rate, left,
-			stalled, cli.Age(now.Sub(time.UnixMilli(o.StartedMs)))+" ago", command.OrDash(o.Reason))
+		g.Add(o.ID, o.Name(), state, copied, cli.BytesCell(o.PlannedBytes), rate, left,
+			stalled, cli.AgeCell(now.Sub(time.UnixMilli(o.StartedMs)), " ago"), command.OrDash(o.Reason))
 		v.Names = append(v.Names, fmt.Sprintf("operation/%d", o.ID))
 	}
 	return v

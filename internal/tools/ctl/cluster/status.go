@@ -262,12 +262,12 @@ var nodeLevels = map[health.NodeState]cli.Level{health.Up: cli.LevelGood, health
 
 func nodeGrid(s *health.Status) *cli.Grid {
 	g := &cli.Grid{Empty: "no node could be reached", Columns: []cli.Column{
-		{Title: "NODE", Right: true}, {Title: "STATE"}, {Title: "ROLE"}, {Title: "RACK"}, {Title: "ADDRESS"}, {Title: "RTT", Right: true},
+		{Title: "NODE", Right: true}, {Title: "STATE"}, {Title: "ROLE"}, {Title: "RACK"}, {Title: "ADDRESS"}, {Title: "RTT", Plain: "rtt_ms", Right: true},
 		{Title: "METADATA", Right: true}, {Title: "LAG", Right: true}, {Title: "HASH"}, {Title: "LEADERS", Right: true}, {Title: "REPLICAS", Right: true},
-		{Title: "DATA", Right: true}, {Title: "FREE", Right: true}, {Title: "UPTIME", Right: true}, {Title: "DISK", Right: true, Wide: true}, {Title: "VERSION", Wide: true}, {Title: "ERROR", Wide: true}}}
+		{Title: "DATA", Plain: "data_bytes", Right: true}, {Title: "FREE", Plain: "free_bytes", Right: true}, {Title: "UPTIME", Plain: "uptime_ms", Right: true}, {Title: "DISK", Plain: "disk_bytes", Right: true, Wide: true}, {Title: "VERSION", Wide: true}, {Title: "ERROR", Wide: true}}}
 	certificates := slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Info != nil && n.Info.CertificateEndsMs != 0 })
 	if certificates {
-		g.Columns = append(g.Columns, cli.Column{Title: "CERT", Right: true})
+		g.Columns = append(g.Columns, cli.Column{Title: "CERT", Plain: "cert_days", Right: true})
 	}
 	for _, n := range s.Nodes {
 		rtt := "-"
@@ -286,9 +286,9 @@ func nodeGrid(s *health.Status) *cli.Grid {
 				state.Text += ", " + apart.word
 			}
 		}
-		row := []any{n.ID, state, n.Role, command.OrDash(n.Rack), command.OrDash(n.Address), rtt,
+		row := []any{n.ID, state, n.Role, command.OrDash(n.Rack), command.OrDash(n.Address), cli.Amount(rtt, n.RTTMs),
 			command.CountOrDash(n.MetadataOffset), command.CountOrDash(n.MetadataLag), nodeHash(&n), n.Leaders, n.Replicas,
-			cli.Bytes(n.UsedBytes), cli.Bytes(n.FreeBytes), uptime(&n), cli.Bytes(n.TotalBytes), command.OrDash(n.Version), n.Error}
+			cli.BytesCell(n.UsedBytes), cli.BytesCell(n.FreeBytes), cli.Amount(uptime(&n), n.UptimeMs), cli.BytesCell(n.TotalBytes), command.OrDash(n.Version), n.Error}
 		if certificates {
 			row = append(row, certificateDays(&n))
 		}
@@ -298,11 +298,11 @@ func nodeGrid(s *health.Status) *cli.Grid {
 }
 
 // certificateDays returns how long the certificate of a node is valid, if the node has told it.
-func certificateDays(n *health.Node) string {
+func certificateDays(n *health.Node) cli.Cell {
 	if n.Info == nil {
-		return "-"
+		return cli.Cell{Text: "-"}
 	}
-	return fmt.Sprintf("%d d", n.CertificateDays)
+	return cli.Cell{Text: fmt.Sprintf("%d d", n.CertificateDays), Plain: []string{fmt.Sprint(n.CertificateDays)}}
 }
 
 // nodeHash returns the first digits of the hash of the last entry that all nodes have. It must be equal on all of them.

@@ -15,6 +15,9 @@ func Behind(ms int64) string {
 	return cli.Age(time.Duration(ms) * time.Millisecond)
 }
 
+// BehindCell is like Behind, and keeps the milliseconds for plain CSV.
+func BehindCell(ms int64) cli.Cell { return cli.Amount(Behind(ms), ms) }
+
 func LeaderOf(id int32) string {
 	if id < 0 {
 		return "-"

@@ -90,11 +90,11 @@ func lagText(g *metaclient.Group) string {
 // groupListView marks a lower bound in the column LAG for people, and only in the column ERROR for programs.
 func groupListView(groups []metaclient.Group, human bool) cli.View {
 	grid := &cli.Grid{Empty: "no groups", Columns: []cli.Column{{Title: "GROUP"}, {Title: "STATE"}, {Title: "MEMBERS", Right: true}, {Title: "TOPICS", Right: true},
-		{Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "COORDINATOR", Right: true, Wide: true}, {Title: "PROTOCOL", Wide: true}, {Title: "ERROR", Wide: true}}}
+		{Title: "LAG", Right: true}, {Title: "BEHIND", Plain: "behind_ms", Right: true}, {Title: "COORDINATOR", Right: true, Wide: true}, {Title: "PROTOCOL", Wide: true}, {Title: "ERROR", Wide: true}}}
 	v := cli.View{Kind: "GroupList", Doc: groups, Table: grid}
 	for i := range groups {
 		g := &groups[i]
-		grid.Add(g.Name, groupState(g), len(g.Members), len(g.Topics()), command.AtLeast(command.CountOrDash(g.Lag), human && g.LagError != ""), command.Behind(g.BehindMs),
+		grid.Add(g.Name, groupState(g), len(g.Members), len(g.Topics()), command.AtLeast(command.CountOrDash(g.Lag), human && g.LagError != ""), command.BehindCell(g.BehindMs),
 			command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.LagError)
 		v.Names = append(v.Names, "group/"+g.Name)
 	}
@@ -194,7 +194,7 @@ func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error
 
 func groupGrid(withGroup bool) *cli.Grid {
 	g := &cli.Grid{Empty: "no committed offsets", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "COMMITTED", Right: true},
-		{Title: "END", Right: true}, {Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "CLIENT"}, {Title: "HOST"}, {Title: "NOTE"}, {Title: "START", Right: true, Wide: true}}}
+		{Title: "END", Right: true}, {Title: "LAG", Right: true}, {Title: "BEHIND", Plain: "behind_ms", Right: true}, {Title: "CLIENT"}, {Title: "HOST"}, {Title: "NOTE"}, {Title: "START", Right: true, Wide: true}}}
 	if withGroup {
 		g.Columns = append([]cli.Column{{Title: "GROUP"}}, g.Columns...)
 	}
@@ -204,7 +204,7 @@ func groupGrid(withGroup bool) *cli.Grid {
 func addGroupPartitions(grid *cli.Grid, g *metaclient.Group, withGroup bool) {
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
-		row := []any{p.Topic, p.Partition, command.CountOrDash(p.Committed), command.CountOrDash(p.End), command.CountOrDash(p.Lag), command.Behind(p.BehindMs), command.OrDash(p.ClientID), command.OrDash(p.Host),
+		row := []any{p.Topic, p.Partition, command.CountOrDash(p.Committed), command.CountOrDash(p.End), command.CountOrDash(p.Lag), command.BehindCell(p.BehindMs), command.OrDash(p.ClientID), command.OrDash(p.Host),
 			partitionNote(p), command.CountOrDash(p.Start)}
 		if withGroup {
 			row = append([]any{g.Name}, row...)

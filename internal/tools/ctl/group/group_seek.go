@@ -295,10 +295,13 @@ func commitRows(ctx context.Context, app *cli.App, c *metaclient.Client, out *cl
 }
 
 func seekView(rows []seekRow) cli.View {
-	g := &cli.Grid{Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "FROM", Right: true}, {Title: "TO", Right: true}, {Title: "EFFECT"}, {Title: "RESULT"}}}
+	g := &cli.Grid{Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "FROM", Right: true}, {Title: "TO", Right: true}, {Title: "EFFECT", Plain: "skipped_records"}, {Title: "RESULT"}}}
 	v := cli.View{Kind: "GroupSeekResult", Doc: rows, Table: g}
 	for _, r := range rows {
-		effect := "-"
+		effect, skipped := "-", ""
+		if r.From >= 0 {
+			skipped = fmt.Sprint(r.To - r.From)
+		}
 		switch {
 		case r.From < 0:
 		case r.To > r.From:
@@ -313,7 +316,7 @@ func seekView(rows []seekRow) cli.View {
 		if r.Error != "" {
 			result = cli.Cell{Text: r.Result + ": " + r.Error, Level: cli.LevelBad}
 		}
-		g.Add(r.Topic, r.Partition, command.CountOrDash(r.From), cli.Count(r.To), effect, result)
+		g.Add(r.Topic, r.Partition, command.CountOrDash(r.From), cli.Count(r.To), cli.Cell{Text: effect, Plain: []string{skipped}}, result)
 		v.Names = append(v.Names, command.PartitionID{Topic: r.Topic, Partition: r.Partition}.String())
 	}
 	return v

@@ -153,7 +153,7 @@ func entityName(key string) (kind, name string) {
 }
 
 func (s *summary) view(now time.Time) cli.View {
-	g := &cli.Grid{Empty: "no changes", Columns: []cli.Column{{Title: "OFFSETS"}, {Title: "TIME"}, {Title: "AUTHOR"}, {Title: "WHAT"}}}
+	g := &cli.Grid{Empty: "no changes", Columns: []cli.Column{{Title: "OFFSETS", Plain: "first_offset,last_offset"}, {Title: "TIME"}, {Title: "AUTHOR"}, {Title: "WHAT"}}}
 	v := cli.View{Kind: "MetadataSummary", Doc: s.rows, Table: g}
 	if s.rows == nil {
 		v.Doc = []summaryRow{}
@@ -166,7 +166,7 @@ func (s *summary) view(now time.Time) cli.View {
 		if r.Last > r.First {
 			span = fmt.Sprintf("%d..%d", r.First, r.Last)
 		}
-		g.Add(span, when, r.by, r.what())
+		g.Add(cli.Cell{Text: span, Plain: []string{fmt.Sprint(r.First), fmt.Sprint(max(r.First, r.Last))}}, when, r.by, r.what())
 	}
 	return v
 }

@@ -309,13 +309,13 @@ func testProfile(parent context.Context, app *cli.App, name string) (profileChec
 }
 
 func profileTestView(checks []profileCheck) cli.View {
-	g := &cli.Grid{Columns: []cli.Column{{Title: "PROFILE"}, {Title: "RESULT"}, {Title: "CLUSTER"}, {Title: "NODES", Right: true}, {Title: "TIME", Right: true}}}
+	g := &cli.Grid{Columns: []cli.Column{{Title: "PROFILE"}, {Title: "RESULT"}, {Title: "CLUSTER"}, {Title: "NODES", Right: true}, {Title: "TIME", Plain: "time_ms", Right: true}}}
 	v := cli.View{Kind: "ProfileTest", Doc: checks, Table: g}
 	for _, c := range checks {
 		if c.Error != "" {
 			g.Add(c.Profile, cli.Cell{Text: "failed", Level: cli.LevelBad}, "-", "-", "-")
 		} else {
-			g.Add(c.Profile, cli.Cell{Text: c.Result, Level: cli.LevelGood}, command.OrDash(c.Cluster), c.Nodes, cli.Duration(time.Duration(c.Ms*float64(time.Millisecond))))
+			g.Add(c.Profile, cli.Cell{Text: c.Result, Level: cli.LevelGood}, command.OrDash(c.Cluster), c.Nodes, cli.Amount(cli.Duration(time.Duration(c.Ms*float64(time.Millisecond))), c.Ms))
 		}
 		v.Names = append(v.Names, c.Profile)
 	}

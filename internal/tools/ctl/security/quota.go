@@ -169,7 +169,7 @@ func quotaView(all kadm.DescribedClientQuotas) cli.View {
 		d := quotaDoc{User: e.User, ClientID: e.ClientID, Address: e.Address, Quotas: map[string]float64{}}
 		for _, value := range q.Values {
 			d.Quotas[value.Key] = value.Value
-			g.Add(entityText(e), value.Key, quotaText(value.Key, value.Value))
+			g.Add(entityText(e), value.Key, cli.Amount(quotaText(value.Key, value.Value), value.Value))
 		}
 		docs = append(docs, d)
 		v.Names = append(v.Names, entityText(e))

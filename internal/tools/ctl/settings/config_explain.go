@@ -95,7 +95,7 @@ func explainView(docs []settingDoc, long bool) cli.View {
 	g := &cli.Grid{Columns: []cli.Column{{Title: "SETTING"}, {Title: "OF"}, {Title: "DEFAULT"}, {Title: "VALUES", Wide: true}, {Title: "CHANGES", Wide: true}, {Title: "MEANING"}}}
 	v := cli.View{Kind: "SettingList", Doc: docs, Table: g}
 	for _, d := range docs {
-		g.Add(d.Name, d.Of, WithUnits(d.Name, d.Default), d.Allowed, d.Changes, d.Description)
+		g.Add(d.Name, d.Of, valueCell(d.Name, d.Default), d.Allowed, d.Changes, d.Description)
 		v.Names = append(v.Names, d.Name)
 	}
 	if long {

@@ -217,10 +217,15 @@ func diffView(found []metaclient.ResourceConfig) ([]configDifference, cli.View) 
 	g := &cli.Grid{Empty: "nothing differs", Columns: []cli.Column{{Title: "SETTING"}, {Title: titles[0]}, {Title: titles[1]}}}
 	v := cli.View{Kind: "ConfigDiff", Doc: rows, Table: g}
 	for _, r := range rows {
-		g.Add(r.Name, WithUnits(r.Name, r.First), WithUnits(r.Name, r.Second))
+		g.Add(r.Name, valueCell(r.Name, r.First), valueCell(r.Name, r.Second))
 		v.Names = append(v.Names, r.Name)
 	}
 	return rows, v
+}
+
+// valueCell returns a cell with the text of WithUnits. Plain CSV has only the value.
+func valueCell(name string, value *string) cli.Cell {
+	return cli.Cell{Text: WithUnits(name, value), Plain: []string{valueText(value, false)}}
 }
 
 // WithUnits returns a value, followed by its human-readable form in brackets.

@@ -356,11 +356,11 @@ func configChangeView(rows []ConfigChange) cli.View {
 		if r.Error != "" {
 			result = cli.Cell{Text: r.Result + ": " + r.Error, Level: cli.LevelBad}
 		}
-		to := WithUnits(r.Name, r.To)
+		to := valueCell(r.Name, r.To)
 		if r.inherits && r.To == nil {
-			to = "inherited"
+			to = cli.Cell{Text: "inherited"}
 		}
-		g.Add(r.Resource, r.Name, WithUnits(r.Name, r.From), to, result)
+		g.Add(r.Resource, r.Name, valueCell(r.Name, r.From), to, result)
 		v.Names = append(v.Names, r.Resource)
 	}
 	return v

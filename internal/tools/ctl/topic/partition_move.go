@@ -420,7 +420,7 @@ func finishMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows [
 }
 
 func moveView(rows []moveRow) cli.View {
-	g := &cli.Grid{Empty: "no partitions", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "REPLICAS"}, {Title: "TO"}, {Title: "COPIES", Right: true}, {Title: "RESULT"}}}
+	g := &cli.Grid{Empty: "no partitions", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "REPLICAS"}, {Title: "TO"}, {Title: "COPIES", Plain: "copies_bytes", Right: true}, {Title: "RESULT"}}}
 	v := cli.View{Kind: "PartitionMoveResult", Doc: rows, Table: g}
 	for _, r := range rows {
 		result := cli.Cell{Text: r.Result}
@@ -430,7 +430,7 @@ func moveView(rows []moveRow) cli.View {
 		if r.Error != "" {
 			result = cli.Cell{Text: r.Result + ": " + r.Error, Level: cli.LevelBad}
 		}
-		g.Add(r.Topic, r.Partition, idList(r.From), idList(r.To), cli.Bytes(r.Bytes), result)
+		g.Add(r.Topic, r.Partition, idList(r.From), idList(r.To), cli.BytesCell(r.Bytes), result)
 		v.Names = append(v.Names, command.PartitionID{Topic: r.Topic, Partition: r.Partition}.String())
 	}
 	return v

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -134,10 +135,12 @@ func (r topicRow) state() cli.Cell {
 
 func topicListView(rows []topicRow) cli.View {
 	g := &cli.Grid{Empty: "no topics", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITIONS", Right: true}, {Title: "REPLICAS", Right: true},
-		{Title: "SIZE", Right: true}, {Title: "STATE"}, {Title: "ID", Wide: true}, {Title: "INTERNAL", Wide: true}}}
+		{Title: "SIZE", Plain: "size_bytes,size_incomplete", Right: true}, {Title: "STATE"}, {Title: "ID", Wide: true}, {Title: "INTERNAL", Wide: true}}}
 	v := cli.View{Kind: "TopicList", Doc: rows, Table: g}
 	for _, r := range rows {
-		g.Add(r.Name, r.Partitions, r.ReplicationFactor, command.AtLeast(cli.Bytes(r.Bytes), r.BytesIncomplete), r.state(), r.ID, r.Internal)
+		size := cli.Amount(command.AtLeast(cli.Bytes(r.Bytes), r.BytesIncomplete), r.Bytes)
+		size.Plain = append(size.Plain, strconv.FormatBool(r.BytesIncomplete))
+		g.Add(r.Name, r.Partitions, r.ReplicationFactor, size, r.state(), r.ID, r.Internal)
 		v.Names = append(v.Names, "topic/"+r.Name)
 	}
 	return v

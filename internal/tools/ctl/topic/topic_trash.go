@@ -49,8 +49,8 @@ func listTrash(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli
 
 func trashView(trash *chronikapi.DescribeTrashResponse, patterns []string) cli.View {
 	now := time.UnixMilli(trash.NowMs)
-	g := &cli.Grid{Empty: "the trash is empty", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "ID"}, {Title: "DELETED", Right: true}, {Title: "BY"}, {Title: "SIZE", Right: true},
-		{Title: "GONE IN", Right: true}, {Title: "NAME IN USE"}, {Title: "PARTITIONS", Right: true, Wide: true}, {Title: "FULL ID", Wide: true}}}
+	g := &cli.Grid{Empty: "the trash is empty", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "ID"}, {Title: "DELETED", Plain: "deleted_ms_ago", Right: true}, {Title: "BY"}, {Title: "SIZE", Plain: "size_bytes", Right: true},
+		{Title: "GONE IN", Plain: "gone_in_ms", Right: true}, {Title: "NAME IN USE"}, {Title: "PARTITIONS", Right: true, Wide: true}, {Title: "FULL ID", Wide: true}}}
 	rows := []trashRow{}
 	v := cli.View{Kind: "TrashList", Table: g}
 	for i := len(trash.Topics) - 1; i >= 0; i-- { // the newest first
@@ -60,17 +60,14 @@ func trashView(trash *chronikapi.DescribeTrashResponse, patterns []string) cli.V
 		}
 		id := uuid.UUID(t.TopicID)
 		r := trashRow{Name: t.Name, ID: id.String(), DeletedMs: t.DeletedMs, DeletedBy: t.DeletedBy, Partitions: t.Partitions, Bytes: t.Bytes, GoneMs: t.GoneMs}
-		size, inUse := "-", cli.Cell{Text: "no"}
-		if t.Bytes >= 0 {
-			size = cli.Bytes(t.Bytes)
-		}
+		inUse := cli.Cell{Text: "no"}
 		if next := uuid.UUID(t.SuccessorID); !next.IsZero() {
 			r.Successor = &successor{ID: next.String(), CreatedMs: t.SuccessorMs, Partitions: t.SuccessorPartitions}
 			inUse = cli.Cell{Level: cli.LevelWarn, Text: fmt.Sprintf("yes, by %s, created %s ago", shortID(next),
 				cli.Age(now.Sub(time.UnixMilli(t.SuccessorMs))))}
 		}
-		g.Add(t.Name, shortID(id), cli.Age(now.Sub(time.UnixMilli(t.DeletedMs)))+" ago", command.OrDash(t.DeletedBy), size, cli.Age(time.UnixMilli(t.GoneMs).Sub(now)), inUse,
-			t.Partitions, id.String())
+		g.Add(t.Name, shortID(id), cli.AgeCell(now.Sub(time.UnixMilli(t.DeletedMs)), " ago"), command.OrDash(t.DeletedBy), cli.BytesCell(t.Bytes),
+			cli.AgeCell(time.UnixMilli(t.GoneMs).Sub(now), ""), inUse, t.Partitions, id.String())
 		v.Names = append(v.Names, "topic/"+id.String())
 		rows = append(rows, r)
 	}

@@ -82,12 +82,12 @@ Their state is Hanging. It is Unknown, and the exit code 5, if a coordinator is 
 }
 
 func txnListView(all []metaclient.Transaction, empty string) cli.View {
-	grid := &cli.Grid{Empty: empty, Columns: []cli.Column{{Title: "TRANSACTIONAL ID"}, {Title: "STATE"}, {Title: "OPEN FOR", Right: true}, {Title: "TIMEOUT", Right: true},
+	grid := &cli.Grid{Empty: empty, Columns: []cli.Column{{Title: "TRANSACTIONAL ID"}, {Title: "STATE"}, {Title: "OPEN FOR", Plain: "open_for_ms", Right: true}, {Title: "TIMEOUT", Plain: "timeout_ms", Right: true},
 		{Title: "PRODUCER", Right: true}, {Title: "EPOCH", Right: true}, {Title: "PARTITIONS"}, {Title: "COORDINATOR", Right: true, Wide: true}}}
 	v := cli.View{Kind: "TransactionList", Doc: all, Table: grid}
 	for i := range all {
 		t := &all[i]
-		grid.Add(command.OrDash(t.ID), txnState(t), command.Behind(t.OpenMs), command.Behind(t.TimeoutMs), t.ProducerID, t.ProducerEpoch, txnPartitions(t), command.LeaderOf(t.Coordinator))
+		grid.Add(command.OrDash(t.ID), txnState(t), command.BehindCell(t.OpenMs), command.BehindCell(t.TimeoutMs), t.ProducerID, t.ProducerEpoch, txnPartitions(t), command.LeaderOf(t.Coordinator))
 		v.Names = append(v.Names, "transaction/"+t.ID)
 	}
 	return v
