@@ -52,14 +52,26 @@ func (s *Status) addUnreachable(n *Node) {
 // judgeUnlisted reports the running nodes that have no address on this tool's listener, as with the admin socket. Only a node itself knows
 // whether its replicas are damaged or its disk is full. That is only a note, because scripts check the exit code through the socket.
 func (s *Status) judgeUnlisted(f *Facts) {
-	var ids []int32
+	if ids := f.runningUnlisted(); len(ids) > 0 {
+		s.add(Finding{Code: NodesUnlisted, Severity: Healthy, Nodes: ids,
+			Text: fmt.Sprintf("%s running, but without an address on this listener: full disks and damaged replicas there are not seen", nodesAre(ids))})
+	}
+}
+
+func (f *Facts) runningUnlisted() (ids []int32) {
 	for _, id := range f.ids() {
 		if n := f.Nodes[id]; n.Unlisted && n.State == Up {
 			ids = append(ids, id)
 		}
 	}
-	if len(ids) > 0 {
-		s.add(Finding{Code: NodesUnlisted, Severity: Healthy, Nodes: ids,
-			Text: fmt.Sprintf("%s running, but without an address on this listener: full disks and damaged replicas there are not seen", nodesAre(ids))})
+	return ids
+}
+
+// RequireAnswers makes the facts incomplete if an unlisted node runs. For a user of the admin socket that is only a note; a monitor that
+// asks all nodes must not call a cluster healthy without having seen their disks.
+func (f *Facts) RequireAnswers() {
+	f.consultWitnesses()
+	if ids := f.runningUnlisted(); len(ids) > 0 {
+		f.Gap = &Gap{Text: fmt.Sprintf("%s running, but without reporting full disks and damaged replicas", nodesAre(ids))}
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// redialWithin is a little longer than the longest pause of a node between two dials of another one.
-	redialWithin = 1200 * time.Millisecond
+	// RedialWithin is a little longer than the longest pause of a node between two dials of another one.
+	RedialWithin = 1200 * time.Millisecond
 	// verdictTime is the part of a timeout that optional steps leave unused.
 	verdictTime = 200 * time.Millisecond
 )
@@ -89,7 +89,7 @@ func (c *Client) readFromNewest(ctx context.Context, f *health.Facts) {
 
 // confirmLinks asks the nodes again if a link between two of them seems broken, after they have had time to reconnect.
 func (c *Client) confirmLinks(ctx context.Context, f *health.Facts) {
-	if !f.SuspectsLinks() || cli.Sleep(ctx, redialWithin) != nil {
+	if !f.SuspectsLinks() || cli.Sleep(ctx, RedialWithin) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
