@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz)
-waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes race)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages race)
 alone=(hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
@@ -29,6 +29,7 @@ step_clients() { tests/clients/run.sh python java transactions console sasl; }
 step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions apps; }
 step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
+step_packages() { tests/deploy/packages/run.sh; }
 step_race() { make race; }
 
 step_releases() {
