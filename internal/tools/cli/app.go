@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/version"
 )
 
@@ -23,7 +24,19 @@ type App struct {
 	Name string // of the binary; also sent to brokers as the client software name
 	args []string
 
-	password string // see Password
+	// AddressInFile is set once the file of --command-config is known to name brokers. It then overrides CHRONIK_BOOTSTRAP.
+	AddressInFile bool
+
+	password      string // see Password
+	commandConfig []byte // see CommandConfigText
+}
+
+// CommandConfigText returns the content of --command-config. It reads the file once, because it may be a pipe.
+func (a *App) CommandConfigText() (text []byte, err error) {
+	if a.commandConfig == nil {
+		a.commandConfig, err = textfile.Read(a.CommandConfig)
+	}
+	return a.commandConfig, err
 }
 
 // Tool describes a binary to Main.

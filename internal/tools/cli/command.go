@@ -66,7 +66,7 @@ type Connection struct {
 func (a *App) Connection() Connection {
 	c := Connection{flags: a.flagsForVariables(), user: a.User}
 	for _, f := range [][2]string{{"-b", strings.Join(a.Bootstrap, ",")}, {"--profile", a.Profile}, {"--config", a.Config}, {"--socket", a.Socket},
-		{"--ca", a.CA}, {"--cert", a.Cert}} {
+		{"--command-config", a.CommandConfig}, {"--ca", a.CA}, {"--cert", a.Cert}} {
 		if f[1] != "" {
 			c.flags = append(c.flags, f[0], f[1])
 		}
@@ -89,7 +89,7 @@ func (a *App) flagsForVariables() []string {
 	case a.Profile != "":
 	case profile != "":
 		return []string{"--profile", profile}
-	case bootstrap != "" && len(a.Bootstrap) == 0 && a.Config == "" && a.Socket == "":
+	case bootstrap != "" && len(a.Bootstrap) == 0 && a.Config == "" && a.Socket == "" && !a.AddressInFile:
 		return []string{"-b", bootstrap}
 	}
 	return nil
@@ -141,7 +141,7 @@ func Secret(name, value string) bool {
 	if strings.HasSuffix(name, ".url") && !strings.ContainsAny(value, "@?") {
 		return false
 	}
-	for _, word := range []string{"password", "secret", "token", "credential", "jaas"} {
+	for _, word := range []string{"password", "secret", "token", "credential", "jaas", "key.pem"} {
 		if strings.Contains(strings.ToLower(name), word) {
 			return !strings.HasPrefix(value, "file:")
 		}

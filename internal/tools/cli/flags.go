@@ -13,18 +13,19 @@ import (
 
 // Flags are the flags that all commands of all tools have.
 type Flags struct {
-	Bootstrap []string
-	Profile   string
-	Config    string   // a node's config file, which contains its address
-	CA        string   // file of the authorities to trust
-	Cert      string   // file of the client's certificate; the key is beside it
-	Socket    string   // a node's admin socket
-	User      string   // who logs in with a password
-	Settings  []string // -X key=value
-	Timeout   time.Duration
-	Color     string
-	Quiet     bool
-	Verbose   bool
+	Bootstrap     []string
+	Profile       string
+	Config        string   // a node's config file, which contains its address
+	CommandConfig string   // a Kafka client's properties file
+	CA            string   // file of the authorities to trust
+	Cert          string   // file of the client's certificate; the key is beside it
+	Socket        string   // a node's admin socket
+	User          string   // who logs in with a password
+	Settings      []string // -X key=value
+	Timeout       time.Duration
+	Color         string
+	Quiet         bool
+	Verbose       bool
 }
 
 // register adds the flags to the root command.
@@ -33,6 +34,7 @@ func (f *Flags) register(root *cobra.Command) {
 	fs.StringSliceVarP(&f.Bootstrap, "bootstrap", "b", nil, "brokers to connect to first, `HOST:PORT,...` (default: the profile, CHRONIK_BOOTSTRAP, localhost:9092)")
 	fs.StringVar(&f.Profile, "profile", "", "use this profile of profiles.toml")
 	fs.StringVar(&f.Config, "config", "", "take the address from a node's config `file` (node1.toml)")
+	fs.StringVar(&f.CommandConfig, "command-config", "", "take the address, TLS and login from a Kafka client's properties `file` (client.properties)")
 	fs.StringVar(&f.CA, "ca", "", "connect with TLS, and trust the certificate authorities in this `file`")
 	fs.StringVar(&f.Cert, "cert", "", "authenticate with the certificate in this `file` (anna.crt, with its key in anna.key)")
 	fs.StringVar(&f.Socket, "socket", "", "connect to the admin socket of a node on this machine, `DATA_DIR/admin.sock`, where no login is needed")

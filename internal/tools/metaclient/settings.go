@@ -1,7 +1,6 @@
 package metaclient
 
 import (
-	"crypto/tls"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
@@ -22,26 +20,36 @@ import (
 // PasswordVariable is the environment variable with the password of sasl.username, if sasl.password is not set.
 const PasswordVariable = "CHRONIK_PASSWORD"
 
-// settingDocs describes the keys of -X, which have librdkafka's names and meanings.
+// settingDocs describes the keys of -X, which have librdkafka's names and meanings, or Java's where librdkafka has none.
 var settingDocs = map[string]string{
-	"client.id":                           "the client id that brokers see",
-	"security.protocol":                   "plaintext, ssl, sasl_plaintext or sasl_ssl",
-	"sasl.mechanism":                      "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER; default: the first that the broker supports, without PLAIN unless there is TLS",
-	"sasl.username":                       "",
-	"sasl.password":                       "the password, or file:PATH; default: " + PasswordVariable,
-	"sasl.oauthbearer.client.id":          "the id with which a token is requested",
-	"sasl.oauthbearer.client.secret":      "its secret, or file:PATH",
-	"sasl.oauthbearer.scope":              "the scope of the requested token",
-	"sasl.oauthbearer.token.endpoint.url": "where a token is requested",
-	providerCA:                            "PEM file of the authorities to trust for that address; default: those of the system",
-	"ssl.ca.location":                     "PEM file of the authorities to trust",
-	"ssl.certificate.location":            "PEM file of the client's certificate",
-	"ssl.key.location":                    "PEM file of the client's key",
-	"enable.ssl.certificate.verification": "false trusts any broker",
-	"request.timeout.ms":                  "how long a broker may wait for its replicas before it answers a producer",
-	"socket.timeout.ms":                   "how long to wait for a response, beyond the time that the request grants the broker",
-	"socket.connection.setup.timeout.ms":  "how long one dial may take",
-	"metadata.max.age.ms":                 "how often metadata is read again",
+	"client.id":                             "the client id that brokers see",
+	"security.protocol":                     "plaintext, ssl, sasl_plaintext or sasl_ssl",
+	"sasl.mechanism":                        "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER; default: the first that the broker supports, without PLAIN unless there is TLS",
+	"sasl.username":                         "",
+	"sasl.password":                         "the password, or file:PATH; default: " + PasswordVariable,
+	"sasl.oauthbearer.client.id":            "the id with which a token is requested",
+	"sasl.oauthbearer.client.secret":        "its secret, or file:PATH",
+	"sasl.oauthbearer.scope":                "the scope of the requested token",
+	"sasl.oauthbearer.token.endpoint.url":   "where a token is requested",
+	providerCA:                              "PEM file of the authorities to trust for that address; default: those of the system",
+	"ssl.ca.location":                       "PEM file of the authorities to trust",
+	"ssl.certificate.location":              "PEM file of the client's certificate",
+	"ssl.key.location":                      "PEM file of the client's key",
+	"ssl.ca.pem":                            "the authorities to trust, as PEM text",
+	"ssl.certificate.pem":                   "the client's certificate, as PEM text",
+	"ssl.key.pem":                           "the client's key, as PEM text",
+	"ssl.key.password":                      "the password of an encrypted key, or file:PATH",
+	"ssl.truststore.location":               "JKS, PKCS12 or PEM file of the authorities to trust",
+	"ssl.truststore.password":               "its password, or file:PATH",
+	"ssl.keystore.location":                 "JKS, PKCS12 or PEM file of the client's key and certificate",
+	"ssl.keystore.password":                 "its password, or file:PATH",
+	"ssl.enabled.protocols":                 "TLSv1.2, TLSv1.3 or both",
+	"ssl.endpoint.identification.algorithm": "none accepts a trusted certificate for any host name",
+	"enable.ssl.certificate.verification":   "false trusts any broker",
+	"request.timeout.ms":                    "how long a broker may wait for its replicas before it answers a producer",
+	"socket.timeout.ms":                     "how long to wait for a response, beyond the time that the request grants the broker",
+	"socket.connection.setup.timeout.ms":    "how long one dial may take",
+	"metadata.max.age.ms":                   "how often metadata is read again",
 }
 
 func checkSettings(settings map[string]string) error {
@@ -123,38 +131,13 @@ func impliedProtocol(s map[string]string) string {
 	if s["sasl.username"] != "" || s["sasl.mechanism"] != "" {
 		name = "sasl_"
 	}
-	for _, k := range []string{"ssl.ca.location", "ssl.certificate.location", "enable.ssl.certificate.verification"} {
+	for _, k := range slices.Concat(alternatives[0], alternatives[1], []string{"enable.ssl.certificate.verification", "ssl.enabled.protocols",
+		"ssl.endpoint.identification.algorithm"}) {
 		if s[k] != "" {
 			return name + "ssl"
 		}
 	}
 	return name + "plaintext"
-}
-
-func tlsConfig(s map[string]string) (*tls.Config, error) {
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	if v := s["enable.ssl.certificate.verification"]; v != "" {
-		verify, err := strconv.ParseBool(v)
-		if err != nil {
-			return nil, fmt.Errorf("-X enable.ssl.certificate.verification=%s: must be true or false", v)
-		}
-		cfg.InsecureSkipVerify = !verify
-	}
-	if path := s["ssl.ca.location"]; path != "" {
-		var err error
-		if cfg.RootCAs, _, err = certs.ReadAuthorities(path); err != nil { // see warnOfSkipped
-			return nil, fmt.Errorf("read authorities: %w", err)
-		}
-	}
-	cert, key := s["ssl.certificate.location"], s["ssl.key.location"]
-	if cert != "" || key != "" {
-		pair, _, err := certs.ReadPair(cert, key)
-		if err != nil {
-			return nil, fmt.Errorf("load the client's certificate: %w", err)
-		}
-		cfg.Certificates = []tls.Certificate{pair}
-	}
-	return cfg, nil
 }
 
 // mechanisms returns how to authenticate, in the order of preference.

@@ -29,18 +29,38 @@ type Target struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
 }
 
-// ResolveTarget returns the target. The order of precedence is --socket, -b, --config, --profile or CHRONIK_PROFILE, CHRONIK_BOOTSTRAP, the current
-// profile, localhost:9092. The settings of the current profile apply only to its own addresses; those of a named profile always apply. -X
-// overrides them.
+// ResolveTarget returns the target. The order of precedence is --socket, -b, --config, --command-config, --profile or CHRONIK_PROFILE,
+// CHRONIK_BOOTSTRAP, the current profile, localhost:9092. The settings of the current profile apply only to its own addresses; those of a
+// named profile always apply. --command-config overrides them, and the other flags override that.
 func ResolveTarget(app *cli.App) (Target, error) {
+	file, err := readCommandConfig(app)
 	t := Target{Settings: map[string]string{}, Connection: app.Connection()}
-	p, name, err := chosenProfile(app)
 	if err != nil {
 		return t, err
 	}
+	if err := t.locate(app, file.bootstrap); err != nil {
+		return t, err
+	}
+	file.apply(t.Settings)
+	if err := t.applyFlags(app); err != nil {
+		return t, err
+	}
+	if p := app.Getenv(PasswordVariable); p != "" && t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" {
+		t.Settings["sasl.password"] = p
+	}
+	warnOfSkipped(app, t.Settings)
+	return t, checkSettings(t.Settings)
+}
+
+// locate sets the addresses, and the settings of a profile or a node's config file. inFile are the addresses of --command-config.
+func (t *Target) locate(app *cli.App, inFile []string) error {
+	p, name, err := chosenProfile(app)
+	if err != nil {
+		return err
+	}
 	explicit := app.Profile != "" || app.Getenv("CHRONIK_PROFILE") != ""
 	env := app.Getenv("CHRONIK_BOOTSTRAP")
-	if explicit || len(app.Bootstrap) == 0 && app.Socket == "" && app.Config == "" && env == "" {
+	if explicit || len(app.Bootstrap) == 0 && app.Socket == "" && app.Config == "" && len(inFile) == 0 && env == "" {
 		maps.Copy(t.Settings, p.Settings) // a password is only for the cluster of its profile
 	}
 	switch {
@@ -51,9 +71,11 @@ func ResolveTarget(app *cli.App) (Target, error) {
 	case app.Config != "":
 		addr, err := nodeAddress(app.Config, t.Settings)
 		if err != nil {
-			return t, err
+			return err
 		}
 		t.Bootstrap, t.Source = []string{addr}, app.Config
+	case len(inFile) > 0:
+		t.Bootstrap, t.Source = inFile, "bootstrap.servers in "+app.CommandConfig
 	case explicit && len(p.Bootstrap) > 0:
 		t.Bootstrap, t.Source = p.Bootstrap, "profile "+name
 	case env != "":
@@ -65,15 +87,23 @@ func ResolveTarget(app *cli.App) (Target, error) {
 	}
 	for i, a := range t.Bootstrap {
 		if t.Bootstrap[i], err = hostPort(a); err != nil {
-			return t, cli.Usagef("%s: %v", t.Source, err)
+			return cli.Usagef("%s: %v", t.Source, err)
 		}
 	}
+	return nil
+}
+
+// applyFlags changes the settings as --ca, --cert, --user and -X say.
+func (t *Target) applyFlags(app *cli.App) error {
+	if stated := t.Settings["security.protocol"]; stated != "" {
+		t.Settings["security.protocol"] = protocolWithFlags(app, stated)
+	}
 	if app.CA != "" {
-		t.Settings["ssl.ca.location"] = absolute(app.CA)
+		override(t.Settings, "ssl.ca.location", absolute(app.CA))
 	}
 	if app.Cert != "" {
-		t.Settings["ssl.certificate.location"] = absolute(app.Cert)
-		t.Settings["ssl.key.location"] = strings.TrimSuffix(absolute(app.Cert), filepath.Ext(app.Cert)) + ".key"
+		override(t.Settings, "ssl.certificate.location", absolute(app.Cert))
+		override(t.Settings, "ssl.key.location", strings.TrimSuffix(absolute(app.Cert), filepath.Ext(app.Cert))+".key")
 	}
 	if app.User != "" {
 		if t.Settings["sasl.username"] != app.User {
@@ -84,18 +114,14 @@ func ResolveTarget(app *cli.App) (Target, error) {
 	for _, kv := range app.Settings {
 		k, v, ok := strings.Cut(kv, "=")
 		if !ok {
-			return t, cli.Usagef("-X %s: must be key=value", kv)
+			return cli.Usagef("-X %s: must be key=value", kv)
 		}
 		if path, ok := strings.CutPrefix(v, "file:"); ok {
 			v = "file:" + absolute(path)
 		}
-		t.Settings[strings.TrimSpace(k)] = v
+		override(t.Settings, strings.TrimSpace(k), v)
 	}
-	if p := app.Getenv(PasswordVariable); p != "" && t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" {
-		t.Settings["sasl.password"] = p
-	}
-	warnOfSkipped(app, t.Settings)
-	return t, checkSettings(t.Settings)
+	return nil
 }
 
 // lacksPassword reports whether a user logs in with a password that is not known.
@@ -173,7 +199,7 @@ func nodeAddress(path string, settings map[string]string) (string, error) {
 	}
 	for name, file := range map[string]string{"ssl.ca.location": files.CA, "ssl.certificate.location": files.Cert, "ssl.key.location": files.Key} {
 		if file != "" {
-			settings[name] = file
+			override(settings, name, file)
 		}
 	}
 	for _, a := range []string{node.Advertise.Kafka, node.Bind.Kafka} {

@@ -102,7 +102,7 @@ func profileAddCommand(app *cli.App) *cobra.Command {
 	var replace bool
 	cmd := &cobra.Command{
 		Use: "add NAME -b HOST:PORT,... [-X key=value]...", Short: "Save a profile from -b and -X",
-		Long: `Save a profile from -b and -X. The first profile becomes the current one.
+		Long: `Save a profile from -b and -X, or from --command-config. The first profile becomes the current one.
 
 Only you can read the file. A password can also stay in a file of its own: -X sasl.password=file:PATH.`,
 		Example: "  chronikctl profile add dev -b localhost:9092\n  chronikctl profile add prod -b kafka1:9092,kafka2:9092 -X client.id=me --replace",
@@ -111,7 +111,7 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 			if args[0] == "" || strings.ContainsAny(args[0], " /\n") {
 				return cli.Usagef("%q is not a valid profile name", args[0])
 			}
-			if len(app.Bootstrap) == 0 && app.Config == "" {
+			if len(app.Bootstrap) == 0 && app.Config == "" && app.CommandConfig == "" {
 				return cli.Usagef("-b is missing: the addresses of the cluster").WithNext("%s", cli.Ctl("profile add", args[0]).With("-b", "localhost:9092"))
 			}
 			all, err := metaclient.LoadProfiles(app)
@@ -128,6 +128,9 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 			target, err := metaclient.ResolveTarget(alone)
 			if err != nil {
 				return err
+			}
+			if len(app.Bootstrap) == 0 && app.Config == "" && !alone.AddressInFile {
+				return cli.Usagef("-b is missing, and %s has no bootstrap.servers", app.CommandConfig)
 			}
 			all.Profiles[args[0]] = metaclient.Profile{Bootstrap: target.Bootstrap, Settings: target.Settings}
 			if all.Current == "" {
@@ -197,8 +200,8 @@ func profileShowCommand(app *cli.App) *cobra.Command {
 		Use: "show [NAME]", Short: "Show a profile, or which addresses and settings apply now and why",
 		Long: `Show a profile, or which addresses and settings apply now and why.
 
-The addresses come from the first of: -b, --config, --profile or CHRONIK_PROFILE, CHRONIK_BOOTSTRAP, the current profile, localhost:9092.
-Settings are those of the profile, changed by -X. Passwords are not shown.`,
+The addresses come from the first of: -b, --config, --command-config, --profile or CHRONIK_PROFILE, CHRONIK_BOOTSTRAP, the current profile, localhost:9092.
+Settings are those of the profile, changed by --command-config and then by -X. Passwords are not shown.`,
 		Example: "  chronikctl profile show\n  chronikctl profile show dev -o yaml",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: command.CompleteFirst(CompleteProfiles(app)),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -286,7 +289,7 @@ func profileTestCommand(app *cli.App) *cobra.Command {
 func testProfile(parent context.Context, app *cli.App, name string) (profileCheck, error) {
 	one := &cli.App{Env: app.Env, Flags: app.Flags, Name: app.Name}
 	if name != "" {
-		one.Profile, one.Bootstrap, one.Config = name, nil, ""
+		one.Profile, one.Bootstrap, one.Config, one.CommandConfig = name, nil, "", ""
 	}
 	check := profileCheck{Profile: name, Result: "failed"}
 	began := time.Now()
