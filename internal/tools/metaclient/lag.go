@@ -121,37 +121,22 @@ var errNoRecord = errors.New("no record")
 
 // recordTime returns the time of the first record at or after an offset.
 func (c *Client) recordTime(ctx context.Context, t kadm.TopicDetail, partition int32, offset int64) (time.Time, error) {
-	leader := t.Partitions[partition].Leader
-	if t.Err != nil || leader < 0 {
-		return time.Time{}, kerr.LeaderNotAvailable
-	}
 	const batches = 4 // compaction may leave batches without records
 	for range batches {
-		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.FetchOffset, part.PartitionMaxBytes = partition, offset, 1 // a response has at least one batch
-		topic := kmsg.NewFetchRequestTopic()
-		topic.Topic, topic.TopicID, topic.Partitions = t.Topic, t.ID, []kmsg.FetchRequestTopicPartition{part}
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes, req.Topics = 1, []kmsg.FetchRequestTopic{topic}
-		resp, err := c.broker(leader).Request(ctx, req)
+		req.MaxBytes = 1
+		part, err := c.fetchPartition(ctx, req, t, partition, offset)
 		if err != nil {
 			return time.Time{}, err
 		}
-		r := resp.(*kmsg.FetchResponse)
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return time.Time{}, err
-		}
-		if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-			return time.Time{}, errNoRecord
-		}
 		read, last := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: t.Topic, Partition: partition, KeepControlRecords: true},
-			&r.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+			part, kgo.DefaultDecompressor(), nil)
 		switch {
 		case read.Err != nil:
 			return time.Time{}, read.Err
 		case len(read.Records) > 0:
 			return read.Records[0].Timestamp, nil
-		case len(r.Topics[0].Partitions[0].RecordBatches) == 0:
+		case len(part.RecordBatches) == 0:
 			return time.Time{}, errNoRecord
 		}
 		offset = max(offset, last) + 1

@@ -28,14 +28,19 @@ const (
 	atTime                       // @T
 )
 
-// AtEnd is the position after the last record.
-var AtEnd = Position{kind: atEnd}
+// The positions of the first record, and after the last one.
+var (
+	AtStart = Position{kind: atStart}
+	AtEnd   = Position{kind: atEnd}
+)
 
 // Range is a range of records to read: from a position up to another one, or without end.
 type Range struct {
 	From    Position
 	To      Position
 	Bounded bool
+	// Committed makes the last stable offset the end of a partition: the first offset of its oldest open transaction, if it has one.
+	Committed bool
 }
 
 // RangeHelp describes the syntax of ranges in the help of commands.
@@ -168,7 +173,11 @@ func (c *Client) Resolve(ctx context.Context, r Range, topics ...string) (map[st
 	if err != nil {
 		return nil, err
 	}
-	ends, err := ListOffsets(ctx, "read end offsets", c.admin.ListEndOffsets, topics...)
+	listEnds := c.admin.ListEndOffsets
+	if r.Committed {
+		listEnds = c.admin.ListCommittedOffsets
+	}
+	ends, err := ListOffsets(ctx, "read end offsets", listEnds, topics...)
 	if err != nil {
 		return nil, err
 	}

@@ -24,13 +24,16 @@ type consumeOptions struct {
 	partitions []int32
 	limit      int64
 	group      string
+	beginning  bool
+	committed  bool
 }
 
 func NewConsumeCommand(app *cli.App) *cobra.Command {
 	o := consumeOptions{output: cli.Output{Formats: []cli.Format{textFormat, cli.JSON, cli.JSONL}, Format: textFormat}, offset: "start"}
 	cmd := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Read records",
-		Long: `Read records, by default all from the start, and then wait for more. Records of open and aborted transactions are included.
+		Long: `Read records, by default all from the start, and then wait for more. Records of open and aborted transactions are included,
+unless --read-committed is set; "end" is then where the oldest open transaction begins.
 
 Offsets: ` + metaclient.RangeHelp + `
 
@@ -41,6 +44,7 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter`,
   chronikctl consume orders -o :end -o json
   chronikctl consume orders -o @-1h:
   chronikctl consume orders -p 0 -o -5:end
+  chronikctl consume orders --from-beginning --read-committed -o :end
   chronikctl consume orders -g billing`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,6 +58,8 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter`,
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "only these partitions")
 	f.Int64VarP(&o.limit, "num", "n", 0, "stop after this many records")
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this group, and commit what was printed")
+	f.BoolVar(&o.beginning, "from-beginning", false, "begin at the start, which is the default; a group continues at its committed offsets, as in Kafka")
+	f.BoolVar(&o.committed, "read-committed", false, "leave out aborted transactions, and wait where an open one begins")
 	_ = cmd.RegisterFlagCompletionFunc("offset", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return []string{"start", "end", ":end", "@-1h:", "json", "jsonl"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	})
@@ -94,6 +100,10 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 	if err != nil {
 		return err
 	}
+	if o.beginning && rng.From != metaclient.AtStart {
+		return cli.Usagef("--from-beginning cannot be combined with -o %s, which begins elsewhere", o.offset)
+	}
+	rng.Committed = o.committed
 	printer, err := newRecordPrinter(app.Out, o.output.Format, o.format)
 	if err != nil {
 		return err
@@ -115,11 +125,11 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 		return err
 	}
 	run := &consuming{app: app, o: o, topics: topics, printer: printer, progress: app.NewProgress(), cluster: c, unreadable: map[command.PartitionID]time.Time{}, next: map[command.PartitionID]int64{},
-		waiting: &command.Waiting{App: app, Contact: metaclient.NewContact()}}
+		searched: map[command.PartitionID]int64{}, waiting: &command.Waiting{App: app, Contact: metaclient.NewContact()}}
 	if o.group != "" {
 		err = run.asGroup(ctx, c, topics)
 	} else {
-		spans, rerr := c.Resolve(tctx, rng, topics...)
+		spans, rerr := run.resolve(tctx, rng)
 		if rerr != nil {
 			return rerr
 		}
@@ -149,6 +159,7 @@ type consuming struct {
 	cluster    *metaclient.Client
 	unreadable map[command.PartitionID]time.Time // time of the first storage error of a partition's leader
 	next       map[command.PartitionID]int64     // offset after the last received record
+	searched   map[command.PartitionID]int64     // offset before which nothing is left to receive
 }
 
 func (r *consuming) full() bool { return r.o.limit > 0 && r.printed >= r.o.limit }
@@ -170,7 +181,7 @@ func (r *consuming) partitions(ctx context.Context, c *metaclient.Client, spans 
 			}
 			assigned[t][p] = kgo.NewOffset().At(span.Start)
 			if span.End >= 0 {
-				r.open[t][p] = span.End
+				r.open[t][p], r.searched[command.PartitionID{Topic: t, Partition: p}] = span.End, span.Start
 			}
 		}
 	}
@@ -183,7 +194,7 @@ func (r *consuming) partitions(ctx context.Context, c *metaclient.Client, spans 
 		return nil
 	}
 	kc, err := c.With(kgo.ConsumePartitions(assigned), kgo.KeepControlRecords(), kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepRetryableFetchErrors(),
-		kgo.WithHooks(r.waiting.Contact))
+		kgo.WithHooks(r.waiting.Contact), r.o.isolation())
 	if err != nil {
 		return err
 	}
@@ -210,6 +221,9 @@ var errTopicGone = errors.New("the topic was deleted, or another cluster answers
 
 // asGroup reads as a member of a group. If a topic is deleted, it leaves the group, and continues once the topic is restored or created again.
 func (r *consuming) asGroup(ctx context.Context, c *metaclient.Client, topics []string) error {
+	if r.o.beginning {
+		r.explainCommittedOffsets(ctx)
+	}
 	for {
 		err := r.asMember(ctx, c, topics)
 		if !errors.Is(err, errTopicGone) {
@@ -248,7 +262,7 @@ func (r *consuming) asMember(ctx context.Context, c *metaclient.Client, topics [
 	}
 	kc, err := c.With(kgo.ConsumerGroup(r.o.group), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(reset),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepRetryableFetchErrors(),
-		kgo.WithHooks(r.waiting.Contact))
+		kgo.WithHooks(r.waiting.Contact), r.o.isolation())
 	if err != nil {
 		return err
 	}
@@ -287,6 +301,9 @@ func (r *consuming) poll(ctx context.Context, commit func([]*kgo.Record) error) 
 			if err := r.committed(commit(printed)); err != nil {
 				return err
 			}
+		}
+		if r.bounded && fetches.NumRecords() == 0 && len(errs) == 0 && r.passGaps(ctx) {
+			progressAt = time.Now()
 		}
 		if r.full() || r.done() {
 			return nil
@@ -375,8 +392,7 @@ func (r *consuming) take(rec *kgo.Record) (printed bool, err error) {
 	}
 	beyond := bounded && rec.Offset >= end
 	if bounded && rec.Offset >= end-1 {
-		delete(r.open[rec.Topic], rec.Partition)
-		r.kafka.PauseFetchPartitions(map[string][]int32{rec.Topic: {rec.Partition}})
+		r.finish(rec.Topic, rec.Partition)
 	}
 	if beyond || rec.Attrs.IsControl() {
 		return false, nil

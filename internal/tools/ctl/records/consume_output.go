@@ -70,21 +70,28 @@ type recordDoc struct {
 	Value         *string     `json:"value"`
 	ValueEncoding string      `json:"valueEncoding,omitempty"`
 	Headers       []headerDoc `json:"headers,omitempty"`
+	// TimestampOverflow marks a wrong Timestamp: the client library cannot hold a time after the year 2261.
+	TimestampOverflow bool `json:"timestampOverflow,omitempty"`
 }
 
 type headerDoc struct {
 	Key           string  `json:"key"`
 	Value         *string `json:"value"`
 	ValueEncoding string  `json:"valueEncoding,omitempty"`
+	KeyBase64     []byte  `json:"keyBase64,omitempty"` // the exact key, if it is not UTF-8
 }
 
 func newRecordDoc(r *kgo.Record) recordDoc {
 	d := recordDoc{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, LeaderEpoch: r.LeaderEpoch, Timestamp: r.Timestamp.UTC().Format(time.RFC3339Nano)}
+	d.TimestampOverflow = r.Timestamp.Nanosecond()%int(time.Millisecond) != 0 // Kafka counts milliseconds
 	d.Key, d.KeyEncoding = textOrBase64(r.Key)
 	d.Value, d.ValueEncoding = textOrBase64(r.Value)
 	for _, h := range r.Headers {
 		hd := headerDoc{Key: h.Key}
 		hd.Value, hd.ValueEncoding = textOrBase64(h.Value)
+		if !utf8.ValidString(h.Key) {
+			hd.KeyBase64 = []byte(h.Key)
+		}
 		d.Headers = append(d.Headers, hd)
 	}
 	return d

@@ -1,5 +1,6 @@
 // Package records implements `chronikctl produce` and `chronikctl consume`. The invariants of package ctl apply.
 //
-// Files: produce.go, produce_input.go (reading records),
-// consume.go, consume_output.go (printing records), consume_storage.go (partitions that cannot be read).
+// Files: produce.go, produce_input.go (reading records), produce_jsonl.go (reading what consume prints), produce_place.go (its topics
+// and partitions), consume.go, consume_range.go (where reading begins and ends),
+// consume_output.go (printing records), consume_storage.go (partitions that cannot be read).
 package records

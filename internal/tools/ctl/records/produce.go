@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -35,6 +36,31 @@ type produceOptions struct {
 	tombstone   bool
 	create      bool
 	raw         bool
+	ignore      []string
+}
+
+// jsonl reports whether the input is the output of consume -o jsonl.
+func (o *produceOptions) jsonl() bool { return o.format == string(cli.JSONL) }
+
+func (o *produceOptions) ignores(field string) bool { return slices.Contains(o.ignore, field) }
+
+// check refuses flags that contradict the format.
+func (o *produceOptions) check(topic string) error {
+	for _, field := range o.ignore {
+		if field != "partition" && field != "timestamp" {
+			return cli.Usagef("--ignore %s: must be partition or timestamp", field)
+		}
+	}
+	switch {
+	case o.jsonl() && (o.key != "" || o.raw):
+		return cli.Usagef("-f jsonl cannot be combined with --key or --raw: each line has its key and its encoding")
+	case o.jsonl():
+	case len(o.ignore) > 0:
+		return cli.Usagef("--ignore needs -f jsonl")
+	case topic == "" && !strings.Contains(o.format, "%t"):
+		return cli.Usagef("no topic: specify one, or a format with %%t").WithNext("chronikctl produce TOPIC")
+	}
+	return nil
 }
 
 // textFormat is the default output format of produce and consume.
@@ -50,11 +76,16 @@ The format of the input: %v value, %k key, %t topic, %p partition, %h headers, %
 %K %V %T length prefixes of key, value and topic, and text between them as delimiters. All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordReader
 If a record is one line, the first line tells how the file was saved: a byte order mark and the CR of CR LF are dropped, and UTF-16 is refused.
 A line that lacks a delimiter ends the command, unless it is blank. Other formats are read byte for byte.
+
+-f jsonl reads what consume -o jsonl prints, and keeps each record's key, value, headers, timestamp and partition.
+Without TOPIC, it keeps the topic too. The first bad line ends the command; the lines before it are written.
+
 Exit code 0 means that every record was acknowledged.`,
 		Example: `  echo hello | chronikctl produce orders
   chronikctl produce orders -f '%k=%v\n' < pairs.txt
   chronikctl produce orders -k customer-7 -H trace=abc -o json < order.json -f '%v'
-  chronikctl produce -f '%t %v\n' < mixed.txt`,
+  chronikctl produce -f '%t %v\n' < mixed.txt
+  chronikctl consume payments -o :end -o jsonl | chronikctl produce orders -f jsonl --ignore partition`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: command.CompleteFirst(command.CompleteTopics(app)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			topic := ""
@@ -66,7 +97,8 @@ Exit code 0 means that every record was acknowledged.`,
 	}
 	o.out.Register(cmd)
 	f := cmd.Flags()
-	f.StringVarP(&o.format, "format", "f", `%v\n`, "format of the input")
+	f.StringVarP(&o.format, "format", "f", `%v\n`, "format of the input: verbs, or jsonl")
+	f.StringSliceVar(&o.ignore, "ignore", nil, "with -f jsonl, `fields` not to keep: partition (the key decides), timestamp (the current time)")
 	f.StringVarP(&o.key, "key", "k", "", "key of every record, when the format has none")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "header of every record, `key=value`; can be repeated")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 lets the key decide")
@@ -79,8 +111,8 @@ Exit code 0 means that every record was acknowledged.`,
 }
 
 func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic string) error {
-	if topic == "" && !strings.Contains(o.format, "%t") {
-		return cli.Usagef("no topic: specify one, or a format with %%t").WithNext("chronikctl produce TOPIC")
+	if err := o.check(topic); err != nil {
+		return err
 	}
 	reader, err := newInput(app, o)
 	if err != nil {
@@ -116,6 +148,9 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 		app.Hintf("reading records from the terminal; press Ctrl-D to finish")
 	}
 	p := &producing{app: app, topic: topic, stream: command.ListStream{W: app.Out, Kind: "ProduceResult", JSONL: o.out.Format == cli.JSONL}, structured: o.out.Format != textFormat}
+	if o.jsonl() {
+		p.placer = &placer{app: app, o: o, cluster: c, topic: topic, partitions: map[string]int{}}
+	}
 	return p.run(ctx, c.Kafka(), reader, o, headers)
 }
 
@@ -131,7 +166,7 @@ func checkLogin(ctx context.Context, app *cli.App, c *metaclient.Client) error {
 
 // timestamps reports whether the input format includes timestamps. The client library's delivery timeout counts from a record's timestamp,
 // so it cannot be used for old records.
-func (o *produceOptions) timestamps() bool { return strings.Contains(o.format, "%d") }
+func (o *produceOptions) timestamps() bool { return o.jsonl() || strings.Contains(o.format, "%d") }
 
 func createHint(err error, topic string) error {
 	var e *cli.Error
@@ -167,6 +202,8 @@ func producerOptions(o *produceOptions, timeout time.Duration) ([]kgo.Opt, error
 	opts = append(opts, kgo.ProducerBatchCompression(codec))
 	if o.partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	} else if o.jsonl() {
+		opts = append(opts, kgo.RecordPartitioner(keepPartition{}))
 	}
 	if o.create {
 		opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(10))
@@ -191,6 +228,7 @@ type producing struct {
 	app        *cli.App
 	topic      string
 	structured bool
+	placer     *placer // nil unless the input is JSON lines
 
 	mu     sync.Mutex
 	stream command.ListStream
@@ -205,15 +243,33 @@ type produceRow struct {
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Error     string `json:"error,omitempty"`
+	Line      int    `json:"line,omitempty"`
+}
+
+// inputRecord is a record with the number of its JSON line, or 0 in other formats.
+type inputRecord struct {
+	*kgo.Record
+	line int
+}
+
+func (p *producing) read(ctx context.Context, reader *input) (inputRecord, error) {
+	r, err := reader.next()
+	if err != nil || p.placer == nil {
+		return inputRecord{Record: r}, err
+	}
+	if err := p.placer.place(ctx, r); err != nil {
+		return inputRecord{}, fmt.Errorf("line %d: %w", reader.n, err)
+	}
+	return inputRecord{r, reader.n}, nil
 }
 
 func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *produceOptions, headers []kgo.RecordHeader) error {
-	records := make(chan *kgo.Record)
+	records := make(chan inputRecord)
 	readErr := make(chan error, 1)
 	go func() { // reading from a terminal cannot be interrupted; the process exits without waiting for this goroutine
 		defer close(records)
 		for {
-			r, err := reader.next()
+			r, err := p.read(ctx, reader)
 			if err != nil {
 				if err != io.EOF {
 					readErr <- err
@@ -234,7 +290,7 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *p
 			open = false
 		case r, ok := <-records:
 			if open = ok; ok {
-				p.fill(r, o, headers)
+				p.fill(r.Record, o, headers)
 				p.send(ctx, kc, r, o)
 				p.mu.Lock()
 				acked := p.acked
@@ -254,21 +310,34 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *p
 	}
 	select {
 	case rerr := <-readErr:
-		return cli.Failf("%v (%s written before it)", rerr, cli.Plural(p.acked, "record"))
+		return p.inputError(rerr)
 	default:
 	}
 	return p.verdict(err)
 }
 
-func (p *producing) send(ctx context.Context, kc *kgo.Client, r *kgo.Record, o *produceOptions) {
+// inputError says what became of the records before bad input. The caller holds mu.
+func (p *producing) inputError(err error) error {
+	failed := ""
+	if p.failed > 0 {
+		failed = fmt.Sprintf(", %d failed", p.failed)
+	}
+	e := cli.Failf("%v (%s written before it%s)", err, cli.Plural(p.acked, "record"), failed)
+	if cause := (*cli.Error)(nil); errors.As(err, &cause) {
+		e.Code, e.Next = cause.Code, cause.Next
+	}
+	return e
+}
+
+func (p *producing) send(ctx context.Context, kc *kgo.Client, in inputRecord, o *produceOptions) {
 	if !o.timestamps() {
-		kc.Produce(ctx, r, p.done)
+		kc.Produce(ctx, in.Record, func(r *kgo.Record, err error) { p.done(r, in.line, err) })
 		return
 	}
 	within, cancel := context.WithTimeout(ctx, deliveryTimeouts*p.app.Timeout)
-	kc.Produce(within, r, func(r *kgo.Record, err error) {
+	kc.Produce(within, in.Record, func(r *kgo.Record, err error) {
 		cancel()
-		p.done(r, err)
+		p.done(r, in.line, err)
 	})
 }
 
@@ -289,10 +358,10 @@ func (p *producing) fill(r *kgo.Record, o *produceOptions, headers []kgo.RecordH
 }
 
 // done handles the acknowledgement or the error of a record.
-func (p *producing) done(r *kgo.Record, err error) {
+func (p *producing) done(r *kgo.Record, line int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	row := produceRow{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset}
+	row := produceRow{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Line: line}
 	if err == nil {
 		p.acked++
 	} else {
@@ -300,6 +369,9 @@ func (p *producing) done(r *kgo.Record, err error) {
 		p.code = metaclient.Code(err)
 		row.Offset, row.Error = -1, metaclient.Cause(err)
 		if p.failed <= maxRecordErrors && !p.structured {
+			if line > 0 {
+				fmt.Fprintf(p.app.Err, "line %d: ", line)
+			}
 			fmt.Fprintf(p.app.Err, "record to %s not written: %s\n", cli.Printable(r.Topic), p.app.Connection().Add(recordCause(err)))
 		}
 	}

@@ -30,20 +30,24 @@ var (
 
 // input reads the records of produce. It takes lines as editors save them, and all other formats byte for byte.
 type input struct {
-	app    *cli.App
-	o      *produceOptions
-	in     *bufio.Reader
-	reader *kgo.RecordReader
-	lines  bool
-	n      int // lines or records read
-	crlf   bool
-	line   []byte
+	app        *cli.App
+	o          *produceOptions
+	in         *bufio.Reader
+	reader     *kgo.RecordReader
+	lines      bool
+	n          int // lines or records read
+	crlf       bool
+	line       []byte
+	sawDecoded bool // a JSON line had decoded fields
 	// lineReader reads line for reader, which would allocate a buffer for each record otherwise.
 	lineReader *bufio.Reader
 }
 
 func newInput(app *cli.App, o *produceOptions) (*input, error) {
 	p := &input{app: app, o: o, in: bufio.NewReaderSize(app.In, 64<<10), lines: lineFormat.MatchString(o.format), lineReader: bufio.NewReader(nil)}
+	if o.jsonl() {
+		return p, nil
+	}
 	var from io.Reader = p.in
 	if !p.lines && (strings.HasSuffix(o.format, `\n`) || strings.HasSuffix(o.format, "\n")) {
 		from = &endedLines{r: from}
@@ -57,6 +61,9 @@ func newInput(app *cli.App, o *produceOptions) (*input, error) {
 
 // next returns the next record, or io.EOF.
 func (p *input) next() (*kgo.Record, error) {
+	if p.o.jsonl() {
+		return p.nextJSON()
+	}
 	read := p.nextRecord
 	if p.lines {
 		read = p.nextLine
@@ -131,7 +138,7 @@ func (p *input) readLine() error {
 		}
 		break
 	}
-	if p.n == 1 && !p.o.raw {
+	if p.n == 1 && !p.o.raw && !p.o.jsonl() {
 		if err := p.checkFirstLine(); err != nil {
 			return err
 		}
@@ -157,6 +164,9 @@ func (p *input) checkFirstLine() error {
 		return nil
 	}
 	p.line = bytes.TrimPrefix(p.line, []byte(textfile.Mark))
+	if consumedLine.Match(p.line) {
+		p.app.Hintf("▲ the input looks like the output of consume -o jsonl, but each line becomes a value; -f jsonl writes the original records")
+	}
 	if p.crlf = crlf && !strings.HasSuffix(p.o.format, `\r\n`) && !strings.HasSuffix(p.o.format, "\r\n"); p.crlf {
 		p.app.Hintf("lines end in CR LF, and the CR is dropped; --raw keeps it")
 	}
