@@ -57,6 +57,9 @@ type Config struct {
 	WALBytes          int64    // maximum total size of the node WAL
 	MinFreeBytes      int64    // free disk space below which appends are refused
 	ProducerBytes     int64    // memory for the state of producers; 0: derived from the memory of the node
+	HTTPProfiles      bool     // the http port serves profiles
+	MetricsMaxTopics  int      // topics that the metrics name
+	MetricsMaxGroups  int      // groups that the metrics name
 	Kafka             map[string]string
 	sources           map[string]Source
 	listeners         []Listener // without the addresses of the first one, which are Bind.Kafka and Advertise.Kafka

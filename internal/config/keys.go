@@ -9,7 +9,7 @@ import (
 type key struct {
 	name     string // dotted path in the file
 	flag     string // command-line flag; "" if none
-	fallback any    // default; the value has the same type: string, int or []string
+	fallback any    // default; the value has the same type: string, int, bool or []string
 	doc      string
 	get      func(*Config) string
 	set      func(*Config, any) // the value has the type of fallback
@@ -25,6 +25,9 @@ const (
 
 	defaultWALBytes     = 1 << 30
 	defaultMinFreeBytes = 256 << 20
+
+	defaultNamedInMetrics = 1000
+	maxNamedInMetrics     = 100_000
 )
 
 // keys is in the order of the documentation.
@@ -61,6 +64,12 @@ var keys = []key{
 	textKey("cluster_id", "", "", "id of the cluster, to be set after its first start: the node then founds no cluster and joins no other one", func(c *Config) *string { return &c.ClusterID }),
 	{"producer_state_bytes", "", 0, "memory in bytes for the producer ids that the partitions remember; 0 is 128 MiB, or less on a small node",
 		func(c *Config) string { return strconv.FormatInt(c.ProducerBytes, 10) }, func(c *Config, v any) { c.ProducerBytes = int64(v.(int)) }},
+	{"http_profiles", "", true, "whether the http port serves Go profiles at /debug/pprof/",
+		func(c *Config) string { return strconv.FormatBool(c.HTTPProfiles) }, func(c *Config, v any) { c.HTTPProfiles = v.(bool) }},
+	{"metrics_max_topics", "", defaultNamedInMetrics, "topics that this node's metrics name; the others are summed, and 0 shows no name",
+		func(c *Config) string { return strconv.Itoa(c.MetricsMaxTopics) }, func(c *Config, v any) { c.MetricsMaxTopics = v.(int) }},
+	{"metrics_max_groups", "", defaultNamedInMetrics, "consumer groups that this node's metrics name; the others are summed, and 0 shows no name",
+		func(c *Config) string { return strconv.Itoa(c.MetricsMaxGroups) }, func(c *Config, v any) { c.MetricsMaxGroups = v.(int) }},
 }
 
 // textKey returns a key with a string value.

@@ -177,6 +177,8 @@ func convert(v, like any) (any, error) {
 			return n, nil
 		}
 		return nil, fmt.Errorf("%w: %v is not a whole number", ErrInvalidValue, v)
+	case bool:
+		return convertBool(v)
 	case []string:
 		return convertList(v)
 	default:
@@ -185,6 +187,16 @@ func convert(v, like any) (any, error) {
 		}
 		return nil, fmt.Errorf("%w: %v is not a quoted string", ErrInvalidValue, v)
 	}
+}
+
+func convertBool(v any) (bool, error) {
+	switch strings.ToLower(strings.TrimSpace(fmt.Sprint(v))) {
+	case "true":
+		return true, nil
+	case "false":
+		return false, nil
+	}
+	return false, fmt.Errorf("%w: %q is neither true nor false", ErrInvalidValue, fmt.Sprint(v))
 }
 
 func convertList(v any) ([]string, error) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -255,6 +256,13 @@ func (c *Config) checkForms() error {
 	const leastProducers = 1 << 20
 	if c.ProducerBytes != 0 && c.ProducerBytes < leastProducers {
 		return c.where("producer_state_bytes", fmt.Errorf("producer_state_bytes: %w: %d; it must be 0 or at least %d", ErrInvalidValue, c.ProducerBytes, leastProducers))
+	}
+	return cmp.Or(c.checkNamedInMetrics("metrics_max_topics", c.MetricsMaxTopics), c.checkNamedInMetrics("metrics_max_groups", c.MetricsMaxGroups))
+}
+
+func (c *Config) checkNamedInMetrics(key string, n int) error {
+	if n < 0 || n > maxNamedInMetrics {
+		return c.where(key, fmt.Errorf("%s: %w: %d; it must be from 0 to %d", key, ErrInvalidValue, n, maxNamedInMetrics))
 	}
 	return nil
 }
