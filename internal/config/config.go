@@ -41,8 +41,10 @@ type Peer struct {
 type Config struct {
 	File              string // path of the configuration file; "" if there is none
 	NodeID            int32
-	ClusterID         string // the only cluster that this node belongs to; "" for any
-	MovedFrom         string // the flag --moved-from; Load does not set it
+	ClusterID         string   // the only cluster that this node belongs to; "" for any
+	FoundAs           string   // the id of a cluster that this node founds, and of the one in its directory; "" for any
+	Notes             []string // what Options.Fallback has ignored or changed
+	MovedFrom         string   // the flag --moved-from; Load does not set it
 	DataDir           string
 	ReplicationFactor int // of new topics
 	MinInsyncReplicas int // of new topics
@@ -71,6 +73,7 @@ type SourceKind int
 // The kinds, in ascending precedence.
 const (
 	FromDefault SourceKind = iota
+	FromFallback
 	FromFile
 	FromEnv
 	FromFlag
@@ -79,7 +82,7 @@ const (
 // Source is the origin of one key's value.
 type Source struct {
 	Kind SourceKind
-	Name string // the flag or the environment variable
+	Name string // the flag, the environment variable, or the origin of a fallback
 	Line int    // in the file, 1-based
 }
 
@@ -90,6 +93,8 @@ func (s Source) String() string {
 		return "flag --" + s.Name
 	case FromEnv:
 		return "environment " + s.Name
+	case FromFallback:
+		return s.Name
 	case FromFile:
 		return "line " + strconv.Itoa(s.Line)
 	default:

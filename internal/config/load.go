@@ -19,6 +19,8 @@ import (
 type Options struct {
 	File  string         // path of a TOML file; "" for none
 	Flags *pflag.FlagSet // flags registered by RegisterFlags; nil for none
+	// Fallback provides settings of the lowest precedence; nil for none. It gets those of the other sources, not yet validated.
+	Fallback func(*Config) (*Fallback, error)
 }
 
 // RegisterFlags adds the server's flags to a command.
@@ -71,6 +73,9 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	if err := c.loadPeers(doc); err != nil {
+		return nil, err
+	}
+	if err := c.applyFallback(o.Fallback); err != nil {
 		return nil, err
 	}
 	return c, c.finish(doc)

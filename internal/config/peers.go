@@ -149,7 +149,7 @@ func (p *Peer) set(name string, v any) error {
 
 // wherePeer adds the origin of the i-th peer to an error.
 func (c *Config) wherePeer(doc *document, i int, err error) error {
-	if c.Source(peersKey).Kind == FromEnv {
+	if c.Source(peersKey).Kind != FromDefault {
 		return c.where(peersKey, err)
 	}
 	return doc.errorf(doc.line(fmt.Sprintf("peers[%d].id", i)), "%w", err)
