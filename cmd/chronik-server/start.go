@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -37,12 +39,13 @@ func startCommand() *cobra.Command {
 
 Without a configuration it is a cluster of one node on loopback with its data in ./chronik-data.
 A setting is taken from its flag, else from the environment (bind.kafka is CHRONIK_BIND_KAFKA), else from the file.
+With --kafka-env, the KAFKA_ variables of Kafka's container images give the settings that are still missing.
 When it serves, one line "ready" with all addresses goes to standard output; logs go to standard error.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := config.Load(config.Options{File: file, Flags: cmd.Flags()})
+			c, err := loadConfig(file, cmd.Flags())
 			if err != nil {
-				return usageError{err}
+				return err
 			}
 			if _, _, err := net.SplitHostPort(movedFrom); err != nil && movedFrom != "" {
 				return usageError{fmt.Errorf("--moved-from: %q is not a host:port address; use the one that the refusal in the log names", movedFrom)}
@@ -54,6 +57,7 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 	cmd.Flags().StringVar(&file, "config", os.Getenv("CHRONIK_CONFIG"), "configuration file (TOML)")
 	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "former wal address of a node that has moved without a clean stop; confirms that this is its original disk, not a copy")
 	config.RegisterFlags(cmd.Flags())
+	registerKafkaEnv(cmd.Flags())
 	return cmd
 }
 
@@ -67,6 +71,9 @@ func serve(c *config.Config) error {
 	logger := logging.New(log, c.LogFormat, c.LogLevel)
 	if err := resources.CoalesceTimers(); err != nil {
 		logger.Debug("cannot set the timer slack", "error", err)
+	}
+	for _, note := range c.Notes {
+		logger.Warn("variables of Kafka", "note", note)
 	}
 	exit := func(code int) {
 		log.Flush(flushWithin)
@@ -119,11 +126,14 @@ func formatCommand() *cobra.Command {
 		Short: "Initialize an empty data directory without starting the node",
 		Args:  noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := config.Load(config.Options{File: file, Flags: cmd.Flags()})
+			c, err := loadConfig(file, cmd.Flags())
 			if err != nil {
-				return usageError{err}
+				return err
 			}
-			id, err := node.Format(c, clusterID)
+			if c.Source("peers").Kind == config.FromFallback {
+				return usageError{errors.New("format makes a cluster of one node, and KAFKA_CONTROLLER_QUORUM_VOTERS lists several: just start the nodes")}
+			}
+			id, err := node.Format(c, cmp.Or(clusterID, c.FoundAs))
 			if err != nil {
 				return err
 			}
@@ -134,33 +144,41 @@ func formatCommand() *cobra.Command {
 	cmd.Flags().StringVar(&file, "config", os.Getenv("CHRONIK_CONFIG"), "configuration file (TOML)")
 	cmd.Flags().StringVar(&clusterID, "cluster-id", "", "id of the cluster; a new one by default")
 	config.RegisterFlags(cmd.Flags())
+	registerKafkaEnv(cmd.Flags())
 	return cmd
 }
 
 func configCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Inspect configurations"}
-	cmd.AddCommand(&cobra.Command{
-		Use:   "check FILE",
+	check := &cobra.Command{
+		Use:   "check [FILE]",
 		Short: "Check a configuration and show every setting with its origin",
+		Long:  "Check a configuration and show every setting with its origin.\n\nWithout FILE, it checks what start would use: the environment, and the file that CHRONIK_CONFIG names.",
 		Args: func(cmd *cobra.Command, args []string) error {
-			if err := cobra.ExactArgs(1)(cmd, args); err != nil {
+			if err := cobra.MaximumNArgs(1)(cmd, args); err != nil {
 				return usageError{err}
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := config.Load(config.Options{File: args[0]})
+			file := os.Getenv("CHRONIK_CONFIG")
+			if len(args) > 0 {
+				file = args[0]
+			}
+			c, err := loadConfig(file, cmd.Flags())
 			if err != nil {
-				return usageError{err}
+				return err
 			}
 			if err := c.Report(cmd.OutOrStdout()); err != nil {
 				return err
 			}
-			for _, w := range c.Warnings(true) { // only a running node knows whether its cluster is finalized
+			for _, w := range slices.Concat(c.Notes, c.Warnings(true)) { // only a running node knows whether its cluster is finalized
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}
 			return nil
 		},
-	})
+	}
+	registerKafkaEnv(check.Flags())
+	cmd.AddCommand(check)
 	return cmd
 }

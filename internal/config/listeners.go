@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -105,7 +106,7 @@ func (c *Config) finishListeners() error {
 		return nil
 	}
 	for _, own := range []string{"bind.kafka", "advertise.kafka"} {
-		if c.Source(own).Kind != FromDefault {
+		if c.Source(own).Kind != FromDefault && c.Source(key).Kind != FromFallback {
 			return c.where(own, fmt.Errorf("%w: %s and %s in [kafka] both set the address for clients", ErrContradiction, own, Listeners))
 		}
 	}
@@ -143,7 +144,11 @@ func (c *Config) finishListeners() error {
 		}
 		l.Advertise = a.Bind
 	}
-	c.Bind.Kafka, c.Advertise.Kafka = c.listeners[0].Bind, c.listeners[0].Advertise
+	c.Bind.Kafka, c.Advertise.Kafka = c.listeners[0].Bind, cmp.Or(c.Advertise.Kafka, c.listeners[0].Advertise)
+	if c.Source(key).Kind == FromFallback {
+		c.sources["bind.kafka"] = c.Source(key)
+		c.sources["advertise.kafka"] = cmp.Or(c.Source("advertise.kafka"), c.Source(kafkaPrefix+AdvertisedListeners))
+	}
 	return nil
 }
 

@@ -39,6 +39,8 @@ type Options struct {
 	NodeID int32  // of this node
 	// ClusterID is the only cluster that this node accepts, or "" for any. With it the node founds none (H3).
 	ClusterID string
+	// FoundAs is the id of a cluster that this node founds, or "" for a random one.
+	FoundAs string
 	// Peers are all founders, in any order. If this node is not among them, it waits until the cluster admits it.
 	Peers []config.Peer
 	// Addresses are this node's advertised addresses. They are only used in the add-node command that is logged for the operator.
@@ -322,7 +324,7 @@ func (n *Node) found(ctx context.Context, states []state) (why string, err error
 		}
 		disks[st.Member.NodeID] = got.Member.DiskID
 	}
-	g := &Genesis{Version: genesisVersion, ClusterID: uuid.New().String(), FoundedMs: n.o.NowMs()}
+	g := &Genesis{Version: genesisVersion, ClusterID: cmp.Or(n.o.FoundAs, uuid.New().String()), FoundedMs: n.o.NowMs()}
 	for _, p := range n.o.Peers {
 		g.Founders = append(g.Founders, Founder{NodeID: p.ID, DiskID: disks[p.ID], Kafka: p.Kafka, WAL: p.WAL, Raft: p.Raft})
 	}

@@ -43,7 +43,7 @@ func (n *Node) identity() peer.Hello {
 // found waits until this node, whose data directory is empty, has founded or adopted the cluster of its [[peers]].
 func (n *Node) found(ctx context.Context) error {
 	f, err := founding.Open(founding.Options{FS: n.disk, Dir: n.c.DataDir, NodeID: n.c.NodeID, Peers: n.c.Peers, Call: n.mesh.Call, Callers: n.callers,
-		ClusterID: n.c.ClusterID, Addresses: n.advertised(), NowMs: func() int64 { return time.Now().UnixMilli() }, Logger: n.logger})
+		ClusterID: n.c.ClusterID, FoundAs: n.c.FoundAs, Addresses: n.advertised(), NowMs: func() int64 { return time.Now().UnixMilli() }, Logger: n.logger})
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,9 @@ func (n *Node) identify(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := nameCluster(n.disk, n.c); err != nil {
+		return err
+	}
 	if n.id, n.genesis, err = founding.OpenIdentity(n.disk, n.c.DataDir, n.c.NodeID); err != nil {
 		return err
 	}
@@ -55,6 +58,22 @@ func checkClusterID(fsys vfs.FS, c *config.Config, waits bool) error {
 	case err == nil && id.ClusterID != c.ClusterID:
 		return fmt.Errorf("%w: cluster_id is %q, but %s belongs to cluster %q: use another data directory, or correct cluster_id (%s)",
 			datadir.ErrIdentity, c.ClusterID, c.DataDir, id.ClusterID, c.Source("cluster_id"))
+	}
+	return err
+}
+
+// nameCluster gives an empty directory the cluster id Config.FoundAs, and refuses a directory with another one.
+func nameCluster(fsys vfs.FS, c *config.Config) error {
+	if c.FoundAs == "" {
+		return nil
+	}
+	id, err := datadir.ReadIdentity(fsys, c.DataDir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		_, err = datadir.Open(fsys, c.DataDir, c.NodeID, c.FoundAs)
+	case err == nil && id.ClusterID != c.FoundAs:
+		return fmt.Errorf("%w: %s is %q, but %s belongs to cluster %q: give all nodes that id, or use another data directory",
+			datadir.ErrIdentity, c.FoundAsSource(), c.FoundAs, c.DataDir, id.ClusterID)
 	}
 	return err
 }

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+
+	"github.com/spf13/pflag"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/config/kafkaenv"
+)
+
+// The flag and the variable that make a command read the variables of Kafka's images.
+const (
+	kafkaEnvFlag     = "kafka-env"
+	kafkaEnvVariable = "CHRONIK_READ_KAFKA_ENV"
+)
+
+func registerKafkaEnv(flags *pflag.FlagSet) {
+	flags.Bool(kafkaEnvFlag, false, "also read the KAFKA_ variables of the images apache/kafka and confluentinc/cp-kafka; or set "+kafkaEnvVariable+"=true")
+}
+
+// readsKafkaEnv reports whether the flag, or else the variable, asks for the variables of Kafka's images. flags may be nil.
+func readsKafkaEnv(flags *pflag.FlagSet) (bool, error) {
+	if flags != nil && flags.Changed(kafkaEnvFlag) {
+		return flags.GetBool(kafkaEnvFlag)
+	}
+	text := os.Getenv(kafkaEnvVariable)
+	on, err := strconv.ParseBool(text)
+	if err != nil && text != "" {
+		return false, fmt.Errorf("environment %s: %w: %q is neither true nor false", kafkaEnvVariable, config.ErrInvalidValue, text)
+	}
+	return on, nil
+}
+
+// loadConfig returns the configuration from all sources, or a usageError.
+func loadConfig(file string, flags *pflag.FlagSet) (*config.Config, error) {
+	kafka, err := readsKafkaEnv(flags)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	o := config.Options{File: file, Flags: flags}
+	if kafka {
+		o.Fallback = translateKafkaEnv
+	}
+	c, err := config.Load(o)
+	if err == nil && kafka {
+		err = kafkaenv.CheckFiles(c.DataDir, kafkaenv.MountedSettings)
+	}
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return c, nil
+}
+
+func translateKafkaEnv(own *config.Config) (*config.Fallback, error) {
+	hostname, err := os.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("read the host name: %w", err)
+	}
+	return kafkaenv.Translate(os.Environ(), hostname, own)
+}
