@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-io/chronik/internal/server/logging"
 	"github.com/chronik-io/chronik/internal/server/node"
 	"github.com/chronik-io/chronik/internal/server/resources"
+	"github.com/chronik-io/chronik/internal/tools/selfcheck"
 )
 
 // started is recorded during package initialization, to measure the time from start to ready.
@@ -79,7 +80,7 @@ func serve(c *config.Config) error {
 		log.Flush(flushWithin)
 		os.Exit(code)
 	}
-	options := node.Options{Config: c, Logger: logger, Started: started, Exit: exit}
+	options := node.Options{Config: c, Logger: logger, Started: started, Exit: exit, Judge: selfcheck.Judge}
 	for {
 		n, err := node.Start(ctx, options)
 		if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {

@@ -250,6 +250,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if err := n.startKafka(); err != nil {
 		return err
 	}
+	n.answerSurveys()
 	n.onStop("leadership", n.broker.Resign)
 	n.client.ServeAdmin(n.kafka.ServeForwarded)
 	return n.broker.Enter(ctx)
@@ -323,7 +324,9 @@ func (n *Node) startHTTP() {
 		return &monitoring.Sources{NodeID: n.c.NodeID, Certs: n.certs, Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store, ReadyMs: n.readyMs}
 	}
 	inSync := monitoring.InSync(n.c.NodeID, func() *metadata.Image { return n.meta.Image() })
-	h := monitoring.Serve(n.ports.http, monitoring.Metrics(n.disk, sources, n.space.Free), n.healthy, n.inService, inSync, n.logger)
+	metrics := monitoring.Metrics(n.disk, sources, n.space.Free)
+	n.publishFindings(metrics)
+	h := monitoring.Serve(n.ports.http, metrics, n.healthy, n.inService, inSync, n.logger)
 	n.onStop("http port", h.Stop)
 }
 

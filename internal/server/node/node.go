@@ -30,7 +30,9 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/meta/survey"
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/server/findings"
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
 	"github.com/chronik-io/chronik/internal/server/monitoring"
 	"github.com/chronik-io/chronik/internal/server/resources"
@@ -58,6 +60,8 @@ type Options struct {
 	Started time.Time // start time of the process, used to report the time to ready
 	// Exit ends the process after a fatal error. It defaults to os.Exit.
 	Exit func(code int)
+	// Judge provides the verdict and the findings in the metrics, which lack them if it is nil.
+	Judge survey.Judge
 
 	disk  vfs.FS // for tests: replaces the real file system
 	limit int    // for tests: replaces the process's limit on open files
@@ -103,6 +107,7 @@ type Node struct {
 	txnEnds         *txn.Participant
 	txnLeadership   *storage.Leadership
 	kafka           *kafkaserver.Server
+	surveyed        *findings.Cluster
 	suspected       chan struct{} // capacity 1: a process of another node may have ended
 	leaving         sync.Once     // guards removed
 	removed         chan struct{} // closed when the cluster has removed this node

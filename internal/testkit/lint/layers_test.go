@@ -31,6 +31,7 @@ var siblings = map[string][]string{
 	"metalog": {"metadata"},
 	"datadir": {"metadata", "metalog"},
 	"outline": {"metadata"},
+	"survey":  {"metadata"},
 
 	"authn": {"certs"},
 
@@ -48,18 +49,19 @@ var siblings = map[string][]string{
 
 	"kafkaserver": {"logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
-	"node":        {"kafkaserver", "logging", "monitoring", "resources"},
+	"node":        {"findings", "kafkaserver", "logging", "monitoring", "resources"},
 
 	"ctl":        {"cli", "health", "metaclient"},
 	"bench":      {"cli", "health", "metaclient"},
 	"top":        {"cli", "health", "metaclient"},
 	"metaclient": {"cli", "health"},
 	"health":     {"cli"},
+	"selfcheck":  {"cli", "health", "metaclient"},
 }
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
 // directory of a node that does not run, which no protocol can reach: datadir reads it, and recovery changes it.
-var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "session", "controllerclient", "replica", "broker", "admission", "peer", "founding", "statelog", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "resources", "node"}
+var notForTools = []string{"wal", "partition", "metalog", "membership", "controller", "session", "controllerclient", "replica", "broker", "admission", "peer", "founding", "statelog", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "findings", "resources", "node"}
 
 // libraries lists which packages may import a library directly. A trailing slash is a prefix.
 var libraries = []struct {
