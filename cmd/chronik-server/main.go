@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/server/logging"
 	"github.com/chronik-io/chronik/internal/server/node"
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/ctl"
+	"github.com/chronik-io/chronik/internal/tools/ctl/servertool"
 	"github.com/chronik-io/chronik/internal/version"
 )
 
@@ -36,7 +36,7 @@ func main() {
 
 func run(args []string) int {
 	if len(args) > 0 && args[0] == "cluster" { // with the flags and exit codes of chronikctl
-		return cli.Main(cli.OSEnv(), ctl.ServerTool, args)
+		return cli.Main(cli.OSEnv(), servertool.Tool, args)
 	}
 	root := rootCommand()
 	root.SetArgs(args)

@@ -51,7 +51,8 @@ var siblings = map[string][]string{
 	"monitoring":  {"kafkaserver", "logging", "resources"},
 	"node":        {"findings", "kafkaserver", "logging", "monitoring", "resources"},
 
-	"ctl":        {"cli", "health", "metaclient"},
+	"ctl":        {"cli", "health", "metaclient", "registry"},
+	"registry":   {"cli"},
 	"bench":      {"cli", "health", "metaclient"},
 	"top":        {"cli", "health", "metaclient"},
 	"metaclient": {"cli", "health"},
@@ -78,6 +79,9 @@ var libraries = []struct {
 	{"github.com/youmark/pkcs8", []string{"internal/tools/metaclient"}},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/tools/metaclient"}},
 	{"golang.org/x/oauth2", []string{"internal/tools/metaclient"}},
+	{"github.com/twmb/franz-go/pkg/sr", []string{"internal/tools/registry"}},
+	{"github.com/twmb/avro", []string{"internal/tools/registry"}},
+	{"github.com/bufbuild/protocompile", []string{"internal/tools/registry"}},
 	{"go.etcd.io/bbolt", []string{"internal/cluster/membership"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
@@ -200,6 +204,13 @@ func TestLibrariesStayInTheirPackages(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestServerDoesNotLinkRecordDecoders(t *testing.T) {
+	out, err := exec.Command("go", "list", "-deps", module+"/cmd/chronik-server").Output()
+	if err != nil || slices.Contains(strings.Fields(string(out)), module+"/internal/tools/registry") {
+		t.Errorf("chronik-server must not import internal/tools/registry, which adds megabytes (go list: %v)", err)
 	}
 }
 

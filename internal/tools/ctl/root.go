@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/profile"
 	"github.com/chronik-io/chronik/internal/tools/ctl/records"
 	"github.com/chronik-io/chronik/internal/tools/ctl/security"
+	"github.com/chronik-io/chronik/internal/tools/ctl/servertool"
 	"github.com/chronik-io/chronik/internal/tools/ctl/settings"
 	"github.com/chronik-io/chronik/internal/tools/ctl/topic"
 	"github.com/chronik-io/chronik/internal/tools/ctl/txn"
@@ -28,24 +29,12 @@ Exit codes: 0 ok, 1 failed, 2 usage, 3 unreachable or timed out, 4 denied, 5 som
 	Build: build,
 }
 
-// ServerTool contains the cluster commands as chronik-server offers them: chronik-server cluster add-node 4 ...
-var ServerTool = cli.Tool{
-	Name: "chronik-server", Short: "Inspect and change the cluster and its nodes",
-	Build: func(app *cli.App, root *cobra.Command) { root.AddCommand(clusterCommand(app)) },
-}
-
 func build(app *cli.App, root *cobra.Command) {
 	_ = root.RegisterFlagCompletionFunc("profile", profile.CompleteProfiles(app)) // fails only for a flag that does not exist
 	consume := records.NewConsumeCommand(app)
 	_ = consume.RegisterFlagCompletionFunc("group", command.CompleteFlag(command.CompleteGroups(app)))
-	root.AddCommand(cluster.NewStatusCommand(app), clusterCommand(app), topic.NewCommand(app), topic.NewPartitionCommand(app), group.NewCommand(app),
+	root.AddCommand(cluster.NewStatusCommand(app), servertool.NewClusterCommand(app), topic.NewCommand(app), topic.NewPartitionCommand(app), group.NewCommand(app),
 		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
 		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
 		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app))
-}
-
-func clusterCommand(app *cli.App) *cobra.Command {
-	cmd := cluster.NewCommand(app)
-	cmd.AddCommand(history.NewRollbackCommand(app), security.NewCommand(app))
-	return cmd
 }
