@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -28,6 +29,7 @@ type Cluster struct {
 	image     func() *metadata.Image
 	mesh      Mesh
 	witness   Witness
+	closed    atomic.Bool
 	answering map[survey.Subject]chan struct{} // by subject, so that a slow one does not keep a node from reporting its state
 }
 
@@ -41,8 +43,11 @@ func Serve(self int32, image func() *metadata.Image, mesh Mesh, witness Witness)
 	return c
 }
 
-// Close ends the service.
-func (c *Cluster) Close() { c.mesh.Handle(peer.MethodSurvey, nil) }
+// Close ends the service, also for this node's own questions: what the witness reads is about to be closed.
+func (c *Cluster) Close() {
+	c.closed.Store(true)
+	c.mesh.Handle(peer.MethodSurvey, nil)
+}
 
 // Image implements survey.Cluster.
 func (c *Cluster) Image() *metadata.Image { return c.image() }
@@ -78,6 +83,9 @@ func (c *Cluster) handle(ctx context.Context, _ *peer.Hello, payload []byte) ([]
 
 // answer asks the witness, and returns when ctx ends even if the witness does not.
 func (c *Cluster) answer(ctx context.Context, q survey.Question) (*survey.Answer, error) {
+	if c.closed.Load() {
+		return nil, peer.ErrNoHandler
+	}
 	slots, ok := c.answering[q.Subject]
 	if !ok {
 		return nil, fmt.Errorf("unknown subject %.40q", q.Subject)
