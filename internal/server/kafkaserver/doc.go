@@ -28,7 +28,7 @@
 // each API requires) with the other access_*.go, visibility.go (what lists leave out), dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go, limits*.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go, metadata_topic.go (the metadata log as a
 // topic), topics.go (lookups), admin_call.go and forward*.go (requests to the controller),
-// quota.go and quota_mutations.go (quotas), stats.go, latency.go, outline.go (a part of NodeInfo), survey.go (the same facts for other nodes),
+// quota.go and quota_mutations.go (quotas), stats*.go, latency.go, outline.go (a part of NodeInfo), survey.go (the same facts for other nodes),
 // and NN_*.go, one per API key.
 //
 // To add an API: write NN_name.go with a handler `func (s *Server) handleX(r *request, req *kmsg.XRequest) kmsg.Response`, register it
