@@ -37,8 +37,16 @@ func (d *DiskSpace) Free() (uint64, bool) {
 	return 0, false
 }
 
+// checkFileSystem warns of a file system on which the node cannot keep its promises.
+func (d *DiskSpace) checkFileSystem() {
+	if kind, risk, err := vfs.Unfit(d.dir); err == nil && risk != "" { // Run logs the same error
+		d.logger.Warn("the file system is unfit for production; use ext4 or XFS", "dir", d.dir, "file_system", kind, "risk", risk)
+	}
+}
+
 // Run measures the free space until ctx is done. It logs once when space becomes scarce and once when it has recovered.
 func (d *DiskSpace) Run(ctx context.Context) error {
+	d.checkFileSystem()
 	tick := time.NewTicker(spacePeriod)
 	defer tick.Stop()
 	scarce := false

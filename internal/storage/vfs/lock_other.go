@@ -3,22 +3,17 @@
 package vfs
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"io"
+	"runtime"
 )
 
-// LockDir only keeps the file LOCK open. Without flock it excludes a second process only if the system refuses to open a file
-// twice.
-func LockDir(dir string) (*Lock, error) {
-	f, err := os.OpenFile(filepath.Join(dir, LockName), os.O_RDWR|os.O_CREATE, 0o644)
-	if errors.Is(err, fs.ErrPermission) {
-		return nil, &LockedError{Dir: dir}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("lock directory %s: %w", dir, err)
-	}
-	return &Lock{f}, nil
+// LockDir is not supported without flock.
+func LockDir(dir string) (*Lock, error) { return nil, unsupported(dir) }
+
+// ShareDir is not supported without flock.
+func ShareDir(dir string) (io.Closer, error) { return nil, unsupported(dir) }
+
+func unsupported(dir string) error {
+	return fmt.Errorf("the data directory %s cannot be opened on %s: run this command on the node's machine, or in WSL", dir, runtime.GOOS)
 }

@@ -1,9 +1,7 @@
 package vfs
 
 import (
-	"io/fs"
 	"os"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -40,19 +38,4 @@ func (f *osFile) call(op string, fn func(fd uintptr) error) error {
 		return &os.PathError{Op: op, Path: f.Name(), Err: err}
 	}
 	return nil
-}
-
-// Linked reports whether a file may have other names than the one that info describes.
-func Linked(info fs.FileInfo) bool {
-	st, ok := info.Sys().(*syscall.Stat_t)
-	return ok && st.Nlink > 1
-}
-
-func freeSpace(path string) (free, total uint64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err != nil {
-		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
-	}
-	size := uint64(st.Bsize)
-	return st.Bavail * size, (st.Blocks - st.Bfree + st.Bavail) * size, nil
 }

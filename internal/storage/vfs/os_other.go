@@ -2,26 +2,10 @@
 
 package vfs
 
-import (
-	"io/fs"
-	"math"
-	"os"
-)
-
+// dataSync syncs the whole file. On macOS, where fsync leaves the data in the disk's cache, package os uses F_FULLFSYNC.
 func dataSync(f *osFile) error { return f.File.Sync() }
 
 // syncRange does nothing, which is correct because it is only a hint.
 func syncRange(*osFile, int64, int64) error { return nil }
 
 func (*osFile) Evict(int64, int64) {}
-
-// Linked reports whether a file may have other names than the one that info describes. There is no portable way to tell.
-func Linked(info fs.FileInfo) bool { return info.Sys() != nil }
-
-// freeSpace returns an unlimited size, because there is no portable way to get it. A full disk then only shows as ENOSPC.
-func freeSpace(path string) (free, total uint64, err error) {
-	if _, err := os.Stat(path); err != nil {
-		return 0, 0, err
-	}
-	return math.MaxInt64, math.MaxInt64, nil
-}

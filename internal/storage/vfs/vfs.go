@@ -13,7 +13,7 @@
 //
 // Files: vfs.go (the interfaces and WriteFileAtomic), os*.go (the real disk), readonly.go (a read-only view), mem.go and
 // mem_crash.go (memory with crash semantics), faulty.go (injected faults), lock*.go (the directory lock), descriptors.go (errors
-// of a process with too many open files).
+// of a process with too many open files), statfs*.go (free space), filesystem.go (unfit file systems).
 package vfs
 
 import (
