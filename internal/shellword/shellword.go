@@ -10,6 +10,7 @@ package shellword
 import (
 	"fmt"
 	"regexp"
+	"runtime"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -22,9 +23,12 @@ func Control(r rune) bool {
 
 var plainWord = regexp.MustCompile(`^[\w./:@,+-][\w./:@,+=-]*$`)
 
-// Quote returns a word as bash, zsh and fish read it, on one line. fish refuses a word with control characters.
+// Quote returns a word as bash, zsh and fish read it, on one line. fish refuses a word with control characters. On Windows it
+// quotes for PowerShell.
 func Quote(word string) string {
 	switch {
+	case runtime.GOOS == "windows":
+		return quotePowerShell(word)
 	case word == "":
 		return "''"
 	case plainWord.MatchString(word):

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/textfile"
 )
 
@@ -31,7 +32,7 @@ func loadPair(certPath, keyPath string, anyMode bool, old *pair, now time.Time) 
 	if err != nil {
 		return old, fmt.Errorf("read private key: %w", err)
 	}
-	if info.Mode().Perm()&0o007 != 0 && !anyMode {
+	if platform.Permissions(info)&0o007 != 0 && !anyMode {
 		return old, fmt.Errorf("%w: chmod 600 %s", ErrReadable, keyPath)
 	}
 	p := &pair{path: certPath}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
 
 	"github.com/chronik-io/chronik/internal/version"
 )
@@ -126,14 +125,6 @@ func (r *run) serverGuess(ctx context.Context, id int32) string {
 		return "Kafka API " + v.VersionGuess()
 	}
 	return ""
-}
-
-func kernel() string {
-	var u unix.Utsname
-	if unix.Uname(&u) != nil {
-		return ""
-	}
-	return unix.ByteSliceToString(u.Release[:])
 }
 
 // firstField returns the value of the first "name : value" line of a file.

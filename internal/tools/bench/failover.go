@@ -8,13 +8,11 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -302,11 +300,10 @@ func runCommand(ctx context.Context, command string, env []string, stopped <-cha
 	if err != nil {
 		return err
 	}
-	defer output.Close()
 	defer os.Remove(output.Name())
-	cmd := exec.CommandContext(ctx, "sh", "-c", command)
+	defer output.Close() // first, because Windows removes no open file
+	cmd := shellCommand(ctx, command)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), output, output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Run() }()
 	select {

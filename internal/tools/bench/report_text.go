@@ -92,7 +92,7 @@ func (e Environment) describe() string {
 		at += " with " + e.Protocol
 	}
 	lines := []string{fmt.Sprintf("%s · %s at %s · rtt %s", orUnknown(e.Server), cli.Plural(e.Brokers, "broker"), at, msText(e.RTTMs)),
-		fmt.Sprintf("client %s · %s · %d cores · %s · Linux %s · %s", e.Tool, orUnknown(e.CPU), e.Cores, cli.Bytes(e.MemoryBytes), e.Kernel, e.Go)}
+		fmt.Sprintf("client %s · %s · %d cores · %s · %s %s · %s", e.Tool, orUnknown(e.CPU), e.Cores, e.memory(), e.system(), e.Kernel, e.Go)}
 	if c := changed(e.BrokerConfigs); c != "" {
 		lines = append(lines, "broker settings: "+c)
 	}
@@ -201,4 +201,22 @@ func msText(v float64) string {
 		return "-"
 	}
 	return cli.Duration(time.Duration(v * float64(time.Millisecond)))
+}
+
+// system returns the name of the client's operating system.
+func (e Environment) system() string {
+	switch name, _, _ := strings.Cut(e.OS, "/"); name {
+	case "darwin":
+		return "Darwin"
+	case "windows":
+		return "Windows"
+	}
+	return "Linux"
+}
+
+func (e Environment) memory() string {
+	if e.MemoryBytes == 0 {
+		return "memory unknown"
+	}
+	return cli.Bytes(e.MemoryBytes)
 }

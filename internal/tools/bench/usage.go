@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // usage contains the CPU time of this process and of the machine, and the garbage collections, so far.
@@ -22,11 +20,7 @@ type usage struct {
 }
 
 func readUsage() usage {
-	u := usage{at: time.Now(), busy: machineBusy()}
-	var ru unix.Rusage
-	if unix.Getrusage(unix.RUSAGE_SELF, &ru) == nil {
-		u.cpu = time.Duration(ru.Utime.Nano() + ru.Stime.Nano())
-	}
+	u := usage{at: time.Now(), cpu: processTime(), busy: machineBusy()}
 	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/sched/pauses/total/gc:seconds"}}
 	metrics.Read(s)
 	if s[0].Value.Kind() == metrics.KindUint64 {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/charmbracelet/x/term"
 )
 
 // Env is the environment of a command: its only access to anything outside the process.
@@ -27,7 +27,7 @@ type Env struct {
 // OSEnv returns the environment of the process.
 func OSEnv() *Env {
 	e := &Env{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Now: time.Now, Getenv: os.Getenv}
-	e.InTTY, e.OutTTY, e.ErrTTY = isTerminal(os.Stdin), isTerminal(os.Stdout), isTerminal(os.Stderr)
+	e.InTTY, e.OutTTY, e.ErrTTY = isTerminal(os.Stdin), isScreen(os.Stdout), isScreen(os.Stderr)
 	if e.OutTTY {
 		e.Width = terminalWidth(os.Stdout)
 	} else if e.ErrTTY {
@@ -45,15 +45,15 @@ func OSEnv() *Env {
 	return e
 }
 
-func isTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetTermios(int(f.Fd()), ioctlGetTermios)
-	return err == nil
-}
+func isTerminal(f *os.File) bool { return term.IsTerminal(f.Fd()) }
+
+// isScreen reports whether f is a terminal that can show colour and progress.
+func isScreen(f *os.File) bool { return isTerminal(f) && enableEscapes(f) }
 
 func terminalWidth(f *os.File) int {
-	ws, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	width, _, err := term.GetSize(f.Fd())
 	if err != nil {
 		return 0
 	}
-	return int(ws.Col)
+	return width
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/textfile"
 )
 
@@ -121,7 +122,7 @@ func ReadPasswordFile(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	if info.Mode().Perm()&0o007 != 0 {
+	if platform.Permissions(info)&0o007 != 0 {
 		return "", Usagef("%s is world-readable", path).WithNext("chmod 600 %s   (or --password-file - < %s)", Quote(path), Quote(path))
 	}
 	return firstLine(f)

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/datadir"
+	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/version"
 )
@@ -191,7 +191,7 @@ func (c *Client) Reach(ctx context.Context) error {
 	var causes []string
 	for range c.Target.Bootstrap {
 		r := <-results
-		if r.err == nil || errors.Is(r.err, syscall.ECONNRESET) { // reachable; the next request returns a better error
+		if r.err == nil || errors.Is(r.err, platform.ErrReset) { // reachable; the next request returns a better error
 			return nil
 		}
 		if errors.Is(r.err, context.Canceled) {

@@ -7,11 +7,11 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -42,7 +42,7 @@ func Explain(what string, err error) error {
 	case e.Code == cli.ExitUnreachable:
 		e.Err = fmt.Errorf("the cluster did not answer in time or closed the connection (%w)", rootCause(err))
 		e.Next = "chronikctl status   (or a longer --timeout)"
-		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		if errors.Is(err, io.EOF) || errors.Is(err, platform.ErrReset) {
 			e.Err = errors.New("the node closed the connection: it requires a user (-X sasl.username=NAME), is not ready yet, has too many connections, or this is not its Kafka port")
 			e.Next = "see its log for the reason, or try another node with -b HOST:PORT"
 		}

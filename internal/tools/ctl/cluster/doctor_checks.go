@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -197,7 +198,7 @@ func checkProfileFile(x *examination) diagnosis {
 		return judge(checkProblem, "correct the file", []string{err.Error()})
 	}
 	info, err := os.Stat(all.Path)
-	if err != nil || info.Mode().Perm()&0o077 == 0 {
+	if err != nil || platform.Permissions(info)&0o077 == 0 {
 		return diagnosis{Result: checkOK}
 	}
 	var found []string
