@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
@@ -22,8 +23,8 @@ var Tool = cli.Tool{
 	Name:  "chronik-top",
 	Short: "Watch a cluster live in the terminal",
 	Long: `chronik-top watches a cluster live in the terminal: throughput, health, every change of its metadata with what it changed,
-nodes with their disks and running operations, partitions and replicas, consumer groups with a forecast of their
-lag, and the latency of requests. It is read-only.
+nodes with their disks and running operations, partitions and replicas, the newest records of a topic, consumer groups
+with a forecast of their lag, and the latency of requests. It is read-only.
 
 It also works with other Kafka-compatible clusters, which lack the metadata log and latencies.
 
@@ -95,8 +96,9 @@ func runTop(ctx context.Context, app *cli.App, o *options) error {
 	return runLive(ctx, app, o, m)
 }
 
-// feed opens the source of inputs and starts reading it. After inputs is closed, wait returns the source's error.
-func feed(ctx context.Context, app *cli.App, o *options) (inputs <-chan Input, target string, wait func() error, err error) {
+// feed opens the source of inputs and starts reading it. After inputs is closed, wait returns the source's error. If the source is a
+// cluster, beside runs with its client until ctx is done.
+func feed(ctx context.Context, app *cli.App, o *options, beside func(*metaclient.Client)) (inputs <-chan Input, target string, wait func() error, err error) {
 	ch := make(chan Input, inputBound)
 	if o.replay != "" {
 		f, h, next, err := openRecording(o.replay)
@@ -120,7 +122,10 @@ func feed(ctx context.Context, app *cli.App, o *options) (inputs <-chan Input, t
 	go func() {
 		defer close(ch)
 		defer client.Close()
+		var wg sync.WaitGroup
+		wg.Go(func() { beside(client) })
 		(&live{app: app, client: client, interval: o.interval, inputs: ch}).run(ctx)
+		wg.Wait()
 		done <- nil
 	}()
 	inputs = ch
@@ -140,7 +145,11 @@ func feed(ctx context.Context, app *cli.App, o *options) (inputs <-chan Input, t
 func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	inputs, target, wait, err := feed(ctx, app, o)
+	p := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(app.In), tea.WithOutput(app.Out), tea.WithFPS(30), tea.WithoutSignalHandler())
+	wanted := make(watches, 1)
+	inputs, target, wait, err := feed(ctx, app, o, func(client *metaclient.Client) {
+		readRecords(ctx, client, wanted, func(msg recordsMsg) { p.Send(msg) })
+	})
 	if err != nil {
 		return err
 	}
@@ -149,9 +158,8 @@ func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 	}
 	m.snap = &Snapshot{Target: target, At: app.Now(), HashOffset: -1, Replay: o.replay != ""}
 	if o.replay == "" {
-		m.connection = new(app.Connection())
+		m.connection, m.records.wanted = new(app.Connection()), wanted
 	}
-	p := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(app.In), tea.WithOutput(app.Out), tea.WithFPS(30), tea.WithoutSignalHandler())
 	c := newCollector(target, o.replay != "")
 	collected := make(chan struct{})
 	go func() {
@@ -184,7 +192,7 @@ func runOnce(ctx context.Context, app *cli.App, o *options, m *model) error {
 		}
 		client.Close()
 	}
-	inputs, target, wait, err := feed(ctx, app, o)
+	inputs, target, wait, err := feed(ctx, app, o, func(*metaclient.Client) {})
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,13 @@
 //  5. Colour is never the only indication of a state: there is always a symbol and a word. All themes and --ascii show the same words.
 //  6. View returns at most height lines of at most width columns, whatever the size.
 //  7. The program is read-only. `!` shows the chronikctl command for the selection.
+//  8. Records are read only while they are on the screen. They go straight to the model, never to the collector or a recording.
 //
 // Concurrency: the goroutines of live.go, live_groups.go and latency.go send inputs to one channel with 64 slots, and wait if it is full. The collector's goroutine owns
-// all state and emits snapshots. Bubbletea's goroutine owns the model.
+// all state and emits snapshots. Bubbletea's goroutine owns the model, and tells the goroutine of live_records.go which topic to read.
 //
 // Files: input.go (the inputs), live.go and live_groups.go (read a cluster), replay.go (recordings), collector.go (from inputs to snapshots),
-// groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, snapshot.go, past.go (the cluster as of an event),
+// groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, records.go, snapshot.go, past.go (the cluster as of an event),
 // activity.go (groups and latencies as of a time), model.go, list.go (tables with a selected row),
 // topics.go (rows of topics and partitions), trail.go (from screen to screen), keys.go, filter.go, theme.go, layout.go, view.go, a view_*.go
 // for each screen, once.go, command.go.

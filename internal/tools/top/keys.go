@@ -70,10 +70,17 @@ func init() {
 		{[]string{"h"}, "h", "history of the selected entity", do((*model).history), screenMetadata},
 		{[]string{"s"}, "s S", "sort topics by the next column, reverse", do(func(m *model) { m.topicList.nextOrder() }), screenOverview},
 		{[]string{"S"}, "", "", do(func(m *model) { m.topicList.reverse() }), screenOverview},
+		{[]string{"b"}, "b", "show or hide bookkeeping events", do(func(m *model) { m.bookkeeping = !m.bookkeeping }), screenOverview},
+		{[]string{"up", "k"}, "", "", do(func(m *model) { m.scrollFindings(-1) }), screenFindings},
+		{[]string{"down", "j"}, "", "", do(func(m *model) { m.scrollFindings(1) }), screenFindings},
+		{[]string{"pgup"}, "", "", do(func(m *model) { m.scrollFindings(-m.page()) }), screenFindings},
+		{[]string{"pgdown"}, "", "", do(func(m *model) { m.scrollFindings(m.page()) }), screenFindings},
+		{[]string{"r"}, "r", "newest records of the topic, live", do((*model).topicRecords), screenTopics},
 		{[]string{"enter"}, "enter", "open a topic; again: its history", do((*model).enterTopic), screenTopics},
 		{[]string{"c"}, "c", "consumer groups of the topic", do((*model).topicGroups), screenTopics},
 		{[]string{"h"}, "h", "history of the topic", do((*model).topicEvents), screenTopics},
 		{[]string{"enter"}, "enter", "open a group: its lag in each partition", do((*model).enterGroup), screenGroups},
+		{[]string{"w"}, "w", "what is wrong: all findings and next steps", do((*model).showFindings), 0},
 		{[]string{"!"}, "!", "show the chronikctl command for the selection", do(func(m *model) { m.command = !m.command }), 0},
 		{[]string{"t"}, "t", "next theme", do(func(m *model) {
 			i := slices.Index(themeNames, m.themeName)
@@ -96,7 +103,7 @@ func init() {
 
 // turn shows another screen, relative to the displayed one.
 func (m *model) turn(by int) {
-	i := slices.IndexFunc(screens, func(s screenInfo) bool { return s.screen == m.screen })
+	i := slices.IndexFunc(screens, func(s screenInfo) bool { return s.screen == m.tab() })
 	m.open(screens[(i+by+len(screens))%len(screens)].screen)
 }
 
@@ -221,7 +228,7 @@ func (m *model) togglePause() {
 }
 
 func (m *model) live() {
-	m.asOf, m.follow = -1, true
+	m.asOf, m.follow, m.records.selected = -1, true, ""
 	if m.paused {
 		m.togglePause()
 	}

@@ -23,6 +23,21 @@ const (
 	screenLatency  screen = 6
 )
 
+// These screens are opened from others.
+const (
+	screenRecords screen = 7 + iota
+	screenFindings
+)
+
+// tab returns the screen of the last line to which the displayed one belongs.
+func (m *model) tab() screen {
+	s := m.screen
+	for i := len(m.trail) - 1; i >= 0 && s >= screenRecords; i-- {
+		s = m.trail[i].screen
+	}
+	return s
+}
+
 type screenInfo struct {
 	screen screen
 	name   string
@@ -94,7 +109,12 @@ type model struct {
 	connection *cli.Connection
 	command    bool // show the chronikctl command for the selection
 
+	bookkeeping bool // the overview shows all events
+	findingsTop int  // the first line on the screen of findings
+	records     recordPane
+
 	shown         shownEvents
+	lagList       list[GroupRate] // of the overview, always by lag
 	nodeList      list[health.Node]
 	topicList     list[topicRow]
 	partitionList list[partitionRow]
@@ -113,17 +133,24 @@ type shownEvents struct {
 
 func newModel(themeName string, ascii bool, start screen) *model {
 	return &model{snap: &Snapshot{HashOffset: -1}, screen: start, themeName: themeName, dark: true, ascii: ascii, follow: true, diff: true, cursor: -1, asOf: -1,
-		nodeList: newNodeList(), topicList: newTopicList(), partitionList: newPartitionList(), groupList: newGroupList(), positionList: newPositionList(), latencyList: newLatencyList()}
+		nodeList: newNodeList(), topicList: newTopicList(), partitionList: newPartitionList(), groupList: newGroupList(), positionList: newPositionList(), latencyList: newLatencyList(),
+		lagList: newGroupList(), records: newRecordPane()}
 }
 
 // refresh updates the rows of the displayed screen. It is called after everything that may change them.
 func (m *model) refresh() {
+	m.watchRecords()
 	switch {
+	case m.screen == screenRecords:
+		m.refreshRecords()
+	case m.screen == screenOverview:
+		m.topicList.show(m.selectTopics())
+		m.lagList.show(m.selectGroups())
 	case m.screen == screenNodes:
 		m.nodeList.show(m.selectNodes())
 	case m.screen == screenTopics && m.item != "":
 		m.partitionList.show(m.selectPartitions())
-	case m.screen == screenTopics, m.screen == screenOverview:
+	case m.screen == screenTopics:
 		m.topicList.show(m.selectTopics())
 	case m.screen == screenLatency:
 		m.latencyList.show(m.selectLatencies())
@@ -137,6 +164,8 @@ func (m *model) refresh() {
 // list returns the table whose rows can be selected on the displayed screen, or nil.
 func (m *model) list() selector {
 	switch {
+	case m.screen == screenRecords:
+		return &m.records.list
 	case m.screen == screenNodes:
 		return &m.nodeList
 	case m.screen == screenTopics && m.item != "":
@@ -164,6 +193,8 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if !m.paused {
 			m.show(msg.Snapshot)
 		}
+	case recordsMsg:
+		m.takeRecords(msg)
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height
 	case tea.BackgroundColorMsg:

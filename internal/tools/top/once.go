@@ -134,6 +134,8 @@ func (c *collector) complete(s screen) bool {
 		return groups
 	case screenLatency:
 		return latencies
+	case screenOverview:
+		return topics && log && (!c.groups.at.IsZero() || c.groups.err != "")
 	case 0:
 		return topics && log && groups && latencies
 	}

@@ -43,6 +43,10 @@ func (m *model) render() string {
 	switch {
 	case m.help:
 		body = m.helpView(t, m.width, room)
+	case m.screen == screenRecords:
+		body = m.recordsView(t, m.width, room)
+	case m.screen == screenFindings:
+		body = m.findingsView(t, m.width, room)
 	case m.screen == screenMetadata:
 		body = m.metadataView(t, m.width, room)
 	case m.screen == screenNodes:
@@ -265,7 +269,7 @@ func (m *model) keyLine(t theme) string {
 		line := ""
 		for _, s := range screens {
 			text, st := fmt.Sprint(int(s.screen)), t.dim
-			shown := m.screen == s.screen && !m.help
+			shown := m.tab() == s.screen && !m.help
 			if names || shown {
 				text += " " + s.name
 			}
@@ -287,10 +291,14 @@ func (m *model) keyLine(t theme) string {
 	case m.screen == screenMetadata:
 		own = []string{"enter as of here", "d diff"}
 	case m.screen == screenTopics && m.item != "":
-		own = []string{"esc back", "enter history"}
+		own = []string{"esc back", "r records", "enter history"}
+	case m.screen == screenTopics:
+		own = []string{"enter open", "r records", "s sort"}
+	case m.screen == screenRecords, m.screen == screenFindings:
+		own = []string{"esc back"}
 	case m.screen == screenGroups && m.item != "":
 		own = []string{"esc back", "s sort"}
-	case m.screen == screenTopics, m.screen == screenGroups:
+	case m.screen == screenGroups:
 		own = []string{"enter open", "s sort"}
 	}
 	hints := slices.Concat([]string{"q quit", "? help"}, own, []string{"/ filter", "space pause", "@ as of"})
@@ -328,6 +336,8 @@ func (m *model) commandLine() string {
 		command = m.nodeCommand()
 	case screenTopics:
 		command = m.topicCommand()
+	case screenRecords:
+		command = cli.Ctl("consume", m.item).With("--offset", -10)
 	case screenGroups:
 		command = m.groupCommand()
 	}

@@ -157,11 +157,11 @@ func (m *model) nodeDetails(t theme, width int) []string {
 	}
 	for _, f := range m.status().Findings {
 		if slices.Contains(f.Nodes, n.ID) {
-			out = append(out, t.finding(f, width))
+			out = append(out, t.finding(f, width)...)
 		}
 	}
 	if n.Error != "" && n.State == health.Up {
-		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(n.Error), width)))
+		out = append(out, hanging(t.warn, t.glyphs.warn, n.Error, width)...)
 	}
 	return append([]string{"", t.section(fmt.Sprintf("NODE %d", n.ID), "", width)}, out...)
 }

@@ -1,7 +1,10 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -10,7 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient/logreader"
 )
 
-// overview shows throughput, health, nodes, topics and the latest events.
+// overview shows throughput, health, nodes, topics, groups and the latest events.
 func (m *model) overview(t theme, width, height int) []string {
 	if e := m.asOfEvent(); e != nil {
 		return m.overviewAsOf(t, e, width, height)
@@ -22,38 +25,75 @@ func (m *model) overview(t theme, width, height int) []string {
 		}
 		return nil
 	}
-	var out []string
-	if width >= twoColumns {
-		right := 30
-		left := width - right - 3
-		rows := 4
-		if height < 22 {
-			rows = 2
-		}
-		out = beside(m.throughput(t, left, rows), left, m.counts(t, right), 3)
-	} else {
-		out = append(out, m.throughputLine(t, width)...)
-		out = append(out, m.countLine(t, width))
+	var gap []string
+	if height >= roomy {
+		gap = []string{""}
 	}
-	out = append(out, m.findings(t, width, 4)...)
-	fits := max(1, height-len(out)-3) // minus a blank line, the section's title and the table's header
-	nodes := m.nodes(t, width, min(len(s.Status.Nodes), max(3, height/4), fits))
-	out = append(append(out, ""), nodes...)
-	rest := height - len(out) - 1
-	if width >= threeColumns && rest >= 4 {
-		left := (width - 3) * 55 / 100
-		topics := m.topics(t, left, rest)
-		return append(append(out, ""), beside(topics, left, m.newestEvents(t, width-left-3, rest), 3)...)
+	out := m.summary(t, width, height >= roomy)
+	if findings := m.findings(t, width, max(2, height/4)); len(findings) > 0 {
+		out = slices.Concat(out, gap, findings)
 	}
-	if rest < 4 {
+	fits := height - len(out) - len(gap) - 2 // minus the section's title and the table's header
+	lists := 2 * (len(gap) + 3)              // the least that topics, groups and events need
+	out = slices.Concat(out, gap, m.nodes(t, width, max(1, min(fits, max(3, min(height/4, fits-lists))))))
+	if height-len(out) < len(gap)+3 {
 		return out
 	}
-	events := max(3, min(rest/2, 12))
-	if rest-events-1 >= 4 {
-		out = append(append(out, ""), m.topics(t, width, rest-events-1)...)
-		return append(append(out, ""), m.newestEvents(t, width, events)...)
+	rest := height - len(out) - 2*len(gap)
+	out = slices.Concat(out, gap, m.topicsAndGroups(t, width, max(3, rest-max(2, rest*2/5))))
+	if rest = height - len(out) - len(gap); rest >= 2 {
+		out = slices.Concat(out, gap, m.newestEvents(t, width, rest))
 	}
-	return append(append(out, ""), m.newestEvents(t, width, rest)...)
+	return out
+}
+
+// roomy is the height from which the overview has blank lines between its sections, and all counts.
+const roomy = 26
+
+// summary shows the throughput and the counts of the cluster.
+func (m *model) summary(t theme, width int, all bool) []string {
+	if width < twoColumns {
+		return append(m.throughputLine(t, width), m.countLine(t, width))
+	}
+	const right = 30
+	counts, left := m.counts(t, right, all), width-right-3
+	return beside(m.throughput(t, left, len(counts)-2), left, counts, 3)
+}
+
+// topicsAndGroups shows the busiest topics and the groups with the most lag, side by side if they fit.
+func (m *model) topicsAndGroups(t theme, width, height int) []string {
+	if width >= twoColumns {
+		left := (width - 3) * 55 / 100
+		return beside(m.topics(t, left, height), left, m.laggingGroups(t, width-left-3, height), 3)
+	}
+	topics := m.topics(t, width, max(3, height/2))
+	return append(topics, m.laggingGroups(t, width, max(3, height-len(topics)))...)
+}
+
+var lagColumns = []column{{title: "GROUP", name: true, width: 12, grow: true}, {title: "LAG", width: 11, right: true}, {title: "BEHIND", width: 7, right: true, priority: 1},
+	{title: "TREND", width: 12, priority: 3}, {title: "CAUGHT UP", width: 9, right: true, priority: 2}}
+
+func (m *model) laggingGroups(t theme, width, height int) []string {
+	note, empty := m.lagList.note(), m.nothing("no groups")
+	switch {
+	case len(m.groupTrouble(t, width)) > 0 && m.lagList.size() == 0:
+		note, empty = t.warn.Render(t.glyphs.warn+" incomplete"), "none that could be read"
+	case len(m.groupTrouble(t, width)) > 0:
+		note = t.warn.Render(t.glyphs.warn+" incomplete") + t.dim.Render(", by lag")
+	case m.snap.GroupsAt.IsZero():
+		note, empty = "", "reading the groups"
+	}
+	out := []string{t.section("GROUPS", note, width)}
+	if m.lagList.size() == 0 {
+		return append(out, " "+t.dim.Render(cut(empty, width-1)))
+	}
+	var rows [][]cell
+	for i := range min(m.lagList.size(), height-2) {
+		g := &m.lagList.rows[i]
+		rows = append(rows, []cell{{printable(g.Name), t.plain}, {lagText(g.Lag, g.LagError != ""), t.plain}, {behindTime(g.BehindMs), t.plain},
+			{t.spark(g.Series, 12), t.accent}, t.caughtUp(g.Lag, &g.forecast)})
+	}
+	return append(out, t.table(lagColumns, rows, width, -1)...)
 }
 
 func (m *model) throughput(t theme, width, rows int) []string {
@@ -90,7 +130,8 @@ func (m *model) throughputLine(t theme, width int) []string {
 		" " + t.title.Render(fmt.Sprintf("%10s", cli.Count(int64(s.Rate)))) + "  " + t.accent.Render(t.spark(s.Series, width-15))}
 }
 
-func (m *model) counts(t theme, width int) []string {
+// counts shows the numbers of the cluster. Unless all is set, only the worst state of partitions has a row.
+func (m *model) counts(t theme, width int, all bool) []string {
 	s := m.snap.Status
 	up := 0
 	for _, n := range s.Nodes {
@@ -116,6 +157,15 @@ func (m *model) counts(t theme, width int) []string {
 		row("topics / partitions", fmt.Sprintf("%s / %s", count(s.Counts.Topics), count(s.Counts.Partitions)), t.plain),
 		row("under-replicated", count(s.Counts.UnderReplicated), level(s.Counts.UnderReplicated, t.warn)),
 		row("offline", count(s.Counts.Offline), level(s.Counts.Offline, t.bad))}
+	switch c := s.Counts; {
+	case all:
+	case c.Offline > 0:
+		return slices.Delete(rows, 3, 4)
+	case c.UnderMinISR > 0, c.UnderReplicated == 0 && c.AtMinISR > 0:
+		rows = rows[:3]
+	default:
+		return rows[:4]
+	}
 	switch c := s.Counts; { // the last row shows a problem if there is one
 	case c.UnderMinISR > 0:
 		return append(rows, row("under min ISR", count(c.UnderMinISR), t.bad))
@@ -135,33 +185,6 @@ func (m *model) countLine(t theme, width int) string {
 		text += fmt.Sprintf(" %s %d at min ISR", t.glyphs.dot, c.AtMinISR)
 	}
 	return t.dim.Render(cut(text, width))
-}
-
-// findings lists the reasons why the cluster is not healthy, or tolerates no failure.
-func (m *model) findings(t theme, width, limit int) []string {
-	var out []string
-	for i, f := range m.snap.Status.Findings {
-		if i == limit {
-			out = append(out, t.dim.Render(fmt.Sprintf(" and %d more: chronikctl status", len(m.snap.Status.Findings)-limit)))
-			break
-		}
-		out = append(out, t.finding(f, width))
-	}
-	if len(out) > 0 {
-		out = append([]string{""}, out...)
-	}
-	return out
-}
-
-func (t theme) finding(f health.Finding, width int) string {
-	glyph, st := t.glyphs.warn, t.warn
-	switch f.Severity {
-	case health.Unavailable:
-		glyph, st = t.glyphs.bad, t.bad
-	case health.Healthy:
-		glyph, st = t.glyphs.dot, t.dim
-	}
-	return st.Render(cut(" "+glyph+" "+printable(f.Text), width))
 }
 
 var nodeColumns = []column{{title: "NODE", width: 4, right: true}, {title: "STATE", width: 13}, {title: "ROLE", width: 10, priority: 2}, {title: "ADDRESS", width: 15, grow: true, priority: 3},
@@ -192,7 +215,7 @@ var topicColumns = []column{{title: "TOPIC", name: true, width: 12, grow: true},
 
 func (m *model) topics(t theme, width, height int) []string {
 	out := []string{t.section("TOPICS", m.topicList.note(), width)}
-	if m.snap.Offsets != "" {
+	if m.snap.Offsets != "" && height > 3 { // else the title of the throughput has a warning
 		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(m.snap.Offsets), width)))
 		height--
 	}
@@ -206,25 +229,57 @@ func (m *model) topics(t theme, width, height int) []string {
 	return append(out, t.table(topicColumns, rows, width, -1)...)
 }
 
-// newestEvents lists the latest events, newest first.
+// bookkeeping reports whether an entry only maintains the log or the cluster's own tables, and changes nothing that users see.
+func (e *Event) bookkeeping() bool {
+	switch e.Event.(type) {
+	case *metadata.ProducerIDsAllocated, *metadata.TombstonesPurged:
+		return true
+	}
+	return e.Type == "noop" || e.Type == logreader.TypeImageHash
+}
+
+// newestEvents lists the latest events, newest first. Bookkeeping is shown only on request, or if a filter selects it.
 func (m *model) newestEvents(t theme, width, height int) []string {
 	s := m.snap
-	note := ""
-	if s.PerMinute > 0 {
-		note = fmt.Sprintf("%s in the last minute", count(s.PerMinute))
+	var lines []string
+	recent, hidden := 0, 0
+	for _, i := range slices.Backward(m.events()) {
+		e := &s.Events[i]
+		old := s.At.Sub(e.Time) >= time.Minute
+		if old && len(lines) == height-1 {
+			break
+		}
+		if !m.bookkeeping && m.filter.empty() && e.bookkeeping() {
+			hidden++
+			continue
+		}
+		if !old {
+			recent++
+		}
+		if len(lines) < height-1 {
+			lines = append(lines, m.eventLine(t, *e, width))
+		}
 	}
-	if w := m.behind(t); w != "" {
-		note = w
-	}
-	out := []string{t.section("NEWEST EVENTS", note, width)}
 	if len(s.Events) == 0 {
-		return append(out, " "+t.dim.Render(cut(m.logState(), width-1)))
+		lines = []string{" " + t.dim.Render(cut(m.logState(), width-1))}
 	}
-	list := m.events()
-	for i := len(list) - 1; i >= 0 && len(out) < height; i-- {
-		out = append(out, m.eventLine(t, s.Events[list[i]], width))
+	return append([]string{t.section("NEWEST EVENTS", cmp.Or(m.behind(t), m.eventsNote(t, recent, hidden)), width)}, lines...)
+}
+
+func (m *model) eventsNote(t theme, recent, hidden int) string {
+	var note []string
+	if recent > 0 {
+		note = append(note, count(recent)+" in the last minute")
 	}
-	return out
+	switch {
+	case m.bookkeeping:
+		note = append(note, "b hides bookkeeping")
+	case hidden > 0 && m.bare:
+		note = append(note, "without bookkeeping")
+	case hidden > 0:
+		note = append(note, "b shows bookkeeping")
+	}
+	return strings.Join(note, " "+t.glyphs.dot+" ")
 }
 
 // eventLine shows an event with its age.

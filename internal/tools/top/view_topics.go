@@ -21,7 +21,7 @@ func (m *model) topicsView(t theme, width, height int) []string {
 	if m.item != "" {
 		return m.topicView(t, width, height)
 	}
-	note := m.topicList.note() + m.hint(t, "s sorts, enter opens")
+	note := m.topicList.note() + m.hint(t, "enter opens, r shows records")
 	if m.asOfEvent() == nil {
 		note = m.offsetsNote(t, note)
 	}
@@ -73,6 +73,9 @@ func (m *model) topicView(t theme, width, height int) []string {
 	}
 	if r.Rate >= 0 {
 		note = append(note, right(cli.Count(int64(r.Rate)), 7)+" records/s")
+	}
+	if m.hint(t, "r") != "" {
+		note = append(note, "r records")
 	}
 	if s := m.settings(); s != "" {
 		note = append(note, s)
