@@ -69,14 +69,14 @@ func rootCommand() *cobra.Command {
 			if len(args) == 0 {
 				return nil
 			}
-			return usageError{fmt.Errorf("unknown command %q (there are start, cluster, format, config check and version)", args[0])}
+			return usageError{fmt.Errorf("unknown command %q (there are start, cluster, format, config check, health and version)", args[0])}
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	completion := cli.CompletionCommand(root.Name())
 	completion.Hidden = true
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{cli.FlagError(err)} })
-	root.AddCommand(startCommand(), formatCommand(), configCommand(), versionCommand(), completion,
+	root.AddCommand(startCommand(), formatCommand(), configCommand(), healthCommand(), versionCommand(), completion,
 		&cobra.Command{Use: "cluster", Short: "Inspect and change the cluster, as chronikctl cluster does", DisableFlagParsing: true, Run: func(*cobra.Command, []string) {}})
 	return root
 }

@@ -17,6 +17,9 @@ const RunsFile = "runs"
 // AdminSocket is the socket on which a running node serves local users who can read its files.
 const AdminSocket = "admin.sock"
 
+// HealthSocket is the socket on which a running node without an http port says whether it serves.
+const HealthSocket = "health.sock"
+
 var subdirectories = []string{Raft, Metadata, WAL, Topics}
 
 // The files of founding, directly in the data directory. Package founding reads and writes them.

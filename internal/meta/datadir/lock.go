@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
@@ -13,7 +14,7 @@ import (
 // the directory.
 func Lock(dir string) (*vfs.Lock, error) {
 	if err := makeDirectory(vfs.OS, dir); err != nil {
-		return nil, err
+		return nil, withOwnerAdvice(dir, err)
 	}
 	lock, err := vfs.LockDir(dir)
 	var held *vfs.LockedError
@@ -21,9 +22,17 @@ func Lock(dir string) (*vfs.Lock, error) {
 		return nil, fmt.Errorf("data directory %s is in use by the process with pid %d: stop it, or choose another with --data-dir: %w", dir, held.PID, err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("lock data directory: %w", err)
+		return nil, withOwnerAdvice(dir, fmt.Errorf("lock data directory: %w", err))
 	}
 	return lock, nil
+}
+
+// withOwnerAdvice says what to do about a missing permission, which is common with the volumes of containers.
+func withOwnerAdvice(dir string, err error) error {
+	if !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return fmt.Errorf("%w; the node runs as user %d: run it as the owner of %q, or give it that directory or its volume with chown -R %[2]d:%[4]d", err, os.Getuid(), dir, os.Getgid())
 }
 
 // makeDirectory creates a directory and its missing parents, each of them durably. Without a sync of the parent, a power failure could

@@ -245,6 +245,7 @@ func (n *Node) bind(context.Context) error {
 	n.nonce, err = newNonce()
 	n.mesh = n.newMesh()
 	n.startHTTP()
+	n.startHealthSocket()
 	return err
 }
 
