@@ -1,0 +1,182 @@
+//go:build deploy && linux
+
+package container
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// patience is how long anything may take.
+const patience = 90 * time.Second
+
+// options are those of docker run.
+type options struct {
+	hostname string
+	user     string
+	env      []string
+	mounts   []string // SOURCE:TARGET
+	command  []string
+	readOnly bool
+}
+
+// container is a process in a copy of the image.
+type container struct {
+	t *testing.T
+	options
+	place
+	cmd    *exec.Cmd
+	log    string // a file
+	exited chan struct{}
+}
+
+// create gives a container its place in the network. Without a host name it gets a random one, as in Docker.
+func (n *network) create(name string, o options) *container {
+	o.hostname, o.user = cmp.Or(o.hostname, strings.ToLower(rand.Text()[:12])), cmp.Or(o.user, image.Docker.Config.User)
+	o.env = slices.Concat(image.Docker.Config.Env, []string{"HOSTNAME=" + o.hostname}, o.env)
+	if o.command == nil {
+		o.command = image.Docker.Config.Cmd
+	}
+	for target := range image.Docker.Config.Volumes {
+		if !slices.ContainsFunc(o.mounts, func(m string) bool { return strings.HasSuffix(m, ":"+target) }) {
+			o.mounts = append(o.mounts, newVolume(n.t, target))
+		}
+	}
+	return &container{t: n.t, options: o, place: n.join(name, o.hostname)}
+}
+
+// newVolume returns the mount of an empty volume. As in Docker, it has the owner of the image's directory, or root if there is none.
+func newVolume(t *testing.T, target string) string {
+	dir := filepath.Join(t.TempDir(), "volume")
+	if _, err := os.Stat(image.root + target); err == nil {
+		must(t, "cp", "--archive", image.root+target, dir)
+	} else {
+		must(t, "mkdir", dir)
+	}
+	return dir + ":" + target
+}
+
+// start runs the entrypoint in a fresh copy of the image. Only mounts keep what an earlier start has written.
+func (c *container) start() *container {
+	dir := c.t.TempDir()
+	must(c.t, "cp", "--archive", "--link", image.root, dir+"/root")
+	mode := "rw"
+	if c.readOnly {
+		mode = "ro"
+	}
+	config := image.Docker.Config
+	cmd := exec.Command("nsenter", slices.Concat([]string{"--net=" + c.path(), "testdata/run.sh", dir + "/root", mode, c.hostname, c.hosts, c.user, config.WorkingDir},
+		c.mounts, []string{"--"}, c.env, []string{"--"}, config.Entrypoint, c.command)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS}
+	log, err := os.Create(dir + "/log")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	exited := make(chan struct{})
+	c.cmd, c.log, c.exited = cmd, log.Name(), exited
+	go func() { _ = cmd.Wait(); close(exited) }()
+	c.t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have ended
+		<-exited
+		if c.t.Failed() {
+			c.t.Logf("log of %s:\n%s", c.hostname, must(c.t, "cat", log.Name()))
+		}
+	})
+	return c
+}
+
+func (c *container) logs() string { return must(c.t, "cat", c.log) }
+
+func (c *container) proc(name string) string {
+	return filepath.Join("/proc", strconv.Itoa(c.cmd.Process.Pid), name)
+}
+
+// exec is docker exec. It returns the output and the exit code.
+func (c *container) exec(command ...string) (string, int) {
+	uid, gid, _ := strings.Cut(c.user, ":")
+	cmd := exec.Command("nsenter", append([]string{"--target", strconv.Itoa(c.cmd.Process.Pid), "--mount", "--uts", "--net", "--pid", "--root", "--wd",
+		"--setuid", uid, "--setgid", gid}, command...)...)
+	cmd.Env = c.env
+	out, err := cmd.CombinedOutput()
+	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
+		c.t.Fatal(err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// await runs a command in the container until it exits with a code and prints a text.
+func (c *container) await(code int, text string, command ...string) {
+	c.t.Helper()
+	var out string
+	var got int
+	for end := time.Now().Add(patience); time.Now().Before(end); {
+		select {
+		case <-c.exited:
+			c.t.Fatalf("%s has ended: %v", c.hostname, c.cmd.ProcessState)
+		case <-time.After(200 * time.Millisecond):
+		}
+		if program, _ := os.Readlink(c.proc("exe")); filepath.Base(program) != image.Docker.Config.Entrypoint[0] {
+			continue // run.sh has not yet changed the root
+		}
+		if out, got = c.exec(command...); got == code && strings.Contains(out, text) {
+			return
+		}
+	}
+	c.t.Fatalf("%s in %s exits with %d, want %d and %q:\n%s", command, c.hostname, got, code, text, out)
+}
+
+// awaitHealth waits for a result of the image's health check.
+func (c *container) awaitHealth(code int, text string) {
+	c.t.Helper()
+	check := image.Docker.Config.Healthcheck.Test
+	if len(check) < 2 || check[0] != "CMD" {
+		c.t.Fatalf("the health check %q is missing or needs a shell", check)
+	}
+	c.await(code, text, check[1:]...)
+}
+
+func (c *container) awaitHealthy() {
+	c.t.Helper()
+	c.awaitHealth(0, "ok")
+}
+
+func (c *container) signal(s syscall.Signal) {
+	if err := c.cmd.Process.Signal(s); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// awaitExit waits until the container has ended with a code, and has logged a text.
+func (c *container) awaitExit(code int, text string) {
+	c.t.Helper()
+	select {
+	case <-c.exited:
+	case <-time.After(patience):
+		c.t.Fatalf("%s has not ended", c.hostname)
+	}
+	if got := c.cmd.ProcessState.ExitCode(); got != code || !strings.Contains(c.logs(), text) {
+		c.t.Fatalf("%s has ended with %d, want %d and %q in its log", c.hostname, got, code, text)
+	}
+}
+
+// stop is docker stop.
+func (c *container) stop() {
+	c.t.Helper()
+	c.signal(syscall.SIGTERM)
+	c.awaitExit(0, "stopped cleanly")
+}
