@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz)
-waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages race)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages container race)
 alone=(hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
@@ -30,6 +30,7 @@ step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions
 step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
 step_packages() { tests/deploy/packages/run.sh; }
+step_container() { tests/deploy/container/run.sh; }
 step_race() { make race; }
 
 step_releases() {
