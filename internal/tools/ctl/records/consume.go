@@ -26,6 +26,7 @@ type consumeOptions struct {
 	group      string
 	beginning  bool
 	committed  bool
+	registry   registryOptions
 }
 
 func NewConsumeCommand(app *cli.App) *cobra.Command {
@@ -38,13 +39,16 @@ unless --read-committed is set; "end" is then where the oldest open transaction 
 Offsets: ` + metaclient.RangeHelp + `
 
 The format of printed records: %t topic, %p partition, %o offset, %k key, %v value, %d timestamp, %h{%k=%v } headers.
-All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter`,
+All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
+
+` + registryHelp,
 		Example: `  chronikctl consume orders
   chronikctl consume orders -n 10 -f '%t %p %o %k %v\n'
   chronikctl consume orders -o :end -o json
   chronikctl consume orders -o @-1h:
   chronikctl consume orders -p 0 -o -5:end
   chronikctl consume orders --from-beginning --read-committed -o :end
+  chronikctl consume orders -n 10 --registry http://localhost:8081
   chronikctl consume orders -g billing`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,6 +64,7 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter`,
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this group, and commit what was printed")
 	f.BoolVar(&o.beginning, "from-beginning", false, "begin at the start, which is the default; a group continues at its committed offsets, as in Kafka")
 	f.BoolVar(&o.committed, "read-committed", false, "leave out aborted transactions, and wait where an open one begins")
+	o.registry.register(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("offset", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return []string{"start", "end", ":end", "@-1h:", "json", "jsonl"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	})
@@ -114,6 +119,10 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 	if o.group != "" && (rng.Bounded || len(o.partitions) > 0) {
 		return cli.Usagef("--group cannot be combined with --partition or an end offset: the group decides where it reads")
 	}
+	decoding, err := newDecoding(app, o)
+	if err != nil {
+		return err
+	}
 	c, err := metaclient.Connect(ctx, app)
 	if err != nil {
 		return err
@@ -124,7 +133,7 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 	if _, err := c.RequireTopics(tctx, topics...); err != nil {
 		return err
 	}
-	run := &consuming{app: app, o: o, topics: topics, printer: printer, progress: app.NewProgress(), cluster: c, unreadable: map[command.PartitionID]time.Time{}, next: map[command.PartitionID]int64{},
+	run := &consuming{app: app, o: o, topics: topics, printer: printer, decoding: decoding, progress: app.NewProgress(), cluster: c, unreadable: map[command.PartitionID]time.Time{}, next: map[command.PartitionID]int64{},
 		searched: map[command.PartitionID]int64{}, waiting: &command.Waiting{App: app, Contact: metaclient.NewContact()}}
 	if o.group != "" {
 		err = run.asGroup(ctx, c, topics)
@@ -139,6 +148,9 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 	if cerr := printer.Close(); err == nil {
 		err = cerr
 	}
+	if decoding != nil {
+		return decoding.finish(err)
+	}
 	return err
 }
 
@@ -148,6 +160,7 @@ type consuming struct {
 	o        *consumeOptions
 	topics   []string
 	printer  *recordPrinter
+	decoding *decoding // nil without a registry
 	progress *cli.Progress
 	printed  int64
 	kafka    *kgo.Client
@@ -293,14 +306,17 @@ func (r *consuming) poll(ctx context.Context, commit func([]*kgo.Record) error) 
 		if len(errs) > 0 {
 			last = errs[len(errs)-1].Err
 		}
-		printed, err := r.print(fetches)
-		if err != nil {
+		printed, undecoded := r.print(ctx, fetches)
+		if err := r.printer.Flush(); err != nil {
 			return fmt.Errorf("write output: %w", err)
 		}
 		if commit != nil {
 			if err := r.committed(commit(printed)); err != nil {
 				return err
 			}
+		}
+		if undecoded != nil {
+			return undecoded
 		}
 		if r.bounded && fetches.NumRecords() == 0 && len(errs) == 0 && r.passGaps(ctx) {
 			progressAt = time.Now()
@@ -327,19 +343,24 @@ func (r *consuming) poll(ctx context.Context, commit func([]*kgo.Record) error) 
 	}
 }
 
-// print prints records until the limit is reached, and returns the printed ones.
-func (r *consuming) print(fetches kgo.Fetches) (printed []*kgo.Record, err error) {
+// print prints records until the limit is reached or one cannot be decoded, and returns the printed ones.
+func (r *consuming) print(ctx context.Context, fetches kgo.Fetches) (printed []*kgo.Record, err error) {
 	for it := fetches.RecordIter(); !it.Done() && !r.full(); {
 		rec := it.Next()
-		ok, err := r.take(rec)
-		if err != nil {
-			return printed, err
+		if !r.take(rec) {
+			continue
 		}
-		if ok {
-			printed = append(printed, rec)
+		var decoded decodedRecord
+		if r.decoding != nil {
+			if decoded, err = r.decoding.record(ctx, rec); err != nil {
+				return printed, err
+			}
 		}
+		r.printer.Print(rec, decoded)
+		r.printed++
+		printed = append(printed, rec)
 	}
-	return printed, r.printer.Flush()
+	return printed, nil
 }
 
 // committed handles the result of a commit. If the commit failed because of a rebalance or because the cluster did not respond, the records
@@ -381,24 +402,20 @@ func (r *consuming) fetchErrors(ctx context.Context, errs []kgo.FetchError) erro
 	return nil
 }
 
-// take prints a record unless it is a control record or beyond the partition's end. It also records that the end was reached.
-func (r *consuming) take(rec *kgo.Record) (printed bool, err error) {
+// take reports whether a record is to be printed: it is no control record, and not beyond the end. It also records that the end was reached.
+func (r *consuming) take(rec *kgo.Record) bool {
 	id := command.PartitionID{Topic: rec.Topic, Partition: rec.Partition}
 	r.next[id] = rec.Offset + 1
 	delete(r.unreadable, id)
 	end, bounded := r.open[rec.Topic][rec.Partition]
 	if r.bounded && !bounded {
-		return false, nil
+		return false
 	}
 	beyond := bounded && rec.Offset >= end
 	if bounded && rec.Offset >= end-1 {
 		r.finish(rec.Topic, rec.Partition)
 	}
-	if beyond || rec.Attrs.IsControl() {
-		return false, nil
-	}
-	r.printed++
-	return true, r.printer.Print(rec)
+	return !beyond && !rec.Attrs.IsControl()
 }
 
 // fatalFetch reports whether an error persists when the fetch is retried.

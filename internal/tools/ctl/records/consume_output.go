@@ -2,7 +2,9 @@ package records
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"io"
 	"time"
 	"unicode/utf8"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/registry"
 )
 
 // recordPrinter prints records as text or JSON through a buffer.
@@ -19,6 +22,7 @@ type recordPrinter struct {
 	text   *kgo.RecordFormatter
 	stream *command.ListStream
 	buf    []byte
+	err    error // the first error of Print
 }
 
 func newRecordPrinter(w io.Writer, f cli.Format, layout string) (*recordPrinter, error) {
@@ -35,18 +39,42 @@ func newRecordPrinter(w io.Writer, f cli.Format, layout string) (*recordPrinter,
 	return p, nil
 }
 
-// Print prints one record.
-func (p *recordPrinter) Print(r *kgo.Record) error {
-	if p.stream != nil {
-		return p.stream.Item(newRecordDoc(r))
+// Print prints one record. Text leaves it out if decoding has failed, because it could not be told from the others. Flush returns errors.
+func (p *recordPrinter) Print(r *kgo.Record, d decodedRecord) {
+	switch {
+	case p.err != nil:
+	case p.stream != nil:
+		doc := newRecordDoc(r)
+		doc.KeySchema, doc.KeyDecoded, doc.KeyError = d.key.fields()
+		doc.ValueSchema, doc.ValueDecoded, doc.ValueError = d.value.fields()
+		p.err = p.stream.Item(doc)
+	case d.key.failure == "" && d.value.failure == "":
+		if d.key.Decoded != nil || d.value.Decoded != nil {
+			shown := *r
+			shown.Key, shown.Value = d.key.text(r.Key), d.value.text(r.Value)
+			r = &shown
+		}
+		p.buf = p.text.AppendRecord(p.buf[:0], r)
+		_, p.err = p.w.Write(p.buf)
 	}
-	p.buf = p.text.AppendRecord(p.buf[:0], r)
-	_, err := p.w.Write(p.buf)
-	return err
+}
+
+func (d decodedPart) fields() (*registry.Schema, json.RawMessage, string) {
+	if d.Decoded == nil {
+		return nil, nil, d.failure
+	}
+	return &d.Schema, d.JSON, ""
+}
+
+func (d decodedPart) text(original []byte) []byte {
+	if d.Decoded == nil {
+		return original
+	}
+	return cli.InertJSON(d.JSON)
 }
 
 // Flush writes the buffered output.
-func (p *recordPrinter) Flush() error { return p.w.Flush() }
+func (p *recordPrinter) Flush() error { return cmp.Or(p.err, p.w.Flush()) }
 
 // Close completes the JSON document.
 func (p *recordPrinter) Close() error {
@@ -72,6 +100,14 @@ type recordDoc struct {
 	Headers       []headerDoc `json:"headers,omitempty"`
 	// TimestampOverflow marks a wrong Timestamp: the client library cannot hold a time after the year 2261.
 	TimestampOverflow bool `json:"timestampOverflow,omitempty"`
+
+	// With --registry. Key and Value remain the original, which produce writes.
+	KeySchema    *registry.Schema `json:"keySchema,omitempty"`
+	KeyDecoded   json.RawMessage  `json:"keyDecoded,omitempty"`
+	KeyError     string           `json:"keyError,omitempty"`
+	ValueSchema  *registry.Schema `json:"valueSchema,omitempty"`
+	ValueDecoded json.RawMessage  `json:"valueDecoded,omitempty"`
+	ValueError   string           `json:"valueError,omitempty"`
 }
 
 type headerDoc struct {

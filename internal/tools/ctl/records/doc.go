@@ -2,5 +2,5 @@
 //
 // Files: produce.go, produce_input.go (reading records), produce_jsonl.go (reading what consume prints), produce_place.go (its topics
 // and partitions), consume.go, consume_range.go (where reading begins and ends),
-// consume_output.go (printing records), consume_storage.go (partitions that cannot be read).
+// consume_output.go (printing records), consume_decode.go (--registry), consume_storage.go (partitions that cannot be read).
 package records

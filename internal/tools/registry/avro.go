@@ -1,0 +1,164 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/avro"
+)
+
+// avroCodec converts Avro to plain JSON. The library calls convert for each value, from the leaves up.
+type avroCodec struct {
+	schema  *avro.Schema
+	root    *avro.SchemaNode
+	records map[string]*avro.SchemaNode // by full name
+	spent   budget
+}
+
+func compileAvro(src *source) (codec, error) {
+	c := &avroCodec{records: map[string]*avro.SchemaNode{}}
+	opts := []avro.SchemaOpt{avro.WithLaxNames(nil), avro.CustomType{Decode: c.convert}}
+	for _, name := range logicalTypes {
+		opts = append(opts, avro.CustomType{LogicalType: name, Decode: c.convert})
+	}
+	var named avro.SchemaCache
+	parsed := map[string]bool{} // references to several types of one schema repeat it
+	for _, ref := range append(src.references, reference{text: src.Schema.Schema}) {
+		text, err := withoutDefaults(ref.text)
+		if err == nil && !parsed[text] {
+			parsed[text] = true
+			c.schema, err = named.Parse(text, opts...)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	c.root = c.schema.Root()
+	c.findRecords(c.root)
+	return c.decode, nil
+}
+
+func (c *avroCodec) findRecords(node *avro.SchemaNode) {
+	switch node.Type {
+	case "record", "error":
+		name := node.Name
+		if node.Namespace != "" && !strings.Contains(name, ".") {
+			name = node.Namespace + "." + name
+		}
+		c.records[name] = node
+		for i := range node.Fields {
+			c.findRecords(&node.Fields[i].Type)
+		}
+	case "array":
+		c.findRecords(node.Items)
+	case "map":
+		c.findRecords(node.Values)
+	case "union":
+		for i := range node.Branches {
+			c.findRecords(&node.Branches[i])
+		}
+	}
+}
+
+// withoutDefaults removes the defaults of fields. Decoding does not need them, and registries accept invalid ones, which the library refuses.
+func withoutDefaults(schema string) (string, error) {
+	var tree any
+	dec := json.NewDecoder(strings.NewReader(schema))
+	dec.UseNumber()
+	if err := dec.Decode(&tree); err != nil {
+		return "", err
+	}
+	dropDefaults(tree)
+	text, err := json.Marshal(tree)
+	return string(text), err
+}
+
+func dropDefaults(node any) {
+	switch node := node.(type) {
+	case map[string]any:
+		delete(node, "default")
+		for _, child := range node {
+			dropDefaults(child)
+		}
+	case []any:
+		for _, child := range node {
+			dropDefaults(child)
+		}
+	}
+}
+
+func (c *avroCodec) decode(f frame) ([]byte, string, error) {
+	c.spent = 0
+	var value any
+	var rest []byte
+	var err error
+	if c.root.Type == "bytes" { // the serializers write these without a length
+		value, err = c.convert(f.payload, c.root)
+	} else {
+		rest, err = c.schema.Decode(f.payload, &value, avro.TaggedUnions())
+	}
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%d bytes are left over", len(rest))
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	w := newAvroWriter(c.records)
+	w.value(value, c.root)
+	return w.Bytes(), "", w.err
+}
+
+// record tells the value of a record from that of a map.
+type record struct {
+	name   string
+	values map[string]any
+}
+
+var errNotUTF8 = errors.New("a string is not UTF-8")
+
+// convert makes a value ready for JSON, and counts it. node has no children.
+func (c *avroCodec) convert(v any, node *avro.SchemaNode) (any, error) {
+	size := 0
+	v = logical(v, node)
+	switch value := v.(type) {
+	case map[string]any:
+		for name := range value {
+			if size += 2*valueBytes + len(name); !utf8.ValidString(name) {
+				return nil, errNotUTF8
+			}
+		}
+		if _, ok := c.records[node.Name]; ok && node.Type != "map" {
+			v = record{node.Name, value}
+		}
+	case []any:
+		size = valueBytes * len(value)
+	case string:
+		if size = len(value); !utf8.ValidString(value) {
+			return nil, errNotUTF8
+		}
+	case []byte:
+		size = len(value)
+	case float32:
+		v = finite(v, float64(value))
+	case float64:
+		v = finite(v, value)
+	}
+	return v, c.spent.spend(size)
+}
+
+// finite replaces the numbers that JSON does not have with strings, as Protobuf's JSON does.
+func finite(v any, f float64) any {
+	switch {
+	case math.IsNaN(f):
+		return "NaN"
+	case math.IsInf(f, 1):
+		return "Infinity"
+	case math.IsInf(f, -1):
+		return "-Infinity"
+	}
+	return v
+}

@@ -1,0 +1,94 @@
+package registry
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// protoCodec converts the messages of one file to Protobuf's JSON.
+type protoCodec struct {
+	file  protoreflect.FileDescriptor
+	types *dynamicpb.Types
+}
+
+func (c *protoCodec) decode(f frame) (doc []byte, name string, err error) {
+	indexes, payload, err := messageIndexes(f)
+	if err != nil {
+		return nil, "", err
+	}
+	// The hidden entry type of a map is a nested message. A descriptor lists it and source text does not, so writers may count either way.
+	message, other := messageAt(c.file, indexes, true), messageAt(c.file, indexes, false)
+	if message == nil {
+		message = other
+	}
+	if message == nil {
+		return nil, "", fmt.Errorf("the schema has no message with the indexes %v", indexes)
+	}
+	doc, err = c.convert(message, payload)
+	if other != nil && other != message {
+		if otherDoc, otherErr := c.convert(other, payload); otherErr == nil && err == nil {
+			return nil, "", fmt.Errorf("the indexes %v can mean %s or %s, and both fit", indexes, message.FullName(), other.FullName())
+		} else if otherErr == nil {
+			return otherDoc, string(other.FullName()), nil
+		}
+	}
+	return doc, string(message.FullName()), err
+}
+
+// messageIndexes reads the path to the message in its file: a count and as many indexes, all zigzag varints. A count of 0 means [0].
+func messageIndexes(f frame) (indexes []int, payload []byte, err error) {
+	var wire sr.ConfluentHeader
+	if payload = f.payload; f.inHeader {
+		indexes, _, err = wire.DecodeIndex(f.indexes, maxNesting)
+	} else {
+		indexes, payload, err = wire.DecodeIndex(payload, maxNesting)
+	}
+	if err != nil {
+		return nil, nil, errors.New("its message indexes are damaged")
+	}
+	return indexes, payload, nil
+}
+
+// messageAt returns nil if the indexes lead to no message, or to the entry type of a map.
+func messageAt(file protoreflect.FileDescriptor, indexes []int, countEntries bool) protoreflect.MessageDescriptor {
+	var message protoreflect.MessageDescriptor
+	level := file.Messages()
+	for _, index := range indexes {
+		message = nil
+		for i := 0; i < level.Len() && message == nil; i++ {
+			if m := level.Get(i); countEntries || !m.IsMapEntry() {
+				if index == 0 {
+					message = m
+				}
+				index--
+			}
+		}
+		if message == nil || message.IsMapEntry() {
+			return nil
+		}
+		level = message.Messages()
+	}
+	return message
+}
+
+func (c *protoCodec) convert(message protoreflect.MessageDescriptor, payload []byte) ([]byte, error) {
+	check := wireCheck{types: c.types}
+	if err := check.message(message, payload, 0); err != nil {
+		return nil, err
+	}
+	m := dynamicpb.NewMessage(message)
+	if err := (proto.UnmarshalOptions{Resolver: c.types}).Unmarshal(payload, m); err != nil {
+		return nil, err
+	}
+	doc, err := protojson.MarshalOptions{Resolver: c.types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	return compact(doc) // the library varies its spaces on purpose
+}
