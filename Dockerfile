@@ -14,7 +14,7 @@ ARG VERSION
 RUN --mount=type=cache,target=/root/.cache/go-build \
     version=${VERSION:-$(git describe --tags --always || echo dev)} && \
     CGO_ENABLED=0 GOOS=linux GOARCH=$TARGETARCH go build -trimpath -buildvcs=false \
-        -ldflags "-w -X github.com/chronik-io/chronik/internal/version.Version=$version" -o /image/usr/local/bin/ ./cmd/...
+        -ldflags "-s -w -X github.com/chronik-io/chronik/internal/version.Version=$version" -o /image/usr/local/bin/ ./cmd/...
 RUN sh deploy/container/layout.sh /image
 
 FROM scratch
