@@ -74,6 +74,9 @@ func secureCluster(r *release) {
 // openCluster has three nodes without TLS on IPv6, with racks from the values.
 func openCluster(r *release) {
 	r.set("insecure=true,racks.byNode={a,b,c}")
+	for _, service := range []string{"chronik", "chronik-nodes"} { // IPv6 is the second family of the control plane
+		check(r.t, r.api.do("PATCH", r.objects+"/services/"+service, `{"spec": {"ipFamilyPolicy": "RequireDualStack"}}`, nil))
+	}
 	r.awaitRollout()
 	l := startLoad(r, kgo.Dialer(r.network.dial))
 	checkRacks(l, "a", "b", "c")
@@ -127,7 +130,8 @@ func growingCluster(r *release) {
 		})
 	})
 	checkRacks(l, "zone-1", "zone-2", "zone-3")
-	run(r.t, r.ctl("topic", "alter", topic, "-r", "3", "--yes", "--wait"))
+	run(r.t, r.ctl("topic", "alter", topic, "-r", "3", "--yes"))
+	r.awaitHealth()
 	l.during("a rolling restart", func() {
 		restarts(r, 3, func() { run(r.t, r.kubectl("rollout", "restart", "statefulset/chronik")) })
 	})

@@ -36,7 +36,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 	c.start(t, "etcd", "--data-dir=etcd", "--unsafe-no-fsync", "--log-level=warn", "--listen-client-urls=http://127.0.0.1:2379",
 		"--advertise-client-urls=http://127.0.0.1:2379")
 	c.start(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1", "--advertise-address=10.95.0.1",
-		"--endpoint-reconciler-type=none", "--cert-dir=.", "--token-auth-file=tokens.csv", "--service-cluster-ip-range=10.96.0.0/24",
+		"--endpoint-reconciler-type=none", "--cert-dir=.", "--token-auth-file=tokens.csv", "--service-cluster-ip-range=10.96.0.0/24,fd00:96::/120",
 		"--service-account-issuer="+apiServer, "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key")
 	eventually(t, "the API server", func() error {
 		certificate, err := os.ReadFile(filepath.Join(c.dir, "apiserver.crt"))

@@ -47,7 +47,7 @@ func output(cmd *exec.Cmd) (string, error) {
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s%s", cmd, err, out, &stderr)
+		err = fmt.Errorf("%q: %w\n%s%s", cmd.Args[max(0, len(cmd.Args)-12):], err, out, &stderr) // without a container's variables
 	}
 	return string(out), err
 }

@@ -69,7 +69,7 @@ func (r *release) awaitRollout() {
 	})
 }
 
-// ctl returns chronikctl in the first pod, on its admin socket.
+// ctl returns chronikctl in the first pod, on its admin socket. The notes use the address for clients instead.
 func (r *release) ctl(args ...string) *exec.Cmd {
 	return r.container("chronik-1").command(nil, "chronikctl", append([]string{"--socket", "/var/lib/chronik/data/admin.sock"}, args...)...)
 }
@@ -82,7 +82,7 @@ func (r *release) noted(words string) *exec.Cmd {
 		r.t.Fatalf("the notes have no command with %q:\n%s", words, r.notes)
 	}
 	args := strings.Fields(m[2])
-	return r.container(m[1]).command([]string{"CHRONIK_NEW_PASSWORD=" + password}, args[0], args[1:]...)
+	return r.container(m[1]).command([]string{"CHRONIK_NEW_PASSWORD=" + password, "CHRONIK_PASSWORD=" + password}, args[0], args[1:]...)
 }
 
 // awaitHealth waits until the status of the notes ends with exit code 0.
