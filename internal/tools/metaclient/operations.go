@@ -133,7 +133,17 @@ func (c *Client) Serves(ctx context.Context, id int32) (bool, error) {
 	if err != nil {
 		return false, Explain("read the brokers", err)
 	}
-	return slices.ContainsFunc(answer.(*kmsg.MetadataResponse).Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }), nil
+	if slices.ContainsFunc(answer.(*kmsg.MetadataResponse).Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }) {
+		return true, nil
+	}
+	// Metadata omits nodes without an address on this listener. On an admin socket, those are all others.
+	answer, err = c.askAny(ctx, func() kmsg.Request { return &chronikapi.NodeInfoRequest{HashAt: chronikapi.None, Outline: true} })
+	if err != nil {
+		return false, Explain("read the brokers", err)
+	}
+	info := answer.(*chronikapi.NodeInfoResponse)
+	serves := slices.ContainsFunc(info.Outline.Brokers, func(b chronikapi.OutlineBroker) bool { return b.NodeID == id && !b.Fenced })
+	return serves, Explain("read the brokers", kerr.ErrorForCode(info.ErrorCode))
 }
 
 // control sends a request that the controller executes, through any broker, with the reason that SetReason has set. what describes the action in

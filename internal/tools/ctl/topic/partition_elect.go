@@ -139,7 +139,7 @@ func electable(ctx context.Context, c *metaclient.Client, some command.Selection
 	set := kadm.TopicsSet{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			wanted := p.Leader < 0
+			wanted := leaderless(p)
 			if !unclean {
 				wanted = len(p.Replicas) > 0 && p.Leader != p.Replicas[0]
 			}

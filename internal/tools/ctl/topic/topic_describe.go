@@ -231,6 +231,8 @@ func addPartitions(g *cli.Grid, d topicDoc, withTopic bool) {
 		}
 		state := cli.Cell{Text: "ok", Level: cli.LevelGood}
 		switch {
+		case p.Error == metaclient.Cause(kerr.ListenerNotFound):
+			state = cli.Cell{Text: "leader has no address on this listener", Level: cli.LevelWarn}
 		case p.Leader < 0, p.Error == kerr.LeaderNotAvailable.Message:
 			state = cli.Cell{Text: "offline", Level: cli.LevelBad}
 		case p.Error != "":
