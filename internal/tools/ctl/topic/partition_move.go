@@ -229,7 +229,7 @@ func planMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, some c
 	if o.cancel {
 		for _, m := range moving.Sorted() {
 			rows = append(rows, moveRow{Topic: m.Topic, Partition: m.Partition, From: m.Replicas, Bytes: -1, Result: "would be cancelled",
-				offline: topics[m.Topic].Partitions[m.Partition].Leader < 0})
+				offline: leaderless(topics[m.Topic].Partitions[m.Partition])})
 		}
 		return rows, nil
 	}
@@ -242,7 +242,7 @@ func planMoves(ctx context.Context, c *metaclient.Client, o *moveOptions, some c
 		repeated := inProgress && o.from < 0 // so that --wait waits for it
 		if to := o.target(from); repeated || !slices.Equal(from, to) {
 			rows = append(rows, moveRow{Topic: id.Topic, Partition: id.Partition, From: from, To: to, Bytes: -1, Result: "would be moved",
-				offline: topics[id.Topic].Partitions[id.Partition].Leader < 0})
+				offline: leaderless(topics[id.Topic].Partitions[id.Partition])})
 			set.Add(id.Topic, id.Partition)
 		}
 	}

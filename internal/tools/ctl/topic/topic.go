@@ -113,7 +113,7 @@ func newTopicRow(t kadm.TopicDetail, sizes map[command.PartitionID]int64) topicR
 		if h.UnderReplicated {
 			r.UnderReplicated++
 		}
-		if h.Offline {
+		if leaderless(p) {
 			r.Offline++
 		}
 	}
