@@ -16,7 +16,8 @@
 //
 // Files: broker.go (heartbeats and the lease), progress.go (what they say about this node's disk and metadata),
 // register.go, resign.go (handing over all leaderships), replication.go (requests between the
-// replicas of nodes), usage.go (the size of the disk and of the replicas on it), detector.go (Detector: what is known about other processes), alive.go (asking a node whether it is alive), suspicion.go
+// replicas of nodes), usage.go (the size of the disk and of the replicas on it), offsets.go (the ends of all partitions, for the lag of groups),
+// detector.go (Detector: what is known about other processes), alive.go (asking a node whether it is alive), suspicion.go
 // (asking the voters whether a process has failed), majority.go (whether they follow this controller), election.go (elections without Raft's
 // timeout), roundtrip.go (the round trip to the voters, with which its waits grow).
 package broker

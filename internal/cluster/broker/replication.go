@@ -22,6 +22,7 @@ func (b *Broker) Serve() {
 	b.o.Mesh.Handle(peer.MethodHandOver, b.handleHandOver)
 	b.o.Mesh.Handle(peer.MethodCompare, b.handleCompare)
 	b.o.Mesh.Handle(peer.MethodUsage, b.handleUsage)
+	b.o.Mesh.Handle(peer.MethodOffsets, b.handleOffsets)
 }
 
 // Compare asks a follower's node for its contents of a range.

@@ -47,6 +47,8 @@ type Replica struct {
 	set   *Set
 	log   *partition.Log // nil if the replica is offline
 
+	traffic *Traffic // of its topic
+
 	epoch       atomic.Int32 // leader epoch of the image
 	leader      atomic.Int32 // broker id, or metadata.NoLeader
 	ledUntil    atomic.Int64 // when the image last took the leadership from this node, on the set's clock (ms); 0 if never

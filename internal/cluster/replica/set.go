@@ -103,6 +103,7 @@ type Set struct {
 type topicReplicas struct {
 	name       string
 	partitions []*Replica
+	traffic    *Traffic
 }
 
 // NewSet returns an empty set. Load fills it, and Apply keeps it current.
@@ -329,7 +330,7 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 	if settings.Log.Compact && !t.Internal && im.Cluster().MetadataVersion < metadata.CompactionVersion {
 		settings.Log.Compact, settings.Log.Delete = false, true // the node's default, which does not apply yet
 	}
-	next := &topicReplicas{name: t.Name, partitions: make([]*Replica, len(t.Partitions))}
+	next := &topicReplicas{name: t.Name, partitions: make([]*Replica, len(t.Partitions)), traffic: old.keptTraffic()}
 	throttles := s.throttlesOf(im, t)
 	var errs []error
 	var follow []*Replica
@@ -352,7 +353,7 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 			r = nil
 		}
 		if r == nil {
-			r = &Replica{id: partition.ID{Topic: t.ID, Partition: int32(n)}, set: s}
+			r = &Replica{id: partition.ID{Topic: t.ID, Partition: int32(n)}, set: s, traffic: next.traffic}
 			r.leader.Store(metadata.NoLeader)
 			r.epoch.Store(-1)
 		}
@@ -422,7 +423,7 @@ func (r *Replica) open(p *metadata.Partition, c partition.LogConfig, errs *[]err
 			return r
 		}
 	}
-	opened := &Replica{id: r.id, set: r.set, log: l}
+	opened := &Replica{id: r.id, set: r.set, log: l, traffic: r.traffic}
 	opened.topic.Store(r.topic.Load())
 	opened.leader.Store(metadata.NoLeader)
 	opened.epoch.Store(-1)

@@ -40,5 +40,5 @@
 // Files: calls.go (entry points), confirm.go (answers that only the current coordinator may give), coordinator.go (terms, timers, upkeep),
 // shard.go (lock, log, loading), machine.go (appends, held answers, accounting), join.go, rebalance.go, sync.go, offsets.go (request
 // handling), topics.go (offsets of topics that are deleted and restored), group.go (members and votes), expire.go, clean.go, load.go, record.go (stored formats), timers.go,
-// config.go, api.go, errors.go.
+// positions.go (all offsets, for metrics), config.go, api.go, errors.go.
 package group

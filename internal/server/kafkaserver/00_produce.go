@@ -295,6 +295,9 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 		part.fail(err, logStartFor(err, log))
 		return
 	}
+	if !res.Duplicate {
+		r.Traffic().In.Add(int64(len(batch)), int64(info.Count))
+	}
 	part.baseOffset, part.timeMs, part.startO = res.BaseOffset, res.AppendTimeMs, res.LogStart
 	if p.acks == 0 {
 		return
@@ -414,6 +417,7 @@ func (p *produceCall) complete(inCommit bool) {
 	buf := p.respond()
 	p.s.latencies.produce.observe(time.Since(p.began))
 	s, c, slot := p.s, p.conn, p.slot
+	s.stats.countProduce(p.parts)
 	p.logUnknown()
 	p.recycle()
 	if !c.out.fill(slot, buf) {
@@ -435,6 +439,7 @@ func (p *produceCall) finishSilently() error {
 			err = errAcksZero
 		}
 	}
+	p.s.stats.countProduce(p.parts)
 	p.logUnknown()
 	c, slot := p.conn, p.slot
 	p.recycle()

@@ -68,6 +68,7 @@ type fetchPart struct {
 	lookedEpoch          int32                          // leader epoch of the last successful look; -1: none
 	include              bool
 	sent                 int                // bytes of records in the response
+	sentRecords          int64              // their number
 	records              partition.Snapshot // from which the response is read (K8)
 	extent               partition.Extent   // of a streamed response: the partition's records,
 	recordsAt            int                // and their position in the encoded heads
@@ -101,6 +102,7 @@ func (s *Server) fetch(r *request, body []byte) error {
 	f.since, f.sent = time.Now(), 0
 	session, err := s.sessions.begin(q)
 	if err != nil {
+		s.stats.errors.count(r.key, errorCode(err))
 		c.out.completeBlocking(r.slot, fetchError(r, err))
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -55,6 +56,7 @@ func (s *Server) answerFetch(r *request, f *fetcher, session *fetchSession) erro
 	}
 	buf = s.encodeFetch(r, f, session, left, memory > 0, buf)
 	s.chargeFetch(r, f, buf.b)
+	s.stats.countFetch(f.parts)
 	f.release()
 	r.conn.out.completeBlocking(r.slot, buf)
 	return nil
@@ -281,7 +283,7 @@ func (s *Server) appendRecords(b []byte, p *fetchPart, q *fetchQuery, maxBytes i
 	if err != nil {
 		return b, err
 	}
-	p.sent = len(b) - at - place
+	p.sent, p.sentRecords = len(b)-at-place, recordbatch.CountRecords(b[at+place:])
 	var length [5]byte
 	l := appendBytesLength(length[:0], p.sent, flex)
 	if len(l) > place {

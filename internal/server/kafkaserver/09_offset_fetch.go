@@ -37,6 +37,7 @@ func flatOffsets(version int16, g kmsg.OffsetFetchResponseGroup, req *kmsg.Offse
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	resp.ErrorCode = g.ErrorCode
 	if g.ErrorCode != 0 && version < 2 {
+		resp.ErrorCode = 0 // not sent, so not counted
 		for _, t := range req.Topics {
 			failed := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 			for _, n := range t.Partitions {

@@ -22,6 +22,7 @@ func (s *Server) handleSASLHandshake(r *request, req *kmsg.SASLHandshakeRequest)
 	resp.SupportedMechanisms = s.mechanisms(r.conn)
 	if !slices.Contains(resp.SupportedMechanisms, req.Mechanism) {
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		s.stats.failedSASL.Add(1)
 		return resp
 	}
 	l.exchange, l.raw = s.authn.Begin(req.Mechanism, r.host), r.version == 0

@@ -416,6 +416,9 @@ func (c *conn) serveFrame(frame []byte) error {
 	}
 	if c.login != nil {
 		if err := c.login.permits(h.key, c.s.now.Load()); err != nil {
+			if errors.Is(err, errNoLogin) {
+				c.s.stats.failedSASL.Add(1)
+			}
 			return err
 		}
 	}

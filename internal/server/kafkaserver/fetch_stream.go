@@ -101,11 +101,12 @@ type stream struct {
 
 // streamPosition is a position in a streamed response.
 type streamPosition struct {
-	part  int   // the partition whose records are next
-	heads int   // bytes of the heads copied so far
-	at    int64 // offset of the next batch, if begun
-	left  int64 // remaining bytes of the partition's records, if begun
-	begun bool  // some of the partition's records have been copied
+	part    int   // the partition whose records are next
+	heads   int   // bytes of the heads copied so far
+	at      int64 // offset of the next batch, if begun
+	left    int64 // remaining bytes of the partition's records, if begun
+	records int64 // number of those copied so far, if begun
+	begun   bool  // some of the partition's records have been copied
 }
 
 // streamFetch sends a response whose heads are encoded. It takes ownership of heads and of streamBuffer bytes reserved from the budget. It
@@ -124,6 +125,7 @@ func (s *Server) streamFetch(r *request, f *fetcher, heads *buffer) error {
 		c.out.fail(err)
 		return err
 	}
+	s.stats.countFetch(f.parts)
 	c.out.yield(r.slot)
 	return nil
 }
@@ -209,7 +211,7 @@ func (t *stream) copyHeads(to int) bool {
 func (t *stream) copyRecords(p *fetchPart) (full bool, err error) {
 	pos := &t.pos
 	if !pos.begun {
-		pos.begun, pos.at, pos.left = true, p.offset, p.extent.Bytes
+		pos.begun, pos.at, pos.left, pos.records = true, p.offset, p.extent.Bytes, 0
 	}
 	for pos.left > 0 {
 		have := len(t.buf.b)
@@ -226,6 +228,7 @@ func (t *stream) copyRecords(p *fetchPart) (full bool, err error) {
 		switch {
 		case n > 0:
 			pos.left -= int64(n)
+			pos.records += recordbatch.CountRecords(out[have:])
 			if pos.at, err = endOfBatches(out[have:], pos.at); err != nil {
 				return false, t.broken(p, pos.at, err)
 			}
@@ -240,7 +243,7 @@ func (t *stream) copyRecords(p *fetchPart) (full bool, err error) {
 	if pos.at > p.extent.End {
 		return false, t.broken(p, pos.at, errRecordsChanged)
 	}
-	pos.begun = false
+	pos.begun, p.sentRecords = false, pos.records
 	return false, nil
 }
 

@@ -70,6 +70,7 @@ func (s *Server) throughController(a *api, r *request, body []byte) (*buffer, er
 				forwarded = encode(a, r, v.complete(resp))
 				return nil
 			}
+			s.stats.errors.countEncoded(call.req, b)
 			forwarded = getBuffer(len(b) + 16)
 			forwarded.b = finishFrame(append(appendResponseHeader(forwarded.b, r.corrID, r.version >= a.flexFrom), b...))
 			return nil

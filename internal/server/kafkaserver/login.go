@@ -98,6 +98,7 @@ func (c *conn) authenticate(message []byte) (answer []byte, err error) {
 		err = c.loggedIn(done)
 	}
 	if err != nil {
+		c.s.stats.failedSASL.Add(1)
 		select { // all failures take equally long
 		case <-time.After(time.Until(began.Add(c.s.limits.LoginFailureDelay))):
 		case <-c.ctx.Done():

@@ -9,8 +9,11 @@ import (
 // maxSizeHint bounds the initial buffer size of a response, which is derived from the size of the last one.
 const maxSizeHint = 1 << 20
 
-// encode encodes a response with its frame and header.
+// encode encodes a response with its frame and header. It counts the errors in it if the request has a connection.
 func encode(a *api, r *request, resp kmsg.Response) *buffer {
+	if r.conn != nil {
+		r.conn.s.stats.errors.countResponse(resp)
+	}
 	resp.SetVersion(r.version)
 	buf := getBuffer(int(min(a.lastSize.Load(), maxSizeHint)))
 	b := appendResponseHeader(buf.b, r.corrID, resp.IsFlexible() && r.key != int16(kmsg.ApiVersions))

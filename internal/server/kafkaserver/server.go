@@ -316,6 +316,7 @@ func (s *Server) gone(c *conn, err error) {
 	s.pending.remove(c)
 	s.isFull()
 	s.mu.Unlock()
+	s.stats.countRefusal(err)
 	close(c.gone)
 	var tlsFailed *transport.HandshakeError
 	if errors.As(err, &tlsFailed) || errors.Is(err, errTLSOnPlain) || loginFailed(err) {

@@ -1,6 +1,12 @@
 package kafkaserver
 
-import "sync/atomic"
+import (
+	"errors"
+	"sync/atomic"
+
+	"github.com/chronik-io/chronik/internal/server/transport"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // Stats is a snapshot of the server's counters.
 type Stats struct {
@@ -10,6 +16,8 @@ type Stats struct {
 	Evicted       int64 // idle connections closed to make room for new ones
 	Closed        int64 // connections closed by the server: malformed input, timeouts, limits
 	Throttled     int64 // requests and connections after which clients had to wait because of a quota
+	FailedSASL    int64 // logins that failed, and connections that did without one
+	FailedTLS     int64 // handshakes that failed
 	BytesIn       int64
 	BytesOut      int64
 	FrameBytes    int64 // currently held by read buffers
@@ -22,7 +30,9 @@ type Stats struct {
 type counters struct {
 	accepted, refused, evicted, closed atomic.Int64
 	throttled, bytesIn, bytesOut       atomic.Int64
+	failedSASL, failedTLS              atomic.Int64
 	requests                           [apiPlaces + 1]atomic.Int64 // the last one: keys that are not served
+	errors                             errorCounts
 }
 
 func (c *counters) countRequest(key int16) {
@@ -31,6 +41,38 @@ func (c *counters) countRequest(key int16) {
 		place = apiPlaces
 	}
 	c.requests[place].Add(1)
+}
+
+// countRefusal counts a connection that has ended with err before its client could try to authenticate. A login that fails is counted at once
+// instead, so that it counts even if the client does not wait for the answer.
+func (c *counters) countRefusal(err error) {
+	var handshake *transport.HandshakeError
+	switch {
+	case errors.As(err, &handshake):
+		c.failedTLS.Add(1)
+	case errors.Is(err, errLoginSize):
+		c.failedSASL.Add(1)
+	}
+}
+
+// countFetch counts the errors and the records in the response to a fetch.
+func (c *counters) countFetch(parts []fetchPart) {
+	for i := range parts {
+		switch p := &parts[i]; {
+		case !p.include:
+		case p.code != 0:
+			c.errors.count(int16(kmsg.Fetch), p.code)
+		case p.sent > 0 && p.replica != nil:
+			p.replica.Traffic().Out.Add(int64(p.sent), p.sentRecords)
+		}
+	}
+}
+
+// countProduce counts the errors of a produce request, even if it gets no response.
+func (c *counters) countProduce(parts []producePart) {
+	for i := range parts {
+		c.errors.count(int16(kmsg.Produce), parts[i].code)
+	}
 }
 
 // Stats returns the current counters.
@@ -42,7 +84,7 @@ func (s *Server) Stats() Stats {
 		Connections: n,
 		Accepted:    s.stats.accepted.Load(), Refused: s.stats.refused.Load(), Evicted: s.stats.evicted.Load(), Closed: s.stats.closed.Load(), Throttled: s.stats.throttled.Load(),
 		BytesIn: s.stats.bytesIn.Load(), BytesOut: s.stats.bytesOut.Load(), FrameBytes: s.chunkBudget.inUse() + s.frameBudget.inUse() + s.largeBudget.inUse(), FetchBytes: s.fetchBudget.inUse(), FetchSessions: s.sessions.count(),
-		Requests: map[int16]int64{},
+		FailedSASL: s.stats.failedSASL.Load(), FailedTLS: s.stats.failedTLS.Load(), Requests: map[int16]int64{},
 	}
 	for k := range s.stats.requests {
 		if v := s.stats.requests[k].Load(); v > 0 {

@@ -31,18 +31,20 @@ type Server struct {
 }
 
 // Serve starts a server on l. healthy, serving and inSync return nil, or the reason why their probe fails. inSync is called only while
-// the node serves.
-func Serve(l net.Listener, metrics prometheus.Gatherer, healthy, serving, inSync func() error, logger *slog.Logger) *Server {
+// the node serves. Without profiles, /debug/pprof/ does not exist.
+func Serve(l net.Listener, metrics prometheus.Gatherer, healthy, serving, inSync func() error, profiles bool, logger *slog.Logger) *Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
 	mux.HandleFunc("GET /healthz", probe(healthy))
 	mux.HandleFunc("GET /readyz", probe(serving))
 	mux.HandleFunc("GET /syncz", probe(both(serving, inSync)))
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	if profiles {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	}
 	h := &Server{done: make(chan struct{}), server: &http.Server{
 		Handler:           mux,
 		ReadHeaderTimeout: readTimeout,

@@ -56,7 +56,7 @@ func TestHTTPStopsWithASilentConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	fine := func() error { return nil }
-	h := Serve(l, prometheus.NewRegistry(), fine, fine, fine, slog.New(slog.DiscardHandler))
+	h := Serve(l, prometheus.NewRegistry(), fine, fine, fine, true, slog.New(slog.DiscardHandler))
 	silent, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)

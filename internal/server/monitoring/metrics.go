@@ -28,15 +28,17 @@ type Sources struct {
 	Metadata *metalog.Log
 	Replicas *replica.Set
 	Store    *partition.Store
+	Groups   Groups
+	Leaders  Leaders
 	ReadyMs  int64 // from start to ready
 }
 
 // Metrics returns the node's metrics. serving returns nil until the node serves; free returns the free disk space, if it is known.
-func Metrics(disk *Disk, serving func() *Sources, free func() (uint64, bool)) *prometheus.Registry {
+func Metrics(disk *Disk, serving func() *Sources, free func() (uint64, bool), limits Limits) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	r.MustRegister(disk.syncs)
-	r.MustRegister(&collector{serving, free})
+	r.MustRegister(&collector{serving: serving, free: free, limits: limits, topics: topicMeter{limit: limits.Topics}})
 	return r
 }
 
@@ -104,6 +106,9 @@ func oneIf(b bool) float64 {
 type collector struct {
 	serving func() *Sources
 	free    func() (uint64, bool)
+	limits  Limits
+	topics  topicMeter
+	lag     lagMeter
 }
 
 var (
@@ -136,6 +141,14 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if s == nil {
 		return
 	}
+	measuring := c.lag.start(func() lags { return measureLags(s.Metadata.Image(), s.Groups, s.Leaders) })
+	s.collect(ch)
+	c.topics.collect(ch, s.Metadata.Image, s.NodeID, s.Replicas.Traffic)
+	measuring.wait().collect(ch, c.limits)
+}
+
+// collect reports the metrics that name no topic or group.
+func (s *Sources) collect(ch chan<- prometheus.Metric) {
 	for _, r := range readings {
 		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(metricPrefix+r.name, r.help, nil, nil), r.kind, r.read(s))
 	}
@@ -143,6 +156,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if s.Certs != nil {
 		collectCertificates(ch, s.Certs.State().Ends)
 	}
+	collectFailures(ch, s.Kafka)
 	for cause, nodes := range troubledNodes(s.Kafka.Troubles()) {
 		ch <- prometheus.MustNewConstMetric(descTroubles, prometheus.GaugeValue, float64(len(nodes)), cause)
 	}

@@ -28,7 +28,7 @@ func countPartitions(im *metadata.Image, node int32, controller bool) (c partiti
 				continue
 			}
 			c.led++
-			replicas := len(p.Replicas) - len(p.Adding)
+			replicas := len(p.OriginalReplicas())
 			if len(p.ISR) >= replicas {
 				continue
 			}

@@ -317,16 +317,18 @@ func (n *Node) startHTTP() {
 	if n.ports.http == nil {
 		return
 	}
+	limits := monitoring.Limits{Topics: n.c.MetricsMaxTopics, Groups: n.c.MetricsMaxGroups}
 	sources := func() *monitoring.Sources {
 		if n.ready() != nil {
 			return nil
 		}
-		return &monitoring.Sources{NodeID: n.c.NodeID, Certs: n.certs, Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store, ReadyMs: n.readyMs}
+		return &monitoring.Sources{NodeID: n.c.NodeID, Certs: n.certs, Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store,
+			Groups: n.groups, Leaders: n.broker, ReadyMs: n.readyMs}
 	}
 	inSync := monitoring.InSync(n.c.NodeID, func() *metadata.Image { return n.meta.Image() })
-	metrics := monitoring.Metrics(n.disk, sources, n.space.Free)
+	metrics := monitoring.Metrics(n.disk, sources, n.space.Free, limits)
 	n.publishFindings(metrics)
-	h := monitoring.Serve(n.ports.http, metrics, n.healthy, n.inService, inSync, n.logger)
+	h := monitoring.Serve(n.ports.http, metrics, n.healthy, n.inService, inSync, n.c.HTTPProfiles, n.logger)
 	n.onStop("http port", h.Stop)
 }
 

@@ -1,6 +1,7 @@
 package recordbatch
 
 import (
+	"encoding/binary"
 	"fmt"
 	"iter"
 )
@@ -50,4 +51,21 @@ func NextOffset(b []byte, offset int64) (int64, error) {
 
 func incomplete(offset int64, have, want int) error {
 	return fmt.Errorf("read batch at offset %d, %d bytes of %d: %w", offset, have, want, ErrNoBatch)
+}
+
+// CountRecords returns the number of records in the complete batches at the start of b, without the markers of transactions. It reads only
+// three fields of each header.
+func CountRecords(b []byte) (records int64) {
+	be := binary.BigEndian
+	for len(b) >= HeaderSize {
+		length := int(int32(be.Uint32(b[positionLength:])))
+		if length < minLength || length > len(b)-lengthEnd {
+			break
+		}
+		if be.Uint16(b[positionAttributes:])&attrControl == 0 {
+			records += int64(be.Uint32(b[positionCount:]))
+		}
+		b = b[lengthEnd+length:]
+	}
+	return records
 }
