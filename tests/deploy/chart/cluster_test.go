@@ -39,7 +39,6 @@ func secureCluster(r *release) {
 	r.awaitRollout()
 	run(r.t, r.noted("user create"))
 	r.awaitHealth()
-	checkHTTP(r)
 	l := startLoad(r, r.asAdmin()...)
 	id := l.metadata().Cluster
 	l.during("a rolling restart", func() {
@@ -69,6 +68,7 @@ func secureCluster(r *release) {
 	l.during("a power cut", func() { restarts(r, 3, r.cutPower) })
 	r.awaitHealth()
 	l.finish()
+	checkHTTP(r)
 }
 
 // openCluster has three nodes without TLS on IPv6, with racks from the values.
@@ -131,6 +131,7 @@ func growingCluster(r *release) {
 	})
 	checkRacks(l, "zone-1", "zone-2", "zone-3")
 	run(r.t, r.ctl("topic", "alter", topic, "-r", "3", "--yes"))
+	run(r.t, r.ctl("config", "set", "cluster", "min.insync.replicas=2", "--yes"))
 	r.awaitHealth()
 	l.during("a rolling restart", func() {
 		restarts(r, 3, func() { run(r.t, r.kubectl("rollout", "restart", "statefulset/chronik")) })
