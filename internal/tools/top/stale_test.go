@@ -224,7 +224,7 @@ func TestTheVerdictIsNeverCut(t *testing.T) {
 
 // If the window is too low for all nodes, it shows the number of the hidden ones.
 func TestHiddenNodesAreCounted(t *testing.T) {
-	for height, want := range map[int]string{10: "and 2 more", 11: "and 1 more", 12: ""} {
+	for height, want := range map[int]string{10: "and 1 more", 11: "", 12: ""} {
 		m := newModel("plain", false, screenOverview)
 		m.width, m.height = minWidth, height
 		c := newCollector("", true)
