@@ -56,6 +56,7 @@ archives:
       - {src: completions/*/*, info: *root}
       - {src: deploy/package/chronik.service, info: *root}
       - {src: deploy/package/node.toml, info: *root}
+      - {src: deploy/monitoring/*, info: *root}
 
 nfpms:
   - package_name: chronik

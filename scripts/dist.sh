@@ -23,10 +23,11 @@ trap 'rm -rf "$STAGE"' EXIT
 export PACKAGE_VERSION SOURCE_DATE_EPOCH STAGE
 
 umask 022
-mkdir "$STAGE/man" "$STAGE/doc"
+mkdir "$STAGE/man" "$STAGE/doc" "$STAGE/doc/deploy"
 cp man/*.1 "$STAGE/man"
 gzip -9n "$STAGE"/man/*
 cp -R README.md docs "$STAGE/doc"
+cp -R deploy/monitoring "$STAGE/doc/deploy"
 cp LICENSE "$STAGE/doc/copyright"
 chmod -R u=rwX,go=rX "$STAGE/doc"
 
