@@ -143,6 +143,18 @@ func TestOneNodeKeepsItsClusterID(t *testing.T) {
 	s.Restart()
 }
 
+// A formatted founder would serve alone, beside the cluster of its peers.
+func TestFormatRefusesANodeWithPeers(t *testing.T) {
+	for _, peers := range []string{"CHRONIK_PEERS=1@a,2@b,3@c", "CHRONIK_PEERS=2@b", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:1,2@b:1,3@c:1"} {
+		t.Run(peers, func(t *testing.T) {
+			setenv(t, peers, "KAFKA_NODE_ID=1")
+			if out, code := command(t, "format", "--kafka-env", "--data-dir", t.TempDir()); code != exitFailed || !strings.Contains(out, "has peers") {
+				t.Errorf("exit code %d: %s", code, out)
+			}
+		})
+	}
+}
+
 func TestDataOfKafkaIsRefusedAndUntouched(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "bootstrap.checkpoint"), nil, 0o600); err != nil {

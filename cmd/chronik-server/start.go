@@ -131,9 +131,6 @@ func formatCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if c.Source("peers").Kind == config.FromFallback {
-				return usageError{errors.New("format makes a cluster of one node, and KAFKA_CONTROLLER_QUORUM_VOTERS lists several: just start the nodes")}
-			}
 			id, err := node.Format(c, cmp.Or(clusterID, c.FoundAs))
 			if err != nil {
 				return err

@@ -62,6 +62,17 @@ func checkClusterID(fsys vfs.FS, c *config.Config, waits bool) error {
 	return err
 }
 
+// checkFormat refuses to format an empty directory for a node with peers, which would then serve as a cluster of its own.
+func checkFormat(fsys vfs.FS, c *config.Config) error {
+	if err := checkClusterID(fsys, c, false); err != nil {
+		return err
+	}
+	if _, err := datadir.ReadIdentity(fsys, c.DataDir); errors.Is(err, fs.ErrNotExist) && (c.Nodes() > 1 || c.Joins()) {
+		return fmt.Errorf("%w: format makes a cluster of one node, but this node has peers: start it on the empty directory instead", datadir.ErrIdentity)
+	}
+	return nil
+}
+
 // nameCluster gives an empty directory the cluster id Config.FoundAs, and refuses a directory with another one.
 func nameCluster(fsys vfs.FS, c *config.Config) error {
 	if c.FoundAs == "" {
