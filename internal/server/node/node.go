@@ -219,7 +219,7 @@ func Format(c *config.Config, clusterID string) (datadir.Identity, error) {
 	if err != nil {
 		return datadir.Identity{}, err
 	}
-	if err := checkClusterID(vfs.OS, c, false); err != nil {
+	if err := checkFormat(vfs.OS, c); err != nil {
 		return datadir.Identity{}, errors.Join(err, lock.Close())
 	}
 	id, err := datadir.Open(vfs.OS, c.DataDir, c.NodeID, clusterID)
