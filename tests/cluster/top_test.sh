@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# chronik-top in tmux: a killed node, an added node and a deleted topic appear on its screens. Each check prints the time since the kill, or since
+# chronik-top in tmux: a killed node, an added node and a deleted topic appear on its screens, then lag and records. Each timed check prints the time since the kill, or since
 # the command returned. LIMIT_MS is the longest that passes: the default only ends a test that hangs. LIMIT_MS=1000 checks the promised second.
 set -uo pipefail
 cd "$(dirname "$0")"
@@ -51,31 +51,6 @@ ok 'topics: it is gone' soon topics orders doomed
 ok 'also without a sample that is due' soon unsampled orders doomed
 term kill-session -t unsampled:
 
-# write VALUE: one record to each partition of orders.
-write() { for p in 0 1 2; do ctl produce orders -p "$p" <<<"$1" || return 1; done; }
-# recorded TEXT: the recording has the text, also within the base64 of an entry.
-recorded() { grep -qF -e "$1" -e "$(printf %s "$1" | base64 | cut -c1-8)" "$WORK/session.jsonl"; }
-unrecorded() { recorded orders && ! recorded "$1"; }
-
-open records 80 24 --screen topics --record "$WORK/session.jsonl"
-ok 'records are written' write 'confidential'
-ok 'a group is behind' ctl group seek laggard orders --to start --yes
-ok 'overview: topics and the lag at 80x24' within 30 shows overview 'orders .* laggard +3 '
-ok 'records: connected' within 30 shows records orders
-term send-keys -t records: r
-ok 'records: the newest ones' within 30 shows records confidential
-ok 'a record with an escape sequence is written' write $'\e[2Jwiped'
-ok 'records: it is shown as text' within 30 shows records '\\x1b\[2Jwiped'
-term send-keys -t records: q
-ok 'records: none is in the recording' unrecorded confidential
-
-for _ in 1 2 3; do ctl rollback --to-time -1s --dry-run >/dev/null 2>&1; done
-ok 'a rollback preview has written bookkeeping' within 30 shows metadata 'no change: the controller'
-ok 'overview: it is hidden' within 30 shows overview 'b shows bookkeeping' 'no change'
-term send-keys -t overview: b
-ok 'overview: b shows it' within 30 shows overview 'no change'
-term send-keys -t overview: b
-
 for role in follower controller; do
   node=$($role) id=${node#node}
   ok "kill -9 of the $role" change dead "$node"
@@ -94,4 +69,29 @@ ok 'it is added' change within 30 ctl cluster add-node 4 --kafka localhost:9095 
 ok 'metadata: the event' soon metadata 'NodeAdded +node/4 '
 ok 'nodes: its row' soon nodes '^ +4 (●|▲|✗) '
 ok 'overview: four nodes' soon overview 'nodes up +[34] of 4'
+
+# write VALUE: one record to each partition of orders.
+write() { for p in 0 1 2; do ctl produce orders -p "$p" <<<"$1" || return 1; done; }
+# recorded TEXT: the recording has the text, as it is or in base64.
+recorded() { grep -qF -e "$1" -e "$(printf %s "$1" | base64)" "$WORK/session.jsonl"; }
+unrecorded() { recorded orders && ! recorded "$1"; }
+
+open records 80 24 --screen topics --record "$WORK/session.jsonl"
+ok 'records are written' write 'confidential'
+ok 'a group is behind' ctl group seek laggard orders --to start --yes
+ok 'overview: its lag at 80x24' within 30 shows overview ' laggard +3 '
+ok 'overview: and the topic' within 30 shows overview '^ orders +[0-9]'
+ok 'records: connected' within 30 shows records orders
+term send-keys -t records: / orders Enter r
+ok 'records: the newest ones' within 30 shows records confidential
+ok 'a record with an escape sequence is written' write $'\e[2Jwiped'
+ok 'records: it is shown as text' within 30 shows records '\\x1b\[2Jwiped'
+term send-keys -t records: q
+ok 'records: none is in the recording' unrecorded confidential
+
+ok 'a rollback preview' ctl rollback --to-time -1s --dry-run
+ok 'metadata: its bookkeeping' within 30 shows metadata 'no change: the controller'
+ok 'overview: it is hidden' within 30 shows overview 'b shows bookkeeping' 'no change'
+term send-keys -t overview: b
+ok 'overview: b shows it' within 30 shows overview 'no change'
 finish

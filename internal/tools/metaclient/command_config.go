@@ -54,6 +54,9 @@ func parseCommandConfig(app *cli.App, text []byte) (c commandConfig, err error) 
 	if ignored := f.Ignored(); len(ignored) > 0 {
 		app.Verbosef("%s: ignored: %s", app.CommandConfig, strings.Join(ignored, ", "))
 	}
+	if f.Empty() { // Kafka accepts it, but the command that should have written it may have failed
+		app.Hintf("warning: %s has no settings", app.CommandConfig)
+	}
 	if f.ReadsCommitted() {
 		app.Hintf("warning: isolation.level in %s is ignored; consume has --read-committed", app.CommandConfig)
 	}

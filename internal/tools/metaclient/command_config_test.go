@@ -210,3 +210,12 @@ func TestStoresOfACommandConfig(t *testing.T) {
 		t.Error("a key in the settings is not a secret")
 	}
 }
+
+func TestCommandConfigWarnsOfSurprises(t *testing.T) {
+	for text, want := range map[string]string{"": "has no settings", "isolation.level=read_committed": "--read-committed"} {
+		app := appWithFile(t, nil, text)
+		if _, err := ResolveTarget(app); err != nil || !strings.Contains(fmt.Sprint(app.Err), want) {
+			t.Errorf("%q: %v, %s", text, err, app.Err)
+		}
+	}
+}

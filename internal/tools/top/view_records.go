@@ -107,7 +107,7 @@ func (m *model) recordsView(t theme, width, height int) []string {
 
 func (m *model) recordsNote(t theme) string {
 	p := &m.records
-	if p.shown == nil {
+	if p.shown == nil || len(p.shown.records) == 0 {
 		return ""
 	}
 	note := []string{p.note()}

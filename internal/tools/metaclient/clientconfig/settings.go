@@ -91,7 +91,7 @@ func (f *File) Bootstrap() ([]string, error) {
 func (f *File) Protocol() (string, error) {
 	protocol, set := f.values[protocolKey]
 	if protocol = strings.ToLower(protocol); set && !slices.Contains([]string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl"}, protocol) {
-		return "", errors.New(protocolKey + " must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, with nothing else on its line")
+		return "", errors.New(protocolKey + " must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes and with nothing else on its line")
 	}
 	if i := slices.IndexFunc(f.keys, func(key string) bool { return Layer(key) != "" && f.values[key] != "" }); !set && i >= 0 {
 		return "", fmt.Errorf("%s is missing, so %s would have no effect", protocolKey, nameOf(f.keys[i]))
@@ -105,6 +105,9 @@ func (f *File) Ignored() []string {
 		return known(key) || Layer(key) != "" || !settingName.MatchString(key) || f.values[key] == ""
 	})
 }
+
+// Empty reports whether the file has no property.
+func (f *File) Empty() bool { return len(f.keys) == 0 }
 
 // ReadsCommitted reports whether the file asks consumers to skip aborted records.
 func (f *File) ReadsCommitted() bool { return f.values["isolation.level"] == "read_committed" }
