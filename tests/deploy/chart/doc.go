@@ -5,7 +5,7 @@
 // They run each pod's command as its user in a read-only chroot, with its own network namespace, host name and hosts file, and report
 // its probes. No container runtime or image is involved, and limits on resources do not apply.
 //
-// Files: main_test.go (isolation), controlplane_test.go, objects_test.go (the fields that the tests read), kubelet_test.go (pods and
+// Files: run.sh (installs the programs), main_test.go (isolation), controlplane_test.go, objects_test.go (the fields that the tests read), kubelet_test.go (pods and
 // their probes), network_test.go (addresses and DNS), container_test.go (volumes, variables and the process), release_test.go (helm and
 // kubectl), load_test.go (producers), values_test.go (lint and refused values), cluster_test.go (the life of clusters).
 package chart
