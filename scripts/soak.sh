@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz)
-waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages container prometheus race)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages container chart prometheus race)
 alone=(hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
@@ -31,6 +31,7 @@ step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
 step_packages() { tests/deploy/packages/run.sh; }
 step_container() { tests/deploy/container/run.sh; }
+step_chart() { tests/deploy/chart/run.sh; }
 step_prometheus() { tests/deploy/prometheus/run.sh; }
 step_race() { make race; }
 
