@@ -3,7 +3,8 @@
 # Kafka's console tools, and kcat; transactional producers also of aiokafka and kafkajs. On three nodes also Kafka Connect, MirrorMaker and
 # Kafka Streams (apps), and the exactly-once modes of Flink, Connect, Streams, Spring and syslog-ng (frameworks; FRAMEWORKS=regexp selects).
 # The suite "changes" adds and removes nodes and moves replicas with topicctl and with Kafka's tools.
-# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|apps|frameworks|changes]...   (one node, and all suites without an argument)
+# The suite "registry" decodes the records of Confluent's serializers with chronikctl and a schema registry.
+# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|registry|apps|frameworks|changes]...   (one node, and all suites without an argument)
 # On three nodes each client also works on while nodes are killed (kills.sh); KILLS=only runs nothing but that.
 # It installs what it needs: Go modules, Python virtual environments, jars by their Maven coordinates, npm packages, kcat from Debian.
 # CHRONIK_BOOTSTRAP=host:port uses a server that runs already, without kills. CHRONIK_CLIENTS_DIR keeps the downloads (default
@@ -24,12 +25,13 @@ apps_kafka=4.3.1 # Connect, MirrorMaker with the cluster that it copies, and Str
 flink=2.2.1
 flink_connector=5.0.0-2.2
 spring=4.2.0
+apicurio=2.3.1.Final
 mkdir -p "$work"
 . ./nodes.sh
 nodes=1
 case "${1:-}" in 1|3) nodes=$1; shift ;; esac
 suites=("$@")
-[ $# -gt 0 ] || suites=(go python java transactions console kcat sasl)
+[ $# -gt 0 ] || suites=(go python java transactions console kcat sasl registry)
 [ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes)
 failed=()
 
@@ -203,6 +205,19 @@ suite_sasl() {
   environment newest
   node_modules
   NODE_PATH=$js/node_modules CHRONIK_LIBS=$libs CHRONIK_PYTHON=$work/python-newest/bin/python ./sasl.sh
+}
+
+suite_registry() {
+  [ -z "$kills" ] || return 0
+  local dir=$work/apicurio-$apicurio
+  if [ ! -f "$dir/complete" ]; then
+    "$root/scripts/need.sh" mvn=maven
+    mkdir -p "$dir"
+    (cd "$dir" && mvn -q -B dependency:copy -Dartifact="io.apicurio:apicurio-registry-app:$apicurio:tar.gz:all" -DoutputDirectory="$dir" && tar xzf ./*.tar.gz)
+    touch "$dir/complete"
+  fi
+  environment registry 'confluent-kafka[avro,json,protobuf,schemaregistry]' grpcio-tools==1.86.0
+  ./registry.sh "$dir/apicurio-registry-app-$apicurio-runner.jar" "$work/python-registry/bin/python"
 }
 
 apps_jars() {

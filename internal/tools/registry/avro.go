@@ -26,16 +26,16 @@ func compileAvro(src *source) (codec, error) {
 		opts = append(opts, avro.CustomType{LogicalType: name, Decode: c.convert})
 	}
 	var named avro.SchemaCache
-	parsed := map[string]bool{} // references to several types of one schema repeat it
+	parsed := map[string]*avro.Schema{} // references to several types of one schema repeat it
 	for _, ref := range append(src.references, reference{text: src.Schema.Schema}) {
 		text, err := withoutDefaults(ref.text)
-		if err == nil && !parsed[text] {
-			parsed[text] = true
-			c.schema, err = named.Parse(text, opts...)
+		if err == nil && parsed[text] == nil {
+			parsed[text], err = named.Parse(text, opts...)
 		}
 		if err != nil {
 			return nil, err
 		}
+		c.schema = parsed[text]
 	}
 	c.root = c.schema.Root()
 	c.findRecords(c.root)

@@ -106,7 +106,8 @@ def protobuf_samples(client: Any, shop: Any) -> Iterator[Sample]:
 
 def samples(client: Any, shop: Any) -> list[Sample]:
     value = {"id": LARGEST, "a": [1.5, None]}
-    in_json = write("json", JSONSerializer('{"title": "Order", "type": "object"}', client), value, value)
+    schema = {"$schema": "http://json-schema.org/draft-07/schema#", "title": "Order", "type": "object"}
+    in_json = write("json", JSONSerializer(json.dumps(schema), client), value, value)
     return [*avro_samples(client), *protobuf_samples(client, shop), in_json]
 
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,8 +40,8 @@ func (r *consuming) resolve(ctx context.Context, rng metaclient.Range) (map[stri
 			early = append(early, fmt.Sprintf("%s-%d at offset %d", l.Topic, l.Partition, end))
 		}
 	})
-	if len(early) > 0 {
-		r.app.Hintf("an open transaction ends the output of %s, such as %s", cli.Plural(int64(len(early)), "partition"), slices.Min(early))
+	if slices.Sort(early); len(early) > 0 {
+		r.app.Hintf("reading ends at an open transaction in %s: %s", cli.Plural(int64(len(early)), "partition"), strings.Join(early[:min(len(early), 3)], ", "))
 	}
 	return spans, nil
 }

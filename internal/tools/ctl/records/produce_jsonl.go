@@ -194,12 +194,26 @@ func (o *object) headers() []kgo.RecordHeader {
 	return headers
 }
 
+// parseTimestamp also accepts RFC 3339 as Python and strftime write it: with a space for the T, or a zone without a colon.
+func parseTimestamp(text string) (time.Time, error) {
+	text = strings.Replace(text, " ", "T", 1)
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		return t, nil
+	}
+	return time.Parse("2006-01-02T15:04:05Z0700", text)
+}
+
 // timestamp returns the zero time if there is none.
 func (o *object) timestamp() time.Time {
-	var t time.Time
+	const want = "a time with a zone, such as 2026-01-02T15:04:05Z"
+	var text string
 	var overflow bool
 	o.get("timestampOverflow", &overflow, "true or false")
-	found := o.get("timestamp", &t, "a time such as 2026-01-02T15:04:05Z")
+	found := o.get("timestamp", &text, want)
+	t, err := parseTimestamp(text)
+	if found && err != nil {
+		o.failf("timestamp must be %s, not %.40q", want, text)
+	}
 	if overflow || found && (t.Before(time.Unix(0, math.MinInt64)) || t.After(time.Unix(0, math.MaxInt64))) { // the client library's range
 		o.failf("the timestamp is not within the years 1678 to 2261; --ignore timestamp writes the current time")
 	}

@@ -31,7 +31,8 @@ func TestBadJSONLinesAreNamed(t *testing.T) {
 		`{"value":"00","valueEncoding":"hex"}`:   "must be base64",
 		`{"value":"","partition":-1}`:            "negative",
 		`{"value":"","partition":4294967296}`:    "whole number",
-		`{"value":"","timestamp":1700000000}`:    "a time such as",
+		`{"value":"","timestamp":1700000000}`:    "a time with a zone",
+		`{"value":"","timestamp":"2026-01-02 15:04:05"}`:  "a time with a zone",
 		`{"value":"","timestamp":"0001-01-01T00:00:00Z"}`: "--ignore timestamp",
 		`{"value":"","timestampOverflow":true}`:           "--ignore timestamp",
 		`{"value":"","headers":{"a":"b"}}`:                "headers must be a list",
@@ -57,6 +58,14 @@ func TestProduceKnowsEveryFieldOfConsume(t *testing.T) {
 			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !slices.Contains(known, name) {
 				t.Errorf("produce refuses %s of %s", name, doc)
 			}
+		}
+	}
+}
+
+func TestTimestampSpellings(t *testing.T) {
+	for _, text := range []string{"1970-01-01T00:00:01.5Z", "1970-01-01 00:00:01.500+00:00", "1970-01-01T01:00:01.5+0100"} {
+		if got, err := parseTimestamp(text); err != nil || got.UnixMilli() != 1500 {
+			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}
 }
