@@ -25,7 +25,7 @@ step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
 step_torture() { make torture DURATION="${DURATION:-60s}"; }
 step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
 step_conformance() { make conformance; }
-step_clients() { tests/clients/run.sh python java transactions console sasl; }
+step_clients() { tests/clients/run.sh python java transactions console sasl registry; }
 step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions apps; }
 step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
