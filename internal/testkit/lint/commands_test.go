@@ -10,6 +10,8 @@ import (
 var subjectImports = map[string][]string{
 	"topic":   {"settings"},
 	"cluster": {"history", "profile", "topic"},
+
+	"servertool": {"cluster", "history", "security"},
 }
 
 func TestSubjectsOfCommandsStayApart(t *testing.T) {
@@ -27,6 +29,7 @@ func TestSubjectsOfCommandsStayApart(t *testing.T) {
 			case to == "ctltest":
 				t.Errorf("%s imports %s outside its tests", p.ImportPath, imp)
 			case p.ImportPath+"/" == folder: // assembles the command tree
+			case p.ImportPath == module+"/cmd/chronik-server" && to == "servertool":
 			case !inside, to != "command" && !slices.Contains(subjectImports[from], to):
 				t.Errorf("%s must not import %s", p.ImportPath, imp)
 			}
