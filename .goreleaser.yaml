@@ -51,7 +51,7 @@ archives:
     files:
       - {src: LICENSE, info: *root}
       - {src: README.md, info: *root}
-      - {src: docs/**/*, info: *root}
+      - {src: docs, info: *root}
       - {src: man/*.1, info: *root}
       - {src: completions/*/*, info: *root}
       - {src: deploy/package/chronik.service, info: *root}

@@ -5,7 +5,7 @@ grep -qxz container=test /proc/1/environ || { echo 'this would change your machi
 snapshot=$1 release=$2
 programs=(chronik-server chronikctl chronik-bench chronik-top)
 nobody=(setpriv --reuid=nobody --regid=nogroup --clear-groups)
-trap 'echo "not ok: line $LINENO: $BASH_COMMAND" >&2' ERR
+trap 'echo "not ok: $BASH_COMMAND in ${FUNCNAME[*]-}, lines $LINENO ${BASH_LINENO[*]}" >&2' ERR
 trap '[ $? = 0 ] || journalctl --no-pager --lines 40 --unit chronik' EXIT
 cd /tmp
 
@@ -35,7 +35,7 @@ serves() {
 # reports FOLDER VERSION
 reports() {
   local program
-  for program in "${programs[@]}"; do same "$("${nobody[@]}" "$1/$program" --version)" "$program version $2"; done
+  for program in "${programs[@]}"; do same "$("${nobody[@]}" "$1/$program" --version | awk '{ print $1, $NF }')" "$program $2"; done
 }
 
 # runs_by_hand FOLDER VERSION: without rights and without a configuration.
@@ -197,6 +197,7 @@ check() {
 
 mkdir archive
 tar -x --strip-components 1 -C archive -f /mnt/release/chronik.tar.gz
+ls archive/{docs/install.md,docs/reference/settings.md,man/chronik-server.1,completions/bash/chronikctl,deploy/package/chronik.service,deploy/monitoring/alerts.yml} >/dev/null
 check runs_by_hand /tmp/archive "$release"
 check runs_by_hand /mnt/go-install "$snapshot"
 

@@ -32,6 +32,7 @@ boot() {
   rm -rf {/lib,/etc,/usr/local/lib}/systemd/system-generators /usr/local/lib/systemd/system /etc/init.d /etc/dpkg/dpkg.cfg.d
   for target in sysinit basic multi-user network-online; do printf '[Unit]\n' >"/lib/systemd/system/$target.target"; done
   echo 'Wants=systemd-journald.service' >>/lib/systemd/system/multi-user.target
+  rm -f /var/lib/man-db/auto-update # or dpkg would index all manual pages
   ip link set lo up
   exec env -i container=test setpriv --bounding-set -sys_boot,-sys_module,-sys_rawio,-sys_time,-syslog /lib/systemd/systemd --unit=multi-user.target
 }
