@@ -19,6 +19,7 @@ enter() {
   mount -t tmpfs -o mode=755 tmpfs "$root/run"
   mount -t tmpfs -o mode=755 tmpfs "$root/dev"
   for device in null zero full random urandom tty; do cp -a "/dev/$device" "$root/dev"; done
+  ln -s pts/ptmx "$root/dev/ptmx"
   mkdir "$root/old"
   cd "$root"
   pivot_root . old
