@@ -56,13 +56,15 @@ func TestHealthFailsWhileANodeWaitsForItsPeers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			env := []string{"CHRONIK_HTTP=" + http, "CHRONIK_DATA_DIR=" + t.TempDir()}
-			first, second := "CHRONIK_PEERS=1@127.0.0.1", ",2@127.0.0.1"
+			first, second, third := "CHRONIK_PEERS=1@127.0.0.1", ",2@127.0.0.1", ",3@127.0.0.1"
 			for _, port := range []string{"kafka", "wal", "raft"} {
 				own := testcluster.FreeAddress(t)
 				env = append(env, "CHRONIK_BIND_"+strings.ToUpper(port)+"="+own)
-				first, second = first+"/"+port+"="+own, second+"/"+port+"="+testcluster.FreeAddress(t)
+				first += "/" + port + "=" + own
+				second += "/" + port + "=" + testcluster.FreeAddress(t)
+				third += "/" + port + "=" + testcluster.FreeAddress(t)
 			}
-			env = append(env, first+second)
+			env = append(env, first+second+third)
 			node := exec.Command(testcluster.Binary(t), "start")
 			node.Env = append(os.Environ(), env...)
 			if err := node.Start(); err != nil {
