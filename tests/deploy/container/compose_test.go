@@ -135,7 +135,7 @@ func TestComposeExamples(t *testing.T) {
 			if len(p.nodes) > 1 {
 				p.nodes[0].start().awaitHealth(1, "not serving") // without a majority
 				p.nodes[0].signal(syscall.SIGKILL)
-				p.nodes[0].awaitExit(-1, "")
+				p.nodes[0].awaitExit(128+int(syscall.SIGKILL), "")
 			}
 			p.start()
 			p.clientOf(p.listeners[0]).read(t, p.listeners[0], "topic-0")

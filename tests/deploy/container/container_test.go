@@ -51,7 +51,7 @@ func TestWithoutSettings(t *testing.T) {
 	t.Parallel()
 	n, c := run(t, options{})
 	c.awaitHealthy()
-	status := must(t, "cat", c.proc("status"))
+	status := c.status()
 	for _, line := range []string{"Uid:\t1000\t1000\t1000\t1000\n", "Gid:\t1000\t1000\t1000\t1000\n", "CapEff:\t0000000000000000\n"} {
 		if !strings.Contains(status, line) {
 			t.Errorf("the node lacks %q:\n%s", line, status)

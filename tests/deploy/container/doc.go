@@ -1,8 +1,8 @@
 // Package container tests the image and the Compose files without a container engine: make soak PARTS=container.
 //
-// buildah builds the Dockerfile. A container is a chroot of the result in namespaces of its own, with the image's user, environment,
-// entrypoint and health check. A bridge, a hosts file and a proxy for each published port replace Docker's network. It needs root.
+// buildah builds the Dockerfile. runc runs the result, with the image's user, environment, entrypoint and health
+// check. A bridge, a hosts file and a proxy for each published port replace Docker's network. It needs root.
 //
-// Files: image_test.go (the build), network_test.go, runtime_test.go (containers), compose_test.go (Compose files), container_test.go
+// Files: image_test.go (the build), network_test.go, runtime_test.go and bundle_test.go (containers), compose_test.go (Compose files), container_test.go
 // (single containers).
 package container

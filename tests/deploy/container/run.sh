@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-scripts/need.sh buildah ip=iproute2 kcat nsenter=util-linux
+scripts/need.sh buildah ip=iproute2 kcat nsenter=util-linux runc
 PATH=$(scripts/need-conda.sh docker-compose docker-compose):$PATH
 root=()
 [ "$EUID" = 0 ] || root=(-exec "sudo --non-interactive env 'PATH=$PATH'")

@@ -35,9 +35,9 @@ type container struct {
 	t *testing.T
 	options
 	place
-	cmd    *exec.Cmd
-	log    string // a file
-	exited chan struct{}
+	cmd     *exec.Cmd
+	dir, id string // of the bundle, and in runc
+	exited  chan struct{}
 }
 
 // create gives a container its place in the network. Without a host name it gets a random one, as in Docker.
@@ -68,30 +68,24 @@ func newVolume(t *testing.T, target string) string {
 
 // start runs the entrypoint in a fresh copy of the image. Only mounts keep what an earlier start has written.
 func (c *container) start() *container {
-	dir := c.t.TempDir()
-	must(c.t, "cp", "--archive", "--link", image.root, dir+"/root")
-	mode := "rw"
-	if c.readOnly {
-		mode = "ro"
-	}
-	config := image.Docker.Config
-	cmd := exec.Command("nsenter", slices.Concat([]string{"--net=" + c.path(), "testdata/run.sh", dir + "/root", mode, c.hostname, c.hosts, c.user, config.WorkingDir},
-		c.mounts, []string{"--"}, c.env, []string{"--"}, config.Entrypoint, c.command)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS}
+	dir, id := c.t.TempDir(), "chronik-"+rand.Text()
+	c.writeBundle(dir)
 	log, err := os.Create(dir + "/log")
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	defer log.Close()
+	cmd := runc(dir, "run", "--bundle", dir, "--pid-file", dir+"/pid", id)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)
 	}
 	exited := make(chan struct{})
-	c.cmd, c.log, c.exited = cmd, log.Name(), exited
+	c.cmd, c.dir, c.id, c.exited = cmd, dir, id, exited
 	go func() { _ = cmd.Wait(); close(exited) }()
 	c.t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
+		_ = runc(dir, "delete", "--force", id).Run() // it may have ended
+		_ = cmd.Process.Kill()
 		<-exited
 		if c.t.Failed() {
 			c.t.Logf("log of %s:\n%s", c.hostname, must(c.t, "cat", log.Name()))
@@ -100,18 +94,21 @@ func (c *container) start() *container {
 	return c
 }
 
-func (c *container) logs() string { return must(c.t, "cat", c.log) }
+// runc returns a command of the runtime, which keeps its state beside the bundle.
+func runc(dir string, args ...string) *exec.Cmd {
+	return exec.Command("runc", append([]string{"--root", dir + "/state"}, args...)...)
+}
 
-func (c *container) proc(name string) string {
-	return filepath.Join("/proc", strconv.Itoa(c.cmd.Process.Pid), name)
+func (c *container) logs() string { return must(c.t, "cat", c.dir+"/log") }
+
+// status returns what the kernel knows of the container's first process.
+func (c *container) status() string {
+	return must(c.t, "cat", "/proc/"+must(c.t, "cat", c.dir+"/pid")+"/status")
 }
 
 // exec is docker exec. It returns the output and the exit code.
 func (c *container) exec(command ...string) (string, int) {
-	uid, gid, _ := strings.Cut(c.user, ":")
-	cmd := exec.Command("nsenter", append([]string{"--target", strconv.Itoa(c.cmd.Process.Pid), "--mount", "--uts", "--net", "--pid", "--root", "--wd",
-		"--setuid", uid, "--setgid", gid}, command...)...)
-	cmd.Env = c.env
+	cmd := runc(c.dir, append([]string{"exec", c.id}, command...)...)
 	out, err := cmd.CombinedOutput()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		c.t.Fatal(err)
@@ -129,9 +126,6 @@ func (c *container) await(code int, text string, command ...string) {
 		case <-c.exited:
 			c.t.Fatalf("%s has ended: %v", c.hostname, c.cmd.ProcessState)
 		case <-time.After(200 * time.Millisecond):
-		}
-		if program, _ := os.Readlink(c.proc("exe")); filepath.Base(program) != image.Docker.Config.Entrypoint[0] {
-			continue // run.sh has not yet changed the root
 		}
 		if out, got = c.exec(command...); got == code && strings.Contains(out, text) {
 			return
@@ -156,7 +150,7 @@ func (c *container) awaitHealthy() {
 }
 
 func (c *container) signal(s syscall.Signal) {
-	if err := c.cmd.Process.Signal(s); err != nil {
+	if _, err := output(runc(c.dir, "kill", c.id, strconv.Itoa(int(s)))); err != nil {
 		c.t.Fatal(err)
 	}
 }
