@@ -6,13 +6,18 @@ cd "$(dirname "$0")/.."
 . scripts/steps.sh
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
-computing=(sim scorecards fuzz)
+computing=(sim scorecards fuzz platforms)
 waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages container chart prometheus race)
 alone=(hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 nice -n 19 make scorecards TESTFLAGS=-v; }
 step_fuzz() { nice -n 19 make fuzz FUZZTIME="${FUZZTIME:-10s}"; }
+
+step_platforms() {
+  CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 nice -n 19 go build ./cmd/... &&
+    CGO_ENABLED=0 GOOS=windows GOARCH=amd64 nice -n 19 go build ./cmd/chronikctl ./cmd/chronik-bench ./cmd/chronik-top
+}
 
 step_sim() {
   export CHRONIK_FROM=$((RANDOM * 32768 + RANDOM))
