@@ -336,7 +336,9 @@ func (r *consuming) poll(ctx context.Context, commit func([]*kgo.Record) error) 
 		if r.bounded && time.Since(progressAt) > r.app.Timeout {
 			return r.waiting.Err("read to the end", r.app.Timeout, last)
 		}
-		r.waiting.Look()
+		if fetches.NumRecords() == 0 || r.waiting.Silent { // while a slow reader blocks the output, the cluster is not asked
+			r.waiting.Look()
+		}
 		if !r.app.OutTTY {
 			r.progress.Set("%s", cli.Plural(r.printed, "record"))
 		}
