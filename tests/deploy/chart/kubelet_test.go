@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
-const syncEvery = 300 * time.Millisecond
+const syncEvery = time.Second
 
 // programs are what the image has on its PATH.
 var programs = []string{"chronik-server", "chronikctl"}

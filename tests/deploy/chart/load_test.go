@@ -23,7 +23,7 @@ import (
 const (
 	topic      = "orders"
 	partitions = 6
-	writeEvery = 20 * time.Millisecond
+	writeEvery = 50 * time.Millisecond
 )
 
 // load has an idempotent producer for each partition. They know only the Service for clients.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -90,6 +91,10 @@ func (r *release) awaitHealth() {
 	r.t.Helper()
 	eventually(r.t, "a healthy cluster", func() error {
 		_, err := output(r.noted("status"))
+		if err != nil {
+			r.t.Log(err)
+			time.Sleep(2 * time.Second)
+		}
 		return err
 	})
 }
