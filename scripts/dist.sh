@@ -35,4 +35,6 @@ cp .goreleaser.yaml "$STAGE/config.yaml"
 for platform in $known; do
   [[ " $PLATFORMS " == *" $platform "* ]] || sed -i.old "/- ${platform/\//_}\$/d" "$STAGE/config.yaml"
 done
-goreleaser release --snapshot --clean --timeout 2h --config "$STAGE/config.yaml"
+options=(--snapshot --clean --timeout 2h --config "$STAGE/config.yaml")
+[[ $PLATFORMS == *linux/* ]] || options+=(--skip nfpm)
+goreleaser release "${options[@]}"
