@@ -137,6 +137,9 @@ restarts_unless_an_operator_is_needed() {
   systemctl kill --signal KILL chronik
   eventually has NRestarts 1
   eventually ready
+  systemctl kill --signal QUIT chronik # Go ends as after a panic
+  eventually has NRestarts 2
+  eventually ready
   same "$(records)" 'one two'
   override Environment=CHRONIK_LOG_LEVEL=wrong
   systemctl restart chronik
