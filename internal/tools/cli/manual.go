@@ -108,7 +108,11 @@ func WriteManPage(root *cobra.Command, w io.Writer) error {
 	text(root.Name() + " - " + root.Short)
 	b.WriteString(".SH DESCRIPTION\n")
 	verbatim(description(root))
-	b.WriteString(".SH OPTIONS\n")
+	options := 0
+	eachFlag(root.NonInheritedFlags(), func(_, _ string) { options++ })
+	if options > 0 {
+		b.WriteString(".SH OPTIONS\n")
+	}
 	flags(root.NonInheritedFlags())
 	all := manualCommands(root)
 	if len(all) > 1 {
