@@ -55,7 +55,7 @@ func TestSurveyThatHangsDelaysNothingAndEndsInUnknown(t *testing.T) {
 		first := c.get()
 		time.Sleep(reuseFor)
 		began := time.Now()
-		if c.get() != first || c.get() != first || time.Since(began) != scrapeWait {
+		if one, two := c.get(), c.get(); one != first || two != first || time.Since(began) != scrapeWait {
 			t.Errorf("two scrapes took %v, or lack the previous verdict", time.Since(began))
 		}
 		time.Sleep(maxAge)

@@ -21,7 +21,12 @@ from collections.abc import Iterator
 from typing import Any
 
 from confluent_kafka import Producer
-from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
+from confluent_kafka.schema_registry import (
+    Schema,
+    SchemaReference,
+    SchemaRegistryClient,
+    header_schema_id_serializer,
+)
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
@@ -29,7 +34,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 
 TESTDATA = pathlib.Path(__file__).resolve().parents[3] / "internal/tools/registry/testdata"
 LARGEST = 2**63 - 1
-TIME = datetime.datetime(2026, 1, 2, 15, 4, 5, 123456, tzinfo=datetime.timezone.utc)
+TIME = datetime.datetime(2026, 1, 2, 15, 4, 5, 123456, tzinfo=datetime.UTC)
 
 
 @dataclasses.dataclass
