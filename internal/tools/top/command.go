@@ -203,7 +203,8 @@ func runOnce(ctx context.Context, app *cli.App, o *options, m *model) error {
 	if o.out.Format != textFormat {
 		needed = 0
 	}
-	for open := true; open && (o.replay != "" || !c.complete(needed)); {
+	var denial error
+	for open := true; open && denial == nil && (o.replay != "" || !c.complete(needed)); {
 		var in Input
 		select {
 		case in, open = <-inputs:
@@ -216,12 +217,18 @@ func runOnce(ctx context.Context, app *cli.App, o *options, m *model) error {
 			break
 		}
 		c.take(in)
+		if in.Trouble != nil {
+			denial = in.Trouble.denial
+		}
 	}
 	cancel()
 	for range inputs {
 	}
 	if err := wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err
+	}
+	if denial != nil {
+		return denial
 	}
 	m.bare = true
 	if app.Color != "always" {

@@ -144,6 +144,8 @@ type Trouble struct {
 	Text string `json:"text"`
 	// Absent is set if the cluster has no metadata log.
 	Absent bool `json:"absent,omitempty"`
+
+	denial error // set if the cluster refuses its status to this user; not recorded
 }
 
 // The values of Trouble.Part.

@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // Other samples may arrive before the first status, without which nothing can be shown.
@@ -97,4 +100,23 @@ func TestSnapshotHasTheNextStepOfAFinding(t *testing.T) {
 		}
 	}
 	t.Errorf("no finding says to start node 7:\n%s", out)
+}
+
+// Waiting does not help a user without rights. If --once waited, this test would hang.
+func TestOnceReportsADenial(t *testing.T) {
+	cl, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	cl.ControlKey(int16(kmsg.DescribeLogDirs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return resp, nil, true
+	})
+	code, out, errOut := runTool(t, "--once", "-b", cl.ListenAddrs()[0], "--timeout", "1h")
+	if code != cli.ExitDenied || out != "" || !strings.Contains(errOut, "acl create USER describe cluster") || strings.Contains(errOut, "in time") {
+		t.Errorf("exit code %d\n%s%s", code, out, errOut)
+	}
 }

@@ -76,7 +76,11 @@ func (l *live) status(ctx context.Context, got func()) {
 		}
 		if err != nil {
 			bound = min(2*bound, l.app.Timeout) // a large cluster may need longer
-			l.send(ctx, Input{Trouble: &Trouble{Part: partCluster, Text: err.Error()}})
+			trouble := &Trouble{Part: partCluster, Text: err.Error()}
+			if cli.ExitCode(err) == cli.ExitDenied {
+				trouble.denial = err
+			}
+			l.send(ctx, Input{Trouble: trouble})
 		} else {
 			bound = min(max(partTimeout, 2*took), l.app.Timeout)
 			l.newest.Store(st)
