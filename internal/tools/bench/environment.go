@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/version"
 )
 
@@ -103,7 +104,7 @@ func (r *run) roundTrip(ctx context.Context, id int32) float64 {
 	var all []time.Duration
 	for range pings {
 		begin := time.Now()
-		if _, err := b.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
+		if _, err := b.Request(ctx, metaclient.VersionsRequest()); err != nil {
 			return -1
 		}
 		all = append(all, time.Since(begin))

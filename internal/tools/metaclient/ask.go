@@ -110,7 +110,7 @@ func (c *Client) dropSilentSeeds(ctx context.Context) error {
 	outcomes := make(chan outcome, len(seeds))
 	for i, seed := range seeds {
 		go func() {
-			_, err := seed.Request(ctx, kmsg.NewPtrApiVersionsRequest())
+			_, err := seed.Request(ctx, VersionsRequest())
 			if err == nil {
 				time.AfterFunc(hedgeAfter, cancel)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -136,6 +137,13 @@ func softwareVersion() string {
 		return "dev"
 	}
 	return v
+}
+
+// VersionsRequest returns an ApiVersions request that names the software. Brokers answer one without a name with INVALID_REQUEST.
+func VersionsRequest() *kmsg.ApiVersionsRequest {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = chronikapi.ClientPrefix, softwareVersion()
+	return req
 }
 
 // Kafka returns the raw client.

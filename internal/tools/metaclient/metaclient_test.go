@@ -222,6 +222,23 @@ func TestSoftwareNameIsOurs(t *testing.T) {
 	}
 }
 
+// Brokers refuse an ApiVersions request without the software's name and version, and count that as an error.
+func TestEveryVersionsRequestNamesTheSoftware(t *testing.T) {
+	cl, c := newCluster(t)
+	cl.ControlKey(int16(kmsg.ApiVersions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		if r := req.(*kmsg.ApiVersionsRequest); r.ClientSoftwareName == "" || r.ClientSoftwareVersion == "" {
+			t.Errorf("request %+v", r)
+		}
+		return nil, nil, false
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	if _, err := c.Status(ctx); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Without the permission to describe the cluster, problems are invisible, which must not look like health.
 func TestStatusNeedsPermission(t *testing.T) {
 	cl, c := newCluster(t)

@@ -107,11 +107,7 @@ func (c *Client) FinalizeVersion(ctx context.Context, version int32, validateOnl
 
 // FinalizedVersion returns the metadata.version of the cluster, 0 if it has none.
 func (c *Client) FinalizedVersion(ctx context.Context) (int32, error) {
-	answer, err := c.askAny(ctx, func() kmsg.Request {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = chronikapi.ClientPrefix, softwareVersion()
-		return req
-	})
+	answer, err := c.askAny(ctx, func() kmsg.Request { return VersionsRequest() })
 	if err != nil {
 		return 0, Explain("read the finalized version", err)
 	}

@@ -220,7 +220,7 @@ func (c *Client) probeNode(ctx context.Context, cluster string, n *health.Node) 
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	b := c.broker(n.ID)
-	versions, err := b.Request(ctx, &kmsg.ApiVersionsRequest{ClientSoftwareName: chronikapi.ClientPrefix, ClientSoftwareVersion: softwareVersion()})
+	versions, err := b.Request(ctx, VersionsRequest())
 	if err != nil {
 		n.State, n.Error = health.Unreachable, dialCause(err)
 		if errors.Is(err, kerr.SaslAuthenticationFailed) {
@@ -229,7 +229,7 @@ func (c *Client) probeNode(ctx context.Context, cluster string, n *health.Node) 
 		return nil
 	}
 	begin := time.Now() // excludes the time to connect
-	if _, err := b.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil {
+	if _, err := b.Request(ctx, VersionsRequest()); err == nil {
 		n.RTTMs = float64(time.Since(begin).Microseconds()) / 1000
 	}
 	info, err := nodeInfo(ctx, b, &chronikapi.NodeInfoRequest{HashAt: chronikapi.None, Outline: true})

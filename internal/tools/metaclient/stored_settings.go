@@ -11,11 +11,7 @@ import (
 
 // IsChronik reports whether the cluster is Chronik's, so that the tables of settings describe it. It needs no permission.
 func (c *Client) IsChronik(ctx context.Context) (bool, error) {
-	answer, err := c.askAny(ctx, func() kmsg.Request {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = chronikapi.ClientPrefix, softwareVersion()
-		return req
-	})
+	answer, err := c.askAny(ctx, func() kmsg.Request { return VersionsRequest() })
 	if err != nil {
 		return false, Explain("read the supported requests", err)
 	}
