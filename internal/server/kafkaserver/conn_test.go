@@ -214,6 +214,9 @@ func TestUnknownApiVersionsVersion(t *testing.T) {
 	if v.ErrorCode != kerr.UnsupportedVersion.Code || len(v.ApiKeys) != 1 || v.ApiKeys[0].ApiKey != 18 || v.ApiKeys[0].MaxVersion != 4 {
 		t.Errorf("%+v", v)
 	}
+	if got := occurred(s.Server); len(got) > 0 {
+		t.Errorf("negotiation is counted as %v", got)
+	}
 }
 
 // A client that does not read its responses is disconnected, and does not delay others before that.

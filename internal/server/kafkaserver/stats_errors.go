@@ -59,9 +59,10 @@ func errorName(code int16) string {
 	}
 }
 
-// count counts an error code, unless it is 0, of an API that is served.
+// count counts an error code, unless it is 0, of an API that is served. UNSUPPORTED_VERSION of ApiVersions is no error, but the way in which
+// newer clients negotiate.
 func (c *errorCounts) count(key, code int16) {
-	if code == 0 {
+	if code == 0 || key == int16(kmsg.ApiVersions) && code == kerr.UnsupportedVersion.Code {
 		return
 	}
 	if code < 0 || code >= codePlaces {
