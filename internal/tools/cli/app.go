@@ -184,9 +184,7 @@ func versionCommand(app *App) *cobra.Command {
 func flagError(c *cobra.Command, err error) error {
 	e := &Error{Code: ExitUsage, What: FlagError(err).Error(), Next: c.CommandPath() + " --help"}
 	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: --"); ok {
-		if s := Nearest(name, flagNames(c)); s != "" {
-			e.What += fmt.Sprintf(" (did you mean --%s?)", s)
-		}
+		e.What += flagHint(c, name)
 	}
 	if _, value, ok := strings.Cut(err.Error(), "missing unit in duration "); ok {
 		e.What += fmt.Sprintf(" (did you mean %ss?)", strings.Trim(value, `"`))

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"sort"
 	"strings"
 
@@ -52,6 +53,33 @@ func distance(a, b string, limit int) int {
 		two, one, row = one, row, two
 	}
 	return one[len(b)]
+}
+
+// kafkaFlags maps flags of Kafka's scripts to the flags that do the same here.
+var kafkaFlags = map[string]string{
+	"consumer.config": "command-config",
+	"producer.config": "command-config",
+	"isolation-level": "read-committed",
+	"max-messages":    "num",
+}
+
+// flagHint returns what to write instead of an unknown flag, in parentheses after a space, or "".
+func flagHint(c *cobra.Command, name string) string {
+	if name == "topic" && strings.Contains(c.Use, "TOPIC") {
+		return " (the topic is an argument: " + c.Use + ")"
+	}
+	known := flagNames(c)
+	meant := kafkaFlags[name]
+	if !slices.Contains(known, meant) {
+		meant = Nearest(name, known)
+	}
+	switch {
+	case meant == "":
+		return ""
+	case name == "isolation-level" && meant == kafkaFlags[name]:
+		return " (for read_committed, write --read-committed; read_uncommitted is the default)"
+	}
+	return " (did you mean --" + meant + "?)"
 }
 
 func flagNames(c *cobra.Command) []string {

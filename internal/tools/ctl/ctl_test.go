@@ -468,3 +468,20 @@ func TestWordsForRefusals(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestFlagsOfKafkaGetTheirSpelling(t *testing.T) {
+	_, sh := newShell(t)
+	for args, want := range map[string]string{
+		"consume --topic orders":                          "the topic is an argument: consume TOPIC...",
+		"produce --topic=orders":                          "the topic is an argument: produce TOPIC",
+		"consume orders --isolation-level read_committed": "write --read-committed",
+		"consume orders --max-messages 1":                 "did you mean --num?",
+		"consume orders --consumer.config a":              "did you mean --command-config?",
+		"produce orders --producer.config=a":              "did you mean --command-config?",
+		"produce orders --max-messages 1":                 "unknown flag: --max-messages\n",
+	} {
+		if r := sh.run(t, strings.Fields(args)...); r.code != cli.ExitUsage || !strings.Contains(r.err, want) {
+			t.Errorf("%s: %+v, want %q", args, r, want)
+		}
+	}
+}
