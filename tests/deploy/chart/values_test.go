@@ -46,6 +46,17 @@ func TestRefusedValues(t *testing.T) {
 	refused(t, helm("template", "insecure=true", "kafka: {log.retention.ms: 9223372036854775807}"), "put it in quotes")
 }
 
+func TestNumberAsImageTag(t *testing.T) {
+	for _, tag := range []string{"0", "2", "007", "1.10", "20260102"} {
+		if !strings.Contains(run(t, helm("template", "insecure=true,image.tag="+tag, "")), `"registry.example.com/chronik:`+tag+`"`) {
+			t.Errorf("no image with the tag %s", tag)
+		}
+	}
+	cmd := exec.Command("helm", "template", chart, "--set", "insecure=true", "--values", "-")
+	cmd.Stdin = strings.NewReader("image: {repository: a, tag: 2.0}")
+	refused(t, cmd, "put image.tag in quotes")
+}
+
 func TestSettingsBecomeVariables(t *testing.T) {
 	manifest := run(t, helm("template", "tls.secretName=a,kafka.num.partitions=3", `
 settings:

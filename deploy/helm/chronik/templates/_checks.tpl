@@ -6,7 +6,10 @@
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,50}[a-z0-9])?$" $name) }}
   {{- fail (printf "%q cannot name a StatefulSet and a Service: set fullnameOverride to at most 52 lower-case letters, digits and hyphens, with a letter first" $name) }}
 {{- end }}
-{{- if not (and $v.image.repository $v.image.tag) }}
+{{- if kindIs "float64" $v.image.tag }}
+  {{- fail "Helm reads 2.0 in a values file as 2: put image.tag in quotes, or use --set" }}
+{{- end }}
+{{- if not (and $v.image.repository (or $v.image.tag (kindIs "int64" $v.image.tag))) }}
   {{- fail "set image.repository and image.tag to an image that you have built and pushed" }}
 {{- end }}
 {{- if not (or $v.tls.secretName $v.insecure) }}

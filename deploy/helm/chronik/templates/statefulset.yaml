@@ -78,7 +78,7 @@ spec:
       {{- end }}
       containers:
         - name: chronik
-          image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
+          image: {{ printf "%s:%v" .Values.image.repository .Values.image.tag | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [chronik-server, start]
           env:
