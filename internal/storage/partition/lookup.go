@@ -18,7 +18,8 @@ const (
 // 64 MiB.
 func (l *Log) Size(from, limit int64) int64 { return l.SizeUpTo(from, limit, maxCounted) }
 
-// SizeUpTo is Size for callers that only need to know whether there are enough bytes.
+// SizeUpTo is Size for callers that only need to know whether there are enough bytes. If enough is positive, the result
+// is positive whenever Read has a batch: a fetch does not read otherwise.
 func (l *Log) SizeUpTo(from, limit, enough int64) int64 {
 	enough = min(enough, maxCounted)
 	var n int64
@@ -42,15 +43,16 @@ func (l *Log) SizeUpTo(from, limit, enough int64) int64 {
 	return min(n, maxCounted)
 }
 
+// viewSize counts at most viewStep entries of the view, and returns the offset after them: from only if there are none.
 func (l *Log) viewSize(from, limit, enough int64) (bytes, next int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next = from
 	i := l.find(from)
-	if i < len(l.view) && l.view[i].carried() {
-		bytes = l.carriedBytes
-	}
 	for n := 0; i < len(l.view) && n < viewStep && bytes < enough && l.view[i].last() < limit; i, n = i+1, n+1 {
+		if n == 0 && l.view[i].carried() {
+			bytes = l.carriedBytes // their size is only known for all together
+		}
 		if !l.view[i].gap() {
 			bytes += l.view[i].size()
 		}
