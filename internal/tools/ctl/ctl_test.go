@@ -139,7 +139,7 @@ func TestTopicsFromCreateToDelete(t *testing.T) {
 	}
 	for _, f := range []string{"table", "wide", "json", "jsonl", "csv", "name", "yaml"} {
 		r := sh.run(t, "topic", "list", "orders", "p*", "-o", f)
-		r.out = regexp.MustCompile(`[A-Za-z0-9_-]{22}`).ReplaceAllString(r.out, "ID")
+		r.out = regexp.MustCompile(`('-|[A-Za-z0-9_-])[A-Za-z0-9_-]{21}`).ReplaceAllString(r.out, "ID") // CSV escapes an id of kfake that starts with -
 		ctltest.Golden(t, "topic-list-"+f, r.out)
 	}
 	ctltest.Golden(t, "topic-describe", sh.run(t, "topic", "describe", "orders").out)
