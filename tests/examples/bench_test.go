@@ -16,11 +16,11 @@ import (
 
 // short are flags that end a run of chronik-bench after a moment. The last value of a flag counts.
 var short = map[*regexp.Regexp]string{
-	regexp.MustCompile(`^chronik-bench compare `):        "",
-	regexp.MustCompile(`^chronik-bench sweep `):          " --duration 1500ms --warmup 0 --rounds 1 --timeout 30s",
-	regexp.MustCompile(`^chronik-bench .*mode consume`):  " --messages 20000 --timeout 30s",
-	regexp.MustCompile(`^chronik-bench .*mode mixed`):    " --topic perf --duration 2s --timeout 30s", // an earlier example has written to it
-	regexp.MustCompile(`^chronik-bench .*mode failover`): " --duration 12s --warmup 500ms --timeout 30s",
+	regexp.MustCompile(`^chronik-bench (compare|help)\b`): "",
+	regexp.MustCompile(`^chronik-bench sweep `):           " --duration 1500ms --warmup 0 --rounds 1 --timeout 30s",
+	regexp.MustCompile(`^chronik-bench .*mode consume`):   " --messages 20000 --timeout 30s",
+	regexp.MustCompile(`^chronik-bench .*mode mixed`):     " --topic perf --duration 2s --timeout 30s", // an earlier example has written to it
+	regexp.MustCompile(`^chronik-bench .*mode failover`):  " --duration 12s --warmup 500ms --timeout 30s",
 }
 
 // documented returns the commands of docs/reference/benchmarks.md, except for those in loops.
