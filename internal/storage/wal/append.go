@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+
+	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
 // commit is a commit that is being built, waiting or being written. Append fills it under WAL.mu. Once sealed it
@@ -22,6 +24,7 @@ type commit struct {
 	defers bool   // it holds only deferred records and may wait
 	clean  bool   // the Seal of a clean shutdown
 	subs   []subMark
+	after  []vfs.File // synced before the commit is written
 }
 
 type subMark struct {
@@ -34,7 +37,7 @@ type subMark struct {
 // MaxPendingBytes are not durable yet, or while there is no memory or filled space. It returns ErrNoSpace, ErrFull,
 // ErrTooLarge, ErrClosed or ErrFailed if the record was not accepted.
 func (w *WAL) Append(kind uint8, size int, fill func(dst []byte), sub *Sub, mark int64) (Ref, error) {
-	return w.add(kind, size, fill, sub, mark, false)
+	return w.add(kind, size, fill, sub, mark, false, Outside{})
 }
 
 // AppendDeferred is Append for a record that need not be durable soon. It does not start a commit: the record is
@@ -42,10 +45,10 @@ func (w *WAL) Append(kind uint8, size int, fill func(dst []byte), sub *Sub, mark
 // log. So many small records share a block even on a fast disk. Call Sync to make the record durable. LastSeq does not
 // include it before its commit starts.
 func (w *WAL) AppendDeferred(kind uint8, size int, fill func(dst []byte)) (Ref, error) {
-	return w.add(kind, size, fill, nil, 0, true)
+	return w.add(kind, size, fill, nil, 0, true, Outside{})
 }
 
-func (w *WAL) add(kind uint8, size int, fill func(dst []byte), sub *Sub, mark int64, deferred bool) (Ref, error) {
+func (w *WAL) add(kind uint8, size int, fill func(dst []byte), sub *Sub, mark int64, deferred bool, out Outside) (Ref, error) {
 	if kind < FirstUserKind {
 		return Ref{}, fmt.Errorf("append kind %d: kinds below %d are reserved: %w", kind, FirstUserKind, ErrOptions)
 	}
@@ -53,10 +56,11 @@ func (w *WAL) add(kind uint8, size int, fill func(dst []byte), sub *Sub, mark in
 		return Ref{}, fmt.Errorf("append %d bytes: %w", size, ErrTooLarge)
 	}
 	need := frameHeaderSize + size
+	weight := int64(need) + out.Bytes
 	w.mu.Lock()
 	c := w.open
-	for c == nil || cap(c.buf)-len(c.buf) < need || w.pending+int64(need) > w.o.MaxPendingBytes {
-		if err := w.makeRoom(need); err != nil {
+	for c == nil || cap(c.buf)-len(c.buf) < need || w.pending+weight > w.o.MaxPendingBytes || !c.admits(out.File) {
+		if err := w.makeRoom(need, weight); err != nil {
 			w.mu.Unlock()
 			return Ref{}, err
 		}
@@ -75,8 +79,9 @@ func (w *WAL) add(kind uint8, size int, fill func(dst []byte), sub *Sub, mark in
 	putFrameHeader(frame, kind, size, crc(payload))
 	c.sum = crc32.Update(c.sum, castagnoli, frame[:frameHeaderSize])
 	c.frames++
-	c.bytes += int64(need)
-	w.pending += int64(need)
+	c.bytes += weight
+	w.pending += weight
+	c.dependOn(out.File)
 	w.records++
 	if sub != nil {
 		c.subscribe(sub, mark)
@@ -111,8 +116,9 @@ func (c *commit) subscribe(sub *Sub, mark int64) {
 }
 
 // makeRoom takes one step towards an open commit with room for a frame of need bytes: it seals the open commit, opens a
-// new one, or waits. The caller checks again afterwards. mu is held, and released while waiting.
-func (w *WAL) makeRoom(need int) error {
+// new one, or waits. weight is what the frame adds to the pending bytes. The caller checks again afterwards. mu is held,
+// and released while waiting.
+func (w *WAL) makeRoom(need int, weight int64) error {
 	if w.failed != nil {
 		return w.failed
 	}
@@ -122,7 +128,7 @@ func (w *WAL) makeRoom(need int) error {
 	if w.pace.interrupted {
 		return fmt.Errorf("%w: the disk hangs", ErrFull)
 	}
-	if w.pending > 0 && w.pending+int64(need) > w.o.MaxPendingBytes {
+	if w.pending > 0 && w.pending+weight > w.o.MaxPendingBytes {
 		w.startDeferred()
 		w.wait()
 		return nil
@@ -176,7 +182,7 @@ func (w *WAL) newCommit(ch *chunk, s *slot) *commit {
 	if n := len(w.spare); n > 0 {
 		c, w.spare = w.spare[n-1], w.spare[:n-1]
 	}
-	*c = commit{seq: w.nextSeq, slot: s, pos: s.end, ch: ch, subs: c.subs[:0]}
+	*c = commit{seq: w.nextSeq, slot: s, pos: s.end, ch: ch, subs: c.subs[:0], after: c.after[:0]}
 	return c
 }
 

@@ -143,6 +143,9 @@ func (w *WAL) write(c *commit) error {
 			return err
 		}
 	}
+	if err := c.syncOutside(); err != nil {
+		return err
+	}
 	b := w.finish(c)
 	if _, err := c.slot.f.WriteAt(b, c.pos); err != nil {
 		return fmt.Errorf("write commit %d to %s: %w", c.seq, c.slot.path, err)

@@ -16,12 +16,13 @@
 //  7. An accepted record has space: Append places it on zero-filled blocks.
 //  8. Memory is bounded: RingBytes for commits, MaxPendingBytes of them not durable yet, and 4 bytes per live commit for
 //     positions.
+//  9. A commit is written only after the other files that its records refer to are synced.
 //
 // Concurrency: see the table of goroutines and locks in README.md. Append, Read, Sync, Usage, Slots and Recycle may be
 // called from any goroutine. Durable callbacks run on one completion goroutine.
 //
 // Files: api.go (types, errors), wal.go (the log, start and stop), append.go (records into commits, and their places),
-// committer.go (commit and completion goroutines), committer_pace.go (how long commits take),
+// outside.go (records that refer to other files), committer.go (commit and completion goroutines), committer_pace.go (how long commits take),
 // filler.go (space ahead of the writer), ring.go and memory_*.go (recent
 // commits in memory), read.go, slot.go and format.go (the format on disk), scan.go (what is at a position), recover.go,
 // replay.go and settle.go (recovery), inspect.go (reading a stopped log). README.md describes the format, the rules of
