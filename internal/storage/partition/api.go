@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -19,7 +20,7 @@ var (
 	ErrOutOfRange = errors.New("offset out of range")
 	// ErrCorrupt is returned when bytes that were durable are damaged or missing. Nothing is truncated; the replica
 	// must be repaired or removed.
-	ErrCorrupt = errors.New("partition data is corrupt")
+	ErrCorrupt = segment.ErrCorrupt
 	// ErrOutOfOrderSequence is returned for an idempotent batch that neither follows the last one nor repeats one of
 	// the last five.
 	ErrOutOfOrderSequence = errors.New("out of order sequence number")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
 
@@ -174,7 +175,7 @@ func viewEntry(h *recordbatch.Header, epoch int32, ref wal.Ref) entry {
 	e := entry{base: h.BaseOffset, maxTs: h.MaxTimestamp, seq: ref.Seq, off: ref.Off, len: ref.Len, delta: uint32(h.LastOffsetDelta),
 		epoch: epoch}
 	if h.Gap() {
-		e.maxTs = noMaxTs
+		e.maxTs = segment.NoMaxTs
 	}
 	return e
 }

@@ -192,7 +192,7 @@ func (r *cleanRun) ready() (bool, error) {
 	}
 	largest := int64(0)
 	for _, seg := range segs {
-		largest = max(largest, seg.size.Load())
+		largest = max(largest, seg.Size.Load())
 	}
 	free, _, err := r.s.fs.FreeSpace(r.s.opts.Dir)
 	if err == nil && free < r.s.opts.MinFreeBytes+uint64(largest) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 // NextClean returns the offset to which the leader of a compacted log may move the clean point now: the end of a batch, as
@@ -89,7 +90,7 @@ func (l *Log) newestBatch(limit int64) (int64, error) {
 		return -1, err
 	}
 	for i := len(segs) - 1; i >= 0; i-- {
-		if segs[i].base >= limit || segs[i].size.Load() == 0 {
+		if segs[i].Base >= limit || segs[i].Size.Load() == 0 {
 			continue
 		}
 		if base, err := l.newestIn(segs[i], limit); err != nil || base >= 0 {
@@ -99,18 +100,18 @@ func (l *Log) newestBatch(limit int64) (int64, error) {
 	return -1, nil
 }
 
-func (l *Log) newestIn(s *segment, limit int64) (base int64, err error) {
-	h, err := l.store.files.open(s)
+func (l *Log) newestIn(s *segment.Segment, limit int64) (base int64, err error) {
+	h, err := l.store.files.Open(s)
 	if err != nil {
 		return -1, err
 	}
-	defer l.store.files.release(h)
-	from, err := h.lookupOffset(limit - 1)
+	defer l.store.files.Release(h)
+	from, err := h.LookupOffset(limit - 1)
 	if err != nil {
 		return -1, err
 	}
 	base = -1
-	err = h.scanBy(walkBlock, from, s.size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
+	err = h.ScanBy(segment.WalkBlock, from, s.Size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
 		if hdr.LastOffset() >= limit {
 			return false
 		}
@@ -118,15 +119,6 @@ func (l *Log) newestIn(s *segment, limit int64) (base int64, err error) {
 		return true
 	})
 	return base, err
-}
-
-// positionOf returns the position of the first batch that ends at or after offset, or the end of the segment.
-func (h *segmentFiles) positionOf(offset int64) (int64, error) {
-	_, at, err := h.locate(offset)
-	if at < 0 {
-		at = h.seg.size.Load()
-	}
-	return at, err
 }
 
 // bytesIn returns the size of the batches in [from, to).
@@ -137,22 +129,22 @@ func (l *Log) bytesIn(from, to int64) (int64, error) {
 	}
 	var n int64
 	for _, s := range segs {
-		if s.end.Load() <= from || s.base >= to {
+		if s.End.Load() <= from || s.Base >= to {
 			continue
 		}
-		lo, hi := int64(0), s.size.Load()
-		if from > s.base || to < s.end.Load() {
-			h, err := l.store.files.open(s)
+		lo, hi := int64(0), s.Size.Load()
+		if from > s.Base || to < s.End.Load() {
+			h, err := l.store.files.Open(s)
 			if err != nil {
 				return 0, err
 			}
-			if from > s.base {
-				lo, err = h.positionOf(from)
+			if from > s.Base {
+				lo, err = h.PositionOf(from)
 			}
-			if to < s.end.Load() && err == nil {
-				hi, err = h.positionOf(to)
+			if to < s.End.Load() && err == nil {
+				hi, err = h.PositionOf(to)
 			}
-			l.store.files.release(h)
+			l.store.files.Release(h)
 			if err != nil {
 				return 0, err
 			}

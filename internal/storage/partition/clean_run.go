@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 // keyHash identifies a key in 128 bits.
@@ -34,10 +35,10 @@ type cleanRun struct {
 	latest map[keyHash]int64              // latest offset below clean of each key with records from offset from on
 	aborts map[int64][]AbortedTransaction // by producer, in [from, clean); nil until a transaction is found
 	pace   pacer
-	list   []*segment // of the log, since the last replacement
-	in     []byte     // batches that are read
-	rest   []byte     // a batch without the removed records
-	out    []byte     // to be written
+	list   []*segment.Segment // of the log, since the last replacement
+	in     []byte             // batches that are read
+	rest   []byte             // a batch without the removed records
+	out    []byte             // to be written
 
 	written      int // bytes, since the last call of pace.spend
 	removed      int64
@@ -170,12 +171,12 @@ func (r *cleanRun) setPoints(set func()) error {
 }
 
 // cleanable returns the sealed segments that begin below the clean point.
-func (r *cleanRun) cleanable() ([]*segment, error) {
+func (r *cleanRun) cleanable() ([]*segment.Segment, error) {
 	segs, err := r.l.segments()
 	if err != nil || len(segs) == 0 {
 		return nil, err
 	}
-	n := slices.IndexFunc(segs, func(s *segment) bool { return s.base >= r.clean })
+	n := slices.IndexFunc(segs, func(s *segment.Segment) bool { return s.Base >= r.clean })
 	if n < 0 {
 		n = len(segs)
 	}
@@ -189,12 +190,12 @@ func (r *cleanRun) rewrite() error {
 	if err != nil {
 		return err
 	}
-	limit := min(r.cfg.SegmentBytes, maxSegmentBytes)
+	limit := min(r.cfg.SegmentBytes, segment.MaxBytes)
 	for len(segs) > 0 {
 		if r.list, err = r.l.segments(); err != nil {
 			return err
 		}
-		merge := len(segs) > 1 && segs[0].size.Load() < limit/2 && segs[0].size.Load()+segs[1].size.Load() <= limit
+		merge := len(segs) > 1 && segs[0].Size.Load() < limit/2 && segs[0].Size.Load()+segs[1].Size.Load() <= limit
 		if !merge {
 			changes, err := r.changes(segs[0])
 			if err != nil {
@@ -215,19 +216,19 @@ func (r *cleanRun) rewrite() error {
 }
 
 // replace writes one segment in place of the first ones of segs, and returns how many it replaces.
-func (r *cleanRun) replace(segs []*segment, limit int64) (n int, err error) {
+func (r *cleanRun) replace(segs []*segment.Segment, limit int64) (n int, err error) {
 	w, err := r.create(segs[0])
 	if err != nil {
 		return 0, err
 	}
-	for n == 0 || n < len(segs) && w.end() < limit/2 && w.end()+segs[n].size.Load() <= limit && segs[n].end.Load()-segs[0].base <= math.MaxInt32 {
+	for n == 0 || n < len(segs) && w.end() < limit/2 && w.end()+segs[n].Size.Load() <= limit && segs[n].End.Load()-segs[0].Base <= math.MaxInt32 {
 		if err := r.copySegment(w, segs[n]); err != nil {
 			return 0, errors.Join(err, w.discard())
 		}
 		n++
 	}
 	if err = r.keepAborted(w, segs[:n]); err == nil {
-		err = w.finish(segs[n-1].end.Load())
+		err = w.finish(segs[n-1].End.Load())
 	}
 	if err != nil {
 		return 0, errors.Join(err, w.discard())

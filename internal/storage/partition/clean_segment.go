@@ -4,16 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 // cleanedSegment is a segment that the cleaner writes. It gets a new name, which no State contains before it is complete
 // and durable: a start after a crash removes it.
 type cleanedSegment struct {
-	*segmentFiles
+	*segment.Files
 	store    *Store
 	interval int64 // index.interval.bytes
 	buf      []byte
@@ -25,24 +25,23 @@ type cleanedSegment struct {
 const syncBytes = 4 << 20
 
 // create creates the segment that replaces old and possibly the ones after it.
-func (r *cleanRun) create(old *segment) (*cleanedSegment, error) {
-	seg := segmentName{base: old.base, gen: old.gen + 1}.segment(r.l.dir())
-	seg.openedMs = old.openedMs
-	seg.gaps.Store(true)
+func (r *cleanRun) create(old *segment.Segment) (*cleanedSegment, error) {
+	seg := segment.Name{Base: old.Base, Gen: old.Gen + 1}.In(r.l.dir())
+	seg.OpenedMs = old.OpenedMs
 	r.s.maint.Lock() // a Drop removes the directory
 	defer r.s.maint.Unlock()
 	if err := r.setPoints(func() {}); err != nil {
 		return nil, err
 	}
 	// A crash may have orphaned this file: recovery finds segments only by their .log files.
-	if err := r.s.fs.Remove(seg.path + abortedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("create segment %s: %w", seg.path, err)
+	if err := r.s.fs.Remove(seg.Path + segment.AbortedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("create segment %s: %w", seg.Path, err)
 	}
-	files, err := r.s.files.openFiles(seg, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	files, err := segment.Create(r.s.fs, seg)
 	if err != nil {
 		return nil, err
 	}
-	return &cleanedSegment{segmentFiles: files, store: r.s, interval: r.cfg.IndexIntervalBytes, buf: r.out[:0]}, nil
+	return &cleanedSegment{Files: files, store: r.s, interval: r.cfg.IndexIntervalBytes, buf: r.out[:0]}, nil
 }
 
 // end returns the size of the segment so far.
@@ -52,11 +51,11 @@ func (w *cleanedSegment) end() int64 { return w.at + int64(len(w.buf)) }
 func (w *cleanedSegment) add(b []byte) error {
 	h, err := recordbatch.ParseHeader(b)
 	if err != nil {
-		return fmt.Errorf("write segment %s: %w", w.seg.path, err)
+		return fmt.Errorf("write segment %s: %w", w.Seg.Path, err)
 	}
 	batch := sumOf(&h)
-	w.seg.sum = batch.Extend(w.seg.sum)
-	w.seg.w.add(h.BaseOffset, w.seg.base, w.end(), h.MaxTimestamp, int64(len(b)), w.interval)
+	w.Seg.Sum = batch.Extend(w.Seg.Sum)
+	w.Seg.Index(&h, w.end(), w.interval)
 	w.buf = append(w.buf, b...)
 	if len(w.buf) < writeBytes {
 		return nil
@@ -66,21 +65,21 @@ func (w *cleanedSegment) add(b []byte) error {
 
 // flush writes the buffer to the file and starts its write-back.
 func (w *cleanedSegment) flush() error {
-	if _, err := w.log.WriteAt(w.buf, w.at); err != nil {
-		return fmt.Errorf("write segment %s: %w", w.seg.path, err)
+	if _, err := w.Log.WriteAt(w.buf, w.at); err != nil {
+		return fmt.Errorf("write segment %s: %w", w.Seg.Path, err)
 	}
-	if err := w.log.SyncRange(w.at, int64(len(w.buf))); err != nil {
-		return fmt.Errorf("write back segment %s: %w", w.seg.path, err)
+	if err := w.Log.SyncRange(w.at, int64(len(w.buf))); err != nil {
+		return fmt.Errorf("write back segment %s: %w", w.Seg.Path, err)
 	}
 	w.at += int64(len(w.buf))
 	w.buf = w.buf[:0]
 	if w.at-w.synced >= syncBytes {
-		if err := w.log.Sync(); err != nil {
-			return fmt.Errorf("sync segment %s: %w", w.seg.path, err)
+		if err := w.Log.Sync(); err != nil {
+			return fmt.Errorf("sync segment %s: %w", w.Seg.Path, err)
 		}
 		w.synced = w.at
 	}
-	return w.seg.w.flush(w.segmentFiles)
+	return w.FlushIndexes()
 }
 
 // finish makes the segment durable. It ends at offset end.
@@ -88,29 +87,26 @@ func (w *cleanedSegment) finish(end int64) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	if err := errors.Join(w.log.Sync(), w.index.Sync(), w.time.Sync()); err != nil {
-		return fmt.Errorf("sync segment %s: %w", w.seg.path, err)
+	if err := errors.Join(w.Log.Sync(), w.SyncIndexes()); err != nil {
+		return fmt.Errorf("sync segment %s: %w", w.Seg.Path, err)
 	}
-	w.close()
-	w.seg.size.Store(w.at)
-	w.seg.end.Store(end)
-	w.seg.maxTs.Store(w.seg.w.maxTs)
-	w.seg.prepared.Store(true)
+	w.Close()
+	w.Seg.Publish(w.at, end, true)
 	return nil
 }
 
 // discard removes the unfinished segment.
 func (w *cleanedSegment) discard() error {
-	w.close()
+	w.Close()
 	return w.remove()
 }
 
-func (w *cleanedSegment) remove() error { return removeSegment(w.store.fs, w.seg.path) }
+func (w *cleanedSegment) remove() error { return segment.Remove(w.store.fs, w.Seg.Path) }
 
 // eachBatch reads a segment and calls fn for each batch until it returns false.
-func (r *cleanRun) eachBatch(s *segment, fn func(b recordbatch.Batch) (more bool, err error)) error {
-	end, sum := s.end.Load(), uint32(0)
-	for at := s.base; at < end; {
+func (r *cleanRun) eachBatch(s *segment.Segment, fn func(b recordbatch.Batch) (more bool, err error)) error {
+	end, sum := s.End.Load(), uint32(0)
+	for at := s.Base; at < end; {
 		var err error
 		if r.in, err = r.l.readSegment(s, r.in[:0], at, end, cleanBytes, true); errors.Is(err, errGap) {
 			break
@@ -133,7 +129,7 @@ func (r *cleanRun) eachBatch(s *segment, fn func(b recordbatch.Batch) (more bool
 		}
 		r.written = 0
 	}
-	return checkSum(s.path, s.sum, sum)
+	return checkSum(s.Path, s.Sum, sum)
 }
 
 // checkSum compares the checksum of a whole segment with the recorded one, if there is one. The CRC of a batch does not
@@ -146,7 +142,7 @@ func checkSum(path string, recorded, found uint32) error {
 }
 
 // changes reports whether a segment has a record that does not survive.
-func (r *cleanRun) changes(s *segment) (found bool, err error) {
+func (r *cleanRun) changes(s *segment.Segment) (found bool, err error) {
 	err = r.eachBatch(s, func(b recordbatch.Batch) (more bool, err error) {
 		if b.LastOffset() >= r.clean {
 			return false, nil
@@ -171,7 +167,7 @@ func (r *cleanRun) changes(s *segment) (found bool, err error) {
 }
 
 // copySegment appends the surviving records of a segment to w.
-func (r *cleanRun) copySegment(w *cleanedSegment, s *segment) error {
+func (r *cleanRun) copySegment(w *cleanedSegment, s *segment.Segment) error {
 	return r.eachBatch(s, func(b recordbatch.Batch) (bool, error) {
 		before := w.end()
 		err := r.copyBatch(w, &b)
@@ -209,12 +205,12 @@ func (r *cleanRun) copyBatch(w *cleanedSegment, b *recordbatch.Batch) error {
 }
 
 // keepAborted writes the aborted transactions of the segments old whose markers survive to the new segment.
-func (r *cleanRun) keepAborted(w *cleanedSegment, old []*segment) error {
-	var kept []endedTxn
+func (r *cleanRun) keepAborted(w *cleanedSegment, old []*segment.Segment) error {
+	var kept []segment.Aborted
 	for _, s := range old {
-		some, err := abortedFrom(r.s.fs, s, r.purge)
+		some, err := s.AbortedFrom(r.s.fs, r.purge)
 		if err != nil {
-			return fmt.Errorf("read aborted transactions of %s: %w", s.path, err)
+			return fmt.Errorf("read aborted transactions of %s: %w", s.Path, err)
 		}
 		kept = append(kept, some...)
 	}
@@ -223,18 +219,18 @@ func (r *cleanRun) keepAborted(w *cleanedSegment, old []*segment) error {
 	}
 	r.s.maint.Lock()
 	defer r.s.maint.Unlock()
-	if err := writeAborted(r.s.fs, w.seg, kept); err != nil {
-		return fmt.Errorf("write aborted transactions of %s: %w", w.seg.path, err)
+	if err := w.Seg.WriteAborted(r.s.fs, kept); err != nil {
+		return fmt.Errorf("write aborted transactions of %s: %w", w.Seg.Path, err)
 	}
 	return nil
 }
 
 // publish replaces segments of the log by a finished one (K8), in the list, in a durable State, and then on disk.
-func (r *cleanRun) publish(w *cleanedSegment, old []*segment) error {
+func (r *cleanRun) publish(w *cleanedSegment, old []*segment.Segment) error {
 	s, l := r.s, r.l
 	s.maint.Lock()
 	defer s.maint.Unlock()
-	if !l.exchange(old, w.seg) {
+	if !l.exchange(old, w.Seg) {
 		return errors.Join(errAbandoned, w.remove())
 	}
 	if err := s.fs.SyncDir(l.dir()); err != nil {
@@ -244,7 +240,7 @@ func (r *cleanRun) publish(w *cleanedSegment, old []*segment) error {
 }
 
 // exchange replaces some consecutive segments in the list by one. It returns false if the list no longer contains them.
-func (l *Log) exchange(old []*segment, with *segment) bool {
+func (l *Log) exchange(old []*segment.Segment, with *segment.Segment) bool {
 	l.segMu.Lock()
 	defer l.segMu.Unlock()
 	l.mu.Lock()
@@ -257,7 +253,7 @@ func (l *Log) exchange(old []*segment, with *segment) bool {
 	if i < 0 || !slices.Equal((*segs)[i:min(i+len(old), len(*segs))], old) {
 		return false
 	}
-	next := slices.Concat((*segs)[:i], []*segment{with}, (*segs)[i+len(old):])
+	next := slices.Concat((*segs)[:i], []*segment.Segment{with}, (*segs)[i+len(old):])
 	l.version.Load().replace(l, *segs, old)
 	l.segs.Store(&next)
 	l.version.Store(l.version.Load().next.Load())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -384,7 +385,7 @@ func TestCleanDamagedSegment(t *testing.T) {
 	k.write(60)
 	k.materialize(k.l)
 	mem := k.fs.(*vfs.Mem)
-	flipBit(t, mem, (*k.l.segs.Load())[1].path+logSuffix, 700)
+	flipBit(t, mem, (*k.l.segs.Load())[1].Path+segment.LogSuffix, 700)
 	k.l.SetCleanGoal(k.ends[50], 0)
 	if err := k.s.cleanRound(); !errors.Is(err, ErrCorrupt) {
 		t.Fatal(err)
@@ -392,7 +393,7 @@ func TestCleanDamagedSegment(t *testing.T) {
 	if err := k.l.Fault(); !errors.Is(err, ErrCorrupt) || k.l.CleanPoints().Clean != 0 {
 		t.Fatal(err, k.l.CleanPoints())
 	}
-	flipBit(t, mem, (*k.l.segs.Load())[1].path+logSuffix, 700)
+	flipBit(t, mem, (*k.l.segs.Load())[1].Path+segment.LogSuffix, 700)
 	if _, _, err := records(k.l, 0, 1000); err != nil {
 		t.Fatal("the log is not as it was:", err)
 	}
@@ -428,7 +429,7 @@ func TestInspectCleanedLog(t *testing.T) {
 	if sum, err := r.Digest(); err != nil || sum != digest || sum == 0 {
 		t.Fatalf("digest %x, expected %x: %v", sum, digest, err)
 	}
-	f, err := mem.OpenFile(cleaned.path+logSuffix, os.O_RDWR, 0)
+	f, err := mem.OpenFile(cleaned.Path+segment.LogSuffix, os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -582,15 +583,15 @@ func FuzzReadCleanedSegment(f *testing.F) {
 			t.Fatal(err)
 		}
 		s := (*k.l.segs.Load())[0]
-		file, err := k.fs.OpenFile(s.path+logSuffix, os.O_RDWR, 0)
+		file, err := k.fs.OpenFile(s.Path+segment.LogSuffix, os.O_RDWR, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		whole := make([]byte, s.size.Load())
+		whole := make([]byte, s.Size.Load())
 		if _, err := file.ReadAt(whole, 0); err != nil {
 			t.Fatal(err)
 		}
-		if at = max(at, -at) % s.size.Load(); at < 0 || flip == 0 {
+		if at = max(at, -at) % s.Size.Load(); at < 0 || flip == 0 {
 			return
 		}
 		begin := int64(0)
@@ -646,7 +647,7 @@ func TestDropDuringCleaning(t *testing.T) {
 		if err := change(k); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(w.finish(segs[0].end.Load()), r.publish(w, segs[:1])); r.outcome(err) != nil || err == nil {
+		if err := errors.Join(w.finish(segs[0].End.Load()), r.publish(w, segs[:1])); r.outcome(err) != nil || err == nil {
 			t.Fatal(err)
 		}
 		if err := k.s.cleanRound(); err != nil {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
+	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
 // AppendCommitted is AppendReplicated for batches below the leader's high watermark. It writes them to segments and only
@@ -69,7 +71,7 @@ func (s *Store) appendFailed(l *Log, err error) error {
 	if !errors.Is(err, ErrDropped) {
 		s.failed(err)
 	}
-	if isNoSpace(err) {
+	if vfs.OutOfSpace(err) {
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	return fmt.Errorf("append to %s: %w", l.id, err)
@@ -189,8 +191,8 @@ func (l *Log) SizeFrom(from, enough int64) int64 {
 		if err != nil {
 			return 0 // the next read returns the error
 		}
-		for i := max(segmentOf(segs, from), 0); i < len(segs) && n < enough; i++ {
-			size, base, end := segs[i].size.Load(), segs[i].base, segs[i].end.Load()
+		for i := max(segment.Find(segs, from), 0); i < len(segs) && n < enough; i++ {
+			size, base, end := segs[i].Size.Load(), segs[i].Base, segs[i].End.Load()
 			if base < from && from < end {
 				size = int64(float64(size) * float64(end-from) / float64(end-base))
 			}

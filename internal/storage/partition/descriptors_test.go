@@ -1,11 +1,9 @@
 package partition
 
 import (
-	"bytes"
 	"errors"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
@@ -65,62 +63,18 @@ func TestMaintenanceWithoutDescriptors(t *testing.T) {
 			l = f.s.Get(l.ID())
 			f.mustRead(l, want)
 			segs, err := l.segments()
-			if err != nil || segs[0].base == 0 {
+			if err != nil || segs[0].Base == 0 {
 				t.Fatalf("call %d: the segment below the log start is still there: %v", skip, err)
 			}
 			for _, s := range segs {
-				if perBatch := int64(len(want)) / (l.End() - l.Start()); s.size.Load() != (s.end.Load()-s.base)*perBatch {
-					t.Fatalf("call %d: segment %d to %d has %d bytes", skip, s.base, s.end.Load(), s.size.Load())
+				if perBatch := int64(len(want)) / (l.End() - l.Start()); s.Size.Load() != (s.End.Load()-s.Base)*perBatch {
+					t.Fatalf("call %d: segment %d to %d has %d bytes", skip, s.Base, s.End.Load(), s.Size.Load())
 				}
 			}
 		}
 		if !met && skip < 8 {
 			t.Fatalf("only %d calls were tried", skip)
 		}
-	}
-}
-
-// Readers of more segments than may be open wait for each other.
-func TestSegmentsInUseAreBounded(t *testing.T) {
-	f := newFixture(t, vfs.NewMem(), func(o *StoreOptions) { o.MaxOpenSegments = 2 })
-	var logs []*Log
-	batch := makeBatch(1, 10_000, testTime, nil)
-	for p := range int32(3) {
-		l := f.create(testID(1, p))
-		f.append(l, batch)
-		f.settle(l)
-		f.materialize(l)
-		logs = append(logs, l)
-	}
-	var held []*segmentFiles
-	for _, l := range logs[:2] {
-		segs, err := l.segments()
-		if err != nil {
-			t.Fatal(err)
-		}
-		h, err := f.s.files.open(segs[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		held = append(held, h)
-	}
-	read := make(chan []byte)
-	go func() {
-		b, _ := readAll(logs[2])
-		read <- b
-	}()
-	select {
-	case <-read:
-		t.Fatal("a third segment was opened")
-	case <-time.After(20 * time.Millisecond):
-	}
-	f.s.files.release(held[0])
-	if b := <-read; !bytes.Equal(b, batch) {
-		t.Fatalf("%d bytes were read", len(b))
-	}
-	f.s.files.release(held[1])
-	if n := f.s.files.opened; n > 2 {
-		t.Fatalf("%d segments are open", n)
 	}
 }
 

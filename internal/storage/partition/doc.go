@@ -30,7 +30,7 @@
 // records are appended to the WAL, but not while files are read or written. Store.maint serializes everything that
 // writes or deletes segment files, except that the cleaner writes new ones without it, and readers repair indexes. Its
 // holder may write the segments of several logs in parallel, and waits for all of them. Lock order: Store.maint,
-// Log.segMu, Log.mu, Store.mu, then the WAL's. Log.durableMu, fileCache.mu and segment.mu are leaves.
+// Log.segMu, Log.mu, Store.mu, then the WAL's. Log.durableMu and the mutexes of package segment are leaves.
 //
 // Files: api.go (types, errors), log.go (the struct, offsets), append.go, replicate.go (followers: appends, Reset,
 // log start), committed.go (copies that bypass the WAL), truncate.go, read.go, push.go (reads for followers,
@@ -39,9 +39,10 @@
 // within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
 // payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
 // maintain.go (Run), tails.go (which logs to write), group.go and buffers.go (several at once), materialize.go (WAL to segments),
-// recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), segment.go, index.go and
-// files.go (segment files), index_check.go (checks and repairs), index_search.go,
+// recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), segments.go (the
+// list of segments), read_segment.go (reads within one), aborted.go (their aborted transactions),
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
-// gap.go, snapshot.go (reads while segments are replaced), digest.go. README.md describes the format.
+// gap.go, snapshot.go (reads while segments are replaced), digest.go. Package segment has the files of one segment. README.md
+// describes the format.
 package partition

@@ -93,15 +93,15 @@ func (s *Store) closeSegments(l *Log) bool {
 		return true
 	}
 	for _, seg := range *segs {
-		s.files.forget(seg)
+		s.files.Forget(seg)
 	}
 	s.maint.Lock()
 	for _, seg := range l.stale {
-		s.files.forget(seg)
+		s.files.Forget(seg)
 	}
 	for _, v := range l.replaced {
 		for _, seg := range v.old {
-			s.files.forget(seg)
+			s.files.Forget(seg)
 		}
 	}
 	s.maint.Unlock()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -55,23 +56,23 @@ func TestDropFreesSpaceInSteps(t *testing.T) {
 		faulty := vfs.NewFaulty(vfs.NewMem())
 		var steps atomic.Int32
 		faulty.Before = func(op vfs.Op, path string) {
-			if op == vfs.OpTruncate && strings.HasSuffix(path, logSuffix) {
+			if op == vfs.OpTruncate && strings.HasSuffix(path, segment.LogSuffix) {
 				steps.Add(1)
 			}
 		}
 		f := newFixture(t, faulty, nil)
 		l := f.s.Get(f.withFiles(1)[0])
-		h, err := f.s.files.open((*l.segs.Load())[0])
+		h, err := f.s.files.Open((*l.segs.Load())[0])
 		if err == nil {
-			err = h.log.Truncate(smallSegment + 1)
+			err = h.Log.Truncate(smallSegment + 1)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		if reading {
-			defer f.s.files.release(h)
+			defer f.s.files.Release(h)
 		} else {
-			f.s.files.release(h)
+			f.s.files.Release(h)
 		}
 		steps.Store(0)
 		if err := f.s.Drop(l.ID()); err != nil {
@@ -90,20 +91,20 @@ func TestCrashWhileSpaceIsFreed(t *testing.T) {
 	var steps atomic.Int32
 	var crashed []*vfs.Mem
 	faulty.Before = func(op vfs.Op, path string) {
-		if op == vfs.OpTruncate && strings.HasSuffix(path, logSuffix) && steps.Add(-1) == 0 {
+		if op == vfs.OpTruncate && strings.HasSuffix(path, segment.LogSuffix) && steps.Add(-1) == 0 {
 			crashed = append(crashed, mem.CrashWith(func(int) int { return 0 }), mem.CrashWith(func(n int) int { return n - 1 }))
 		}
 	}
 	f := newFixture(t, faulty, nil)
 	l := f.s.Get(f.withFiles(1)[0])
-	h, err := f.s.files.open((*l.segs.Load())[0])
+	h, err := f.s.files.Open((*l.segs.Load())[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(h.log.Truncate(smallSegment+1), h.log.Sync(), mem.SyncDir("/")); err != nil {
+	if err := errors.Join(h.Log.Truncate(smallSegment+1), h.Log.Sync(), mem.SyncDir("/")); err != nil {
 		t.Fatal(err)
 	}
-	f.s.files.release(h)
+	f.s.files.Release(h)
 	steps.Store(3)
 	if err := f.s.Drop(l.ID()); err != nil || len(crashed) == 0 {
 		t.Fatalf("%d crashes: %v", len(crashed), err)

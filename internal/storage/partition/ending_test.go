@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -19,7 +20,7 @@ type createHook struct {
 }
 
 func (h *createHook) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	if flag&os.O_CREATE != 0 && strings.HasSuffix(name, logSuffix) && !strings.Contains(name, "/wal/") {
+	if flag&os.O_CREATE != 0 && strings.HasSuffix(name, segment.LogSuffix) && !strings.Contains(name, "/wal/") {
 		h.created()
 	}
 	return h.FS.OpenFile(name, flag, perm)

@@ -1,12 +1,11 @@
 package partition
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"sort"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 // Extent is a run of complete batches: their size, and an offset after the last and not after the next one.
@@ -67,7 +66,7 @@ func (l *Log) extentOnce(v *version, from, limit, maxBytes int64, minOne bool) (
 	if err != nil {
 		return Extent{}, err
 	}
-	i := segmentOf(segs, from)
+	i := segment.Find(segs, from)
 	if i < 0 {
 		return Extent{}, l.segmentError(segs, from, fmt.Errorf("no segment holds it: %w", ErrCorrupt))
 	}
@@ -82,7 +81,7 @@ func (l *Log) extentOnce(v *version, from, limit, maxBytes int64, minOne bool) (
 		if !errors.Is(err, errGap) {
 			return Extent{}, l.segmentError(segs, from, err)
 		}
-		at = segs[i].end.Load()
+		at = segs[i].End.Load()
 	}
 	return Extent{End: from}, nil
 }
@@ -135,14 +134,13 @@ func (l *Log) viewEntriesExtent(from, limit, maxBytes int64, minOne bool) (e Ext
 	return e, false, nil
 }
 
-// segmentExtent measures within one segment. It uses the index up to the last entry within the bounds, then walks the
-// batches.
-func (l *Log) segmentExtent(s *segment, from, limit, maxBytes int64, minOne bool) (Extent, error) {
-	h, err := l.store.files.open(s)
+// segmentExtent measures within one segment.
+func (l *Log) segmentExtent(s *segment.Segment, from, limit, maxBytes int64, minOne bool) (Extent, error) {
+	h, err := l.store.files.Open(s)
 	if err != nil {
 		return Extent{}, err
 	}
-	defer l.store.files.release(h)
+	defer l.store.files.Release(h)
 	first, pos, err := l.first(h, from)
 	if err != nil {
 		return Extent{}, err
@@ -157,63 +155,6 @@ func (l *Log) segmentExtent(s *segment, from, limit, maxBytes int64, minOne bool
 		}
 		return Extent{Bytes: int64(first.Size()), End: first.LastOffset() + 1}, nil
 	}
-	stop := min(pos+maxBytes, s.size.Load())
-	if at, base := h.lookupBefore(stop, limit); at > pos {
-		if e, err := h.measure(pos, at, base, stop, limit); err == nil {
-			return e, nil
-		}
-		// The index is wrong. Continue without it.
-	}
-	return h.measure(pos, pos, first.BaseOffset, stop, limit)
-}
-
-// measure walks the batches from position at, where a batch with offset base begins, up to stop and limit. The bytes
-// from pos to at are known to be complete batches.
-func (h *segmentFiles) measure(pos, at, base, stop, limit int64) (Extent, error) {
-	e := Extent{Bytes: at - pos, End: base}
-	seen := false
-	err := h.scanBy(walkBlock, at, h.seg.size.Load(), func(hdr *recordbatch.Header, p int64) bool {
-		if !seen && hdr.BaseOffset != base {
-			return false
-		}
-		seen = true
-		if hdr.LastOffset() >= limit || p+int64(hdr.Size()) > stop {
-			return false
-		}
-		e.Bytes += int64(hdr.Size())
-		e.End = hdr.LastOffset() + 1
-		return true
-	})
-	switch {
-	case err == nil && !seen && at < h.seg.size.Load():
-		return Extent{}, fmt.Errorf("measure segment %s at position %d: %w", h.seg.path, at, ErrCorrupt)
-	case err != nil && (!seen || e.Bytes == 0):
-		return Extent{}, err
-	}
-	return e, nil // the batches before the damage are good; the next read reports it
-}
-
-// lookupBefore returns the last batch in the index that begins at or before position stop and at or below offset limit.
-// It returns -1, -1 if there is none or the index cannot be read. The caller must compare the entry with the segment.
-func (h *segmentFiles) lookupBefore(stop, limit int64) (position, base int64) {
-	var buf [indexEntry]byte
-	failed, size := false, h.seg.size.Load()
-	read := func(i int) (offset, position int64) {
-		if _, err := h.index.ReadAt(buf[:], int64(i)*indexEntry); err != nil {
-			failed = true
-		}
-		return h.seg.base + int64(binary.BigEndian.Uint32(buf[:])), int64(binary.BigEndian.Uint32(buf[4:]))
-	}
-	i := sort.Search(int(h.seg.entries.Load()), func(i int) bool {
-		offset, position := read(i)
-		return failed || position > stop || position >= size || offset > limit
-	})
-	if failed || i == 0 {
-		return -1, -1
-	}
-	base, position = read(i - 1)
-	if failed || position > stop || position >= size || base > limit { // a repair may have replaced the entry
-		return -1, -1
-	}
-	return position, base
+	bytes, end, err := h.Measure(pos, first.BaseOffset, min(pos+maxBytes, s.Size.Load()), limit)
+	return Extent{Bytes: bytes, End: end}, err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -186,12 +187,12 @@ func TestExtentAndDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := (*l.segs.Load())[0]
-	for at := int64(0); at < s.size.Load(); at += 397 {
+	for at := int64(0); at < s.Size.Load(); at += 397 {
 		old := make([]byte, 8)
 		if _, err := segmentFile(t, f, s).ReadAt(old, at); err != nil {
 			break
 		}
-		damage(t, f.fs, s.path+logSuffix, at, bytes.Repeat([]byte{0xee}, 8))
+		damage(t, f.fs, s.Path+segment.LogSuffix, at, bytes.Repeat([]byte{0xee}, 8))
 		e, err := l.Extent(0, l.End(), 1<<20, true)
 		if err == nil && e.Bytes > 0 {
 			b, err := readExtent(l, 0, e, 3000)
@@ -201,16 +202,16 @@ func TestExtentAndDamage(t *testing.T) {
 		} else if !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("damage at %d: %+v %v", at, e, err)
 		}
-		damage(t, f.fs, s.path+logSuffix, at, old)
+		damage(t, f.fs, s.Path+segment.LogSuffix, at, old)
 	}
 }
 
-func segmentFile(t *testing.T, f *fixture, s *segment) vfs.File {
+func segmentFile(t *testing.T, f *fixture, s *segment.Segment) vfs.File {
 	t.Helper()
-	h, err := f.s.files.open(s)
+	h, err := f.s.files.Open(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { f.s.files.release(h) })
-	return h.log
+	t.Cleanup(func() { f.s.files.Release(h) })
+	return h.Log
 }

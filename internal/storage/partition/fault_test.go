@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -42,7 +43,7 @@ func TestFullDisk(t *testing.T) {
 	rule := faulty.Inject(vfs.Rule{Ops: vfs.OpWrite, Pattern: "*.log", Skip: 0, Err: syscall.ENOSPC, Partial: 777})
 	free.Store(1000)
 	err := f.s.materializeOne(l, allBytes)
-	if !isNoSpace(err) || rule.Hits() == 0 {
+	if !vfs.OutOfSpace(err) || rule.Hits() == 0 {
 		t.Fatal(err)
 	}
 	f.s.failed(err) // not fatal
@@ -110,7 +111,7 @@ func TestFullDiskAnywhere(t *testing.T) {
 			rule := faulty.Inject(vfs.Rule{Ops: op, Pattern: pattern, Skip: skip, Times: 1, Err: syscall.ENOSPC, Partial: 100})
 			err = f.s.materializeOne(l, allBytes)
 			rule.Remove()
-			if (err != nil) != (rule.Hits() > 0) || err != nil && !isNoSpace(err) {
+			if (err != nil) != (rule.Hits() > 0) || err != nil && !vfs.OutOfSpace(err) {
 				t.Fatalf("op %b, call %d: %v after %d faults", op, skip, err, rule.Hits())
 			}
 			f.mustRead(l, want)
@@ -184,9 +185,9 @@ func corruptSegment(t *testing.T, position int64, bytes []byte) {
 	f.state(l)
 	size := int64(0)
 	for _, s := range *l.segs.Load() {
-		size += s.size.Load()
+		size += s.Size.Load()
 	}
-	path := (*l.segs.Load())[1].path + logSuffix
+	path := (*l.segs.Load())[1].Path + segment.LogSuffix
 	damage(t, mem, path, position, bytes)
 	for range 2 {
 		if _, err := l.Read(nil, 4, 8, 1<<20, true); !errors.Is(err, ErrCorrupt) {
@@ -218,7 +219,7 @@ func TestMissingSegmentIsCorrupt(t *testing.T) {
 		segmented(f, l, 12)
 		f.state(l)
 		at := int64(which * 4)
-		path := (*l.segs.Load())[which].path + logSuffix
+		path := (*l.segs.Load())[which].Path + segment.LogSuffix
 		if err := f.s.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -241,7 +242,7 @@ func TestDamagedPartitionDoesNotStopTheNode(t *testing.T) {
 	l, other := f.create(testID(1, 0)), f.create(testID(2, 0))
 	segmented(f, l, 12)
 	f.state(l)
-	path := (*l.segs.Load())[0].path + logSuffix
+	path := (*l.segs.Load())[0].Path + segment.LogSuffix
 	var tail []byte
 	for range 10 {
 		b := makeBatch(1, 10_000, testTime, nil)
@@ -336,11 +337,18 @@ func TestIdlePartitionIsSmall(t *testing.T) {
 // The indexes of the open segment are not synced, so a crash may leave them with any content.
 func TestDamagedIndexIsRebuilt(t *testing.T) {
 	for name, hurt := range map[string]func(f *fixture, path string){
-		"gone":    func(f *fixture, p string) { _ = f.fs.Remove(p + indexSuffix); _ = f.fs.Remove(p + timeSuffix) },
-		"zeros":   func(f *fixture, p string) { damage(f.t, f.fs, p+indexSuffix, 8, make([]byte, 64)) },
-		"time":    func(f *fixture, p string) { damage(f.t, f.fs, p+timeSuffix, 12, make([]byte, 64)) },
-		"garbage": func(f *fixture, p string) { damage(f.t, f.fs, p+indexSuffix, 8, bytes.Repeat([]byte{7, 77}, 100)) },
-		"shifted": func(f *fixture, p string) { damage(f.t, f.fs, p+indexSuffix, 24, []byte{0, 0, 0, 30, 0, 0, 11, 1}) },
+		"gone": func(f *fixture, p string) {
+			_ = f.fs.Remove(p + segment.IndexSuffix)
+			_ = f.fs.Remove(p + segment.TimeSuffix)
+		},
+		"zeros": func(f *fixture, p string) { damage(f.t, f.fs, p+segment.IndexSuffix, 8, make([]byte, 64)) },
+		"time":  func(f *fixture, p string) { damage(f.t, f.fs, p+segment.TimeSuffix, 12, make([]byte, 64)) },
+		"garbage": func(f *fixture, p string) {
+			damage(f.t, f.fs, p+segment.IndexSuffix, 8, bytes.Repeat([]byte{7, 77}, 100))
+		},
+		"shifted": func(f *fixture, p string) {
+			damage(f.t, f.fs, p+segment.IndexSuffix, 24, []byte{0, 0, 0, 30, 0, 0, 11, 1})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, vfs.NewMem(), nil)
@@ -352,7 +360,7 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 			}
 			segmented(f, l, 40)
 			f.state(l)
-			path := (*l.segs.Load())[0].path
+			path := (*l.segs.Load())[0].Path
 			if err := f.s.Close(); err != nil {
 				t.Fatal(err)
 			}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 var pushBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -72,7 +73,7 @@ func (l *Log) gapEnd(from, to int64) (epoch int32, end int64, err error) {
 		return epoch, to, nil
 	}
 	if segs := l.segs.Load(); from < l.segEnd.Load() && segs != nil {
-		return epoch, min(to, (*segs)[segmentOf(*segs, from)].end.Load()), nil
+		return epoch, min(to, (*segs)[segment.Find(*segs, from)].End.Load()), nil
 	}
 	return epoch, min(to, l.view[l.find(from)].last()+1), nil
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
 // With thousands of partitions, segment writes are small and most of their time is spent waiting for syncs. So several
@@ -171,7 +173,7 @@ func severity(err error) int {
 		return 1
 	case isTemporary(err), errors.Is(err, ErrDropped):
 		return 2
-	case isNoSpace(err), errors.Is(err, ErrNoSpace):
+	case vfs.OutOfSpace(err), errors.Is(err, ErrNoSpace):
 		return 3
 	}
 	return 4

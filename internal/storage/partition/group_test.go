@@ -187,7 +187,7 @@ func TestFullDiskInAGroup(t *testing.T) {
 			Skip: skip, Times: 1, Err: syscall.ENOSPC}) // not the WAL
 		err := f.s.writeTails(logs)
 		rule.Remove()
-		if isNoSpace(err) != (rule.Hits() > 0) {
+		if vfs.OutOfSpace(err) != (rule.Hits() > 0) {
 			t.Fatalf("call %d: %v after %d faults", skip, err, rule.Hits())
 		}
 		if err := f.writeAndSave(logs); err != nil {
@@ -234,34 +234,6 @@ func TestLogHasOneTurnInAGroup(t *testing.T) {
 	}
 	if len(g.turns) != 2 {
 		t.Fatalf("%d turns", len(g.turns))
-	}
-}
-
-// While one segment is being opened, another can be read.
-func TestOpeningASegmentDelaysNoOther(t *testing.T) {
-	disk := vfs.NewFaulty(vfs.NewMem())
-	var during atomic.Pointer[func()]
-	disk.Before = func(op vfs.Op, path string) {
-		if op == vfs.OpOpen && strings.HasSuffix(path, logSuffix) {
-			if fn := during.Swap(nil); fn != nil {
-				(*fn)()
-			}
-		}
-	}
-	f := newFixture(t, disk, nil)
-	logs, batch := f.withTails(2, 1000)
-	f.materialize(logs[0])
-	read := func() {
-		if !f.s.files.mu.TryLock() {
-			t.Fatal("the cache is locked while a file is opened")
-		}
-		f.s.files.mu.Unlock()
-		f.mustRead(logs[0], batch)
-	}
-	during.Store(&read)
-	f.materialize(logs[1])
-	if during.Load() != nil {
-		t.Fatal("no segment was opened")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -176,7 +177,7 @@ func TestDamagedIndexGivesNoWrongAnswer(t *testing.T) {
 	intact := map[string][]byte{}
 	var names []string
 	for _, s := range *x.l.segs.Load() {
-		for _, name := range []string{s.path + indexSuffix, s.path + timeSuffix} {
+		for _, name := range []string{s.Path + segment.IndexSuffix, s.Path + segment.TimeSuffix} {
 			b, err := vfs.ReadFile(x.fs, name)
 			if err != nil {
 				t.Fatal(err)
@@ -202,7 +203,7 @@ func TestDamagedIndexGivesNoWrongAnswer(t *testing.T) {
 		good := intact[name]
 		at := rng.IntN(len(good))
 		if rng.IntN(2) == 0 { // the last entries decide the largest timestamp
-			at = len(good) - 1 - rng.IntN(2*timeEntry)
+			at = len(good) - 1 - rng.IntN(2*segment.TimeEntry)
 		}
 		bad := bytes.Clone(good[at:min(at+1+rng.IntN(100), len(good))])
 		switch rng.IntN(4) {
@@ -234,13 +235,13 @@ func TestHoleInAnIndexIsRepaired(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	damage(t, x.fs, segs[0].path+indexSuffix, 500*indexEntry, make([]byte, 3000*indexEntry))
-	segs[0].setGrowing(true)
+	damage(t, x.fs, segs[0].Path+segment.IndexSuffix, 500*segment.IndexEntry, make([]byte, 3000*segment.IndexEntry))
+	segs[0].SetGrowing(true)
 	x.disk.changes.Store(0)
 	if x.checkAt(3000); x.disk.changes.Load() > 0 {
 		t.Fatal("the indexes were changed under their writer")
 	}
-	segs[0].setGrowing(false)
+	segs[0].SetGrowing(false)
 	x.checkAt(3000)
 	x.add(100, rising)
 	x.state(x.l)
@@ -261,7 +262,7 @@ func TestDamagedBatchKeepsTheIndexes(t *testing.T) {
 		x.add(4000, rising)
 		x.state(x.l)
 		s := (*x.l.segs.Load())[0]
-		damage(t, x.fs, s.path+logSuffix, offset*s.size.Load()/4000, make([]byte, recordbatch.HeaderSize))
+		damage(t, x.fs, s.Path+segment.LogSuffix, offset*s.Size.Load()/4000, make([]byte, recordbatch.HeaderSize))
 		x.restart()
 		for range 2 {
 			x.disk.read.Store(0)

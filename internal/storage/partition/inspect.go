@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
@@ -166,7 +167,7 @@ func (r *Inspected) segmentBatches(take func(*recordbatch.Batch) error) error {
 	if active.base < 0 {
 		return checkCover(nil, r.Start, r.SegmentEnd, active)
 	}
-	names, err := segmentNames(r.log.store.fs, r.log.dir())
+	names, err := segment.Names(r.log.store.fs, r.log.dir())
 	if err != nil {
 		return err
 	}
@@ -175,17 +176,17 @@ func (r *Inspected) segmentBatches(take func(*recordbatch.Batch) error) error {
 		return err
 	}
 	for i, name := range names {
-		if i+1 < len(names) && names[i+1].base <= r.Start {
+		if i+1 < len(names) && names[i+1].Base <= r.Start {
 			continue // deleted by retention
 		}
 		size, recorded, sum := int64(-1), uint32(0), uint32(0)
-		if name.base == active.base {
+		if name.Base == active.base {
 			size = active.bytes
-		} else if f := findSealed(r.log.recorded, name.base); f != nil {
+		} else if f := findSealed(r.log.recorded, name.Base); f != nil {
 			size, recorded = f.bytes, f.sum
 		}
-		path := name.segment(r.log.dir()).path
-		if err := r.segmentFile(path+logSuffix, size, func(b *recordbatch.Batch) error {
+		path := name.In(r.log.dir()).Path
+		if err := r.segmentFile(path+segment.LogSuffix, size, func(b *recordbatch.Batch) error {
 			batch := sumOf(&b.Header)
 			sum = batch.Extend(sum)
 			return take(b)

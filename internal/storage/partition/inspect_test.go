@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
@@ -131,7 +132,7 @@ func flipBit(t *testing.T, mem *vfs.Mem, path string, at int64) {
 
 // flipBits flips a bit in a segment, then one in the WAL. Both must be detected.
 func flipBits(t *testing.T, mem *vfs.Mem, r *Inspected) {
-	flipBit(t, mem, newSegment(r.log.dir(), r.log.active.base).path+logSuffix, 300)
+	flipBit(t, mem, segment.New(r.log.dir(), r.log.active.base).Path+segment.LogSuffix, 300)
 	if err := inspected(t, mem)[r.ID].Batches(func(BatchSum) error { return nil }); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a flipped bit in a segment: %v", err)
 	}
@@ -177,7 +178,7 @@ func TestChecksumSome(t *testing.T) {
 	if err != nil || crc != last || total != 49 || steps < 10 || last == want {
 		t.Errorf("%d batches in %d steps, %08x, at once %08x, %v", total, steps, crc, last, err)
 	}
-	flipBit(t, mem, newSegment(l.dir(), l.active.base).path+logSuffix, 3*l.active.bytes/4)
+	flipBit(t, mem, segment.New(l.dir(), l.active.base).Path+segment.LogSuffix, 3*l.active.bytes/4)
 	if _, _, at, err := l.ChecksumSome(0, 0, 60, 1<<30); !errors.Is(err, ErrCorrupt) || at != 44 { // of 30 batches of 2 records
 		t.Errorf("damage is reported at %d: %v", at, err)
 	}

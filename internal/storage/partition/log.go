@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
 
@@ -27,7 +28,7 @@ const entryBytes = 40
 
 func (e *entry) last() int64   { return e.base + int64(e.delta&^inState) }
 func (e *entry) carried() bool { return e.delta&inState != 0 }
-func (e *entry) gap() bool     { return e.maxTs == noMaxTs } // see recordbatch.Header.Gap
+func (e *entry) gap() bool     { return e.maxTs == segment.NoMaxTs } // see recordbatch.Header.Gap
 func (e *entry) ref() wal.Ref  { return wal.Ref{Seq: e.seq, Off: e.off, Len: e.len} }
 
 // size returns the batch's size in bytes. It is 0 for carried batches, whose size is not known without reading them.
@@ -79,11 +80,11 @@ type Log struct {
 	unsavedAges  bool // producers were replayed or have expired since the last State
 	active       activeMark
 	sub          *wal.Sub
-	ready        bool       // in Store.ready
-	dirty        bool       // segments below the start may exist
-	dirtySeq     uint64     // the WAL commit that made them obsolete; they are removed once it is durable
-	hadFiles     bool       // there were segments before a Reset
-	stale        []*segment // segments from before a Reset; their files may be open
+	ready        bool               // in Store.ready
+	dirty        bool               // segments below the start may exist
+	dirtySeq     uint64             // the WAL commit that made them obsolete; they are removed once it is durable
+	hadFiles     bool               // there were segments before a Reset
+	stale        []*segment.Segment // segments from before a Reset; their files may be open
 	fillBatch    []byte
 	fillPrefix   prefix
 	goal         cleanPair    // of the cleaner
@@ -100,7 +101,7 @@ type Log struct {
 	fetched  atomic.Bool // a snapshot was read since the last write to a segment
 
 	segMu sync.Mutex // held while the segment list is read or changed
-	segs  atomic.Pointer[[]*segment]
+	segs  atomic.Pointer[[]*segment.Segment]
 
 	version  atomic.Pointer[version]
 	replaced []*version   // versions whose old segments may still exist; guarded by Store.maint

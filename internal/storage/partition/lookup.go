@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 const (
@@ -28,8 +29,8 @@ func (l *Log) SizeUpTo(from, limit, enough int64) int64 {
 		if err != nil {
 			return 1 // not 0, which would make the caller wait forever: the next read returns the error
 		}
-		for i := max(segmentOf(segs, from), 0); i < len(segs) && segs[i].base < limit && n < enough; i++ {
-			n += segs[i].size.Load()
+		for i := max(segment.Find(segs, from), 0); i < len(segs) && segs[i].Base < limit && n < enough; i++ {
+			n += segs[i].Size.Load()
 		}
 		from = segEnd
 	}
@@ -79,7 +80,7 @@ func (l *Log) MaxTimestamp() (TimeOffset, error) {
 		if err != nil {
 			return noTimeOffset, err
 		}
-		if largest == noMaxTs {
+		if largest == segment.NoMaxTs {
 			return noTimeOffset, nil
 		}
 		return l.OffsetForTime(largest)
@@ -87,15 +88,15 @@ func (l *Log) MaxTimestamp() (TimeOffset, error) {
 	return noTimeOffset, fmt.Errorf("search %s for the largest timestamp: batches moved on every attempt", l.id)
 }
 
-// largestTime returns the largest max timestamp of the batches from the log start on, or noMaxTs if there are none.
+// largestTime returns the largest max timestamp of the batches from the log start on, or segment.NoMaxTs if there are none.
 func (l *Log) largestTime(start int64) (int64, error) {
-	largest := int64(noMaxTs)
+	largest := int64(segment.NoMaxTs)
 	segs, err := l.segments()
 	if err != nil {
 		return 0, err
 	}
 	for _, s := range segs {
-		if s.end.Load() <= start {
+		if s.End.Load() <= start {
 			continue
 		}
 		ts, err := l.scanMaxTs(s, start)
@@ -112,26 +113,26 @@ func (l *Log) largestTime(start int64) (int64, error) {
 }
 
 // scanMaxTs returns the largest batch timestamp in a segment from offset start on.
-func (l *Log) scanMaxTs(s *segment, start int64) (int64, error) {
+func (l *Log) scanMaxTs(s *segment.Segment, start int64) (int64, error) {
 	overall, err := l.segmentMaxTs(s)
-	if err != nil || start <= s.base {
+	if err != nil || start <= s.Base {
 		return overall, err
 	}
 	// Usually a batch from start on has the largest timestamp of the whole segment, and the index finds it.
 	if at, err := l.findTimeInSegment(s, start, func(maxTs int64) bool { return maxTs >= overall }, overall); err != nil || at >= 0 {
 		return overall, err
 	}
-	h, err := l.store.files.open(s)
+	h, err := l.store.files.Open(s)
 	if err != nil {
 		return 0, fmt.Errorf("read timestamps of %s: %w", l.id, err)
 	}
-	defer l.store.files.release(h)
-	pos, err := h.lookupOffset(start)
+	defer l.store.files.Release(h)
+	pos, err := h.LookupOffset(start)
 	if err != nil {
 		return 0, err
 	}
-	largest := int64(noMaxTs)
-	err = h.scan(pos, s.size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
+	largest := int64(segment.NoMaxTs)
+	err = h.Scan(pos, s.Size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
 		if hdr.LastOffset() >= start {
 			largest = max(largest, hdr.MaxTimestamp)
 		}
@@ -141,16 +142,16 @@ func (l *Log) scanMaxTs(s *segment, start int64) (int64, error) {
 }
 
 // segmentMaxTs returns the largest batch timestamp in a segment.
-func (l *Log) segmentMaxTs(s *segment) (int64, error) {
-	if s.prepared.Load() {
-		return s.maxTs.Load(), nil
+func (l *Log) segmentMaxTs(s *segment.Segment) (int64, error) {
+	if s.Prepared() {
+		return s.MaxTs.Load(), nil
 	}
-	h, err := l.store.files.open(s)
+	h, err := l.store.files.Open(s)
 	if err != nil {
 		return 0, fmt.Errorf("read timestamps of %s: %w", l.id, err)
 	}
-	defer l.store.files.release(h)
-	return s.maxTs.Load(), nil
+	defer l.store.files.Release(h)
+	return s.MaxTs.Load(), nil
 }
 
 // eachView calls fn for the view's entries from offset from on until fn returns false. It releases the lock regularly.
@@ -231,7 +232,7 @@ func (l *Log) findTimeOnce(from int64, want func(maxTs int64) bool, tsMs int64) 
 		if err != nil {
 			return -1, err
 		}
-		for i := max(segmentOf(segs, from), 0); i < len(segs); i++ {
+		for i := max(segment.Find(segs, from), 0); i < len(segs); i++ {
 			ts, err := l.segmentMaxTs(segs[i])
 			if err != nil {
 				return -1, l.segmentError(segs, from, err)
@@ -259,25 +260,25 @@ func (l *Log) findTimeOnce(from int64, want func(maxTs int64) bool, tsMs int64) 
 	return found, nil
 }
 
-func (l *Log) findTimeInSegment(s *segment, from int64, want func(maxTs int64) bool, tsMs int64) (int64, error) {
-	h, err := l.store.files.open(s)
+func (l *Log) findTimeInSegment(s *segment.Segment, from int64, want func(maxTs int64) bool, tsMs int64) (int64, error) {
+	h, err := l.store.files.Open(s)
 	if err != nil {
 		return -1, err
 	}
-	defer l.store.files.release(h)
-	pos, err := h.lookupTime(tsMs)
+	defer l.store.files.Release(h)
+	pos, err := h.LookupTime(tsMs)
 	if err != nil {
 		return -1, err
 	}
-	if from > s.base {
-		p, err := h.lookupOffset(from)
+	if from > s.Base {
+		p, err := h.LookupOffset(from)
 		if err != nil {
 			return -1, err
 		}
 		pos = max(pos, p)
 	}
 	found := int64(-1)
-	err = h.scanBy(walkBlock, pos, s.size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
+	err = h.ScanBy(segment.WalkBlock, pos, s.Size.Load(), func(hdr *recordbatch.Header, _ int64) bool {
 		if hdr.LastOffset() >= from && want(hdr.MaxTimestamp) {
 			found = max(hdr.BaseOffset, from)
 			return false
@@ -295,8 +296,8 @@ func (l *Log) SegmentInfos() ([]SegmentInfo, error) {
 	}
 	out := make([]SegmentInfo, 0, len(segs)+1)
 	for _, s := range segs {
-		if end := s.end.Load(); end > l.Start() {
-			out = append(out, SegmentInfo{BaseOffset: s.base, EndOffset: end, Bytes: s.size.Load()})
+		if end := s.End.Load(); end > l.Start() {
+			out = append(out, SegmentInfo{BaseOffset: s.Base, EndOffset: end, Bytes: s.Size.Load()})
 		}
 	}
 	l.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -105,7 +106,7 @@ func (s *Store) judge(err error, complainedAt *time.Time) (closed bool) {
 // WAL are handled elsewhere. After any other error the state of the disk is unknown, which is fatal.
 func (s *Store) failed(err error) {
 	switch {
-	case isNoSpace(err), errors.Is(err, ErrNoSpace):
+	case vfs.OutOfSpace(err), errors.Is(err, ErrNoSpace):
 		if !s.noSpace.Swap(true) {
 			s.logger.Error("disk is full: refusing appends", "error", err)
 		}
@@ -116,7 +117,7 @@ func (s *Store) failed(err error) {
 }
 
 // isDamage reports whether an error concerns the data of one partition only.
-func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, errSegmentGone) }
+func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, segment.ErrGone) }
 
 // isTemporary reports whether an error of the maintenance needs no handling but another attempt.
 func isTemporary(err error) bool {

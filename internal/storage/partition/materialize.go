@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 const (
@@ -31,26 +31,26 @@ var errAbandoned = errors.New("partition: log changed while a segment was writte
 // ends with conclude. Those of different logs may write at the same time.
 type materializer struct {
 	l       *Log
-	segs    []*segment
-	known   int           // number of segs that were already published
-	h       *segmentFiles // of the last segment, until close
-	last    *segment      // the one that is written to
+	segs    []*segment.Segment
+	known   int              // number of segs that were already published
+	h       *segment.Files   // of the last segment, until close
+	last    *segment.Segment // the one that is written to
 	cfg     LogConfig
 	buf     []byte
 	at      int64 // position of buf in the file
 	left    int64 // bytes still to take from the WAL
-	created []*segment
+	created []*segment.Segment
 	dirs    []string     // directories that must be synced before the created segments are published
 	done    []segmentEnd // segments sealed so far
 	next    int64        // offset after the last batch written
 	gaps    bool         // the last segment may have gaps
-	firstTs int64        // max timestamp of the last segment's first batch; noMaxTs if empty
+	firstTs int64        // max timestamp of the last segment's first batch; NoMaxTs if empty
 	gen     uint32       // the log's viewGen at the start
 }
 
 // segmentEnd is the new end of a segment, to be published.
 type segmentEnd struct {
-	seg  *segment
+	seg  *segment.Segment
 	size int64
 	end  int64
 	gaps bool
@@ -104,7 +104,7 @@ func (s *Store) writeSegments(l *Log, enough, seal int64) (*materializer, error)
 			break
 		}
 	}
-	sealed := err == nil && m.h != nil && m.h.seg.base < seal && m.at+int64(len(m.buf)) > 0
+	sealed := err == nil && m.h != nil && m.h.Seg.Base < seal && m.at+int64(len(m.buf)) > 0
 	if sealed {
 		err = m.roll(m.next) // the new segment is empty until the next write
 	}
@@ -124,7 +124,7 @@ func (s *Store) writeSegments(l *Log, enough, seal int64) (*materializer, error)
 // close releases the files and the buffer, so that the other logs of a group can use them.
 func (m *materializer) close() {
 	if m.h != nil {
-		m.l.store.files.release(m.h)
+		m.l.store.files.Release(m.h)
 	}
 	m.l.store.buffers.put(m.buf)
 	m.h, m.buf = nil, nil
@@ -136,7 +136,7 @@ func (m *materializer) conclude(err error) error {
 		err = m.abandon(err)
 	}
 	if m.known > 0 {
-		m.segs[m.known-1].setGrowing(false)
+		m.segs[m.known-1].SetGrowing(false)
 	}
 	return err
 }
@@ -144,21 +144,21 @@ func (m *materializer) conclude(err error) error {
 // open takes a buffer and opens the last segment, if there is one, to continue it. The caller must call close, even after
 // an error.
 func (m *materializer) open(active activeMark) (err error) {
-	m.buf, m.firstTs = m.l.store.buffers.take(), noMaxTs
+	m.buf, m.firstTs = m.l.store.buffers.take(), segment.NoMaxTs
 	if active.base < 0 {
 		return nil
 	}
 	last := m.segs[len(m.segs)-1]
-	last.setGrowing(true)
+	last.SetGrowing(true)
 	m.last = last
-	if m.h, err = m.l.store.files.open(last); err != nil {
+	if m.h, err = m.l.store.files.Open(last); err != nil {
 		return err
 	}
-	m.at, m.gaps = last.size.Load(), last.gaps.Load()
+	m.at, m.gaps = last.Size.Load(), last.Gaps.Load()
 	if err = m.cutRest(); err != nil {
 		return err
 	}
-	err = m.h.scanBy(recordbatch.HeaderSize, 0, m.at, func(hdr *recordbatch.Header, _ int64) bool {
+	err = m.h.ScanBy(recordbatch.HeaderSize, 0, m.at, func(hdr *recordbatch.Header, _ int64) bool {
 		m.firstTs = hdr.MaxTimestamp
 		return false
 	})
@@ -168,12 +168,12 @@ func (m *materializer) open(active activeMark) (err error) {
 // cutRest truncates the segment after its last batch. An abandoned attempt leaves extra bytes there if it cannot
 // reopen the file.
 func (m *materializer) cutRest() error {
-	size, err := m.h.log.Size()
+	size, err := m.h.Log.Size()
 	if err == nil && size > m.at {
-		err = m.h.log.Truncate(m.at)
+		err = m.h.Log.Truncate(m.at)
 	}
 	if err != nil {
-		return fmt.Errorf("truncate segment %s: %w", m.h.seg.path, err)
+		return fmt.Errorf("truncate segment %s: %w", m.h.Seg.Path, err)
 	}
 	return nil
 }
@@ -234,11 +234,10 @@ func (m *materializer) place(i int) error {
 			m.gaps, m.next = true, hdr.LastOffset()+1
 			continue
 		}
-		if m.firstTs == noMaxTs {
+		if m.firstTs == segment.NoMaxTs {
 			m.firstTs = hdr.MaxTimestamp
 		}
-		seg := m.h.seg
-		seg.w.add(hdr.BaseOffset, seg.base, m.at+int64(i), hdr.MaxTimestamp, int64(size), m.cfg.IndexIntervalBytes)
+		m.h.Seg.Index(&hdr, m.at+int64(i), m.cfg.IndexIntervalBytes)
 		m.next = hdr.LastOffset() + 1
 		i += size
 	}
@@ -252,13 +251,13 @@ func (m *materializer) mustRoll(hdr *recordbatch.Header, position int64) bool {
 	if m.h == nil {
 		return true
 	}
-	if hdr.LastOffset()-m.h.seg.base > math.MaxInt32 {
+	if hdr.LastOffset()-m.h.Seg.Base > math.MaxInt32 {
 		return true
 	}
 	if position == 0 || hdr.Gap() {
 		return false
 	}
-	return position+int64(hdr.Size()) > min(m.cfg.SegmentBytes, maxSegmentBytes) ||
+	return position+int64(hdr.Size()) > min(m.cfg.SegmentBytes, segment.MaxBytes) ||
 		m.cfg.SegmentMs > 0 && m.age(hdr) > m.cfg.SegmentMs
 }
 
@@ -268,7 +267,7 @@ func (m *materializer) age(hdr *recordbatch.Header) int64 {
 	if m.firstTs >= 0 {
 		return hdr.MaxTimestamp - m.firstTs
 	}
-	return m.l.store.opts.Now().UnixMilli() - m.h.seg.openedMs
+	return m.l.store.opts.Now().UnixMilli() - m.h.Seg.OpenedMs
 }
 
 // write writes the first n bytes of buf to the file and starts their write-back.
@@ -276,16 +275,16 @@ func (m *materializer) write(n int) error {
 	if n == 0 {
 		return nil
 	}
-	path := m.h.seg.path
-	if _, err := m.h.log.WriteAt(m.buf[:n], m.at); err != nil {
+	path := m.h.Seg.Path
+	if _, err := m.h.Log.WriteAt(m.buf[:n], m.at); err != nil {
 		return fmt.Errorf("write segment %s: %w", path, err)
 	}
-	if err := m.h.log.SyncRange(m.at, int64(n)); err != nil {
+	if err := m.h.Log.SyncRange(m.at, int64(n)); err != nil {
 		return fmt.Errorf("write back segment %s: %w", path, err)
 	}
 	m.at += int64(n)
 	m.buf = m.buf[:copy(m.buf, m.buf[n:])]
-	return m.h.seg.w.flush(m.h)
+	return m.h.FlushIndexes()
 }
 
 // roll seals the last segment and creates the next one at offset base.
@@ -295,11 +294,11 @@ func (m *materializer) roll(base int64) error {
 		if err := m.finish(); err != nil {
 			return err
 		}
-		if err := errors.Join(m.h.index.Sync(), m.h.time.Sync()); err != nil {
-			return fmt.Errorf("sync indexes of %s: %w", m.h.seg.path, err)
+		if err := m.h.SyncIndexes(); err != nil {
+			return fmt.Errorf("sync indexes of %s: %w", m.h.Seg.Path, err)
 		}
-		m.done = append(m.done, segmentEnd{seg: m.h.seg, size: m.at, end: base, gaps: m.gaps})
-		s.files.release(m.h)
+		m.done = append(m.done, segmentEnd{seg: m.h.Seg, size: m.at, end: base, gaps: m.gaps})
+		s.files.Release(m.h)
 		m.h = nil
 	}
 	dir := m.l.dir()
@@ -309,14 +308,14 @@ func (m *materializer) roll(base int64) error {
 			return err
 		}
 	}
-	seg := newSegment(dir, base)
-	seg.openedMs = s.opts.Now().UnixMilli()
+	seg := segment.New(dir, base)
+	seg.OpenedMs = s.opts.Now().UnixMilli()
 	m.created = append(m.created, seg)
-	h, err := s.files.create(seg)
+	h, err := s.files.Create(seg)
 	if err != nil {
 		return err
 	}
-	m.h, m.at, m.firstTs, m.gaps = h, 0, noMaxTs, false
+	m.h, m.at, m.firstTs, m.gaps = h, 0, segment.NoMaxTs, false
 	m.segs = append(m.segs, seg)
 	m.last, m.dirs = seg, append(m.dirs, dir)
 	if first {
@@ -331,12 +330,12 @@ func (m *materializer) emptyDir(dir string) error {
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("make directory of %s: %w", m.l.id, err)
 	}
-	names, err := segmentNames(fsys, dir)
+	names, err := segment.Names(fsys, dir)
 	if err != nil {
 		return fmt.Errorf("list directory of %s: %w", m.l.id, err)
 	}
 	for _, name := range names {
-		if err := removeSegment(fsys, name.segment(dir).path); err != nil {
+		if err := segment.Remove(fsys, name.In(dir).Path); err != nil {
 			return fmt.Errorf("empty directory of %s: %w", m.l.id, err)
 		}
 	}
@@ -348,8 +347,8 @@ func (m *materializer) finish() error {
 	if err := m.write(len(m.buf)); err != nil {
 		return err
 	}
-	if err := m.h.log.Sync(); err != nil {
-		return fmt.Errorf("sync segment %s: %w", m.h.seg.path, err)
+	if err := m.h.Log.Sync(); err != nil {
+		return fmt.Errorf("sync segment %s: %w", m.h.Seg.Path, err)
 	}
 	m.evict()
 	return nil
@@ -362,9 +361,9 @@ func (m *materializer) evict() {
 	if m.l.fetched.Swap(false) || !m.l.follower.Load() || m.cfg.Compact {
 		return
 	}
-	from, to := max(m.h.seg.size.Load(), scanBlock)&^(writeAlign-1), m.at&^(writeAlign-1)
+	from, to := max(m.h.Seg.Size.Load(), segment.ScanBlock)&^(writeAlign-1), m.at&^(writeAlign-1)
 	if from < to {
-		m.h.log.Evict(from, to-from)
+		m.h.Log.Evict(from, to-from)
 	}
 }
 
@@ -390,10 +389,7 @@ func (m *materializer) publish() error {
 // show adds the written data to the log's segments. The caller holds the log's segMu and mu.
 func (m *materializer) show() {
 	for _, d := range append(m.done, segmentEnd{seg: m.last, size: m.at, end: m.next, gaps: m.gaps}) {
-		d.seg.end.Store(d.end) // first, because no batch may end above it
-		d.seg.size.Store(d.size)
-		d.seg.gaps.Store(d.gaps)
-		d.seg.maxTs.Store(d.seg.w.maxTs)
+		d.seg.Publish(d.size, d.end, d.gaps)
 	}
 	m.l.segs.Store(&m.segs)
 	m.l.active = m.mark()
@@ -401,29 +397,29 @@ func (m *materializer) show() {
 }
 
 // mark identifies what was written to the last segment.
-func (m *materializer) mark() activeMark { return activeMark{base: m.last.base, bytes: m.at} }
+func (m *materializer) mark() activeMark { return activeMark{base: m.last.Base, bytes: m.at} }
 
 // abandon removes what was written and not published. The batches are still in the WAL.
 func (m *materializer) abandon(cause error) error {
 	s := m.l.store
 	for _, seg := range m.created {
-		s.files.forget(seg)
-		if err := removeSegment(s.fs, seg.path); err != nil {
-			s.logger.Warn("cannot remove an unfinished segment", "segment", seg.path, "error", err)
+		s.files.Forget(seg)
+		if err := segment.Remove(s.fs, seg.Path); err != nil {
+			s.logger.Warn("cannot remove an unfinished segment", "segment", seg.Path, "error", err)
 		}
 	}
 	if n := m.known; n > 0 {
 		last := m.segs[n-1]
-		if h, err := s.files.acquire(last, os.O_RDWR); err == nil {
-			if err := h.log.Truncate(last.size.Load()); err != nil {
-				s.logger.Warn("cannot truncate an unfinished segment", "segment", last.path, "error", err)
+		if h, err := s.files.OpenUnchecked(last); err == nil {
+			if err := h.Log.Truncate(last.Size.Load()); err != nil {
+				s.logger.Warn("cannot truncate an unfinished segment", "segment", last.Path, "error", err)
 			}
-			s.files.release(h)
+			s.files.Release(h)
 		}
-		if err := cutAborted(s.fs, last, last.end.Load()); err != nil {
-			s.logger.Warn("cannot truncate an unfinished list of aborted transactions", "segment", last.path, "error", err)
+		if err := last.CutAborted(s.fs, last.End.Load()); err != nil {
+			s.logger.Warn("cannot truncate an unfinished list of aborted transactions", "segment", last.Path, "error", err)
 		}
-		last.prepared.Store(false)
+		last.Unprepare()
 	}
 	if errors.Is(cause, errAbandoned) {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 // piece is a part of a log that retention deletes as a whole: a segment, or a segment's worth of records that are only
@@ -18,7 +19,7 @@ type piece struct {
 
 // filedPieces are the pieces of a log's segments at one time.
 type filedPieces struct {
-	segs   *[]*segment // every write to segments replaces this list
+	segs   *[]*segment.Segment // every write to segments replaces this list
 	pieces []piece
 	err    error
 }
@@ -63,7 +64,7 @@ func (l *Log) segmentPieces() ([]piece, error) {
 	var out []piece
 	start := l.Start()
 	for _, seg := range segs {
-		if seg.end.Load() <= start || seg.size.Load() == 0 { // K10: a segment without records does not stop retention
+		if seg.End.Load() <= start || seg.Size.Load() == 0 { // K10: a segment without records does not stop retention
 			continue
 		}
 		ts, err := l.segmentMaxTs(seg)
@@ -71,13 +72,13 @@ func (l *Log) segmentPieces() ([]piece, error) {
 			return nil, err
 		}
 		if ts < 0 {
-			info, err := l.store.fs.Stat(seg.path + logSuffix)
+			info, err := l.store.fs.Stat(seg.Path + segment.LogSuffix)
 			if err != nil {
-				return nil, fmt.Errorf("find age of segment %s: %w", seg.path, err)
+				return nil, fmt.Errorf("find age of segment %s: %w", seg.Path, err)
 			}
 			ts = info.ModTime().UnixMilli()
 		}
-		out = append(out, piece{end: seg.end.Load(), bytes: seg.size.Load(), maxTs: ts})
+		out = append(out, piece{end: seg.End.Load(), bytes: seg.Size.Load(), maxTs: ts})
 	}
 	return out, nil
 }
@@ -93,7 +94,7 @@ func (l *Log) viewPieces(cfg *LogConfig, carried map[int64]int64) (out []piece) 
 		}
 		late := cfg.SegmentMs > 0 && firstTs >= 0 && e.maxTs > firstTs && e.maxTs-firstTs > cfg.SegmentMs
 		if len(out) == 0 || late || out[len(out)-1].bytes+size > cfg.SegmentBytes {
-			out, firstTs = append(out, piece{maxTs: noMaxTs}), recordbatch.NoTimestamp
+			out, firstTs = append(out, piece{maxTs: segment.NoMaxTs}), recordbatch.NoTimestamp
 		}
 		if firstTs < 0 {
 			firstTs = e.maxTs

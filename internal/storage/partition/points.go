@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
@@ -64,10 +65,10 @@ func (l *Log) RaiseVerbatim(v int64) error {
 // sealedFile describes a sealed segment that may have gaps. Its end and size are recorded, so that a lost tail is not
 // mistaken for a gap (K1).
 type sealedFile struct {
-	segmentName
+	segment.Name
 	end   int64 // exclusive
 	bytes int64
-	sum   uint32 // see segment.sum
+	sum   uint32 // see segment.Segment.Sum
 }
 
 // sealedFiles returns the sealed segments that may have gaps, in order. The caller holds mu.
@@ -78,8 +79,8 @@ func (l *Log) sealedFiles() []sealedFile {
 	}
 	var out []sealedFile
 	for _, s := range (*segs)[:max(len(*segs)-1, 0)] { // the last one is in the State's active mark
-		if s.gaps.Load() {
-			out = append(out, sealedFile{s.segmentName, s.end.Load(), s.size.Load(), s.sum})
+		if s.Gaps.Load() {
+			out = append(out, sealedFile{s.Name, s.End.Load(), s.Size.Load(), s.Sum})
 		}
 	}
 	return out
@@ -100,7 +101,7 @@ func (l *Log) encodeClean() []byte {
 	b = binary.AppendVarint(b, l.verbatim.Load())
 	b = binary.AppendUvarint(b, uint64(len(files)))
 	for _, f := range files {
-		for _, v := range []int64{f.base, f.end - f.base, f.bytes, int64(f.gen), int64(f.sum)} {
+		for _, v := range []int64{f.Base, f.end - f.Base, f.bytes, int64(f.Gen), int64(f.sum)} {
 			b = binary.AppendVarint(b, v)
 		}
 	}
@@ -122,10 +123,10 @@ func (l *Log) applySections(sections []section) error {
 		l.verbatim.Store(d.Varlong())
 		next := int64(0)
 		for n := d.Uvarint(); n > 0 && d.Ok(); n-- {
-			f := sealedFile{segmentName: segmentName{base: d.Varlong()}}
-			f.end, f.bytes, f.gen, f.sum = f.base+d.Varlong(), d.Varlong(), uint32(d.Varlong()), uint32(d.Varlong())
-			if f.base < next || f.end <= f.base || f.bytes < 0 {
-				return fmt.Errorf("read state of %s, cleaned segment %d: %w", l.id, f.base, ErrCorrupt)
+			f := sealedFile{Name: segment.Name{Base: d.Varlong()}}
+			f.end, f.bytes, f.Gen, f.sum = f.Base+d.Varlong(), d.Varlong(), uint32(d.Varlong()), uint32(d.Varlong())
+			if f.Base < next || f.end <= f.Base || f.bytes < 0 {
+				return fmt.Errorf("read state of %s, cleaned segment %d: %w", l.id, f.Base, ErrCorrupt)
 			}
 			l.recorded, next = append(l.recorded, f), f.end
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
 
@@ -215,7 +216,7 @@ func (l *Log) readSegments(v *version, dst []byte, from, limit int64, maxBytes i
 	if err != nil {
 		return dst, err
 	}
-	i, segEnd := segmentOf(segs, from), l.segEnd.Load()
+	i, segEnd := segment.Find(segs, from), l.segEnd.Load()
 	if i < 0 {
 		return dst, l.segmentError(segs, from, fmt.Errorf("no segment holds it: %w", ErrCorrupt))
 	}
@@ -230,17 +231,17 @@ func (l *Log) readSegments(v *version, dst []byte, from, limit int64, maxBytes i
 		if !errors.Is(err, errGap) {
 			return dst, l.segmentError(segs, from, err)
 		}
-		at = segs[i].end.Load()
+		at = segs[i].End.Load()
 	}
 	return dst, nil
 }
 
 // segmentError returns the error for a failed read of segs at from.
-func (l *Log) segmentError(segs []*segment, from int64, err error) error {
+func (l *Log) segmentError(segs []*segment.Segment, from int64, err error) error {
 	if now := l.segs.Load(); l.Start() > from || l.segEnd.Load() <= from || now == nil || !slices.Equal(*now, segs) {
 		return errMoved // this may have caused the error
 	}
-	if errors.Is(err, errSegmentGone) {
+	if errors.Is(err, segment.ErrGone) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return fmt.Errorf("read %s at %d: %w", l.id, from, err)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -19,12 +20,12 @@ const (
 // reclaim removes the large segments of a dropped partition and frees their space in steps, so that commits are not held up.
 func (s *Store) reclaim(id ID) error {
 	dir := s.partitionDir(id)
-	names, err := segmentNames(s.fs, dir)
+	names, err := segment.Names(s.fs, dir)
 	if err != nil {
 		return fmt.Errorf("list directory of %s: %w", id, err)
 	}
 	for _, name := range names {
-		f, size, err := s.detach(id, name.segment(dir).path)
+		f, size, err := s.detach(id, name.In(dir).Path)
 		if err != nil {
 			return fmt.Errorf("remove segment of %s: %w", id, err)
 		}
@@ -40,14 +41,14 @@ func (s *Store) reclaim(id ID) error {
 func (s *Store) detach(id ID, path string) (f vfs.File, size int64, err error) {
 	s.maint.Lock()
 	defer s.maint.Unlock()
-	info, err := s.fs.Stat(path + logSuffix)
+	info, err := s.fs.Stat(path + segment.LogSuffix)
 	if err != nil || info.Size() <= smallSegment || vfs.Linked(info) || s.usesDir(id) {
 		return nil, 0, nil // the removal of the directory reports errors
 	}
-	if f, err = s.fs.OpenFile(path+logSuffix, os.O_RDWR, 0); err != nil {
+	if f, err = s.fs.OpenFile(path+segment.LogSuffix, os.O_RDWR, 0); err != nil {
 		return nil, 0, nil
 	}
-	if err = removeSegment(s.fs, path); err != nil || s.files.isOpen(path) { // in this order: nobody can open it afterwards
+	if err = segment.Remove(s.fs, path); err != nil || s.files.IsOpen(path) { // in this order: nobody can open it afterwards
 		_ = f.Close() // nothing was written
 		return nil, 0, err
 	}

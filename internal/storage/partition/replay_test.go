@@ -357,7 +357,7 @@ func (r *run) writeAll() error {
 
 // spaceIsFine ignores the error of a full disk, which stops the maintenance temporarily.
 func spaceIsFine(err error) error {
-	if isNoSpace(err) {
+	if vfs.OutOfSpace(err) {
 		return nil
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
@@ -566,7 +567,7 @@ func TestChecksumTellsReplicasApart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, seg := range *same.segs.Load() { // silent damage
-		file, err := f.fs.OpenFile(seg.path+logSuffix, 2, 0)
+		file, err := f.fs.OpenFile(seg.Path+segment.LogSuffix, 2, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

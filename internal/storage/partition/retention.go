@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 const (
@@ -211,7 +213,7 @@ func (s *Store) trimLog(l *Log) (err error) {
 		}
 	}()
 	for _, seg := range stale {
-		s.files.forget(seg)
+		s.files.Forget(seg)
 	}
 	if !dirty || gone != nil {
 		return nil
@@ -229,19 +231,19 @@ func (s *Store) trimLog(l *Log) (err error) {
 		}
 	}
 	n := 0
-	for n < len(*segs) && ((*segs)[n].end.Load() <= start && n+1 < len(*segs) || active.base < 0) {
+	for n < len(*segs) && ((*segs)[n].End.Load() <= start && n+1 < len(*segs) || active.base < 0) {
 		n++
 	}
 	if n == 0 {
 		return nil
 	}
-	rest := append([]*segment(nil), (*segs)[n:]...)
+	rest := append([]*segment.Segment(nil), (*segs)[n:]...)
 	if !l.replaceSegments(segs, &rest, gen) {
 		return nil
 	}
 	for _, seg := range (*segs)[:n] {
-		s.files.forget(seg)
-		if err := removeSegment(s.fs, seg.path); err != nil {
+		s.files.Forget(seg)
+		if err := segment.Remove(s.fs, seg.Path); err != nil {
 			return fmt.Errorf("trim %s: %w", l.id, err)
 		}
 	}
@@ -250,7 +252,7 @@ func (s *Store) trimLog(l *Log) (err error) {
 
 // replaceSegments replaces the list of segments. It returns false if the log has changed since its viewGen was gen; the
 // log is then dirty again.
-func (l *Log) replaceSegments(was, rest *[]*segment, gen uint32) bool {
+func (l *Log) replaceSegments(was, rest *[]*segment.Segment, gen uint32) bool {
 	l.segMu.Lock()
 	defer l.segMu.Unlock()
 	l.mu.Lock()

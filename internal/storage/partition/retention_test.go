@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -27,7 +28,7 @@ func smallSegments() LogConfig {
 }
 
 func (f *fixture) files(l *Log) int {
-	bases, err := segmentNames(f.fs, l.dir())
+	bases, err := segment.Names(f.fs, l.dir())
 	if err != nil {
 		f.t.Fatal(err)
 	}

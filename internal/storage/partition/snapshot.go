@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+
+	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
 // version is the period between two replacements of segments by the cleaner. Batches do not change within it, and neither
@@ -11,8 +13,8 @@ import (
 type version struct {
 	snapshots atomic.Int64
 	next      atomic.Pointer[version] // nil for the current one; the following fields are written before it
-	segs      []*segment              // the list at the end of this version
-	old       []*segment              // those of segs that were replaced
+	segs      []*segment.Segment      // the list at the end of this version
+	old       []*segment.Segment      // those of segs that were replaced
 	durable   bool                    // a State without them is durable; guarded by Store.maint
 }
 
@@ -57,7 +59,7 @@ func (s *Snapshot) Extent(from, limit int64, maxBytes int, minOne bool) (Extent,
 // segmentsAt returns the list of segments in which a snapshot of version v finds offset, or the current one if v is nil.
 // The batch may have been in the WAL when the snapshot was taken: it is unchanged until the first replacement after it was
 // written to a segment.
-func (l *Log) segmentsAt(v *version, offset int64) ([]*segment, error) {
+func (l *Log) segmentsAt(v *version, offset int64) ([]*segment.Segment, error) {
 	for v != nil {
 		next := v.next.Load()
 		if next == nil {
@@ -67,7 +69,7 @@ func (l *Log) segmentsAt(v *version, offset int64) ([]*segment, error) {
 			}
 			continue
 		}
-		if offset < v.segs[len(v.segs)-1].end.Load() {
+		if offset < v.segs[len(v.segs)-1].End.Load() {
 			return v.segs, nil
 		}
 		v = next
@@ -76,7 +78,7 @@ func (l *Log) segmentsAt(v *version, offset int64) ([]*segment, error) {
 }
 
 // replace ends a version: the segments old of the list segs are replaced. The caller holds Store.maint and the log's segMu.
-func (v *version) replace(l *Log, segs, old []*segment) {
+func (v *version) replace(l *Log, segs, old []*segment.Segment) {
 	v.segs, v.old = segs, slices.Clone(old)
 	l.replaced = append(l.replaced, v)
 	v.next.Store(&version{})
@@ -90,13 +92,13 @@ func (s *Store) removeReplaced(l *Log) error {
 		v := l.replaced[0]
 		l.replaced = l.replaced[1:]
 		for _, old := range v.old {
-			s.files.forget(old)
+			s.files.Forget(old)
 			// After a Reset the directory is emptied, and may have a new segment with this name.
-			if segs == nil || slices.ContainsFunc(*segs, func(seg *segment) bool { return seg.segmentName == old.segmentName }) {
+			if segs == nil || slices.ContainsFunc(*segs, func(seg *segment.Segment) bool { return seg.Name == old.Name }) {
 				continue
 			}
-			if err := removeSegment(s.fs, old.path); err != nil {
-				return fmt.Errorf("remove replaced segment %s: %w", old.path, err)
+			if err := segment.Remove(s.fs, old.Path); err != nil {
+				return fmt.Errorf("remove replaced segment %s: %w", old.Path, err)
 			}
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
@@ -36,7 +36,7 @@ type Store struct {
 	fs        vfs.FS
 	wal       *wal.WAL
 	topicsDir string
-	files     *fileCache
+	files     *segment.Cache
 	logger    *slog.Logger
 	fatal     func(error)
 
@@ -136,7 +136,7 @@ func newStore(o StoreOptions) *Store {
 			os.Exit(1)
 		}
 	}
-	s.files = newFileCache(s.fs, o.cachedSegments())
+	s.files = segment.NewCache(s.fs, o.cachedSegments())
 	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
 	s.clock.start(o.Now())
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
@@ -166,7 +166,7 @@ func (s *Store) Create(id ID, residency int32, cfg LogConfig) (*Log, error) {
 	return l, nil
 }
 
-var noSegments []*segment
+var noSegments []*segment.Segment
 
 func residencyBytes(r int32) []byte {
 	return []byte{byte(r >> 24), byte(r >> 16), byte(r >> 8), byte(r)}
@@ -205,7 +205,7 @@ func (s *Store) Close() error {
 		l.mu.Unlock()
 	}
 	err := s.wal.Close()
-	s.files.closeAll()
+	s.files.CloseAll()
 	if err != nil {
 		return fmt.Errorf("close node WAL: %w", err)
 	}
@@ -324,10 +324,6 @@ func (s *Store) checkSpace() {
 			s.logger.Info("disk has free space again: accepting appends", "free_bytes", free)
 		}
 	}
-}
-
-func isNoSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // needHeap orders logs by the oldest WAL sequence that they need. Guarded by Store.mu.

@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
@@ -243,7 +244,7 @@ func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
 		if err != nil {
 			return nil, err
 		}
-		seg := segs[max(segmentOf(segs, at), 0)]
+		seg := segs[max(segment.Find(segs, at), 0)]
 		more, done, err := l.abortedIn(seg, from, end)
 		if err != nil {
 			return nil, l.segmentError(segs, from, err)
@@ -252,7 +253,7 @@ func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
 		if done {
 			break
 		}
-		at = max(seg.end.Load(), at+1)
+		at = max(seg.End.Load(), at+1)
 	}
 	slices.SortFunc(out, func(a, b AbortedTransaction) int {
 		if a.FirstOffset != b.FirstOffset {

@@ -1,10 +1,11 @@
-package partition
+package segment
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"sync"
 
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -16,14 +17,9 @@ import (
 // They are synced when the segment is sealed. Before that, a crash may leave them with any content; see
 // index_check.go.
 const (
-	indexEntry = 8
-	timeEntry  = 12
+	IndexEntry = 8
+	TimeEntry  = 12
 )
-
-var scanBuffers = sync.Pool{New: func() any { b := make([]byte, scanBlock); return &b }}
-
-func getScanBuffer() *[]byte  { return scanBuffers.Get().(*[]byte) }
-func putScanBuffer(b *[]byte) { scanBuffers.Put(b) }
 
 // indexWriter collects index entries while batches are written.
 type indexWriter struct {
@@ -47,21 +43,32 @@ func (w *indexWriter) add(base, segBase, position, ts, size, interval int64) {
 }
 
 // flush writes the collected entries.
-func (w *indexWriter) flush(h *segmentFiles) error {
+func (w *indexWriter) flush(h *Files) error {
 	if len(w.offs) == 0 {
 		return nil
 	}
-	s := h.seg
-	if _, err := h.index.WriteAt(w.offs, s.entries.Load()*indexEntry); err != nil {
-		return fmt.Errorf("write index of %s: %w", s.path, err)
+	s := h.Seg
+	if _, err := h.index.WriteAt(w.offs, s.entries.Load()*IndexEntry); err != nil {
+		return fmt.Errorf("write index of %s: %w", s.Path, err)
 	}
-	if _, err := h.time.WriteAt(w.times, s.entries.Load()*timeEntry); err != nil {
-		return fmt.Errorf("write time index of %s: %w", s.path, err)
+	if _, err := h.time.WriteAt(w.times, s.entries.Load()*TimeEntry); err != nil {
+		return fmt.Errorf("write time index of %s: %w", s.Path, err)
 	}
-	s.entries.Add(int64(len(w.offs) / indexEntry))
+	s.entries.Add(int64(len(w.offs) / IndexEntry))
 	w.offs, w.times = w.offs[:0], w.times[:0]
 	return nil
 }
+
+// Index notes the next batch of the segment, which begins at position. Entries are at least interval bytes apart.
+func (s *Segment) Index(hdr *recordbatch.Header, position, interval int64) {
+	s.w.add(hdr.BaseOffset, s.Base, position, hdr.MaxTimestamp, int64(hdr.Size()), interval)
+}
+
+// FlushIndexes writes the entries that Segment.Index has collected.
+func (h *Files) FlushIndexes() error { return h.Seg.w.flush(h) }
+
+// SyncIndexes syncs both indexes, as is due when the segment is sealed.
+func (h *Files) SyncIndexes() error { return errors.Join(h.index.Sync(), h.time.Sync()) }
 
 // indexed is an entry of both indexes.
 type indexed struct {
@@ -71,9 +78,9 @@ type indexed struct {
 
 // decodeEntry decodes entry i from the bytes of both files, or without its timestamp if times is nil. It returns false for
 // bytes that no writer puts there, such as zeros.
-func (s *segment) decodeEntry(i int, offs, times []byte) (e indexed, ok bool) {
+func (s *Segment) decodeEntry(i int, offs, times []byte) (e indexed, ok bool) {
 	be := binary.BigEndian
-	e = indexed{offset: s.base + int64(be.Uint32(offs)), position: int64(be.Uint32(offs[4:]))}
+	e = indexed{offset: s.Base + int64(be.Uint32(offs)), position: int64(be.Uint32(offs[4:]))}
 	ok = (i == 0) == (e.position == 0)
 	if times != nil {
 		e.maxTs, ok = int64(be.Uint64(times)), ok && be.Uint32(times[8:]) == be.Uint32(offs)
@@ -82,15 +89,15 @@ func (s *segment) decodeEntry(i int, offs, times []byte) (e indexed, ok bool) {
 }
 
 // entry reads entry i, with its timestamp if timed. It returns false if the entry is malformed or cannot be read.
-func (h *segmentFiles) entry(i int, timed bool) (indexed, bool) {
-	var buf [indexEntry + timeEntry]byte
-	offs, times := buf[:indexEntry], []byte(nil)
-	err := readEntriesAt(h.index, offs, i*indexEntry)
+func (h *Files) entry(i int, timed bool) (indexed, bool) {
+	var buf [IndexEntry + TimeEntry]byte
+	offs, times := buf[:IndexEntry], []byte(nil)
+	err := readEntriesAt(h.index, offs, i*IndexEntry)
 	if timed && err == nil {
-		times = buf[indexEntry:]
-		err = readEntriesAt(h.time, times, i*timeEntry)
+		times = buf[IndexEntry:]
+		err = readEntriesAt(h.time, times, i*TimeEntry)
 	}
-	e, ok := h.seg.decodeEntry(i, offs, times)
+	e, ok := h.Seg.decodeEntry(i, offs, times)
 	return e, ok && err == nil
 }
 
