@@ -74,7 +74,7 @@ type consumeLoad struct {
 	checked bool
 }
 
-// startConsume assigns the partitions to the clients and starts them.
+// startConsume assigns the partitions to the clients and starts them. With --fan-out, each client reads all of them, and --messages records.
 func (r *run) startConsume(ctx context.Context) (*consumeLoad, error) {
 	tctx, cancel := r.app.WithTimeout(ctx)
 	defer cancel()
@@ -88,11 +88,15 @@ func (r *run) startConsume(ctx context.Context) (*consumeLoad, error) {
 	}
 	load := &consumeLoad{}
 	clients := min(r.o.Clients, r.partitions)
-	quota := share(r.o.Messages, clients)
+	shares := clients // the partitions are divided into this many
+	if r.o.FanOut {
+		clients, shares = r.o.Clients, 1
+	}
+	quota := share(r.o.Messages, shares)
 	any := false
 	for i := range clients {
-		c := &consumerClient{run: r, load: load, recorder: newRecorder(&r.window, false), starts: map[int32]int64{}, ends: map[int32]int64{}, left: quota(i)}
-		for p := i; p < r.partitions; p += clients {
+		c := &consumerClient{run: r, load: load, recorder: newRecorder(&r.window, false), starts: map[int32]int64{}, ends: map[int32]int64{}, left: quota(i % shares)}
+		for p := i % shares; p < r.partitions; p += shares {
 			s, _ := starts.Lookup(r.topic, int32(p))
 			if s.Offset < ends[p] {
 				c.starts[int32(p)], c.ends[int32(p)] = s.Offset, ends[p]

@@ -20,8 +20,8 @@
 // Concurrency: recorder.go describes the exchange of histograms, ring.go the queue of free records in the open loop.
 //
 // Files: options.go and command.go (flags), run.go (phases), topic.go, limit.go, end.go (runs whose cluster is gone).
-// Load: produce.go (closed loop), pump.go (open loop, async), consume.go, endtoend.go, transactions.go, operations.go (metadata), mixed.go,
-// failover.go.
+// Load: produce.go (closed loop), pump.go (open loop, async), consume.go, endtoend.go, transactions.go, operations.go and alter.go (metadata),
+// mixed.go, failover.go.
 // Measurements: recorder.go, ring.go, sampler.go, histogramlog.go, environment.go, usage.go, system_*.go. Integrity: payload.go, integrity.go (the
 // check), verify.go (reading back), compacted.go.
 // Results: report.go, report_text.go, output.go (formats), output_bench.go, page.go and chart.go (HTML), resultset.go (saved reports), compare.go,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -45,6 +46,10 @@ type operations struct {
 	brokers []int32
 	workers []*opWorker
 	wg      sync.WaitGroup
+
+	forwarder int32        // with --forwarded: the node that gets the requests
+	further   []string     // with --alter-topics: the topics that are changed with the run's topic
+	changes   atomic.Int64 // requests of the operation alter so far
 }
 
 // opWorker is used by its own goroutine only until the load has ended.
@@ -81,6 +86,10 @@ func (r *run) openOperations(ctx context.Context) (*operations, error) {
 		}
 		o.raw = append(o.raw, kc)
 		o.clients = append(o.clients, kadm.NewClient(kc))
+	}
+	if err := o.prepareAlter(tctx); err != nil {
+		o.finish()
+		return nil, err
 	}
 	quota := share(r.o.Messages, r.o.Concurrency)
 	for i := range r.o.Concurrency {
@@ -150,15 +159,7 @@ func (w *opWorker) do(ctx context.Context, op, topic string) error {
 		topics, err := w.admin.ListTopics(ctx, topic)
 		return errors.Join(err, topics[topic].Err)
 	case opAlter:
-		value := fmt.Sprint(3_600_000 + time.Now().UnixMilli()%1_000_000)
-		resps, err := w.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "retention.ms", Value: &value}}, topic)
-		if err != nil {
-			return err
-		}
-		for _, r := range resps {
-			return r.Err
-		}
-		return nil
+		return w.alter(ctx, topic)
 	case opCommit:
 		offsets := kadm.Offsets{}
 		offsets.AddOffset(topic, 0, time.Now().UnixMilli(), -1)
@@ -222,7 +223,7 @@ func (r *run) topicPartitions() int32 {
 // finish deletes leftover topics and groups, closes the clients, and returns the latencies by operation.
 func (o *operations) finish() map[string]*hdrhistogram.Histogram {
 	sum := map[string]*hdrhistogram.Histogram{}
-	var leftover []string
+	leftover := slices.Clone(o.further)
 	for _, w := range o.workers {
 		for op, h := range w.byOp {
 			if sum[op] == nil {

@@ -78,6 +78,9 @@ type Options struct {
 	Payload     string
 	Verify      bool
 	Ops         []string
+	AlterTopics int  // topics that each request of the operation alter changes
+	Forwarded   bool // the operation alter goes to one node that is not the controller
+	FanOut      bool // in mode consume, every client reads all partitions
 	// TransactionRecords is the number of records in each transaction of mode transactions.
 	TransactionRecords int
 	Save               []string // files for the report
@@ -146,6 +149,9 @@ func (o *Options) register(f *pflag.FlagSet) {
 		f.Lookup(name).DefValue = "0s" // the help text explains the default, because this value means "not set"
 	}
 	f.StringSliceVar(&o.Ops, "ops", []string{opCreate, opVisible, opMetadata, opAlter, opCommit, opDelete}, "mode metadata: what each round does")
+	f.IntVar(&o.AlterTopics, "alter-topics", 1, "with --ops alter: each request changes a setting of this many topics")
+	f.BoolVar(&o.Forwarded, "forwarded", false, "with --ops alter: send all requests to one node that is not the controller, instead of to all nodes in turn")
+	f.BoolVar(&o.FanOut, "fan-out", false, "mode consume: every client reads all partitions, instead of its share of them")
 }
 
 // model returns the load model of the run.
@@ -188,7 +194,7 @@ func (o *Options) complete() error {
 		v    int64
 		max  int64
 	}{{"partitions", int64(o.Partitions), 100_000}, {"concurrency", int64(o.Concurrency), 1_000_000}, {"keys", int64(o.Keys), 10_000_000},
-		{"transaction-records", int64(o.TransactionRecords), 100_000},
+		{"transaction-records", int64(o.TransactionRecords), 100_000}, {"alter-topics", int64(o.AlterTopics), 1000},
 		{"batch-bytes", int64(o.batch), 1 << 30}, {"max-in-flight", int64(o.InFlight), 1000}, {"message-size", int64(o.size), 256 << 20}} {
 		if n.v < 1 || n.v > n.max {
 			return cli.Usagef("--%s %d: must be from 1 to %d", n.flag, n.v, n.max)
@@ -236,6 +242,12 @@ func (o *Options) completeLoad() error {
 	}
 	if o.Mode == modeMixed && o.Messages > 0 {
 		return cli.Usagef("--mode mixed ends after --duration, not after --messages")
+	}
+	if o.FanOut && o.Mode != modeConsume {
+		return cli.Usagef("--fan-out needs --mode consume")
+	}
+	if (o.Forwarded || o.AlterTopics > 1) && (o.Mode != modeMetadata || !slices.Equal(o.Ops, []string{opAlter})) {
+		return cli.Usagef("--forwarded and --alter-topics need --mode metadata --ops alter")
 	}
 	if o.Clients == 0 {
 		o.Clients = 1

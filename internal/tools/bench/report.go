@@ -78,6 +78,10 @@ type Load struct {
 	Messages    int64   `json:"messages,omitempty"`
 	// TransactionRecords is the number of records in each transaction (mode transactions).
 	TransactionRecords int `json:"transactionRecords,omitempty"`
+	// AlterTopics is the number of topics that each request changes, if it is more than one (mode metadata).
+	AlterTopics int  `json:"alterTopics,omitempty"`
+	Forwarded   bool `json:"forwarded,omitempty"` // mode metadata: all requests went to one node that is not the controller
+	FanOut      bool `json:"fanOut,omitempty"`    // mode consume: every client read all partitions
 }
 
 func newLoad(o *Options) Load {
@@ -86,6 +90,10 @@ func newLoad(o *Options) Load {
 	if o.Mode == modeTransactions {
 		l.TransactionRecords = o.TransactionRecords
 	}
+	if o.AlterTopics > 1 {
+		l.AlterTopics = o.AlterTopics
+	}
+	l.Forwarded, l.FanOut = o.Forwarded, o.FanOut
 	switch l.Model {
 	case modelClosed:
 		l.Concurrency = o.Concurrency

@@ -40,7 +40,12 @@ func (rep *Report) writeText(w io.Writer, st cli.Style) error {
 // describe returns the load model in words.
 func (l Load) describe() string {
 	clients := cli.Plural(l.Clients, "client")
+	if l.Forwarded {
+		clients += " of a node that is not the controller"
+	}
 	switch {
+	case l.FanOut:
+		return fmt.Sprintf("as fast as possible, %s, each with all partitions", clients)
 	case l.Mode == modeConsume:
 		return fmt.Sprintf("as fast as possible, %s", clients)
 	case l.Model == modelOpen:
@@ -63,6 +68,12 @@ func (l Load) unit() string {
 }
 
 func (l Load) describeRecords() string {
+	if l.AlterTopics > 0 {
+		return cli.Plural(l.AlterTopics, "topic") + " in each request"
+	}
+	if l.Mode == modeMetadata && l.Topic != "" {
+		return "topic " + l.Topic
+	}
 	if l.Mode == modeMetadata {
 		return "a new topic for each round"
 	}

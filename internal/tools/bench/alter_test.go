@@ -1,0 +1,46 @@
+package bench
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestAlterSendsDistinctChangesToOneNode(t *testing.T) {
+	cl := newCluster(t, kfake.NumBrokers(3))
+	var mu sync.Mutex
+	changes, nodes := map[string]bool{}, map[int32]bool{}
+	cl.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		nodes[cl.CurrentNode()] = true
+		for _, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
+			changes[r.ResourceName+"="+*r.Configs[0].Value] = true
+		}
+		return nil, nil, false
+	})
+	args := "--mode metadata --ops alter --forwarded --alter-topics 5 --concurrency 8 --clients 1 --messages 40"
+	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields(args)...)
+	if code != 0 || rep.Result.Records != 40 || rep.Load.AlterTopics != 5 || !rep.Load.Forwarded {
+		t.Fatalf("exit code %d, %+v, %s", code, rep, errOut)
+	}
+	noLeftovers(t, cl)
+	mu.Lock()
+	defer mu.Unlock()
+	const controller = 2 // the last node of kfake
+	if len(changes) != 40*5 || len(nodes) != 1 || nodes[controller] {
+		t.Errorf("%d distinct changes went to the nodes %v", len(changes), nodes)
+	}
+}
+
+func TestForwardedNeedsTwoNodes(t *testing.T) {
+	cl := newCluster(t)
+	code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--mode", "metadata", "--ops", "alter", "--forwarded")
+	if code != 1 || !strings.Contains(errOut, "another node") {
+		t.Errorf("exit code %d, %s", code, errOut)
+	}
+	noLeftovers(t, cl)
+}
