@@ -1,5 +1,5 @@
 """Clusters on this machine, to measure them side by side: Chronik and Apache Kafka, both with their defaults."""
-import base64, contextlib, json, os, shutil, signal, socket, subprocess, sys, time, uuid
+import base64, contextlib, glob, json, os, shutil, signal, socket, subprocess, sys, time, uuid
 
 NODES = (1, 2, 3)
 KAFKA = "4.3.1"
@@ -11,6 +11,7 @@ class Cluster:
     made by chronikctl cert, all connections use TLS."""
 
     name = ""
+    segments = ""  # pattern of the files that hold the records in the end
 
     def __init__(self, work, base, certs=None, nodes=NODES):
         self.nodes = nodes
@@ -97,9 +98,26 @@ class Cluster:
             total += int(fields[11]) + int(fields[12])
         return total / os.sysconf("SC_CLK_TCK")
 
+    def proc(self, file, field):
+        """Returns a number of /proc/PID/FILE for each node."""
+        numbers = []
+        for p in self.processes.values():
+            with open(f"/proc/{p.pid}/{file}") as f:
+                numbers.append(next(int(line.split()[1]) for line in f if line.startswith(field + ":")))
+        return numbers
+
+    def segment_bytes(self):
+        """Returns the disk space that the segments of all nodes take."""
+        total = 0
+        for path in glob.glob(os.path.join(glob.escape(self.work), self.segments), recursive=True):
+            with contextlib.suppress(FileNotFoundError):  # just deleted
+                total += os.stat(path).st_blocks * 512
+        return total
+
 
 class Chronik(Cluster):
     name = "Chronik"
+    segments = "data*/topics/**/*.log"
     PORTS = {"kafka": 0, "wal": 10, "raft": 20}
 
     def __init__(self, work, base, binaries, certs=None, nodes=NODES):
@@ -129,6 +147,7 @@ class Kafka(Cluster):
     """KAFKA_HOME is an unpacked release. Without it, the jars are loaded by their Maven coordinates and kept in .venv/."""
 
     name = "Kafka"
+    segments = "data*/*/*.log*"
     memory = ["-Xmx1G", "-Xms1G"]  # this and the garbage collector as in Kafka's own start scripts
     collector = ["-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent"]
 
@@ -141,8 +160,7 @@ class Kafka(Cluster):
         """Starts a broker. The first nodes are controllers too."""
         if not shutil.which("java"):
             sys.exit("Kafka needs Java 17 or newer")
-        base, home = self.base, os.environ.get("KAFKA_HOME")
-        jars = os.path.join(home, "libs") if home else load_jars()
+        base, jars = self.base, load_jars()
         with open(os.path.join(self.work, "log4j2.properties"), "w") as f:
             f.write("status=error\nrootLogger.level=warn\nrootLogger.appenderRef.s.ref=S\nappender.s.type=Console\nappender.s.name=S\n"
                     "appender.s.layout.type=PatternLayout\nappender.s.layout.pattern=%d %p %c %m%n\n")
@@ -192,6 +210,15 @@ class Tools:
     def bench(self, *args):
         return json.loads(output(self.bench_command(*args)))
 
+    def await_service(self):
+        """Waits until three nodes are in service, which a topic with a replica on each of them shows."""
+        arguments = "--messages", "1", "--replication-factor", "3"
+        for _ in range(60):
+            if subprocess.run(self.bench_command(*arguments), capture_output=True).returncode == 0:
+                return
+            time.sleep(1)
+        self.bench(*arguments)
+
 
 def output(command):
     out = subprocess.run(command, capture_output=True, text=True)
@@ -201,15 +228,18 @@ def output(command):
 
 
 def load_jars():
+    """Returns the folder with the jars of Kafka and its tools."""
+    if home := os.environ.get("KAFKA_HOME"):
+        return os.path.join(home, "libs")
     folder = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), ".venv", f"kafka-{KAFKA}")
     jars = os.path.join(folder, "libs")
-    if os.path.exists(os.path.join(folder, "complete")):
+    if os.path.exists(os.path.join(folder, "complete")) and os.path.exists(os.path.join(jars, f"kafka-tools-{KAFKA}.jar")):
         return jars
     if not shutil.which("mvn"):
         sys.exit(f"Kafka {KAFKA} is missing: set KAFKA_HOME to an unpacked release, or install Maven, which loads it")
     os.makedirs(folder, exist_ok=True)
     wanted = [("org.apache.kafka", "kafka_2.13", KAFKA), ("org.apache.logging.log4j", "log4j-core", LOG4J), ("org.apache.logging.log4j", "log4j-slf4j-impl", LOG4J),
-              ("org.apache.logging.log4j", "log4j-1.2-api", LOG4J)]
+              ("org.apache.logging.log4j", "log4j-1.2-api", LOG4J), ("org.apache.kafka", "kafka-tools", KAFKA)]
     with open(os.path.join(folder, "pom.xml"), "w") as f:
         f.write('<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
                 "<groupId>chronik</groupId><artifactId>kafka</artifactId><version>1</version><dependencies>")
