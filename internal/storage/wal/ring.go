@@ -3,6 +3,8 @@ package wal
 import (
 	"fmt"
 	"sync/atomic"
+
+	"github.com/chronik-io/chronik/internal/storage/offheap"
 )
 
 // chunk is memory that holds consecutive commits as they are on disk.
@@ -59,7 +61,7 @@ func (r *ring) grow(n int64, durable uint64) (*chunk, error) {
 		r.waiting.Store(true)
 		if oldest.lastSeq() > durable || oldest.pins.Load() > 0 {
 			if reuse != nil {
-				freeMemory(reuse.mem)
+				offheap.Free(reuse.mem)
 			}
 			return nil, nil
 		}
@@ -71,10 +73,10 @@ func (r *ring) grow(n int64, durable uint64) (*chunk, error) {
 			reuse = oldest
 			continue
 		}
-		freeMemory(oldest.mem)
+		offheap.Free(oldest.mem)
 	}
 	if reuse == nil {
-		mem, err := allocMemory(int(size))
+		mem, err := offheap.Alloc(int(size))
 		if err != nil {
 			return nil, fmt.Errorf("allocate %d bytes for the ring: %w", size, err)
 		}
@@ -115,7 +117,7 @@ func (r *ring) find(seq uint64) (*chunk, uint32) {
 // free releases all memory. No reader may hold a pin.
 func (r *ring) free() {
 	for _, c := range r.chunks {
-		freeMemory(c.mem)
+		offheap.Free(c.mem)
 	}
 	r.chunks, r.bytes = nil, 0
 }
