@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -23,6 +24,10 @@ const (
 	maxRecords = 4 * encryptAtOnce
 )
 
+// recordBuffers holds the buffers for encrypted bytes, so that a connection has one only while it has something to send. The size leaves room
+// for the headers and tags of the records.
+var recordBuffers = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, encryptAtOnce+encryptAtOnce/16)) }}
+
 var errTooManyRecords = errors.New("client requests TLS messages and does not read them")
 
 // Encrypted is the transport of connections with TLS. tls.Conn runs in memory: its records are exchanged with the socket by the methods of
@@ -37,11 +42,12 @@ type Encrypted struct {
 	client    atomic.Pointer[certs.Peer] // nil before the handshake, and if it has none
 	shaking   bool                       // during the handshake, tls.Conn reads and writes the socket directly
 
-	writer  sync.Mutex // held while WriteOnce runs; Close only tries it
-	sending []byte     // guarded by writer
+	writer  sync.Mutex    // held while WriteOnce runs; Close only tries it
+	sending *bytes.Buffer // nil if empty; guarded by writer, like iovec
+	iovec   [1][]byte
 
-	mu      sync.Mutex // guards records
-	records []byte     // encrypted, not yet taken by WriteOnce
+	mu      sync.Mutex    // guards records
+	records *bytes.Buffer // encrypted, not yet taken by WriteOnce; nil if there are none
 }
 
 // newEncrypted returns the transport for an accepted connection. The handshake follows in Serve, on the goroutine of the connection.
@@ -91,11 +97,13 @@ func (r *recordLayer) Write(b []byte) (int, error) {
 	}
 	r.t.mu.Lock()
 	defer r.t.mu.Unlock()
-	if len(r.t.records)+len(b) > maxRecords {
+	if r.t.records == nil {
+		r.t.records = recordBuffers.Get().(*bytes.Buffer)
+	}
+	if r.t.records.Len()+len(b) > maxRecords {
 		return 0, errTooManyRecords
 	}
-	r.t.records = append(r.t.records, b...)
-	return len(b), nil
+	return r.t.records.Write(b)
 }
 
 // Serve performs the handshake, then serves like tcp.
@@ -166,19 +174,25 @@ func (t *Encrypted) WriteOnce(bufs [][]byte, wait bool) (int, error) {
 // send sends the pending records. The caller holds writer.
 func (t *Encrypted) send(wait bool) error {
 	for {
-		if len(t.sending) == 0 {
+		if t.sending == nil {
 			t.mu.Lock()
 			t.sending, t.records = t.records, nil
 			t.mu.Unlock()
 		}
-		if len(t.sending) == 0 {
+		if t.sending == nil {
 			return nil
 		}
-		n, err := t.Transport.WriteOnce([][]byte{t.sending}, wait)
+		t.iovec[0] = t.sending.Bytes()
+		n, err := t.Transport.WriteOnce(t.iovec[:], wait)
+		t.iovec[0] = nil
 		if err != nil {
 			return err
 		}
-		t.sending = t.sending[n:]
+		if t.sending.Next(n); t.sending.Len() == 0 {
+			t.sending.Reset()
+			recordBuffers.Put(t.sending)
+			t.sending = nil
+		}
 	}
 }
 
@@ -188,7 +202,7 @@ func (t *Encrypted) Buffered() bool {
 	defer t.writer.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.sending)+len(t.records) > 0
+	return t.sending != nil || t.records != nil
 }
 
 // Close notifies the client of the end of the stream, if that is possible without blocking.
