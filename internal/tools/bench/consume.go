@@ -135,7 +135,11 @@ func (c *consumerClient) read(ctx context.Context) {
 		assign[p] = kgo.NewOffset().At(s)
 		rewind[p] = kgo.EpochOffset{Epoch: -1, Offset: s}
 	}
-	kc, err := c.run.meta.With(append(fetchOptions(), kgo.WithHooks(c.run.contact), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.run.topic: assign}),
+	opts := fetchOptions()
+	if c.run.o.FanOut { // as Kafka's consumers do by default; larger responses for so many clients would take gigabytes
+		opts = append(opts, kgo.FetchMaxPartitionBytes(1<<20))
+	}
+	kc, err := c.run.meta.With(append(opts, kgo.WithHooks(c.run.contact), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.run.topic: assign}),
 		kgo.KeepControlRecords())...) // the last offset of a partition may be that of a transaction's marker
 	for rounds := 0; err == nil; rounds++ {
 		if rounds > 0 {
