@@ -2,7 +2,7 @@
 """Compares this build with another one, in alternating pairs: bench/builds.py OLD/bin.
 
 Every run gets three fresh nodes, so that what one run leaves to do does not slow down the next. The rows are those of side-by-side.py."""
-import argparse, importlib, json, os, re, statistics, sys, tempfile
+import argparse, importlib, json, os, statistics, sys, tempfile
 
 import clusters
 
@@ -15,7 +15,7 @@ def run(a, binaries, arguments):
     with tempfile.TemporaryDirectory(prefix="builds-") as work, clusters.Chronik(work, a.base, binaries) as cluster:
         side_by_side.settle(a, cluster)
         if side_by_side.BACKLOG in arguments:
-            clusters.Tools(a.bin, cluster).bench(*side_by_side.BACKLOG.split(), "--async", "--keyed", "--create-topic", "--replication-factor", "3")
+            clusters.Tools(a.bin, cluster).bench(*side_by_side.FILL.split(), "--replication-factor", "3")
             os.sync()
         report, why = side_by_side.bench(a, cluster.addresses, arguments, a.seconds, "--keep-topic")
         if why := why or side_by_side.flaw(report):
@@ -49,8 +49,8 @@ def main():
     p.set_defaults(replication_factor=3)
     a = p.parse_args()
     print("| work | new | old | new / old |\n|---|---|---|---|")
-    for name, figure, arguments in side_by_side.WORK:
-        if re.search(a.only, name) and figure != "gap" and name != side_by_side.COLD:
+    for name, figure, arguments in side_by_side.chronik_bench_rows(a.only):
+        if name != side_by_side.COLD:
             measure(a, name, figure, arguments)
 
 

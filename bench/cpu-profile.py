@@ -78,10 +78,9 @@ def main():
     print(f"| work | per second | nodes | client | idle | steal | {' | '.join(EVENTS)} | kernel | in the nodes |\n" + "|---" * 11 + "|")
     with tempfile.TemporaryDirectory(prefix="profile-") as work, clusters.Chronik(work, a.base, a.bin) as cluster:
         side_by_side.settle(a, cluster)
-        side_by_side.bench(a, cluster.addresses, f"--async --keyed --create-topic {side_by_side.BACKLOG}", 600)
-        for name, figure, arguments in side_by_side.WORK:
-            if re.search(a.only, name) and figure != "gap":
-                measure(a, cluster, name, arguments)
+        side_by_side.bench(a, cluster.addresses, side_by_side.FILL, 600)
+        for name, _, arguments in side_by_side.chronik_bench_rows(a.only):
+            measure(a, cluster, name, arguments)
 
 
 if __name__ == "__main__":
