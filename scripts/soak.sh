@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
 waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages container chart prometheus race)
-alone=(hosts tests cluster)
+alone=(counts hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 nice -n 19 make scorecards TESTFLAGS=-v; }
@@ -29,6 +29,7 @@ step_crash() { CHRONIK_KILL_TIME=60s go test -count=1 -v -timeout 10m -run '^Tes
 step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
 step_torture() { make torture DURATION="${DURATION:-60s}"; }
 step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
+step_counts() { bench/counts.py; }
 step_conformance() { make conformance; }
 step_clients() { tests/clients/run.sh python java transactions console sasl registry; }
 step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions apps; }
