@@ -32,7 +32,8 @@
 //	1  VersionFinalized, reassignment of replicas, nodes that join and leave, operations
 //	2  the trash, authors of changes, compacted topics, transactions, reassignments that belong to operations
 //	3  users, access control lists (ACLs), client quotas
-//	4  settings that earlier builds ignore or refuse, random digests of credentials, failover from nodes that make no progress
+//	4  settings that earlier builds ignore or refuse, random digests of credentials, failover from nodes that make no progress,
+//	   changes that are forwarded in batches
 //
 // # Concurrency
 //

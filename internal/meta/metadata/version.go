@@ -20,6 +20,9 @@ const EffectiveSettingsVersion int32 = 4
 // report their progress nor stop leading when a heartbeat response reports their fence.
 const ProgressVersion int32 = 4
 
+// OrderingVersion is the first metadata.version in which nodes forward changes with tickets and in batches. Earlier builds know neither.
+const OrderingVersion int32 = 4
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

@@ -260,7 +260,8 @@ func (l *Log) Propose(ctx context.Context, p Proposal) (offset int64, err error)
 	if author != nil {
 		author = new(author.Bounded())
 	}
-	return l.propose(ctx, &proposal{events: p, placed: placed, author: author})
+	guard, _ := ctx.Value(guardKey{}).(func(uint64) bool)
+	return l.propose(ctx, &proposal{events: p, placed: placed, author: author, guard: guard})
 }
 
 // ChangeVoters replaces the voters by a set that differs by one member. It returns after the change is committed and applied.
@@ -273,12 +274,31 @@ func (l *Log) propose(ctx context.Context, p *proposal) (int64, error) {
 	if st := l.status.Load(); st.Role < RoleOpening {
 		return 0, ErrNotController
 	}
+	if !l.joinSeries(ctx, p) {
+		if err := l.enqueue(ctx, p); err != nil {
+			return 0, err
+		}
+	}
+	return l.await(ctx, p)
+}
+
+func (l *Log) enqueue(ctx context.Context, p *proposal) error {
 	select {
 	case l.proposals <- p:
+		return nil
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return ctx.Err()
 	case <-l.quit:
-		return 0, ErrClosed
+		return ErrClosed
+	}
+}
+
+// await returns the result of a proposal that is queued.
+func (l *Log) await(ctx context.Context, p *proposal) (int64, error) {
+	select {
+	case <-p.done: // in a series, ctx may have ended while an earlier proposal was awaited
+		return p.offset, p.err
+	default:
 	}
 	select {
 	case <-p.done:

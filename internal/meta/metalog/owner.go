@@ -20,9 +20,10 @@ type owner struct {
 	inflight []applyItem // appended groups with the images they result in, in order
 	// unconfirmed are the proposals of this step that have no events; see confirm.
 	unconfirmed []*proposal
-	handed      int64 // committed entries below were passed to the applier
-	accepted    int64 // proposals accepted since the start
-	hashAt      int64 // the offset at which the next image hash is due
+	rest        *proposal // of a series that was interrupted; it precedes the queue
+	handed      int64     // committed entries below were passed to the applier
+	accepted    int64     // proposals accepted since the start
+	hashAt      int64     // the offset at which the next image hash is due
 
 	sinceImage int64           // bytes of entries since the last image
 	stored     *core.ImageFile // received from another member and durable as a file
@@ -60,11 +61,12 @@ func (o *owner) run() {
 		case <-l.durable:
 			o.persisted()
 		case p := <-o.proposals():
-			o.propose(p)
+			o.proposeAll(p)
 		case <-tick.C:
 			o.tick()
 		}
 		o.drain()
+		o.proposeAll(o.rest)
 		o.flush()
 	}
 	l.halt(o.core.Halted())
@@ -81,16 +83,21 @@ func (o *owner) drain() {
 		case <-o.l.durable:
 			o.persisted()
 		case p := <-o.proposals():
-			o.propose(p)
+			o.proposeAll(p)
 		default:
 			return
 		}
 	}
 }
 
-// proposals returns the queue of proposals. It is nil, which blocks them, until the leader serves and while too much is uncommitted.
+// accepts reports whether proposals are handled. They wait until the leader serves, and while too much is uncommitted.
+func (o *owner) accepts() bool {
+	return (o.serving || o.core.Role() < RoleOpening) && !o.core.Full()
+}
+
+// proposals returns the queue of proposals, or nil, which blocks them.
 func (o *owner) proposals() <-chan *proposal {
-	if o.core.Role() >= RoleOpening && !o.serving || o.core.Full() {
+	if o.rest != nil || !o.accepts() {
 		return nil
 	}
 	return o.l.proposals

@@ -21,9 +21,11 @@ const (
 // proposal is a call of Propose or ChangeVoters. offset and err are written before done is closed.
 type proposal struct {
 	events Proposal
-	voters []Member         // instead of events
-	placed func()           // see NotifyPlaced; may be nil
-	author *metadata.Author // see WithAuthor; nil for the cluster itself
+	voters []Member               // instead of events
+	placed func()                 // see NotifyPlaced; may be nil
+	author *metadata.Author       // see WithAuthor; nil for the cluster itself
+	guard  func(term uint64) bool // see WithGuard; may be nil
+	next   *proposal              // of the same Series
 	state  atomic.Int32
 	empty  bool // has no events; only the owner uses it
 	done   chan struct{}
@@ -38,6 +40,14 @@ type placedKey struct{}
 // or has no events. It runs on the owner goroutine and must not block.
 func NotifyPlaced(ctx context.Context, fn func()) context.Context {
 	return context.WithValue(ctx, placedKey{}, fn)
+}
+
+type guardKey struct{}
+
+// WithGuard returns a context with which Propose calls admits with the leader's term, just before it would append. If that returns false,
+// Propose returns ErrNotController. admits runs on the owner goroutine and must be quick.
+func WithGuard(ctx context.Context, admits func(term uint64) bool) context.Context {
+	return context.WithValue(ctx, guardKey{}, admits)
 }
 
 type authorKey struct{}
@@ -64,12 +74,20 @@ func (p *proposal) finish(offset int64, err error) {
 	close(p.done)
 }
 
+// proposeAll proposes p and the rest of its series, as far as the log accepts proposals now.
+func (o *owner) proposeAll(p *proposal) {
+	for ; p != nil && o.accepts(); p = p.next {
+		o.propose(p)
+	}
+	o.rest = p
+}
+
 // propose validates a proposal against the working image and appends it.
 func (o *owner) propose(p *proposal) {
 	if !p.state.CompareAndSwap(proposalQueued, proposalTaken) {
 		return
 	}
-	if !o.serving {
+	if !o.serving || p.guard != nil && !p.guard(o.ballot.Term) {
 		p.finish(0, ErrNotController)
 		return
 	}
