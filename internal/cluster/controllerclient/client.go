@@ -66,8 +66,10 @@ type Options struct {
 
 // Client sends requests to the controller, and executes those of other nodes while this node is the controller.
 type Client struct {
-	o      Options
-	former atomic.Int32 // see Former
+	o        Options
+	former   atomic.Int32 // see Former
+	pipeline pipeline
+	gates    gates
 }
 
 // New returns a client. Serve makes it answer the requests of other nodes.
@@ -75,7 +77,9 @@ func New(o Options) *Client {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Client{o: o}
+	c := &Client{o: o, gates: gates{byNode: map[int32]*gate{}}}
+	c.pipeline.c, c.pipeline.room = c, make(chan struct{}, maxOpenChanges)
+	return c
 }
 
 // Serve starts to answer the requests of other nodes, except for admin requests: see ServeAdmin.
@@ -151,14 +155,27 @@ func (c *Client) attempt(ctx context.Context, r *request) error {
 // leader returns the controller as far as this node knows, and whether it is this node. It returns metalog.ErrNotController if it is
 // unknown.
 func (c *Client) leader() (leader metalog.Member, here bool, err error) {
+	to, err := c.target()
+	return to.Member, to.here, err
+}
+
+// target is the controller of a term.
+type target struct {
+	metalog.Member
+	term uint64
+	here bool
+}
+
+// target is leader with the term.
+func (c *Client) target() (target, error) {
 	st := c.o.Log.Status()
 	switch {
 	case st.Role >= metalog.RoleOpening:
-		return st.Self, true, nil
+		return target{st.Self, st.Ballot.Term, true}, nil
 	case st.Leader.DiskID.IsZero() || st.Leader.NodeID == st.Self.NodeID || c.o.Mesh == nil:
-		return metalog.Member{}, false, metalog.ErrNotController
+		return target{}, metalog.ErrNotController
 	}
-	return st.Leader, false, nil
+	return target{st.Leader, st.Ballot.Term, false}, nil
 }
 
 // call calls the node that leads the metadata log. It returns soon after another node takes over, because a stopped process answers

@@ -7,6 +7,7 @@
 //  2. NothingDone(err) is true only if the request changed nothing. If a change may have been appended, the error is
 //     metalog.ErrUnknownOutcome, and only requests that can be repeated without harm are sent again.
 //  3. No call outlives its context, and none waits for more than maxWait. A call also ends when another node takes over.
+//  4. The changes of a Stream take effect in the order of Submit, by the rules of package ordering.
 //
 // # To add a request
 //
@@ -16,7 +17,7 @@
 //
 // # Concurrency
 //
-// All methods are safe for concurrent use. A Client has no state except the last controller that it sent a request to.
+// All methods are safe for concurrent use. Each batch in flight has a goroutine, which also ends its changes.
 //
 // # Files
 //
@@ -26,6 +27,9 @@
 //	resign.go     the resignation of a node that stops
 //	catchup.go    waiting for the metadata that the controller has
 //	admin.go      requests of clients, which the Kafka server forwards
+//	pipeline.go   streams: the changes of clients that wait for a batch or for its response
+//	batch.go      sending and executing a batch
+//	gate.go       tickets, and the controller's gates that check them
 //
 // Each file contains both sides of its requests, so that a format has one place. Formats are shared with the previous release: during an
 // upgrade, the controller may run either.

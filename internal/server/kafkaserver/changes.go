@@ -3,8 +3,10 @@ package kafkaserver
 import (
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -13,8 +15,10 @@ import (
 // offset commit would wait for its own sync.
 //
 // Instead, such a request blocks its connection only until it has its position in its log. All later requests for the same log see it from
-// then on, and requests in flight share their syncs. Any other request waits until they have completed. If the controller is another node,
-// the order of two requests in flight to it is undefined, so the next request waits for the response.
+// then on, and requests in flight share their syncs. Any other request waits until they have completed.
+//
+// In a cluster, changes of topics and settings do not even wait for their position: a controllerclient.Stream keeps their order. Any other
+// request that is forwarded blocks its connection until the response arrives.
 
 // changesBytes bounds the total body size of the changes in flight on a connection, and thereby the memory for their responses. A larger
 // request is in flight alone. The number of changes is bounded by Limits.MaxInFlight.
@@ -23,23 +27,72 @@ const changesBytes = 16 << 10
 // changes are the requests of one connection that wait for a log. Only the connection's goroutine adds them and waits for them.
 type changes struct {
 	inFlight sync.WaitGroup
-	bytes    int  // total body size since the last awaitChanges
-	metadata bool // they are requests to the controller; otherwise offset commits
+	bytes    atomic.Int64             // their total body size
+	route    changeRoute              // of all of them
+	stream   *controllerclient.Stream // nil before the first streamed change
 }
+
+func (c *changes) begin(size int) {
+	c.inFlight.Add(1)
+	c.bytes.Add(int64(size))
+}
+
+func (c *changes) end(size int) {
+	c.bytes.Add(-int64(size))
+	c.inFlight.Done()
+}
+
+// changeRoute is the way of a request to its log. Only requests with the same route overlap.
+type changeRoute uint8
+
+const (
+	routeOffsets changeRoute = iota // to the group coordinator
+	routeSingly                     // to the controller, one by one
+	routeStream                     // to the controller, in batches
+)
 
 // overlaps reports whether the API's requests are served by serveChange.
 func (a *api) overlaps() bool { return a.admin != nil || a.key == kmsg.OffsetCommit }
 
-// serveChange answers a request on another goroutine, and returns when the next request may be served. cost is the memory needed to decode
-// the body. An error closes the connection.
+// streams reports whether the API's requests can be a controllerclient.Change. They must not alter rights or quotas, because the following
+// requests are checked before these take effect.
+func (a *api) streams() bool {
+	return createsOrDeletes(a.key) || a.key == kmsg.AlterConfigs || a.key == kmsg.IncrementalAlterConfigs
+}
+
+// placedOnce reports whether a request of the API has one position in its log. Others make several proposals, which must all precede the
+// next request.
+func (a *api) placedOnce() bool {
+	switch a.key {
+	case kmsg.OffsetCommit, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterClientQuotas, kmsg.AlterUserSCRAMCredentials:
+		return true
+	}
+	return a.streams()
+}
+
+// routeOf returns the route of a request with a body of size bytes.
+func (s *Server) routeOf(a *api, size int) changeRoute {
+	switch {
+	case a.admin == nil:
+		return routeOffsets
+	case a.streams() && size <= changesBytes && s.forwards() && s.image().BrokerCount() > 1 && s.deps.Client.Orders():
+		return routeStream
+	}
+	return routeSingly
+}
+
+// serveChange starts to answer a request, and returns when the next request may be served. cost is the memory needed to decode the body. An
+// error closes the connection.
 func (c *conn) serveChange(a *api, body []byte, cost int64) error {
-	metadata := a.admin != nil
+	route := c.s.routeOf(a, len(body))
 	reads := a.key == kmsg.DescribeQuorum // it changes nothing, but must see the committed state
-	if reads || c.changes.metadata != metadata || c.changes.bytes+len(body) > changesBytes {
+	if reads || c.changes.route != route || c.changes.bytes.Load()+int64(len(body)) > changesBytes {
 		c.awaitChanges()
 	}
-	c.changes.metadata = metadata
-	c.changes.bytes += len(body)
+	c.changes.route = route
+	if route == routeStream {
+		return c.streamChange(a, body)
+	}
 	var own *buffer
 	alone := len(body) > changesBytes
 	if alone {
@@ -56,10 +109,12 @@ func (c *conn) serveChange(a *api, body []byte, cost int64) error {
 	r := c.req
 	placed := make(chan struct{})
 	next := sync.OnceFunc(func() { close(placed) })
-	r.placed = next
-	c.changes.inFlight.Add(1)
+	if a.placedOnce() {
+		r.placed = next
+	}
+	c.changes.begin(len(body))
 	go func() {
-		defer c.changes.inFlight.Done()
+		defer c.changes.end(len(body))
 		defer next() // for requests that were rejected or forwarded to another controller
 		defer own.release()
 		c.answerChange(a, &r, body)
@@ -84,6 +139,11 @@ func (c *conn) answerChange(a *api, r *request, body []byte) {
 	} else {
 		err = failed
 	}
+	c.finishChange(a, r, buf, err)
+}
+
+// finishChange completes a request's slot with buf, or closes the connection with err.
+func (c *conn) finishChange(a *api, r *request, buf *buffer, err error) {
 	c.lastActive.Store(c.s.now.Load())
 	switch {
 	case err != nil:
@@ -101,11 +161,10 @@ func (c *conn) answerChange(a *api, r *request, body []byte) {
 
 // awaitChanges waits until all earlier changes have been answered.
 func (c *conn) awaitChanges() {
-	if c.changes.bytes == 0 {
+	if c.changes.bytes.Load() == 0 {
 		return
 	}
 	c.serving.Store(true)
 	c.changes.inFlight.Wait()
 	c.serving.Store(false)
-	c.changes.bytes = 0
 }

@@ -54,6 +54,7 @@ func (s *Server) throughController(a *api, r *request, body []byte) (*buffer, er
 	var forwarded *buffer
 	err = s.deps.Client.Admin(ctx, &controllerclient.AdminRequest{
 		ReadOnly: call.readOnly,
+		Ordered:  !call.readOnly,
 		Here:     call.apply,
 		Encode: func() []byte {
 			if v.amend != nil { // items may have been removed
@@ -61,28 +62,38 @@ func (s *Server) throughController(a *api, r *request, body []byte) (*buffer, er
 			}
 			return appendForwardedRequest(nil, r, body)
 		},
-		Decode: func(b []byte) error { // the response as the controller has built it, without a header
-			if v.amend != nil {
-				resp := call.req.ResponseKind()
-				if err := resp.ReadFrom(b); err != nil {
-					return fmt.Errorf("read the controller's response: %w", err)
-				}
-				forwarded = encode(a, r, v.complete(resp))
-				return nil
-			}
-			s.stats.errors.countEncoded(call.req, b)
-			forwarded = getBuffer(len(b) + 16)
-			forwarded.b = finishFrame(append(appendResponseHeader(forwarded.b, r.corrID, r.version >= a.flexFrom), b...))
-			return nil
+		Decode: func(b []byte) (err error) {
+			forwarded, err = s.relay(a, r, call, &v, b)
+			return err
 		},
 	})
 	if forwarded != nil {
 		return forwarded, nil
 	}
+	return s.ownResponse(a, r, call, &v, err), nil
+}
+
+// relay returns the client's response for b, which the controller has built and which has no header.
+func (s *Server) relay(a *api, r *request, call *adminCall, v *verdict, b []byte) (*buffer, error) {
+	if v.amend != nil {
+		resp := call.req.ResponseKind()
+		if err := resp.ReadFrom(b); err != nil {
+			return nil, fmt.Errorf("%w: read the controller's response: %w", metalog.ErrUnknownOutcome, err)
+		}
+		return encode(a, r, v.complete(resp)), nil
+	}
+	s.stats.errors.countEncoded(call.req, b)
+	buf := getBuffer(len(b) + 16)
+	buf.b = finishFrame(append(appendResponseHeader(buf.b, r.corrID, r.version >= a.flexFrom), b...))
+	return buf, nil
+}
+
+// ownResponse returns the response to a request that has run on this node, or has failed with err.
+func (s *Server) ownResponse(a *api, r *request, call *adminCall, v *verdict, err error) *buffer {
 	if err != nil && r.ctx.Err() == nil {
 		s.log.Warn("controller request failed", "api", chronikapi.Name(r.key), "client", printable(r.clientName()), "error", err)
 	}
-	return encode(a, r, v.complete(call.render(err))), nil
+	return encode(a, r, v.complete(call.render(err)))
 }
 
 // ServeForwarded executes a request that another node has forwarded to this node as the leader of the metadata log; see

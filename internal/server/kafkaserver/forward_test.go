@@ -32,9 +32,10 @@ import (
 
 // trio is three servers that share a replicated metadata log, all in memory. Node 1 leads initially.
 type trio struct {
-	t     *testing.T
-	kafka [3]map[string]string
-	nodes [3]*trioNode
+	t       *testing.T
+	version int32
+	kafka   [3]map[string]string
+	nodes   [3]*trioNode
 }
 
 type trioNode struct {
@@ -124,7 +125,13 @@ func newTrioWith(t *testing.T, kafka map[string]string) *trio {
 // newTrioOf is newTrioWith with the settings of each node.
 func newTrioOf(t *testing.T, kafka [3]map[string]string) *trio {
 	t.Helper()
-	tr := &trio{t: t, kafka: kafka}
+	return newTrioAt(t, metadata.LatestVersion, kafka)
+}
+
+// newTrioAt is newTrioOf with a metadata.version.
+func newTrioAt(t *testing.T, version int32, kafka [3]map[string]string) *trio {
+	t.Helper()
+	tr := &trio{t: t, version: version, kafka: kafka}
 	var founders []metalog.Member
 	for id := int32(1); id <= 3; id++ {
 		founders = append(founders, metalog.Member{NodeID: id, DiskID: uuid.UUID{byte(id)}})
@@ -177,7 +184,7 @@ func (n *trioNode) open(founders []metalog.Member) net.Listener {
 		t.Fatal(err)
 	}
 	n.meta, err = metalog.Open(metalog.Options{FS: fs, Dir: "metadata", Self: founders[n.id-1], Boot: 1, SlotBytes: 1 << 20, HistoryBytes: 16 << 20,
-		Genesis: metalog.Genesis{ClusterID: "c", MetadataVersion: metadata.LatestVersion, Founders: founders, TimestampMs: 1}, OnHalt: fatal, Logger: logger, Transport: n})
+		Genesis: metalog.Genesis{ClusterID: "c", MetadataVersion: n.trio.version, Founders: founders, TimestampMs: 1}, OnHalt: fatal, Logger: logger, Transport: n})
 	if err != nil {
 		t.Fatal(err)
 	}
