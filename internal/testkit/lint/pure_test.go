@@ -14,6 +14,7 @@ import (
 // and no randomness, so that a simulator can run it under any order of events.
 var pure = map[string][]string{
 	"internal/meta/metalog/core":    {"crypto/sha256", "encoding/binary", "errors", "fmt", "iter", "math", "slices", module + "/internal/meta/metadata"},
+	"internal/cluster/ordering":     {"cmp", "slices"},
 	"internal/cluster/replica/core": {"errors", "fmt", "math", "slices"},
 }
 
