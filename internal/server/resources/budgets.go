@@ -76,7 +76,7 @@ func shareMemory(l memoryLimits, logger *slog.Logger) Memory {
 		m.Source = "container"
 	}
 	m.Share = float64(min(max(m.Limit, floorMemory), fullMemory)) / fullMemory
-	m.WALRing = m.Scale(128 << 20)
+	m.WALRing = min(m.Scale(128<<20), 64<<20)
 	m.WALPending = min(32<<20, m.WALRing/2)
 	m.MetadataTail = max(m.Scale(16<<20), 2<<20)
 	m.Index = m.Scale(128 << 20)

@@ -12,7 +12,7 @@ func TestBudgetsFollowTheLimit(t *testing.T) {
 	const mib, machine = 1 << 20, 16 << 30
 	for name, tc := range map[string]struct {
 		limits          memoryLimits
-		ring            int64
+		index           int64
 		source, warning string
 	}{
 		"unknown":                  {memoryLimits{unlimited, unlimited, 0}, 128 * mib, "machine", ""},
@@ -28,7 +28,7 @@ func TestBudgetsFollowTheLimit(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		m := shareMemory(tc.limits, slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn})))
-		if m.WALRing != tc.ring || m.Index != tc.ring || m.Producers != tc.ring || m.Groups != 2*tc.ring || m.Source != tc.source {
+		if m.WALRing != min(tc.index, 64*mib) || m.Index != tc.index || m.Producers != tc.index || m.Groups != 2*tc.index || m.Source != tc.source {
 			t.Errorf("%s: %+v", name, m)
 		}
 		if (out.Len() == 0) != (tc.warning == "") || !strings.Contains(out.String(), tc.warning) {

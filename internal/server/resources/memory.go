@@ -11,7 +11,7 @@ import (
 // The live heap is small. Most allocations are responses that become garbage immediately, and without a memory limit the runtime keeps the
 // pages of the largest burst for minutes. The limit therefore follows the live heap: near it, the runtime collects and returns memory at
 // once. Below the limit, garbage may reach three times the live heap; with half the live heap, the collector took a quarter of the time of
-// metadata changes. The WAL's ring, 128 MiB at most, is outside the heap and not counted.
+// metadata changes. The WAL's ring, 64 MiB at most, is outside the heap and not counted.
 //
 // During startup most of what is read stays live, so a low memory limit or a small percentage would only cause repeated collections.
 const (
