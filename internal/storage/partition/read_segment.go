@@ -49,61 +49,80 @@ func (l *Log) readSegment(s *segment.Segment, dst []byte, from, limit int64, max
 	if err != nil {
 		return dst, err
 	}
-	if first.LastOffset() >= limit {
+	if first.LastOffset() >= limit || first.Size() > maxBytes && !minOne {
 		return dst, nil
 	}
-	n := int64(maxBytes)
-	if int64(first.Size()) > n {
-		if !minOne {
-			return dst, nil
-		}
-		n = int64(first.Size())
+	room := int(min(int64(max(maxBytes, first.Size())), s.Size.Load()-pos))
+	out := grow(dst, room)
+	r := segmentReader{files: h, position: pos, buf: out[len(dst):], next: first.BaseOffset, limit: limit, gapsTo: -1}
+	if s.Gaps.Load() {
+		r.gapsTo = l.verbatim.Load()
 	}
-	if int64(first.Size()) > n/2 {
-		n = int64(first.Size()) // a second batch is unlikely to fit, so do not read part of it
+	// The batches before an error are good, and the next read reports it.
+	if err := r.run(first.Size()); err != nil && r.verified == 0 {
+		return dst, err
 	}
-	n = min(n, s.Size.Load()-pos)
-	begin := len(dst)
-	dst = grow(dst, int(n))
-	if err := h.ReadAt(dst[begin:], pos); err != nil {
-		return dst[:begin], err
-	}
-	end, next, err := l.complete(s, dst, begin, first.BaseOffset, limit)
-	if err != nil {
-		return dst[:begin], fmt.Errorf("read segment %s at position %d: %w", s.Path, pos, err)
-	}
-	s.Hint(next, pos+int64(end-begin))
-	return dst[:end], nil
+	s.Hint(r.next, pos+int64(r.verified))
+	return out[:len(dst)+r.verified], nil
 }
 
-// complete verifies the batches in b from position at on, where the batch with offset next begins. It returns the end of
-// the last complete one below limit, and the offset after it. It returns ErrCorrupt if the first one is damaged.
-func (l *Log) complete(s *segment.Segment, b []byte, at int, next, limit int64) (end int, nextOffset int64, err error) {
-	gapsTo := int64(-1)
-	if s.Gaps.Load() {
-		gapsTo = l.verbatim.Load()
+// readStep is the number of bytes that are read at once, unless a batch is larger. They are verified while they are in the CPU cache.
+const readStep = 256 << 10
+
+// segmentReader fills a buffer with verified batches.
+type segmentReader struct {
+	files    *segment.Files
+	position int64 // of buf in the file
+	buf      []byte
+	limit    int64 // all batches end below this offset
+	gapsTo   int64 // batches may be missing below this offset
+
+	read, verified int   // bytes of buf
+	next           int64 // the offset after the verified batches
+}
+
+// run reads until the next batch does not fit or reaches the limit. size is that of the first one. Each step expects more batches of
+// the size of the last one seen, and ends with the header after them. So little is read that is not returned.
+func (r *segmentReader) run(size int) (err error) {
+	for err == nil && size > 0 && size <= len(r.buf)-r.verified {
+		batches := max(min(readStep, len(r.buf)-r.verified)/size, 1)
+		to := min(r.verified+batches*size+recordbatch.HeaderSize, len(r.buf))
+		if err = r.files.ReadAt(r.buf[r.read:to], r.position+int64(r.read)); err == nil {
+			r.read = to
+			size, err = r.verify()
+		}
 	}
-	for begin := at; len(b)-at >= recordbatch.HeaderSize; {
-		hdr, err := recordbatch.ParseHeader(b[at:])
-		if err == nil && (hdr.BaseOffset < next || hdr.BaseOffset > next && hdr.BaseOffset > gapsTo) {
-			err = fmt.Errorf("batch %d where %d was expected", hdr.BaseOffset, next)
+	return err
+}
+
+// verify verifies the batches that have been read completely. It returns the size of the next one, at least that of a header, or 0 if
+// the limit is reached.
+func (r *segmentReader) verify() (size int, err error) {
+	for r.read-r.verified >= recordbatch.HeaderSize {
+		b := r.buf[r.verified:r.read]
+		hdr, err := recordbatch.ParseHeader(b)
+		switch {
+		case err != nil:
+			return 0, r.damaged(err)
+		case hdr.BaseOffset < r.next || hdr.BaseOffset > r.next && hdr.BaseOffset > r.gapsTo:
+			return 0, r.damaged(fmt.Errorf("batch %d where %d was expected", hdr.BaseOffset, r.next))
+		case hdr.LastOffset() >= r.limit:
+			return 0, nil
+		case hdr.Size() > len(b):
+			return hdr.Size(), nil
+		case recordbatch.Checksum(b[:hdr.Size()]) != hdr.CRC:
+			return 0, r.damaged(fmt.Errorf("verify batch at offset %d: %w", hdr.BaseOffset, recordbatch.ErrCRC))
 		}
-		if err == nil {
-			if at+hdr.Size() > len(b) || hdr.LastOffset() >= limit {
-				break
-			}
-			_, err = recordbatch.VerifyCRC(b[at:]) // the bytes are in the CPU cache, so this is cheap
-		}
-		if err != nil && at > begin {
-			break // the batches before it are good; the next read reports this one
-		}
-		if err != nil {
-			return begin, next, fmt.Errorf("%w: %w", ErrCorrupt, err)
-		}
-		at += hdr.Size()
-		next = hdr.LastOffset() + 1
+		r.verified, r.next = r.verified+hdr.Size(), hdr.LastOffset()+1
 	}
-	return at, next, nil
+	if r.next >= r.limit {
+		return 0, nil
+	}
+	return recordbatch.HeaderSize, nil
+}
+
+func (r *segmentReader) damaged(err error) error {
+	return fmt.Errorf("read segment %s at position %d: %w: %w", r.files.Seg.Path, r.position+int64(r.verified), ErrCorrupt, err)
 }
 
 // grow extends b by n bytes with undefined content.

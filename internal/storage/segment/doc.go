@@ -16,5 +16,6 @@
 // segment is growing.
 //
 // Files: segment.go (the struct), name.go (names, listing, removal), files.go and cache.go (open files), scan.go (walking
-// batches), index.go (format and writer), index_check.go (checks and repairs), index_search.go, aborted.go.
+// batches), hints.go (where reads ended), index.go (format and writer), index_check.go (checks and repairs),
+// index_search.go, aborted.go.
 package segment

@@ -71,11 +71,12 @@ func (h *Files) ReadAt(p []byte, pos int64) error {
 
 // Locate finds the first batch whose last offset is >= offset. The position is -1 if there is none.
 func (h *Files) Locate(offset int64) (hdr recordbatch.Header, position int64, err error) {
-	from, to := int64(-1), h.Seg.Size.Load()
-	if hint := h.Seg.hint.Load(); hint != nil && hint.offset == offset && hint.position < to {
-		from = hint.position
-	} else if from, err = h.LookupOffset(offset); err != nil {
-		return hdr, -1, err
+	to := h.Seg.Size.Load()
+	from, hinted := h.Seg.hinted(offset)
+	if !hinted || from >= to {
+		if from, err = h.LookupOffset(offset); err != nil {
+			return hdr, -1, err
+		}
 	}
 	position = -1
 	err = h.ScanBy(WalkBlock, from, to, func(x *recordbatch.Header, pos int64) bool {
@@ -85,6 +86,9 @@ func (h *Files) Locate(offset int64) (hdr recordbatch.Header, position int64, er
 		hdr, position = *x, pos
 		return false
 	})
+	if position >= 0 && hdr.BaseOffset == offset {
+		h.Seg.Hint(offset, position) // a fetch measures from here, and then reads from here
+	}
 	return hdr, position, err
 }
 

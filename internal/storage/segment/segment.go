@@ -36,12 +36,12 @@ type Segment struct {
 	Path     string // without suffix
 	OpenedMs int64  // when this process created the segment or found it
 
-	End   atomic.Int64 // exclusive; of the last segment: the synced end
-	Size  atomic.Int64 // bytes; of the last segment: synced
-	MaxTs atomic.Int64 // largest batch timestamp; NoMaxTs until prepared
-	Gaps  atomic.Bool  // compaction may have removed batches (K1)
-	Sum   uint32       // checksum of a segment that the cleaner has written, see partition.BatchSum.Extend; 0 for others
-	hint  atomic.Pointer[readHint]
+	End   atomic.Int64          // exclusive; of the last segment: the synced end
+	Size  atomic.Int64          // bytes; of the last segment: synced
+	MaxTs atomic.Int64          // largest batch timestamp; NoMaxTs until prepared
+	Gaps  atomic.Bool           // compaction may have removed batches (K1)
+	Sum   uint32                // checksum of a segment that the cleaner has written, see partition.BatchSum.Extend; 0 for others
+	hints atomic.Pointer[hints] // nil until the segment is read
 
 	mu          sync.Mutex // held while the indexes are prepared or repaired; guards the next two fields
 	growing     bool       // the maintenance is adding to the indexes, so they must not be repaired
@@ -56,9 +56,6 @@ type Segment struct {
 
 // NoMaxTs is the largest timestamp of no batches.
 const NoMaxTs = math.MinInt64
-
-// readHint is where the last read ended. It lets the same consumer's next read skip the search.
-type readHint struct{ offset, position int64 }
 
 // New returns the segment of generation 0 that begins at base. It touches no file.
 func New(dir string, base int64) *Segment { return Name{Base: base}.In(dir) }
@@ -105,8 +102,3 @@ func (s *Segment) Prepared() bool { return s.prepared.Load() }
 
 // Unprepare makes the next Cache.Open cut the indexes to the published size. A writer calls it when it gives up.
 func (s *Segment) Unprepare() { s.prepared.Store(false) }
-
-// Hint notes where a read ended, so that Locate finds offset without a search.
-func (s *Segment) Hint(offset, position int64) {
-	s.hint.Store(&readHint{offset: offset, position: position})
-}
