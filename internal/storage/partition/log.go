@@ -103,6 +103,7 @@ type Log struct {
 	segMu sync.Mutex // held while the segment list is read or changed
 	segs  atomic.Pointer[[]*segment.Segment]
 
+	rewrites atomic.Uint64 // see Edition; raised under mu after batches were removed from the end
 	version  atomic.Pointer[version]
 	replaced []*version   // versions whose old segments may still exist; guarded by Store.maint
 	verbatim atomic.Int64 // below it batches may be missing or lack records; written under mu

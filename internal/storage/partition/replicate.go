@@ -128,6 +128,7 @@ func (l *Log) reset(offset int64) error {
 	}
 	l.dirtySeq = ref.Seq
 	l.makeEmpty(offset)
+	l.rewrites.Add(1)
 	l.lowerDurable(offset)
 	return nil
 }

@@ -56,6 +56,16 @@ func (s *Snapshot) Extent(from, limit int64, maxBytes int, minOne bool) (Extent,
 	return s.log.extent(s.v, from, limit, maxBytes, minOne)
 }
 
+// Edition names the content of a log. Reads of the same committed offsets return the same batches, as long as they begin after their
+// snapshots have returned equal editions and the log start has not passed these offsets.
+type Edition struct {
+	v        *version // which also identifies the log
+	rewrites uint64
+}
+
+// Edition returns the current edition of the snapshot. It changes when the log is truncated or reset.
+func (s *Snapshot) Edition() Edition { return Edition{v: s.v, rewrites: s.log.rewrites.Load()} }
+
 // segmentsAt returns the list of segments in which a snapshot of version v finds offset, or the current one if v is nil.
 // The batch may have been in the WAL when the snapshot was taken: it is unchanged until the first replacement after it was
 // written to a segment.

@@ -71,6 +71,7 @@ func (l *Log) truncate(to int64, unclean bool) error {
 		l.viewGen++
 	}
 	l.cut(to)
+	l.rewrites.Add(1)
 	l.lowerDurable(to)
 	return nil
 }
