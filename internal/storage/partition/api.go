@@ -123,6 +123,8 @@ type StoreOptions struct {
 	CleanerDedupeBytes    int64 // memory for the keys that one run of the cleaner compares [128 MiB]
 	CleanerBytesPerSecond int64 // limit for what the cleaner reads and writes [0: none]
 
+	Place PlaceOptions // when batches are written straight to segments, after SetPlacing
+
 	DefaultConfig LogConfig // for partitions found at startup, until SetConfig [DefaultLogConfig()]
 
 	Now    func() time.Time // wall clock, including a monotonic reading to detect clock jumps [time.Now]

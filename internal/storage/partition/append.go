@@ -77,7 +77,7 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 		recordbatch.PatchLeaderEpoch(batch, o.LeaderEpoch)
 		h.BaseOffset, h.LeaderEpoch = base, o.LeaderEpoch
 	}
-	if err := l.enqueue(batch, &h, o.LeaderEpoch); err != nil {
+	if err := l.enqueue(batch, &h, o.LeaderEpoch, 0); err != nil {
 		return res, err
 	}
 	if h.HasProducer() {
@@ -145,17 +145,18 @@ func (l *Log) stamp(batch []byte, h *recordbatch.Header, o *AppendOptions) int64
 	return recordbatch.NoTimestamp
 }
 
-// enqueue adds a batch with final offsets to the WAL and the view. The caller holds mu.
-func (l *Log) enqueue(batch []byte, h *recordbatch.Header, epoch int32) error {
+// enqueue adds a batch with final offsets to the WAL and the view. following is the size of the batches that the caller
+// will append next. The caller holds mu.
+func (l *Log) enqueue(batch []byte, h *recordbatch.Header, epoch int32, following int) error {
 	next := h.LastOffset() + 1
-	l.fillPrefix = prefix{id: l.id, epoch: epoch, offset: h.BaseOffset}
-	l.fillBatch = batch
-	ref, err := l.store.wal.Append(kindAppend, prefixSize+len(batch), l.fill, l.sub, next)
-	l.fillBatch = nil
-	if err != nil {
-		return fmt.Errorf("append to %s: %w", l.id, mapWALError(err))
+	e, placed, err := l.placeBatch(batch, h, epoch, following)
+	if err == nil && !placed {
+		e, err = l.logBatch(batch, h, epoch)
 	}
-	l.pushView(viewEntry(h, epoch, ref))
+	if err != nil {
+		return fmt.Errorf("append to %s: %w", l.id, err)
+	}
+	l.pushView(e)
 	if h.MaxTimestamp < 0 {
 		l.untimedMs = l.store.opts.Now().UnixMilli()
 		if len(l.view) == 1 {
@@ -169,6 +170,20 @@ func (l *Log) enqueue(batch []byte, h *recordbatch.Header, epoch int32) error {
 		l.store.addReady(l)
 	}
 	return nil
+}
+
+// logBatch writes an Append record. The caller holds mu.
+func (l *Log) logBatch(batch []byte, h *recordbatch.Header, epoch int32) (entry, error) {
+	l.fillPrefix = prefix{id: l.id, epoch: epoch, offset: h.BaseOffset}
+	l.fillBatch = batch
+	ref, err := l.store.wal.Append(kindAppend, prefixSize+len(batch), l.fill, l.sub, h.LastOffset()+1)
+	l.fillBatch = nil
+	return viewEntry(h, epoch, ref), mapWALError(err)
+}
+
+// sizedEntry returns the entry of a batch that is not stored yet.
+func sizedEntry(h *recordbatch.Header, epoch int32) entry {
+	return viewEntry(h, epoch, wal.Ref{Len: uint32(prefixSize + h.Size())})
 }
 
 func viewEntry(h *recordbatch.Header, epoch int32, ref wal.Ref) entry {

@@ -108,6 +108,9 @@ func (s *Store) continueSegments(l *Log, from int64) (*materializer, activeMark,
 	if err != nil {
 		return nil, activeMark{}, err
 	}
+	if _, placed, err := l.settlePlaced(); placed > 0 || err != nil {
+		return nil, activeMark{}, err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {

@@ -2,13 +2,14 @@
 //
 // Why: all partitions share one WAL, so that one sync covers them all, however many there are. A partition is a view over
 // the WAL. An index in memory finds recent batches in the WAL; older batches are in the partition's own segment files,
-// which are written in the background. An idle partition costs a small struct, but no file and no goroutine.
+// which are written in the background. A busy log writes large batches straight to its segment, and a reference to the WAL.
+// An idle partition costs a small struct, but no file and no goroutine.
 //
 // Invariants:
 //
-//  1. Segments contain only records below the high watermark, so they are never truncated.
+//  1. The published parts of segments contain only records below the high watermark, so they are never truncated.
 //  2. The segment end is the synced end in the last State record. Bytes above it in the files are removed when the segment
-//     is opened after a start, and are rebuilt from the WAL.
+//     is opened after a start, and are rebuilt from the WAL, except for placed batches.
 //  3. A State replaces the partition's view: start, end, segment end, epochs, producers, and all batches that are not in
 //     segments, by value (carried) or by reference (in the WAL after the State's oldest reference). It is built and
 //     enqueued under the log's mutex.
@@ -27,7 +28,7 @@
 //     Reset, a truncation below the high watermark, or a log start beyond the segments.
 //
 // Concurrency: one mutex per Log guards its fields; offsets that others poll are atomics. The mutex is held while
-// records are appended to the WAL, but not while files are read or written. Store.maint serializes everything that
+// records are appended to the WAL, but not while files are read or written, except to place a batch. Store.maint serializes everything else that
 // writes or deletes segment files, except that the cleaner writes new ones without it, and readers repair indexes. Its
 // holder may write the segments of several logs in parallel, and waits for all of them. Lock order: Store.maint,
 // Log.segMu, Log.mu, Store.mu, then the WAL's. Log.durableMu and the mutexes of package segment are leaves.
@@ -39,6 +40,8 @@
 // within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
 // payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
 // maintain.go (Run), tails.go (which logs to write), group.go and buffers.go (several at once), materialize.go (WAL to segments),
+// roll.go (where a segment ends), place.go (batches that go straight to a segment), place_write.go (writes that may hang),
+// place_record.go, place_read.go, place_busy.go (the maintenance of busy logs),
 // recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), segments.go (the
 // list of segments), read_segment.go (reads within one), aborted.go (their aborted transactions),
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),

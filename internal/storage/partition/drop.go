@@ -80,6 +80,7 @@ func (l *Log) retire() error {
 		return fmt.Errorf("drop %s: %w", l.id, mapWALError(err))
 	}
 	l.gone = fmt.Errorf("use %s: %w", l.id, ErrDropped)
+	l.beforeRemoval()
 	l.dropViewBack(0)
 	l.setProducers(nil)
 	l.epochs = nil

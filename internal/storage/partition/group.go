@@ -28,8 +28,11 @@ const (
 func (o *StoreOptions) writers() int { return min(max(o.MaxOpenSegments/writersShare, 1), maxWriters) }
 
 // cachedSegments returns how many segments may be open. Each writer also opens one directory or list of aborted transactions
-// at a time. The descriptors for that, except the first, come out of those of the segments, which have three each.
-func (o *StoreOptions) cachedSegments() int { return o.MaxOpenSegments - (o.writers()+1)/3 }
+// at a time. The descriptors for that, except the first, come out of those of the segments, which have three each. So do
+// those of the logs that place.
+func (o *StoreOptions) cachedSegments() int {
+	return o.MaxOpenSegments - (o.writers()+o.placingLogs()+1)/3
+}
 
 // turn is the part of one log in a group.
 type turn struct {

@@ -145,6 +145,13 @@ func (r *Inspected) Batches(take func(BatchSum) error) error {
 			next = max(next, e.last()+1)
 			continue
 		}
+		if e.placed() {
+			var sum BatchSum
+			if sum, err = r.placedBatch(e); err == nil {
+				err = each(sum)
+			}
+			continue
+		}
 		s, ok := r.sums[batchPlace{e.seq, e.off, e.base}]
 		if !ok || s.bad {
 			err = fmt.Errorf("batch at %d in the WAL, commit %d: %w", e.base, e.seq, ErrCorrupt)
@@ -159,6 +166,22 @@ func (r *Inspected) Batches(take func(BatchSum) error) error {
 		return fmt.Errorf("inspect %s from %d on: %w", r.ID, next, err)
 	}
 	return nil
+}
+
+// placedBatch reads and verifies a batch of the view that is in the active segment.
+func (r *Inspected) placedBatch(e *entry) (BatchSum, error) {
+	path := segment.New(r.log.dir(), r.log.active.base).Path + segment.LogSuffix
+	f, err := r.log.store.fs.OpenFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		return BatchSum{}, err
+	}
+	defer func() { _ = f.Close() }()
+	batch := make([]byte, e.size())
+	if n, err := f.ReadAt(batch, int64(e.off)); n < len(batch) {
+		return BatchSum{}, segmentDamage(path, int64(e.off), err)
+	}
+	h, err := verifyPlaced(batch, e, path)
+	return sumOf(&h), err
 }
 
 // segmentBatches reads the segment files up to the synced end, without their indexes.

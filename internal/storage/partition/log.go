@@ -15,8 +15,8 @@ type entry struct {
 	base  int64
 	maxTs int64 // max timestamp of the batch in ms
 	seq   uint64
-	off   uint32 // of the payload in its commit
-	len   uint32 // of the payload
+	off   uint32 // of the payload in its commit; of a placed batch, its position in the active segment
+	len   uint32 // of the payload; with inSegment for a placed batch, as if it were in an Append record
 	delta uint32 // last offset - base; with inState for batches carried in a State
 	epoch int32
 }
@@ -24,10 +24,14 @@ type entry struct {
 // inState marks entries whose bytes are inside a State's payload. off and len are then those of the State.
 const inState = 1 << 31
 
+// inSegment marks the entries of placed batches. seq is then the commit of the record that refers to the batch.
+const inSegment = 1 << 31
+
 const entryBytes = 40
 
 func (e *entry) last() int64   { return e.base + int64(e.delta&^inState) }
 func (e *entry) carried() bool { return e.delta&inState != 0 }
+func (e *entry) placed() bool  { return e.len&inSegment != 0 }
 func (e *entry) gap() bool     { return e.maxTs == segment.NoMaxTs } // see recordbatch.Header.Gap
 func (e *entry) ref() wal.Ref  { return wal.Ref{Seq: e.seq, Off: e.off, Len: e.len} }
 
@@ -36,7 +40,13 @@ func (e *entry) size() int64 {
 	if e.carried() {
 		return 0
 	}
-	return int64(e.len) - prefixSize
+	return int64(e.len&^inSegment) - prefixSize
+}
+
+// placedAt returns the entry of the same batch in a segment.
+func (e entry) placedAt(at placement, seq uint64) entry {
+	e.seq, e.off, e.len = seq, at.position, e.len|inSegment
+	return e
 }
 
 // Log is the log of one replica. The package comment describes its concurrency.
@@ -58,13 +68,14 @@ type Log struct {
 
 	transactional atomic.Bool // a transaction may be open, or its marker may not be committed; written under mu
 
-	mu           sync.Mutex // guards all fields up to the next blank line; not held during file I/O
+	mu           sync.Mutex // guards all fields up to the next blank line; not held during file I/O, except to place a batch
 	cfg          *LogConfig
 	gone         error // set when dropped or closed
 	fault        error // found by recovery: the log cannot be served
 	damaged      error // found by the maintenance: segments cannot be written, so appends fail; intact records are still served
 	view         []entry
 	viewBytes    int64
+	placedBytes  int64 // the part of viewBytes that is in the active segment
 	countFrom    int64 // uncommitted includes the bytes of batches from this offset on; at or below the high watermark
 	uncommitted  int64 // bytes, without carried batches
 	movedEnd     int64 // from this offset on, the batches of the view are in the WAL in offset order; earlier ones may have moved
@@ -79,6 +90,8 @@ type Log struct {
 	producers    *producerTable
 	unsavedAges  bool // producers were replayed or have expired since the last State
 	active       activeMark
+	place        *placer // nil unless the log is busy
+	removalSeq   uint64  // once this commit is durable, so are the records that have removed placed batches
 	sub          *wal.Sub
 	ready        bool               // in Store.ready
 	dirty        bool               // segments below the start may exist
@@ -242,33 +255,31 @@ func (l *Log) dropViewBack(i int) {
 }
 
 // countSizes adds new entries of the view to the counters. The caller holds mu.
-func (l *Log) countSizes(some []entry) {
-	var bytes, uncommitted int64
+func (l *Log) countSizes(some []entry) { l.addSizes(some, 1) }
+
+// forgetSizes subtracts entries that leave the view from the counters. The caller holds mu.
+func (l *Log) forgetSizes(some []entry) { l.addSizes(some, -1) }
+
+func (l *Log) addSizes(some []entry, sign int64) {
+	var bytes, uncommitted, placed int64
 	for i := range some {
-		bytes += some[i].size()
+		size := sign * some[i].size()
+		bytes += size
 		if some[i].base >= l.countFrom {
-			uncommitted += some[i].size()
+			uncommitted += size
+		}
+		if some[i].placed() {
+			placed += size
 		}
 	}
 	l.viewBytes += bytes
 	l.store.viewBytes.Add(bytes)
-	l.store.viewEntries.Add(int64(len(some)))
+	l.store.viewEntries.Add(sign * int64(len(some)))
 	l.addUncommitted(uncommitted)
-}
-
-// forgetSizes subtracts entries that leave the view from the counters. The caller holds mu.
-func (l *Log) forgetSizes(some []entry) {
-	var bytes, uncommitted int64
-	for i := range some {
-		bytes += some[i].size()
-		if some[i].base >= l.countFrom {
-			uncommitted += some[i].size()
-		}
+	if placed != 0 {
+		l.placedBytes += placed
+		l.store.placing.inViews.Add(placed)
 	}
-	l.viewBytes -= bytes
-	l.store.viewBytes.Add(-bytes)
-	l.store.viewEntries.Add(-int64(len(some)))
-	l.addUncommitted(-uncommitted)
 }
 
 func (l *Log) pushView(e entry) {
@@ -293,6 +304,9 @@ func (l *Log) moveStart(n int64) {
 		l.epochs[0].start = n
 	}
 	if n < l.segEnd.Load() {
+		return
+	}
+	if end, _ := l.placedEnd(); end > n { // W8: the active segment has the only copy, and its holes must still be filled
 		return
 	}
 	// No segment is needed any more. The log is now the view alone, from the batch that contains n.
@@ -349,6 +363,7 @@ func (l *Log) advanceStart(n int64) (moved bool, err error) {
 		return false, fmt.Errorf("advance log start of %s: %w", l.id, mapWALError(err))
 	}
 	l.dirtySeq = ref.Seq
+	l.beforeRemoval()
 	l.moveStart(n)
 	return true, nil
 }

@@ -47,7 +47,7 @@ func (s *Store) Run(ctx context.Context) error {
 			spaceAt = now
 		}
 		// Each error is handled separately, so that a temporary one does not hide a fatal one.
-		for _, step := range []func() error{s.materializeReady, s.recycle} {
+		for _, step := range []func() error{s.publishBusy, s.materializeReady, s.recycle} {
 			if closed := s.judge(step(), &complainedAt); closed {
 				return nil
 			}
@@ -132,7 +132,7 @@ func (s *Store) recycle() error {
 		if u.UsedBytes < u.MaxBytes/100*recyclePercent {
 			return nil
 		}
-		if s.uncommitted.Load() > u.UsedBytes-s.opts.WAL.SlotBytes && s.UncommittedBytes() > u.UsedBytes-s.opts.WAL.SlotBytes {
+		if most := u.UsedBytes - s.opts.WAL.SlotBytes + s.placing.inViews.Load(); s.uncommitted.Load() > most && s.UncommittedBytes() > most {
 			return nil
 		}
 		more, err := s.recycleOldest()

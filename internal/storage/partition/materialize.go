@@ -30,22 +30,23 @@ var errAbandoned = errors.New("partition: log changed while a segment was writte
 // materializer moves the batches of one log from the WAL to its segments. Store.maint is held during its lifetime, which
 // ends with conclude. Those of different logs may write at the same time.
 type materializer struct {
-	l       *Log
-	segs    []*segment.Segment
-	known   int              // number of segs that were already published
-	h       *segment.Files   // of the last segment, until close
-	last    *segment.Segment // the one that is written to
-	cfg     LogConfig
-	buf     []byte
-	at      int64 // position of buf in the file
-	left    int64 // bytes still to take from the WAL
-	created []*segment.Segment
-	dirs    []string     // directories that must be synced before the created segments are published
-	done    []segmentEnd // segments sealed so far
-	next    int64        // offset after the last batch written
-	gaps    bool         // the last segment may have gaps
-	firstTs int64        // max timestamp of the last segment's first batch; NoMaxTs if empty
-	gen     uint32       // the log's viewGen at the start
+	l        *Log
+	segs     []*segment.Segment
+	known    int              // number of segs that were already published
+	h        *segment.Files   // of the last segment, until close
+	last     *segment.Segment // the one that is written to
+	cfg      LogConfig
+	buf      []byte
+	at       int64 // position of buf in the file
+	left     int64 // bytes still to take from the WAL
+	created  []*segment.Segment
+	dirs     []string     // directories that must be synced before the created segments are published
+	done     []segmentEnd // segments sealed so far
+	next     int64        // offset after the last batch written
+	gaps     bool         // the last segment may have gaps
+	start    segmentStart // of the last segment
+	unsynced bool         // something was written to the last segment since its last sync
+	gen      uint32       // the log's viewGen at the start
 }
 
 // segmentEnd is the new end of a segment, to be published.
@@ -106,6 +107,9 @@ func (s *Store) writeSegments(l *Log, enough, seal int64) (*materializer, error)
 	}
 	sealed := err == nil && m.h != nil && m.h.Seg.Base < seal && m.at+int64(len(m.buf)) > 0
 	if sealed {
+		sealed, err = m.mayRoll(m.next)
+	}
+	if sealed {
 		err = m.roll(m.next) // the new segment is empty until the next write
 	}
 	if err == nil && (m.next > from || sealed) {
@@ -144,7 +148,7 @@ func (m *materializer) conclude(err error) error {
 // open takes a buffer and opens the last segment, if there is one, to continue it. The caller must call close, even after
 // an error.
 func (m *materializer) open(active activeMark) (err error) {
-	m.buf, m.firstTs = m.l.store.buffers.take(), segment.NoMaxTs
+	m.buf = m.l.store.buffers.take()
 	if active.base < 0 {
 		return nil
 	}
@@ -155,18 +159,12 @@ func (m *materializer) open(active activeMark) (err error) {
 		return err
 	}
 	m.at, m.gaps = last.Size.Load(), last.Gaps.Load()
-	if err = m.cutRest(); err != nil {
-		return err
-	}
-	err = m.h.ScanBy(recordbatch.HeaderSize, 0, m.at, func(hdr *recordbatch.Header, _ int64) bool {
-		m.firstTs = hdr.MaxTimestamp
-		return false
-	})
+	m.start, err = readSegmentStart(m.h)
 	return err
 }
 
-// cutRest truncates the segment after its last batch. An abandoned attempt leaves extra bytes there if it cannot
-// reopen the file.
+// cutRest truncates a segment that is being sealed after its last batch. Placed batches that were truncated leave extra
+// bytes there, and so does an abandoned attempt that cannot reopen the file.
 func (m *materializer) cutRest() error {
 	size, err := m.h.Log.Size()
 	if err == nil && size > m.at {
@@ -195,6 +193,13 @@ func (m *materializer) step(bound int64) (int, error) {
 	l.mu.Unlock()
 	n := 0
 	for n < len(some) && some[n].last() < bound && m.left > 0 {
+		if some[n].placed() {
+			if err := m.adopt(&some[n]); err != nil {
+				return 0, err
+			}
+			n++
+			continue
+		}
 		run := n + 1
 		for some[n].carried() && run < len(some) && some[run].carried() && some[run].last() < bound {
 			run++
@@ -213,6 +218,19 @@ func (m *materializer) step(bound int64) (int, error) {
 	return n, nil
 }
 
+// adopt indexes a placed batch, after filling the hole before it. The WAL has synced the batch.
+func (m *materializer) adopt(e *entry) error {
+	if err := m.write(len(m.buf)); err != nil {
+		return err
+	}
+	if m.h == nil || m.at != int64(e.off) {
+		return fmt.Errorf("materialize %s: batch %d was placed at position %d, not %d: %w", m.l.id, e.base, e.off, m.at, ErrCorrupt)
+	}
+	m.h.Seg.IndexBatch(e.base, e.maxTs, m.at, e.size(), m.cfg.IndexIntervalBytes)
+	m.at, m.next, m.left = m.at+e.size(), e.last()+1, m.left-e.size()
+	return nil
+}
+
 // place assigns the batches in buf from index i on to the last segment, or to a new one.
 func (m *materializer) place(i int) error {
 	for i < len(m.buf) {
@@ -221,7 +239,11 @@ func (m *materializer) place(i int) error {
 			return fmt.Errorf("materialize %s at %d: %w: %w", m.l.id, m.next, ErrCorrupt, err)
 		}
 		size := hdr.Size()
-		if m.mustRoll(&hdr, m.at+int64(i)) {
+		rolls, err := m.rollsBefore(&hdr, m.at+int64(i))
+		if err != nil {
+			return err
+		}
+		if rolls {
 			rest := append([]byte(nil), m.buf[i:]...)
 			m.buf = m.buf[:i]
 			if err := m.roll(hdr.BaseOffset); err != nil {
@@ -234,8 +256,8 @@ func (m *materializer) place(i int) error {
 			m.gaps, m.next = true, hdr.LastOffset()+1
 			continue
 		}
-		if m.firstTs == segment.NoMaxTs {
-			m.firstTs = hdr.MaxTimestamp
+		if m.start.firstTs == segment.NoMaxTs {
+			m.start.firstTs = hdr.MaxTimestamp
 		}
 		m.h.Seg.Index(&hdr, m.at+int64(i), m.cfg.IndexIntervalBytes)
 		m.next = hdr.LastOffset() + 1
@@ -247,27 +269,21 @@ func (m *materializer) place(i int) error {
 	return nil
 }
 
-func (m *materializer) mustRoll(hdr *recordbatch.Header, position int64) bool {
+// rollsBefore reports whether a batch begins a new segment, instead of being stored at position in the last one.
+func (m *materializer) rollsBefore(hdr *recordbatch.Header, position int64) (bool, error) {
 	if m.h == nil {
-		return true
+		return true, nil
 	}
-	if hdr.LastOffset()-m.h.Seg.Base > math.MaxInt32 {
-		return true
+	if e := sizedEntry(hdr, hdr.LeaderEpoch); !m.start.endsBefore(&e, position, &m.cfg, m.l.store.opts.Now) {
+		return false, nil
 	}
-	if position == 0 || hdr.Gap() {
-		return false
-	}
-	return position+int64(hdr.Size()) > min(m.cfg.SegmentBytes, segment.MaxBytes) ||
-		m.cfg.SegmentMs > 0 && m.age(hdr) > m.cfg.SegmentMs
+	return m.mayRoll(hdr.BaseOffset)
 }
 
-// age returns how much newer the batch is than the first one of the last segment, in ms. If that batch has no
-// timestamp, it returns how long the segment has been open.
-func (m *materializer) age(hdr *recordbatch.Header) int64 {
-	if m.firstTs >= 0 {
-		return hdr.MaxTimestamp - m.firstTs
-	}
-	return m.l.store.opts.Now().UnixMilli() - m.h.Seg.OpenedMs
+// mayRoll ends placing, and reports whether the last segment may end at offset: no later batch is placed in it (W7).
+func (m *materializer) mayRoll(offset int64) (bool, error) {
+	end, _, err := m.l.settlePlaced()
+	return err == nil && end <= offset, err
 }
 
 // write writes the first n bytes of buf to the file and starts their write-back.
@@ -282,7 +298,7 @@ func (m *materializer) write(n int) error {
 	if err := m.h.Log.SyncRange(m.at, int64(n)); err != nil {
 		return fmt.Errorf("write back segment %s: %w", path, err)
 	}
-	m.at += int64(n)
+	m.at, m.unsynced = m.at+int64(n), true
 	m.buf = m.buf[:copy(m.buf, m.buf[n:])]
 	return m.h.FlushIndexes()
 }
@@ -291,6 +307,13 @@ func (m *materializer) write(n int) error {
 func (m *materializer) roll(base int64) error {
 	s := m.l.store
 	if m.h != nil {
+		if err := m.write(len(m.buf)); err != nil {
+			return err
+		}
+		if err := m.cutRest(); err != nil {
+			return err
+		}
+		m.unsynced = true // the size, which an earlier attempt may have changed too
 		if err := m.finish(); err != nil {
 			return err
 		}
@@ -315,7 +338,8 @@ func (m *materializer) roll(base int64) error {
 	if err != nil {
 		return err
 	}
-	m.h, m.at, m.firstTs, m.gaps = h, 0, segment.NoMaxTs, false
+	m.h, m.at, m.gaps, m.unsynced = h, 0, false, true
+	m.start = segmentStart{base: base, firstTs: segment.NoMaxTs, openedMs: seg.OpenedMs}
 	m.segs = append(m.segs, seg)
 	m.last, m.dirs = seg, append(m.dirs, dir)
 	if first {
@@ -347,9 +371,15 @@ func (m *materializer) finish() error {
 	if err := m.write(len(m.buf)); err != nil {
 		return err
 	}
-	if err := m.h.Log.Sync(); err != nil {
-		return fmt.Errorf("sync segment %s: %w", m.h.Seg.Path, err)
+	if err := m.h.FlushIndexes(); err != nil {
+		return err
 	}
+	if m.unsynced {
+		if err := m.h.Log.Sync(); err != nil {
+			return fmt.Errorf("sync segment %s: %w", m.h.Seg.Path, err)
+		}
+	}
+	m.unsynced = false
 	m.evict()
 	return nil
 }
@@ -399,7 +429,7 @@ func (m *materializer) show() {
 // mark identifies what was written to the last segment.
 func (m *materializer) mark() activeMark { return activeMark{base: m.last.Base, bytes: m.at} }
 
-// abandon removes what was written and not published. The batches are still in the WAL.
+// abandon removes what was written and not published. The batches are still in the view.
 func (m *materializer) abandon(cause error) error {
 	s := m.l.store
 	for _, seg := range m.created {
@@ -410,11 +440,8 @@ func (m *materializer) abandon(cause error) error {
 	}
 	if n := m.known; n > 0 {
 		last := m.segs[n-1]
-		if h, err := s.files.OpenUnchecked(last); err == nil {
-			if err := h.Log.Truncate(last.Size.Load()); err != nil {
-				s.logger.Warn("cannot truncate an unfinished segment", "segment", last.Path, "error", err)
-			}
-			s.files.Release(h)
+		if err := m.cutUnpublished(last); err != nil {
+			s.logger.Warn("cannot truncate an unfinished segment", "segment", last.Path, "error", err)
 		}
 		if err := last.CutAborted(s.fs, last.End.Load()); err != nil {
 			s.logger.Warn("cannot truncate an unfinished list of aborted transactions", "segment", last.Path, "error", err)
@@ -425,4 +452,19 @@ func (m *materializer) abandon(cause error) error {
 		return nil
 	}
 	return cause
+}
+
+// cutUnpublished truncates a segment at its published size or after the last placed batch (W6).
+func (m *materializer) cutUnpublished(last *segment.Segment) error {
+	files := m.l.store.files
+	_, placed, err := m.l.settlePlaced()
+	if err != nil {
+		return err
+	}
+	h, err := files.OpenUnchecked(last)
+	if err != nil {
+		return nil // the next roll or start cuts it
+	}
+	defer files.Release(h)
+	return h.Log.Truncate(max(last.Size.Load(), placed))
 }

@@ -49,9 +49,11 @@ func (s *Store) moveTail(l *Log, last uint64) error {
 		if e.carried() || e.seq > last {
 			continue
 		}
-		var err error
-		if buf, err = l.fetch(buf[:0], some[i:i+1], e.base); err != nil {
-			return fmt.Errorf("move batch %d of %s: %w", e.base, l.id, err)
+		if buf = buf[:0]; !e.placed() {
+			var err error
+			if buf, err = l.fetch(buf, some[i:i+1], e.base); err != nil {
+				return fmt.Errorf("move batch %d of %s: %w", e.base, l.id, err)
+			}
 		}
 		if !s.fitsWAL(len(buf), 0) {
 			return fmt.Errorf("move batch %d of %s: %w", e.base, l.id, ErrWALFull)
@@ -73,6 +75,9 @@ func (l *Log) moveBatch(e *entry, batch []byte) error {
 	i := l.find(e.base)
 	if i == len(l.view) || l.view[i] != *e {
 		return nil
+	}
+	if e.placed() {
+		return l.movePlaced(&l.view[i])
 	}
 	l.fillPrefix = prefix{id: l.id, epoch: e.epoch, offset: e.base}
 	l.fillBatch = batch

@@ -73,7 +73,7 @@ func (l *Log) readView(dst []byte, from, limit int64, maxBytes int, minOne bool)
 		}
 		dst, err = l.fetch(dst, batch, from)
 		if err != nil {
-			if errors.Is(err, wal.ErrNotFound) {
+			if errors.Is(err, wal.ErrNotFound) || errors.Is(err, errMoved) {
 				if len(dst) > begin { // return the complete batches read so far
 					return dst, nil
 				}
@@ -139,6 +139,9 @@ func (l *Log) fetch(dst []byte, entries []entry, from int64) ([]byte, error) {
 // readPayload appends the batch of a WAL record to dst. The record's prefix temporarily overwrites the last bytes of
 // dst, which are then restored. This avoids a second copy of the batch.
 func (l *Log) readPayload(dst []byte, e *entry) ([]byte, error) {
+	if e.placed() {
+		return l.readPlaced(dst, e)
+	}
 	if e.len < prefixSize+recordbatch.HeaderSize {
 		return dst, fmt.Errorf("read batch %d of %s: %w", e.base, l.id, ErrCorrupt)
 	}

@@ -10,15 +10,17 @@ import (
 
 // Kinds of WAL records. Their payloads begin with the portable prefix.
 const (
-	kindAppend    = wal.FirstUserKind + iota // prefix, batch
-	kindTruncate                             // prefix with the new end, flags
-	kindLogStart                             // prefix with the new log start
-	kindReset                                // prefix with the first offset, residency
-	kindState                                // prefix, then state
-	kindDrop                                 // prefix, residency
-	kindMove                                 // prefix, batch: appended before, and now stored here
-	kindVerbatim                             // prefix with the new verbatim point
-	kindProducers                            // prefix with the log end, a producerTable
+	kindAppend     = wal.FirstUserKind + iota // prefix, batch
+	kindTruncate                              // prefix with the new end, flags
+	kindLogStart                              // prefix with the new log start
+	kindReset                                 // prefix with the first offset, residency
+	kindState                                 // prefix, then state
+	kindDrop                                  // prefix, residency
+	kindMove                                  // prefix, batch: appended before, and now stored here
+	kindVerbatim                              // prefix with the new verbatim point
+	kindProducers                             // prefix with the log end, a producerTable
+	kindPlaced                                // prefix, placement, header of the batch
+	kindMovePlaced                            // prefix, placement, the rest of its entry: placed before, and now referred to here
 )
 
 const (

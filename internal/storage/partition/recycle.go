@@ -151,12 +151,15 @@ func (s *Store) carryLimit() int64 {
 }
 
 // tailBytes returns the size of the batches that a State would have to carry now to be independent of WAL records up to
-// sequence last.
+// sequence last. It returns allBytes if one of them is placed, because no State carries those (W12).
 func (l *Log) tailBytes(last uint64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := l.carriedBytes
 	for i := range l.view[:l.needed(last)] {
+		if l.view[i].placed() {
+			return allBytes
+		}
 		n += l.view[i].size()
 	}
 	return n
@@ -205,7 +208,7 @@ func (l *Log) toCarry(last uint64, limit int64, durableSeq uint64) []entry {
 	}
 	n := must
 	for ; n < len(l.view) && l.view[n].seq <= durableSeq; n++ {
-		if bytes += l.view[n].size(); bytes > limit {
+		if bytes += l.view[n].size(); bytes > limit || l.view[n].placed() {
 			n = must
 			break
 		}
@@ -246,6 +249,7 @@ func (s *Store) enqueueState(l *Log, n int, carried []byte) error {
 	l.carriedBytes = int64(len(carried))
 	l.stateBytes.Store(int64(len(payload)))
 	l.unsavedAges = false
+	l.noteState(ref.Seq, n > 0)
 	l.needFrom(l.oldestRef(n, ref.Seq))
 	return nil
 }

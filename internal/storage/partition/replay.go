@@ -46,6 +46,10 @@ func (r *replayer) record(rec wal.Record) error {
 	switch rec.Kind {
 	case kindAppend:
 		return r.append(l, p, rest, rec.Ref)
+	case kindPlaced:
+		return r.placed(l, p, rest, rec.Ref.Seq)
+	case kindMovePlaced:
+		return r.movePlaced(l, p, rest, rec.Ref.Seq)
 	case kindTruncate:
 		r.truncate(l, p.offset, rest)
 	case kindLogStart:
@@ -96,27 +100,36 @@ func (r *replayer) append(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 	if err != nil || h.Size() != len(batch) || h.BaseOffset != p.offset {
 		return fmt.Errorf("replay append to %s at %d: %w", p.id, p.offset, ErrCorrupt)
 	}
-	if l.fault == nil && h.BaseOffset != l.end.Load() {
-		l.fault = fmt.Errorf("append at %d, log ended at %d: %w", h.BaseOffset, l.end.Load(), ErrCorrupt)
-	}
-	l.pushView(viewEntry(&h, p.epoch, ref))
-	l.end.Store(h.LastOffset() + 1)
-	l.startEpoch(p.epoch, h.BaseOffset)
-	if h.HasProducer() {
-		l.addProducer(batch, &h, r.nowMs)
-		l.unsavedAges = true
-	}
+	r.add(l, batch, &h, viewEntry(&h, p.epoch, ref))
 	return nil
 }
 
-// move makes the view refer to this record for a batch that it already contains. If the log is provisional, the
-// original may have been in a recycled slot. The batch is then inserted in offset order.
+// add appends a batch to the log. Only a control batch needs its bytes.
+func (r *replayer) add(l *Log, batch []byte, h *recordbatch.Header, e entry) {
+	if l.fault == nil && h.BaseOffset != l.end.Load() {
+		l.fault = fmt.Errorf("append at %d, log ended at %d: %w", h.BaseOffset, l.end.Load(), ErrCorrupt)
+	}
+	l.pushView(e)
+	l.end.Store(h.LastOffset() + 1)
+	l.startEpoch(e.epoch, h.BaseOffset)
+	if h.HasProducer() {
+		l.addProducer(batch, h, r.nowMs)
+		l.unsavedAges = true
+	}
+}
+
 func (r *replayer) move(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 	h, err := recordbatch.ParseHeader(batch)
 	if err != nil || h.Size() != len(batch) || h.BaseOffset != p.offset {
 		return fmt.Errorf("replay move in %s at %d: %w", p.id, p.offset, ErrCorrupt)
 	}
-	e := viewEntry(&h, p.epoch, ref)
+	r.replace(l, viewEntry(&h, p.epoch, ref))
+	return nil
+}
+
+// replace makes the view refer to another record for a batch that it already contains. If the log is provisional, the
+// original may have been in a recycled slot. The batch is then inserted in offset order.
+func (r *replayer) replace(l *Log, e entry) {
 	i := l.find(e.base)
 	l.movedEnd = max(l.movedEnd, e.last()+1)
 	if i < len(l.view) && l.view[i].base == e.base && l.view[i].last() == e.last() {
@@ -124,16 +137,15 @@ func (r *replayer) move(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 		l.forgetSizes(some)
 		some[0] = e
 		l.countSizes(some)
-		return nil
+		return
 	}
 	if l.fault == nil {
 		l.fault = fmt.Errorf("moved batch %d is missing: %w", e.base, ErrCorrupt)
-		return nil
+		return
 	}
 	l.view = slices.Insert(l.view, i, e)
 	l.countSizes(l.view[i : i+1])
 	l.end.Store(max(l.end.Load(), e.last()+1))
-	return nil
 }
 
 func (r *replayer) reset(l *Log, p prefix, rest []byte, seq uint64) error {

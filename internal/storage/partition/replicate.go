@@ -48,8 +48,10 @@ func (l *Log) AppendReplicated(leaderEpoch int32, batches []byte, nowMs int64) (
 		return end - 1, fmt.Errorf("append to %s, batch of epoch %d after epoch %d: %w", l.id, first.LeaderEpoch, l.lastEpoch(), ErrBadBatch)
 	}
 	l.leaderEpoch = leaderEpoch
+	following := len(batches)
 	for b := range recordbatch.Batches(batches) { // already verified
-		if err := l.enqueue(b.Bytes, &b.Header, b.LeaderEpoch); err != nil {
+		following -= len(b.Bytes)
+		if err := l.enqueue(b.Bytes, &b.Header, b.LeaderEpoch, following); err != nil {
 			return l.end.Load() - 1, err
 		}
 		if b.HasProducer() {
@@ -127,6 +129,7 @@ func (l *Log) reset(offset int64) error {
 		return fmt.Errorf("reset %s: %w", l.id, mapWALError(err))
 	}
 	l.dirtySeq = ref.Seq
+	l.beforeRemoval()
 	l.makeEmpty(offset)
 	l.rewrites.Add(1)
 	l.lowerDurable(offset)

@@ -47,7 +47,7 @@ func (l *Log) segments() ([]*segment.Segment, error) {
 }
 
 // listSegments reads the directory, removes segments above the synced end and leftovers of the cleaner, and truncates the
-// last segment to the synced end.
+// last segment to the synced end or the last placed batch (W6).
 func (l *Log) listSegments(start, segEnd int64, active activeMark, recorded []sealedFile) ([]*segment.Segment, error) {
 	names, err := segment.Names(l.store.fs, l.dir())
 	if err != nil {
@@ -92,7 +92,11 @@ func (l *Log) listSegments(start, segEnd int64, active activeMark, recorded []se
 	last.OpenedMs = l.store.opts.Now().UnixMilli()
 	last.End.Store(segEnd)
 	last.Gaps.Store(last.Base < l.verbatim.Load())
-	return segs, errors.Join(last.Cut(l.store.fs, active.bytes), last.CutAborted(l.store.fs, segEnd))
+	_, placed, err := l.settlePlaced()
+	if err != nil {
+		return nil, err
+	}
+	return segs, errors.Join(last.Cut(l.store.fs, active.bytes, placed), last.CutAborted(l.store.fs, segEnd))
 }
 
 // checkCover returns ErrCorrupt if the segments do not reach from the log start to the active one.

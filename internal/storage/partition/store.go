@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -45,6 +46,7 @@ type Store struct {
 	uncommitted atomic.Int64 // bytes above the high watermarks; too high for a log until it is counted again
 	noSpace     atomic.Bool  // free space is below the low-water mark, or a write found the disk full
 
+	placing     placing
 	producers   producerBudget
 	compaction  compactionCounters
 	dedupeBytes atomic.Int64 // see SetCleanerLimits
@@ -113,6 +115,7 @@ func newStore(o StoreOptions) *Store {
 	o.MaxOpenSegments = cmp.Or(o.MaxOpenSegments, defaultMaxOpenSegments)
 	o.MaxProducers = cmp.Or(o.MaxProducers, defaultMaxProducers)
 	o.CleanerDedupeBytes = cmp.Or(o.CleanerDedupeBytes, defaultDedupeBytes)
+	o.Place = o.Place.withDefaults()
 	if o.WAL.FS == nil {
 		o.WAL.FS = o.FS
 	}
@@ -205,6 +208,7 @@ func (s *Store) Close() error {
 		l.mu.Unlock()
 	}
 	err := s.wal.Close()
+	s.closePlacers()
 	s.files.CloseAll()
 	if err != nil {
 		return fmt.Errorf("close node WAL: %w", err)
@@ -216,11 +220,20 @@ func (s *Store) Close() error {
 // found it full.
 func (s *Store) NoSpace() bool { return s.noSpace.Load() || s.wal.Usage().NoSpace }
 
-// Pace returns how long the commits of the node WAL take. It does not wait for the disk.
-func (s *Store) Pace() wal.Pace { return s.wal.Pace() }
+// Pace returns how long the commits of the node WAL take. Placing a batch counts as a pending commit. It does not wait for the disk.
+func (s *Store) Pace() wal.Pace {
+	p := s.wal.Pace()
+	p.Pending = max(p.Pending, s.placing.writes.pending())
+	return p
+}
 
 // Interrupt makes appends fail with ErrWALFull while the disk has hung for this long; see wal.WAL.Interrupt.
-func (s *Store) Interrupt(after time.Duration) { s.wal.Interrupt(after) }
+func (s *Store) Interrupt(after time.Duration) {
+	s.wal.Interrupt(after)
+	if s.Pace().Pending >= after {
+		s.placing.writes.interrupt()
+	}
+}
 
 // Probe makes an idle WAL write a commit; see wal.WAL.Probe.
 func (s *Store) Probe() { s.wal.Probe() }
@@ -317,6 +330,7 @@ func (s *Store) checkSpace() {
 		return
 	}
 	low := free < s.opts.MinFreeBytes
+	s.placing.room.Store(int64(min(free-min(free, s.opts.MinFreeBytes), math.MaxInt64)))
 	if s.noSpace.Swap(low) != low {
 		if low {
 			s.logger.Error("disk is full: refusing appends", "free_bytes", free, "min_free_bytes", s.opts.MinFreeBytes)

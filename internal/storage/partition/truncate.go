@@ -70,6 +70,7 @@ func (l *Log) truncate(to int64, unclean bool) error {
 		// A segment being written now may contain the removed records.
 		l.viewGen++
 	}
+	l.beforeRemoval()
 	l.cut(to)
 	l.rewrites.Add(1)
 	l.lowerDurable(to)

@@ -64,6 +64,11 @@ func (s *Segment) Index(hdr *recordbatch.Header, position, interval int64) {
 	s.w.add(hdr.BaseOffset, s.Base, position, hdr.MaxTimestamp, int64(hdr.Size()), interval)
 }
 
+// IndexBatch is Index for a batch whose header is not at hand.
+func (s *Segment) IndexBatch(base, maxTs, position, size, interval int64) {
+	s.w.add(base, s.Base, position, maxTs, size, interval)
+}
+
 // FlushIndexes writes the entries that Segment.Index has collected.
 func (h *Files) FlushIndexes() error { return h.Seg.w.flush(h) }
 

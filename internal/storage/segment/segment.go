@@ -72,9 +72,10 @@ func Find(segs []*Segment, offset int64) int {
 	return sort.Search(len(segs), func(i int) bool { return segs[i].Base > offset }) - 1
 }
 
-// Cut truncates the segment to its last synced size. Size must be that of the file.
-func (s *Segment) Cut(fsys vfs.FS, size int64) error {
-	was := s.Size.Swap(size)
+// Cut sets the published size, and truncates the file there or at position keep, whichever is later. Both were synced. Size
+// must be that of the file.
+func (s *Segment) Cut(fsys vfs.FS, published, keep int64) error {
+	was, size := s.Size.Swap(published), max(published, keep)
 	if was < size {
 		return fmt.Errorf("segment %s has %d bytes, %d were synced: %w", s.Path, was, size, ErrCorrupt)
 	}

@@ -66,7 +66,7 @@ func TestSearchAfterCut(t *testing.T) {
 	each := size / testBatches
 	s := New("/", base)
 	s.Size.Store(size)
-	if err := s.Cut(mem, kept*each); err != nil {
+	if err := s.Cut(mem, kept*each, 0); err != nil {
 		t.Fatal(err)
 	}
 	h := open(t, NewCache(mem, 1), s)
@@ -84,7 +84,7 @@ func TestSearchAfterCut(t *testing.T) {
 	if bytes, end, err := h.Measure(each, base+1, 50*each-1, math.MaxInt64); err != nil || bytes != 48*each || end != base+49 {
 		t.Errorf("measured %d bytes up to %d: %v", bytes, end, err)
 	}
-	if err := s.Cut(mem, size); !errors.Is(err, ErrCorrupt) {
+	if err := s.Cut(mem, size, 0); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("a segment that is shorter than what was synced: %v", err)
 	}
 }
