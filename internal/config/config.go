@@ -59,6 +59,7 @@ type Config struct {
 	WALBytes          int64    // maximum total size of the node WAL
 	MinFreeBytes      int64    // free disk space below which appends are refused
 	ProducerBytes     int64    // memory for the state of producers; 0: derived from the memory of the node
+	WriteOnce         bool     // bulk goes straight to segments
 	HTTPProfiles      bool     // the http port serves profiles
 	MetricsMaxTopics  int      // topics that the metrics name
 	MetricsMaxGroups  int      // groups that the metrics name

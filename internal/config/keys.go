@@ -70,6 +70,8 @@ var keys = []key{
 		func(c *Config) string { return strconv.Itoa(c.MetricsMaxTopics) }, func(c *Config, v any) { c.MetricsMaxTopics = v.(int) }},
 	{"metrics_max_groups", "", defaultNamedInMetrics, "consumer groups that this node's metrics name; the others are summed, and 0 shows no name",
 		func(c *Config) string { return strconv.Itoa(c.MetricsMaxGroups) }, func(c *Config, v any) { c.MetricsMaxGroups = v.(int) }},
+	{"write_once", "", true, "whether busy partitions write large batches straight to their segments instead of through the node WAL",
+		func(c *Config) string { return strconv.FormatBool(c.WriteOnce) }, func(c *Config, v any) { c.WriteOnce = v.(bool) }},
 }
 
 // textKey returns a key with a string value.

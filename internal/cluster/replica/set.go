@@ -34,6 +34,7 @@ type Options struct {
 	Incarnation uuid.UUID
 	Store       *partition.Store
 	Settings    Settings // [Kafka's defaults for every topic]
+	WriteOnce   bool     // busy logs place their batches, if the metadata.version allows it (W14)
 	// Open dials a stream to another node; nil if there are no other nodes.
 	Open func(ctx context.Context, node int32, class peer.Class) (peer.Stream, error)
 	// ChangeISR sends proposals to the controller. It returns an outcome for each, or an error if all
@@ -229,6 +230,7 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	s.throttles.image.Store(cur)
 	s.image = cur
 	s.moving.Store(movesReplicas(cur))
+	s.o.Store.SetPlacing(s.o.WriteOnce && cur.Cluster().MetadataVersion >= metadata.PlacingVersion)
 	for _, t := range d.TopicsDeleted {
 		s.dropTopic(t)
 	}

@@ -23,6 +23,10 @@ const ProgressVersion int32 = 4
 // OrderingVersion is the first metadata.version in which nodes forward changes with tickets and in batches. Earlier builds know neither.
 const OrderingVersion int32 = 4
 
+// PlacingVersion is the first metadata.version in which nodes write large batches straight to segments. Earlier builds cannot replay
+// the records that refer to them.
+const PlacingVersion int32 = 4
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

@@ -71,6 +71,7 @@ var readings = []reading{
 	{"replicas_repaired_total", "damaged replicas rebuilt from their leader", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Replicas.Stats().Repaired) }},
 	{"ranges_compared_total", "ranges of partitions led here that were compared with a follower's", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Replicas.Stats().Compared) }},
 	{"ranges_differ_total", "ranges below the high watermark that are not the same on two replicas; alert if above 0", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Replicas.Stats().Differ) }},
+	{"placed_bytes_total", "bytes of batches that were written straight to segments", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Store.PlacedBytes()) }},
 	{"wal_commits_total", "commits made durable; one sync each", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Store.Usage().Commits) }},
 	{"wal_records_total", "records appended to the WAL", prometheus.CounterValue, func(s *Sources) float64 { return float64(s.Store.Usage().Records) }},
 	{"wal_used_bytes", "live bytes of the WAL", prometheus.GaugeValue, func(s *Sources) float64 { return float64(s.Store.Usage().UsedBytes) }},

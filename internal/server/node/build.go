@@ -138,6 +138,7 @@ func (n *Node) build(context.Context) error {
 		Incarnation: n.incarnation,
 		Store:       n.store,
 		Settings:    n.topicSetting,
+		WriteOnce:   n.c.WriteOnce,
 		Open:        n.mesh.Open,
 		ChangeISR: func(ctx context.Context, changes []metadata.ISRChange) ([]error, error) {
 			return n.client.ChangeISR(ctx, changes)
