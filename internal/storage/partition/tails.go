@@ -8,6 +8,9 @@ import (
 const (
 	// turnBytes is the minimum that a log writes to its segment in one turn, if it has that much. Each turn costs a sync.
 	turnBytes = 2 << 20
+	// keptPercent is the share of a slot that tails may fill before the larger ones are written. Larger tails need fewer syncs,
+	// but they should still be in the WAL's memory, which is as large as a slot, when their turn comes.
+	keptPercent = 75
 	// smallTailsPercent is the share of the WAL that tails below readyBytes may fill together. If they grow evenly, each is
 	// then written once while twice that share is appended, which is just before recycling would have to write it.
 	smallTailsPercent = 20
@@ -18,7 +21,7 @@ const (
 
 // materializeReady writes as much of the tails in the WAL to segments as their limits require.
 func (s *Store) materializeReady() error {
-	if slot := s.opts.WAL.SlotBytes; s.viewBytes.Load() >= slot && s.uncommitted.Load() >= min(slot, turnBytes) {
+	if kept := s.keptBytes(); s.viewBytes.Load() >= kept && s.uncommitted.Load() >= min(kept, turnBytes) {
 		s.countAllUncommitted() // followers do not update the count
 	}
 	err := s.writeLargeTails()
@@ -58,13 +61,16 @@ func (s *Store) writeLargeTails() (damage error) {
 	}
 }
 
-// excess returns by how many bytes the committed tails exceed a WAL slot, or allBytes if their index is too large.
+// excess returns by how many bytes the committed tails exceed their share of a WAL slot, or allBytes if their index is too large.
 func (s *Store) excess() int64 {
 	if s.viewEntries.Load()*entryBytes >= s.opts.MaxIndexBytes/2 {
 		return allBytes
 	}
-	return s.viewBytes.Load() - s.uncommitted.Load() - s.opts.WAL.SlotBytes
+	return s.viewBytes.Load() - s.uncommitted.Load() - s.keptBytes()
 }
+
+// keptBytes returns how many bytes of committed batches may stay in the WAL.
+func (s *Store) keptBytes() int64 { return s.opts.WAL.SlotBytes * keptPercent / 100 }
 
 // takeReady removes the log that has waited longest from the list of larger tails. It returns nil if there is none.
 func (s *Store) takeReady() (l *Log) {
