@@ -291,12 +291,8 @@ func (m *materializer) write(n int) error {
 	if n == 0 {
 		return nil
 	}
-	path := m.h.Seg.Path
-	if _, err := m.h.Log.WriteAt(m.buf[:n], m.at); err != nil {
-		return fmt.Errorf("write segment %s: %w", path, err)
-	}
-	if err := m.h.Log.SyncRange(m.at, int64(n)); err != nil {
-		return fmt.Errorf("write back segment %s: %w", path, err)
+	if err := m.l.store.writePaced(m.h.Log, m.buf[:n], m.at); err != nil {
+		return err
 	}
 	m.at, m.unsynced = m.at+int64(n), true
 	m.buf = m.buf[:copy(m.buf, m.buf[n:])]
