@@ -385,10 +385,29 @@ func TestDamagedIndexIsRebuilt(t *testing.T) {
 
 // Appends, reads, deletions of records, drops, and the maintenance run concurrently on a small store.
 func TestConcurrentUse(t *testing.T) {
-	f := newFixture(t, vfs.NewMem(), func(o *StoreOptions) { o.MaxOpenSegments = 4; o.RetentionInterval = 20 * time.Millisecond })
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	t.Run("through the WAL", func(t *testing.T) { useConcurrently(t, 4, false) })
+	t.Run("placing", func(t *testing.T) { useConcurrently(t, 32, true) })
+}
+
+func useConcurrently(t *testing.T, openSegments int, placing bool) {
+	t.Parallel()
+	f := newFixture(t, vfs.NewMem(), func(o *StoreOptions) {
+		tinyThresholds(o)
+		o.MaxOpenSegments, o.RetentionInterval = openSegments, 20*time.Millisecond
+	})
+	f.s.SetPlacing(placing)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer cancel()
+		for began := time.Now(); ctx.Err() == nil && (time.Since(began) < time.Second || placing && f.s.PlacedBytes() < 100_000); {
+			time.Sleep(time.Millisecond)
+			if placing { // segments fill within a tick
+				f.s.poke()
+			}
+		}
+	})
 	wg.Go(func() {
 		if err := f.s.Run(ctx); err != nil {
 			t.Error(err)
@@ -428,6 +447,9 @@ func TestConcurrentUse(t *testing.T) {
 		}
 	})
 	wg.Wait()
+	if placed := f.s.PlacedBytes(); (placed > 0) != placing {
+		t.Errorf("%d bytes were placed", placed)
+	}
 	for p := range int32(6) {
 		l := f.s.Get(testID(1, p))
 		if _, err := readAll(l); err != nil {

@@ -18,7 +18,7 @@ import (
 const childEnv = "CHRONIK_PARTITION_CHILD"
 
 func killOptions(dir string) StoreOptions {
-	return StoreOptions{FS: vfs.OS, Dir: dir, Logger: quiet(), MinFreeBytes: 1,
+	return StoreOptions{FS: vfs.OS, Dir: dir, Logger: quiet(), MinFreeBytes: 1, Place: PlaceOptions{BusyBytes: 16 << 10, PendingBytes: 4 << 10, StateBytes: 256 << 10},
 		WAL: wal.Options{SlotBytes: 1 << 20, MaxBytes: 8 << 20, ZeroStep: 256 << 10, RingBytes: 1 << 20}}
 }
 
@@ -34,12 +34,13 @@ func TestMain(m *testing.M) {
 // compactedChild is the partition that is compacted all the time.
 const compactedChild = 3
 
-// childAppends appends until it is killed and prints a line for every durable batch.
+// childAppends appends until it is killed and prints a line for every durable batch, with the bytes placed so far.
 func childAppends(dir string) error {
 	s, err := OpenStore(killOptions(dir))
 	if err != nil {
 		return err
 	}
+	s.SetPlacing(true)
 	go func() {
 		if err := s.Run(context.Background()); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -72,7 +73,7 @@ func childAppends(dir string) error {
 		}
 		l.OnDurable(func(end int64) {
 			l.SetHighWatermark(end)
-			acked <- fmt.Sprintf("%d %d\n", p, end)
+			acked <- fmt.Sprintf("%d %d %d\n", p, end, s.PlacedBytes())
 		})
 		logs = append(logs, l)
 	}
@@ -112,8 +113,8 @@ func childAppends(dir string) error {
 // A process is killed under load, repeatedly on the same directory. Every batch that it reported as durable must exist.
 func TestKilledProcess(t *testing.T) {
 	dir := t.TempDir()
-	cleaned := int64(0)
-	for round := range 4 {
+	cleaned, placed := int64(0), int64(0)
+	for round := 0; round < 4 || round < 12 && (cleaned == 0 || placed == 0); round++ { // a busy machine needs more
 		cmd := exec.Command(os.Args[0], "-test.run=^$")
 		cmd.Env = append(os.Environ(), childEnv+"="+dir)
 		cmd.Stderr = os.Stderr
@@ -131,9 +132,9 @@ func TestKilledProcess(t *testing.T) {
 				killer = time.AfterFunc(time.Duration(200+round*150)*time.Millisecond, func() { _ = cmd.Process.Kill() })
 			}
 			var p int32
-			var end int64
-			if n, _ := fmt.Sscanf(lines.Text(), "%d %d", &p, &end); n == 2 && end >= ends[p] {
-				ends[p] = end
+			var end, bytes int64
+			if n, _ := fmt.Sscanf(lines.Text(), "%d %d %d", &p, &end, &bytes); n == 3 && end >= ends[p] {
+				ends[p], placed = end, max(placed, bytes)
 			}
 		}
 		_ = cmd.Wait() // killed
@@ -167,12 +168,12 @@ func TestKilledProcess(t *testing.T) {
 				t.Fatalf("round %d: %v", round, err)
 			}
 		}
-		t.Logf("round %d: %v durable", round, ends)
+		t.Logf("round %d: %v durable, up to %d bytes placed", round, ends, placed)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if cleaned == 0 {
-		t.Error("nothing was compacted")
+	if cleaned == 0 || placed == 0 {
+		t.Errorf("compacted up to offset %d and placed %d bytes: both must happen", cleaned, placed)
 	}
 }

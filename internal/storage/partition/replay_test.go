@@ -2,6 +2,7 @@ package partition
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -73,6 +74,7 @@ type run struct {
 
 	writers int // of a group; with one, a seed decides the order of their calls
 
+	place    *placingRun // nil if the run does not place batches
 	fullDisk atomic.Int64
 	copied   int           // appends past the WAL
 	told     atomic.Uint64 // commits whose subscribers were notified
@@ -93,6 +95,7 @@ type snapshot struct {
 	disk    *vfs.Mem
 	durable int64 // operations known to be durable
 	begun   int64
+	earlier bool // more may have been committed since
 }
 
 // crashFS takes snapshots before random operations.
@@ -107,10 +110,22 @@ type crashFS struct {
 
 	atRemovals atomic.Bool // the power fails at each removal of a file
 
+	placingFaults
+
 	mu    sync.Mutex
 	rng   *rand.Rand
 	every int
 	taken []snapshot
+}
+
+// before begins each call that changes the disk.
+func (c *crashFS) before() error {
+	c.yield()
+	if c.killed.Load() {
+		return errKilled
+	}
+	c.maybe()
+	return nil
 }
 
 func (c *crashFS) maybe() {
@@ -125,16 +140,20 @@ func (c *crashFS) maybe() {
 }
 
 func (c *crashFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
-	c.maybe()
+	if err := errors.Join(c.before(), c.descriptor(name)); err != nil {
+		return nil, err
+	}
 	f, err := c.FS.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err
 	}
-	return &crashFile{File: f, c: c}, nil
+	return &crashFile{File: f, c: c, places: opensToPlace(name, perm)}, nil
 }
 
 func (c *crashFS) Remove(name string) error {
-	c.maybe()
+	if err := c.before(); err != nil {
+		return err
+	}
 	if c.atRemovals.Load() {
 		if err := c.failAfterRemoval(name); err != nil {
 			return err
@@ -143,16 +162,33 @@ func (c *crashFS) Remove(name string) error {
 	return c.FS.Remove(name)
 }
 
-func (c *crashFS) RemoveAll(name string) error { c.maybe(); return c.FS.RemoveAll(name) }
-func (c *crashFS) SyncDir(dir string) error    { c.maybe(); return c.FS.SyncDir(dir) }
+func (c *crashFS) RemoveAll(name string) error {
+	if err := c.before(); err != nil {
+		return err
+	}
+	return c.FS.RemoveAll(name)
+}
+
+func (c *crashFS) SyncDir(dir string) error {
+	if err := c.before(); err != nil {
+		return err
+	}
+	return c.FS.SyncDir(dir)
+}
 
 type crashFile struct {
 	vfs.File
-	c *crashFS
+	c      *crashFS
+	places bool // appends write to it, and the WAL syncs it
 }
 
 func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
-	f.c.maybe()
+	if err := f.c.before(); err != nil {
+		return 0, err
+	}
+	if f.places {
+		f.c.unsynced.Store(f.Name(), true)
+	}
 	if f.c.isFull(f.Name()) {
 		n, _ := f.File.WriteAt(p[:len(p)/2], off)
 		return n, syscall.ENOSPC
@@ -163,14 +199,22 @@ func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
 func (f *crashFile) ReadAt(p []byte, off int64) (int, error) {
 	if strings.Contains(f.Name(), "/wal/") {
 		f.c.unlocked(f.Name())
+	} else {
+		f.c.segmentReads.Add(1)
 	}
 	return f.File.ReadAt(p, off)
 }
 
 // Sync on a full disk may lose what was written: it remains visible but is never written to the disk.
 func (f *crashFile) Sync() error {
-	f.c.maybe()
-	if f.c.isFull(f.Name()) {
+	if err := f.c.before(); err != nil {
+		return err
+	}
+	_, placed := f.c.unsynced.LoadAndDelete(f.Name())
+	if f.places {
+		return f.File.Sync()
+	}
+	if !placed && f.c.isFull(f.Name()) { // the loss of placed bytes ends the process: see TestLostPlacedBytesAreFatal
 		return errors.Join(syscall.ENOSPC, f.c.mem.LoseUnsynced(f.Name()))
 	}
 	if strings.Contains(f.Name(), "/topics/") {
@@ -188,39 +232,63 @@ func (c *crashFS) FreeSpace(dir string) (free, total uint64, err error) {
 func (c *crashFS) isFull(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.every == 0 || !strings.Contains(name, "/topics/") || c.rng.IntN(12) != 0 {
+	if c.every == 0 || !strings.Contains(name, "/topics/") || c.rng.IntN(cmp.Or(c.fullEvery, 12)) != 0 {
 		return false
 	}
 	c.fullDisk.Add(1)
 	return true
 }
 
-func (f *crashFile) Truncate(size int64) error { f.c.maybe(); return f.File.Truncate(size) }
+func (f *crashFile) Truncate(size int64) error {
+	if err := f.c.before(); err != nil {
+		return err
+	}
+	return f.File.Truncate(size)
+}
 
 // options returns options with small sizes, so that all limits are reached often.
 func (r *run) options(fsys vfs.FS) StoreOptions {
-	return StoreOptions{FS: fsys, Dir: "/data", MinFreeBytes: 1, CarryBytes: 700, MaxOpenSegments: r.writers*writersShare + 1, Logger: quiet(),
+	o := StoreOptions{FS: fsys, Dir: "/data", MinFreeBytes: 1, CarryBytes: 700, MaxOpenSegments: r.writers*writersShare + 1, Logger: quiet(),
 		CleanerDedupeBytes: 5 * bytesPerKey,
 		WAL: wal.Options{SlotBytes: 32 << 10, MaxBytes: 8 * 32 << 10, ZeroStep: 8 << 10, RingBytes: 32 << 10, SealAfter: -1,
 			OnFatal: func(err error) { r.fatal.CompareAndSwap(nil, &err) }}}
+	if r.place != nil {
+		o.Place = r.place.options
+	}
+	return o
 }
 
 func (r *run) config() LogConfig {
 	c := DefaultLogConfig()
 	c.SegmentBytes, c.IndexIntervalBytes = 2048, 300
+	if r.place != nil {
+		r.vary(&c)
+	}
 	return c
 }
 
 func newRun(seed uint64) (*run, error) {
-	r := &run{rng: rand.New(rand.NewPCG(seed, 1)), mem: vfs.NewMem(), history: []model{{}}, committed: map[ID]int64{}, seqs: map[int64]int32{}}
+	r := emptyRun(seed)
+	return r, r.open(vfs.NewMem())
+}
+
+// emptyRun returns a run that has no store yet.
+func emptyRun(seed uint64) *run {
+	r := &run{rng: rand.New(rand.NewPCG(seed, 1)), history: []model{{}}, committed: map[ID]int64{}, seqs: map[int64]int32{}}
 	r.writers = []int{1, 3}[seed%2]
 	for i := range 3 {
 		r.ids = append(r.ids, testID(byte(i), int32(i)))
 	}
-	return r, r.open(r.mem)
+	return r
 }
 
 func (r *run) open(mem *vfs.Mem) error {
+	now := int64(len(r.history) - 1)
+	return r.openOn(snapshot{disk: mem, durable: now, begun: now})
+}
+
+func (r *run) openOn(sn snapshot) error {
+	mem := sn.disk
 	r.mem = mem
 	if err := mem.MkdirAll("/data", 0o755); err != nil {
 		return err
@@ -229,16 +297,24 @@ func (r *run) open(mem *vfs.Mem) error {
 		return err
 	}
 	r.fs = &crashFS{FS: mem, mem: mem, fullDisk: &r.fullDisk, unlocked: r.interfere, rng: rand.New(rand.NewPCG(r.rng.Uint64(), 2))}
+	r.fs.begun.Store(sn.begun)
+	r.fs.durable.Store(sn.durable)
 	r.opts = r.options(r.fs)
-	s, err := OpenStore(r.opts)
+	open := OpenStore
+	if r.place != nil {
+		open = r.openPlacing
+	}
+	s, err := open(r.opts)
 	if err != nil {
 		return err
 	}
 	r.s = s
 	r.told.Store(0)
-	s.OnNotified(func() { r.told.Add(1) })
-	r.fs.begun.Store(int64(len(r.history) - 1))
-	r.fs.durable.Store(int64(len(r.history) - 1))
+	disk := r.fs
+	s.OnNotified(func() {
+		disk.acknowledge(s.DurableSeq())
+		r.told.Add(1)
+	})
 	return nil
 }
 
@@ -324,6 +400,9 @@ func (r *run) step() error {
 	case k < 78:
 		r.s.maint.Lock()
 		defer r.s.maint.Unlock()
+		if r.place != nil { // placed batches must be moved first
+			return errors.Join(walFullIsFine(spaceIsFine(r.s.release(l, r.s.wal.DurableSeq()))), r.interfered)
+		}
 		_, err := r.s.writeState(l, r.s.wal.DurableSeq())
 		return errors.Join(walFullIsFine(err), r.interfered)
 	case k < 84:
@@ -355,9 +434,9 @@ func (r *run) writeAll() error {
 	return spaceIsFine(r.s.writeTails(logs))
 }
 
-// spaceIsFine ignores the error of a full disk, which stops the maintenance temporarily.
+// spaceIsFine ignores a lack of space or descriptors, which stops the maintenance temporarily.
 func spaceIsFine(err error) error {
-	if vfs.OutOfSpace(err) {
+	if vfs.OutOfSpace(err) || errors.Is(err, ErrNoSpace) || vfs.OutOfDescriptors(err) {
 		return nil
 	}
 	return err
@@ -554,6 +633,9 @@ func (r *run) drop(id ID) error {
 
 // restart restarts the store, or simulates a power failure and continues with what the disk then contains.
 func (r *run) restart() error {
+	if r.place != nil {
+		return r.restartPlacing()
+	}
 	if r.rng.IntN(3) == 0 {
 		if err := r.s.Close(); err != nil {
 			return err
@@ -577,12 +659,15 @@ func (r *run) restart() error {
 
 // goOn opens a store on a snapshot, determines which operations it contains, and continues with it.
 func (r *run) goOn(sn snapshot) error {
-	if err := r.open(sn.disk); err != nil {
+	if err := r.openOn(sn); err != nil {
 		return fmt.Errorf("open after a crash: %w", err)
 	}
 	k, err := r.match(r.s, sn)
 	if err != nil {
 		return err
+	}
+	if _, err := r.snapshots(); err != nil {
+		return fmt.Errorf("power failure during the recovery: %w", err)
 	}
 	r.takeBack(k)
 	r.history = r.history[:k+1]
@@ -590,6 +675,9 @@ func (r *run) goOn(sn snapshot) error {
 	r.fs.durable.Store(int64(k))
 	for id, m := range r.now() {
 		l := r.s.Get(id)
+		if sn.earlier {
+			r.committed[id] = max(l.HighWatermark(), m.start)
+		}
 		if r.committed[id] > m.end || l.HighWatermark() > r.committed[id] {
 			return fmt.Errorf("%s: high watermark %d and end %d after the crash, committed was %d", id, l.HighWatermark(), m.end, r.committed[id])
 		}
@@ -619,11 +707,19 @@ func (r *run) snapshots() (int, error) {
 	r.fs.taken = nil
 	r.fs.mu.Unlock()
 	for _, sn := range taken {
+		if r.place != nil {
+			if err := r.place.inspect(sn.disk); err != nil {
+				return 0, err
+			}
+		}
 		s, err := OpenStore(r.options(sn.disk))
 		if err != nil {
 			return 0, fmt.Errorf("open after a crash: %w", err)
 		}
 		_, err = r.match(s, sn)
+		if err == nil && r.place != nil {
+			err = checkSealed(s, largestSegment)
+		}
 		if cerr := s.Close(); err == nil {
 			err = cerr
 		}
@@ -809,6 +905,10 @@ func TestReplayFindsSeededBugs(t *testing.T) {
 		}
 		if err := mutation.Select(name); err != nil {
 			t.Fatal(err)
+		}
+		if strings.HasPrefix(name, "place-") {
+			t.Run(name, findPlacingMistake)
+			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			if _, err := replayRemovals(); err != nil {
