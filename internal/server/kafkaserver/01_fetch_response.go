@@ -140,6 +140,7 @@ func (s *Server) takeFetchMemory(ctx context.Context, n int64) bool {
 	if n == 0 || s.fetchBudget.try(n) {
 		return true
 	}
+	s.shared.Clear()
 	ctx, cancel := context.WithTimeout(ctx, fetchMemoryWait)
 	defer cancel()
 	return s.fetchBudget.take(ctx, n) == nil

@@ -17,7 +17,7 @@ import (
 // Corruption far behind the start of a read is recorded, whether chronikctl partition verify or the longest possible read detects it.
 func TestFarDamageIsRemembered(t *testing.T) {
 	t.Run("checksum", func(t *testing.T) {
-		s := damagedStack(t)
+		s := damagedStack(t, 1<<20)
 		c := s.dial(t)
 		c.introduce("chronikctl")
 		r := s.replica("orders", 0)
@@ -29,7 +29,7 @@ func TestFarDamageIsRemembered(t *testing.T) {
 		s.knowsDamage(t)
 	})
 	t.Run("read", func(t *testing.T) {
-		s := damagedStack(t)
+		s := damagedStack(t, 1<<20)
 		s.replica("orders", 0).ReportCorrupt(0, fmt.Errorf("read 0 to 64 MiB: %w", partition.ErrCorrupt))
 		s.knowsDamage(t)
 	})
@@ -45,10 +45,11 @@ func (s *stack) knowsDamage(t *testing.T) {
 	}
 }
 
-// damagedStack returns a server with a topic whose only segment is corrupt 18 MiB after its start.
-func damagedStack(t *testing.T) *stack {
+const damagedAt = 18 << 20
+
+// damagedStack returns a server with a topic whose only segment is corrupt at position damagedAt. size is that of its records.
+func damagedStack(t *testing.T, size int) *stack {
 	t.Helper()
-	const damage = 18 << 20
 	s := newStack(t, Limits{})
 	s.topic(t, "orders", 1)
 	ctx, stop := context.WithCancel(t.Context())
@@ -61,14 +62,14 @@ func damagedStack(t *testing.T) *stack {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !infos[0].InWAL && infos[0].Bytes > damage+2<<20 {
+		if !infos[0].InWAL && infos[0].Bytes > damagedAt+2<<20 {
 			break
 		}
 		if time.Now().After(end) {
 			t.Fatal("no segment has so much", infos)
 		}
-		if l.End() < 40 { // more than half of the WAL, which triggers writing to segments, and less than appends may fill
-			s.fill(t, "orders", 0, slices.Repeat([]int{1 << 20}, 4)...)
+		if l.End()*int64(size) < 40<<20 { // more than half of the WAL, which triggers writing to segments, and less than appends may fill
+			s.fill(t, "orders", 0, slices.Repeat([]int{size}, 4)...)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -77,7 +78,7 @@ func damagedStack(t *testing.T) *stack {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte("damage"), damage); err != nil {
+	if _, err := f.WriteAt([]byte("damage"), damagedAt); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Close(); err != nil {

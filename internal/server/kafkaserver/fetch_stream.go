@@ -95,8 +95,12 @@ type stream struct {
 	c     *conn
 	parts []fetchPart
 	heads []byte
-	buf   *buffer // nil while the client does not read
 	pos   streamPosition
+
+	// The current piece is the content of buf, followed by shared.
+	buf    *buffer    // nil while the client does not read
+	shared []byte     // records in run
+	run    *sharedRun // nil if there are none
 }
 
 // streamPosition is a position in a streamed response.
@@ -107,6 +111,11 @@ type streamPosition struct {
 	left    int64 // remaining bytes of the partition's records, if begun
 	records int64 // number of those copied so far, if begun
 	begun   bool  // some of the partition's records have been copied
+}
+
+// advance moves the position past records of the current partition.
+func (pos *streamPosition) advance(s recordbatch.Span) {
+	pos.at, pos.left, pos.records = s.Next, pos.left-int64(len(s.Bytes)), pos.records+s.Records
 }
 
 // streamFetch sends a response whose heads are encoded. It takes ownership of heads and of streamBuffer bytes reserved from the budget. It
@@ -130,57 +139,70 @@ func (s *Server) streamFetch(r *request, f *fetcher, heads *buffer) error {
 	return nil
 }
 
-// send sends the response, one buffer at a time.
+// send sends the response, one piece at a time.
 func (t *stream) send() error {
+	var again resent
 	for {
 		begin := t.pos
+		t.empty()
 		if err := t.fill(); err != nil {
 			return err
 		}
-		b := t.buf.b[streamLead:]
-		if len(b) == 0 {
+		own := t.buf.b[streamLead:]
+		size := len(own) + len(t.shared)
+		if size == 0 && again.left == 0 {
 			return nil
 		}
+		sent := again.skip(own) + again.skip(t.shared)
+		if size == 0 || again.differs() {
+			return fmt.Errorf("%w: %w", errStreamBroken, errRecordsChanged)
+		}
 		t.c.lastActive.Store(t.s.now.Load())
-		sent, err := t.c.out.send(b)
-		for err == errInterrupted {
-			if b, err = t.pause(begin, b[:sent]); err != nil {
-				return err
-			}
-			var n int
-			n, err = t.c.out.send(b[sent:])
-			sent += n
+		sent, err := t.c.out.send(own, t.shared, sent)
+		if err == errInterrupted {
+			again = newResent(own, t.shared, sent)
+			t.pos, err = begin, t.pause()
 		}
 		if err != nil {
 			return err
 		}
-		t.buf.b = t.buf.b[:streamLead]
 	}
 }
 
-// pause releases the buffer until the client reads again. It returns the refilled content from position begin. The part that has already
-// been sent must be unchanged; otherwise the client would get a batch spliced from two different ones.
-func (t *stream) pause(begin streamPosition, sent []byte) ([]byte, error) {
-	size, sum, n := cap(t.buf.b), crc32.Checksum(sent, castagnoli), len(sent)
+// pause releases the stream's memory until the client reads again.
+func (t *stream) pause() error {
+	size := cap(t.buf.b)
 	t.drop()
 	if err := t.c.out.awaitRoom(); err != nil {
-		return nil, err
+		return err
 	}
-	if err := t.room(size); err != nil {
-		return nil, err
-	}
-	t.pos = begin
-	if err := t.fill(); err != nil {
-		return nil, err
-	}
-	b := t.buf.b[streamLead:]
-	if len(b) < n || crc32.Checksum(b[:n], castagnoli) != sum {
-		return nil, fmt.Errorf("%w: %w", errStreamBroken, errRecordsChanged)
-	}
-	return b, nil
+	return t.room(size)
 }
 
-// fill fills the buffer from the current position until it is full or the response is complete.
+// resent is the part of a piece that was sent before a pause. It is read again afterwards, perhaps in other pieces, and must be unchanged;
+// otherwise the client would get a batch spliced from two different ones.
+type resent struct {
+	left      int    // bytes that have not been read again
+	sent, got uint32 // checksums of the part, and of what has been read again
+}
+
+// newResent returns the first n bytes of a piece that consists of a and b.
+func newResent(a, b []byte, n int) resent {
+	a = a[:min(n, len(a))]
+	return resent{left: n, sent: crc32.Update(crc32.Checksum(a, castagnoli), castagnoli, b[:n-len(a)])}
+}
+
+// skip returns how many of the next bytes b have already been sent.
+func (r *resent) skip(b []byte) int {
+	n := min(r.left, len(b))
+	r.left, r.got = r.left-n, crc32.Update(r.got, castagnoli, b[:n])
+	return n
+}
+
+// differs reports whether all of the part has been read again, and has changed.
+func (r *resent) differs() bool { return r.left == 0 && r.got != r.sent }
+
+// fill builds the next piece from the current position, until the buffer is full, shared records follow, or the response is complete.
 func (t *stream) fill() error {
 	for ; t.pos.part < len(t.parts); t.pos.part++ {
 		p := &t.parts[t.pos.part]
@@ -214,25 +236,18 @@ func (t *stream) copyRecords(p *fetchPart) (full bool, err error) {
 		pos.begun, pos.at, pos.left, pos.records = true, p.offset, p.extent.Bytes, 0
 	}
 	for pos.left > 0 {
-		have := len(t.buf.b)
-		out, err := p.records.Read(t.buf.b, pos.at, p.extent.End, int(min(pos.left, int64(cap(t.buf.b)-have))), false)
-		if err != nil {
-			return false, t.broken(p, pos.at, err)
+		edition := p.records.Edition()
+		if t.share(p, edition) {
+			return true, nil
 		}
-		n := len(out) - have
-		if cap(out) == cap(t.buf.b) {
-			t.buf.b = out
-		} else { // the read temporarily needed more room
-			t.buf.b = append(t.buf.b, out[have:]...)
-		}
+		read, err := t.read(p)
 		switch {
-		case n > 0:
-			pos.left -= int64(n)
-			pos.records += recordbatch.CountRecords(out[have:])
-			if pos.at, err = endOfBatches(out[have:], pos.at); err != nil {
-				return false, t.broken(p, pos.at, err)
-			}
-		case have > streamLead:
+		case err != nil:
+			return false, t.broken(p, pos.at, err)
+		case len(read.Bytes) > 0:
+			t.offer(edition, read)
+			pos.advance(read)
+		case len(t.buf.b) > streamLead:
 			return true, nil
 		default:
 			if err := t.growBuffer(p); err != nil {
@@ -245,6 +260,25 @@ func (t *stream) copyRecords(p *fetchPart) (full bool, err error) {
 	}
 	pos.begun, p.sentRecords = false, pos.records
 	return false, nil
+}
+
+// read appends the next records of a partition to the buffer, as far as they fit, and returns them.
+func (t *stream) read(p *fetchPart) (recordbatch.Span, error) {
+	have := len(t.buf.b)
+	out, err := p.records.Read(t.buf.b, t.pos.at, p.extent.End, int(min(t.pos.left, int64(cap(t.buf.b)-have))), false)
+	if err != nil {
+		return recordbatch.Span{}, err
+	}
+	if cap(out) == cap(t.buf.b) {
+		t.buf.b = out
+	} else { // the read temporarily needed more room
+		t.buf.b = append(t.buf.b, out[have:]...)
+	}
+	read := recordbatch.Select(t.buf.b[have:], t.pos.at, p.extent.End, int(t.pos.left))
+	if len(read.Bytes) != len(t.buf.b)-have {
+		return read, errRecordsChanged
+	}
+	return read, nil
 }
 
 // growBuffer replaces the buffer by one that fits the next batch, which does not fit into an empty buffer.
@@ -280,11 +314,18 @@ func (t *stream) use(n int) {
 	t.c.lent.Store(int64(n))
 }
 
-// drop releases the buffer.
+// empty discards the current piece.
+func (t *stream) empty() {
+	t.run.Release()
+	t.buf.b, t.run, t.shared = t.buf.b[:streamLead], nil, nil
+}
+
+// drop releases the buffer and the shared records.
 func (t *stream) drop() {
 	t.c.lent.Store(0)
+	t.run.Release()
 	t.buf.release()
-	t.buf = nil
+	t.buf, t.run, t.shared = nil, nil, nil
 }
 
 // broken returns the error for a response that cannot be completed, and excludes the partition from streaming.
@@ -294,13 +335,4 @@ func (t *stream) broken(p *fetchPart, at int64, err error) error {
 	}
 	t.s.logReadError(p, err)
 	return fmt.Errorf("%w: %s-%d at %d: %w", errStreamBroken, p.replica.Topic(), p.index, at, err)
-}
-
-// endOfBatches returns the offset after the last complete batch in b. The first batch contains offset at.
-func endOfBatches(b []byte, at int64) (int64, error) {
-	next, err := recordbatch.NextOffset(b, at)
-	if err != nil {
-		return next, fmt.Errorf("batch at %d: %w: %w", next, partition.ErrCorrupt, err)
-	}
-	return next, nil
 }

@@ -47,7 +47,7 @@ func (s *stack) log(t *testing.T, topic string, n int32) []byte {
 		b, err := l.Read(nil, at, l.End(), 1<<20, true)
 		if err == nil {
 			all = append(all, b...)
-			at, err = endOfBatches(b, at)
+			at, err = recordbatch.NextOffset(b, at)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -31,6 +31,7 @@ func (s *Server) janitor(ctx context.Context) {
 				c.inspect(s.now.Load())
 			}
 			clear(conns)
+			s.shared.Trim()
 		}
 		conns = s.reclaim(conns)
 		if n%int(10*janitorPeriod/clockPeriod) == 0 {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// When a budget runs short, the janitor first reclaims buffers that are retained for later requests or that wait for clients which do not
-// read. If that is not enough, it closes connections whose clients make no progress. It starts with the address that holds the most
-// memory, and within an address with the connections that have held the most for the longest time. Without a shortage, no client is
-// disconnected before connections.max.idle.ms, however slow it is.
+// When a budget runs short, the janitor first reclaims shared records, and buffers that are retained for later requests or that wait for
+// clients which do not read. If that is not enough, it closes connections whose clients make no progress. It starts with the address that
+// holds the most memory, and within an address with the connections that have held the most for the longest time. Without a shortage, no
+// client is disconnected before connections.max.idle.ms, however slow it is.
 
 const (
 	// stalledAfter is how long a client that holds memory may make no progress while others wait for memory.
@@ -32,6 +32,9 @@ func (h *holder) waste() int64 { return h.bytes * h.quiet }
 
 // reclaim frees memory in budgets with a shortage. Only the janitor calls it. conns is scratch space, which it returns for reuse.
 func (s *Server) reclaim(conns []*conn) []*conn {
+	if s.fetchBudget.shortage() > 0 {
+		s.shared.Clear()
+	}
 	for _, b := range []*byteBudget{s.chunkBudget, s.frameBudget, s.largeBudget, s.fetchBudget} {
 		if missing := b.shortage(); missing > 0 {
 			conns = s.connections(conns)

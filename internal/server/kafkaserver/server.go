@@ -110,6 +110,7 @@ type Server struct {
 	largeBudget   *byteBudget
 	chunkBudget   *byteBudget
 	fetchBudget   *byteBudget
+	shared        *sharedCache // records that several consumers read
 	validator     validator
 	recompressor  recompressor
 	sessions      *fetchSessions
@@ -170,6 +171,7 @@ func New(d Deps, l Limits) (*Server, error) {
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
 		sessions: newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))
 	s.limiter = quota.New()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
@@ -341,6 +343,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.mu.Unlock()
 	s.cancel()
+	s.shared.Close()
 	for i := range listeners {
 		_ = listeners[i].Net.Close() // already closed if Serve has returned
 	}

@@ -124,13 +124,18 @@ func (w *responder) becomeWriter(n uint64) bool {
 	return true
 }
 
-// send writes b, waiting for the socket, and returns the number of bytes sent. If it is less than len(b), the error is not nil and may be
-// errInterrupted. The caller must have called becomeWriter.
-func (w *responder) send(b []byte) (int, error) {
-	sent := 0
-	defer func() { clear(w.iovecs) }()
-	for sent < len(b) {
-		w.iovecs = append(w.iovecs[:0], b[sent:])
+// send writes a and then b, except for their first sent bytes, and waits for the socket. It returns how many of their bytes are sent then.
+// If that is not all, the error is not nil and may be errInterrupted. The caller must have called becomeWriter.
+func (w *responder) send(a, b []byte, sent int) (int, error) {
+	defer func() { clear(w.iovecs[:cap(w.iovecs)]) }()
+	for sent < len(a)+len(b) {
+		w.iovecs = w.iovecs[:0]
+		if sent < len(a) {
+			w.iovecs = append(w.iovecs, a[sent:])
+		}
+		if len(b) > 0 {
+			w.iovecs = append(w.iovecs, b[max(sent-len(a), 0):])
+		}
 		if err := w.writeOnce(true); err != nil && err != syscall.EINTR {
 			return sent, err
 		} else if err != nil {

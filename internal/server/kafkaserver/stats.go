@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-io/chronik/internal/server/transport"
+	"github.com/chronik-io/chronik/internal/storage/readcache"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -23,6 +24,7 @@ type Stats struct {
 	FrameBytes    int64 // currently held by read buffers
 	FetchBytes    int64 // currently held by decoded requests and responses
 	FetchSessions int
+	FetchCache    readcache.Stats // of the records that consumers share
 	Requests      map[int16]int64 // by API key; -1: keys that are not served
 }
 
@@ -80,10 +82,12 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	n := len(s.conns)
 	s.mu.Unlock()
+	shared := s.shared.Stats()
 	st := Stats{
 		Connections: n,
 		Accepted:    s.stats.accepted.Load(), Refused: s.stats.refused.Load(), Evicted: s.stats.evicted.Load(), Closed: s.stats.closed.Load(), Throttled: s.stats.throttled.Load(),
-		BytesIn: s.stats.bytesIn.Load(), BytesOut: s.stats.bytesOut.Load(), FrameBytes: s.chunkBudget.inUse() + s.frameBudget.inUse() + s.largeBudget.inUse(), FetchBytes: s.fetchBudget.inUse(), FetchSessions: s.sessions.count(),
+		BytesIn: s.stats.bytesIn.Load(), BytesOut: s.stats.bytesOut.Load(), FrameBytes: s.chunkBudget.inUse() + s.frameBudget.inUse() + s.largeBudget.inUse(),
+		FetchBytes: max(s.fetchBudget.inUse()-shared.Memory, 0), FetchSessions: s.sessions.count(), FetchCache: shared,
 		FailedSASL: s.stats.failedSASL.Load(), FailedTLS: s.stats.failedTLS.Load(), Requests: map[int16]int64{},
 	}
 	for k := range s.stats.requests {
