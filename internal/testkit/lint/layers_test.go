@@ -25,6 +25,7 @@ var leaves = []string{"chronikapi", "config", "platform", "shellword", "textfile
 var siblings = map[string][]string{
 	"config": {"textfile"},
 
+	"readcache": {"offheap", "recordbatch"},
 	"wal":       {"offheap", "vfs"},
 	"segment":   {"recordbatch", "vfs"},
 	"partition": {"recordbatch", "segment", "vfs", "wal"},
