@@ -1,7 +1,7 @@
 package readcache
 
 // recentReads is how many reads are remembered. A consumer that is further behind another would not find the records in the cache anyway.
-const recentReads = 64
+const recentReads = 32
 
 // offsets are a range of the log that key names.
 type offsets[K comparable] struct {
