@@ -251,6 +251,7 @@ func TestKillNineLosesNothing(t *testing.T) {
 	for id := range writers {
 		l.write(id, seed)
 	}
+	bulk := l.startBulk(seed)
 	l.read()
 	l.commit()
 	l.administer()
@@ -262,7 +263,11 @@ func TestKillNineLosesNothing(t *testing.T) {
 		for deadline := time.Now().Add(30 * time.Second); l.ledger.Acked() < leastAcked(killed+2) && time.Now().Before(deadline); {
 			time.Sleep(10 * time.Millisecond)
 		}
-		s.Kill()
+		if bulk.bytes.Load() < mostBulk && (killed == 0 || rng.IntN(2) == 0) {
+			bulk.killWhilePlacing(time.Duration(rng.IntN(120)) * time.Millisecond)
+		} else {
+			s.Kill()
+		}
 		killed++
 		if rng.IntN(4) == 0 { // kill it once more during the start
 			timer := time.AfterFunc(time.Duration(rng.IntN(80))*time.Millisecond, s.Kill)
@@ -303,6 +308,7 @@ func TestKillNineLosesNothing(t *testing.T) {
 	if v.Acked < leastAcked(killed) {
 		t.Errorf("only %d records were acknowledged, so this test proves nothing", v.Acked)
 	}
+	bulk.check(check)
 	l.checkTopics()
 	l.checkCommits()
 }
