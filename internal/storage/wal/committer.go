@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 )
@@ -16,6 +17,9 @@ func (w *WAL) commitLoop() {
 		idleFor = timer.C
 	}
 	for {
+		// This goroutine keeps its processor during the write and the sync. Those that are queued behind it run first: they
+		// acknowledge the last commit, and push the records of the next one to other nodes.
+		runtime.Gosched()
 		c, closing := w.take()
 		if c == nil && closing {
 			if c = w.cleanSeal(); c == nil {

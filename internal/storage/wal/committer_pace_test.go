@@ -2,6 +2,7 @@ package wal
 
 import (
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -134,4 +135,43 @@ func TestPaceOfTheFiller(t *testing.T) {
 		close(resume)
 		synctest.Wait()
 	})
+}
+
+// A goroutine keeps its processor during a sync, so those that are queued behind it must run before.
+func TestNotifiesBeforeTheNextCommit(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const commits = 100
+	var w *WAL
+	var armed atomic.Bool
+	var written, notified, late atomic.Int64
+	done := make(chan struct{})
+	sub := &Sub{Durable: func(int64) {
+		if notified.Add(1) == commits {
+			close(done)
+		}
+	}}
+	faulty := vfs.NewFaulty(vfs.NewMem())
+	faulty.Before = func(op vfs.Op, _ string) {
+		if op != vfs.OpSync || !armed.Load() {
+			return
+		}
+		if notified.Load() < written.Load() {
+			late.Add(1)
+		}
+		if written.Add(1) < commits {
+			appendRecord(t, w, payload(0, 10), sub, 0) // so the next commit is always waiting
+		}
+	}
+	o := testOptions(faulty)
+	o.SlotBytes, o.MaxBytes, o.ZeroStep, o.Reserve, o.SealAfter = 1<<20, 4<<20, 1<<20, 1, -1
+	w, _ = mustOpen(t, o, nil)
+	awaitFiller(t, w) // from here on, every sync belongs to a commit
+	armed.Store(true)
+	appendRecord(t, w, payload(0, 10), sub, 0)
+	<-done
+	armed.Store(false)
+	mustClose(t, w)
+	if late.Load() > commits/2 { // the scheduler guarantees no order
+		t.Errorf("%d of %d commits were synced before the previous one was reported", late.Load(), commits)
+	}
 }
