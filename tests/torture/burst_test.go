@@ -16,37 +16,41 @@ import (
 
 const (
 	burstPartitions = 3
-	burstEvery      = 4 * time.Second
-	burstRecords    = 40
-	burstBytes      = 100_000
+	burstEvery      = 250 * time.Millisecond
+	burstsInARow    = 16 // to one partition
+	burstRecords    = 5
+	burstBytes      = 75_000
 	removeWithin    = time.Minute
 )
 
 // bursts are the large records produced to one topic between two rests. They give returning followers much to fetch, and the WAL much to
-// recycle.
+// recycle. They keep one partition busy at a time, so that its replicas place batches. Every second burst is one small record.
 type bursts struct {
 	topic  string
 	ledger *testcluster.Ledger
 }
 
 func (l *load) burst() {
-	c := l.producer(kgo.AllowAutoTopicCreation())
+	c := l.producer(kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(5*time.Millisecond))
 	r := rand.New(rand.NewPCG(l.seed, 4000))
 	large := make([]byte, burstBytes)
 	for i := range large {
 		large[i] = byte(r.Uint32())
 	}
 	l.done.Go(func() {
-		for n := 0; l.ctx.Err() == nil; sleep(l.ctx, burstEvery) {
+		for i, n := 0, 0; l.ctx.Err() == nil; sleep(l.ctx, burstEvery) {
 			if l.unanswered.Load() > 4*mostUnanswered {
 				continue
 			}
 			l.whileSending(func() {
 				b := l.currentBursts()
-				for range burstRecords {
-					p := r.Int32N(burstPartitions)
+				p, records, size := int32(i/burstsInARow%burstPartitions), 1, 10
+				if i++; i%2 == 1 {
+					records, size = burstRecords, burstBytes-r.IntN(burstBytes/2)
+				}
+				for range records {
 					l.produce(c, b.ledger, &kgo.Record{Topic: b.topic, Partition: p, Value: testcluster.Value("burst", p, n),
-						Headers: []kgo.RecordHeader{{Key: "padding", Value: large[:r.IntN(burstBytes)]}}}, func() {})
+						Headers: []kgo.RecordHeader{{Key: "padding", Value: large[:size]}}}, func() {})
 					n++
 				}
 			})
@@ -71,6 +75,15 @@ func (l *load) nextBursts() *bursts {
 	old := l.bursts
 	l.bursts = nil
 	return old
+}
+
+// notePlaced asks the nodes how many bytes they have placed since their start.
+func (r *run) notePlaced() {
+	for _, s := range r.cluster.Nodes {
+		if placed, err := s.Metric("chronik_placed_bytes_total"); err == nil { // if none ever answers, the run fails
+			r.placed = max(r.placed, int64(placed))
+		}
+	}
 }
 
 // remove deletes a topic.

@@ -4,7 +4,7 @@
 // The simulator (internal/testkit/sim) covers the replication protocol. This package tests the guarantees of three real processes together.
 //
 // The load consists of idempotent producers and a non-idempotent one, all with acks=all and unique values; automatically created topics;
-// bursts of large records to topics that are deleted afterwards; consumers that follow the log, and others that restart at old offsets;
+// bursts of large records, which are placed, to topics that are deleted afterwards; consumers that follow the log, and others that restart at old offsets;
 // increasing group offsets; and instances of an application that copies records in transactions with its offsets, and is restarted at random.
 // The checks:
 //

@@ -87,6 +87,7 @@ func (r *run) settle() {
 		t.Error(err)
 	}
 	r.removed = removed
+	r.notePlaced()
 	r.compare(ends)
 	if old != nil {
 		l.remove(old.topic)

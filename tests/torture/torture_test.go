@@ -74,6 +74,7 @@ type run struct {
 	compared int64
 	diverged int
 	removed  int64 // records of the compacted topic, until the last rest
+	placed   int64 // the most bytes that one process was seen to have placed
 }
 
 func newRun(t *testing.T, seed uint64) (*run, needs) {
@@ -256,6 +257,7 @@ func TestTorture(t *testing.T) {
 	// On a busy machine a few short faults may be over before all clients have started to work.
 	for deadline := time.Now().Add(ackWithin); !r.enoughDone(r.load.ledger.Acked()) && !t.Failed() && time.Now().Before(deadline); {
 		time.Sleep(50 * time.Millisecond)
+		r.notePlaced()
 	}
 	if r.faults%settleEvery != 0 || t.Failed() {
 		r.settle()
@@ -267,7 +269,7 @@ func TestTorture(t *testing.T) {
 // enoughDone reports whether the load, with that many acknowledged records, has done enough for the run to show something.
 func (r *run) enoughDone(acked int) bool {
 	l, least := r.load, 20*r.faults
-	return acked >= least && l.consumed.Load() >= int64(least) && l.commits.Load() >= int64(r.faults) && l.transfers.count(committedOutcome) >= r.faults
+	return r.placed > 0 && acked >= least && l.consumed.Load() >= int64(least) && l.commits.Load() >= int64(r.faults) && l.transfers.count(committedOutcome) >= r.faults
 }
 
 func (r *run) report(took time.Duration) {
@@ -287,7 +289,8 @@ func (r *run) report(took time.Duration) {
 	t.Log(r.operator.report())
 	t.Log(l.transfers.report())
 	t.Logf("compacted topic: %d records removed", r.removed)
-	t.Logf("large records in bursts: acked %d, read %d; stops that were too slow: %d", r.bursts.Acked, r.bursts.Read, r.tormentor.slowStops.Load())
+	t.Logf("large records in bursts: acked %d, read %d, up to %d bytes placed; stops that were too slow: %d", r.bursts.Acked, r.bursts.Read, r.placed,
+		r.tormentor.slowStops.Load())
 	t.Logf("consumed %d, consumers begun again %d; group offsets: %d commits, %d read, %d groups", l.consumed.Load(), l.rewound.Load(), l.commits.Load(),
 		l.fetches.Load(), l.groups.Load())
 	if !r.enoughDone(r.verdict.Acked) {
