@@ -53,6 +53,7 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 	}
 	n := &node{w: w, id: id, disk: disk, copies: map[*part]*copyOf{}, handlers: map[peer.Method]peer.CallHandler{}, im: metadata.Empty()}
 	store, err := partition.OpenStore(partition.StoreOptions{FS: disk, Dir: "/data", MinFreeBytes: 1, CarryBytes: 700, Logger: discard,
+		Place: partition.PlaceOptions{BusyBytes: 1, PendingBytes: 1, BatchBytes: 1},
 		WAL: wal.Options{SlotBytes: 128 << 10, MaxBytes: 8 * 128 << 10, ZeroStep: 128 << 10, RingBytes: 64 << 10, ChunkBytes: 16 << 10, SealAfter: -1,
 			OnFatal: func(err error) { w.fail("node %d: %v", id, err) }}})
 	if err != nil {
@@ -60,6 +61,7 @@ func (w *world) start(id int32, disk *vfs.Mem) {
 		panic(err)
 	}
 	n.store = store
+	store.SetPlacing(id == 1) // so that both ways to store a batch are compared
 	n.ctx, n.cancel = context.WithCancel(w.ctx)
 	n.txns = txn.New(txn.Options{Config: txn.Config{IDExpiration: w.p.idExpiration, UpkeepEvery: time.Second + time.Duration(id)*time.Microsecond},
 		Log: stateLog{n, states}, Image: n.image, NewProducerID: w.newProducerID, SendMarkers: func(ctx context.Context, to int32, m *txn.Markers) ([]error, error) {
@@ -188,6 +190,9 @@ func (n *node) stop() {
 	}
 	n.w.mu.Unlock()
 	n.ended.Wait()
+	n.w.mu.Lock()
+	n.w.n.PlacedBytes += n.store.PlacedBytes()
+	n.w.mu.Unlock()
 	if err := n.store.Close(); err != nil {
 		n.w.fail("close node %d: %v", n.id, err)
 	}
