@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts what three nodes of Chronik write, call and keep in memory, and fails if a count is above its limit. It needs Linux and 12 GB of disk.
 
-Unlike rates, counts hardly depend on the machine or on what else runs on it. side-by-side.py takes the same counts beside Kafka."""
+Counts depend little on the machine, but the calls include heartbeats, so they rise on a busy one. side-by-side.py takes the same counts beside Kafka."""
 import argparse
 import dataclasses
 import sys

@@ -306,6 +306,7 @@ def measure(a, names, rows, own):
     for reads, some in itertools.groupby(rows, lambda row: BACKLOG in (row[2] or "")):
         for _, address in names if reads else ():
             bench(a, address, FILL, 600)
+        await_idle(a, list(own.values()) if reads else ())
         for row in some:
             lines += [measure_python(a, names)] if row[0] == PYTHON else measure_row(a, names, row, own, checked, any_report)
         for _, address in names if reads else ():
