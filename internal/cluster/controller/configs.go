@@ -65,7 +65,7 @@ func (c *Controller) alterConfigs(ctx context.Context, resources []ResourceChang
 			if r := &resources[i]; times[r.Resource] > 1 {
 				results[i] = refuse(ErrInvalidRequest, "Each resource must appear at most once: %s %q", r.Resource.Type, r.Resource.Name)
 			} else {
-				results[i] = c.alterResource(d, r, change)
+				results[i] = c.alterResource(d, imageFor(d, r.Resource), r, change)
 			}
 		}
 		if validateOnly {
@@ -81,40 +81,52 @@ func (c *Controller) alterConfigs(ctx context.Context, resources []ResourceChang
 	return results, nil
 }
 
-func (c *Controller) alterResource(d *draft, r *ResourceChanges, change settings) error {
-	if err := checkResource(d.image(), r.Resource); err != nil {
+func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChanges, change settings) error {
+	if err := checkResource(im, r.Resource); err != nil {
 		return err
 	}
-	before := d.image().Config(r.Resource.Type, r.Resource.Name)
-	after, err := change(d.image(), r, before)
+	before := im.Config(r.Resource.Type, r.Resource.Name)
+	after, err := change(im, r, before)
 	if err != nil {
 		return err
 	}
 	ev := difference(r.Resource, before, after)
 	if r.Resource.Type == metadata.ResourceTopic {
-		if d.image().Topic(r.Resource.Name).Internal {
+		if im.Topic(r.Resource.Name).Internal {
 			return alterInternal(d, ev)
 		}
 		if err := checkTopicConfigs(after); err != nil {
 			return err
 		}
 	}
-	if err := checkCompaction(d.image(), after); err != nil {
+	if err := checkCompaction(im, after); err != nil {
 		return err
 	}
 	if ev == nil {
 		return nil
 	}
-	if err := checkFinalized(d.image(), r.Resource, ev.Set); err != nil {
+	if err := checkFinalized(im, r.Resource, ev.Set); err != nil {
 		return err
 	}
 	if err := checkClusterMinISR(ev); err != nil {
 		return err
 	}
-	if err := checkMinISR(d.image(), ev); err != nil {
+	if err := checkMinISR(im, ev); err != nil {
 		return err
 	}
 	return d.add(ev)
+}
+
+// imageFor returns the image in which to check the next resource of a request that names each once. The settings of one topic do not depend
+// on those of another, so a request for many topics needs no image after each. It suffices to look at the last event, because an earlier
+// one of another kind was applied when its successor was checked.
+func imageFor(d *draft, r metadata.Resource) *metadata.Image {
+	if n := len(d.events); n > 0 && r.Type == metadata.ResourceTopic {
+		if last, ok := d.events[n-1].(*metadata.ConfigChanged); ok && last.Resource == metadata.ResourceTopic {
+			return d.base
+		}
+	}
+	return d.image()
 }
 
 // alterInternal changes the settings of an internal topic; ev is nil for no change. The cluster owns all of them but the throttles, which

@@ -70,7 +70,7 @@ func (c *Controller) takeStep(d *draft, steps []metadata.UndoStep) error {
 			}
 			r.Changes = append(r.Changes, ch)
 		}
-		return c.alterResource(d, &r, c.incremental)
+		return c.alterResource(d, d.image(), &r, c.incremental)
 	case metadata.UndoDelete:
 		ref := TopicRef{ID: s.TopicID}
 		return c.deleteTopic(d, ref, ref, c.trashOnly)

@@ -18,6 +18,28 @@ type TopicSettings struct {
 // default, else "". The topic "" has no settings of its own.
 type Settings func(im *metadata.Image, topic, name string) string
 
+// inheritedSettings remembers the values that topics get from the broker, which are slow to look up. They change only with the settings of
+// brokers or their number. It has at most one entry for each setting that topicSettings reads.
+type inheritedSettings map[string]string
+
+// below returns the lookup for a topic with its own settings.
+func (m *inheritedSettings) below(own map[string]string, broker Settings) Settings {
+	if *m == nil {
+		*m = inheritedSettings{}
+	}
+	return func(im *metadata.Image, _, name string) string {
+		v, ok := own[name]
+		if !ok {
+			v, ok = (*m)[name]
+		}
+		if !ok {
+			v = broker(im, "", name)
+			(*m)[name] = v
+		}
+		return v
+	}
+}
+
 // topicSettings reads a topic's settings. Values that do not parse leave the default; the controller refuses
 // such values.
 func topicSettings(lookup Settings, im *metadata.Image, topic string) TopicSettings {

@@ -96,7 +96,8 @@ type Set struct {
 	isolated   bool // no controller has answered for so long that other nodes may lead this node's partitions
 	offline    bool // some replica's log could not be created
 	defaultsOf *metadata.Image
-	defaults   TopicSettings // of topics without settings of their own, in defaultsOf
+	defaults   TopicSettings     // of topics without settings of their own, in defaultsOf
+	inherited  inheritedSettings // since the last updateAll
 }
 
 // topicReplicas are this node's replicas of one topic by partition number; nil for partitions without one. It
@@ -273,6 +274,7 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 }
 
 func (s *Set) updateAll(im *metadata.Image) {
+	s.inherited = nil
 	for t := range im.Topics() {
 		s.update(im, t)
 	}
@@ -392,8 +394,8 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 // per image. In the trash, retention and compaction stop (B9).
 func (s *Set) settings(im *metadata.Image, t *metadata.Topic) TopicSettings {
 	var out TopicSettings
-	if im.Config(metadata.ResourceTopic, t.Name) != nil {
-		out = topicSettings(s.o.Settings, im, t.Name)
+	if own := im.Config(metadata.ResourceTopic, t.Name); own != nil {
+		out = topicSettings(s.inherited.below(own, s.o.Settings), im, t.Name)
 	} else {
 		if s.defaultsOf != im {
 			s.defaultsOf, s.defaults = im, topicSettings(s.o.Settings, im, "")

@@ -270,7 +270,7 @@ func tombstoneKey(id uuid.UUID) string      { return "tombstone/" + id.String() 
 func partitionKey(t string, n int32) string { return "partition/" + t + "/" + strconv.Itoa(int(n)) }
 
 // Key returns the entity key of the resource's settings, such as config/topic/orders.
-func (r Resource) Key() string { return string(r.appendKey(nil)) }
+func (r Resource) Key() string { return string(r.appendKey(make([]byte, 0, 64))) }
 
 func (r Resource) appendKey(b []byte) []byte {
 	name := r.Name

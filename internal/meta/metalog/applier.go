@@ -95,6 +95,8 @@ func (a *applier) apply(it applyItem) error {
 	}
 	if it.end > 0 {
 		l.applied.set(it.end)
+	}
+	if len(a.items) == 0 { // otherwise a later item wakes the owner
 		l.owner.again()
 	}
 	it.p.finish(it.end-1, nil)

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -44,7 +45,7 @@ func (n *Node) followCleanerSettings() {
 	}
 	apply(n.meta.Image())
 	n.meta.Subscribe(func(_, cur *metadata.Image, d *metadata.Delta) {
-		if len(d.Configs) > 0 {
+		if slices.ContainsFunc(d.Configs, func(r metadata.Resource) bool { return r.Type == metadata.ResourceBroker }) {
 			apply(cur)
 		}
 	})
