@@ -16,6 +16,9 @@ const (
 	tick = 100 * time.Millisecond
 	// spaceInterval is the interval for checking the disk's free space.
 	spaceInterval = time.Second
+	// releaseInterval is how long commits stay in the WAL's memory at least, unless newer ones need the room. An idle node, and one
+	// that places its batches, would otherwise keep all of it.
+	releaseInterval = 10 * time.Second
 	// recyclePercent is the share of the WAL that is kept. Above it, the oldest slots are recycled.
 	recyclePercent = 50
 )
@@ -34,7 +37,8 @@ func (s *Store) Run(ctx context.Context) error {
 	defer cancel()
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
-	var spaceAt, complainedAt time.Time
+	var spaceAt, releasedAt, complainedAt time.Time
+	var old uint64 // the last durable commit at releasedAt
 	for {
 		select {
 		case <-ctx.Done():
@@ -45,6 +49,10 @@ func (s *Store) Run(ctx context.Context) error {
 		if now := time.Now(); now.Sub(spaceAt) >= spaceInterval {
 			s.checkSpace()
 			spaceAt = now
+		}
+		if now := time.Now(); now.Sub(releasedAt) >= releaseInterval {
+			s.wal.ReleaseMemory(old)
+			releasedAt, old = now, s.wal.DurableSeq()
 		}
 		// Each error is handled separately, so that a temporary one does not hide a fatal one.
 		for _, step := range []func() error{s.publishBusy, s.materializeReady, s.recycle} {

@@ -114,6 +114,28 @@ func (r *ring) find(seq uint64) (*chunk, uint32) {
 	return c, c.offsets[seq-c.firstSeq]
 }
 
+// shed removes and returns the oldest chunks, as far as all their commits are at or below seq and nobody reads them. The one
+// that is being filled stays.
+func (r *ring) shed(seq uint64) (old []*chunk) {
+	for len(r.chunks) > 1 && r.chunks[0].lastSeq() <= seq && r.chunks[0].pins.Load() == 0 {
+		old = append(old, r.chunks[0])
+		r.bytes -= int64(len(r.chunks[0].mem))
+		r.chunks[0] = nil
+		r.chunks = r.chunks[1:]
+	}
+	return old
+}
+
+// ReleaseMemory frees the memory of durable commits up to seq, in whole chunks. They are read from their files from then on.
+func (w *WAL) ReleaseMemory(seq uint64) {
+	w.mu.Lock()
+	old := w.ring.shed(min(seq, w.durable.Load()))
+	w.mu.Unlock()
+	for _, c := range old {
+		offheap.Free(c.mem)
+	}
+}
+
 // free releases all memory. No reader may hold a pin.
 func (r *ring) free() {
 	for _, c := range r.chunks {
