@@ -8,7 +8,8 @@ BINARIES := chronik-server chronikctl chronik-bench chronik-top
 PACKAGES  = $(filter-out %/tests/promises,$(shell $(GO) list ./tests/... ./internal/cluster/replica ./internal/server/... ./...))
 # The race detector checks every internal package but these, which compute a lot and start no goroutine in a node or tool.
 NO_RACE  := %/sim %/txnsim %/lint %/mutation %/schemagen %/core %/placement
-RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list ./internal/...))
+RACE_IN  ?= ./internal/...
+RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list $(RACE_IN)))
 # The tests that build seeded mistakes into a package; internal/testkit/mutation refuses other names.
 SCORECARDS := Scorecard|SeededBugs
 SKIPPED   = $(SCORECARDS)$(if $(SKIP),|^($(SKIP))$$)

@@ -4,7 +4,7 @@
 # With CI set, a test whose prerequisite is missing fails instead of skipping.
 export CI=true CGO_ENABLED=0 MAKEFLAGS=--no-print-directory
 # These select a part of a test or another server, so one that is left in the caller's shell would hide checks.
-unset CHRONIK_SEED CHRONIK_SEEDS CHRONIK_FROM CHRONIK_BUG CHRONIK_PROFILE CHRONIK_SPEED CHRONIK_BOOTSTRAP KILLS FRAMEWORKS SERVER PROBE SKIP TESTFLAGS
+unset CHRONIK_SEED CHRONIK_SEEDS CHRONIK_FROM CHRONIK_BUG CHRONIK_PROFILE CHRONIK_SPEED CHRONIK_BOOTSTRAP KILLS FRAMEWORKS SERVER PROBE SKIP TESTFLAGS RACE_IN
 
 results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
