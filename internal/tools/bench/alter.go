@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,8 +14,40 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
-// leastRetentionMs is the value of retention.ms above which the operation alter counts.
-const leastRetentionMs = 3_600_000
+const (
+	// leastRetentionMs is the value of retention.ms above which the operation alter counts.
+	leastRetentionMs = 3_600_000
+	// harmlessSetting is changed instead in a topic that the user has named, whose records a retention would delete. Its values
+	// lie between leastHarmless, the default, and twice that.
+	harmlessSetting = "index.interval.bytes"
+	leastHarmless   = 4096
+)
+
+// altersNamedTopic reports whether the operation alter changes the topic of --topic.
+func (r *run) altersNamedTopic() bool {
+	return r.o.Topic != "" && contains(r.o.Ops, opAlter) && !contains(r.o.Ops, opCreate)
+}
+
+// restoreSetting gives the topic of --topic the value that it had before the run, even after Ctrl-C.
+func (o *operations) restoreSetting() {
+	r := o.run
+	if !r.altersNamedTopic() || o.changes.Load() == 0 || contains(r.o.Ops, opDelete) {
+		return
+	}
+	change := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: harmlessSetting}
+	if value, ok := r.topicConfigs[harmlessSetting]; ok {
+		change.Op, change.Value = kadm.SetConfig, &value
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), min(r.app.Timeout, giveUp))
+	defer cancel()
+	resps, err := r.meta.Admin().AlterTopicConfigs(ctx, []kadm.AlterConfig{change}, r.topic)
+	for _, resp := range resps {
+		err = errors.Join(err, resp.Err)
+	}
+	if err != nil {
+		r.app.Hintf("could not restore %s of %s: %s\nnext: %s", harmlessSetting, r.topic, metaclient.Cause(err), cli.Ctl("topic describe", r.topic))
+	}
+}
 
 // prepareAlter chooses the node of --forwarded, and creates the topics of --alter-topics.
 func (o *operations) prepareAlter(ctx context.Context) error {
@@ -57,11 +90,15 @@ func (o *operations) chooseForwarder(ctx context.Context) error {
 	return cli.Failf("--forwarded needs a controller and another node")
 }
 
-// alter changes retention.ms of the topic, and of those of --alter-topics, with one request. Each request has a value of its own,
+// alter changes a setting of the topic, and of those of --alter-topics, with one request. Each request has a value of its own,
 // because a cluster need not store a value that is set already.
 func (w *opWorker) alter(ctx context.Context, topic string) error {
-	value := strconv.FormatInt(leastRetentionMs+w.ops.changes.Add(1), 10)
-	configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}}
+	n := w.ops.changes.Add(1)
+	setting, value := "retention.ms", strconv.FormatInt(leastRetentionMs+n, 10)
+	if w.ops.run.altersNamedTopic() {
+		setting, value = harmlessSetting, strconv.FormatInt(leastHarmless+n%leastHarmless, 10)
+	}
+	configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: setting, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	for _, name := range append([]string{topic}, w.ops.further...) {
 		req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{

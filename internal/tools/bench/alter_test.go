@@ -44,3 +44,35 @@ func TestForwardedNeedsTwoNodes(t *testing.T) {
 	}
 	noLeftovers(t, cl)
 }
+
+func TestAlterLeavesANamedTopicAsItWas(t *testing.T) {
+	for _, own := range []map[string]*string{
+		{"retention.ms": new("-1")},
+		{"retention.ms": new("-1"), harmlessSetting: new("100")},
+	} {
+		cl := newCluster(t)
+		admin := adminOf(t, cl)
+		if _, err := admin.CreateTopic(t.Context(), 1, 1, own, "mine"); err != nil {
+			t.Fatal(err)
+		}
+		var last kmsg.IncrementalAlterConfigsRequestResourceConfig
+		var mu sync.Mutex
+		cl.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			mu.Lock()
+			defer mu.Unlock()
+			if last = req.(*kmsg.IncrementalAlterConfigsRequest).Resources[0].Configs[0]; last.Name != harmlessSetting {
+				t.Errorf("%s was changed", last.Name)
+			}
+			return nil, nil, false
+		})
+		code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields("--mode metadata --ops alter --topic mine --messages 5")...)
+		if code != 0 || rep.Result.Records != 5 || strings.Contains(errOut, "restore") {
+			t.Fatalf("exit code %d, %+v, %s", code, rep.Result, errOut)
+		}
+		mu.Lock()
+		if want := own[harmlessSetting]; (want == nil) != (last.Op == kmsg.IncrementalAlterConfigOpDelete) || want != nil && *last.Value != *want {
+			t.Errorf("the last change is %+v", last)
+		}
+		mu.Unlock()
+	}
+}

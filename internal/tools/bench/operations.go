@@ -234,6 +234,7 @@ func (o *operations) finish() map[string]*hdrhistogram.Histogram {
 		o.run.errors.merge(w.errors)
 		leftover = append(leftover, w.leftover...)
 	}
+	o.restoreSetting()
 	if !o.run.o.KeepTopic {
 		o.clean(leftover)
 	}
