@@ -262,6 +262,9 @@ func (rep *Report) steadyThroughput() Verdict {
 	spread := math.Sqrt(sq/float64(len(v))) / math.Max(all, 1e-9)
 	shift := (second - first) / math.Max(first, 1e-9)
 	text := fmt.Sprintf("second half %+.1f %%, spread %.1f %%", shift*100, spread*100)
+	if first == 0 && second > 0 {
+		text = fmt.Sprintf("nothing in the first half, spread %.1f %%", spread*100)
+	}
 	if math.Abs(shift) > unsteadyShift || spread > unsteadySpread {
 		return Verdict{verdictSteady, true, "NOT STEADY: " + text + "; run longer, or find out what changed"}
 	}

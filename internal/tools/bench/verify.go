@@ -41,7 +41,44 @@ func (r *run) verify(ctx context.Context) (Integrity, error) {
 	if err != nil {
 		return Integrity{}, err
 	}
-	return chk.finish(r.ledgers, r.latestKeys()), nil
+	i := chk.finish(r.ledgers, r.latestKeys())
+	if i.Lost > 0 && i.Duplicated+i.Reordered+i.Corrupt == 0 {
+		if deleted := r.deletedRecords(ctx); deleted >= i.Lost {
+			return Integrity{}, cli.Failf("retention or a trim has deleted %s records of %s during the run", cli.Count(deleted), r.topic).
+				WithNext("verify with a topic that keeps all records")
+		}
+	}
+	return i, nil
+}
+
+// deletedRecords returns how many offsets of the run are below the start of their partition, or 0 if that is unknown.
+func (r *run) deletedRecords(ctx context.Context) (n int64) {
+	ctx, cancel := r.app.WithTimeout(ctx)
+	defer cancel()
+	starts, err := metaclient.ListOffsets(ctx, "read start offsets", r.meta.Admin().ListStartOffsets, r.topic)
+	for p, before := range r.startOffsets {
+		if start, ok := starts.Lookup(r.topic, int32(p)); ok && err == nil {
+			n += max(0, start.Offset-before)
+		}
+	}
+	return n
+}
+
+// finalEnds is endOffsets for after the load. Leaders may have just changed, and a node that has restarted has closed its connections.
+func (r *run) finalEnds(ctx context.Context) ([]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, max(r.app.Timeout, verifyStall))
+	defer cancel()
+	for {
+		ends, err := r.endOffsets(ctx)
+		if e := new(cli.Error); !errors.As(err, &e) || e.Code != cli.ExitUnreachable {
+			return ends, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(endsEvery):
+		}
+	}
 }
 
 // readableEnds returns the end offsets of all partitions once they include every acknowledged record. Consumers see a record acknowledged with
@@ -51,9 +88,7 @@ func (r *run) readableEnds(ctx context.Context) ([]int64, error) {
 	defer progress.Clear()
 	var last int64
 	for advancedAt := time.Now(); ; {
-		tctx, cancel := context.WithTimeout(ctx, max(r.app.Timeout, verifyStall)) // leaders may have just changed
-		ends, err := r.endOffsets(tctx)
-		cancel()
+		ends, err := r.finalEnds(ctx)
 		if err != nil {
 			return nil, err
 		}
