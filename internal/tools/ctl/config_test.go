@@ -76,6 +76,7 @@ func TestConfigErrors(t *testing.T) {
 		{"unset orders retention.ms=1", 2, "takes names"},
 		{"diff orders,orders orders", 2, "compares two"},
 		{"explain retnetion.ms", 1, "next: chronikctl config explain retention.ms"},
+		{"explain write_once", 1, "next: chronik-server config check"},
 	} {
 		if r := sh.run(t, append([]string{"config"}, strings.Fields(strings.ReplaceAll(c.args, "'", ""))...)...); r.code != c.code || !strings.Contains(r.err, c.want) || r.out != "" {
 			t.Errorf("%s: %+v, want %d and %q", c.args, r, c.code, c.want)

@@ -46,6 +46,9 @@ SETTING may be a pattern; without one, all settings are listed, except for those
 			}
 			for _, a := range args {
 				if !slices.ContainsFunc(docs, func(d settingDoc) bool { return command.MatchesAny(d.Name, []string{a}) }) {
+					if slices.Contains(config.Keys(), a) {
+						return cli.Failf("%s is a key of the node's config file, not a setting of the cluster", a).WithNext("chronik-server config check")
+					}
 					e := cli.Failf("there is no setting %s", a)
 					if s := cli.Nearest(a, command.SettingNames("")); s != "" {
 						return e.WithNext("%s", cli.Ctl("config explain", s))
