@@ -306,7 +306,7 @@ func (w *world) watch() {
 			from := since[k]
 			w.mu.Lock()
 			for _, x := range append(w.partsOf(d.Partitions), p) {
-				if x.leader == metadata.NoLeader {
+				if x.leader == metadata.NoLeader && !w.im.TopicByID(x.topic.id).InTrash() { // T21; but each deletion begins the wait of T22 anew
 					from = time.Now()
 				} else if x.disturbed.After(from) {
 					from = x.disturbed

@@ -178,11 +178,11 @@ func (w *world) outage() {
 	})
 }
 
-// partsOf returns the partitions that a transaction may wait for. mu is held.
+// partsOf returns the partitions of a transaction. mu is held.
 func (w *world) partsOf(all []txn.Partition) (parts []*part) {
 	for _, x := range all {
 		for _, p := range w.parts {
-			if p.topic.name == x.Topic && p.n == x.Partition && (p.leader != metadata.NoLeader || !w.im.TopicByID(p.topic.id).InTrash()) { // T21
+			if p.topic.name == x.Topic && p.n == x.Partition {
 				parts = append(parts, p)
 			}
 		}
