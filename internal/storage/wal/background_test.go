@@ -53,7 +53,11 @@ func TestGiveWayDoesNotDelayWaitingAppenders(t *testing.T) {
 		synctest.Wait()
 		faulty.Inject(vfs.Rule{Ops: vfs.OpSync, Delay: time.Millisecond})
 		appendRecord(t, w, payload(0, 1000), nil, 0)
-		go appendRecord(t, w, payload(1, 1000), nil, 0)
+		go func() {
+			if _, err := w.Append(testKind, 1000, func(dst []byte) { clear(dst) }, nil, 0); err != nil {
+				t.Error(err)
+			}
+		}()
 		synctest.Wait()
 		began := time.Now()
 		w.GiveWay()
