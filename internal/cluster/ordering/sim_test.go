@@ -135,6 +135,8 @@ func (w *world) quiesce() {
 	for i := 0; i < 5000 && (len(w.calls) > 0 || w.sender.Due()); i++ {
 		if w.progress(); i%8 == 7 && w.faulty {
 			w.refuseWaiting()
+		} else if i%8 == 7 { // its predecessor may have been refused while the node did not lead, so its wait for its turn ends
+			pick(w, w.calls, func(k *call) bool { return !k.arrived && k.ticket.Term < w.term }, (*call).refuse)
 		}
 	}
 }
