@@ -28,6 +28,20 @@ func (r *run) altersNamedTopic() bool {
 	return r.o.Topic != "" && contains(r.o.Ops, opAlter) && !contains(r.o.Ops, opCreate)
 }
 
+// saveSetting notes the topic's own value. A run that could not restore it must not begin.
+func (o *operations) saveSetting(ctx context.Context) error {
+	topics, err := o.run.meta.Admin().DescribeTopicConfigs(ctx, o.run.topic)
+	for _, t := range topics {
+		err = errors.Join(err, t.Err)
+		for _, c := range t.Configs {
+			if c.Key == harmlessSetting && c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				o.saved = c.Value
+			}
+		}
+	}
+	return metaclient.Explain("read the settings of "+o.run.topic, err)
+}
+
 // restoreSetting gives the topic of --topic the value that it had before the run, even after Ctrl-C.
 func (o *operations) restoreSetting() {
 	r := o.run
@@ -35,8 +49,8 @@ func (o *operations) restoreSetting() {
 		return
 	}
 	change := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: harmlessSetting}
-	if value, ok := r.topicConfigs[harmlessSetting]; ok {
-		change.Op, change.Value = kadm.SetConfig, &value
+	if o.saved != nil {
+		change.Op, change.Value = kadm.SetConfig, o.saved
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), min(r.app.Timeout, giveUp))
 	defer cancel()
@@ -49,9 +63,14 @@ func (o *operations) restoreSetting() {
 	}
 }
 
-// prepareAlter chooses the node of --forwarded, and creates the topics of --alter-topics.
+// prepareAlter saves the setting of --topic, chooses the node of --forwarded, and creates the topics of --alter-topics.
 func (o *operations) prepareAlter(ctx context.Context) error {
 	r := o.run
+	if r.altersNamedTopic() {
+		if err := o.saveSetting(ctx); err != nil {
+			return err
+		}
+	}
 	if r.o.Forwarded {
 		if err := o.chooseForwarder(ctx); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -74,5 +75,26 @@ func TestAlterLeavesANamedTopicAsItWas(t *testing.T) {
 			t.Errorf("the last change is %+v", last)
 		}
 		mu.Unlock()
+	}
+}
+
+func TestAlterChangesNothingThatItCannotRestore(t *testing.T) {
+	cl := newCluster(t, kfake.SeedTopics(1, "mine"))
+	cl.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		for _, r := range req.(*kmsg.DescribeConfigsRequest).Resources {
+			resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{
+				ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: kerr.TopicAuthorizationFailed.Code})
+		}
+		return resp, nil, true
+	})
+	cl.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
+		t.Error("a setting was changed")
+		return nil, nil, false
+	})
+	code, _, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), strings.Fields("--mode metadata --ops alter --topic mine --messages 5")...)
+	if code == 0 || !strings.Contains(errOut, "read the settings of mine") {
+		t.Errorf("exit code %d, %s", code, errOut)
 	}
 }

@@ -49,6 +49,7 @@ type operations struct {
 
 	forwarder int32        // with --forwarded: the node that gets the requests
 	further   []string     // with --alter-topics: the topics that are changed with the run's topic
+	saved     *string      // with --topic: its own value of harmlessSetting, if it has one
 	changes   atomic.Int64 // requests of the operation alter so far
 }
 

@@ -27,8 +27,7 @@ type run struct {
 	replicas     int
 	startOffsets []int64
 	keys         [][]byte
-	topicConfigs map[string]string // the topic's own settings before the run
-	compacted    bool              // the topic keeps only the latest record of each key
+	compacted    bool // the topic keeps only the latest record of each key
 
 	window    window
 	stopped   *stopFlag
@@ -63,7 +62,6 @@ func execute(ctx context.Context, app *cli.App, o *Options) (*Report, error) {
 		}
 		defer r.removeTopic()
 		r.readTopicConfigs(ctx, &rep.Environment)
-		r.topicConfigs = rep.Environment.TopicConfigs
 		if err := errors.Join(r.checkSize(), r.checkKeys()); err != nil {
 			return nil, err
 		}
