@@ -459,7 +459,7 @@ func (m *materializer) cutUnpublished(last *segment.Segment) error {
 	}
 	h, err := files.OpenUnchecked(last)
 	if err != nil {
-		return nil // the next roll or start cuts it
+		return err // the next roll or start cuts it
 	}
 	defer files.Release(h)
 	return h.Log.Truncate(max(last.Size.Load(), placed))
