@@ -59,8 +59,8 @@ func errorName(code int16) string {
 	}
 }
 
-// count counts an error code, unless it is 0, of an API that is served. UNSUPPORTED_VERSION of ApiVersions is no error, but the way in which
-// newer clients negotiate.
+// count increments the counter for a nonzero error code of a supported API. It ignores UNSUPPORTED_VERSION for ApiVersions, which is part
+// of version negotiation.
 func (c *errorCounts) count(key, code int16) {
 	if code == 0 || key == int16(kmsg.ApiVersions) && code == kerr.UnsupportedVersion.Code {
 		return

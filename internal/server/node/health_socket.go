@@ -17,7 +17,7 @@ const Healthy = "ok\n"
 // acceptPause is the wait after a failure to accept a connection on the health socket, as when descriptors have run out.
 const acceptPause = 100 * time.Millisecond
 
-// startHealthSocket replaces /readyz on a node without an http port: each connection is told Healthy, or why the node does not serve.
+// startHealthSocket replaces /readyz on a node without an http port: it writes Healthy, or the reason the node is not ready, to each connection.
 func (n *Node) startHealthSocket() {
 	if n.ports.http != nil {
 		return
