@@ -27,6 +27,14 @@ const OrderingVersion int32 = 4
 // the records that refer to them.
 const PlacingVersion int32 = 4
 
+// ConsumerGroupVersion is the first metadata.version with groups of the consumer protocol (KIP-848), and with settings of groups. Earlier
+// builds skip the records of such groups, and drop them when they clean the log.
+const ConsumerGroupVersion int32 = 4
+
+// ShareGroupVersion is the first metadata.version with share groups (KIP-932). Earlier builds neither keep their records nor coordinate
+// their state.
+const ShareGroupVersion int32 = 4
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 
