@@ -19,6 +19,7 @@ import (
 const (
 	maxWait    = time.Minute           // for a context without a deadline
 	retryEvery = 20 * time.Millisecond // between attempts to reach a controller
+	leastTry   = 50 * time.Millisecond // the least time that is left for an attempt after the first
 	pollEvery  = 25 * time.Millisecond // between checks that the called node still leads
 )
 
@@ -120,6 +121,10 @@ func (c *Client) do(ctx context.Context, r *request) error {
 		if err == nil || r.again == nil || !r.again(err) {
 			return err
 		}
+		if deadline, _ := ctx.Deadline(); NothingDone(err) && tooLate(deadline) {
+			<-ctx.Done()
+			return err
+		}
 		select {
 		case <-ctx.Done():
 			return err
@@ -127,6 +132,9 @@ func (c *Client) do(ctx context.Context, r *request) error {
 		}
 	}
 }
+
+// tooLate reports whether the deadline could cut off another attempt. That would turn a certain refusal into an unknown outcome.
+func tooLate(deadline time.Time) bool { return time.Until(deadline) < retryEvery+leastTry }
 
 func (c *Client) attempt(ctx context.Context, r *request) error {
 	leader, here, err := c.leader()

@@ -174,6 +174,13 @@ func (p *pipeline) settle(b *ordering.Batch, answers []answer) []*Change {
 	for _, c := range p.sender.Settle(b, outcomes) {
 		ended = append(ended, changeOf(c).close())
 	}
+	for i, c := range b.Changes {
+		if ch := changeOf(c); outcomes[i] == ordering.NotDone && c.Outcome() == ordering.Open && tooLate(ch.deadline) {
+			p.sender.GiveUp(c)
+			ch.abandon()
+			time.AfterFunc(time.Until(ch.deadline), func() { p.deliver(ch) })
+		}
+	}
 	p.schedule(pause)
 	return ended
 }

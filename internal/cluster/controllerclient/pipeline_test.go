@@ -1,6 +1,7 @@
 package controllerclient
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -56,4 +57,34 @@ func TestMalformedBatchesRunNothing(t *testing.T) {
 	if n.served != 0 {
 		t.Errorf("%d requests were executed", n.served)
 	}
+}
+
+// A request that was only ever refused ends as not done, wherever its deadline falls between two attempts.
+func TestNoAttemptIsCutOffByTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := newCluster(t)
+		nodes[1].follow(0)
+		nodes[1].lost = func(ctx context.Context) error {
+			time.Sleep(3 * time.Millisecond)
+			return ctx.Err()
+		}
+		s := nodes[2].NewStream(t.Context())
+		ways := map[string]func(time.Duration) error{
+			"alone": func(d time.Duration) error { return nodes[2].Admin(within(t, d), adminRequest(t, new(string))) },
+			"in a batch": func(d time.Duration) error {
+				done := make(chan error)
+				s.Submit(&Change{Timeout: d, Done: func(_ []byte, err error) { done <- err }})
+				return <-done
+			},
+		}
+		for name, send := range ways {
+			for timeout := 5 * retryEvery; timeout < 7*retryEvery; timeout += time.Millisecond {
+				began := time.Now()
+				if err := send(timeout); !NothingDone(err) || time.Since(began) != timeout {
+					t.Errorf("%s, timeout %v: %v after %v", name, timeout, err, time.Since(began))
+				}
+				time.Sleep(time.Second)
+			}
+		}
+	})
 }
