@@ -64,3 +64,23 @@ func hasTag(tags *kmsg.Tags) (has bool) {
 	tags.Each(func(tag uint32, _ []byte) { has = has || tag == visibilityTag })
 	return has
 }
+
+// AskForHiddenShareOffsets asks whether the answer for a share group leaves out topics that the client may not describe.
+func AskForHiddenShareOffsets(g *kmsg.DescribeShareGroupOffsetsRequestGroup) {
+	g.UnknownTags.Set(visibilityTag, []byte{})
+}
+
+// AsksForHiddenShareOffsets reports whether AskForHiddenShareOffsets was called for a group.
+func AsksForHiddenShareOffsets(g *kmsg.DescribeShareGroupOffsetsRequestGroup) bool {
+	return hasTag(&g.UnknownTags)
+}
+
+// SetNoHiddenShareOffsets answers that no topic was left out.
+func SetNoHiddenShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup) {
+	g.UnknownTags.Set(visibilityTag, []byte{})
+}
+
+// HasNoHiddenShareOffsets reports whether SetNoHiddenShareOffsets was called for a group.
+func HasNoHiddenShareOffsets(g *kmsg.DescribeShareGroupOffsetsResponseGroup) bool {
+	return hasTag(&g.UnknownTags)
+}
