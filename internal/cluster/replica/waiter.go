@@ -134,6 +134,7 @@ func finishIn(w *Waiter, err error, inCommit bool) {
 type FetchWaiter struct {
 	// C receives a token after an event; its capacity is 1.
 	C       chan struct{}
+	notify  func() // replaces C if it is set
 	watches []fetchWatch
 	queued  bool // in commitWakes.waiters; guarded by its mu
 }
@@ -147,6 +148,10 @@ type fetchWatch struct {
 
 // NewFetchWaiter returns a waiter that watches nothing.
 func NewFetchWaiter() *FetchWaiter { return &FetchWaiter{C: make(chan struct{}, 1)} }
+
+// NewFetchNotifier returns a waiter that calls notify instead of sending a token. notify runs under this
+// package's locks, so it must neither block nor call this package. It may still be called after Stop.
+func NewFetchNotifier(notify func()) *FetchWaiter { return &FetchWaiter{notify: notify} }
 
 // Watch starts to watch replicas and skips nil ones. It does not report earlier events: check the replicas
 // after Watch and before waiting on C.
@@ -178,6 +183,10 @@ func (w *FetchWaiter) Stop() {
 }
 
 func (w *FetchWaiter) wake() {
+	if w.notify != nil {
+		w.notify()
+		return
+	}
 	select {
 	case w.C <- struct{}{}:
 	default:
