@@ -1,12 +1,17 @@
-// Package statelog holds what the coordinators of groups and of transactions have in common: each keeps its state in the partitions of an
-// internal topic, and rebuilds it from the log when it becomes the leader of one. Package storage implements the log on replicas.
+// Package statelog runs coordinators: state machines that keep their state in the partitions of an internal topic, and are rebuilt from the log
+// by each new leader. Package storage implements the log on replicas.
 //
-// Invariants:
-//  1. An id belongs to the partition that Kafka would choose.
-//  2. A replay visits every batch of its range in order, or fails.
+// Why: groups, transactions and share partitions need the same leadership, loading and cleaning. Their protocols stay free of I/O.
 //
-// Concurrency: the package has no state.
+// Invariants: the L rules of README.md.
 //
-// Files: log.go (interface to the log), replay.go (reading it, and the partition of an id), topics.go (changes of topics that coordinators
-// are told about), errors.go.
+// Concurrency: Host and Term are safe for concurrent use. A machine and its Journal are protected by their partition's lock. Requests run
+// under it on the caller's goroutine, and then wait without it. One goroutine of a Host fires the timers of all partitions, and one cleans.
+// Lock order: shard.mu, Host.mu, shard.doneMu. An append that waits for room in the log holds its partition's lock.
+//
+// Files without I/O: machine.go (what a coordinator implements), journal.go (appends and held answers), timers.go, topics.go (changes of
+// topics that coordinators are told about), errors.go.
+//
+// Other files: host.go (the partitions that this node leads), term.go (one leadership), shard.go (lock and completions), load.go, replay.go
+// (reading the log, and the partition of an id), clean.go, call.go (requests that wait for an answer), options.go, log.go (interface to the log).
 package statelog

@@ -1,6 +1,9 @@
 package statelog
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Errors that all coordinators return. internal/server/kafkaserver maps each of them to Kafka's error code.
 var (
@@ -15,3 +18,16 @@ var (
 	// ErrCorruptRecord is returned when a stored record of a known kind cannot be decoded. Its partition is not served.
 	ErrCorruptRecord = errors.New("corrupt group record")
 )
+
+// Retriable reports whether err says nothing about the request, which may succeed later or at another coordinator.
+func Retriable(err error) bool {
+	return errors.Is(err, ErrNotCoordinator) || errors.Is(err, ErrNotAvailable) || errors.Is(err, ErrLoading)
+}
+
+// Unavailable converts the error of a failed append into one that clients retry. It returns nil for nil.
+func Unavailable(err error) error {
+	if err == nil || Retriable(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrNotAvailable, err)
+}
