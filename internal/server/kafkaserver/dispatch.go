@@ -40,6 +40,8 @@ type api struct {
 	serveMin int16
 	// private keys are served and listed only to clients whose software name starts with "chronik"; for others they are unknown keys.
 	private bool
+	// since is the first metadata.version in which the key is advertised. Before, its handler refuses requests: see Server.finalized.
+	since int32
 	// patience bounds requests to the controller without a timeout of their own. 0 means controllerWait.
 	patience time.Duration
 	// raw handlers read the body, write the response and complete the request's slot themselves, possibly later (Produce, Fetch). An error
