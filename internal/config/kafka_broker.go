@@ -88,7 +88,7 @@ const (
 // brokerSettings are the broker settings that DescribeConfigs lists, sorted by name: those with an effect, and a few that clients look for.
 // Kafka's other settings are in unsupportedSettings. Defaults for topics can be changed at run time: a partition uses the new value as soon
 // as the node applies the image that contains it.
-var brokerSettings = []Setting{
+var brokerSettings = sorted(groupBrokerSettings(), []Setting{
 	list(AdvertisedListeners, "", nil, "The addresses that clients connect to, such as SSL://broker1.example.com:9093; default: those of listeners.").null().readOnly(),
 	boolean(AllowWithoutACL, false, "Whether everyone may use a resource to which no ACL applies.").readOnly(),
 	boolean(AuthorizerAudit, false, "Whether the authorizer only logs what it would deny. This setting and authorizer.class.name can be changed for all nodes with chronikctl cluster security.").readOnly(),
@@ -108,8 +108,6 @@ var brokerSettings = []Setting{
 	boolean(DeleteTopicEnable, true, "Whether topics may be deleted.").readOnly(),
 	number(FetchMaxBytes, TypeInt, 57671680, 1024, "The maximum number of bytes returned for a fetch request.").readOnly(),
 	number(FollowerThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker receives for the replicas in follower.replication.throttled.replicas while they are out of sync.").deferred(throttles),
-	number("group.consumer.heartbeat.interval.ms", TypeInt, 5000, 1, "only classic consumer groups are supported").noEffect().readOnly(),
-	number("group.consumer.session.timeout.ms", TypeInt, 45000, 1, "only classic consumer groups are supported").noEffect().readOnly(),
 	number(GroupInitialRebalanceDelayMs, TypeInt, 3000, 0, "How long a new group waits for more members.").readOnly(),
 	number(GroupMaxSessionTimeoutMs, TypeInt, 1800000, 1, "The maximum session timeout of a group member.").readOnly(),
 	number(GroupMaxSize, TypeInt, math.MaxInt32, 1, "The maximum number of members of a group.").readOnly(),
@@ -192,7 +190,7 @@ var brokerSettings = []Setting{
 	number(TransactionTopicSegmentBytes, TypeInt, 104857600, 1<<20, "The segment size of __transaction_state.").readOnly(),
 	number(TransactionIDExpirationMs, TypeInt, 604800000, 1, "How long the state of an unused transactional id is kept.").readOnly(),
 	topicDefault("unclean.leader.election.enable"),
-}
+})
 
 var (
 	retentionUnits = []Synonym{{"log.retention.ms", 1}, {"log.retention.minutes", 60_000}, {"log.retention.hours", 3_600_000}}

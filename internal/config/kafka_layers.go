@@ -11,6 +11,7 @@ type ValueSource int8
 
 // The sources, in descending precedence.
 const (
+	SourceGroup         ValueSource = 8 // set for the group
 	SourceTopic         ValueSource = 1 // set for the topic
 	SourceBroker        ValueSource = 2 // set for this broker at run time
 	SourceBrokerDefault ValueSource = 3 // set for all brokers at run time
@@ -20,6 +21,7 @@ const (
 
 // Layers are the explicit values from each source. All values are normalized, and each map may be nil.
 type Layers struct {
+	Group   map[string]string
 	Topic   map[string]string
 	Broker  map[string]string
 	Default map[string]string
@@ -183,10 +185,12 @@ func BrokerInt(name string, l Layers) int64 {
 	return n
 }
 
+// longestDuration bounds durations, so that their sum with a time does not overflow.
+const longestDuration = 100 * 365 * 24 * time.Hour
+
 // BrokerDuration returns the effective value of a broker setting in milliseconds as a duration, of at most 100 years.
 func BrokerDuration(name string, l Layers) time.Duration {
-	const longest = 100 * 365 * 24 * time.Hour // the sum with a time must not overflow
-	return time.Duration(min(BrokerInt(name, l), longest.Milliseconds())) * time.Millisecond
+	return time.Duration(min(BrokerInt(name, l), longestDuration.Milliseconds())) * time.Millisecond
 }
 
 // BrokerBool returns the effective boolean of a broker setting.

@@ -16,25 +16,12 @@ type unsupportedGroup struct {
 
 // ignoredGroups are accepted with a warning.
 var ignoredGroups = []unsupportedGroup{
-	{why: "only classic consumer groups are supported",
-		static: `group.consumer.assignors group.consumer.max.assignment.interval.ms group.consumer.max.heartbeat.interval.ms
-			group.consumer.max.session.timeout.ms group.consumer.max.size group.consumer.migration.policy group.consumer.min.assignment.interval.ms
-			group.consumer.min.heartbeat.interval.ms group.consumer.min.session.timeout.ms group.coordinator.rebalance.protocols group.share.assignors
-			group.share.delivery.count.limit group.share.heartbeat.interval.ms group.share.max.assignment.interval.ms
-			group.share.max.delivery.count.limit group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks
-			group.share.max.record.lock.duration.ms group.share.max.session.timeout.ms group.share.max.share.sessions group.share.max.size
-			group.share.min.assignment.interval.ms group.share.min.delivery.count.limit group.share.min.heartbeat.interval.ms
-			group.share.min.partition.max.record.locks group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms
-			group.share.partition.max.record.locks group.share.record.lock.duration.ms group.share.session.timeout.ms
-			group.streams.heartbeat.interval.ms group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
+	{why: noStreams,
+		static: `group.streams.heartbeat.interval.ms group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
 			group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size group.streams.max.standby.replicas
 			group.streams.min.assignment.interval.ms group.streams.min.heartbeat.interval.ms group.streams.min.session.timeout.ms
-			group.streams.num.standby.replicas group.streams.session.timeout.ms share.coordinator.append.linger.ms share.coordinator.load.buffer.size
-			share.coordinator.snapshot.update.records.per.snapshot share.coordinator.state.topic.compression.codec share.coordinator.state.topic.min.isr
-			share.coordinator.state.topic.num.partitions share.coordinator.state.topic.replication.factor share.coordinator.state.topic.segment.bytes
-			share.coordinator.threads share.coordinator.write.timeout.ms share.fetch.purgatory.purge.interval.requests`,
-		dynamic: `group.consumer.assignment.interval.ms group.share.assignment.interval.ms group.streams.assignment.interval.ms
-			share.coordinator.cached.buffer.max.bytes`},
+			group.streams.num.standby.replicas group.streams.session.timeout.ms`,
+		dynamic: `group.streams.assignment.interval.ms`},
 	{why: "tiered storage is not supported",
 		static: `remote.log.manager.copy.quota.window.num remote.log.manager.copy.quota.window.size.seconds remote.log.manager.fetch.quota.window.num
 			remote.log.manager.fetch.quota.window.size.seconds remote.log.manager.task.interval.ms remote.log.manager.thread.pool.size
@@ -105,9 +92,11 @@ var ignoredGroups = []unsupportedGroup{
 	{why: "the coordinators of groups and transactions need no tuning",
 		static: `add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms group.coordinator.append.linger.ms
 			group.coordinator.background.threads group.coordinator.threads offsets.load.buffer.size offsets.topic.compression.codec
+			share.coordinator.append.linger.ms share.coordinator.load.buffer.size share.coordinator.state.topic.compression.codec
+			share.coordinator.threads share.fetch.purgatory.purge.interval.requests
 			transaction.abort.timed.out.transaction.cleanup.interval.ms transaction.remove.expired.transaction.cleanup.interval.ms
 			transaction.state.log.load.buffer.size`,
-		dynamic: `group.coordinator.cached.buffer.max.bytes`},
+		dynamic: `group.coordinator.cached.buffer.max.bytes share.coordinator.cached.buffer.max.bytes`},
 	{why: "the node sizes its threads, queues and socket buffers itself",
 		static: `delete.records.purgatory.purge.interval.requests early.start.listeners fetch.purgatory.purge.interval.requests
 			producer.purgatory.purge.interval.requests queued.max.request.bytes socket.connection.setup.timeout.max.ms

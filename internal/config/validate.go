@@ -74,7 +74,7 @@ func checkEnvironment(environ []string) error {
 // finish fills in values that depend on other keys, and refuses contradictions.
 func (c *Config) finish(doc *document) error {
 	steps := []func() error{
-		c.checkIdentity, c.checkHome, c.finishTLS, c.finishListeners, func() error { return c.checkPeers(doc) }, c.checkAddresses, c.checkReplication, c.checkForms, c.checkTokens, c.checkExposure,
+		c.checkIdentity, c.checkHome, c.finishTLS, c.finishListeners, func() error { return c.checkPeers(doc) }, c.checkAddresses, c.checkReplication, c.checkForms, c.checkTokens, c.checkGroupDefaults, c.checkExposure,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -22,6 +22,18 @@ func Layers(im *metadata.Image, static map[string]string, broker int32, topic st
 	return l
 }
 
+// GroupLayers returns the sources of the settings of a group, as seen by a broker.
+func GroupLayers(im *metadata.Image, static map[string]string, broker int32, group string) config.Layers {
+	l := Layers(im, static, broker, "")
+	l.Group = im.Config(metadata.ResourceGroup, group)
+	return l
+}
+
+// GroupSettings returns the effective settings of a group on a broker. It takes a few microseconds.
+func GroupSettings(im *metadata.Image, static map[string]string, broker int32, group string) config.Group {
+	return config.GroupOf(GroupLayers(im, static, broker, group))
+}
+
 // autoDefaults returns the defaults that depend on the size of the cluster, including founders that have not
 // registered yet: three replicas as soon as there are three brokers. min.insync.replicas is in the image; see
 // RegisterBroker.
@@ -37,11 +49,11 @@ func autoDefaults(brokers int) map[string]string {
 
 var (
 	autoOne = map[string]string{config.DefaultReplicationFactor: "1", config.OffsetsTopicReplicationFactor: "1",
-		config.TransactionTopicReplication: "1"}
+		config.TransactionTopicReplication: "1", config.ShareTopicReplication: "1"}
 	autoTwo = map[string]string{config.DefaultReplicationFactor: "2", config.OffsetsTopicReplicationFactor: "2",
-		config.TransactionTopicReplication: "2"}
+		config.TransactionTopicReplication: "2", config.ShareTopicReplication: "2"}
 	autoThree = map[string]string{config.DefaultReplicationFactor: "3", config.OffsetsTopicReplicationFactor: "3",
-		config.TransactionTopicReplication: "3"}
+		config.TransactionTopicReplication: "3", config.ShareTopicReplication: "3"}
 )
 
 func (c *Controller) layers(im *metadata.Image, topic string) config.Layers {
