@@ -14,8 +14,34 @@ func init() {
 	register(&api{key: kmsg.ApiVersions, min: 0, max: 4}, (*Server).handleAPIVersions)
 }
 
-// transactionFeature tells clients which transaction protocol to use. It is derived from the metadata.version and cannot be set directly.
+// transactionFeature tells clients which transaction protocol to use.
 const transactionFeature = "transaction.version"
+
+// derivedFeature is a feature of Kafka that follows the metadata.version and cannot be set directly.
+type derivedFeature struct {
+	name  string
+	level int32
+	since int32 // the first metadata.version with that level; before, the level is 0
+}
+
+var derivedFeatures = []derivedFeature{
+	{transactionFeature, txn.Version, txn.MetadataVersion},
+	{"group.version", 1, metadata.ConsumerGroupVersion},
+	{"share.version", 1, metadata.ShareGroupVersion},
+}
+
+// at returns the level of the feature at a metadata.version.
+func (f derivedFeature) at(metadataVersion int32) int32 {
+	if metadataVersion < f.since {
+		return 0
+	}
+	return f.level
+}
+
+// finalized reports whether the cluster has reached a metadata.version.
+func (s *Server) finalized(metadataVersion int32) bool {
+	return s.image().Cluster().MetadataVersion >= metadataVersion
+}
 
 // softwareName is Kafka's rule for the name and version of client software (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
@@ -30,16 +56,16 @@ func (s *Server) handleAPIVersions(r *request, req *kmsg.ApiVersionsRequest) kms
 		}
 		r.conn.soft = software{name: req.ClientSoftwareName, version: req.ClientSoftwareVersion}
 	}
-	resp.ApiKeys = advertised(chronikapi.IsClient(r.conn.soft.name))
+	resp.ApiKeys = advertised(chronikapi.IsClient(r.conn.soft.name), s.image().Cluster().MetadataVersion)
 	s.addFeatures(r.version, resp)
 	return resp
 }
 
-// advertised returns the served keys in order, with the private ones if private is set.
-func advertised(private bool) []kmsg.ApiVersionsResponseApiKey {
+// advertised returns the keys that are served at a metadata.version in order, with the private ones if private is set.
+func advertised(private bool, metadataVersion int32) []kmsg.ApiVersionsResponseApiKey {
 	var keys []kmsg.ApiVersionsResponseApiKey
 	for _, a := range apis {
-		if a == nil || a.private && !private {
+		if a == nil || a.private && !private || a.since > metadataVersion {
 			continue
 		}
 		k := kmsg.NewApiVersionsResponseApiKey()
@@ -58,15 +84,9 @@ func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	resp.FinalizedFeaturesEpoch = im.Offset()
 	v := im.Cluster().MetadataVersion
 	addFeature(resp, metadata.VersionFeature, metadata.LatestVersion, v)
-	addFeature(resp, transactionFeature, txn.Version, transactionVersion(v))
-}
-
-// transactionVersion returns the transaction.version that follows from a metadata.version.
-func transactionVersion(metadataVersion int32) int32 {
-	if metadataVersion < txn.MetadataVersion {
-		return 0
+	for _, f := range derivedFeatures {
+		addFeature(resp, f.name, f.level, f.at(v))
 	}
-	return txn.Version
 }
 
 // addFeature adds a feature that supports all versions up to the latest. It is not finalized if the finalized version is 0.
@@ -90,7 +110,7 @@ func (c *conn) answerUnknownAPIVersions(h header) error {
 	}
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	for _, k := range advertised(false) {
+	for _, k := range advertised(false, 0) {
 		if k.ApiKey == int16(kmsg.ApiVersions) {
 			resp.ApiKeys = append(resp.ApiKeys, k)
 		}

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -26,11 +27,12 @@ func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesReq
 		return struct{}{}, refuseFeature("This release has no metadata.version %d: its levels are not those of Kafka's releases.", version)
 	}
 	for _, f := range req.FeatureUpdates {
+		derived := slices.IndexFunc(derivedFeatures, func(d derivedFeature) bool { return d.name == f.Feature })
 		switch level := int32(f.MaxVersionLevel); {
 		case f.Feature == metadata.VersionFeature:
-		case f.Feature == transactionFeature:
-			if level != transactionVersion(version) {
-				return struct{}{}, refuseFeature("transaction.version follows the metadata.version and cannot be set by itself.")
+		case derived >= 0:
+			if level != derivedFeatures[derived].at(version) {
+				return struct{}{}, refuseFeature("%s follows the metadata.version and cannot be set by itself.", f.Feature)
 			}
 		case level != 0:
 			return struct{}{}, refuseFeature("This cluster has no feature %s.", f.Feature)

@@ -26,13 +26,16 @@ func TestUpdateFeaturesIsAtomic(t *testing.T) {
 			refused bool
 			after   int32
 		}{
-			{"with a feature that does not exist", levels{version: latest, "share.version": 1}, true, first},
+			{"with a feature that does not exist", levels{version: latest, "streams.version": 1}, true, first},
 			{"with another transaction.version", levels{version: latest, transactionFeature: 1}, true, first},
 			{"transaction.version alone", levels{transactionFeature: txn.Version}, true, first},
 			{"a release of Kafka", levels{version: 30, transactionFeature: txn.Version, "kraft.version": 1}, true, first},
-			{"disable a feature that does not exist", levels{"share.version": 0}, false, first},
+			{"disable a feature that does not exist", levels{"streams.version": 0}, false, first},
+			{"share.version alone", levels{"share.version": 1}, true, first},
 			{"with the transaction.version that follows", levels{version: latest, transactionFeature: txn.Version}, false, latest},
 			{"the transaction.version in force", levels{transactionFeature: txn.Version}, false, latest},
+			{"the groups in force", levels{"group.version": 1, "share.version": 1}, false, latest},
+			{"disable consumer groups", levels{"group.version": 0}, true, latest},
 			{"disable transactions", levels{transactionFeature: 0}, true, latest},
 		} {
 			req := kmsg.NewPtrUpdateFeaturesRequest()
