@@ -37,6 +37,7 @@ const (
 	MethodOffsets     Method = 28  // a coordinator of groups to a leader: the offsets of its partitions
 	MethodOrdered     Method = 29  // a client's request with a ticket, to the controller
 	MethodBatch       Method = 30  // several clients' changes with a ticket, to the controller
+	MethodShareState  Method = 31  // a node to a share coordinator: read or change the state of share partitions
 	MethodSearch      Method = 33  // a leader to all transaction coordinators: find the open transactions of a producer
 	MethodCheckpoint  Method = 40  // a node to all others: its disk has a new checkpoint
 	MethodFound       Method = 240 // and above, to 255: founding
