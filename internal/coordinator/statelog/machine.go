@@ -57,9 +57,10 @@ type Reply[T any] struct{ deliver func(T, error) }
 // NewReply returns a reply that calls deliver, which must not block.
 func NewReply[T any](deliver func(T, error)) *Reply[T] { return &Reply[T]{deliver} }
 
-// Answer delivers the answer. Only the first call counts.
+// Answer delivers the answer. Only the first call counts, and a nil reply discards it.
 func (r *Reply[T]) Answer(v T, err error) {
-	if deliver := r.deliver; deliver != nil {
+	if r != nil && r.deliver != nil {
+		deliver := r.deliver
 		r.deliver = nil
 		deliver(v, err)
 	}

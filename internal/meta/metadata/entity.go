@@ -17,6 +17,7 @@ const NoLeader int32 = -1
 const (
 	OffsetsTopic      = "__consumer_offsets"
 	TransactionsTopic = "__transaction_state"
+	ShareStateTopic   = "__share_group_state"
 	MetadataTopic     = "__chronik_metadata"
 )
 
