@@ -30,7 +30,7 @@ type ConfigChange struct {
 	Value *string
 }
 
-// ResourceChanges are the changes to one resource: a topic, a broker by its id, or the defaults of all
+// ResourceChanges are the changes to one resource: a topic, a group, a broker by its id, or the defaults of all
 // brokers by the name "".
 type ResourceChanges struct {
 	Resource metadata.Resource
@@ -99,6 +99,11 @@ func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChan
 			return err
 		}
 	}
+	if r.Resource.Type == metadata.ResourceGroup {
+		if err := c.checkGroupConfigs(im, r.Resource.Name, after); err != nil {
+			return err
+		}
+	}
 	if err := checkCompaction(im, after); err != nil {
 		return err
 	}
@@ -106,6 +111,9 @@ func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChan
 		return nil
 	}
 	if err := checkFinalized(im, r.Resource, ev.Set); err != nil {
+		return err
+	}
+	if err := c.checkGroupDefaults(im, ev); err != nil {
 		return err
 	}
 	if err := checkClusterMinISR(ev); err != nil {
@@ -256,6 +264,8 @@ func checkResource(im *metadata.Image, r metadata.Resource) error {
 		if id < 0 || im.Broker(int32(id)) == nil {
 			return refuse(ErrInvalidRequest, "No broker with id %d is registered.", id)
 		}
+	case metadata.ResourceGroup:
+		return CheckGroupResource(im, r.Name)
 	case metadata.ResourceQuota:
 		if v := im.Cluster().MetadataVersion; v < metadata.QuotaVersion {
 			return refuse(metadata.ErrVersion, "Quotas are not available at metadata.version %d."+finalizeHint, v)
@@ -274,6 +284,12 @@ func normalize(r metadata.Resource, name, value string) (string, error) {
 	switch r.Type {
 	case metadata.ResourceTopic:
 		v, err := config.NormalizeTopic(name, value)
+		if err != nil {
+			return "", complain(err)
+		}
+		return v, nil
+	case metadata.ResourceGroup:
+		v, err := config.NormalizeGroup(name, value)
 		if err != nil {
 			return "", complain(err)
 		}
@@ -370,12 +386,7 @@ func (c *Controller) changeOne(im *metadata.Image, r metadata.Resource, after, b
 // currentList returns the list that an append or subtract applies to: the resource's own, or else the
 // default, as in Kafka. An empty list that it inherits stays empty, or appending compact to it would add delete.
 func (c *Controller) currentList(im *metadata.Image, r metadata.Resource, before map[string]string, ch ConfigChange) ([]string, error) {
-	var s *config.Setting
-	if r.Type == metadata.ResourceTopic {
-		s = config.TopicSetting(ch.Name)
-	} else {
-		s = config.BrokerSetting(ch.Name)
-	}
+	s, _ := r.Setting(ch.Name)
 	if s == nil || s.Type != config.TypeList {
 		return nil, refuse(ErrInvalidConfig, "Can't append to or subtract from key %s because its type is not LIST.", ch.Name)
 	}

@@ -339,16 +339,11 @@ func (b *Batch) setConfig(r Resource, values map[string]string) {
 	old, had := b.configs.get(key)
 	if had {
 		b.exchange(old.hash, Hash{})
-	}
-	if r.Type == ResourceQuota && had != (len(values) > 0) {
-		if had {
-			b.next.quotaCount--
-		} else {
-			b.next.quotaCount++
-		}
+		b.next.countConfigs(r.Type, -1)
 	}
 	switch {
 	case len(values) > 0:
+		b.next.countConfigs(r.Type, 1)
 		c := &configResource{Resource: r, values: values}
 		c.hash = c.entity().hash()
 		b.exchange(Hash{}, c.hash)

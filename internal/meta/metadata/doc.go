@@ -33,7 +33,8 @@
 //	2  the trash, authors of changes, compacted topics, transactions, reassignments that belong to operations
 //	3  users, access control lists (ACLs), client quotas
 //	4  settings that earlier builds ignore or refuse, random digests of credentials, failover from nodes that make no progress,
-//	   changes that are forwarded in batches, bulk that is written straight to segments
+//	   changes that are forwarded in batches, bulk that is written straight to segments, groups of the consumer protocol,
+//	   share groups, settings of groups
 //
 // # Concurrency
 //

@@ -31,6 +31,7 @@ type Image struct {
 
 	partitionCount int
 	quotaCount     int // entities with quotas
+	groupCount     int // groups with settings
 	trash          TrashSize
 	renamedMs      int64 // see TrashUsedMs
 }

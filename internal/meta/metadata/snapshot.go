@@ -243,9 +243,7 @@ func (l *loader) addConfig(r record, h Hash) error {
 	} else if err := strictUnmarshal(r.value, &v); err != nil {
 		return err
 	}
-	if v.Resource == ResourceQuota {
-		l.im.quotaCount++
-	}
+	l.im.countConfigs(v.Resource, 1)
 	l.configs.Insert([]byte(r.key), &configResource{Resource: Resource{v.Resource, v.Name}, values: v.Values, hash: h})
 	return sameKey(r.key, Resource{v.Resource, v.Name}.Key())
 }

@@ -15,7 +15,7 @@ func init() {
 	register(&api{key: kmsg.DescribeConfigs, min: 1, max: 4}, (*Server).handleDescribeConfigs)
 }
 
-// handleDescribeConfigs lists the settings of topics and of this broker, with their effective values and sources.
+// handleDescribeConfigs lists the settings of topics, groups and this broker, with their effective values and sources.
 func (s *Server) handleDescribeConfigs(_ *request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	im := s.image()
@@ -56,6 +56,11 @@ func (s *Server) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestR
 			return nil, kerr.UnknownTopicOrPartition
 		}
 		all = describeTopic(s.layers(im, want.ResourceName))
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if err := controller.CheckGroupResource(im, want.ResourceName); err != nil {
+			return nil, err
+		}
+		all = describeGroupSettings(controller.GroupLayers(im, s.given, s.deps.NodeID, want.ResourceName))
 	case kmsg.ConfigResourceTypeBroker:
 		if want.ResourceName == "" {
 			all = describeDefaults(im)
@@ -85,6 +90,16 @@ func describeTopic(layers config.Layers) []described {
 	for i := range table {
 		value, source := config.Topic(&table[i], layers)
 		all[i] = described{setting: &table[i], value: value, source: source, values: config.TopicValues(&table[i], layers)}
+	}
+	return all
+}
+
+func describeGroupSettings(layers config.Layers) []described {
+	table := config.GroupSettings()
+	all := make([]described, len(table))
+	for i := range table {
+		value, source := config.GroupValue(&table[i], layers)
+		all[i] = described{setting: &table[i], value: value, source: source, values: config.GroupValues(&table[i], layers)}
 	}
 	return all
 }

@@ -14,8 +14,9 @@ func init() {
 
 // resourceTypes maps the resource types whose settings can be changed. Others are rejected by the controller.
 var resourceTypes = map[kmsg.ConfigResourceType]metadata.ResourceType{
-	kmsg.ConfigResourceTypeTopic:  metadata.ResourceTopic,
-	kmsg.ConfigResourceTypeBroker: metadata.ResourceBroker,
+	kmsg.ConfigResourceTypeTopic:       metadata.ResourceTopic,
+	kmsg.ConfigResourceTypeBroker:      metadata.ResourceBroker,
+	kmsg.ConfigResourceTypeGroupConfig: metadata.ResourceGroup,
 }
 
 // resourceOf converts a resource for the controller. An unknown type is converted to one that the controller rejects.

@@ -12,11 +12,12 @@ func init() {
 	register(&api{key: kmsg.ListConfigResources, min: 0, max: 1}, (*Server).handleListConfigResources)
 }
 
-// listedTypes are the supported resource types. Loggers, client metrics and groups have no settings, so none of them are listed.
+// listedTypes are the supported resource types. Loggers and client metrics have no settings, so none of them are listed.
 var listedTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeBrokerLogger),
 	int8(kmsg.ConfigResourceTypeClientMetrics), int8(kmsg.ConfigResourceTypeGroupConfig)}
 
-// handleListConfigResources lists the topics and brokers. Version 0 requests only client metrics, of which there are none.
+// handleListConfigResources lists the topics, the brokers and the groups that have settings.
+// Version 0 requests only client metrics, of which there are none.
 func (s *Server) handleListConfigResources(r *request, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	if r.version == 0 {
@@ -45,6 +46,11 @@ func (s *Server) handleListConfigResources(r *request, req *kmsg.ListConfigResou
 	if wants(kmsg.ConfigResourceTypeBroker) {
 		for b := range im.Brokers() {
 			add(strconv.Itoa(int(b.ID)), kmsg.ConfigResourceTypeBroker)
+		}
+	}
+	if wants(kmsg.ConfigResourceTypeGroupConfig) {
+		for name := range im.ConfiguredGroups() {
+			add(name, kmsg.ConfigResourceTypeGroupConfig)
 		}
 	}
 	return resp

@@ -17,7 +17,7 @@ import (
 
 // StoredValue is a value that is set somewhere in a cluster.
 type StoredValue struct {
-	// Resource is topic/NAME, node/ID or cluster. Place is topic, trash, node, file or cluster; file includes a node's environment.
+	// Resource is topic/NAME, group/NAME, node/ID or cluster. Place is topic, trash, group, node, file or cluster; file includes a node's environment.
 	Resource string `json:"resource"`
 	Place    string `json:"place"`
 	Name     string `json:"name"`
@@ -98,6 +98,8 @@ func (st *StoredSettings) addDynamic(r metadata.Resource, name, value string) {
 	switch source {
 	case config.SourceTopic:
 		v.Resource, v.Place = "topic/"+r.Name, "topic"
+	case config.SourceGroup:
+		v.Resource, v.Place = "group/"+r.Name, "group"
 	case config.SourceBroker:
 		v.Resource, v.Place = "node/"+r.Name, "node"
 	}
