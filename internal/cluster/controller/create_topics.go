@@ -75,9 +75,16 @@ func (c *Controller) AutoCreateTopics(ctx context.Context, names []string) ([]To
 }
 
 // coordinatorTopics are the topics in which coordinators keep their state, with the settings that describe them.
-var coordinatorTopics = map[string]struct{ partitions, replicas, segmentBytes string }{
-	metadata.OffsetsTopic:      {config.OffsetsTopicPartitions, config.OffsetsTopicReplicationFactor, config.OffsetsTopicSegmentBytes},
-	metadata.TransactionsTopic: {config.TransactionTopicPartitions, config.TransactionTopicReplication, config.TransactionTopicSegmentBytes},
+var coordinatorTopics = map[string]struct{ partitions, replicas, segmentBytes, minISR string }{
+	metadata.OffsetsTopic:      {config.OffsetsTopicPartitions, config.OffsetsTopicReplicationFactor, config.OffsetsTopicSegmentBytes, ""},
+	metadata.TransactionsTopic: {config.TransactionTopicPartitions, config.TransactionTopicReplication, config.TransactionTopicSegmentBytes, config.TransactionTopicMinISR},
+	metadata.ShareStateTopic:   {config.ShareTopicPartitions, config.ShareTopicReplication, config.ShareTopicSegmentBytes, config.ShareTopicMinISR},
+}
+
+// isCoordinatorTopic reports whether a name belongs to a coordinator. Before share groups, users may create a topic with the name of theirs.
+func isCoordinatorTopic(im *metadata.Image, name string) bool {
+	_, own := coordinatorTopics[name]
+	return own && (name != metadata.ShareStateTopic || im.Cluster().MetadataVersion >= metadata.ShareGroupVersion)
 }
 
 // autoTopic returns the definition of an automatically created topic.
@@ -90,9 +97,9 @@ func (c *Controller) autoTopic(im *metadata.Image, name string) NewTopic {
 		for _, s := range [][2]string{{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"segment.bytes", segment}} {
 			t.Configs = append(t.Configs, ConfigValue{s[0], &s[1]})
 		}
-	}
-	if v, set := c.static[config.TransactionTopicMinISR]; set && name == metadata.TransactionsTopic {
-		t.Configs = append(t.Configs, ConfigValue{config.MinInsyncReplicas, &v})
+		if v, set := c.static[s.minISR]; set {
+			t.Configs = append(t.Configs, ConfigValue{config.MinInsyncReplicas, &v})
+		}
 	}
 	return t
 }
@@ -142,7 +149,10 @@ func (c *Controller) createTopic(d *draft, t *NewTopic, internal bool, r *TopicR
 		r.ID, r.Partitions = old.ID, int32(len(old.Partitions))
 		return refuse(ErrTopicExists, "Topic '%s' already exists.", t.Name)
 	}
-	_, isInternal := coordinatorTopics[t.Name]
+	isInternal := isCoordinatorTopic(d.image(), t.Name)
+	if internal && !isInternal && t.Name == metadata.ShareStateTopic {
+		return refuse(ErrInvalidRequest, "Share groups need metadata.version %d.", metadata.ShareGroupVersion)
+	}
 	configs, err := newTopicConfigs(t.Configs)
 	if err != nil {
 		return err
@@ -183,7 +193,7 @@ func checkNewName(im *metadata.Image, name string, internal bool) error {
 	if err := metadata.CheckTopicName(name); err != nil {
 		return refuse(ErrInvalidTopic, "%s", err)
 	}
-	if _, own := coordinatorTopics[name]; name == metadata.MetadataTopic || name == "__cluster_metadata" || own && !internal {
+	if own := isCoordinatorTopic(im, name); name == metadata.MetadataTopic || name == "__cluster_metadata" || own && !internal {
 		return refuse(ErrInvalidRequest, "Creation of internal topic %s is prohibited.", name)
 	}
 	if other := im.CollidingTopic(name); other != "" && other != name {

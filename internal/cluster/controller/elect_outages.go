@@ -130,6 +130,9 @@ func (c *Controller) allowsUnclean(im *metadata.Image, t *metadata.Topic) bool {
 	if im.Cluster().MetadataVersion < metadata.EffectiveSettingsVersion || t.Name == metadata.TransactionsTopic {
 		return false
 	}
+	if t.Internal && t.Name == metadata.ShareStateTopic { // its last records fence old leaders, and hold confirmed acknowledgements
+		return false
+	}
 	return config.TopicBool(config.UncleanLeaderElection, c.layers(im, t.Name))
 }
 

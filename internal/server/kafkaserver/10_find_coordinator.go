@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -26,7 +27,7 @@ const (
 	coordinatorShare = 2
 )
 
-// handleFindCoordinator returns the coordinator of a group or transaction. The first request for a group creates the internal topic and is
+// handleFindCoordinator returns the coordinator of a group, transaction or share partition. The first request for a group creates the internal topic and is
 // answered once the coordinator is ready, so that clients need not retry.
 func (s *Server) handleFindCoordinator(r *request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
@@ -72,9 +73,16 @@ func (s *Server) findCoordinator(r *request, kind int8, key string, deadline tim
 			c.ErrorCode, c.ErrorMessage = txnCode(err, fencedSince), errorText(err)
 			return c
 		}
-	case coordinatorShare: // there are no share groups, so no key is valid
-		c.ErrorCode = kerr.InvalidRequest.Code
-		return c
+	case coordinatorShare:
+		partition, err := state.ParseKey(key)
+		if err != nil || !findsShareCoordinators(s.image(), r.version) {
+			c.ErrorCode = kerr.InvalidRequest.Code
+			return c
+		}
+		if node, err = s.shareCoordinator(r.ctx, partition, deadline); err != nil {
+			c.ErrorCode, c.ErrorMessage = groupCode(err), errorText(err)
+			return c
+		}
 	default:
 		c.ErrorCode, c.ErrorMessage = kerr.InvalidRequest.Code, errorText(fmt.Errorf("unknown coordinator type %d", kind))
 		return c

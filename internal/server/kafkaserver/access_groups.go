@@ -17,18 +17,26 @@ func checkListGroups(x *access, req *kmsg.ListGroupsRequest) verdict {
 	return visible(metadata.OpDescribe, metadata.ACLGroup, items{to: "Groups", key: "Group"})(x, req)
 }
 
-// checkFindCoordinator requires the permission to describe the groups or transactional IDs.
+// checkFindCoordinator requires the permission to describe the groups or transactional IDs, and CLUSTER_ACTION for share partitions.
 func checkFindCoordinator(x *access, req *kmsg.FindCoordinatorRequest) verdict {
 	t := metadata.ACLGroup
+	refuse := func(key string) error { return x.refuse(metadata.OpDescribe, t, key) }
 	switch req.CoordinatorType {
 	case coordinatorGroup:
 	case coordinatorTxn:
 		t = metadata.ACLTransactionalID
+	case coordinatorShare:
+		if !findsShareCoordinators(x.im, req.Version) {
+			return verdict{}
+		}
+		refuse = func(string) error {
+			return x.refuse(metadata.OpClusterAction, metadata.ACLCluster, metadata.ClusterResource)
+		}
 	default:
 		return verdict{} // no key is valid
 	}
 	if req.Version < 4 {
-		err := x.refuse(metadata.OpDescribe, t, req.CoordinatorKey)
+		err := refuse(req.CoordinatorKey)
 		if err == nil {
 			return verdict{}
 		}
@@ -39,7 +47,7 @@ func checkFindCoordinator(x *access, req *kmsg.FindCoordinatorRequest) verdict {
 	}
 	var refused []kmsg.FindCoordinatorResponseCoordinator
 	req.CoordinatorKeys = slices.DeleteFunc(req.CoordinatorKeys, func(key string) bool {
-		err := x.refuse(metadata.OpDescribe, t, key)
+		err := refuse(key)
 		if err != nil {
 			refused = append(refused, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorCode: errorCode(err), ErrorMessage: errorText(err)})
 		}

@@ -1,7 +1,7 @@
-// Package storage keeps the state of coordinators in the replicas of their topics that this node leads: consumer groups in __consumer_offsets, and
-// transactions in __transaction_state.
+// Package storage keeps the state of coordinators in the replicas of their topics that this node leads: consumer groups in __consumer_offsets,
+// transactions in __transaction_state, and share partitions in __share_group_state.
 //
-// Why it exists: the coordinators (packages group and txn) are tested against logs in memory, so they know neither replicas nor metadata.
+// Why it exists: the coordinators are tested against logs in memory, so they know neither replicas nor metadata.
 //
 // Invariants:
 //  1. An operation at an old leader epoch fails with statelog.ErrNotCoordinator.

@@ -17,6 +17,9 @@ type Coordinator interface {
 
 // Leadership notifies a coordinator which partitions of its topic this node leads.
 type Leadership struct {
+	// OnlyInternal hides a topic of that name that a user has created. It is set before the first call.
+	OnlyInternal bool
+
 	topic       string
 	replicas    *replica.Set
 	coordinator Coordinator
@@ -59,7 +62,7 @@ func (l *Leadership) Refresh(im *metadata.Image) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := im.Topic(l.topic)
-	if t == nil {
+	if t == nil || l.OnlyInternal && !t.Internal {
 		return
 	}
 	l.coordinator.SetPartitions(int32(len(t.Partitions)))

@@ -14,7 +14,7 @@ import (
 
 // Log implements statelog.Log on the replicas of a topic that this node leads.
 type Log struct {
-	Topic    string // __consumer_offsets or __transaction_state
+	Topic    string // __consumer_offsets, __transaction_state or __share_group_state
 	Metadata *metalog.Log
 	Replicas *replica.Set
 	Store    *partition.Store
