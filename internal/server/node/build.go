@@ -150,6 +150,7 @@ func (n *Node) build(context.Context) error {
 		Retried: n.refreshCoordinators,
 		Logger:  n.logger,
 	})
+	n.buildShareState()
 	n.groups = group.New(n.groupConfig(), storage.Log{Topic: group.TopicName, Metadata: n.meta, Replicas: n.replicas, Store: n.store, Confirmed: func() bool { return n.broker.Confirmed() }})
 	n.groupLeadership = storage.NewLeadership(group.TopicName, n.replicas, n.groups, n.groups.TopicsChanged)
 	n.buildTransactions()
@@ -159,6 +160,7 @@ func (n *Node) build(context.Context) error {
 	n.meta.SubscribeRole(n.controller.Lead)
 	n.meta.Subscribe(n.groupLeadership.Apply)
 	n.meta.Subscribe(n.txnLeadership.Apply)
+	n.meta.Subscribe(n.shareLeadership.Apply)
 	n.meta.SubscribeRole(func(leads bool, epoch uint64) {
 		n.logger.Info("controller role changed", "leads", leads, "epoch", epoch)
 	})
@@ -172,6 +174,7 @@ func (n *Node) refreshCoordinators() {
 	im := n.meta.Image()
 	n.groupLeadership.Refresh(im)
 	n.txnLeadership.Refresh(im)
+	n.shareLeadership.Refresh(im)
 }
 
 // buildTransactions creates the transaction coordinator and the components that partition leaders use for transactions.
@@ -240,6 +243,7 @@ func (n *Node) alignElection(ctx context.Context) error {
 func (n *Node) serve(ctx context.Context) error {
 	n.run("store", n.store.Run)
 	n.run("replicas", n.replicas.Run)
+	n.run("share state", n.shareState.Coordinator.Run)
 	n.run("groups", n.groups.Run)
 	n.run("transactions", n.txns.Run)
 	n.run("space", n.space.Run)
@@ -293,6 +297,7 @@ func (n *Node) startKafka() error {
 		return err
 	}
 	n.kafka = server
+	n.shareState.CreateWith(server.CreateShareStateTopic)
 	var listeners []kafkaserver.Listener
 	for i, l := range n.c.Listeners() {
 		if err := n.notReady[i].Stop(context.Background()); err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog/storage"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/datadir"
@@ -106,6 +107,8 @@ type Node struct {
 	txnClient       *txn.Client
 	txnEnds         *txn.Participant
 	txnLeadership   *storage.Leadership
+	shareState      *state.Client
+	shareLeadership *storage.Leadership
 	kafka           *kafkaserver.Server
 	surveyed        *findings.Cluster
 	suspected       chan struct{} // capacity 1: a process of another node may have ended
