@@ -37,6 +37,8 @@ type Host interface {
 	Topic(name string) (Topic, bool)
 	// Exists reports whether a topic exists, be it in the trash.
 	Exists(id uuid.UUID) bool
+	// Full reports whether the node has reached its limit on group state, so that subscriptions and offsets may not be added.
+	Full() bool
 	// Append appends records to the log, in order. After an error none of them is in the log, or the Group is discarded.
 	Append(records []statelog.Record) error
 	// Send gives a task to the share coordinator once all appended records are durable, and then calls Group.Finish.
@@ -111,6 +113,9 @@ func (g *Group) Loaded() {
 
 // Size returns the size of what Live returns. It is zero for a group that does not exist in the log.
 func (g *Group) Size() statelog.Size { return g.live }
+
+// AssignmentEpoch returns the group epoch for which the target assignment was computed.
+func (g *Group) AssignmentEpoch() int32 { return g.targetEpoch }
 
 // Members returns the number of members.
 func (g *Group) Members() int { return len(g.members) }

@@ -184,8 +184,11 @@ func (g *Group) sendNow() {
 	g.proceed()
 }
 
-// checkRoom fails if the group would exceed a limit with the partitions of topics.
+// checkRoom fails if the node is full, or if the group would exceed a limit with the partitions of topics.
 func (g *Group) checkRoom(topics []Topic) error {
+	if g.host.Full() {
+		return statelog.ErrStateFull
+	}
 	count, partitions := len(g.topics), countPartitions(g.topics)
 	for _, t := range topics {
 		old, known := g.topics[t.ID]

@@ -154,6 +154,7 @@ type coordinator struct {
 func (c *coordinator) Now() time.Time              { return c.w.now }
 func (c *coordinator) Settings() config.ShareGroup { return c.w.settings }
 func (c *coordinator) Exists(id uuid.UUID) bool    { return !c.w.topic(id).gone }
+func (c *coordinator) Full() bool                  { return false }
 func (c *coordinator) Skipped(topic string)        { c.w.fail("topic %s was skipped", topic) }
 
 func (c *coordinator) Topic(name string) (share.Topic, bool) {
