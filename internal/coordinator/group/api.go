@@ -3,183 +3,74 @@ package group
 import (
 	"time"
 
-	"github.com/chronik-io/chronik/internal/uuid"
+	"github.com/chronik-io/chronik/internal/coordinator/group/classic"
+	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
 )
 
-// Client identifies the sender of a request, as shown by DescribeGroups.
-type Client struct {
-	ID   string // client id of the request header
-	Host string // "/127.0.0.1", as Kafka prints it
-}
+// The requests and results of the classic protocol. Consumer groups answer them too while their members migrate.
+type (
+	Client            = classic.Client
+	Protocol          = classic.Protocol
+	JoinRequest       = classic.JoinRequest
+	JoinMember        = classic.JoinMember
+	JoinResult        = classic.JoinResult
+	Assignment        = classic.Assignment
+	SyncRequest       = classic.SyncRequest
+	SyncResult        = classic.SyncResult
+	HeartbeatRequest  = classic.HeartbeatRequest
+	LeaveMember       = classic.LeaveMember
+	Description       = classic.Description
+	MemberDescription = classic.MemberDescription
+	State             = classic.State
+)
 
-// Protocol is one assignment strategy that a member supports, in the member's order of preference.
-type Protocol struct {
-	Name     string
-	Metadata []byte // opaque, except for protocol type "consumer": a subscription
-}
+// The states of a classic group.
+const (
+	Dead                = classic.Dead
+	Empty               = classic.Empty
+	PreparingRebalance  = classic.PreparingRebalance
+	CompletingRebalance = classic.CompletingRebalance
+	Stable              = classic.Stable
+)
 
-// JoinRequest asks to be a member of the next generation.
-type JoinRequest struct {
-	Group        string
-	MemberID     string // empty on the first join
-	InstanceID   string // empty for a dynamic member
-	Client       Client
-	ProtocolType string
-	Protocols    []Protocol
-	// SessionTimeout is how long a member may be silent before it is removed. RebalanceTimeout is how long a rebalance waits for it to
-	// rejoin.
-	SessionTimeout, RebalanceTimeout time.Duration
-	// RequireKnownMember rejects the first join of a dynamic member with ErrMemberIDRequired (JoinGroup v4+).
-	RequireKnownMember bool
-	// CanSkipAssignment reports whether the client supports JoinResult.SkipAssignment (JoinGroup v9+).
-	CanSkipAssignment bool
-	Reason            string // logged
-}
-
-// JoinMember describes one member to the group leader.
-type JoinMember struct {
-	MemberID   string
-	InstanceID string
-	Metadata   []byte // for the chosen protocol
-}
-
-// JoinResult describes the generation that the member has joined. If the join fails, only MemberID is set.
-type JoinResult struct {
-	MemberID       string
-	Generation     int32
-	ProtocolType   string
-	Protocol       string
-	LeaderID       string
-	SkipAssignment bool         // the leader must not assign: a static leader rejoined a stable group
-	Members        []JoinMember // set only for the leader
-}
-
-// Assignment is the assignment that the leader computed for one member.
-type Assignment struct {
-	MemberID string
-	Data     []byte
-}
-
-// SyncRequest requests the member's assignment. The leader's request carries the assignments of all members.
-type SyncRequest struct {
-	Group        string
-	MemberID     string
-	InstanceID   string
-	Generation   int32
-	ProtocolType *string // nil before SyncGroup v5
-	Protocol     *string
-	Assignments  []Assignment
-}
-
-// SyncResult is a member's assignment.
-type SyncResult struct {
-	ProtocolType string
-	Protocol     string
-	Assignment   []byte
-}
-
-// HeartbeatRequest keeps a member's session alive.
-type HeartbeatRequest struct {
-	Group      string
-	MemberID   string
-	InstanceID string
-	Generation int32
-}
-
-// LeaveMember names a member to remove: by member id, or by instance id with an empty member id (removal by an administrator).
-type LeaveMember struct {
-	MemberID   string
-	InstanceID string
-	Reason     string
-}
+// The parts of requests and results that concern offsets.
+type (
+	CommitOffset    = offsets.Commit
+	TopicPartitions = offsets.TopicPartitions
+	TopicOffsets    = offsets.TopicOffsets
+	PartitionOffset = offsets.PartitionOffset
+)
 
 // CommitRequest stores offsets. A simple consumer or an administrator sends generation -1 and no member id.
 type CommitRequest struct {
 	Group      string
 	MemberID   string
 	InstanceID string
-	Generation int32
-	Retention  time.Duration // negative: offsets.retention.minutes
-	Offsets    []CommitOffset
-	Placed     func() // called once later requests see the offsets, before they are durable; must not block; may be nil
+	Generation int32 // in a consumer group: the member's epoch
+	// BeforeEpochs is set if the sender's protocol has no member epochs (OffsetCommit before version 9).
+	BeforeEpochs bool
+	Retention    time.Duration // negative: offsets.retention.minutes
+	Offsets      []CommitOffset
+	Placed       func() // called once later requests see the offsets, before they are durable; must not block; may be nil
 }
 
-// CommitOffset is one offset to store. The caller has checked that the partition exists.
-type CommitOffset struct {
-	Topic       string
-	TopicID     uuid.UUID
-	Partition   int32
-	Offset      int64
-	LeaderEpoch int32 // -1 if unknown
-	Metadata    string
+func (r *CommitRequest) committer() classic.Committer {
+	return classic.Committer{MemberID: r.MemberID, InstanceID: r.InstanceID, Generation: r.Generation}
 }
 
-// TopicPartitions names partitions of one topic. TopicID is zero if the topic does not exist.
-type TopicPartitions struct {
-	Topic      string
-	Partitions []int32
-	TopicID    uuid.UUID
+// Fetcher is the sender of an OffsetFetch. Only members of consumer groups identify themselves.
+type Fetcher struct {
+	MemberID string
+	Epoch    int32
 }
 
-// TopicOffsets holds the committed offsets of one topic, as returned by FetchOffsets.
-type TopicOffsets struct {
-	Topic      string
-	Partitions []PartitionOffset
-}
-
-// PartitionOffset is a committed offset. Offset and LeaderEpoch are -1 if nothing is committed.
-type PartitionOffset struct {
-	Partition   int32
-	Offset      int64
-	LeaderEpoch int32
-	Metadata    string
-	// Unstable is set while a transaction is open that may change the offset.
-	Unstable bool
-}
-
-// Description describes a group for DescribeGroups.
-type Description struct {
-	Group        string
-	State        State
-	ProtocolType string
-	Protocol     string // set only in state Stable
-	Members      []MemberDescription
-}
-
-// MemberDescription describes one member. Metadata and Assignment are set only in state Stable.
-type MemberDescription struct {
-	MemberID   string
-	InstanceID string
-	Client     Client
-	Metadata   []byte
-	Assignment []byte
-}
+// anyone is a sender that is not a member.
+var anyone = Fetcher{Epoch: -1}
 
 // Listing describes a group for ListGroups.
 type Listing struct {
 	Group        string
+	Kind         Kind
 	ProtocolType string
-	State        State
-}
-
-// State is the state of a group.
-type State int8
-
-// The states of a classic group. Dead groups are never kept: Dead is the state reported for a group that does not exist.
-const (
-	Dead State = iota
-	Empty
-	PreparingRebalance
-	CompletingRebalance
-	Stable
-)
-
-var stateNames = [...]string{"Dead", "Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}
-
-// String returns Kafka's name of the state.
-func (s State) String() string {
-	if s < 0 || int(s) >= len(stateNames) {
-		return "Unknown"
-	}
-	return stateNames[s]
+	State        string // Kafka's name
 }

@@ -3,60 +3,31 @@ package group
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// This file holds the entry points for requests. They validate what needs no state, find the group's shard, and wait for the answer.
+// This file holds the entry points for requests. They validate what needs no state, find the group's machine, and wait for the answer.
 
-// outcome is an answer sent to the goroutine that waits for it.
-type outcome[T any] struct {
-	value T
-	err   error
+// change runs a request that writes to the log on the group's machine, and waits for the answer; see statelog.Change.
+func change[T any](ctx context.Context, c *Coordinator, group string, timeout time.Duration, fn func(*machine, *statelog.Reply[T])) (T, error) {
+	return statelog.Change(ctx, c.host, c.PartitionOf(group), timeout, fn)
 }
 
-// call runs fn on the group's machine and waits for its reply until ctx ends or, if timeout is positive, until timeout has passed. in is
-// the term in which fn ran, or nil if it did not run.
-func call[T any](ctx context.Context, c *Coordinator, group string, timeout time.Duration,
-	fn func(*machine, *reply[T])) (v T, in *term, err error) {
-	return callPartition(ctx, c, c.PartitionOf(group), timeout, fn)
+// read is change for a request that is answered from memory; see statelog.Read.
+func read[T any](ctx context.Context, c *Coordinator, group string, timeout time.Duration, fn func(*machine, *statelog.Reply[T])) (T, error) {
+	return statelog.Read(ctx, c.host, c.PartitionOf(group), timeout, fn)
 }
 
-// callPartition is call for the machine of a partition.
-func callPartition[T any](ctx context.Context, c *Coordinator, partition int32, timeout time.Duration,
-	fn func(*machine, *reply[T])) (v T, in *term, err error) {
-	var none T
-	s := c.shard(partition)
-	if s == nil {
-		return none, nil, statelog.ErrNotCoordinator
-	}
-	answers := make(chan outcome[T], 1)
-	rep := &reply[T]{fn: func(v T, err error) { answers <- outcome[T]{v, err} }}
-	if in, err = s.enter(ctx, func(m *machine) { fn(m, rep) }); err != nil {
-		return none, nil, err
-	}
-	select { // most requests are answered immediately
-	case a := <-answers:
-		return a.value, in, a.err
-	default:
-	}
-	var expired <-chan time.Time
-	if timeout > 0 {
-		timer := time.NewTimer(timeout)
-		defer timer.Stop()
-		expired = timer.C
-	}
-	select {
-	case a := <-answers:
-		return a.value, in, a.err
-	case <-ctx.Done():
-		return none, in, ctx.Err()
-	case <-expired:
-		return none, in, statelog.ErrNotAvailable
-	}
+// loading reports whether this node coordinates the group but has not loaded it yet.
+func (c *Coordinator) loading(group string) bool {
+	_, err := c.host.Current(c.PartitionOf(group))
+	return errors.Is(err, statelog.ErrLoading)
 }
 
 // Join adds the caller to the next generation and returns when that generation begins. On error the result holds only the member id to
@@ -65,14 +36,14 @@ func (c *Coordinator) Join(ctx context.Context, r JoinRequest) (JoinResult, erro
 	if err := c.checkJoin(&r); err != nil {
 		return JoinResult{MemberID: r.MemberID}, err
 	}
-	var waiting *reply[JoinResult]
-	res, err := change(ctx, c, r.Group, 0, func(m *machine, rep *reply[JoinResult]) {
+	var waiting *statelog.Reply[JoinResult]
+	res, err := change(ctx, c, r.Group, 0, func(m *machine, rep *statelog.Reply[JoinResult]) {
 		waiting = rep
 		m.join(&r, rep)
 	})
-	if ctx.Err() != nil && waiting != nil {
-		if s := c.shard(c.PartitionOf(r.Group)); s != nil {
-			s.withMachine(func(m *machine) { m.abandon(r.Group, waiting, r.MemberID != "" || r.InstanceID != "") })
+	if ctx.Err() != nil && waiting != nil && r.MemberID == "" && r.InstanceID == "" {
+		if t, gone := c.host.Current(c.PartitionOf(r.Group)); gone == nil {
+			t.With(func(m *machine) { m.abandon(r.Group, waiting) })
 		}
 	}
 	if err != nil && res.MemberID == "" && err != ErrGroupFull {
@@ -136,10 +107,10 @@ func (c *Coordinator) Sync(ctx context.Context, r SyncRequest) (SyncResult, erro
 	if c.cfg.tooLarge(bytes) {
 		return SyncResult{}, ErrRecordTooLarge
 	}
-	if s := c.shard(c.PartitionOf(r.Group)); s != nil && s.loading() {
+	if c.loading(r.Group) {
 		return SyncResult{}, ErrRebalanceInProgress
 	}
-	return read(ctx, c, r.Group, 0, func(m *machine, rep *reply[SyncResult]) { m.sync(&r, rep) })
+	return read(ctx, c, r.Group, 0, func(m *machine, rep *statelog.Reply[SyncResult]) { m.sync(&r, rep) })
 }
 
 // Heartbeat extends a member's session. While the partition is loading it returns nil: sessions restart once it is loaded.
@@ -147,19 +118,15 @@ func (c *Coordinator) Heartbeat(ctx context.Context, r HeartbeatRequest) error {
 	if err := checkGroupID(r.Group, false); err != nil {
 		return err
 	}
-	s := c.shard(c.PartitionOf(r.Group))
-	if s == nil {
-		return statelog.ErrNotCoordinator
-	}
-	if s.loading() {
+	if c.loading(r.Group) {
 		return nil
 	}
 	var answer error
-	in, err := s.enter(ctx, func(m *machine) { answer = m.heartbeat(&r) })
+	in, err := c.host.Enter(ctx, c.PartitionOf(r.Group), func(m *machine) { answer = m.heartbeat(&r) })
 	if err != nil {
 		return err
 	}
-	return c.confirmRefusal(ctx, r.Group, in, answer)
+	return in.ConfirmRefusal(ctx, answer)
 }
 
 // Leave removes members. The first result holds one error (or nil) for each of them.
@@ -167,7 +134,7 @@ func (c *Coordinator) Leave(ctx context.Context, group string, members []LeaveMe
 	if err := checkGroupID(group, false); err != nil {
 		return nil, err
 	}
-	return change(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *reply[[]error]) { m.leave(group, members, rep) })
+	return change(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[]error]) { m.leave(group, members, rep) })
 }
 
 // Commit stores offsets and returns when they are below the high watermark, with one error (or nil) for each of r.Offsets. It returns
@@ -176,7 +143,7 @@ func (c *Coordinator) Commit(ctx context.Context, r CommitRequest) ([]error, err
 	if err := checkGroupID(r.Group, true); err != nil {
 		return nil, err
 	}
-	return change(ctx, c, r.Group, c.cfg.CommitTimeout, func(m *machine, rep *reply[[]error]) {
+	return change(ctx, c, r.Group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[]error]) {
 		m.commit(&r, rep)
 		if r.Placed != nil {
 			r.Placed()
@@ -187,10 +154,15 @@ func (c *Coordinator) Commit(ctx context.Context, r CommitRequest) ([]error, err
 // FetchOffsets returns the committed offsets of the given partitions in the given order. If topics is nil it returns all offsets of the
 // group, sorted by name. A group that does not exist has no offsets; this is not an error.
 func (c *Coordinator) FetchOffsets(ctx context.Context, group string, topics []TopicPartitions) ([]TopicOffsets, error) {
+	return c.FetchOffsetsAs(ctx, group, anyone, topics)
+}
+
+// FetchOffsetsAs is FetchOffsets for a sender that may claim to be a member of a consumer group, which checks its epoch.
+func (c *Coordinator) FetchOffsetsAs(ctx context.Context, group string, by Fetcher, topics []TopicPartitions) ([]TopicOffsets, error) {
 	if err := checkGroupID(group, true); err != nil {
 		return nil, err
 	}
-	return read(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *reply[[]TopicOffsets]) { m.fetch(group, topics, rep) })
+	return read(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[]TopicOffsets]) { m.fetch(group, by, topics, rep) })
 }
 
 // DeleteOffsets deletes committed offsets. The first result holds one error (or nil) for each partition of each topic.
@@ -198,7 +170,7 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, group string, topics []
 	if err := checkGroupID(group, false); err != nil {
 		return nil, err
 	}
-	return change(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *reply[[][]error]) { m.deleteOffsets(group, topics, rep) })
+	return change(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[][]error]) { m.deleteOffsets(group, topics, rep) })
 }
 
 // DeleteGroup deletes a group that has no members, and its offsets.
@@ -206,44 +178,22 @@ func (c *Coordinator) DeleteGroup(ctx context.Context, group string) error {
 	if err := checkGroupID(group, true); err != nil {
 		return err
 	}
-	_, err := change(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *reply[struct{}]) { m.deleteGroup(group, rep) })
+	_, err := change(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[struct{}]) { m.deleteGroup(group, rep) })
 	return err
 }
 
-// Describe returns the description of a group, or ErrGroupNotFound.
+// Describe returns the description of a classic group, or ErrGroupNotFound.
 func (c *Coordinator) Describe(ctx context.Context, group string) (Description, error) {
-	s := c.shard(c.PartitionOf(group))
-	if s == nil {
-		return Description{Group: group}, statelog.ErrNotCoordinator
-	}
-	d, answer := Description{Group: group}, error(nil)
-	in, err := s.enter(ctx, func(m *machine) { d, answer = m.describe(group) })
-	if err == nil {
-		err = c.store.Confirm(ctx, s.partition, in.epoch)
-	}
-	if err != nil {
-		return Description{Group: group}, err
-	}
-	return d, answer
+	d, err := read(ctx, c, group, 0, func(m *machine, rep *statelog.Reply[Description]) { rep.Answer(m.describe(group)) })
+	d.Group = group
+	return d, err
 }
 
 // List returns all groups of the partitions that are loaded on this node. It returns statelog.ErrLoading if the list is incomplete.
 func (c *Coordinator) List() ([]Listing, error) {
 	var list []Listing
-	var err error
-	for _, s := range c.all() {
-		if s.loading() {
-			err = statelog.ErrLoading
-			continue
-		}
-		s.withMachine(func(m *machine) { list = m.list(list) })
-	}
-	slices.SortFunc(list, func(a, b Listing) int {
-		if a.Group < b.Group {
-			return -1
-		}
-		return 1
-	})
+	err := c.eachMachine(func(m *machine) { list = m.list(list) })
+	slices.SortFunc(list, func(a, b Listing) int { return strings.Compare(a.Group, b.Group) })
 	return list, err
 }
 

@@ -21,7 +21,7 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 		j.MemberID = first.MemberID
 		m, err := c.Join(ctx, j)
 		wantErr(t, "join", err, nil)
-		sync := SyncRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation, Assignments: []Assignment{{m.MemberID, []byte("all")}}}
+		sync := SyncRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation, Assignments: []Assignment{{MemberID: m.MemberID, Data: []byte("all")}}}
 		_, err = c.Sync(ctx, sync)
 		wantErr(t, "sync", err, nil)
 		beat := HeartbeatRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation}

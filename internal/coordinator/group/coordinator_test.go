@@ -110,8 +110,8 @@ func (l *memLog) Bounds(partition, epoch int32) (start, end int64, err error) {
 }
 
 func (l *memLog) AwaitHighWatermark(ctx context.Context, partition, epoch int32, offset int64) error {
-	if !sleep(ctx, l.slow) {
-		return ctx.Err()
+	if err := statelog.Sleep(ctx, l.slow); err != nil {
+		return err
 	}
 	if l.short[partition] == nil {
 		return nil
@@ -258,7 +258,7 @@ func TestEndToEnd(t *testing.T) {
 				}
 				var list []Assignment
 				for _, m := range res.Members {
-					list = append(list, Assignment{m.MemberID, []byte(m.MemberID)})
+					list = append(list, Assignment{MemberID: m.MemberID, Data: []byte(m.MemberID)})
 				}
 				s, err := c.Sync(ctx, SyncRequest{Group: "g", MemberID: res.MemberID, Generation: res.Generation, Assignments: list})
 				if err != nil || string(s.Assignment) != res.MemberID {
@@ -277,11 +277,11 @@ func TestEndToEnd(t *testing.T) {
 			t.Errorf("took %v", d)
 		}
 		list, err := c.List()
-		if err != nil || len(list) != 1 || list[0].State != Stable {
+		if err != nil || len(list) != 1 || list[0].State != "Stable" {
 			t.Errorf("list: %v %v", list, err)
 		}
 		time.Sleep(11 * time.Second) // no heartbeats: the session expires
-		if list, _ = c.List(); list[0].State != Empty && list[0].State != PreparingRebalance {
+		if list, _ = c.List(); list[0].State != "Empty" && list[0].State != "PreparingRebalance" {
 			t.Errorf("list: %v", list)
 		}
 		stop()
@@ -352,17 +352,19 @@ func TestResignedAnswersAllThatWait(t *testing.T) {
 			errs <- err
 		}()
 		go func() {
-			_, _ = c.Commit(ctx, CommitRequest{Group: "h", Generation: -1, Offsets: []CommitOffset{{Topic: "t"}}})
-			_, err := c.FetchOffsets(ctx, "h", nil)
+			_, err := c.Commit(ctx, CommitRequest{Group: "h", Generation: -1, Offsets: []CommitOffset{{Topic: "t"}}})
 			errs <- err
 		}()
 		time.Sleep(time.Second)
 		c.Resigned(0)
-		wantErr(t, "join", <-errs, statelog.ErrNotCoordinator)
+		for range 2 {
+			wantErr(t, "join and commit", <-errs, statelog.ErrNotCoordinator)
+		}
 		wantErr(t, "after that", commitOne(c, "g", "t", 0, 1), statelog.ErrNotCoordinator)
 		l.lead(0, 1)
 		c.Elected(0, 1)
-		wantErr(t, "fetch", <-errs, nil) // the commit's outcome arrived with the log's; the fetch found the new term
+		_, err := c.FetchOffsets(ctx, "h", nil)
+		wantErr(t, "fetch in the next term", err, nil)
 	})
 }
 
@@ -451,7 +453,7 @@ func TestCleanerKeepsMembers(t *testing.T) {
 		res, err := c.Join(ctx, *oldJoin("g", ""))
 		wantErr(t, "join", err, nil)
 		_, err = c.Sync(ctx, SyncRequest{Group: "g", MemberID: res.MemberID, Generation: 1,
-			Assignments: []Assignment{{res.MemberID, []byte("a")}}})
+			Assignments: []Assignment{{MemberID: res.MemberID, Data: []byte("a")}}})
 		wantErr(t, "sync", err, nil)
 		for i := range int64(1000) {
 			_, err := c.Commit(ctx, CommitRequest{Group: "g", MemberID: res.MemberID, Generation: 1, Retention: -1,

@@ -1,308 +1,79 @@
 package group
 
 import (
-	"cmp"
 	"slices"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
-// reply delivers an answer at most once. A nil reply discards it.
-type reply[T any] struct{ fn func(T, error) }
-
-func (r *reply[T]) answer(v T, err error) {
-	if r == nil || r.fn == nil {
-		return
-	}
-	fn := r.fn
-	r.fn = nil
-	fn(v, err)
-}
-
-// member is one member of a group.
-type member struct {
-	id         string
-	instanceID string // empty for a dynamic member
-	order      int64  // join order, ascending
-	client     Client
-	protocols  []Protocol
-	assignment []byte
-	isNew      bool // its first join is not answered yet, so it cannot send heartbeats
-
-	sessionTimeout, rebalanceTimeout time.Duration
-
-	join    *reply[JoinResult] // its waiting JoinGroup, or nil
-	sync    *reply[SyncResult] // its waiting SyncGroup, or nil
-	session timer
-	cost    int64 // last result of bytes()
-}
-
-// metadata returns the member's metadata for a protocol, or nil if it does not support it.
-func (m *member) metadata(protocol string) []byte {
-	for i := range m.protocols {
-		if m.protocols[i].Name == protocol {
-			return m.protocols[i].Metadata
-		}
-	}
-	return nil
-}
-
-// sameProtocols reports whether the member already has these protocols.
-func (m *member) sameProtocols(protocols []Protocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a, b Protocol) bool {
-		return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
-	})
-}
-
-// bytes estimates the member's memory use.
-func (m *member) bytes() int64 {
-	n := memberOverhead + len(m.id) + len(m.instanceID) + len(m.client.ID) + len(m.client.Host) + len(m.assignment)
-	for i := range m.protocols {
-		n += len(m.protocols[i].Name) + len(m.protocols[i].Metadata)
-	}
-	return int64(n)
-}
-
-const memberOverhead = 512
-
-// group is one classic group. Only its machine changes it.
+// group is all that belongs to one id. Its exported methods make it the host of its offsets and of its membership.
 type group struct {
-	id           string
-	state        State
-	sinceMs      int64 // wall clock time of the last state change
-	fromEmpty    bool  // in PreparingRebalance: the group was Empty before, and the initial delay is running
-	newMember    bool  // in the initial delay: a member has joined since the delay was last extended
-	generation   int32
-	protocolType string // empty for a simple group, which only stores offsets
-	protocol     string // of the current generation
-	leader       string
+	m         *machine
+	id        string
+	members   membership // a classic group without members, if the id only has offsets
+	offsets   *offsets.Set
+	lastWrite int64 // number of the machine's last append for this id
 
-	members     map[string]*member
-	static      map[string]string   // instance id -> member id
-	pending     map[string]*timer   // member ids returned with ErrMemberIDRequired that have not joined yet
-	pendingSync map[string]struct{} // members of the generation that have not sent SyncGroup
-	joining     int                 // number of members with a waiting JoinGroup
-	supported   map[string]int      // protocol -> number of members that support it
-	nextOrder   int64
-
-	subscribed      map[string]struct{} // topics, for protocol type consumer
-	subscribedKnown bool
-
-	offsets map[string]map[int32]offset // topic -> partition
-	stored  []byte                      // the group's metadata record as last appended, or nil
-
-	joinTimer, syncTimer timer
-	lastWrite            int64 // number of the machine's last append for this group
+	// leftovers are tombstones for the records of another kind, which a crash in a conversion has left in the log. They precede the next write.
+	leftovers []statelog.Record
 }
 
-const consumerProtocol = "consumer"
+// Now returns the time of the current input.
+func (g *group) Now() time.Time { return g.m.journal.Now }
 
-func newGroup(id string, nowMs int64) *group {
-	return &group{id: id, state: Empty, sinceMs: nowMs, members: map[string]*member{}, static: map[string]string{},
-		pending: map[string]*timer{}, pendingSync: map[string]struct{}{}, supported: map[string]int{}, offsets: map[string]map[int32]offset{},
-		subscribed: map[string]struct{}{}, subscribedKnown: true}
+// Image returns the node's metadata.
+func (g *group) Image() *metadata.Image { return g.m.image() }
+
+// Write appends records of the group.
+func (g *group) Write(records []statelog.Record, then func(error)) error {
+	return g.m.write(g, records, then)
 }
 
-// ordered returns the members in join order.
-func (g *group) ordered() []*member {
-	all := make([]*member, 0, len(g.members))
-	for _, m := range g.members {
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b *member) int { return cmp.Compare(a.order, b.order) })
-	return all
-}
+// Account records a change of the live state.
+func (g *group) Account(records, bytes, memory int64) { g.m.account(records, bytes, memory) }
 
-// add puts a member into the group.
-func (g *group) add(m *member, protocolType string) {
-	if len(g.members) == 0 {
-		g.protocolType = protocolType
-	}
-	if g.leader == "" {
-		g.leader = m.id
-	}
-	g.nextOrder++
-	m.order = g.nextOrder
-	g.members[m.id] = m
-	g.count(m.protocols, 1)
-	if m.instanceID != "" {
-		g.static[m.instanceID] = m.id
-	}
-	if m.join != nil {
-		g.joining++
+// Full reports whether the node has reached its limit on groups or bytes.
+func (g *group) Full() bool { return g.m.full() }
+
+// NewID returns the random part of a member id.
+func (g *group) NewID() string { return g.m.newID() }
+
+// Rebalancing counts a rebalance.
+func (g *group) Rebalancing() { g.m.rebalanced(g.members.kind()) }
+
+// Idle forgets the group if it is unused.
+func (g *group) Idle() { g.m.forgetUnused(g) }
+
+// Replaced removes the members that read a topic whose name now means another one. They rejoin and continue from the committed offsets,
+// instead of committing their positions in the topic that had the name before.
+func (g *group) Replaced(topic string) {
+	if g.members.subscribes(topic) {
+		g.members.topicReplaced("topic " + topic + " is another one")
 	}
 }
 
-// take removes a member. If it was the leader, the member that joined first becomes the leader.
-func (g *group) take(m *member) {
-	delete(g.members, m.id)
-	delete(g.pendingSync, m.id)
-	g.count(m.protocols, -1)
-	if m.instanceID != "" && g.static[m.instanceID] == m.id {
-		delete(g.static, m.instanceID)
+// deleted reports whether nothing is left of a group but its offsets in deleted topics. Such a group is invisible to clients.
+func (g *group) deleted() bool { return g.members.unused() && g.offsets.Hidden() }
+
+// tombstones appends the records that delete a membership to into.
+func tombstones(into []statelog.Record, members membership) []statelog.Record {
+	for _, r := range slices.Backward(members.liveRecords(nil)) {
+		into = append(into, statelog.Record{Key: r.Key})
 	}
-	if m.join != nil {
-		g.joining--
-	}
-	if g.leader == m.id {
-		g.leader = ""
-		if first := g.first(func(*member) bool { return true }); first != nil {
-			g.leader = first.id
-		}
-	}
+	return into
 }
 
-func (g *group) count(protocols []Protocol, by int) {
-	for i := range protocols {
-		name := protocols[i].Name
-		if g.supported[name] += by; g.supported[name] <= 0 {
-			delete(g.supported, name)
-		}
-	}
-}
-
-// first returns the member that joined first among those that ok accepts, or nil.
-func (g *group) first(ok func(*member) bool) *member {
-	var first *member
-	for _, m := range g.members {
-		if ok(m) && (first == nil || m.order < first.order) {
-			first = m
-		}
-	}
-	return first
-}
-
-// setJoin sets the member's waiting JoinGroup, or clears it if r is nil.
-func (g *group) setJoin(m *member, r *reply[JoinResult]) {
-	switch {
-	case m.join == nil && r != nil:
-		g.joining++
-	case m.join != nil && r == nil:
-		g.joining--
-	}
-	m.join = r
-}
-
-// answerJoin answers the member's waiting JoinGroup, if any.
-func (g *group) answerJoin(m *member, res JoinResult, err error) {
-	if r := m.join; r != nil {
-		g.setJoin(m, nil)
-		r.answer(res, err)
-	}
-}
-
-// answerSync answers the member's waiting SyncGroup, if any.
-func (g *group) answerSync(m *member, res SyncResult, err error) {
-	if r := m.sync; r != nil {
-		m.sync = nil
-		r.answer(res, err)
-	}
-}
-
-// accepts reports whether a member with these protocols can join the group.
-func (g *group) accepts(protocolType string, protocols []Protocol) bool {
-	if g.state == Empty {
-		return protocolType != "" && len(protocols) > 0
-	}
-	return g.protocolType == protocolType && slices.ContainsFunc(protocols, func(p Protocol) bool {
-		return g.supported[p.Name] == len(g.members)
-	})
-}
-
-// choose returns the protocol of the next generation. Each member votes for the first protocol in its list that all members support. The
-// leader's order breaks ties.
-func (g *group) choose() string {
-	votes := map[string]int{}
-	for _, m := range g.members {
-		for i := range m.protocols {
-			if g.supported[m.protocols[i].Name] == len(g.members) {
-				votes[m.protocols[i].Name]++
-				break
-			}
-		}
-	}
-	best, most := "", 0
-	for _, p := range g.members[g.leader].protocols {
-		if votes[p.Name] > most {
-			best, most = p.Name, votes[p.Name]
-		}
-	}
-	return best
-}
-
-func (g *group) allJoined() bool { return g.joining == len(g.members) && len(g.pending) == 0 }
-
-// rebalanceTimeout returns the longest rebalance timeout of the members.
-func (g *group) rebalanceTimeout() (longest time.Duration) {
-	for _, m := range g.members {
-		longest = max(longest, m.rebalanceTimeout)
-	}
-	return longest
-}
-
-// check returns an error if the group has no such member, or if another member has taken over its instance id.
-func (g *group) check(memberID, instanceID string) error {
-	if instanceID != "" {
-		switch holder, ok := g.static[instanceID]; {
-		case !ok:
-			return ErrUnknownMember
-		case holder != memberID:
-			return ErrFencedInstance
-		}
-	}
-	if g.members[memberID] == nil {
-		return ErrUnknownMember
-	}
-	return nil
-}
-
-// refreshSubscribed recomputes the topics that the members of a consumer group are subscribed to.
-func (g *group) refreshSubscribed() {
-	g.subscribed, g.subscribedKnown = map[string]struct{}{}, false
-	if g.protocolType != consumerProtocol {
-		return
-	}
-	for _, m := range g.members {
-		if !subscribedTopics(m.metadata(g.protocol), g.subscribed) {
-			clear(g.subscribed)
+// answerDurable answers a request when all that was appended for the group is durable.
+func answerDurable[T any](g *group, rep *statelog.Reply[T], v T, refusal error) {
+	g.m.afterWrite(g.lastWrite, func(err error) {
+		if err != nil {
+			var none T
+			rep.Answer(none, unavailable(err))
 			return
 		}
-	}
-	g.subscribedKnown = true
-}
-
-// subscribes reports whether a member is subscribed to the topic. A consumer group whose subscriptions cannot be decoded counts as
-// subscribed to all topics.
-func (g *group) subscribes(topic string) bool {
-	if g.subscribedKnown {
-		_, ok := g.subscribed[topic]
-		return ok
-	}
-	return g.protocolType == consumerProtocol
-}
-
-// roster returns the members as sent to the leader.
-func (g *group) roster() []JoinMember {
-	list := make([]JoinMember, 0, len(g.members))
-	for _, m := range g.ordered() {
-		list = append(list, JoinMember{MemberID: m.id, InstanceID: m.instanceID, Metadata: m.metadata(g.protocol)})
-	}
-	return list
-}
-
-// joined returns the answer to a join of a member of the current generation.
-func (g *group) joined(m *member) JoinResult {
-	res := JoinResult{MemberID: m.id, Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol, LeaderID: g.leader}
-	if g.leader == m.id {
-		res.Members = g.roster()
-	}
-	return res
-}
-
-func (g *group) synced(m *member) SyncResult {
-	return SyncResult{ProtocolType: g.protocolType, Protocol: g.protocol, Assignment: m.assignment}
-}
-
-// unused reports whether the group holds nothing worth keeping.
-func (g *group) unused() bool {
-	return g.state == Empty && len(g.members) == 0 && len(g.pending) == 0 && len(g.offsets) == 0 && g.stored == nil
+		rep.Answer(v, refusal)
+	})
 }

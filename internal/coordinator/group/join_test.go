@@ -25,7 +25,7 @@ func TestFirstMember(t *testing.T) {
 	if len(r.log) != 0 {
 		t.Fatalf("%d records before the assignment", len(r.log))
 	}
-	wantAnswer(t, "sync", r.sync("g", first.v.MemberID, 1, Assignment{first.v.MemberID, []byte("a")}), nil)
+	wantAnswer(t, "sync", r.sync("g", first.v.MemberID, 1, Assignment{MemberID: first.v.MemberID, Data: []byte("a")}), nil)
 	r.wantState("g", Stable)
 }
 
@@ -90,7 +90,7 @@ func TestSecondMemberRebalances(t *testing.T) {
 	follower := r.sync("g", id, gen+1)
 	wantWaiting(t, "follower sync", follower)
 	wantAnswer(t, "commit of the new generation before its assignment", r.commit("g", id, gen+1, "t", 0, 5), ErrRebalanceInProgress)
-	leader := r.sync("g", ids[0], gen+1, Assignment{ids[0], []byte("1")}, Assignment{id, []byte("2")})
+	leader := r.sync("g", ids[0], gen+1, Assignment{MemberID: ids[0], Data: []byte("1")}, Assignment{MemberID: id, Data: []byte("2")})
 	wantAnswer(t, "leader sync", leader, nil)
 	wantAnswer(t, "follower sync", follower, nil)
 	if string(leader.v.Assignment) != "1" || string(follower.v.Assignment) != "2" {
@@ -178,8 +178,8 @@ func TestCommitKeepsTheSession(t *testing.T) {
 func TestPausedProcessExpelsNobody(t *testing.T) {
 	r := newRig(t, Config{})
 	ids, gen := r.stable("g", 2)
-	r.m.now = r.m.now.Add(20 * time.Second)
-	r.m.tick()
+	r.m.journal.Now = r.m.journal.Now.Add(20 * time.Second)
+	r.m.journal.Tick()
 	r.settle()
 	wantErr(t, "heartbeat", r.beat("g", ids[0], gen), nil)
 	wantErr(t, "heartbeat", r.beat("g", ids[1], gen), nil)
@@ -325,13 +325,25 @@ func TestSecondJoinOfAMemberReplacesTheFirst(t *testing.T) {
 func TestAbandonedJoin(t *testing.T) {
 	r := newRig(t, Config{})
 	ids, _ := r.stable("g", 1)
-	answered := false
-	rep := &reply[JoinResult]{fn: func(JoinResult, error) { answered = true }}
+	var answer error
+	rep := statelog.NewReply(func(_ JoinResult, err error) { answer = err })
 	r.m.join(oldJoin("g", ""), rep) // waits for the first member
-	r.m.abandon("g", rep, false)
+	r.m.abandon("g", rep)
 	leader := r.join(aJoin("g", ids[0]))
 	wantAnswer(t, "leader", leader, nil)
-	if len(leader.v.Members) != 1 || answered {
-		t.Fatalf("%d members, answered %v", len(leader.v.Members), answered)
+	wantErr(t, "abandoned join", answer, ErrUnknownMember)
+	if len(leader.v.Members) != 1 {
+		t.Fatalf("%d members", len(leader.v.Members))
+	}
+}
+
+// Member ids that were issued and never used count against the limit only as long as their group exists.
+func TestPendingMembersAreGivenBack(t *testing.T) {
+	r := newRig(t, Config{})
+	wantAnswer(t, "first join", r.join(aJoin("g", "")), ErrMemberIDRequired)
+	old := r.m
+	r.reload()
+	if n := old.usage.bytes.Load(); n != 0 {
+		t.Fatalf("%d bytes are still counted", n)
 	}
 }

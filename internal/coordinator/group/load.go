@@ -1,112 +1,121 @@
 package group
 
 import (
-	"bytes"
-	"time"
+	"encoding/binary"
+	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// loader builds a machine from the records of its partition. Records are added in log order.
-type loader struct {
-	m       *machine
-	members map[string]*kmsg.GroupMetadataValue // the last stored metadata of each group
+func keyType(key []byte) (int16, error) {
+	if len(key) < 2 {
+		return 0, fmt.Errorf("decode group record key of %d bytes: %w", len(key), statelog.ErrCorruptRecord)
+	}
+	return int16(binary.BigEndian.Uint16(key)), nil
 }
 
-func newLoader(m *machine) *loader {
-	return &loader{m: m, members: map[string]*kmsg.GroupMetadataValue{}}
-}
-
-// add applies one record.
-func (l *loader) add(key, value []byte) error {
-	s, err := decodeRecord(key, value)
+// Load implements statelog.Machine. Records of unknown types are skipped, as in Kafka.
+func (m *machine) Load(key, value []byte) error {
+	t, err := keyType(key)
 	if err != nil {
 		return err
 	}
-	m := l.m
-	m.grown.records++
-	m.grown.bytes += int64(record{key, value}.size())
-	if s.kind == storedOther {
+	if offsets.IsKeyType(t) {
+		return m.loadOffset(key, value)
+	}
+	k, known := restorers[t]
+	if !known {
 		return nil
 	}
-	g := m.groups[s.groupID]
-	if g == nil {
-		if value == nil {
-			return nil
-		}
-		g = m.create(s.groupID)
+	r := kbin.Reader{Src: key[2:]}
+	id := r.String()
+	if !r.Ok() {
+		return fmt.Errorf("decode key of type %d: %w", t, statelog.ErrCorruptRecord)
 	}
-	switch {
-	case s.kind == storedOffset && s.offset != nil:
-		m.setOffset(g, s.topic, s.partition, *s.offset)
-	case s.kind == storedOffset:
-		m.dropOffset(g, s.topic, s.partition)
-	case s.group != nil:
-		m.setStored(g, bytes.Clone(value))
-		l.members[g.id] = s.group
-	default:
-		m.setStored(g, nil)
-		delete(l.members, g.id)
+	of := m.restoring[id]
+	if of == nil {
+		of = new([kinds]restorer)
+		m.restoring[id] = of
 	}
-	if g.stored == nil && len(g.offsets) == 0 {
-		m.forget(g)
+	if of[k.kind] == nil {
+		of[k.kind] = k.restorer(m, id)
+	}
+	if err := of[k.kind].replay(key, value); err != nil {
+		return fmt.Errorf("decode record of type %d of group %q: %w", t, id, err)
 	}
 	return nil
 }
 
-// finish returns the loaded machine. The sessions of all members start now.
-func (l *loader) finish() *machine {
-	for id, v := range l.members {
-		l.restore(l.m.groups[id], v)
+func (m *machine) loadOffset(key, value []byte) error {
+	s, err := offsets.Decode(key, value)
+	if err != nil {
+		return err
 	}
-	return l.m
+	g := m.create(s.Group)
+	g.offsets.Replay(&s)
+	m.forgetUnused(g)
+	return nil
 }
 
-// restore sets a group's state from its stored metadata. Only empty groups and generations with an assignment are ever stored.
-func (l *loader) restore(g *group, v *kmsg.GroupMetadataValue) {
-	m := l.m
-	g.generation, g.protocolType = v.Generation, v.ProtocolType
-	if v.Version >= 2 {
-		g.sinceMs = v.CurrentStateTimestamp
+// LoadPending implements statelog.Transactional.
+func (m *machine) LoadPending(producerID int64, key, value []byte) error {
+	t, err := keyType(key)
+	if err != nil || !offsets.IsKeyType(t) {
+		return err
 	}
-	if len(v.Members) == 0 || v.Protocol == nil {
-		g.refreshSubscribed()
-		return
+	s, err := offsets.Decode(key, value)
+	if err == nil && s.Offset != nil {
+		m.open.Add(producerID, offsets.Pending{Ref: s.Ref, Offset: *s.Offset})
 	}
-	g.state, g.protocol = Stable, *v.Protocol
-	for i := range v.Members {
-		s := &v.Members[i]
-		mem := &member{id: s.MemberID, client: Client{ID: s.ClientID, Host: s.ClientHost}, assignment: s.Assignment,
-			protocols: []Protocol{{Name: g.protocol, Metadata: s.Subscription}}, sessionTimeout: storedTimeout(s.SessionTimeoutMillis)}
-		mem.rebalanceTimeout = mem.sessionTimeout
-		if v.Version >= 1 {
-			mem.rebalanceTimeout = storedTimeout(s.RebalanceTimeoutMillis)
-		}
-		if s.InstanceID != nil {
-			mem.instanceID = *s.InstanceID
-		}
-		if g.members[mem.id] != nil || (mem.instanceID != "" && g.static[mem.instanceID] != "") {
-			m.log.Warn("stored group lists a member twice", "group", g.id, "member", mem.id)
-			continue
-		}
-		g.add(mem, v.ProtocolType)
-		m.watch(g, mem)
-		m.recost(mem)
-		m.touch(mem)
-	}
-	if v.Leader != nil && g.members[*v.Leader] != nil {
-		g.leader = *v.Leader
-	}
-	g.refreshSubscribed()
+	return err
 }
 
-func storedTimeout(ms int32) time.Duration { return time.Duration(max(ms, 0)) * time.Millisecond }
+// LoadMarker implements statelog.Transactional.
+func (m *machine) LoadMarker(producerID int64, commit bool) { m.endTransaction(producerID, commit) }
 
-// shrink starts a rebalance in groups that exceed group.max.size, which may have been lowered since they were stored.
-func (m *machine) shrink() {
+// Len implements statelog.Machine. It is called after the last record.
+func (m *machine) Len() int {
+	m.restoreAll()
+	return len(m.groups)
+}
+
+// Loaded implements statelog.Machine.
+func (m *machine) Loaded() {
+	m.restoreAll()
 	for _, g := range m.groups {
-		if g.state == Stable && len(g.members) > m.cfg.MaxGroupSize {
-			m.prepare(g, "group is above its maximum size after loading")
+		if c, ok := g.members.(classicMembers); ok && c.Size() > m.cfg.MaxGroupSize { // the limit may have been lowered
+			c.Rebalance("group is above its maximum size after loading")
 		}
+		if err := g.offsets.PlaceAll(); err != nil {
+			m.log.Warn("cannot move offsets to the current name of their topic", "group", g.id, "error", err)
+		}
+		g.members.topicsChanged()
+	}
+}
+
+// restoreAll gives the groups the memberships that their records describe.
+func (m *machine) restoreAll() {
+	for id, of := range m.restoring {
+		g := m.create(id)
+		for _, r := range of {
+			if r != nil {
+				m.restore(g, r)
+			}
+		}
+		m.forgetUnused(g)
+	}
+	m.restoring = nil
+}
+
+func (m *machine) restore(g *group, r restorer) {
+	switch members := r.restore(g); {
+	case members == nil:
+	case g.members.unused():
+		m.replaceMembers(g, members)
+	default: // a conversion was interrupted
+		g.leftovers = tombstones(g.leftovers, members)
+		members.close(ErrUnknownMember)
 	}
 }

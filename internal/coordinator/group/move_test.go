@@ -61,7 +61,7 @@ func (p *pair) aMember(j JoinRequest) (id string, generation int32) {
 		p.t.Fatalf("join: %v", err)
 	}
 	s, err := p.now().Sync(ctx, SyncRequest{Group: j.Group, MemberID: res.MemberID, InstanceID: j.InstanceID, Generation: res.Generation,
-		Assignments: []Assignment{{res.MemberID, []byte("all")}}})
+		Assignments: []Assignment{{MemberID: res.MemberID, Data: []byte("all")}}})
 	if err != nil || string(s.Assignment) != "all" {
 		p.t.Fatalf("sync: %v, %q", err, s.Assignment)
 	}
@@ -143,7 +143,7 @@ func TestStaticMemberReturnsAfterMove(t *testing.T) {
 func TestWaitingForFollowers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newMemLog(0)
-		const stuck = 2 * maxLoads
+		const stuck = 8 // twice the partitions that are read at once
 		c, stop := serve(t, Config{}, l, stuck+1)
 		for n := range 200 {
 			if err := commitOne(c, fmt.Sprint("g", n), "t", 0, int64(n)); err != nil {

@@ -51,12 +51,12 @@ func TestCommitMetadata(t *testing.T) {
 	r := newRig(t, Config{OffsetMetadataMax: 8})
 	both := &CommitRequest{Group: "g", Generation: -1, Retention: -1, Offsets: []CommitOffset{
 		{Topic: "t", Partition: 0, Offset: 1, LeaderEpoch: 7, Metadata: "12345678"}, {Topic: "t", Partition: 1, Metadata: "123456789"}}}
-	got := collect(r, func(rep *reply[[]error]) { r.m.commit(both, rep) })
+	got := collect(r, func(rep *statelog.Reply[[]error]) { r.m.commit(both, rep) })
 	wantAnswer(t, "commit", got, nil)
 	wantErr(t, "8 bytes", got.v[0], nil)
 	wantErr(t, "9 bytes", got.v[1], ErrMetadataTooLarge)
 	r.reload()
-	all := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("g", nil, rep) })
+	all := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("g", anyone, nil, rep) })
 	wantAnswer(t, "fetch", all, nil)
 	want := PartitionOffset{Partition: 0, Offset: 1, LeaderEpoch: 7, Metadata: "12345678"}
 	if len(all.v) != 1 || len(all.v[0].Partitions) != 1 || all.v[0].Partitions[0] != want {
@@ -71,13 +71,13 @@ func TestAnswersWaitForTheLog(t *testing.T) {
 	r.hold = true
 	commit := r.commit("g", "", -1, "t", 0, 2)
 	wantWaiting(t, "commit", commit)
-	fetch := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("g", nil, rep) })
+	fetch := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("g", anyone, nil, rep) })
 	wantWaiting(t, "fetch", fetch)
-	other := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("other", nil, rep) })
+	other := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("other", anyone, nil, rep) })
 	wantAnswer(t, "fetch of another group", other, nil)
-	deleted := collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) })
+	deleted := collect(r, func(rep *statelog.Reply[struct{}]) { r.m.deleteGroup("g", rep) })
 	wantWaiting(t, "delete", deleted)
-	gone := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("g", nil, rep) })
+	gone := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("g", anyone, nil, rep) })
 	wantWaiting(t, "fetch after the delete", gone)
 	r.durable(nil)
 	wantAnswer(t, "commit", commit, nil)
@@ -100,7 +100,7 @@ func TestRefusedAppendChangesNothing(t *testing.T) {
 	r.refuse = errors.New("disk is full")
 	wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 2), statelog.ErrNotAvailable)
 	wantAnswer(t, "commit of a new group", r.commit("h", "", -1, "t", 0, 2), statelog.ErrNotAvailable)
-	wantAnswer(t, "delete", collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) }), statelog.ErrNotAvailable)
+	wantAnswer(t, "delete", collect(r, func(rep *statelog.Reply[struct{}]) { r.m.deleteGroup("g", rep) }), statelog.ErrNotAvailable)
 	r.refuse = nil
 	r.wantState("h", Dead)
 	if o := r.committed("g", "t", 0); o != 1 {
@@ -112,13 +112,13 @@ func TestAssignmentThatCannotBeStored(t *testing.T) {
 	r := newRig(t, Config{})
 	j := r.join(oldJoin("g", ""))
 	r.refuse = errors.New("disk is full")
-	s := r.sync("g", j.v.MemberID, 1, Assignment{j.v.MemberID, []byte("a")})
+	s := r.sync("g", j.v.MemberID, 1, Assignment{MemberID: j.v.MemberID, Data: []byte("a")})
 	wantAnswer(t, "sync", s, statelog.ErrNotAvailable)
 	r.wantState("g", PreparingRebalance)
 	r.refuse = nil
 	again := r.join(oldJoin("g", j.v.MemberID))
 	wantAnswer(t, "rejoin", again, nil)
-	wantAnswer(t, "sync", r.sync("g", j.v.MemberID, again.v.Generation, Assignment{j.v.MemberID, []byte("a")}), nil)
+	wantAnswer(t, "sync", r.sync("g", j.v.MemberID, again.v.Generation, Assignment{MemberID: j.v.MemberID, Data: []byte("a")}), nil)
 }
 
 // An accepted append that fails leaves the state ahead of the log: all waiting requests fail, and the partition is reloaded.
@@ -126,13 +126,13 @@ func TestBrokenAppend(t *testing.T) {
 	r := newRig(t, Config{})
 	r.hold = true
 	commit := r.commit("g", "", -1, "t", 0, 1)
-	fetch := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("g", nil, rep) })
+	fetch := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("g", anyone, nil, rep) })
 	r.durable(errors.New("not the leader any more"))
 	wantAnswer(t, "commit", commit, statelog.ErrNotAvailable)
-	if r.m.broken == nil {
+	if r.m.journal.Broken() == nil {
 		t.Fatal("the machine goes on")
 	}
-	r.m.drop(statelog.ErrNotAvailable)
+	r.m.journal.Drop(r.m, statelog.ErrNotAvailable)
 	wantAnswer(t, "fetch", fetch, statelog.ErrNotAvailable)
 }
 
@@ -140,7 +140,7 @@ func TestAssignmentIsToldWhenStored(t *testing.T) {
 	r := newRig(t, Config{})
 	j := r.join(oldJoin("g", ""))
 	r.hold = true
-	s := r.sync("g", j.v.MemberID, 1, Assignment{j.v.MemberID, []byte("a")})
+	s := r.sync("g", j.v.MemberID, 1, Assignment{MemberID: j.v.MemberID, Data: []byte("a")})
 	wantWaiting(t, "sync", s)
 	r.wantState("g", CompletingRebalance)
 	second := r.join(oldJoin("g", "")) // a rebalance begins before the assignment is stored
@@ -153,7 +153,7 @@ func TestAssignmentIsToldWhenStored(t *testing.T) {
 func TestOffsetDelete(t *testing.T) {
 	r := newRig(t, Config{})
 	del := func(group, topic string, partitions ...int32) *got[[][]error] {
-		return collect(r, func(rep *reply[[][]error]) {
+		return collect(r, func(rep *statelog.Reply[[][]error]) {
 			r.m.deleteOffsets(group, []TopicPartitions{{Topic: topic, Partitions: partitions}}, rep)
 		})
 	}
@@ -185,7 +185,7 @@ func TestUnreadableSubscriptionCountsAsAll(t *testing.T) {
 	id := r.join(j).v.MemberID
 	wantAnswer(t, "sync", r.sync("g", id, 1), nil)
 	r.commit("g", id, 1, "t", 0, 5)
-	d := collect(r, func(rep *reply[[][]error]) {
+	d := collect(r, func(rep *statelog.Reply[[][]error]) {
 		r.m.deleteOffsets("g", []TopicPartitions{{Topic: "t", Partitions: []int32{0}}}, rep)
 	})
 	wantErr(t, "delete", d.v[0][0], ErrSubscribed)
@@ -194,7 +194,7 @@ func TestUnreadableSubscriptionCountsAsAll(t *testing.T) {
 func TestDeleteGroup(t *testing.T) {
 	r := newRig(t, Config{})
 	del := func(group string) error {
-		d := collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup(group, rep) })
+		d := collect(r, func(rep *statelog.Reply[struct{}]) { r.m.deleteGroup(group, rep) })
 		if !d.done {
 			t.Fatal("not answered")
 		}
@@ -239,7 +239,7 @@ func TestExpiry(t *testing.T) {
 	}
 	r.commit("simple", "", -1, "t", 0, 1)
 	short := &CommitRequest{Group: "short", Generation: -1, Retention: time.Minute, Offsets: []CommitOffset{{Topic: "t", Offset: 1}}}
-	collect(r, func(rep *reply[[]error]) { r.m.commit(short, rep) })
+	collect(r, func(rep *statelog.Reply[[]error]) { r.m.commit(short, rep) })
 	ids, gen := r.stable("live", 1) // subscribed to t
 	r.commit("live", ids[0], gen, "t", 0, 2)
 	r.commit("live", ids[0], gen, "old", 0, 3)
@@ -247,7 +247,7 @@ func TestExpiry(t *testing.T) {
 	r.commit("left", left[0], leftGen, "t", 0, 4)
 
 	alive := func(d time.Duration) {
-		for end := r.m.now.Add(d); r.m.now.Before(end); {
+		for end := r.m.journal.Now.Add(d); r.m.journal.Now.Before(end); {
 			r.pass(4 * time.Second)
 			wantErr(t, "heartbeat", r.beat("live", ids[0], gen), nil)
 			if left != nil {
@@ -305,7 +305,7 @@ func TestLargeCommitIsSplitAndLargeRecordsAreRefused(t *testing.T) {
 		many = append(many, CommitOffset{Topic: "t", Partition: int32(i), Offset: int64(i)})
 	}
 	r.hold = true
-	got := collect(r, func(rep *reply[[]error]) {
+	got := collect(r, func(rep *statelog.Reply[[]error]) {
 		r.m.commit(&CommitRequest{Group: "g", Generation: -1, Retention: -1, Offsets: many}, rep)
 	})
 	if len(r.inflight) < 5 {
@@ -330,7 +330,7 @@ func TestReload(t *testing.T) {
 	r.commit("g", ids[1], gen, "t", 0, 5)
 	r.commit("g", ids[1], gen, "t", 0, 6)
 	before, _ := r.m.describe("g")
-	live := r.m.live
+	live := r.m.journal.Live
 	r.reload()
 	after, _ := r.m.describe("g")
 	if after.State != before.State || after.Protocol != before.Protocol || len(after.Members) != len(before.Members) {
@@ -342,8 +342,8 @@ func TestReload(t *testing.T) {
 			t.Fatalf("member %d: before %+v, after %+v", i, b, a)
 		}
 	}
-	if r.m.live != live {
-		t.Fatalf("live state %+v before, %+v after", live, r.m.live)
+	if r.m.journal.Live != live {
+		t.Fatalf("live state %+v before, %+v after", live, r.m.journal.Live)
 	}
 	for _, id := range ids { // the members do not notice
 		wantErr(t, "heartbeat", r.beat("g", id, gen), nil)

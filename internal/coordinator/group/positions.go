@@ -27,56 +27,56 @@ type Committed struct {
 // HasGroups reports whether this node coordinates a group. It never waits.
 func (c *Coordinator) HasGroups() bool { return c.usage.groups.Load() > 0 }
 
-// Positions calls visit for each group that this node coordinates, with the topics that clients see in im. It reports whether that was all of
-// them: none is still being loaded. visit runs under the lock of the group's shard, and must keep no slice of the position. Like every request,
-// Positions waits while an append to that shard waits for the disk.
+// Positions calls visit for each classic or consumer group that this node coordinates, with the topics that clients see in im. It reports whether that was all of
+// them: none is still being loaded. visit runs under the lock of the group's partition, and must keep no slice of the position. Like every request,
+// Positions waits while an append to that partition waits for the disk.
 func (c *Coordinator) Positions(im *metadata.Image, visit func(*Position)) (complete bool) {
-	complete = true
 	var p Position
-	for _, s := range c.all() {
-		if s.loading() {
-			complete = false
-			continue
-		}
-		s.withMachine(func(m *machine) {
-			for _, g := range m.groups {
-				if !m.deleted(g) {
-					p.read(g, im)
-					visit(&p)
-				}
+	return c.eachMachine(func(m *machine) {
+		for _, g := range m.groups {
+			if g.members.kind() != KindShare && !g.deleted() {
+				p.read(g, im)
+				visit(&p)
 			}
-		})
-	}
-	return complete
+		}
+	}) == nil
 }
 
 // read replaces p by the position of a group.
 func (p *Position) read(g *group, im *metadata.Image) {
-	*p = Position{Group: g.id, Members: len(g.members), Topics: p.Topics[:0], offsets: p.offsets[:0]}
-	for name, partitions := range g.offsets {
+	*p = Position{Group: g.id, Members: g.members.status().members, Topics: p.Topics[:0], offsets: p.offsets[:0]}
+	for name, partitions := range g.offsets.Topics() {
 		t, from := im.ClientTopic(name), len(p.offsets)
 		if t == nil {
 			continue
 		}
 		for n, o := range partitions {
-			if (o.topic == t.ID || o.topic.IsZero()) && t.Partition(n) != nil {
-				p.offsets = append(p.offsets, Committed{n, o.offset})
-				p.CommitMs = max(p.CommitMs, o.commitMs)
+			if (o.Topic == t.ID || o.Topic.IsZero()) && t.Partition(n) != nil {
+				p.offsets = append(p.offsets, Committed{n, o.Offset})
+				p.CommitMs = max(p.CommitMs, o.CommitMs)
 			}
 		}
-		if _, subscribed := g.subscribed[name]; len(p.offsets) > from || subscribed && p.Members > 0 {
+		if len(p.offsets) > from {
 			p.Topics = append(p.Topics, TopicPosition{t, p.offsets[from:]})
 		}
 	}
 	if p.Members == 0 {
 		return
 	}
-	for name := range g.subscribed {
-		if _, listed := g.offsets[name]; listed {
-			continue
-		}
-		if t := im.ClientTopic(name); t != nil {
+	for name := range g.members.subscriptions() {
+		t := im.ClientTopic(name)
+		if t != nil && !hasOffsetIn(g, t) {
 			p.Topics = append(p.Topics, TopicPosition{Topic: t})
 		}
 	}
+}
+
+// hasOffsetIn reports whether a group has committed an offset in a partition of a topic.
+func hasOffsetIn(g *group, t *metadata.Topic) bool {
+	for n, o := range g.offsets.Topic(t.Name) {
+		if (o.Topic == t.ID || o.Topic.IsZero()) && t.Partition(n) != nil {
+			return true
+		}
+	}
+	return false
 }

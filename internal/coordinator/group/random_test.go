@@ -201,7 +201,7 @@ func (s *sim) joined(g string, c *simClient) {
 	var list []Assignment
 	if len(res.v.Members) > 0 && !res.v.SkipAssignment {
 		for _, m := range res.v.Members {
-			list = append(list, Assignment{m.MemberID, []byte(fmt.Sprint(m.MemberID, "/", c.gen))})
+			list = append(list, Assignment{MemberID: m.MemberID, Data: []byte(fmt.Sprint(m.MemberID, "/", c.gen))})
 		}
 	}
 	if res.v.SkipAssignment || c.instance != "" {
@@ -210,7 +210,7 @@ func (s *sim) joined(g string, c *simClient) {
 			return
 		}
 	}
-	c.sync = collect(s.rig, func(rep *reply[SyncResult]) {
+	c.sync = collect(s.rig, func(rep *statelog.Reply[SyncResult]) {
 		s.m.sync(&SyncRequest{Group: g, MemberID: c.id, InstanceID: c.instance, Generation: c.gen, Assignments: list}, rep)
 	})
 	if c.instance != "" {
@@ -274,53 +274,22 @@ func (s *sim) check() {
 		s.t.Fatalf("%d groups counted, %d there", n, len(s.m.groups))
 	}
 	for id, g := range s.m.groups {
-		if g.generation < s.maxGen[id] {
-			s.t.Fatalf("generation of %s went from %d to %d", id, s.maxGen[id], g.generation)
+		c := g.members.(classicMembers)
+		if c.Generation() < s.maxGen[id] {
+			s.t.Fatalf("generation of %s went from %d to %d", id, s.maxGen[id], c.Generation())
 		}
-		s.maxGen[id] = g.generation
-		s.checkGroup(g)
-		if o, ok := g.offsets["t"][0]; s.acked[id] > 0 && (!ok || o.offset < s.acked[id]) {
-			s.t.Fatalf("offset of %s is %d (%v), %d was acked", id, o.offset, ok, s.acked[id])
+		s.maxGen[id] = c.Generation()
+		if err := c.Check(); err != nil {
+			s.t.Fatalf("group %s: %v", id, err)
+		}
+		if o, ok := g.offsets.Get("t", 0); s.acked[id] > 0 && (!ok || o.Offset < s.acked[id]) {
+			s.t.Fatalf("offset of %s is %d (%v), %d was acked", id, o.Offset, ok, s.acked[id])
 		}
 	}
 	for id, acked := range s.acked {
 		if s.m.groups[id] == nil && acked > 0 {
 			s.t.Fatalf("group %s is gone, offset %d was acked", id, acked)
 		}
-	}
-}
-
-func (s *sim) checkGroup(g *group) {
-	joining, supported := 0, map[string]int{}
-	for id, mem := range g.members {
-		if mem.join != nil {
-			joining++
-		}
-		for _, p := range mem.protocols {
-			supported[p.Name]++
-		}
-		if !mem.session.armed() && mem.join == nil && mem.sync == nil {
-			s.t.Fatalf("member %s of %s in %v is stuck: no session, no wait", id, g.id, g.state)
-		}
-		if mem.instanceID != "" && g.static[mem.instanceID] != id {
-			s.t.Fatalf("instance %s is %s, not %s", mem.instanceID, g.static[mem.instanceID], id)
-		}
-	}
-	switch {
-	case joining != g.joining:
-		s.t.Fatalf("%d wait to join, %d counted", joining, g.joining)
-	case len(supported) != len(g.supported):
-		s.t.Fatalf("protocols %v, counted %v", supported, g.supported)
-	case (len(g.members) == 0) != (g.leader == "") || (g.leader != "" && g.members[g.leader] == nil):
-		s.t.Fatalf("leader %q of %d members", g.leader, len(g.members))
-	case g.state == Empty && len(g.members) > 0, (g.state == Stable || g.state == CompletingRebalance) && len(g.members) == 0:
-		s.t.Fatalf("state %v with %d members", g.state, len(g.members))
-	case g.state == PreparingRebalance && !g.joinTimer.armed():
-		s.t.Fatalf("group %s waits for joins without end", g.id)
-	case g.state != PreparingRebalance && joining > 0:
-		s.t.Fatalf("joins wait in state %v", g.state)
-	case g.state == CompletingRebalance && len(g.pendingSync) > 0 && !g.syncTimer.armed():
-		s.t.Fatalf("group %s waits for syncs without end", g.id)
 	}
 }
 
@@ -343,16 +312,7 @@ func (s *sim) crash() {
 // compact rewrites the live state at the end of the log and drops everything before it, as the cleaner does.
 func (s *sim) compact() {
 	from := len(s.log)
-	var ids []string
-	for id := range s.m.groups {
-		ids = append(ids, id)
-	}
-	for len(ids) > 0 {
-		var err error
-		if ids, err = s.m.rewriteSome(ids, func(error) {}); err != nil {
-			s.t.Fatal(err)
-		}
-	}
+	s.rewrite(s.m.IDs()...)
 	for len(s.inflight) > 0 {
 		s.advance()
 	}
@@ -377,12 +337,12 @@ func (s *sim) finish() {
 		}
 	}
 	for id, g := range s.m.groups {
-		if g.state != Empty || len(g.pending) > 0 {
-			s.t.Fatalf("group %s is %v with %d pending", id, g.state, len(g.pending))
+		if st := g.members.status(); !st.empty {
+			s.t.Fatalf("group %s is not empty: %+v", id, st)
 		}
 	}
-	if n := len(s.m.timers.queue); n > 0 {
-		s.t.Fatalf("%d timers left", n)
+	if at, ok := s.m.journal.Timers.Next(); ok {
+		s.t.Fatalf("a timer is left for %v", at)
 	}
 	s.reload()
 	s.check()

@@ -17,10 +17,10 @@ type rig struct {
 	t        *testing.T
 	m        *machine
 	cfg      Config
-	log      []record      // appended records, in order
-	inflight []func(error) // appends that are not durable yet
-	hold     bool          // do not make appends durable automatically
-	refuse   error         // returned by append
+	log      []statelog.Record // appended records, in order
+	inflight []func(error)     // appends that are not durable yet
+	hold     bool              // do not make appends durable automatically
+	refuse   error             // returned by append
 	ids      int
 	im       *metadata.Image // nil: no topics
 
@@ -46,23 +46,37 @@ func newRig(t *testing.T, cfg Config) *rig {
 }
 
 func (r *rig) machine() *machine {
-	m := newMachine(&r.cfg, slog.New(slog.DiscardHandler), &usage{}, func() string {
+	journal := statelog.NewJournal(r, r.cfg.MaxBatchBytes, time.UnixMilli(1_700_000_000_000))
+	return newMachine(&r.cfg, slog.New(slog.DiscardHandler), &usage{}, journal, func() string {
 		r.ids++
 		return fmt.Sprintf("%04d", r.ids)
 	})
-	m.now = time.UnixMilli(1_700_000_000_000)
-	m.append = func(records []record, done func(error)) error {
-		if r.refuse != nil {
-			return r.refuse
-		}
-		for _, rec := range records {
-			r.log = append(r.log, record{append([]byte{}, rec.key...), clone(rec.value)})
-		}
-		r.inflight = append(r.inflight, done)
-		r.batchEnds = append(r.batchEnds, len(r.log))
-		return nil
+}
+
+// Append implements statelog.Sink.
+func (r *rig) Append(_ *statelog.Transaction, records []statelog.Record, done func(error)) error {
+	if r.refuse != nil {
+		return r.refuse
 	}
-	return m
+	for _, rec := range records {
+		r.log = append(r.log, statelog.Record{Key: clone(rec.Key), Value: clone(rec.Value)})
+	}
+	r.inflight = append(r.inflight, done)
+	r.batchEnds = append(r.batchEnds, len(r.log))
+	return nil
+}
+
+// AppendMarker implements statelog.Sink.
+func (r *rig) AppendMarker(int64, []byte, func(error)) (bool, error) {
+	return false, errors.New("the rig has no markers")
+}
+
+// rewrite appends the live state of groups, as the cleaner does.
+func (r *rig) rewrite(ids ...string) {
+	r.t.Helper()
+	for _, id := range ids {
+		wantErr(r.t, "rewrite", r.m.journal.Append(r.m.LiveRecords(id, nil), nil), nil)
+	}
 }
 
 func clone(b []byte) []byte {
@@ -94,48 +108,46 @@ func (r *rig) durable(err error) {
 
 // pass advances the clock by d and fires timers when they are due.
 func (r *rig) pass(d time.Duration) {
-	end := r.m.now.Add(d)
+	end := r.m.journal.Now.Add(d)
 	for {
-		at, ok := r.m.timers.next()
+		at, ok := r.m.journal.Timers.Next()
 		if !ok || at.After(end) {
 			break
 		}
-		if at.After(r.m.now) {
-			r.m.now = at
+		if at.After(r.m.journal.Now) {
+			r.m.journal.Now = at
 		}
-		r.m.tick()
+		r.m.journal.Tick()
 		r.settle()
 	}
-	r.m.now = end
+	r.m.journal.Now = end
 }
 
 // reload replaces the machine with one loaded from the log.
 func (r *rig) reload() {
 	r.t.Helper()
-	now := r.m.now
-	r.m.drop(statelog.ErrNotCoordinator)
+	now := r.m.journal.Now
+	r.m.journal.Drop(r.m, statelog.ErrNotCoordinator)
 	m := r.machine()
-	m.now = now
-	l := newLoader(m)
+	m.journal.Now = now
 	for i, rec := range r.log {
-		if err := l.add(rec.key, rec.value); err != nil {
+		if err := m.Load(rec.Key, rec.Value); err != nil {
 			r.t.Fatalf("record %d: %v", i, err)
 		}
 	}
-	r.m, r.inflight = l.finish(), nil
-	r.m.shrink()
-	r.m.placeAll()
+	r.m, r.inflight = m, nil
+	m.Loaded()
 	r.settle()
 }
 
-func collect[T any](r *rig, fn func(*reply[T])) *got[T] {
+func collect[T any](r *rig, fn func(*statelog.Reply[T])) *got[T] {
 	g := &got[T]{}
-	fn(&reply[T]{fn: func(v T, err error) {
+	fn(statelog.NewReply(func(v T, err error) {
 		if g.done {
 			r.t.Fatal("answered twice")
 		}
 		g.v, g.err, g.done = v, err, true
-	}})
+	}))
 	r.settle()
 	return g
 }
@@ -143,7 +155,7 @@ func collect[T any](r *rig, fn func(*reply[T])) *got[T] {
 // aJoin returns a join of a dynamic consumer that uses version 9 and supports "range".
 func aJoin(group, member string) *JoinRequest {
 	return &JoinRequest{Group: group, MemberID: member, Client: Client{ID: "c", Host: "/127.0.0.1"}, ProtocolType: "consumer",
-		Protocols: []Protocol{{"range", subscription("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: 30 * time.Second,
+		Protocols: []Protocol{{Name: "range", Metadata: subscription("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: 30 * time.Second,
 		RequireKnownMember: true, CanSkipAssignment: true}
 }
 
@@ -162,7 +174,7 @@ func static(j *JoinRequest, instance string) *JoinRequest {
 func protocols(j *JoinRequest, names ...string) *JoinRequest {
 	j.Protocols = nil
 	for _, n := range names {
-		j.Protocols = append(j.Protocols, Protocol{n, subscription("t")})
+		j.Protocols = append(j.Protocols, Protocol{Name: n, Metadata: subscription("t")})
 	}
 	return j
 }
@@ -177,11 +189,11 @@ func subscription(topics ...string) []byte {
 }
 
 func (r *rig) join(j *JoinRequest) *got[JoinResult] {
-	return collect(r, func(rep *reply[JoinResult]) { r.m.join(j, rep) })
+	return collect(r, func(rep *statelog.Reply[JoinResult]) { r.m.join(j, rep) })
 }
 
 func (r *rig) sync(group, member string, generation int32, assignments ...Assignment) *got[SyncResult] {
-	return collect(r, func(rep *reply[SyncResult]) {
+	return collect(r, func(rep *statelog.Reply[SyncResult]) {
 		r.m.sync(&SyncRequest{Group: group, MemberID: member, Generation: generation, Assignments: assignments}, rep)
 	})
 }
@@ -193,11 +205,11 @@ func (r *rig) beat(group, member string, generation int32) error {
 }
 
 func (r *rig) leave(group string, members ...LeaveMember) *got[[]error] {
-	return collect(r, func(rep *reply[[]error]) { r.m.leave(group, members, rep) })
+	return collect(r, func(rep *statelog.Reply[[]error]) { r.m.leave(group, members, rep) })
 }
 
 func (r *rig) commit(group, member string, generation int32, topic string, partition int32, offset int64) *got[[]error] {
-	return collect(r, func(rep *reply[[]error]) {
+	return collect(r, func(rep *statelog.Reply[[]error]) {
 		r.m.commit(&CommitRequest{Group: group, MemberID: member, Generation: generation, Retention: -1,
 			Offsets: []CommitOffset{{Topic: topic, TopicID: r.topicID(topic), Partition: partition, Offset: offset, LeaderEpoch: -1}}}, rep)
 	})
@@ -214,8 +226,8 @@ func (r *rig) topicID(name string) uuid.UUID {
 // committed returns the committed offset of one partition, or -1.
 func (r *rig) committed(group, topic string, partition int32) int64 {
 	r.t.Helper()
-	g := collect(r, func(rep *reply[[]TopicOffsets]) {
-		r.m.fetch(group, []TopicPartitions{{Topic: topic, Partitions: []int32{partition}, TopicID: r.topicID(topic)}}, rep)
+	g := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) {
+		r.m.fetch(group, anyone, []TopicPartitions{{Topic: topic, Partitions: []int32{partition}, TopicID: r.topicID(topic)}}, rep)
 	})
 	if !g.done || g.err != nil {
 		r.t.Fatalf("fetch: done %v, %v", g.done, g.err)
@@ -247,7 +259,7 @@ func (r *rig) stable(group string, n int) (ids []string, generation int32) {
 	}
 	var list []Assignment
 	for _, id := range ids {
-		list = append(list, Assignment{id, []byte("for " + id)})
+		list = append(list, Assignment{MemberID: id, Data: []byte("for " + id)})
 	}
 	if s := r.sync(group, ids[0], generation, list...); s.err != nil || !s.done {
 		r.t.Fatalf("leader sync: %+v", s)

@@ -20,7 +20,7 @@ func TestGroupMetadataFollowsMaxMessageBytes(t *testing.T) {
 		id := r.join(aJoin(name, "")).v.MemberID
 		joined := r.join(aJoin(name, id))
 		r.pass(time.Millisecond)
-		return r.sync(name, id, joined.v.Generation, Assignment{id, make([]byte, bytes)}).err
+		return r.sync(name, id, joined.v.Generation, Assignment{MemberID: id, Data: make([]byte, bytes)}).err
 	}
 	expect := func(when string, bytes int, want error) {
 		t.Helper()
@@ -40,9 +40,7 @@ func TestGroupMetadataFollowsMaxMessageBytes(t *testing.T) {
 	limit = 500
 	expect("after the setting was lowered", 3000, ErrRecordTooLarge)
 	r.log = nil
-	if _, err := r.m.rewriteSome([]string{large}, func(error) {}); err != nil {
-		t.Fatalf("clean the log after the setting was lowered: %v", err)
-	}
+	r.rewrite(large)
 	r.reload()
 	r.wantState(large, Stable)
 

@@ -16,7 +16,7 @@ func staticPair(t *testing.T, r *rig) (a, b string, generation int32) {
 	wantAnswer(t, "A", ja, nil)
 	wantAnswer(t, "B", jb, nil)
 	b = jb.v.MemberID
-	wantAnswer(t, "sync A", r.sync("g", a, ja.v.Generation, Assignment{a, []byte("1")}, Assignment{b, []byte("2")}), nil)
+	wantAnswer(t, "sync A", r.sync("g", a, ja.v.Generation, Assignment{MemberID: a, Data: []byte("1")}, Assignment{MemberID: b, Data: []byte("2")}), nil)
 	wantAnswer(t, "sync B", r.sync("g", b, ja.v.Generation), nil)
 	return a, b, ja.v.Generation
 }
@@ -71,7 +71,7 @@ func TestStaticMemberWithAnotherProtocolRebalances(t *testing.T) {
 	r.join(static(protocols(aJoin("g", ""), "range", "sticky"), "A"))
 	d, _ := r.m.describe("g")
 	a := d.Members[0].MemberID
-	r.sync("g", a, 1, Assignment{a, nil})
+	r.sync("g", a, 1, Assignment{MemberID: a, Data: nil})
 	r.wantState("g", Stable)
 	again := r.join(static(protocols(aJoin("g", ""), "sticky", "range"), "A"))
 	wantAnswer(t, "rejoin", again, nil) // it is alone, so the rebalance completes immediately

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -36,17 +37,17 @@ func (r *rig) change(events ...metadata.Event) {
 func (r *rig) create(name string, id uuid.UUID) {
 	r.t.Helper()
 	p := metadata.PartitionState{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}
-	r.change(&metadata.TopicCreated{Name: name, TopicID: id, TimestampMs: r.m.nowMs(), Partitions: []metadata.PartitionState{p, p}})
+	r.change(&metadata.TopicCreated{Name: name, TopicID: id, TimestampMs: r.m.journal.NowMs(), Partitions: []metadata.PartitionState{p, p}})
 }
 
 func (r *rig) trash(name string, id uuid.UUID) {
 	r.t.Helper()
-	r.change(&metadata.TopicTrashed{Name: name, TopicID: id, TrashName: metadata.TrashName(id), TimestampMs: r.m.nowMs()})
+	r.change(&metadata.TopicTrashed{Name: name, TopicID: id, TrashName: metadata.TrashName(id), TimestampMs: r.m.journal.NowMs()})
 }
 
 func (r *rig) restore(name string, id uuid.UUID) {
 	r.t.Helper()
-	r.change(&metadata.TopicRestored{TopicID: id, Name: name, TimestampMs: r.m.nowMs()})
+	r.change(&metadata.TopicRestored{TopicID: id, Name: name, TimestampMs: r.m.journal.NowMs()})
 }
 
 // notify tells the coordinator about changed topics.
@@ -84,7 +85,7 @@ func TestOffsetsFollowTheTopic(t *testing.T) {
 		r.wantCommitted(how+": by the hidden name", metadata.TrashName(idA), -1, -1)
 		wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 7), nil)
 		r.wantCommitted(how+": committed again", "t", 7, -1)
-		all := collect(r, func(rep *reply[[]TopicOffsets]) { r.m.fetch("g", nil, rep) })
+		all := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("g", anyone, nil, rep) })
 		if len(all.v) != 1 || all.v[0].Topic != "t" || len(all.v[0].Partitions) != 1 || all.v[0].Partitions[0].Offset != 7 {
 			t.Errorf("%s: all offsets of the group are %+v", how, all.v)
 		}
@@ -98,7 +99,7 @@ func TestOffsetsFollowTheTopic(t *testing.T) {
 		r.reload()
 		r.wantCommitted(how+": in the end", "t", 50, 51)
 		r.wantCommitted(how+": in the end", "u", 7, -1)
-		if n := r.m.groups["g"].countOffsets(); n != 3 {
+		if n := r.m.groups["g"].offsets.Len(); n != 3 {
 			t.Errorf("%s: %d offsets are stored, want 3", how, n)
 		}
 	}
@@ -117,12 +118,12 @@ func TestDeletedGroupKeepsOffsetsOfDeletedTopics(t *testing.T) {
 		r.commit("g", "", -1, "v", 0, 7)
 		r.trash("t", idA)
 		learn(r, statelog.TopicChange{ID: idA, Name: "t"})
-		del := collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) })
+		del := collect(r, func(rep *statelog.Reply[struct{}]) { r.m.deleteGroup("g", rep) })
 		wantAnswer(t, how+": delete", del, nil)
 		if _, err := r.m.describe("g"); !errors.Is(err, ErrGroupNotFound) || len(r.m.list(nil)) != 0 {
 			t.Errorf("%s: the deleted group is described with %v and listed as %v", how, err, r.m.list(nil))
 		}
-		again := collect(r, func(rep *reply[struct{}]) { r.m.deleteGroup("g", rep) })
+		again := collect(r, func(rep *statelog.Reply[struct{}]) { r.m.deleteGroup("g", rep) })
 		wantAnswer(t, how+": delete again", again, ErrGroupNotFound)
 		r.reload()
 		r.wantCommitted(how+": deleted", "v", -1)
@@ -178,7 +179,7 @@ func TestOffsetsInTheTrashDoNotExpire(t *testing.T) {
 	r.change(&metadata.TopicDeleted{Name: metadata.TrashName(idA), TopicID: idA, TimestampMs: 1})
 	r.notify(statelog.TopicChange{ID: idA, Name: "t", Deleted: true})
 	r.wantCommitted("after the old topic was deleted permanently", "t", 3)
-	if n := r.m.groups["g"].countOffsets(); n != 1 {
+	if n := r.m.groups["g"].offsets.Len(); n != 1 {
 		t.Errorf("%d offsets are stored, want 1", n)
 	}
 	r.pass(2 * time.Hour)
@@ -209,7 +210,7 @@ func TestCommitForDeletedTopic(t *testing.T) {
 	r := trashRig(t, 2)
 	late := &CommitRequest{Group: "g", Generation: -1, Retention: -1, Offsets: []CommitOffset{{Topic: "t", TopicID: idA, Offset: 1}}}
 	r.trash("t", idA)
-	got := collect(r, func(rep *reply[[]error]) { r.m.commit(late, rep) })
+	got := collect(r, func(rep *statelog.Reply[[]error]) { r.m.commit(late, rep) })
 	wantAnswer(t, "commit", got, nil)
 	wantErr(t, "offset", got.v[0], ErrUnknownTopic)
 	r.wantState("g", Dead)
@@ -245,8 +246,8 @@ func TestOffsetsWithoutTopicID(t *testing.T) {
 	r := trashRig(t, 1)
 	r.pass(time.Second)
 	r.commit("g", "", -1, "t", 0, 50)
-	if s, err := decodeRecord(r.log[0].key, r.log[0].value); err != nil || !s.offset.topic.IsZero() {
-		t.Fatalf("the first record is %+v, %v", s.offset, err)
+	if s, err := offsets.Decode(r.log[0].Key, r.log[0].Value); err != nil || !s.Offset.Topic.IsZero() {
+		t.Fatalf("the first record is %+v, %v", s.Offset, err)
 	}
 	r.change(&metadata.VersionFinalized{MetadataVersion: 2})
 	r.pass(time.Second)
@@ -262,14 +263,13 @@ func TestOffsetsWithoutTopicID(t *testing.T) {
 // An offset that was stored in a transaction belongs to its topic, even if the transaction ends after another topic got the name.
 func TestTransactionOutlivesItsTopic(t *testing.T) {
 	r := trashRig(t, 2)
-	r.m.addPending(7, pendingOffset{offsetRef{"g", "t", 0}, offset{offset: 5, topic: idA, expireMs: -1}})
+	r.m.open.Add(7, offsets.Pending{Ref: offsets.Ref{Group: "g", Topic: "t"}, Offset: offsets.Offset{Offset: 5, Topic: idA, ExpireMs: -1}})
 	r.trash("t", idA)
 	r.notify(statelog.TopicChange{ID: idA, Name: "t"})
 	r.create("t", idB)
 	wantAnswer(t, "commit", r.commit("g", "", -1, "t", 0, 3), nil)
-	for _, o := range r.m.endTransaction(7, true) {
-		wantErr(t, "place", r.m.place(r.m.groups[o.group], o.topic, nil), nil)
-	}
+	r.m.placeCommitted(r.m.endTransaction(7, true))
+	r.settle()
 	r.wantCommitted("after the end of the transaction", "t", 3)
 	r.trash("t", idB)
 	r.restore("t", idA)

@@ -11,23 +11,17 @@ func init() {
 	register(&api{key: kmsg.ListGroups, min: 0, max: 5}, (*Server).handleListGroups)
 }
 
-// classicType is the only supported group type.
-const classicType = "classic"
-
 // handleListGroups lists the groups that this broker coordinates, filtered by state and type. An empty filter matches all.
 func (s *Server) handleListGroups(_ *request, req *kmsg.ListGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListGroupsResponse()
 	list, err := s.deps.Groups.List()
 	resp.ErrorCode = groupCode(err) // the groups loaded so far are listed nevertheless
-	if !among(req.TypesFilter, classicType) {
-		return resp
-	}
 	for _, l := range list {
-		if !among(req.StatesFilter, l.State.String()) {
+		if !among(req.TypesFilter, l.Kind.String()) || !among(req.StatesFilter, l.State) {
 			continue
 		}
 		g := kmsg.NewListGroupsResponseGroup()
-		g.Group, g.ProtocolType, g.GroupState, g.GroupType = l.Group, l.ProtocolType, l.State.String(), classicType
+		g.Group, g.ProtocolType, g.GroupState, g.GroupType = l.Group, l.ProtocolType, l.State, l.Kind.String()
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp

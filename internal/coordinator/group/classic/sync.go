@@ -1,18 +1,15 @@
-package group
+package classic
 
 import (
 	"slices"
 	"strings"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
-// sync handles SyncGroup. Followers wait for the leader's request, which carries the assignments.
-func (m *machine) sync(r *SyncRequest, rep *reply[SyncResult]) {
-	refuse := func(err error) { rep.answer(SyncResult{}, err) }
-	g := m.groups[r.Group]
-	if g == nil {
-		refuse(ErrUnknownMember)
-		return
-	}
+// Sync handles SyncGroup. Followers wait for the leader's request, which carries the assignments.
+func (g *Group) Sync(r *SyncRequest, rep *statelog.Reply[SyncResult]) {
+	refuse := func(err error) { rep.Answer(SyncResult{}, err) }
 	if err := g.check(r.MemberID, r.InstanceID); err != nil {
 		refuse(err)
 		return
@@ -32,29 +29,29 @@ func (m *machine) sync(r *SyncRequest, rep *reply[SyncResult]) {
 	case CompletingRebalance:
 		g.answerSync(mem, SyncResult{}, ErrRebalanceInProgress) // an earlier request, on an abandoned connection
 		mem.sync = rep
-		m.noteSync(g, mem)
+		g.noteSync(mem)
 		if g.leader == mem.id {
-			m.assign(g, r.Assignments)
+			g.assign(r.Assignments)
 		}
 	case Stable:
-		m.noteSync(g, mem)
-		m.touch(mem)
-		rep.answer(g.synced(mem), nil)
+		g.noteSync(mem)
+		g.touch(mem)
+		rep.Answer(g.synced(mem), nil)
 	default:
 		refuse(ErrUnknownMember)
 	}
 }
 
 // noteSync records that the member has requested its assignment.
-func (m *machine) noteSync(g *group, mem *member) {
+func (g *Group) noteSync(mem *member) {
 	delete(g.pendingSync, mem.id)
 	if len(g.pendingSync) == 0 {
-		m.timers.cancel(&g.syncTimer)
+		g.journal.Timers.Cancel(&g.syncTimer)
 	}
 }
 
 // assign stores the leader's assignments and sends them to the members once they are durable. Members without one get an empty assignment.
-func (m *machine) assign(g *group, list []Assignment) {
+func (g *Group) assign(list []Assignment) {
 	assignments := make(map[string][]byte, len(list))
 	for _, a := range list {
 		if g.members[a.MemberID] != nil {
@@ -62,79 +59,63 @@ func (m *machine) assign(g *group, list []Assignment) {
 		}
 	}
 	generation := g.generation
-	err := m.store(g, encodeGroup(g, assignments), func(err error) {
+	err := g.store(g.encode(assignments), func(err error) {
 		// Meanwhile a member may have joined or left and started another rebalance. After an error the whole machine is dropped.
 		if err != nil || g.state != CompletingRebalance || g.generation != generation {
 			return
 		}
-		m.enter(g, Stable)
-		m.log.Info("group is stable", "group", g.id, "generation", g.generation, "members", len(g.members))
+		g.enter(Stable)
+		g.cfg.Logger.Info("group is stable", "group", g.id, "generation", g.generation, "members", len(g.members))
 		for _, mem := range g.ordered() {
 			mem.assignment = assignments[mem.id]
-			m.recost(mem)
+			g.recost(mem)
 			if mem.sync != nil {
-				m.touch(mem)
+				g.touch(mem)
 				g.answerSync(mem, g.synced(mem), nil)
 			}
 		}
 	})
 	if err != nil {
-		m.log.Warn("cannot store assignment", "group", g.id, "generation", g.generation, "error", err)
-		m.failSync(g, unavailable(err))
-		m.prepare(g, "assignment could not be stored")
+		g.cfg.Logger.Warn("cannot store assignment", "group", g.id, "generation", g.generation, "error", err)
+		g.failSync(err)
+		g.prepare("assignment could not be stored")
 	}
 }
 
-// heartbeat handles Heartbeat.
-func (m *machine) heartbeat(r *HeartbeatRequest) error {
-	g := m.groups[r.Group]
-	if g == nil {
-		return ErrUnknownMember
-	}
+// Heartbeat handles Heartbeat.
+func (g *Group) Heartbeat(r *HeartbeatRequest) error {
 	if err := g.check(r.MemberID, r.InstanceID); err != nil {
 		return err
 	}
 	if g.generation != r.Generation {
 		return ErrIllegalGeneration
 	}
-	m.touch(g.members[r.MemberID])
+	g.touch(g.members[r.MemberID])
 	if g.state == PreparingRebalance {
 		return ErrRebalanceInProgress
 	}
 	return nil
 }
 
-// leave handles LeaveGroup. It answers when its changes are stored.
-func (m *machine) leave(group string, members []LeaveMember, rep *reply[[]error]) {
-	g := m.groups[group]
-	if g == nil { // it has no members
-		rep.answer(slices.Repeat([]error{ErrUnknownMember}, len(members)), nil)
-		return
-	}
+// Leave handles LeaveGroup. It returns one error (or nil) for each member. The caller answers when the group's records are durable.
+func (g *Group) Leave(members []LeaveMember) []error {
 	results, left := make([]error, len(members)), false
 	for i, l := range members {
-		results[i] = m.leaveOne(g, l)
+		results[i] = g.leaveOne(l)
 		left = left || results[i] == nil
 	}
 	if left {
 		switch g.state {
 		case Stable, CompletingRebalance:
-			m.prepare(g, "members left")
+			g.prepare("members left")
 		case PreparingRebalance:
-			m.progress(g)
+			g.progress()
 		}
 	}
-	m.afterWrite(g.lastWrite, func(err error) {
-		if err != nil {
-			rep.answer(nil, unavailable(err))
-			return
-		}
-		rep.answer(results, nil)
-	})
-	m.forgetUnused(g)
+	return results
 }
 
-func (m *machine) leaveOne(g *group, l LeaveMember) error {
+func (g *Group) leaveOne(l LeaveMember) error {
 	id := l.MemberID
 	switch {
 	case id == "": // an administrator removes static members by instance id
@@ -142,15 +123,15 @@ func (m *machine) leaveOne(g *group, l LeaveMember) error {
 			return ErrUnknownMember
 		}
 	case g.pending[id] != nil:
-		m.dropPending(g, id)
-		m.log.Info("pending member left", "group", g.id, "member", id)
+		g.dropPending(id)
+		g.cfg.Logger.Info("pending member left", "group", g.id, "member", id)
 		return nil
 	default:
 		if err := g.check(id, l.InstanceID); err != nil {
 			return err
 		}
 	}
-	m.log.Info("member left", "group", g.id, "member", id, "reason", l.Reason)
-	m.expel(g, g.members[id], ErrUnknownMember)
+	g.cfg.Logger.Info("member left", "group", g.id, "member", id, "reason", l.Reason)
+	g.expel(g.members[id], ErrUnknownMember)
 	return nil
 }

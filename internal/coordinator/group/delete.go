@@ -1,0 +1,66 @@
+package group
+
+import "github.com/chronik-io/chronik/internal/coordinator/statelog"
+
+// deleteGroup handles DeleteGroups for one group.
+func (m *machine) deleteGroup(group string, rep *statelog.Reply[struct{}]) {
+	g := m.find(group)
+	if g == nil {
+		rep.Answer(struct{}{}, ErrGroupNotFound)
+		return
+	}
+	err := g.members.checkDelete()
+	if err == nil {
+		err = m.deleteEmpty(g)
+	}
+	if err != nil {
+		rep.Answer(struct{}{}, err)
+		return
+	}
+	answerDurable(g, rep, struct{}{}, nil)
+}
+
+// deleteEmpty deletes a group that has no members, and its offsets, except those in topics that can still be restored.
+func (m *machine) deleteEmpty(g *group) error {
+	gone := g.offsets.OfGroup()
+	if err := m.write(g, tombstones(g.offsets.Tombstones(nil, gone), g.members), nil); err != nil {
+		return err
+	}
+	g.offsets.Drop(gone)
+	m.replaceMembers(g, newClassic(g))
+	m.forgetUnused(g)
+	return nil
+}
+
+// expire deletes offsets whose retention has expired, and empty groups that have no offsets left. It stops after about maxRecords records
+// and reports whether to call it again.
+func (m *machine) expire(maxRecords int) (more bool) {
+	written, appended := 0, m.journal.Appended()
+	for _, g := range m.groups {
+		if written >= maxRecords {
+			return m.journal.Appended() > appended // otherwise nothing can be appended now
+		}
+		n, err := m.expireGroup(g)
+		if written += n; err != nil {
+			m.log.Warn("cannot expire offsets", "group", g.id, "error", err)
+		}
+	}
+	return false
+}
+
+// expireGroup returns about how many records it has tried to append.
+func (m *machine) expireGroup(g *group) (records int, err error) {
+	retention, ages := g.members.retention()
+	if !ages {
+		return 0, nil
+	}
+	gone := g.offsets.Expired(retention, m.cfg.OffsetsRetention, g.members.subscribes)
+	if g.members.status().empty && len(gone) == g.offsets.Len() && g.members.checkDelete() == nil {
+		m.log.Info("group expired", "group", g.id, "offsets", len(gone))
+		return len(gone) + 1, m.deleteEmpty(g)
+	}
+	if len(gone) > 0 {
+		m.log.Info("offsets expired", "group", g.id, "offsets", len(gone))
+	}
+	return len(gone), g.offsets.Remove(gone)
+}

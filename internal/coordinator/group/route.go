@@ -1,0 +1,111 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+)
+
+// classicServer is a membership that can have members of the classic protocol.
+type classicServer interface {
+	Join(*JoinRequest, *statelog.Reply[JoinResult])
+	Sync(*SyncRequest, *statelog.Reply[SyncResult])
+	Heartbeat(*HeartbeatRequest) error
+	Leave([]LeaveMember) []error
+}
+
+// classicServer returns the group that answers requests of the classic protocol for an id, or nil.
+func (m *machine) classicServer(id string) classicServer {
+	if g := m.groups[id]; g != nil {
+		s, _ := g.members.(classicServer)
+		return s
+	}
+	return nil
+}
+
+// join handles JoinGroup. The caller has checked sizes and the session timeout.
+func (m *machine) join(r *JoinRequest, rep *statelog.Reply[JoinResult]) {
+	if err := m.checkCreateClassic(r); err != nil {
+		rep.Answer(JoinResult{MemberID: r.MemberID}, err)
+		return
+	}
+	g := m.create(r.Group)
+	defer m.forgetUnused(g)
+	if s, ok := g.members.(classicServer); ok {
+		s.Join(r, rep)
+	} else {
+		rep.Answer(JoinResult{MemberID: r.MemberID}, ErrInconsistentProtocol)
+	}
+}
+
+// checkCreateClassic returns an error if a group does not exist and the join cannot create it.
+func (m *machine) checkCreateClassic(r *JoinRequest) error {
+	switch {
+	case m.groups[r.Group] != nil:
+		return nil
+	case r.MemberID != "":
+		return ErrUnknownMember
+	case r.ProtocolType == "" || len(r.Protocols) == 0:
+		return ErrInconsistentProtocol
+	case m.full():
+		return statelog.ErrStateFull
+	}
+	return nil
+}
+
+// abandon removes the member whose first join waits on a closed connection.
+func (m *machine) abandon(group string, rep *statelog.Reply[JoinResult]) {
+	if c, ok := m.classicServer(group).(classicMembers); ok {
+		c.Abandon(rep)
+	}
+}
+
+// sync handles SyncGroup.
+func (m *machine) sync(r *SyncRequest, rep *statelog.Reply[SyncResult]) {
+	if s := m.classicServer(r.Group); s != nil {
+		s.Sync(r, rep)
+	} else {
+		rep.Answer(SyncResult{}, ErrUnknownMember)
+	}
+}
+
+// heartbeat handles Heartbeat.
+func (m *machine) heartbeat(r *HeartbeatRequest) error {
+	if s := m.classicServer(r.Group); s != nil {
+		return s.Heartbeat(r)
+	}
+	return ErrUnknownMember
+}
+
+// leave handles LeaveGroup. It answers when its changes are stored.
+func (m *machine) leave(group string, members []LeaveMember, rep *statelog.Reply[[]error]) {
+	s := m.classicServer(group)
+	if s == nil {
+		rep.Answer(slices.Repeat([]error{ErrUnknownMember}, len(members)), nil)
+		return
+	}
+	g := m.groups[group]
+	answerDurable(g, rep, s.Leave(members), nil)
+	m.forgetUnused(g)
+}
+
+// describe handles DescribeGroups, which knows only classic groups.
+func (m *machine) describe(group string) (Description, error) {
+	if g := m.find(group); g != nil {
+		if c, ok := g.members.(classicMembers); ok {
+			return c.Describe(), nil
+		}
+	}
+	return Description{Group: group, State: Dead}, ErrGroupNotFound
+}
+
+// list handles ListGroups.
+func (m *machine) list(into []Listing) []Listing {
+	for _, g := range m.groups {
+		if !g.deleted() {
+			s := g.members.status()
+			into = append(into, Listing{Group: g.id, Kind: g.members.kind(), ProtocolType: s.protocolType, State: s.state})
+		}
+	}
+	return into
+}
