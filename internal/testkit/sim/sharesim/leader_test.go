@@ -81,7 +81,7 @@ func (l *leader) load() {
 		}
 		s := &share{Partition: p, leader: l, stateEpoch: st.StateEpoch, checked: map[string]bool{}}
 		s.observer = observer{w: w, p: p, era: w.eras[st.StateEpoch], locks: map[int64]lock{}, counts: map[int64]int16{}}
-		if w.faulty() && w.chance(10) {
+		if w.faulty() && (w.chance(10) || st.Start == queue.NoOffset && w.chance(40)) {
 			s.cutOffTo = w.now + w.between(20, 300)
 		}
 		if l.share = s; w.latest {
