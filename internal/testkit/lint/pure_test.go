@@ -13,9 +13,10 @@ import (
 // pure lists the protocol cores with everything that they may import. A core is a step function: no I/O, no clock, no goroutine, no lock
 // and no randomness, so that a simulator can run it under any order of events.
 var pure = map[string][]string{
-	"internal/meta/metalog/core":    {"crypto/sha256", "encoding/binary", "errors", "fmt", "iter", "math", "slices", module + "/internal/meta/metadata"},
-	"internal/cluster/ordering":     {"cmp", "slices"},
-	"internal/cluster/replica/core": {"errors", "fmt", "math", "slices"},
+	"internal/meta/metalog/core":       {"crypto/sha256", "encoding/binary", "errors", "fmt", "iter", "math", "slices", module + "/internal/meta/metadata"},
+	"internal/coordinator/share/queue": {"errors", "fmt", "math", "slices"},
+	"internal/cluster/ordering":        {"cmp", "slices"},
+	"internal/cluster/replica/core":    {"errors", "fmt", "math", "slices"},
 }
 
 func TestCoresArePure(t *testing.T) {
