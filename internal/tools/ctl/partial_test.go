@@ -97,8 +97,8 @@ func TestSumsOverUnreadablePartitions(t *testing.T) {
 		line, want string
 		code       int
 	}{
-		{"group list", `audit +Empty +0 +1 +- +-\nbilling +Empty +0 +1 +6\+ +-\n`, cli.ExitPartial},
-		{"group list -o csv", `audit,Empty,0,1,-,.*\nbilling,Empty,0,1,6,.*orders-1: UNKNOWN_SERVER_ERROR\n`, cli.ExitPartial},
+		{"group list", `audit +Empty +0 +1 +- +- +classic\nbilling +Empty +0 +1 +6\+ +- +classic\n`, cli.ExitPartial},
+		{"group list -o csv", `audit,Empty,0,1,-,.*\nbilling,Empty,0,1,6,.*orders-1: UNKNOWN_SERVER_ERROR,classic\n`, cli.ExitPartial},
 		{"group list -o jsonl", `"lag":-1,"behindMs":-1,.*\n.*"lag":6,"behindMs":-1,.*"lagError":"orders-1: `, cli.ExitPartial},
 		{"group describe billing audit", `lag unknown(?s:.*)lag at least 6 records`, cli.ExitPartial},
 		{"group seek audit --to end --yes", `UNKNOWN_SERVER_ERROR`, cli.ExitFailed},

@@ -14,11 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
-// Group is the state of a consumer group, and its position in each partition of the topics in which it has committed an offset or is
+// Group is the state of a group of any type, and its position in each partition of the topics in which it has committed an offset or is
 // assigned a partition.
 type Group struct {
 	Name        string `json:"name"`
@@ -35,9 +34,41 @@ type Group struct {
 	Error      string           `json:"error,omitempty"`
 	// LagError says why the lag of some partitions is unknown.
 	LagError string `json:"lagError,omitempty"`
+	GroupDetails
 
 	err    error // the cause of Error
 	hidden bool  // it may have offsets in topics that this client may not describe
+}
+
+// GroupDetails are the facts about a group that depend on its type.
+type GroupDetails struct {
+	Type     GroupType `json:"type,omitempty"` // empty if the group does not exist or could not be described
+	Assignor string    `json:"assignor,omitempty"`
+	// Epoch grows when members or subscriptions change, and AssignmentEpoch follows when the target assignment is computed. Classic groups
+	// have neither.
+	Epoch           *int32 `json:"epoch,omitempty"`
+	AssignmentEpoch *int32 `json:"assignmentEpoch,omitempty"`
+	// MembersHidden is set if Members is empty only because some are assigned topics that this client may not describe.
+	MembersHidden bool `json:"membersHidden,omitempty"`
+}
+
+// HasMembers reports whether the group has members, even if they are hidden.
+func (g *Group) HasMembers() bool { return len(g.Members) > 0 || g.MembersHidden }
+
+// MembersText returns the number of members with its noun.
+func (g *Group) MembersText() string {
+	if g.MembersHidden {
+		return "members hidden"
+	}
+	return cli.Plural(len(g.Members), "member")
+}
+
+// OffsetsNoun returns the term for the positions of the group.
+func (g *Group) OffsetsNoun() string {
+	if g.Type == ShareGroup {
+		return "start offsets"
+	}
+	return "committed offsets"
 }
 
 // Err returns Error with its exit code, or nil.
@@ -76,18 +107,36 @@ type GroupMember struct {
 	ClientID   string `json:"clientId"`
 	Host       string `json:"host"`
 	Partitions int    `json:"partitions"` // assigned to it
-	topics     []string
-	assigned   kadm.TopicsSet
+	// Type is the protocol that the member speaks. A consumer group has classic members during a migration.
+	Type       GroupType  `json:"type,omitempty"`
+	Epoch      *int32     `json:"epoch,omitempty"` // not in a classic group
+	Rack       string     `json:"rack,omitempty"`
+	Topics     []string   `json:"topics,omitempty"` // subscribed by name
+	Regex      string     `json:"regex,omitempty"`
+	Assignment Assignment `json:"assignment,omitempty"`
+	// Target is what the member of a consumer group is to read when the rebalance is complete.
+	Target Assignment `json:"targetAssignment,omitempty"`
+}
+
+// Assignment has the sorted partitions of topics.
+type Assignment map[string][]int32
+
+// add adds partitions. It ignores a topic without a name, which has just been deleted.
+func (a Assignment) add(topic string, partitions []int32) {
+	if topic != "" && len(partitions) > 0 {
+		a[topic] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a[topic], partitions))))
+	}
 }
 
 // GroupPartition is the position of a group in a partition. Offsets are -1 if they are unknown.
 type GroupPartition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"`
+	Committed int64  `json:"committed"` // of a share group its start offset, below which it has finished all records
 	Start     int64  `json:"start"`
 	End       int64  `json:"end"`
-	// Lag counts from the start of the partition if the group has committed no offset in it.
+	// Lag counts from the start of the partition if the group has committed no offset in it. For a share group it leaves out the records
+	// that were accepted or rejected out of order; without a start offset it is 0 if the group begins at the end.
 	Lag      int64 `json:"lag"`
 	BehindMs int64 `json:"behindMs"`
 	// DeletedUnread is the number of offsets that were deleted before the group read them.
@@ -95,10 +144,21 @@ type GroupPartition struct {
 	ClientID      string `json:"clientId,omitempty"` // of the member that reads the partition
 	Host          string `json:"host,omitempty"`
 	Error         string `json:"error,omitempty"`
+	// Members is the number of members of a share group that read the partition. ClientID and Host are those of the first.
+	Members int `json:"members,omitempty"`
 }
 
 // Next returns the offset of the next record that the group is to read.
 func (p *GroupPartition) Next() int64 { return max(p.Committed, p.Start) }
+
+// Progress returns a number that grows by one with each record that the group finishes. Unlike Next, it also grows while one record
+// holds back the start offset of a share group.
+func (p *GroupPartition) Progress() int64 {
+	if p.Lag < 0 {
+		return p.Next()
+	}
+	return max(p.Next(), p.End-p.Lag)
+}
 
 // topicGone is the Error of a partition whose topic was deleted.
 const topicGone = "the topic does not exist"
@@ -129,26 +189,6 @@ func (s *LagSum) Lag() int64 {
 	return s.known
 }
 
-// GroupNames returns the names of all consumer groups; Kafka's share and streams groups have no committed offsets. If some nodes do not respond, it returns those of the others with an error.
-func (c *Client) GroupNames(ctx context.Context) ([]string, error) {
-	var listed kadm.ListedGroups
-	within, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
-	defer cancel()
-	err := Retry(within, func() (err error) {
-		listed, err = c.admin.ListGroups(ctx)
-		return err
-	})
-	for name, g := range listed {
-		if g.ProtocolType == "share" || g.ProtocolType == "streams" {
-			delete(listed, name)
-		}
-	}
-	if err == nil {
-		_, err = c.coordinatorsOffline(ctx, metadata.OffsetsTopic)
-	}
-	return listed.Groups(), Explain("list groups", err)
-}
-
 // Groups returns the named groups, or all if no names are given, with their lag as of now, sorted by name. A group that does not exist has the
 // state Dead. If some nodes do not respond, the groups of the others are returned with an error.
 func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]Group, error) {
@@ -162,19 +202,10 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 	if err != nil {
 		return nil, err
 	}
-	fetched := c.admin.FetchManyOffsets(ctx, names...)
+	c.readOffsets(ctx, groups)
 	topics := map[string]bool{}
 	for i := range groups {
-		g := &groups[i]
-		f := fetched[g.Name]
-		if f.Err != nil && g.Error == "" && !errors.Is(f.Err, kerr.GroupIDNotFound) {
-			g.Error, g.err = "read committed offsets: "+Cause(f.Err), f.Err
-		}
-		if err := f.Fetched.Error(); err != nil && g.Error == "" && !Missing(err) {
-			g.Error, g.err = "read committed offsets: "+Cause(err), err
-		}
-		g.place(f.Fetched)
-		for _, p := range g.Partitions {
+		for _, p := range groups[i].Partitions {
 			topics[p.Topic] = true
 		}
 	}
@@ -182,6 +213,7 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 		if err := c.measureLag(ctx, now, groups, slices.Sorted(maps.Keys(topics))); err != nil {
 			return nil, err
 		}
+		c.correctShareLag(ctx, groups)
 	}
 	c.findHiddenOffsets(ctx, groups)
 	for i := range groups {
@@ -190,14 +222,64 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 	return groups, partial
 }
 
+// readOffsets sets the partitions of groups, with their committed offsets or start offsets.
+func (c *Client) readOffsets(ctx context.Context, groups []Group) {
+	var committing, sharing []string
+	for i := range groups {
+		if g := &groups[i]; g.Type == ShareGroup {
+			sharing = append(sharing, g.Name)
+		} else {
+			committing = append(committing, g.Name)
+		}
+	}
+	fetched, shared := c.admin.FetchManyOffsets(ctx, committing...), c.shareOffsets(ctx, sharing)
+	for i := range groups {
+		g := &groups[i]
+		offsets, err := fetched[g.Name].Fetched, fetched[g.Name].Err
+		if s := shared[g.Name]; g.Type == ShareGroup {
+			offsets, err, g.hidden = s.starts, s.err, !s.complete
+		}
+		if err == nil && !Missing(offsets.Error()) {
+			err = offsets.Error()
+		}
+		if err != nil && g.Error == "" && !errors.Is(err, kerr.GroupIDNotFound) {
+			g.Error, g.err = "read "+g.OffsetsNoun()+": "+Cause(err), err
+		}
+		g.place(offsets)
+	}
+}
+
+// CountGroupsOf returns how many of at most limit groups have an offset in a topic. It returns 0 if the cluster has more groups, or if they
+// cannot be listed.
+func (c *Client) CountGroupsOf(ctx context.Context, topic string, limit int) (n int) {
+	listed, err := c.listGroupsOnce(ctx)
+	if err != nil || len(listed) > limit {
+		return 0
+	}
+	groups := make([]Group, len(listed))
+	for i, l := range listed {
+		groups[i].Name, groups[i].Type = l.Name, l.Type
+	}
+	c.readOffsets(ctx, groups)
+	for i := range groups {
+		if slices.ContainsFunc(groups[i].Partitions, func(p GroupPartition) bool { return p.Topic == topic && p.Committed >= 0 }) {
+			n++
+		}
+	}
+	return n
+}
+
 // findHiddenOffsets marks the groups that may have offsets in topics that this client may not describe. OffsetFetch leaves them out.
 func (c *Client) findHiddenOffsets(ctx context.Context, groups []Group) {
-	if v, _ := c.Visibility(ctx); !v.TopicsFiltered {
-		return
-	}
+	v, _ := c.Visibility(ctx)
 	req, byName := kmsg.NewPtrOffsetFetchRequest(), map[string]*Group{}
 	for i := range groups {
-		if g := &groups[i]; g.Error == "" {
+		switch g := &groups[i]; {
+		case g.MembersHidden:
+			g.hidden = true
+		case !v.TopicsFiltered || g.Error != "":
+			g.hidden = false
+		case g.Type != ShareGroup: // of which readOffsets has asked it
 			asked := kmsg.NewOffsetFetchRequestGroup()
 			asked.Group = g.Name
 			chronikapi.AskForHiddenOffsets(&asked)
@@ -216,80 +298,6 @@ func (c *Client) findHiddenOffsets(ctx context.Context, groups []Group) {
 			}
 		}
 	}
-}
-
-// shardErrorOf returns the error of the part of a DescribeGroups request that contained a group.
-func shardErrorOf(err error, group string) error {
-	if parts, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		for _, e := range parts.Errs {
-			if req, ok := e.Req.(*kmsg.DescribeGroupsRequest); ok && slices.Contains(req.Groups, group) {
-				return e.Err
-			}
-		}
-	}
-	return err
-}
-
-// describeGroups reads states and members. Groups of the protocol of KIP-848 have a request of their own.
-func (c *Client) describeGroups(ctx context.Context, names []string) ([]Group, error) {
-	classic, err := c.admin.DescribeGroups(ctx, names...)
-	if len(classic) == 0 && err != nil {
-		return nil, Explain("describe groups", err)
-	}
-	var others []string
-	for _, n := range names {
-		if d, ok := classic[n]; !ok || d.Err != nil || len(d.Members) == 0 && d.State != "Empty" {
-			others = append(others, n)
-		}
-	}
-	var newer kadm.DescribedConsumerGroups
-	if len(others) > 0 {
-		newer, _ = c.admin.DescribeConsumerGroups(ctx, others...) // clusters without this protocol do not have the request
-	}
-	groups := make([]Group, 0, len(names))
-	for _, n := range names {
-		d, ok := classic[n]
-		if newer, found := newer[n]; found && newer.Err == nil {
-			groups = append(groups, consumerGroup(newer))
-			continue
-		}
-		g := Group{Name: n, State: d.State, Protocol: d.ProtocolType, Coordinator: d.Coordinator.NodeID, Members: []GroupMember{}}
-		switch {
-		case !ok:
-			g.State, g.Coordinator, g.Error, g.err = "Unknown", -1, "its coordinator did not answer", shardErrorOf(err, n)
-			if isDenied(g.err) {
-				g.Error = Cause(g.err)
-			}
-		case errors.Is(d.Err, kerr.GroupIDNotFound):
-			g.State = "Dead"
-		case d.Err != nil:
-			g.State, g.Error, g.err = "Unknown", Cause(d.Err), d.Err
-		}
-		for _, m := range d.Members {
-			member := GroupMember{ID: m.MemberID, InstanceID: deref(m.InstanceID), ClientID: m.ClientID, Host: m.ClientHost, assigned: kadm.TopicsSet{}}
-			if a, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range a.Topics {
-					member.assigned.Add(t.Topic, t.Partitions...)
-				}
-			}
-			if j, ok := m.Join.AsConsumer(); ok {
-				member.topics = j.Topics
-			}
-			g.Members = append(g.Members, member)
-		}
-		groups = append(groups, g)
-	}
-	slices.SortFunc(groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
-	return groups, nil
-}
-
-func consumerGroup(d kadm.DescribedConsumerGroup) Group {
-	g := Group{Name: d.Group, State: d.State, Protocol: "consumer", Coordinator: d.Coordinator.NodeID, Members: []GroupMember{}}
-	for _, m := range d.Members {
-		g.Members = append(g.Members, GroupMember{ID: m.MemberID, InstanceID: deref(m.InstanceID), ClientID: m.ClientID, Host: m.ClientHost,
-			topics: m.SubscribedTopics, assigned: m.Assignment})
-	}
-	return g
 }
 
 // place sets the partitions of the group: those with a committed offset and those that are assigned to a member.
@@ -312,20 +320,24 @@ func (g *Group) place(committed kadm.OffsetResponses) {
 		switch {
 		case o.Err != nil:
 			entry(o.Topic, o.Partition).Error = Cause(o.Err)
-		case o.At >= 0:
+		case o.At >= 0 || g.Type == ShareGroup: // which lists a partition before it has a start offset
 			entry(o.Topic, o.Partition).Committed = o.At
 		}
 	})
 	for i := range g.Members {
 		m := &g.Members[i]
-		m.assigned.Each(func(topic string, partition int32) {
-			m.Partitions++
-			if topic == "" {
-				return // the broker named the topic only by its id
+		for topic, partitions := range m.Assignment {
+			m.Partitions += len(partitions)
+			for _, partition := range partitions {
+				p := entry(topic, partition)
+				if p.Members == 0 {
+					p.ClientID, p.Host = m.ClientID, m.Host
+				}
+				if g.Type == ShareGroup {
+					p.Members++
+				}
 			}
-			p := entry(topic, partition)
-			p.ClientID, p.Host = m.ClientID, m.Host
-		})
+		}
 	}
 }
 
@@ -358,7 +370,7 @@ func (g *Group) Topics() []string {
 		set[p.Topic] = true
 	}
 	for _, m := range g.Members {
-		for _, t := range m.topics {
+		for _, t := range m.Topics {
 			set[t] = true
 		}
 	}

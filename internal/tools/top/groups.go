@@ -16,7 +16,7 @@ const (
 	groupSeries = 60
 )
 
-// GroupRate is a consumer group with its rates and the trend of its lag.
+// GroupRate is a group with its rates and the trend of its lag.
 type GroupRate struct {
 	metaclient.Group
 	forecast
@@ -95,7 +95,7 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 			continue
 		}
 		if o := &old.Partitions[k]; o.End >= 0 && p.End >= o.End && p.Next() >= o.Next() { // else the topic was replaced, or the group was reset
-			f.read, f.written = float64(p.Next()-o.Next())/since.Seconds(), float64(p.End-o.End)/since.Seconds()
+			f.read, f.written = float64(max(0, p.Progress()-o.Progress()))/since.Seconds(), float64(p.End-o.End)/since.Seconds()
 			r.read, r.written = r.read+f.read, r.written+f.written
 		}
 		f.left = caughtUpIn(p.Lag, p.BehindMs, f.read, f.written)
@@ -117,7 +117,7 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 	if r.LagError != "" {
 		r.left = -1
 	}
-	if r.Lag > 0 && len(r.Members) == 0 && r.read <= 0 { // nobody reads, however new the records are
+	if r.Lag > 0 && !r.HasMembers() && r.read <= 0 { // nobody reads, however new the records are
 		r.left = -1
 		for i := range r.forecasts {
 			if r.Group.Partitions[i].Lag > 0 {

@@ -77,7 +77,7 @@ func init() {
 		{[]string{"pgdown"}, "", "", do(func(m *model) { m.scrollFindings(m.page()) }), screenFindings},
 		{[]string{"r"}, "r", "newest records of the topic, live", do((*model).topicRecords), screenTopics},
 		{[]string{"enter"}, "enter", "open a topic; again: its history", do((*model).enterTopic), screenTopics},
-		{[]string{"c"}, "c", "consumer groups of the topic", do((*model).topicGroups), screenTopics},
+		{[]string{"c"}, "c", "groups of the topic", do((*model).topicGroups), screenTopics},
 		{[]string{"h"}, "h", "history of the topic", do((*model).topicEvents), screenTopics},
 		{[]string{"enter"}, "enter", "open a group: its lag in each partition", do((*model).enterGroup), screenGroups},
 		{[]string{"w"}, "w", "what is wrong: all findings and next steps", do((*model).showFindings), 0},

@@ -49,7 +49,7 @@ var screens = []screenInfo{
 	{screenOverview, "overview", "overview"},
 	{screenNodes, "nodes", "nodes, disks and operations"},
 	{screenTopics, "topics", "topics, their partitions and replicas"},
-	{screenGroups, "groups", "consumer groups and open transactions"},
+	{screenGroups, "groups", "consumer and share groups, and open transactions"},
 	{screenMetadata, "metadata", "metadata, live"},
 	{screenLatency, "latency", "latency of requests and syncs"},
 }

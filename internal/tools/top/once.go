@@ -44,8 +44,9 @@ type onceGroup struct {
 	// RecordsAtRisk are deleted by retention before they are read, the first one in LossInMs.
 	RecordsAtRisk int64 `json:"recordsAtRisk"`
 	LossInMs      int64 `json:"lossInMs"`
-	// LagError hides the field of Group, so that it comes last.
+	// LagError and GroupDetails hide the fields of Group, so that they come last.
 	LagError string `json:"lagError,omitempty"`
+	metaclient.GroupDetails
 }
 
 // onceLatency is one kind of latency on one node, with percentiles in microseconds.
@@ -86,7 +87,7 @@ func newOnceDoc(s *Snapshot) onceDoc {
 		d.Topics = append(d.Topics, onceTopic{t.TopicGauge, t.Rate})
 	}
 	for _, g := range s.Groups {
-		d.Groups = append(d.Groups, onceGroup{g.Group, g.read, g.written, milliseconds(g.left), g.atRisk, milliseconds(g.lossIn), g.LagError})
+		d.Groups = append(d.Groups, onceGroup{g.Group, g.read, g.written, milliseconds(g.left), g.atRisk, milliseconds(g.lossIn), g.LagError, g.GroupDetails})
 	}
 	for _, n := range s.Latencies {
 		for i, k := range latencyKinds {

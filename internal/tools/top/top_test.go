@@ -117,7 +117,8 @@ func gaugesAt(s int) *Gauges {
 func groupsAt(s int64) *Gauges {
 	group := func(name, state string, end, committed, behindMs int64, members int) metaclient.Group {
 		lag := end - committed
-		return metaclient.Group{Name: name, State: state, Protocol: "consumer", Lag: lag, BehindMs: behindMs, Members: make([]metaclient.GroupMember, members),
+		types := map[string]metaclient.GroupType{"audit": metaclient.ClassicGroup, "billing": metaclient.ConsumerGroup, "search": metaclient.ShareGroup}
+		return metaclient.Group{GroupDetails: metaclient.GroupDetails{Type: types[name]}, Name: name, State: state, Protocol: "consumer", Lag: lag, BehindMs: behindMs, Members: make([]metaclient.GroupMember, members),
 			Partitions: []metaclient.GroupPartition{{Topic: "orders", Committed: committed, End: end, Lag: lag, BehindMs: behindMs, ClientID: name + "-1", Host: "10.0.1.7"}}}
 	}
 	end := 1_000_000 + 12_000*s
@@ -375,6 +376,7 @@ func TestKeys(t *testing.T) {
 		{"and return twice", []string{"3", "enter", "enter", "esc"}, func(m *model) bool { return m.screen == screenTopics && m.item == "orders" && m.filter.empty() }},
 		{"a digit forgets the way", []string{"3", "enter", "3", "esc"}, func(m *model) bool { return m.screen == screenTopics && m.item == "" }},
 		{"groups of a topic", []string{"3", "enter", "c"}, func(m *model) bool { return m.screen == screenGroups && m.groupList.size() == 3 }},
+		{"groups of a type", []string{"4", "/", "t", "y", "p", "e", ":", "s", "h", "enter"}, func(m *model) bool { return m.groupList.size() == 1 }},
 		{"groups of another topic", []string{"3", "end", "c"}, func(m *model) bool { return m.screen == screenGroups && m.groupList.size() == 0 }},
 		{"open a group", []string{"4", "end", "enter"}, func(m *model) bool { return m.item == "billing" && m.positionList.size() == 1 }},
 		{"leave a group", []string{"3", "enter", "c", "enter", "esc", "esc"}, func(m *model) bool { return m.screen == screenTopics && m.item == "orders" }},

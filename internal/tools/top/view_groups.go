@@ -24,7 +24,7 @@ func newGroupList() list[GroupRate] {
 func (m *model) selectGroups() []GroupRate {
 	var out []GroupRate
 	for _, g := range m.activity().Groups {
-		if m.filter.empty() || m.filter.matchRow(g.Name, "state", g.State, "topic", strings.Join(g.Topics(), "\n")) {
+		if m.filter.empty() || m.filter.matchRow(g.Name, "state", g.State, "type", string(g.Type), "topic", strings.Join(g.Topics(), "\n")) {
 			out = append(out, g)
 		}
 	}
@@ -68,9 +68,11 @@ func (m *model) selectPositions() []positionRow {
 	return out
 }
 
-var groupTable = []column{{title: "GROUP", name: true, width: 16, grow: true, most: 50}, {title: "STATE", width: 12, priority: 5}, {title: "MEMBERS", width: 7, right: true, priority: 7}, {title: "LAG", width: 11, right: true},
-	{title: "BEHIND", width: 7, right: true, priority: 1}, {title: "TREND", width: 12, priority: 4}, {title: "READ/S", width: 9, right: true, priority: 8}, {title: "WRITTEN/S", width: 9, right: true, priority: 9},
-	{title: "CAUGHT UP", width: 9, right: true, priority: 2}, {title: "DELETED UNREAD", width: 16, right: true, priority: 3}}
+// groupTable shows type, state, lag and rates in 80 columns. groupSummary has the rest for the selected group.
+var groupTable = []column{{title: "GROUP", name: true, width: 16, grow: true, most: 50}, {title: "TYPE", width: 8, priority: 3}, {title: "STATE", width: 13, priority: 2},
+	{title: "MEMBERS", width: 7, right: true, priority: 9}, {title: "LAG", width: 13, right: true}, {title: "BEHIND", width: 7, right: true, priority: 1}, {title: "TREND", width: 12, priority: 8},
+	{title: "READ/S", width: 6, right: true, priority: 4}, {title: "WRITTEN/S", width: 9, right: true, priority: 5},
+	{title: "CAUGHT UP", width: 9, right: true, priority: 7}, {title: "DELETED UNREAD", width: 16, right: true, priority: 6}}
 
 // groupsView shows all groups and the open transactions, or the open group.
 func (m *model) groupsView(t theme, width, height int) []string {
@@ -90,14 +92,52 @@ func (m *model) groupsView(t theme, width, height int) []string {
 	if m.groupList.size() == 0 {
 		return append(append(out, " "+t.dim.Render(m.nothing("no groups"))), below...)
 	}
-	groups, at := m.groupList.window(height - len(out) - 1 - len(below))
+	groups, at := m.groupList.window(height - len(out) - 2 - len(below))
 	var rows [][]cell
 	for i := range groups {
 		g := &groups[i]
-		rows = append(rows, []cell{{printable(g.Name), t.plain}, t.groupState(&g.Group), {count(len(g.Members)), t.plain}, {lagText(g.Lag, g.LagError != ""), t.plain}, {behindTime(g.BehindMs), t.plain},
-			{t.spark(g.Series, 12), t.accent}, t.rate(g.read, false), t.rate(g.written, false), t.caughtUp(g.Lag, &g.forecast), t.risk(g.deleted(), &g.forecast)})
+		members, lag, risk := count(len(g.Members)), cell{lagText(g.Lag, g.LagError != ""), t.plain}, t.risk(g.deleted(), &g.forecast)
+		if g.MembersHidden {
+			members = "-"
+		}
+		if g.Lag >= 0 && (g.deleted() > 0 || g.atRisk > 0) { // a narrow table has no column for it
+			lag = cell{t.glyphs.warn + " " + lag.text, risk.style}
+		}
+		rows = append(rows, []cell{{printable(g.Name), t.plain}, {orDash(string(g.Type)), t.plain}, t.groupState(&g.Group), {members, t.plain}, lag, {behindTime(g.BehindMs), t.plain},
+			{t.spark(g.Series, 12), t.accent}, t.shortRate(g.read), t.shortRate(g.written), t.caughtUp(g.Lag, &g.forecast), risk})
 	}
-	return append(append(out, t.table(groupTable, rows, width, at)...), below...)
+	out = append(out, t.table(groupTable, rows, width, at)...)
+	if g := m.groupList.current(); g != nil {
+		out = append(out, " "+t.dim.Render(cut(t.groupSummary(g), width-1)))
+	}
+	return append(out, below...)
+}
+
+// shortRate formats a rate in six columns.
+func (t theme) shortRate(v float64) cell {
+	if v >= 99_999.5 {
+		return cell{cli.Rate(v), t.plain}
+	}
+	return t.rate(v, false)
+}
+
+// groupSummary describes the selected group in a line, with the most urgent fact first.
+func (t theme) groupSummary(g *GroupRate) string {
+	var facts []string
+	if g.deleted() > 0 || g.atRisk > 0 {
+		facts = append(facts, t.glyphs.warn+" deleted unread: "+t.risk(g.deleted(), &g.forecast).text)
+	}
+	if when := t.caughtUp(g.Lag, &g.forecast).text; when != "-" {
+		facts = append(facts, "caught up: "+when)
+	}
+	facts = append(facts, g.MembersText())
+	if g.Epoch != nil {
+		facts = append(facts, fmt.Sprintf("epoch %d", *g.Epoch))
+	}
+	if g.Assignor != "" {
+		facts = append(facts, "assignor "+printable(g.Assignor))
+	}
+	return strings.Join(facts, " "+t.glyphs.dot+" ")
 }
 
 // groupTrouble describes what could not be read, and that the groups are out of date.
@@ -186,19 +226,25 @@ func (m *model) groupView(t theme, width, height int) []string {
 	if g == nil {
 		return []string{t.section("GROUP "+printable(m.item), "", width), " " + t.dim.Render("this group does not exist any more (esc returns)")}
 	}
-	note := fmt.Sprintf("%s %s %s %s %s", g.State, t.glyphs.dot, cli.Plural(len(g.Members), "member"), t.glyphs.dot, cli.Plural(m.positionList.size(), "partition")+" "+m.positionList.by())
+	note := fmt.Sprintf("%s %s %s %s %s", g.State, t.glyphs.dot, g.MembersText(), t.glyphs.dot, cli.Plural(m.positionList.size(), "partition")+" "+m.positionList.by())
+	if g.Type != "" {
+		note = fmt.Sprintf("%s %s %s", g.Type, t.glyphs.dot, note)
+	}
 	out := append([]string{t.section("GROUP "+cutMiddle(printable(g.Name), width/2), note, width)}, m.groupTrouble(t, width)...)
 	if g.Error != "" {
 		out = append(out, t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(g.Error), width)))
 	}
 	if m.positionList.size() == 0 {
-		return append(out, " "+t.dim.Render(m.nothing("no committed offsets")))
+		return append(out, " "+t.dim.Render(m.nothing("no "+g.OffsetsNoun())))
 	}
 	positions, at := m.positionList.window(height - len(out) - 1)
 	var rows [][]cell
 	for i := range positions {
 		p := &positions[i]
 		reader := cell{orDash(strings.TrimSpace(p.ClientID + " " + p.Host)), t.dim}
+		if p.Members > 1 {
+			reader.text = cli.Plural(p.Members, "member")
+		}
 		if p.Error != "" {
 			reader = cell{printable(p.Error), t.warn}
 		}

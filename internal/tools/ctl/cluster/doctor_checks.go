@@ -132,18 +132,24 @@ func checkLeaders(x *examination) diagnosis {
 
 // checkOffsetsTopic finds a cluster of several nodes whose groups lose their coordinator if a single node fails.
 func checkOffsetsTopic(x *examination) diagnosis {
-	const topic = "__consumer_offsets"
-	want, fewest := min(3, len(x.status.Nodes)), math.MaxInt
-	for _, p := range x.status.AllPartitions() {
-		if p.Topic == topic {
-			fewest = min(fewest, len(p.Replicas))
+	var found, next []string
+	want, seen := min(3, len(x.status.Nodes)), false
+	for _, t := range []struct{ topic, groups string }{{"__consumer_offsets", "groups"}, {"__share_group_state", "share groups"}} {
+		fewest := math.MaxInt
+		for _, p := range x.status.AllPartitions() {
+			if p.Topic == t.topic {
+				fewest, seen = min(fewest, len(p.Replicas)), true
+			}
+		}
+		if fewest < want {
+			found = append(found, fmt.Sprintf("%s has partitions with %s: %s stop when a node is down", t.topic, cli.Plural(fewest, "replica"), t.groups))
+			next = append(next, cli.Ctl("topic alter", t.topic).With("-r", want).String())
 		}
 	}
-	if fewest >= want {
-		return judgePart(x.status.Gap == nil || fewest < math.MaxInt, "", "", nil)
+	if len(found) == 0 {
+		return judgePart(x.status.Gap == nil || seen, "", "", nil)
 	}
-	return judge(checkProblem, cli.Ctl("topic alter", topic).With("-r", want).String(),
-		[]string{fmt.Sprintf("%s has partitions with %s: groups stop when a node is down", topic, cli.Plural(fewest, "replica"))})
+	return judge(checkProblem, strings.Join(next, "\n"), found)
 }
 
 // checkRetention finds groups whose next record will soon be deleted.

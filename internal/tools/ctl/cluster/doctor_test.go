@@ -58,3 +58,11 @@ func TestDocumentListsTheChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestShareStateNeedsReplicasToo(t *testing.T) {
+	x := &examination{status: &health.Status{Nodes: make([]health.Node, 3),
+		Partitions: []health.Partition{{Topic: "__consumer_offsets", Replicas: []int32{1, 2, 3}}, {Topic: "__share_group_state", Replicas: []int32{1}}}}}
+	if d := checkOffsetsTopic(x); d.Result != checkProblem || d.Next != "chronikctl topic alter __share_group_state -r 3" {
+		t.Errorf("%+v", d)
+	}
+}

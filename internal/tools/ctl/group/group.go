@@ -17,20 +17,22 @@ import (
 )
 
 func NewCommand(app *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "group", Aliases: []string{"groups"}, Short: "Show the lag of consumer groups, and change their offsets"}
+	cmd := &cobra.Command{Use: "group", Aliases: []string{"groups"}, Short: "Show the lag of consumer and share groups, and change their offsets"}
 	cmd.AddCommand(groupListCommand(app), groupDescribeCommand(app), groupWatchCommand(app), groupSeekCommand(app), groupDeleteCommand(app), groupDeleteOffsetsCommand(app))
 	return cmd
 }
 
 func groupListCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
+	var typeNames []string
 	cmd := &cobra.Command{
-		Use: "list [PATTERN...]", Aliases: []string{"ls"}, Short: "List consumer groups with their lag",
-		Long: `List consumer groups with their lag.
+		Use: "list [PATTERN...]", Aliases: []string{"ls"}, Short: "List groups with their type and lag",
+		Long: `List groups with their type and lag.
 
+TYPE is classic, consumer (KIP-848) or share (KIP-932).
 LAG is the number of records that a group has not read, and BEHIND the age of the oldest of them.
 If a partition is offline or hidden from this user, LAG is a lower bound (500+) or unknown (-), and the exit code is 5.`,
-		Example:           "  chronikctl group list\n  chronikctl group list 'billing*' -o json",
+		Example:           "  chronikctl group list\n  chronikctl group list 'billing*' -o json\n  chronikctl group list --type consumer,share",
 		ValidArgsFunction: command.CompleteGroups(app),
 		RunE: func(cmd *cobra.Command, patterns []string) error {
 			for _, p := range patterns {
@@ -38,29 +40,54 @@ If a partition is offline or hidden from this user, LAG is a lower bound (500+) 
 					return cli.Usagef("pattern %q: %v", p, err)
 				}
 			}
-			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
-				names, partial := c.GroupNames(ctx)
-				if len(names) == 0 && partial != nil {
-					return partial
-				}
-				names = slices.DeleteFunc(names, func(n string) bool { return !command.MatchesAny(n, patterns) })
-				groups := []metaclient.Group{}
-				if len(names) > 0 {
-					var err error
-					if groups, err = c.Groups(ctx, app.Now(), names...); err != nil {
-						return err
-					}
-				}
-				if err := app.Print(&out, groupListView(groups, out.Human())); err != nil {
+			var types []metaclient.GroupType
+			for _, name := range typeNames {
+				t, err := metaclient.ParseGroupType("--type", name)
+				if err != nil {
 					return err
 				}
-				command.NoteFiltered(ctx, app, c, command.Groups)
-				return command.Partly(cmp.Or(partial, metaclient.UnknownLag(groups)))
+				types = append(types, t)
+			}
+			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
+				return listGroups(ctx, app, c, &out, patterns, types)
 			})
 		},
 	}
 	out.Register(cmd)
+	cmd.Flags().StringSliceVar(&typeNames, "type", nil, "only groups of these `types`: classic, consumer, share")
+	_ = cmd.RegisterFlagCompletionFunc("type", command.CompleteList(completeTypes))
 	return cmd
+}
+
+var completeTypes = cobra.FixedCompletions(metaclient.GroupTypeNames, cobra.ShellCompDirectiveNoFileComp)
+
+func listGroups(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, patterns []string, types []metaclient.GroupType) error {
+	listed, partial := c.ListGroups(ctx)
+	if len(listed) == 0 && partial != nil {
+		return partial
+	}
+	var names []string
+	typeOf := map[string]metaclient.GroupType{}
+	for _, g := range listed {
+		if command.MatchesAny(g.Name, patterns) && (len(types) == 0 || slices.Contains(types, g.Type)) {
+			names, typeOf[g.Name] = append(names, g.Name), g.Type
+		}
+	}
+	groups := []metaclient.Group{}
+	if len(names) > 0 {
+		var err error
+		if groups, err = c.Groups(ctx, app.Now(), names...); err != nil {
+			return err
+		}
+	}
+	for i := range groups {
+		groups[i].Type = cmp.Or(groups[i].Type, typeOf[groups[i].Name]) // of a group that could not be described
+	}
+	if err := app.Print(out, groupListView(groups, out.Human())); err != nil {
+		return err
+	}
+	command.NoteFiltered(ctx, app, c, command.Groups)
+	return command.Partly(cmp.Or(partial, metaclient.UnknownLag(groups)))
 }
 
 // groupState returns the state of a group with its severity.
@@ -90,12 +117,17 @@ func lagText(g *metaclient.Group) string {
 // groupListView marks a lower bound in the column LAG for people, and only in the column ERROR for programs.
 func groupListView(groups []metaclient.Group, human bool) cli.View {
 	grid := &cli.Grid{Empty: "no groups", Columns: []cli.Column{{Title: "GROUP"}, {Title: "STATE"}, {Title: "MEMBERS", Right: true}, {Title: "TOPICS", Right: true},
-		{Title: "LAG", Right: true}, {Title: "BEHIND", Plain: "behind_ms", Right: true}, {Title: "COORDINATOR", Right: true, Wide: true}, {Title: "PROTOCOL", Wide: true}, {Title: "ERROR", Wide: true}}}
+		{Title: "LAG", Right: true}, {Title: "BEHIND", Plain: "behind_ms", Right: true}, {Title: "COORDINATOR", Right: true, Wide: true}, {Title: "PROTOCOL", Wide: true}, {Title: "ERROR", Wide: true},
+		{Title: "TYPE"}}}
 	v := cli.View{Kind: "GroupList", Doc: groups, Table: grid}
 	for i := range groups {
 		g := &groups[i]
-		grid.Add(g.Name, groupState(g), len(g.Members), len(g.Topics()), command.AtLeast(command.CountOrDash(g.Lag), human && g.LagError != ""), command.BehindCell(g.BehindMs),
-			command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.LagError)
+		members := fmt.Sprint(len(g.Members))
+		if g.MembersHidden {
+			members = "-"
+		}
+		grid.Add(g.Name, groupState(g), members, len(g.Topics()), command.AtLeast(command.CountOrDash(g.Lag), human && g.LagError != ""), command.BehindCell(g.BehindMs),
+			command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.LagError, command.OrDash(string(g.Type)))
 		v.Names = append(v.Names, "group/"+g.Name)
 	}
 	return v
@@ -117,7 +149,12 @@ func groupDescribeCommand(app *cli.App) *cobra.Command {
 		Use: "describe GROUP...", Short: "Show the members, offsets and lag of groups by partition",
 		Long: `Show the members, offsets and lag of groups by partition.
 
-LAG is the number of records between the committed offset and the end of the partition, or all of its records if no offset is committed. BEHIND is the age of the next record to read.`,
+LAG is the number of records between the committed offset and the end of the partition, or all of its records if no offset is committed. BEHIND is the age of the next record to read.
+
+A share group has a start offset instead, below which it has finished all records. Its LAG leaves out later records that it has finished too.
+
+Consumer and share groups also show their epochs and members. TARGET is what a member will read when a rebalance is complete, and
+/EXPRESSION/ a subscription by regular expression. -o wide adds the ids of members, and the members of classic groups.`,
 		Example: "  chronikctl group describe billing\n  chronikctl group describe billing -o json",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteGroups(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -164,7 +201,7 @@ func groupDescribeView(groups []metaclient.Group, wide bool) cli.View {
 
 func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error {
 	state := groupState(g)
-	facts := []string{cli.Plural(len(g.Members), "member"), lagText(g)}
+	facts := []string{g.MembersText(), lagText(g)}
 	if g.Lag > 0 && g.LagError == "" {
 		facts = append(facts, command.Behind(g.BehindMs)+" behind")
 	}
@@ -174,29 +211,40 @@ func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error
 	if _, err := fmt.Fprintf(w, "%s   %s   %s\n", st.Bold("group "+cli.Printable(g.Name)), st.Mark(state.Level, state.Text), st.Dim(strings.Join(facts, " · "))); err != nil {
 		return err
 	}
+	if facts := typeFacts(g); len(facts) > 0 {
+		fmt.Fprintln(w, st.Dim(strings.Join(facts, " · ")))
+	}
 	if g.Error != "" {
 		fmt.Fprintln(w, st.Mark(cli.LevelBad, cli.Printable(g.Error)))
 	}
 	grid := groupGrid(false)
-	if addGroupPartitions(grid, g, false); g.LagError != "" {
-		grid.Empty = "no committed offsets could be read"
+	addGroupPartitions(grid, g, false)
+	grid.Empty = noOffsets(g)
+	if g.Type == metaclient.ShareGroup {
+		titles := map[string]string{"COMMITTED": "START OFFSET", "START": "LOG START"}
+		for i, column := range grid.Columns {
+			grid.Columns[i].Title = cmp.Or(titles[column.Title], column.Title)
+		}
 	}
 	if err := grid.Write(w, st, wide); err != nil {
 		return err
 	}
-	for _, m := range g.Members {
-		if m.Partitions == 0 {
-			fmt.Fprintf(w, "%s\n", st.Dim(fmt.Sprintf("member %s at %s has no partition", cli.Printable(m.ClientID), cli.Printable(m.Host))))
-		}
+	return writeMembers(w, st, g, wide)
+}
+
+// noOffsets returns the text in place of an empty table of partitions.
+func noOffsets(g *metaclient.Group) string {
+	if g.LagError != "" {
+		return "no " + g.OffsetsNoun() + " could be read"
 	}
-	return nil
+	return "no " + g.OffsetsNoun()
 }
 
 func groupGrid(withGroup bool) *cli.Grid {
 	g := &cli.Grid{Empty: "no committed offsets", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITION", Right: true}, {Title: "COMMITTED", Right: true},
 		{Title: "END", Right: true}, {Title: "LAG", Right: true}, {Title: "BEHIND", Plain: "behind_ms", Right: true}, {Title: "CLIENT"}, {Title: "HOST"}, {Title: "NOTE"}, {Title: "START", Right: true, Wide: true}}}
 	if withGroup {
-		g.Columns = append([]cli.Column{{Title: "GROUP"}}, g.Columns...)
+		g.Columns = slices.Concat([]cli.Column{{Title: "GROUP"}}, g.Columns, []cli.Column{{Title: "TYPE"}})
 	}
 	return g
 }
@@ -204,22 +252,28 @@ func groupGrid(withGroup bool) *cli.Grid {
 func addGroupPartitions(grid *cli.Grid, g *metaclient.Group, withGroup bool) {
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
-		row := []any{p.Topic, p.Partition, command.CountOrDash(p.Committed), command.CountOrDash(p.End), command.CountOrDash(p.Lag), command.BehindCell(p.BehindMs), command.OrDash(p.ClientID), command.OrDash(p.Host),
-			partitionNote(p), command.CountOrDash(p.Start)}
+		client, host := p.ClientID, p.Host
+		if p.Members > 1 && !withGroup {
+			client, host = cli.Plural(p.Members, "member"), ""
+		}
+		row := []any{p.Topic, p.Partition, command.CountOrDash(p.Committed), command.CountOrDash(p.End), command.CountOrDash(p.Lag), command.BehindCell(p.BehindMs), command.OrDash(client), command.OrDash(host),
+			partitionNote(g, p), command.CountOrDash(p.Start)}
 		if withGroup {
-			row = append([]any{g.Name}, row...)
+			row = slices.Concat([]any{g.Name}, row, []any{command.OrDash(string(g.Type))})
 		}
 		grid.Add(row...)
 	}
 }
 
 // partitionNote explains what is unusual about a group's position.
-func partitionNote(p *metaclient.GroupPartition) cli.Cell {
+func partitionNote(g *metaclient.Group, p *metaclient.GroupPartition) cli.Cell {
 	switch {
 	case p.Error != "":
 		return cli.Cell{Text: p.Error, Level: cli.LevelBad}
 	case p.DeletedUnread > 0:
 		return cli.Cell{Text: cli.Plural(p.DeletedUnread, "record") + " deleted before the group read them", Level: cli.LevelWarn}
+	case p.Committed < 0 && g.Type == metaclient.ShareGroup:
+		return cli.Cell{Text: "no start offset yet"}
 	case p.Committed < 0 && p.Lag > 0:
 		return cli.Cell{Text: "no committed offset", Level: cli.LevelWarn}
 	case p.Committed > p.End && p.End >= 0:

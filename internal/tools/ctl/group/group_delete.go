@@ -17,8 +17,8 @@ func groupDeleteCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var change cli.Change
 	cmd := &cobra.Command{
-		Use: "delete GROUP...", Aliases: []string{"rm"}, Short: "Delete groups with their committed offsets",
-		Long: `Delete groups with their committed offsets.
+		Use: "delete GROUP...", Aliases: []string{"rm"}, Short: "Delete groups of any type with their offsets",
+		Long: `Delete groups of any type with their offsets.
 
 A group with active members is not deleted. Records are not affected.`,
 		Example: "  chronikctl group delete billing --dry-run\n  chronikctl group delete billing --yes",
@@ -94,10 +94,12 @@ func groupDeleteOffsetsCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var change cli.Change
 	cmd := &cobra.Command{
-		Use: "delete-offsets GROUP TOPIC[:PARTITIONS]...", Short: "Delete the committed offsets of a group in some topics",
+		Use: "delete-offsets GROUP TOPIC[:PARTITIONS]...", Short: "Delete the offsets of a group in some topics",
 		Long: `Delete the committed offsets of a group in some topics, such as those that it no longer reads.
 
-The cluster refuses topics to which active members have subscribed. ` + command.SelectionHelp,
+The cluster refuses topics to which active members have subscribed. ` + command.SelectionHelp + `
+
+A share group must have no members, and loses its start offsets in whole topics. It then begins where ` + metaclient.ShareResetSetting + ` says.`,
 		Example: "  chronikctl group delete-offsets billing payments --dry-run\n  chronikctl group delete-offsets billing payments:0 --yes",
 		Args:    cobra.MinimumNArgs(2), ValidArgsFunction: command.CompleteThen(command.CompleteGroups(app), command.CompleteTopics(app)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -128,16 +130,22 @@ func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, o
 	if err := requireOffsets(ctx, c, g, some); err != nil {
 		return err
 	}
+	sharing := g.Type == metaclient.ShareGroup
+	if sharing {
+		if err := checkShareDeletion(g, some); err != nil {
+			return err
+		}
+	}
 	set := kadm.TopicsSet{}
 	var results []command.ItemResult
 	for _, p := range g.Partitions {
-		if p.Committed >= 0 && some.Has(p.Topic, p.Partition) {
+		if (p.Committed >= 0 || sharing) && some.Has(p.Topic, p.Partition) {
 			set.Add(p.Topic, p.Partition)
-			results = append(results, command.ItemResult{Name: fmt.Sprintf("%s-%d", p.Topic, p.Partition), Result: "would be deleted", Detail: "offset " + cli.Count(p.Committed)})
+			results = append(results, command.ItemResult{Name: fmt.Sprintf("%s-%d", p.Topic, p.Partition), Result: "would be deleted", Detail: "offset " + command.CountOrDash(p.Committed)})
 		}
 	}
 	if len(results) == 0 {
-		return cli.Failf("group %s has no committed offsets in %s", name, strings.Join(some.Topics(), ", ")).WithNext("%s", cli.Ctl("group describe", name))
+		return cli.Failf("group %s has no %s in %s", name, g.OffsetsNoun(), strings.Join(some.Topics(), ", ")).WithNext("%s", cli.Ctl("group describe", name))
 	}
 	if !change.Yes && !change.DryRun {
 		for _, r := range results {
@@ -151,7 +159,7 @@ func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, o
 	if proceed {
 		ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
 		defer cancel()
-		resp, err := c.Admin().DeleteOffsets(ctx, name, set)
+		resp, err := c.DeleteOffsets(ctx, g, set)
 		if err != nil {
 			return metaclient.Explain("delete offsets of group "+name, err)
 		}
@@ -164,4 +172,15 @@ func deleteOffsets(parent context.Context, app *cli.App, c *metaclient.Client, o
 		}
 	}
 	return command.FinishNamed(app, out, "GroupDeleteOffsetsResult", "partition", results)
+}
+
+// checkShareDeletion returns an error unless the selected offsets of a share group can be deleted.
+func checkShareDeletion(g *metaclient.Group, some command.Selection) error {
+	for _, p := range g.Partitions {
+		if _, named := some[p.Topic]; named && !some.Has(p.Topic, p.Partition) {
+			return cli.Usagef("the offsets of share group %s can only be deleted in whole topics", g.Name).
+				WithNext("%s", cli.Ctl("group delete-offsets", g.Name, some.Topics()).With("--dry-run"))
+		}
+	}
+	return refuseActive(g, "the start offsets of a share group in use cannot be deleted")
 }

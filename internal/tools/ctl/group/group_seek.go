@@ -20,23 +20,28 @@ type seekOptions struct {
 	change  cli.Change
 	to      string
 	toGroup string
+	typ     metaclient.GroupType // empty: that of the group
 }
 
 func groupSeekCommand(app *cli.App) *cobra.Command {
 	var o seekOptions
 	cmd := &cobra.Command{
-		Use: "seek GROUP [TOPIC[:PARTITIONS]...] (--to POSITION | --to-group GROUP)", Short: "Set the committed offsets of a group",
+		Use: "seek GROUP [TOPIC[:PARTITIONS]...] (--to POSITION | --to-group GROUP)", Short: "Set the committed offsets of a group, or the start offsets of a share group",
 		Long: `Set the committed offsets of a group: in the given partitions, or in all in which the group has committed offsets.
 
 Positions: start, end, N (offset), @TIME, start+N, end-N, and +N or -N from the committed offset.
 TIME is -1h, a date, RFC 3339, or Unix seconds or milliseconds. ` + command.SelectionHelp + `
 
-The members of the group must be stopped first, because their next commit would undo the change.`,
+The members of the group must be stopped first, because their next commit would undo the change.
+
+A share group gets new start offsets, and forgets which later records it has delivered or finished. A group that does not exist is
+created, as a share group only with --type share. --to-group takes a group of any type.`,
 		Example: `  chronikctl group seek billing --to start --dry-run
   chronikctl group seek billing --to @-1h --yes
   chronikctl group seek billing orders:0 --to -100 --yes
   chronikctl group seek billing orders --to end --yes
-  chronikctl group seek billing-2 --to-group billing --yes`,
+  chronikctl group seek billing-2 --to-group billing --yes
+  chronikctl group seek workers orders --type share --to start --yes`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteThen(command.CompleteGroups(app), command.CompleteTopics(app)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			some, err := command.ParseSelection(args[1:])
@@ -45,6 +50,11 @@ The members of the group must be stopped first, because their next commit would 
 			}
 			if (o.to == "") == (o.toGroup == "") {
 				return cli.Usagef("specify either --to or --to-group").WithNext("%s", cli.Ctl("group seek", args).With("--to", "start").With("--dry-run"))
+			}
+			if cmd.Flags().Changed("type") {
+				if o.typ, err = metaclient.ParseGroupType("--type", string(o.typ)); err != nil {
+					return err
+				}
 			}
 			c, err := command.Connect(cmd.Context(), app)
 			if err != nil {
@@ -58,6 +68,8 @@ The members of the group must be stopped first, because their next commit would 
 	o.change.Register(cmd)
 	cmd.Flags().StringVar(&o.to, "to", "", "the new `position`")
 	cmd.Flags().StringVar(&o.toGroup, "to-group", "", "take the committed offsets of this `group`")
+	cmd.Flags().StringVar((*string)(&o.typ), "type", "", "the `type` of a group that does not exist yet: share, or else classic or consumer, which use the same offsets")
+	_ = cmd.RegisterFlagCompletionFunc("type", completeTypes)
 	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"start", "end", "@-1h"}, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("to-group", command.CompleteGroups(app))
 	return cmd
@@ -89,29 +101,15 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 	if err := g.Err(); err != nil {
 		return err
 	}
-	if o.toGroup == "" {
-		if err := requireOffsets(ctx, c, g, some); err != nil {
-			return err
-		}
-	}
-	if err := refuseActive(g, "their next commit would undo the change"); err != nil {
+	if err := checkSeek(ctx, app, c, o, g, some); err != nil {
 		return err
-	}
-	if len(g.Partitions) == 0 {
-		switch exists := g.State != "Dead"; {
-		case len(some) == 0 && o.toGroup == "" && exists:
-			return cli.Failf("group %s has no committed offsets, so the topics must be named", name).WithNext("%s", cli.Ctl("group seek", name, "TOPIC").With("--to", o.to))
-		case len(some) == 0 && o.toGroup == "":
-			return c.UnknownGroup(ctx, name)
-		}
-		app.Hintf("group %s does not exist yet: it will be created with these offsets", name)
 	}
 	rows, err := planSeek(ctx, app, c, o, g, some)
 	if err != nil {
 		return err
 	}
 	if len(rows) == 0 {
-		return cli.Failf("group %s has no committed offsets there", name).WithNext("%s", cli.Ctl("group describe", name))
+		return cli.Failf("group %s has no %s there", name, g.OffsetsNoun()).WithNext("%s", cli.Ctl("group describe", name))
 	}
 	if !o.change.Yes && !o.change.DryRun && app.InTTY {
 		if err := seekView(rows).Table.Write(app.Err, app.ErrStyle(), false); err != nil {
@@ -127,7 +125,49 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 	}
 	commit, done := app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer done()
-	return commitRows(commit, app, c, &o.out, name, rows)
+	return commitRows(commit, app, c, &o.out, g, rows)
+}
+
+// checkSeek returns an error if the offsets of a group cannot be set as asked. It sets the type of a group that does not exist yet.
+func checkSeek(ctx context.Context, app *cli.App, c *metaclient.Client, o *seekOptions, g *metaclient.Group, some command.Selection) error {
+	if g.Type.Excludes(o.typ) {
+		return cli.Failf("group %s is a %s group, and cannot become a %s group", g.Name, g.Type, o.typ).
+			WithNext("leave out --type, use another name, or delete the group first: %s", cli.Ctl("group delete", g.Name))
+	}
+	if o.toGroup == "" {
+		if err := requireOffsets(ctx, c, g, some); err != nil {
+			return err
+		}
+	}
+	why := "their next commit would undo the change"
+	if g.Type == metaclient.ShareGroup {
+		why = "the start offsets of a share group in use cannot be changed"
+	}
+	if err := refuseActive(g, why); err != nil || len(g.Partitions) > 0 {
+		return err
+	}
+	switch exists, unnamed := g.State != "Dead", len(some) == 0 && o.toGroup == ""; {
+	case unnamed && (exists || o.typ != ""):
+		next := cli.Ctl("group seek", g.Name, "TOPIC").With("--to", o.to)
+		if o.typ != "" {
+			next = next.With("--type", string(o.typ))
+		}
+		return cli.Failf("group %s has no %s, so the topics must be named", g.Name, g.OffsetsNoun()).WithNext("%s", next)
+	case unnamed:
+		return c.UnknownGroup(ctx, g.Name)
+	case exists:
+		return nil
+	case o.typ == metaclient.ShareGroup:
+		if err := c.RequireGroupType(ctx, o.typ); err != nil {
+			return err
+		}
+		g.Type = o.typ
+	}
+	app.Hintf("group %s does not exist yet: it will be created with these offsets", g.Name)
+	if o.typ == "" && c.RequireGroupType(ctx, metaclient.ShareGroup) == nil {
+		app.Hintf("share consumers cannot use it then; for them, add --type share")
+	}
+	return nil
 }
 
 // requireOffsets returns an error unless all committed offsets of a group in the selected topics, or in all topics, could be read.
@@ -145,8 +185,11 @@ func requireOffsets(ctx context.Context, c *metaclient.Client, g *metaclient.Gro
 
 // refuseActive returns an error if the group has members. why completes the sentence "stop them first: ...".
 func refuseActive(g *metaclient.Group, why string) error {
-	if len(g.Members) == 0 {
+	if !g.HasMembers() {
 		return nil
+	}
+	if g.MembersHidden {
+		return cli.Failf("group %s has active members, which read topics that this user may not describe: %s", g.Name, why)
 	}
 	var who []string
 	for i, m := range g.Members {
@@ -264,20 +307,23 @@ func planCopy(ctx context.Context, app *cli.App, c *metaclient.Client, from stri
 }
 
 // commitRows commits the offsets and prints the result of each partition.
-func commitRows(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, group string, rows []seekRow) error {
+func commitRows(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, g *metaclient.Group, rows []seekRow) error {
 	offsets := kadm.Offsets{}
 	for _, r := range rows {
 		offsets.AddOffset(r.Topic, r.Partition, r.To, -1)
 	}
 	var resp kadm.OffsetResponses
 	err := metaclient.Retry(ctx, func() (err error) {
-		if resp, err = c.Admin().CommitOffsets(ctx, group, offsets); err == nil {
+		if resp, err = c.SetOffsets(ctx, g, offsets); err == nil {
 			err = resp.Error()
 		}
 		return err
 	})
 	if resp == nil {
-		return metaclient.Explain("commit offsets of group "+group, err)
+		if g.Type == metaclient.ShareGroup {
+			return metaclient.Explain("set start offsets of group "+g.Name, err)
+		}
+		return metaclient.Explain("commit offsets of group "+g.Name, err)
 	}
 	failed, code := 0, cli.ExitOK
 	for i := range rows {

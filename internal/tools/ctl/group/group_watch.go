@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,7 +65,8 @@ type groupProgress struct {
 	Lag    int64         `json:"lag"`
 	Topics []groupSample `json:"topics"`
 	// LagError says why Lag is only a lower bound, or -1.
-	LagError string `json:"lagError,omitempty"`
+	LagError string               `json:"lagError,omitempty"`
+	Type     metaclient.GroupType `json:"type,omitempty"`
 }
 
 func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *groupWatchOptions, name string) error {
@@ -82,7 +84,7 @@ func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *grou
 			app.Hintf("%v; retrying", err)
 		default:
 			now := time.Now()
-			p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at)), LagError: g.LagError}
+			p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at)), LagError: g.LagError, Type: g.Type}
 			at = now
 			if app.OutTTY && o.out.Human() {
 				fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
@@ -116,7 +118,7 @@ func sampleTopics(g *metaclient.Group, before map[string]groupSample, since time
 		s := &samples[len(samples)-1]
 		s.lag.Add(p)
 		s.BehindMs = max(s.BehindMs, p.BehindMs)
-		s.read, s.ended = s.read+max(0, p.Next()), s.ended+max(0, p.End)
+		s.read, s.ended = s.read+max(0, p.Progress()), s.ended+max(0, p.End)
 	}
 	for i := range samples {
 		s := &samples[i]
@@ -136,7 +138,7 @@ func sampleTopics(g *metaclient.Group, before map[string]groupSample, since time
 }
 
 func progressView(g *metaclient.Group, p groupProgress) cli.View {
-	grid := &cli.Grid{Empty: "no committed offsets", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "READ/S", Right: true},
+	grid := &cli.Grid{Empty: noOffsets(g), Columns: []cli.Column{{Title: "TOPIC"}, {Title: "LAG", Right: true}, {Title: "BEHIND", Right: true}, {Title: "READ/S", Right: true},
 		{Title: "WRITTEN/S", Right: true}, {Title: "CAUGHT UP IN", Right: true}}}
 	rate := func(v float64) string {
 		if v < 0 {
@@ -150,12 +152,11 @@ func progressView(g *metaclient.Group, p groupProgress) cli.View {
 	return cli.View{Kind: "GroupProgress", Doc: p, Table: grid, Text: func(w io.Writer, st cli.Style) error {
 		state := groupState(g)
 		if _, err := fmt.Fprintf(w, "%s   %s   %s\n", st.Bold("group "+cli.Printable(g.Name)), st.Mark(state.Level, state.Text),
-			st.Dim(cli.Plural(len(g.Members), "member")+" · "+p.Time.Format(time.TimeOnly))); err != nil {
+			st.Dim(strings.Join(append([]string{g.MembersText(), p.Time.Format(time.TimeOnly)}, typeFacts(g)...), " · "))); err != nil {
 			return err
 		}
 		if g.LagError != "" {
 			fmt.Fprintln(w, st.Mark(cli.LevelWarn, cli.Printable(lagText(g)+": "+g.LagError)))
-			grid.Empty = "no committed offsets could be read"
 		}
 		return grid.Write(w, st, false)
 	}}

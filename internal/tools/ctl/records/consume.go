@@ -27,6 +27,9 @@ type consumeOptions struct {
 	beginning  bool
 	committed  bool
 	registry   registryOptions
+	protocol   metaclient.GroupType
+	// offsetGiven is set if -o was given an offset, not only a format.
+	offsetGiven bool
 }
 
 func NewConsumeCommand(app *cli.App) *cobra.Command {
@@ -41,7 +44,7 @@ Offsets: ` + metaclient.RangeHelp + `
 The format of printed records: %t topic, %p partition, %o offset, %k key, %v value, %d timestamp, %h{%k=%v } headers.
 All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
 
-` + registryHelp,
+` + shareHelp + "\n\n" + registryHelp,
 		Example: `  chronikctl consume orders
   chronikctl consume orders -n 10 -f '%t %p %o %k %v\n'
   chronikctl consume orders -o :end -o json
@@ -49,10 +52,16 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
   chronikctl consume orders -p 0 -o -5:end
   chronikctl consume orders --from-beginning --read-committed -o :end
   chronikctl consume orders -n 10 --registry http://localhost:8081
-  chronikctl consume orders -g billing`,
+  chronikctl consume orders -g billing
+  chronikctl consume orders -g audit --group-protocol consumer -n 10
+  chronikctl consume orders -g workers --group-protocol share`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runConsume(cmd.Context(), app, &o, command.TopicNames(args))
+			topics := command.TopicNames(args)
+			if err := o.checkGroupFlags(cmd.Flags().Changed, topics); err != nil {
+				return err
+			}
+			return runConsume(cmd.Context(), app, &o, topics)
 		},
 	}
 	f := cmd.Flags()
@@ -62,9 +71,11 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "only these partitions")
 	f.Int64VarP(&o.limit, "num", "n", 0, "stop after this many records")
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this group, and commit what was printed")
+	f.StringVar((*string)(&o.protocol), "group-protocol", string(metaclient.ClassicGroup), "the `protocol` of --group: classic, consumer (KIP-848) or share (KIP-932)")
 	f.BoolVar(&o.beginning, "from-beginning", false, "begin at the start, which is the default; a group continues at its committed offsets, as in Kafka")
 	f.BoolVar(&o.committed, "read-committed", false, "leave out aborted transactions, and wait where an open one begins")
 	o.registry.register(cmd)
+	_ = cmd.RegisterFlagCompletionFunc("group-protocol", cobra.FixedCompletions(metaclient.GroupTypeNames, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("offset", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return []string{"start", "end", ":end", "@-1h:", "json", "jsonl"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	})
@@ -96,7 +107,7 @@ func (v offsetOrFormat) Set(s string) error {
 			return v.o.output.Set(s)
 		}
 	}
-	v.o.offset = s
+	v.o.offset, v.o.offsetGiven = s, true
 	return nil
 }
 
@@ -112,6 +123,11 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 	printer, err := newRecordPrinter(app.Out, o.output.Format, o.format)
 	if err != nil {
 		return err
+	}
+	if o.protocol == metaclient.ShareGroup {
+		if err := printer.CountDeliveries(); err != nil {
+			return err
+		}
 	}
 	if o.limit < 0 {
 		return cli.Usagef("-n %d: must not be negative", o.limit)
@@ -234,6 +250,14 @@ var errTopicGone = errors.New("the topic was deleted, or another cluster answers
 
 // asGroup reads as a member of a group. If a topic is deleted, it leaves the group, and continues once the topic is restored or created again.
 func (r *consuming) asGroup(ctx context.Context, c *metaclient.Client, topics []string) error {
+	tctx, cancel := r.app.WithTimeout(ctx)
+	defer cancel()
+	if err := r.checkGroup(tctx); err != nil {
+		return err
+	}
+	if r.o.protocol == metaclient.ShareGroup {
+		return r.asShareMember(ctx)
+	}
 	if r.o.beginning {
 		r.explainCommittedOffsets(ctx)
 	}
@@ -273,9 +297,13 @@ func (r *consuming) asMember(ctx context.Context, c *metaclient.Client, topics [
 	default:
 		return cli.Usagef("with --group, -o must be start or end: the position of a group without committed offsets")
 	}
-	kc, err := c.With(kgo.ConsumerGroup(r.o.group), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(reset),
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(500*time.Millisecond), kgo.KeepRetryableFetchErrors(),
-		kgo.WithHooks(r.waiting.Contact), r.o.isolation())
+	opts := []kgo.Opt{kgo.ConsumerGroup(r.o.group), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(reset),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(500 * time.Millisecond), kgo.KeepRetryableFetchErrors(),
+		kgo.WithHooks(r.waiting.Contact), r.o.isolation()}
+	if r.o.protocol == metaclient.ConsumerGroup {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	kc, err := c.With(opts...)
 	if err != nil {
 		return err
 	}
@@ -368,7 +396,8 @@ func (r *consuming) print(ctx context.Context, fetches kgo.Fetches) (printed []*
 // committed handles the result of a commit. If the commit failed because of a rebalance or because the cluster did not respond, the records
 // are read again. The run then only fails if this was its last commit.
 func (r *consuming) committed(err error) error {
-	membership := errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.UnknownMemberID)
+	membership := errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.StaleMemberEpoch) ||
+		errors.Is(err, kerr.FencedMemberEpoch)
 	switch {
 	case err == nil:
 		return nil

@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"io"
+	"regexp"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -23,10 +25,13 @@ type recordPrinter struct {
 	stream *command.ListStream
 	buf    []byte
 	err    error // the first error of Print
+
+	layout     string
+	deliveries int16 // of the next record; 0 outside a share group
 }
 
 func newRecordPrinter(w io.Writer, f cli.Format, layout string) (*recordPrinter, error) {
-	p := &recordPrinter{w: bufio.NewWriterSize(w, 64<<10)}
+	p := &recordPrinter{w: bufio.NewWriterSize(w, 64<<10), layout: layout}
 	if f == cli.JSON || f == cli.JSONL {
 		p.stream = &command.ListStream{W: p.w, Kind: "RecordList", JSONL: f == cli.JSONL}
 		return p, nil
@@ -39,6 +44,37 @@ func newRecordPrinter(w io.Writer, f cli.Format, layout string) (*recordPrinter,
 	return p, nil
 }
 
+// shareVerbs matches the verbs of a format that the client library can only fill in for records of its own share consumer, and escaped ones.
+var shareVerbs = regexp.MustCompile(`%%|%A|%D\{?`)
+
+// CountDeliveries checks that the format can be printed for a share group.
+func (p *recordPrinter) CountDeliveries() error {
+	for _, verb := range shareVerbs.FindAllString(p.layout, -1) {
+		if p.text != nil && verb != "%%" && verb != "%D" {
+			return cli.Usagef("-f %q: %%A and modifiers of %%D are not supported", p.layout)
+		}
+	}
+	return nil
+}
+
+// SetDeliveries sets the delivery count of the following records.
+func (p *recordPrinter) SetDeliveries(n int16) {
+	if p.text != nil && n != p.deliveries && p.err == nil {
+		p.text, p.err = kgo.NewRecordFormatter(shareVerbs.ReplaceAllStringFunc(p.layout, func(verb string) string {
+			if verb == "%D" {
+				return strconv.Itoa(int(n))
+			}
+			return verb
+		}))
+	}
+	p.deliveries = n
+}
+
+// Omits reports whether Print leaves out a record.
+func (p *recordPrinter) Omits(d decodedRecord) bool {
+	return p.stream == nil && (d.key.failure != "" || d.value.failure != "")
+}
+
 // Print prints one record. Text leaves it out if decoding has failed, because it could not be told from the others. Flush returns errors.
 func (p *recordPrinter) Print(r *kgo.Record, d decodedRecord) {
 	switch {
@@ -47,8 +83,9 @@ func (p *recordPrinter) Print(r *kgo.Record, d decodedRecord) {
 		doc := newRecordDoc(r)
 		doc.KeySchema, doc.KeyDecoded, doc.KeyError = d.key.fields()
 		doc.ValueSchema, doc.ValueDecoded, doc.ValueError = d.value.fields()
+		doc.DeliveryCount = p.deliveries
 		p.err = p.stream.Item(doc)
-	case d.key.failure == "" && d.value.failure == "":
+	case !p.Omits(d):
 		if d.key.Decoded != nil || d.value.Decoded != nil {
 			shown := *r
 			shown.Key, shown.Value = d.key.text(r.Key), d.value.text(r.Value)
@@ -108,6 +145,8 @@ type recordDoc struct {
 	ValueSchema  *registry.Schema `json:"valueSchema,omitempty"`
 	ValueDecoded json.RawMessage  `json:"valueDecoded,omitempty"`
 	ValueError   string           `json:"valueError,omitempty"`
+
+	DeliveryCount int16 `json:"deliveryCount,omitempty"` // in a share group
 }
 
 type headerDoc struct {

@@ -22,7 +22,7 @@ import (
 // The fields of recordDoc and headerDoc. Any other is refused, because a misspelled field would be lost.
 var (
 	recordFields = []string{"topic", "partition", "offset", "timestamp", "leaderEpoch", "key", "keyEncoding", "value", "valueEncoding", "headers",
-		"timestampOverflow", "keySchema", "keyDecoded", "keyError", "valueSchema", "valueDecoded", "valueError"}
+		"timestampOverflow", "keySchema", "keyDecoded", "keyError", "valueSchema", "valueDecoded", "valueError", "deliveryCount"}
 	headerFields = []string{"key", "value", "valueEncoding", "keyBase64"}
 )
 

@@ -112,7 +112,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		if v, _ := c.Visibility(ctx); v.GroupsFiltered {
 			app.Hintf("note: the offsets of all groups are restored, but only the groups that this user may describe are counted")
 		}
-		if doc.Groups = groupsOf(ctx, c, r.Name); doc.Groups > 0 {
+		if doc.Groups = c.CountGroupsOf(ctx, r.Name, mostGroups); doc.Groups > 0 {
 			text += ", with the offsets of " + cli.Plural(doc.Groups, "group")
 		}
 	}
@@ -131,20 +131,6 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 
 // mostGroups bounds the groups whose offsets are counted.
 const mostGroups = 1000
-
-// groupsOf returns how many groups have committed offsets of a topic, if that can be determined quickly.
-func groupsOf(ctx context.Context, c *metaclient.Client, topic string) (n int) {
-	groups, err := c.Admin().ListGroups(ctx)
-	if err != nil || len(groups) > mostGroups {
-		return 0
-	}
-	for _, g := range c.Admin().FetchManyOffsets(ctx, groups.Groups()...) {
-		if len(g.Fetched[topic]) > 0 {
-			n++
-		}
-	}
-	return n
-}
 
 // completeTrash completes the names of deleted topics.
 func completeTrash(app *cli.App) cobra.CompletionFunc {
