@@ -41,7 +41,7 @@ var late = []string{"chronikctl cluster cordon", "chronikctl cluster uncordon", 
 	"chronikctl operation", "chronikctl cluster remove-node", "chronikctl cluster replace-disk"}
 
 // endless finds examples that run until they are interrupted.
-var endless = regexp.MustCompile(`--watch|tail -f|group watch|^chronikctl consume orders( -g billing| -o @-1h:)?$`)
+var endless = regexp.MustCompile(`--watch|tail -f|group watch|^chronikctl consume orders( -g billing| -g workers --group-protocol share| -o @-1h:)?$`)
 
 // differ finds examples whose answer is that something differs.
 var differ = regexp.MustCompile(`^chronikctl (config|metadata) diff `)
