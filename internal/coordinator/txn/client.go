@@ -104,7 +104,7 @@ func (c *Client) BeginIn(ctx context.Context, id string, p Producer, partition P
 func whenFree(ctx context.Context, call func() (started int64, err error)) (started int64, err error) {
 	for deadline := time.Now().Add(concurrentWait); ; {
 		started, err = call()
-		if !errors.Is(err, ErrConcurrent) || time.Now().After(deadline) || wait(ctx, concurrentLook) != nil {
+		if !errors.Is(err, ErrConcurrent) || time.Now().After(deadline) || statelog.Sleep(ctx, concurrentLook) != nil {
 			return started, err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,24 +38,10 @@ type Options struct {
 
 // Coordinator coordinates the transactional ids whose partition of __transaction_state this node leads.
 type Coordinator struct {
-	o          Options
-	partitions atomic.Int32 // of __transaction_state; 0 if unknown
-	ids        atomic.Int64 // transactional ids on this node
-
-	ctx     context.Context // canceled when Run ends
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-
-	mu      sync.Mutex // guards the rest
-	shards  map[int32]*shard
-	stopped bool
+	o    Options
+	host *statelog.Host[*machine]
+	ids  atomic.Int64 // transactional ids on this node
 }
-
-const (
-	loadRetryMin = 200 * time.Millisecond
-	loadRetryMax = 30 * time.Second
-	loadWait     = time.Second // how long a request waits for a partition that is loading
-)
 
 // New returns a coordinator that serves nothing until SetPartitions and Elected are called. The caller must call Run.
 func New(o Options) *Coordinator {
@@ -67,8 +52,17 @@ func New(o Options) *Coordinator {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{o: o, shards: map[int32]*shard{}}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	messages := statelog.MessagesAbout("transaction state", "ids")
+	messages.Loaded, messages.CannotLoad = "transactions loaded", "cannot load transactions"
+	messages.Reloading = "reloading transactions: the outcome of a write is unknown"
+	c := &Coordinator{o: o}
+	c.host = statelog.NewHost(statelog.Options[*machine]{Log: o.Log, Logger: o.Logger, Messages: messages,
+		New: func(_ int32, j *statelog.Journal) *machine {
+			return &machine{j: j, ids: &c.ids, maxIDs: int64(o.MaxIDs), txns: map[string]*transaction{}}
+		},
+		Started: func(t *statelog.Term[*machine]) {
+			t.With(func(m *machine) { m.resume((&shard{c, t}).finish) })
+		}})
 	return c
 }
 
@@ -78,149 +72,34 @@ func set[T int | time.Duration](v *T, def T) {
 	}
 }
 
-// Run ends expired transactions and cleans the partitions until ctx ends.
+// Run loads and cleans the partitions, and ends expired transactions, until ctx ends.
 func (c *Coordinator) Run(ctx context.Context) error {
-	t := time.NewTicker(c.o.UpkeepEvery)
-	defer t.Stop()
-	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-t.C:
-			for _, s := range c.all() {
-				s.upkeep(ctx)
-			}
-		}
-	}
-	c.mu.Lock()
-	c.stopped = true
-	c.mu.Unlock()
-	c.cancel()
-	c.running.Wait()
-	return nil
-}
-
-// spawn runs work on a goroutine that Run waits for. It must end soon after c.ctx.
-func (c *Coordinator) spawn(work func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.stopped {
-		c.running.Go(work)
-	}
-}
-
-func (c *Coordinator) all() []*shard {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	all := make([]*shard, 0, len(c.shards))
-	for _, s := range c.shards {
-		all = append(all, s)
-	}
-	return all
+	c.host.Go(func() { c.runUpkeep(ctx) })
+	return c.host.Run(ctx)
 }
 
 // SetPartitions sets the number of partitions of __transaction_state.
-func (c *Coordinator) SetPartitions(n int32) { c.partitions.Store(n) }
+func (c *Coordinator) SetPartitions(n int32) { c.host.SetPartitions(n) }
 
 // PartitionOf returns the partition of __transaction_state that holds a transactional id, or -1 if the topic does not exist yet.
-func (c *Coordinator) PartitionOf(id string) int32 {
-	return statelog.PartitionOf(id, c.partitions.Load())
-}
+func (c *Coordinator) PartitionOf(id string) int32 { return c.host.PartitionOf(id) }
 
 // Elected starts to load a partition that this node leads in a leader epoch. It does not block.
-func (c *Coordinator) Elected(partition, leaderEpoch int32) {
-	c.mu.Lock()
-	old := c.shards[partition]
-	c.mu.Unlock()
-	if old == nil || old.epoch < leaderEpoch {
-		c.begin(old, partition, leaderEpoch, 0)
-	}
-}
+func (c *Coordinator) Elected(partition, leaderEpoch int32) { c.host.Elected(partition, leaderEpoch) }
 
 // Resigned ends the coordination of a partition that this node no longer leads. It does not block.
-func (c *Coordinator) Resigned(partition int32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s := c.shards[partition]; s != nil {
-		s.end()
-		delete(c.shards, partition)
-	}
-}
-
-// begin replaces a shard with one that loads the partition after a delay.
-func (c *Coordinator) begin(old *shard, partition, leaderEpoch int32, delay time.Duration) {
-	s := &shard{c: c, partition: partition, epoch: leaderEpoch, ready: make(chan struct{}), txns: map[string]*transaction{}}
-	s.ctx, s.cancel = context.WithCancel(c.ctx)
-	c.mu.Lock()
-	if c.shards[partition] != old || c.stopped {
-		c.mu.Unlock()
-		s.cancel()
-		return
-	}
-	c.shards[partition] = s
-	c.mu.Unlock()
-	if old != nil {
-		old.end()
-	}
-	c.spawn(func() {
-		err := wait(s.ctx, delay)
-		if err == nil {
-			err = s.load()
-		}
-		switch {
-		case err == nil:
-			close(s.ready)
-			s.resume()
-		case s.ctx.Err() == nil:
-			level := slog.LevelError
-			if errors.Is(err, statelog.ErrNotCoordinator) { // the next metadata image names the leader
-				level = slog.LevelInfo
-			}
-			c.o.Logger.Log(s.ctx, level, "cannot load transactions", "partition", partition, "leader_epoch", leaderEpoch, "error", err)
-			c.begin(s, partition, leaderEpoch, min(max(2*delay, loadRetryMin), loadRetryMax))
-		}
-	})
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (c *Coordinator) Resigned(partition int32) { c.host.Resigned(partition) }
 
 // shardOf returns the loaded shard of a transactional id. While it is loading, it waits briefly.
 func (c *Coordinator) shardOf(ctx context.Context, id string) (*shard, error) {
-	ctx, cancel := context.WithTimeout(ctx, loadWait)
-	defer cancel()
-	partition := c.PartitionOf(id)
-	for {
-		c.mu.Lock()
-		s := c.shards[partition]
-		c.mu.Unlock()
-		if s == nil {
-			return nil, statelog.ErrNotCoordinator
-		}
-		select {
-		case <-s.ready:
-			return s, nil
-		case <-s.ctx.Done(): // another one may follow
-			if c.ctx.Err() != nil {
-				return nil, statelog.ErrNotCoordinator
-			}
-			if err := wait(ctx, time.Millisecond); err != nil {
-				return nil, statelog.ErrLoading
-			}
-		case <-ctx.Done():
-			return nil, statelog.ErrLoading
-		}
+	t, err := c.host.Await(ctx, c.PartitionOf(id))
+	switch {
+	case err == nil:
+		return &shard{c, t}, nil
+	case errors.Is(err, statelog.ErrNotCoordinator):
+		return nil, err
 	}
+	return nil, statelog.ErrLoading
 }
 
 // Await returns nil when a partition is loaded on this node, else statelog.ErrNotCoordinator or statelog.ErrLoading.

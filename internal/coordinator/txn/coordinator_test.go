@@ -10,84 +10,21 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/coordinator/statelog/statelogtest"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// memLog is the log of one partition in memory. Appends are committed after a millisecond.
-type memLog struct {
-	mu      sync.Mutex
-	epoch   int32
-	start   int64
-	batches [][]byte // of one record each
-	fail    error    // outcome of the next append, which reaches the log nevertheless
-}
-
-func (l *memLog) check(epoch int32) error {
-	if epoch != l.epoch {
-		return statelog.ErrNotCoordinator
-	}
-	return nil
-}
-
-func (l *memLog) Append(_, epoch int32, batch []byte, done func(error)) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.check(epoch); err != nil {
-		return err
-	}
-	b := append([]byte{}, batch...)
-	recordbatch.PatchBaseOffset(b, int64(len(l.batches)))
-	l.batches = append(l.batches, b)
-	err := l.fail
-	l.fail = nil
-	time.AfterFunc(time.Millisecond, func() { done(err) })
-	return nil
-}
-
-func (l *memLog) AppendTransactional(int32, int32, []byte, int64, func(error)) (bool, error) {
-	return false, errors.New("the state of transactions is not transactional")
-}
-
-func (l *memLog) StableOffset(_, epoch int32) (int64, error) {
-	_, end, err := l.Bounds(0, epoch)
-	return end, err
-}
-
-func (l *memLog) Bounds(_, epoch int32) (start, end int64, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.start, int64(len(l.batches)), l.check(epoch)
-}
-
-func (l *memLog) AwaitHighWatermark(context.Context, int32, int32, int64) error { return nil }
-func (l *memLog) Confirm(context.Context, int32, int32) error                   { return nil }
-
-func (l *memLog) Read(_, epoch int32, dst []byte, from int64, _ int) ([]byte, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if from < int64(len(l.batches)) {
-		dst = append(dst, l.batches[from]...)
-	}
-	return dst, l.check(epoch)
-}
-
-func (l *memLog) AdvanceStart(_, epoch int32, offset int64) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.start = offset
-	return l.check(epoch)
-}
-
 // rig is a coordinator with two topics whose partitions are led by node 1. The markers that arrive there are recorded.
 type rig struct {
 	*Coordinator
-	t    *testing.T
-	log  *memLog
-	stop func()
-	next int64 // producer id
-	im   atomic.Pointer[metadata.Image]
+	t     *testing.T
+	log   *statelogtest.Log
+	epoch int32
+	stop  func()
+	next  int64 // producer id
+	im    atomic.Pointer[metadata.Image]
 
 	mu      sync.Mutex
 	away    map[uuid.UUID]bool // topics that commit no marker
@@ -110,7 +47,7 @@ func newRig(t *testing.T) *rig {
 		apply(&metadata.TopicCreated{Name: name, TopicID: id, Partitions: []metadata.PartitionState{{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}}})
 	}
 	im, _ := b.Done()
-	r := &rig{t: t, log: &memLog{}, away: map[uuid.UUID]bool{}, markers: map[uuid.UUID][]recordbatch.Marker{}}
+	r := &rig{t: t, log: statelogtest.NewLog(time.Millisecond), away: map[uuid.UUID]bool{}, markers: map[uuid.UUID][]recordbatch.Marker{}}
 	r.start(im)
 	return r
 }
@@ -122,10 +59,8 @@ func (r *rig) start(im *metadata.Image) {
 	} else {
 		r.im.Store(im)
 	}
-	r.log.mu.Lock()
-	r.log.epoch++
-	epoch := r.log.epoch
-	r.log.mu.Unlock()
+	r.epoch++
+	r.log.Lead(0, r.epoch)
 	r.Coordinator = New(Options{Log: r.log, Image: r.im.Load, SendMarkers: r.send, NewProducerID: func(context.Context) (int64, error) {
 		r.next++
 		return r.next, nil
@@ -138,7 +73,7 @@ func (r *rig) start(im *metadata.Image) {
 	}()
 	r.stop = func() { cancel(); <-ended }
 	r.SetPartitions(1)
-	r.Elected(0, epoch)
+	r.Elected(0, r.epoch)
 }
 
 func (r *rig) send(_ context.Context, _ int32, m *Markers) ([]error, error) {
@@ -268,12 +203,11 @@ func TestUnknownOutcomeLoadsAgain(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
 		p := r.init("x")
 		r.begin("x", p, "a")
-		r.log.mu.Lock()
-		r.log.fail = errors.New("timed out")
-		r.log.mu.Unlock()
+		r.log.Set(func(f *statelogtest.Faults) { f.Fail = errors.New("timed out") })
 		if _, err := r.End(t.Context(), EndRequest{ID: "x", Producer: p, Commit: true}); !errors.Is(err, statelog.ErrNotAvailable) {
 			t.Errorf("end: %v", err)
 		}
+		r.log.Set(func(f *statelogtest.Faults) { f.Fail = nil })
 		time.Sleep(time.Minute)
 		r.expect("x", CompleteCommit)
 		if _, err := r.End(t.Context(), EndRequest{ID: "x", Producer: p, Commit: true}); err != nil {
@@ -309,13 +243,19 @@ func TestCleaningAndExpiration(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		r.begin("x", p, "a")
-		s := r.all()[0]
-		if err := s.clean(t.Context()); err != nil {
+		var adding sync.WaitGroup
+		adding.Go(func() { r.begin("x", p, "a") })
+		synctest.Wait() // the record is appended, and not committed
+		s, err := r.shardOf(t.Context(), "x")
+		if err == nil {
+			err = s.Clean()
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
-		if r.log.start < 60 {
-			t.Errorf("the log begins at %d", r.log.start)
+		adding.Wait()
+		if start, _ := r.log.Range(0); start < 60 {
+			t.Errorf("the log begins at %d", start)
 		}
 		r.start(nil)
 		time.Sleep(time.Second)

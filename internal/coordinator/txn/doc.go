@@ -11,11 +11,11 @@
 //  3. What was decided is carried out: markers are sent until each partition has committed one (T2, T3), by any later coordinator too.
 //  4. If the outcome of a write is unknown, the partition is loaded again before it serves anything.
 //
-// Concurrency: all exported methods are safe for concurrent use. A shard's mutex guards its transactions, and is not held while waiting. Each
-// transaction that ends has a goroutine until its markers are committed.
+// Concurrency: all exported methods are safe for concurrent use. Package statelog loads and cleans the partitions; its lock guards a machine,
+// and is not held while waiting. Each transaction that ends has a goroutine until its markers are committed.
 //
-// Files: status.go (the states of a transactional id, pure), record.go (their format), coordinator.go (partitions led here), shard.go (one of
-// them), requests.go (clients' requests), finish.go (markers), owed.go (markers for topics in the trash),
-// upkeep.go (aborting transactions after their timeout, expiration, cleaning), participant.go (the other side:
-// leaders of partitions), client.go (how they reach a coordinator), hanging.go (markers of tools).
+// Files: status.go (the states of a transactional id, pure), machine.go (the ids of one partition, pure), record.go (their format),
+// coordinator.go (partitions led here), shard.go (waiting for one of them), requests.go (clients' requests), finish.go (markers),
+// owed.go (markers for topics in the trash), upkeep.go (aborting transactions after their timeout, expiration), participant.go (the other
+// side: leaders of partitions), client.go (how they reach a coordinator), hanging.go (markers of tools).
 package txn

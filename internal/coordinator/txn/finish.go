@@ -33,21 +33,6 @@ const (
 	markerTimeout = 10 * time.Second
 )
 
-// resume finishes the transactions whose outcome was decided before this shard was created.
-func (s *shard) resume() {
-	s.mu.Lock()
-	decided := map[string]*status{}
-	for id, t := range s.txns {
-		if t.status.decided() {
-			decided[id] = t.status
-		}
-	}
-	s.mu.Unlock()
-	for id, st := range decided {
-		s.finish(id, st)
-	}
-}
-
 // place is a partition, whatever its topic is called now.
 type place struct {
 	topic     uuid.UUID
@@ -64,12 +49,12 @@ type target struct {
 // finish sends markers until every partition has committed one (T2) or may get it later (T21), then records that the transaction is complete.
 // Each transaction has its own goroutine, so that an unavailable partition delays no other transaction (T3).
 func (s *shard) finish(id string, st *status) {
-	s.c.spawn(func() {
+	s.c.host.Go(func() {
 		ended := map[place]bool{}
 		var left []target
 		var deleted time.Time // since when all of left are known to be deleted
 		for delay := time.Duration(0); ; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
-			if wait(s.ctx, delay) != nil {
+			if statelog.Sleep(s.Context(), delay) != nil {
 				return
 			}
 			left = s.sendMarkers(st, ended)
@@ -88,7 +73,7 @@ func (s *shard) finish(id string, st *status) {
 			}
 		}
 		for delay := time.Duration(0); ; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
-			if wait(s.ctx, delay) != nil {
+			if statelog.Sleep(s.Context(), delay) != nil {
 				return
 			}
 			_, err := s.change(id, false, func(_ *transaction, now *status) (*status, error) {
@@ -152,7 +137,7 @@ func (s *shard) send(e ending, targets []target) (left []target) {
 		}
 		m := byNode[t.state.Leader]
 		if m == nil {
-			m = e.markers(s.epoch)
+			m = e.markers(s.Epoch())
 			byNode[t.state.Leader] = m
 		}
 		m.Partitions = append(m.Partitions, MarkerPartition{Topic: t.topic, Partition: t.partition, LeaderEpoch: t.state.LeaderEpoch})
@@ -164,7 +149,7 @@ func (s *shard) send(e ending, targets []target) (left []target) {
 		err  error
 	}
 	outcomes := make(chan outcome, len(byNode))
-	ctx, cancel := context.WithTimeout(s.ctx, markerTimeout)
+	ctx, cancel := context.WithTimeout(s.Context(), markerTimeout)
 	defer cancel()
 	for node, m := range byNode {
 		go func() {

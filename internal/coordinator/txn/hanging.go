@@ -146,41 +146,27 @@ func (c *Client) answerSearch(ctx context.Context, _ *peer.Hello, payload []byte
 // search fails unless all the partitions are loaded here, and no other node can lead them yet (T8).
 func (c *Coordinator) search(ctx context.Context, q *search) (open []Description, err error) {
 	for _, n := range q.Partitions {
-		c.mu.Lock()
-		s := c.shards[n]
-		c.mu.Unlock()
-		if s == nil {
-			return nil, fmt.Errorf("%s-%d: %w", TopicName, n, statelog.ErrNotCoordinator)
-		}
-		found, err := s.openOf(q.Producer)
+		t, err := c.host.Current(n)
 		if err == nil {
-			err = c.o.Log.Confirm(ctx, n, s.epoch)
+			err = (&shard{c, t}).with(func(m *machine) { open = append(open, m.openOf(q.Producer)...) })
+		}
+		if err == nil {
+			err = t.Confirm(ctx)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s-%d: %w", TopicName, n, err)
 		}
-		open = append(open, found...)
 	}
 	return open, nil
 }
 
 // openOf returns the transactions of a producer that have not ended in all of their partitions.
-func (s *shard) openOf(producer int64) (open []Description, err error) {
-	select {
-	case <-s.ready:
-	default:
-		return nil, statelog.ErrLoading
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ended {
-		return nil, statelog.ErrNotCoordinator
-	}
-	for id, t := range s.txns {
+func (m *machine) openOf(producer int64) (open []Description) {
+	for id, t := range m.txns {
 		if st := t.status; st != nil && st.producer == producer && (st.state == Ongoing || st.decided()) {
 			open = append(open, st.describe(id))
 		}
 		open = append(open, t.status.describeOwed(id, producer)...)
 	}
-	return open, nil
+	return open
 }

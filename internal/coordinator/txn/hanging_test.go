@@ -95,7 +95,7 @@ func TestToolsEndOnlyHangingTransactions(t *testing.T) {
 		}},
 		{name: "coordinator has moved", topic: "b", want: statelog.ErrNotAvailable, prepare: func(r *rig, _ *tool, _ Producer) { r.Resigned(0) }},
 		{name: "coordinator is loading", topic: "b", want: statelog.ErrNotAvailable, prepare: func(r *rig, _ *tool, _ Producer) {
-			r.Elected(0, r.log.epoch+1) // the log refuses this epoch
+			r.Elected(0, r.epoch+1) // the log refuses this epoch
 		}},
 		{name: "earlier release", topic: "b", want: statelog.ErrNotAvailable, prepare: func(_ *rig, x *tool, _ Producer) {
 			delete(x.handlers, peer.MethodSearch)

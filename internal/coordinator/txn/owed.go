@@ -84,11 +84,7 @@ func (s *status) admit(im *metadata.Image, topic uuid.UUID, partition int32) err
 
 // pay sends the markers that a transactional id owes, and removes those that are committed or whose topics are gone. The upkeep repeats it.
 func (s *shard) pay(t *transaction, owed []owedMarker) {
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		t.paying = false
-	}()
+	defer s.With(func(*machine) { t.paying = false })
 	im := s.c.o.Image()
 	byEnding := map[ending][]target{}
 	paid := map[owedMarker]bool{}

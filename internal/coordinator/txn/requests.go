@@ -214,20 +214,15 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (Description, err
 
 // List returns the transactional ids that this node coordinates, sorted. It returns statelog.ErrLoading if the list is incomplete.
 func (c *Coordinator) List() (all []Description, err error) {
-	for _, s := range c.all() {
-		select {
-		case <-s.ready:
-		default:
-			err = statelog.ErrLoading
-			continue
-		}
-		s.mu.Lock()
-		for id, t := range s.txns {
-			if t.status != nil {
-				all = append(all, t.status.describe(id))
+	terms, err := c.host.Terms()
+	for _, term := range terms {
+		term.With(func(m *machine) {
+			for id, t := range m.txns {
+				if t.status != nil {
+					all = append(all, t.status.describe(id))
+				}
 			}
-		}
-		s.mu.Unlock()
+		})
 	}
 	slices.SortFunc(all, func(a, b Description) int { return strings.Compare(a.ID, b.ID) })
 	return all, err

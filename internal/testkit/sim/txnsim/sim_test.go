@@ -132,7 +132,7 @@ var scorecard = []mistake{
 	{"fenced-producer-accepted", "T6", "any", 1000},
 	{"timeout-keeps-epoch", "T7", "any", 1000},
 	{"expires-while-ending", "T7", "outages", 1000},
-	{"loaded-to-high-watermark", "T8", "leaders", 1000},
+	{"txn-loaded-to-high-watermark", "T8", "leaders", 1000},
 	{"ended-on-any-connection", "T9", "late", 1000},
 	{"txn-open-is-stable", "T10", "any", 1000},
 	{"txn-stays-ended", "T11", "leaders", 1000},
@@ -155,8 +155,8 @@ var scorecard = []mistake{
 	{"txn-continues-after-restore", "T22", "trash", 1000},
 }
 
-// mutated are the packages with mutations. Those of packages group and partition whose names do not begin with "txn-" belong to other tests.
-var mutated = []string{"../../../coordinator/txn", "../../../storage/partition", "../../../coordinator/group"}
+// mutated are the packages with mutations. Those of packages other than txn whose names do not begin with "txn-" belong to other tests.
+var mutated = []string{"../../../coordinator/txn", "../../../storage/partition", "../../../coordinator/group", "../../../coordinator/statelog"}
 
 // TestMutationsApply verifies that the scorecard can be built, and contains every mutation.
 func TestMutationsApply(t *testing.T) {
