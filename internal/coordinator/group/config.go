@@ -1,9 +1,11 @@
 package group
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -35,6 +37,11 @@ type Config struct {
 
 	// Image returns the metadata of this node, which identifies the topics of offsets. [no topics]
 	Image func() *metadata.Image
+
+	// ShareState reaches the share coordinators; see state.Client. Share groups need it.
+	ShareState interface {
+		Do(context.Context, []state.Request) []state.Result
+	}
 
 	Logger *slog.Logger
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -39,7 +40,20 @@ func New(cfg Config, log statelog.Log) *Coordinator {
 }
 
 func (c *Coordinator) newMachine(partition int32, j *statelog.Journal) *machine {
-	return newMachine(&c.cfg, c.cfg.Logger.With("partition", partition), &c.usage, j, newMemberID)
+	m := newMachine(&c.cfg, c.cfg.Logger.With("partition", partition), &c.usage, j, newMemberID)
+	m.detach = func(work func(*term)) {
+		c.host.Go(func() {
+			t, err := c.host.Await(context.Background(), partition)
+			for errors.Is(err, statelog.ErrLoading) { // Loaded may not have returned yet
+				t, err = c.host.Await(context.Background(), partition)
+			}
+			var current *machine
+			if err == nil && t.With(func(now *machine) { current = now }) && current == m {
+				work(t)
+			}
+		})
+	}
+	return m
 }
 
 // Run fires the timers and loads, expires and cleans partitions until ctx ends. Waiting requests then fail with ErrStopped.

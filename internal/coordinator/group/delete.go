@@ -2,11 +2,20 @@ package group
 
 import "github.com/chronik-io/chronik/internal/coordinator/statelog"
 
+// stateOwner is a membership with state outside this log.
+type stateOwner interface {
+	// deleteState reports whether there is any. It then begins to delete it, and continues with deleteGroup or answers an error.
+	deleteState(*statelog.Reply[struct{}]) bool
+}
+
 // deleteGroup handles DeleteGroups for one group.
 func (m *machine) deleteGroup(group string, rep *statelog.Reply[struct{}]) {
 	g := m.find(group)
 	if g == nil {
 		rep.Answer(struct{}{}, ErrGroupNotFound)
+		return
+	}
+	if s, ok := g.members.(stateOwner); ok && s.deleteState(rep) {
 		return
 	}
 	err := g.members.checkDelete()

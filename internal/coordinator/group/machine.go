@@ -22,6 +22,8 @@ type machine struct {
 	usage   *usage
 	journal *statelog.Journal
 	newID   func() string // the random part of a member id
+	// detach runs work in a goroutine of its own, with the term of this machine, unless that is over.
+	detach func(work func(*term))
 
 	groups     map[string]*group
 	open       *offsets.Transactions

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/broker"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
@@ -26,6 +27,7 @@ import (
 	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // lingerOnClose bounds how long a closing connection, and Shutdown for all connections, waits for pending responses.
@@ -41,6 +43,8 @@ type Deps struct {
 	Replicas   *replica.Set
 	Store      *partition.Store
 	Groups     *group.Coordinator
+	// Offsets asks the leaders of all partitions for their offsets; nil if the lag of share groups is not to be known.
+	Offsets func(context.Context, *metadata.Image) (map[uuid.UUID][]broker.Offsets, error)
 	// Txns coordinates transactions, TxnClient reaches their coordinators on any node, and TxnEnds ends them in the partitions that this node leads.
 	Txns      *txn.Coordinator
 	TxnClient *txn.Client

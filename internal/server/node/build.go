@@ -290,7 +290,7 @@ type cluster struct {
 func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
 		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Meta: n.meta, Controller: n.controller,
-		Replicas: n.replicas, Store: n.store, Groups: n.groups, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
+		Replicas: n.replicas, Store: n.store, Groups: n.groups, Offsets: n.broker.Offsets, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
 		Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.replicas.Troubles},
 	}, n.limits())
 	if err != nil {
@@ -368,8 +368,9 @@ func (n *Node) groupConfig() group.Config {
 		MaxMessageBytes: func() int {
 			return int(config.TopicInt(config.MaxMessageBytes, controller.Layers(n.meta.Image(), n.static, n.id.NodeID, group.TopicName)))
 		},
-		Image:  n.meta.Image,
-		Logger: n.logger,
+		ShareState: n.shareState,
+		Image:      n.meta.Image,
+		Logger:     n.logger,
 	}
 }
 

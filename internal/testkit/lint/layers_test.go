@@ -46,7 +46,7 @@ var siblings = map[string][]string{
 	"controllerclient": {"controller", "ordering", "peer", "session"},
 	"broker":           {"controller", "controllerclient", "membership", "peer", "replica", "session"},
 
-	"group": {"statelog"},
+	"group": {"share", "statelog"},
 	"txn":   {"group", "statelog"},
 
 	"kafkaserver": {"logging", "resources", "transport", "wire"},
