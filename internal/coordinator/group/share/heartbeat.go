@@ -138,7 +138,7 @@ func (g *Group) update(r *HeartbeatRequest) error {
 		return g.write(g.record(keyMember, r.MemberID, v.encode()))
 	}
 	v.topics = r.Topics
-	if err := g.checkRoom(g.resolve(v.topics)); err != nil {
+	if err := g.checkRoom(g.resolve(slices.DeleteFunc(slices.Clone(v.topics), g.Subscribes))); err != nil {
 		return err
 	}
 	if err := g.advance(g.epoch+1, g.hash, g.record(keyMember, r.MemberID, v.encode())); err != nil {
