@@ -22,6 +22,9 @@ func init() {
 		kmsg.Produce: byHandler, // write on the topics and the transactional ID: 00_produce_access.go
 		kmsg.Fetch:   byHandler, // read on the topics: resolveFetch
 
+		kmsg.ShareFetch:       byHandler, // read on the group and the topics: shareCaller
+		kmsg.ShareAcknowledge: byHandler,
+
 		// Records.
 		kmsg.ListOffsets:          each(describe, topic, topics),
 		kmsg.OffsetForLeaderEpoch: on(checkOffsetForLeaderEpoch),

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/share"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -50,6 +51,8 @@ type Deps struct {
 	TxnClient *txn.Client
 	TxnEnds   *txn.Participant
 	Logger    *slog.Logger
+	// Shares serves share consumers.
+	Shares *share.Queues
 	// Client reaches the controller, which may be this node.
 	Client *controllerclient.Client
 	// Cluster reports the state of the other nodes; nil on a single node.

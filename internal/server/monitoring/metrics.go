@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/coordinator/share"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
@@ -29,6 +30,7 @@ type Sources struct {
 	Replicas *replica.Set
 	Store    *partition.Store
 	Groups   Groups
+	Shares   *share.Queues
 	Leaders  Leaders
 	ReadyMs  int64 // from start to ready
 }
@@ -161,6 +163,7 @@ func (s *Sources) collect(ch chan<- prometheus.Metric) {
 		collectCertificates(ch, s.Certs.State().Ends)
 	}
 	collectFailures(ch, s.Kafka)
+	collectShares(ch, s.Shares)
 	for cause, nodes := range troubledNodes(s.Kafka.Troubles()) {
 		ch <- prometheus.MustNewConstMetric(descTroubles, prometheus.GaugeValue, float64(len(nodes)), cause)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/share"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog/storage"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
@@ -109,6 +110,7 @@ type Node struct {
 	txnLeadership   *storage.Leadership
 	shareState      *state.Client
 	shareLeadership *storage.Leadership
+	shares          *share.Queues
 	kafka           *kafkaserver.Server
 	surveyed        *findings.Cluster
 	suspected       chan struct{} // capacity 1: a process of another node may have ended

@@ -573,6 +573,57 @@ var requestSchemas = map[int16][]schemaField{
 			{name: "Partition", kind: walkSkip, size: 4},
 		}},
 	},
+	78: { // ShareFetchRequest
+		{name: "GroupID", kind: walkString, nullable: true},
+		{name: "MemberID", kind: walkString, nullable: true},
+		{name: "ShareSessionEpoch", kind: walkSkip, size: 4},
+		{name: "MaxWaitMillis", kind: walkSkip, size: 4},
+		{name: "MinBytes", kind: walkSkip, size: 4},
+		{name: "MaxBytes", kind: walkSkip, size: 4},
+		{name: "MaxRecords", kind: walkSkip, size: 4, added: 1},
+		{name: "BatchSize", kind: walkSkip, size: 4, added: 1},
+		{name: "ShareAcquireMode", kind: walkSkip, size: 1, added: 2},
+		{name: "IsRenewAck", kind: walkSkip, size: 1, added: 2},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "TopicID", kind: walkSkip, size: 16},
+			{name: "Partitions", kind: walkArray, elem: []schemaField{
+				{name: "Partition", kind: walkSkip, size: 4},
+				{name: "PartitionMaxBytes", kind: walkSkip, size: 4, removed: 1},
+				{name: "AcknowledgementBatches", kind: walkArray, elem: []schemaField{
+					{name: "FirstOffset", kind: walkSkip, size: 8},
+					{name: "LastOffset", kind: walkSkip, size: 8},
+					{name: "AcknowledgeTypes", kind: walkArray, bare: true, elem: []schemaField{
+						{name: "", kind: walkSkip, size: 1},
+					}},
+				}},
+			}},
+		}},
+		{name: "ForgottenTopicsData", kind: walkArray, elem: []schemaField{
+			{name: "TopicID", kind: walkSkip, size: 16},
+			{name: "Partitions", kind: walkArray, bare: true, elem: []schemaField{
+				{name: "", kind: walkSkip, size: 4},
+			}},
+		}},
+	},
+	79: { // ShareAcknowledgeRequest
+		{name: "GroupID", kind: walkString, nullable: true},
+		{name: "MemberID", kind: walkString, nullable: true},
+		{name: "ShareSessionEpoch", kind: walkSkip, size: 4},
+		{name: "IsRenewAck", kind: walkSkip, size: 1, added: 2},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "TopicID", kind: walkSkip, size: 16},
+			{name: "Partitions", kind: walkArray, elem: []schemaField{
+				{name: "Partition", kind: walkSkip, size: 4},
+				{name: "AcknowledgementBatches", kind: walkArray, elem: []schemaField{
+					{name: "FirstOffset", kind: walkSkip, size: 8},
+					{name: "LastOffset", kind: walkSkip, size: 8},
+					{name: "AcknowledgeTypes", kind: walkArray, bare: true, elem: []schemaField{
+						{name: "", kind: walkSkip, size: 1},
+					}},
+				}},
+			}},
+		}},
+	},
 	80: { // AddRaftVoterRequest
 		{name: "ClusterID", kind: walkString, nullable: true},
 		{name: "TimeoutMillis", kind: walkSkip, size: 4},
