@@ -23,6 +23,7 @@ type share struct {
 	*queue.Partition
 	leader     *leader
 	stateEpoch int32
+	begun      queue.Ticket    // stores the first start offset
 	checked    map[string]bool // members that may acquire (Q20)
 	waiting    []waiter
 	timerAt    int64
@@ -49,6 +50,9 @@ func (w *world) elect() {
 // unload makes the leader forget the share partition, as it does with an idle one. It is loaded
 // again in the same leader epoch, possibly before an earlier write arrives.
 func (w *world) unload() {
+	if s := w.leader().share; s != nil && !s.Stored(s.begun) {
+		return // Q1
+	}
 	w.leader().share = nil
 	w.note("share partition unloaded")
 }
@@ -88,6 +92,9 @@ func (l *leader) load() {
 			p.Begin(l.visibleEnd())
 		} else {
 			p.Begin(w.log.start)
+		}
+		if st.Start == queue.NoOffset {
+			s.begun = p.Pending()
 		}
 		s.settle()
 	})
