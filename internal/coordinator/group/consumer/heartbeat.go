@@ -167,6 +167,9 @@ func (g *Group) join(r *HeartbeatRequest) (*member, error) {
 // admit adds a member of either protocol, or lets it join again. It takes the place of another member with its instance id (C12).
 func (g *Group) admit(id string, d metadata, owned report) (*member, error) {
 	former := g.members[id]
+	if !former.complete() { // removed by the repair of this step
+		former = nil
+	}
 	if holder := g.instances[d.instanceID]; holder != nil && holder != former {
 		if former != nil {
 			return nil, fmt.Errorf("%w: it belongs to member %.100q", ErrFencedInstance, holder.id)
