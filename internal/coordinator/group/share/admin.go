@@ -132,6 +132,9 @@ func (g *Group) State() string {
 	return "Stable"
 }
 
+// Assignor is the name of the assignor of all share groups.
+const Assignor = assign.SimpleName
+
 // Description describes a group. Its slices and maps are read-only.
 type Description struct {
 	State           string
