@@ -175,7 +175,9 @@ func (p *pool) within(numbers []int32) []int32 {
 // byPartition returns a copy of the numbers in the order of their partitions. A prefix of it is spread over the topics.
 func (l *layout) byPartition(numbers []int32) []int32 {
 	numbers = slices.Clone(numbers)
-	slices.SortFunc(numbers, func(a, b int32) int { return cmp.Or(cmp.Compare(a-l.topicOf[a].first, b-l.topicOf[b].first), cmp.Compare(a, b)) })
+	slices.SortFunc(numbers, func(a, b int32) int {
+		return cmp.Or(cmp.Compare(a-l.topicOf[a].first, b-l.topicOf[b].first), cmp.Compare(a, b))
+	})
 	return numbers
 }
 
