@@ -65,6 +65,15 @@ func TestDocumentHasEverySetting(t *testing.T) {
 		}
 		row(code(s.Name), value(s.Default), strings.Join(synonyms, ", "), s.Doc)
 	}
+	for _, s := range GroupSettings() {
+		switch limits, bounded := limitNames[s.Name]; {
+		case bounded:
+			ofTopics[groupPrefix+s.Name], ofTopics[limits[0]], ofTopics[limits[1]] = true, true, true
+			row(code(s.Name), value(s.Default), value(BrokerSetting(limits[0]).Default), value(BrokerSetting(limits[1]).Default), s.Doc)
+		case s.NoEffect == "":
+			row(code(s.Name), value(s.Default), "—", "—", s.Doc)
+		}
+	}
 	for _, s := range UnsupportedSettings() { // in a row with the reason, by name or pattern
 		before, _, found := strings.Cut(text, " | "+s.NoEffect+" |")
 		patterns := strings.Split(before[strings.LastIndex(before, "\n"):], "`")
@@ -78,7 +87,7 @@ func TestDocumentHasEverySetting(t *testing.T) {
 			changes = "at once"
 		}
 		switch {
-		case ofTopics[s.Name]: // beside the topic's setting
+		case ofTopics[s.Name]: // beside the topic's or group's setting
 		case s.Derived:
 			row(code(s.Name), value(s.Default), s.Doc)
 		default:

@@ -76,13 +76,21 @@ func GroupValue(s *Setting, l Layers) (*string, ValueSource) {
 	return s.Default, SourceDefault
 }
 
-// GroupValues returns all values of a group setting, like TopicValues.
+// GroupValues returns all values of a group setting: the group's own, those of the corresponding broker setting, and the default.
 func GroupValues(s *Setting, l Layers) []Value {
 	var values []Value
 	if v, ok := l.Group[s.Name]; ok {
 		values = append(values, Value{s.Name, &v, SourceGroup})
 	}
-	return append(values, brokerValues(s.Synonyms, l)...)
+	values = append(values, brokerValues(s.Synonyms, l)...)
+	if len(values) > 0 && values[len(values)-1].Source == SourceDefault {
+		return values
+	}
+	name := s.Name
+	if len(s.Synonyms) > 0 {
+		name = s.Synonyms[0].Name
+	}
+	return append(values, Value{name, s.Default, SourceDefault})
 }
 
 func groupString(name string, l Layers) string {

@@ -63,7 +63,7 @@ func TestUnsafeValuesAreRefusedWithoutBeingShown(t *testing.T) {
 // TestSettingsWithAnEffectAreUsed fails for a setting that claims an effect although no code of the server names it.
 func TestSettingsWithAnEffectAreUsed(t *testing.T) {
 	var code, tables strings.Builder
-	for _, pattern := range []string{"*.go", "../server/*/*.go", "../cluster/*/*.go", "../meta/*/*.go"} {
+	for _, pattern := range []string{"*.go", "../server/*/*.go", "../cluster/*/*.go", "../meta/*/*.go", "../coordinator/*/*.go", "../coordinator/*/*/*.go"} {
 		files, _ := filepath.Glob(pattern)
 		for _, f := range files {
 			text, err := os.ReadFile(f)
@@ -100,6 +100,11 @@ func TestSettingsWithAnEffectAreUsed(t *testing.T) {
 			}
 		}
 	}
+	for _, s := range groupSettings {
+		check(s)
+		inherited[groupPrefix+s.Name], inherited[limitName(s.Name, "min")], inherited[limitName(s.Name, "max")] = true, true, true
+	}
+	inherited[ShareAssignors] = true // it has one possible value
 	for _, s := range brokerSettings {
 		if !inherited[s.Name] {
 			check(s)

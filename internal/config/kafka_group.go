@@ -92,18 +92,22 @@ func (s span) setting(name, doc string) Setting {
 
 // groupSettings are all group settings, sorted by name.
 var groupSettings = func() []Setting {
+	streams := func(name string, value, least int64) Setting {
+		return number(name, TypeInt, value, least, noStreams).noEffect().synonym(groupPrefix + name)
+	}
 	all := []Setting{
-		word(ShareAutoOffsetReset, "latest", nil, "Where the group starts in a partition: earliest, latest, or by_duration: and an ISO 8601 duration, such as by_duration:PT1H.").checked(checkOffsetReset),
+		word(ShareAutoOffsetReset, "latest", nil, "Where the group starts in a partition: earliest, latest, or by_duration: and an ISO 8601 duration, such as by_duration:PT1H.").checked(checkOffsetReset).allowing("earliest, latest, by_duration:PnDTnHnMn.nS"),
 		word(ShareIsolationLevel, "read_uncommitted", []string{"read_committed", "read_uncommitted"}, "Whether the group skips the records of aborted transactions and waits for open ones."),
 		boolean(ShareRenewEnable, true, "Whether members may renew their locks."),
-		number("streams.assignment.interval.ms", TypeInt, 1000, 0, noStreams).noEffect(),
-		number("streams.heartbeat.interval.ms", TypeInt, 5000, 1, noStreams).noEffect(),
-		number("streams.initial.rebalance.delay.ms", TypeInt, 3000, 0, noStreams).noEffect(),
-		number("streams.num.standby.replicas", TypeInt, 0, 0, noStreams).noEffect(),
-		number("streams.session.timeout.ms", TypeInt, 45000, 1, noStreams).noEffect(),
+		streams("streams.assignment.interval.ms", 1000, 0),
+		streams("streams.heartbeat.interval.ms", 5000, 1),
+		streams("streams.initial.rebalance.delay.ms", 3000, 0),
+		streams("streams.num.standby.replicas", 0, 0),
+		streams("streams.session.timeout.ms", 45000, 1),
 	}
 	for _, b := range boundedSettings {
-		all = append(all, number(b.name, TypeInt, b.fallback.value, b.fallback.least, b.doc).synonym(groupPrefix+b.name))
+		limits := fmt.Sprintf("%s (%d) to %s (%d)", limitName(b.name, "min"), b.minimum.value, limitName(b.name, "max"), b.maximum.value)
+		all = append(all, number(b.name, TypeInt, b.fallback.value, b.fallback.least, b.doc).synonym(groupPrefix+b.name).allowing(limits))
 	}
 	return sorted(all)
 }()
@@ -111,11 +115,11 @@ var groupSettings = func() []Setting {
 // groupBrokerSettings returns the broker settings for consumer groups and share groups.
 func groupBrokerSettings() []Setting {
 	all := []Setting{
-		list(ConsumerAssignors, "uniform,range", nil, "The assignors that consumer groups may use. The first is the default.").checked(checkAssignors("uniform", "range")).readOnly(),
+		list(ConsumerAssignors, "uniform,range", nil, "The assignors that consumer groups may use. The first is the default.").checked(checkAssignors("uniform", "range")).allowing("a list of uniform, range").readOnly(),
 		number(ConsumerMaxSize, TypeInt, math.MaxInt32, 1, "The maximum number of members of a consumer group.").readOnly(),
-		word(ConsumerMigrationPolicy, "bidirectional", nil, "Whether a group with members may change from the classic to the consumer protocol (upgrade), back (downgrade), both (bidirectional) or neither (disabled).").checked(checkMigrationPolicy).readOnly(),
+		word(ConsumerMigrationPolicy, "bidirectional", nil, "Whether a group with members may change from the classic to the consumer protocol (upgrade), back (downgrade), both (bidirectional) or neither (disabled).").checked(checkMigrationPolicy).allowing("bidirectional, upgrade, downgrade, disabled").readOnly(),
 		list(RebalanceProtocols, "classic,consumer,streams", []string{"classic", "consumer", "share", "streams"}, "Without consumer, clients cannot use group.protocol=consumer. The list must have classic; share and streams change nothing.").checked(checkProtocols).readOnly(),
-		list(ShareAssignors, "simple", nil, "The assignor of share groups. There is only this one.").checked(checkAssignors("simple")).readOnly(),
+		list(ShareAssignors, "simple", nil, "The assignor of share groups. There is only this one.").checked(checkAssignors("simple")).allowing("simple").readOnly(),
 		number(ShareMaxSessions, TypeInt, 2000, 1, "The maximum number of share sessions of a broker: one for each share consumer that fetches from it.").readOnly(),
 		number(ShareMaxSize, TypeInt, 200, 1, "The maximum number of members of a share group.").atMost(1000).readOnly(),
 		number(ShareUpdatesPerSnapshot, TypeInt, 500, 0, "After how many updates the whole state of a share partition is written.").atMost(500).readOnly(),

@@ -57,6 +57,7 @@ type Setting struct {
 	min, max    float64  // bounds of a number
 	oneOf       []string // allowed values of a string or of the elements of a list; nil allows any
 	check       func(value string) error
+	allowed     string // describes the valid values where the other fields do not
 }
 
 // Synonym is a broker setting that provides the value of another one in a different unit: its own value times Scale.
@@ -144,10 +145,18 @@ func (s *Setting) invalid(value, why string) error {
 func (s *Setting) bounds() string {
 	switch {
 	case s.Type == TypeDouble || s.max < float64(math.MaxInt32):
-		return fmt.Sprintf("Value must be between %v and %v", s.min, s.max)
+		return fmt.Sprintf("Value must be between %s and %s", s.format(s.min), s.format(s.max))
 	default:
 		return "Value must be at least " + strconv.FormatInt(int64(s.min), 10)
 	}
+}
+
+// format returns a bound, without an exponent if the setting is an integer.
+func (s *Setting) format(bound float64) string {
+	if s.Type == TypeDouble {
+		return fmt.Sprint(bound)
+	}
+	return strconv.FormatFloat(bound, 'f', 0, 64)
 }
 
 func (t SettingType) String() string {
@@ -175,6 +184,7 @@ func list(name, value string, oneOf []string, doc string) Setting {
 func (s Setting) null() Setting                          { s.Default = nil; return s }
 func (s Setting) atMost(v float64) Setting               { s.max = v; return s }
 func (s Setting) checked(f func(v string) error) Setting { s.check = f; return s }
+func (s Setting) allowing(text string) Setting           { s.allowed = text; return s }
 func (s Setting) readOnly() Setting                      { s.ReadOnly = true; return s }
 func (s Setting) derived() Setting                       { s.ReadOnly, s.Derived = true, true; return s }
 func (s Setting) synonyms(same ...Synonym) Setting       { s.Synonyms = same; return s }
@@ -194,6 +204,8 @@ func text(s string) *string { return &s }
 // Allowed describes the valid values to users.
 func (s *Setting) Allowed() string {
 	switch {
+	case s.allowed != "":
+		return s.allowed
 	case s.Refused:
 		return strings.Join(append([]string{"empty"}, s.oneOf[1:]...), " or ")
 	case s.oneOf != nil && s.Type == TypeList:
@@ -207,7 +219,7 @@ func (s *Setting) Allowed() string {
 	case s.Type == TypeString:
 		return "any text"
 	case !math.IsInf(s.max, 1):
-		return fmt.Sprintf("%v to %v", s.min, s.max)
+		return s.format(s.min) + " to " + s.format(s.max)
 	}
 	return "at least " + strconv.FormatInt(int64(s.min), 10)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestTablesAreSound(t *testing.T) {
-	for name, table := range map[string][]Setting{"topic": topicSettings, "broker": brokerSettings} {
+	for name, table := range map[string][]Setting{"topic": topicSettings, "broker": brokerSettings, "group": groupSettings} {
 		if !slices.IsSortedFunc(table, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) }) {
 			t.Errorf("the %s table is not sorted, so that settings are not found", name)
 		}

@@ -32,6 +32,7 @@
 //	partitions.go     CreatePartitions and checks of manual assignments
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go
 //	configs.go        IncrementalAlterConfigs and AlterConfigs
+//	group_configs.go  what the settings of groups must satisfy
 //	setting_warnings.go  log lines about settings that have no effect, or get one
 //	elect.go          ElectLeaders
 //	elect_unclean.go  the plan of an unclean election: which replica leads, and what the others lose

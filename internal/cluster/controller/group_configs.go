@@ -9,7 +9,7 @@ import (
 
 // Limits of the settings of groups. As in Kafka, they can be set before a group exists, and outlast it.
 const (
-	maxConfiguredGroups       = 100_000
+	maxConfiguredGroups       = 20_000
 	maxConfiguredGroupIDBytes = 1024
 )
 
