@@ -16,20 +16,26 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
-// Resource is something that has settings: a topic, a node, or the cluster, whose settings are the defaults of all nodes.
+// Resource is something that has settings: a topic, a group, a node, or the cluster, whose settings are the defaults of all nodes.
 type Resource struct {
 	Topic   string
-	Node    int32 // if Topic is empty
+	Group   string
+	Node    int32 // if Topic and Group are empty
 	Cluster bool
 }
 
-// String returns the resource as it is given in arguments: topic/orders, node/1, cluster.
+// OfNodes reports whether the resource is a node or the cluster.
+func (r Resource) OfNodes() bool { return r.Topic == "" && r.Group == "" }
+
+// String returns the resource as it is given in arguments: topic/orders, group/billing, node/1, cluster.
 func (r Resource) String() string {
 	switch {
 	case r.Cluster:
 		return "cluster"
 	case r.Topic != "":
 		return "topic/" + r.Topic
+	case r.Group != "":
+		return "group/" + r.Group
 	}
 	return fmt.Sprintf("node/%d", r.Node)
 }
@@ -41,6 +47,8 @@ func (r Resource) own() kmsg.ConfigSource {
 		return kmsg.ConfigSourceDynamicDefaultBrokerConfig
 	case r.Topic != "":
 		return kmsg.ConfigSourceDynamicTopicConfig
+	case r.Group != "":
+		return kmsg.ConfigSourceGroupConfig
 	}
 	return kmsg.ConfigSourceDynamicBrokerConfig
 }
@@ -49,7 +57,7 @@ func (r Resource) own() kmsg.ConfigSource {
 type ConfigValue struct {
 	Name    string  `json:"name"`
 	Value   *string `json:"value"`
-	Source  string  `json:"source"`        // default, static_broker, dynamic_default_broker, dynamic_broker, dynamic_topic
+	Source  string  `json:"source"`        // default, static_broker, dynamic_default_broker, dynamic_broker, dynamic_topic, group
 	Via     string  `json:"via,omitempty"` // the setting of the source, if it has another name
 	Default *string `json:"default"`       // the built-in default
 	Secret  bool    `json:"secret,omitempty"`
@@ -100,28 +108,48 @@ func (c *Client) requireServing(ctx context.Context, ids ...int32) error {
 	return nil
 }
 
-// Configs reads the settings of resources. It fails if one of them does not exist.
-func (c *Client) Configs(ctx context.Context, resources ...Resource) ([]ResourceConfig, error) {
-	out := make([]ResourceConfig, len(resources))
-	var topics []string
+// namedConfigs reads the settings of the topics and groups among the resources.
+func (c *Client) namedConfigs(ctx context.Context, resources []Resource) (map[Resource]kadm.ResourceConfig, error) {
+	var topics, groups []string
 	for _, r := range resources {
 		if r.Topic != "" {
 			topics = append(topics, r.Topic)
+		} else if r.Group != "" {
+			groups = append(groups, r.Group)
 		}
 	}
-	described := map[string]kadm.ResourceConfig{}
+	described := map[Resource]kadm.ResourceConfig{}
 	for chunk := range slices.Chunk(topics, configBatch) {
 		found, err := c.admin.DescribeTopicConfigs(ctx, chunk...)
 		if err != nil {
 			return nil, Explain("read the settings of topics", err)
 		}
 		for _, f := range found {
-			described[f.Name] = f
+			described[Resource{Topic: f.Name}] = f
 		}
 	}
+	for chunk := range slices.Chunk(groups, configBatch) {
+		found, err := c.groupConfigs(ctx, chunk)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range found {
+			described[Resource{Group: f.Name}] = f
+		}
+	}
+	return described, nil
+}
+
+// Configs reads the settings of resources. It fails if one of them does not exist. Any group has settings, whether it exists or not.
+func (c *Client) Configs(ctx context.Context, resources ...Resource) ([]ResourceConfig, error) {
+	described, err := c.namedConfigs(ctx, resources)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]ResourceConfig, len(resources))
 	for i, r := range resources {
-		found, ok := described[r.Topic]
-		if r.Topic == "" {
+		found, ok := described[r]
+		if r.OfNodes() {
 			var ids []int32
 			if !r.Cluster {
 				ids = []int32{r.Node}
@@ -216,6 +244,8 @@ func (c *Client) AlterConfigs(ctx context.Context, r Resource, changes []kadm.Al
 	switch {
 	case r.Topic != "":
 		resp, err = topics(ctx, changes, r.Topic)
+	case r.Group != "":
+		resp, err = c.alterGroupConfigs(ctx, r.Group, changes, validateOnly)
 	case r.Cluster:
 		resp, err = brokers(ctx, changes)
 	default:

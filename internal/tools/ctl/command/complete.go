@@ -209,16 +209,18 @@ func CompleteOperations(app *cli.App, running bool) cobra.CompletionFunc {
 
 // SettingNames returns the names of the settings of a kind of resource, from the server's own tables.
 func SettingNames(resource string) []string {
-	names := map[string]bool{}
-	if resource == "" || resource != "cluster" && !strings.HasPrefix(resource, "node/") {
-		for _, s := range config.TopicSettings() {
-			names[s.Name] = true
-		}
+	table := config.TopicSettings()
+	switch {
+	case resource == "":
+		table = slices.Concat(table, config.BrokerSettings(), config.GroupSettings())
+	case resource == "cluster" || strings.HasPrefix(resource, "node/"):
+		table = config.BrokerSettings()
+	case strings.HasPrefix(resource, "group/"):
+		table = config.GroupSettings()
 	}
-	if resource == "" || resource == "cluster" || strings.HasPrefix(resource, "node/") {
-		for _, s := range config.BrokerSettings() {
-			names[s.Name] = true
-		}
+	names := map[string]bool{}
+	for _, s := range table {
+		names[s.Name] = true
 	}
 	return slices.Sorted(maps.Keys(names))
 }

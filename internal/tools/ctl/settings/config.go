@@ -19,16 +19,20 @@ import (
 )
 
 // resourceHelp describes the first argument of the commands for settings.
-const resourceHelp = "RESOURCE is a topic (orders, topic/orders), several (orders,payments or 'log-*'), a node (node/1), or cluster for the defaults of all nodes."
+const resourceHelp = "RESOURCE is a topic (orders, topic/orders), several (orders,payments or 'log-*'), a node (node/1), or cluster for the defaults of all nodes.\n" +
+	"It may also be a group, which need not exist yet (group/billing), several (group/billing,group/audit), or 'group/*' for all that have settings."
 
 func NewCommand(app *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "config", Short: "Show, change, compare and explain settings of topics, nodes and the cluster"}
+	cmd := &cobra.Command{Use: "config", Short: "Show, change, compare and explain settings of topics, groups, nodes and the cluster"}
 	cmd.AddCommand(configGetCommand(app), configSetCommand(app), configUnsetCommand(app), configDiffCommand(app), configExplainCommand(app))
 	return cmd
 }
 
 // parseResources parses a RESOURCE argument. Patterns select from the topics of the cluster.
 func parseResources(ctx context.Context, app *cli.App, c *metaclient.Client, arg string) ([]metaclient.Resource, error) {
+	if names, ok := strings.CutPrefix(arg, "group/"); ok {
+		return parseGroups(ctx, c, names)
+	}
 	var all []metaclient.Resource
 	var known []string
 	for _, s := range strings.Split(arg, ",") {
@@ -44,8 +48,10 @@ func parseResources(ctx context.Context, app *cli.App, c *metaclient.Client, arg
 			}
 			all = append(all, metaclient.Resource{Node: id})
 			continue
+		case typed && kind == "group":
+			return nil, cli.Usagef("%q: groups cannot be combined with other resources", arg)
 		case typed && kind != "topic" || typed && name == "" || s == "":
-			return nil, cli.Usagef("%q is not a resource: use TOPIC, topic/NAME, node/ID or cluster", s)
+			return nil, cli.Usagef("%q is not a resource: use TOPIC, topic/NAME, group/NAME, node/ID or cluster", s)
 		case !typed:
 			name = s
 		}
@@ -72,6 +78,28 @@ func parseResources(ctx context.Context, app *cli.App, c *metaclient.Client, arg
 		if len(all) == before {
 			return nil, cli.Failf("no topic matches %s", name).WithNext("chronikctl topic list")
 		}
+	}
+	return all, nil
+}
+
+// parseGroups parses a RESOURCE argument after its first "group/". The name of a group may contain commas and the characters of patterns.
+func parseGroups(ctx context.Context, c *metaclient.Client, arg string) ([]metaclient.Resource, error) {
+	names := strings.Split(arg, ",group/")
+	if arg == "*" {
+		var err error
+		if names, err = c.ConfiguredGroups(ctx); err != nil {
+			return nil, err
+		}
+		if len(names) == 0 {
+			return nil, cli.Failf("no group has settings").WithNext("chronikctl config explain 'consumer.*' 'share.*'")
+		}
+	}
+	var all []metaclient.Resource
+	for _, name := range names {
+		if name == "" {
+			return nil, cli.Usagef("group/ needs the name of a group")
+		}
+		all = append(all, metaclient.Resource{Group: name})
 	}
 	return all, nil
 }
@@ -153,6 +181,10 @@ func CompleteSettings(app *cli.App, suffix string) cobra.CompletionFunc {
 		for _, b := range m.Brokers {
 			names = append(names, fmt.Sprintf("node/%d", b.NodeID))
 		}
+		groups, _ := c.GroupNames(ctx) // the other resources are worth completing without them
+		for _, g := range groups {
+			names = append(names, "group/"+g)
+		}
 		return append(names, m.Topics.Names()...), nil
 	})
 	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
@@ -192,7 +224,7 @@ func checkSettingNames(ctx context.Context, c *metaclient.Client, r *metaclient.
 		}
 	}
 	for _, n := range names {
-		if s := config.BrokerSetting(n); slices.Contains(known, n) || r.Resource.Topic == "" && s != nil && s.Unlisted {
+		if s := config.BrokerSetting(n); slices.Contains(known, n) || r.Resource.OfNodes() && s != nil && s.Unlisted {
 			continue
 		}
 		if s := cli.Nearest(n, known); s != "" {

@@ -16,13 +16,13 @@ import (
 // settingDoc explains a setting. A name may stand for a setting of topics and one of nodes.
 type settingDoc struct {
 	Name        string   `json:"name"`
-	Of          string   `json:"of"` // topic or node
+	Of          string   `json:"of"` // topic, node or group
 	Type        string   `json:"type"`
 	Default     *string  `json:"default"`
 	Allowed     string   `json:"allowed"`
 	Changes     string   `json:"changes"` // at once, after a restart, or never
 	Description string   `json:"description"`
-	Defaults    []string `json:"defaultFrom,omitempty"` // the node's settings that are the default of a topic's
+	Defaults    []string `json:"defaultFrom,omitempty"` // the node's settings that are the default of a topic's or group's
 	NoEffect    bool     `json:"noEffect,omitempty"`
 }
 
@@ -63,17 +63,9 @@ SETTING may be a pattern; without one, all settings are listed, except for those
 	return cmd
 }
 
-// settingDocs describes the settings of the server's tables: those of topics first.
+// settingDocs describes the settings of the server's tables: those of topics, of nodes, and of groups.
 func settingDocs(unlisted bool) []settingDoc {
-	var docs []settingDoc
-	for _, s := range config.TopicSettings() {
-		d := settingDoc{Name: s.Name, Of: "topic", Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc,
-			NoEffect: s.NoEffect != ""}
-		for _, syn := range s.Synonyms {
-			d.Defaults = append(d.Defaults, syn.Name)
-		}
-		docs = append(docs, d)
-	}
+	docs := inheritingDocs("topic", config.TopicSettings())
 	ofBrokers := config.BrokerSettings()
 	if unlisted {
 		ofBrokers = slices.Concat(ofBrokers, config.UnsupportedSettings())
@@ -88,6 +80,20 @@ func settingDocs(unlisted bool) []settingDoc {
 			d.Changes = "never: it is read-only"
 		case s.ReadOnly:
 			d.Changes = "in [kafka] of the config file, after a restart"
+		}
+		docs = append(docs, d)
+	}
+	return append(docs, inheritingDocs("group", config.GroupSettings())...)
+}
+
+// inheritingDocs describes settings whose defaults are settings of nodes.
+func inheritingDocs(of string, table []config.Setting) []settingDoc {
+	var docs []settingDoc
+	for _, s := range table {
+		d := settingDoc{Name: s.Name, Of: of, Type: strings.ToLower(s.Type.String()), Default: s.Default, Allowed: s.Allowed(), Changes: "at once", Description: s.Doc,
+			NoEffect: s.NoEffect != ""}
+		for _, syn := range s.Synonyms {
+			d.Defaults = append(d.Defaults, syn.Name)
 		}
 		docs = append(docs, d)
 	}
@@ -128,7 +134,7 @@ func explainText(st cli.Style, d *settingDoc) string {
 		line("inherits", strings.Join(d.Defaults, ", ")+" of the cluster or node")
 	}
 	if d.Changes == "at once" {
-		resource := map[string]string{"topic": "TOPIC", "node": "cluster"}[d.Of]
+		resource := map[string]string{"topic": "TOPIC", "node": "cluster", "group": "group/GROUP"}[d.Of]
 		line("set", cli.Ctl("config set", resource, d.Name+"=VALUE").String())
 	}
 	return b.String()

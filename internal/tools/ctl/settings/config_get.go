@@ -148,15 +148,19 @@ The exit code is 0 if nothing differs, and 10 otherwise.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
-				resources, err := parseResources(ctx, app, c, strings.Join(args, ","))
-				if err != nil {
-					return err
+				var resources []metaclient.Resource
+				for _, arg := range args {
+					some, err := parseResources(ctx, app, c, arg)
+					if err != nil {
+						return err
+					}
+					resources = append(resources, some...)
 				}
 				if len(resources) != len(args) {
 					return cli.Usagef("diff compares two resources, not %d", len(resources))
 				}
-				if len(resources) == 2 && (resources[0].Topic == "") != (resources[1].Topic == "") {
-					return cli.Usagef("%s and %s have different settings: compare two topics, or nodes and the cluster", resources[0], resources[1])
+				if len(resources) == 2 && !sameKind(resources[0], resources[1]) {
+					return cli.Usagef("%s and %s have different settings: compare two topics, two groups, or nodes and the cluster", resources[0], resources[1])
 				}
 				found, err := c.Configs(ctx, resources...)
 				if err != nil {
@@ -175,6 +179,10 @@ The exit code is 0 if nothing differs, and 10 otherwise.`,
 	}
 	out.Register(cmd)
 	return cmd
+}
+
+func sameKind(a, b metaclient.Resource) bool {
+	return (a.Topic == "") == (b.Topic == "") && (a.Group == "") == (b.Group == "")
 }
 
 // configDifference is a setting with two values. The second one is the default if there is only one resource.

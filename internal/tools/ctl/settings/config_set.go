@@ -31,6 +31,7 @@ func configSetCommand(app *cli.App) *cobra.Command {
 ` + changeHelp,
 		Example: `  chronikctl config set orders retention.ms=14d max.message.bytes=2MiB
   chronikctl config set 'log-*' retention.ms=1d --dry-run
+  chronikctl config set group/jobs share.auto.offset.reset=earliest share.record.lock.duration.ms=1m
   chronikctl config set cluster log.retention.ms=14d`,
 		Args: cobra.MinimumNArgs(2), ValidArgsFunction: CompleteSettings(app, "="),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,7 +57,7 @@ func configUnsetCommand(app *cli.App) *cobra.Command {
 	var change cli.Change
 	cmd := &cobra.Command{
 		Use: "unset RESOURCE SETTING...", Short: "Reset settings to their inherited values",
-		Long: `Reset settings to their inherited values: topics from the cluster, and nodes from their config files.
+		Long: `Reset settings to their inherited values: topics and groups from the cluster, and nodes from their config files.
 
 ` + resourceHelp + `
 ` + changeHelp,
@@ -162,10 +163,10 @@ func PlanConfigs(ctx context.Context, c *metaclient.Client, resources []metaclie
 	return rows, nil
 }
 
-// nodesOf returns the settings of the nodes that a resource stands for: all for the cluster, and none for a topic.
+// nodesOf returns the settings of the nodes that a resource stands for: all for the cluster, and none for a topic or group.
 func nodesOf(ctx context.Context, c *metaclient.Client, r *metaclient.ResourceConfig) ([]metaclient.ResourceConfig, error) {
 	switch {
-	case r.Resource.Topic != "":
+	case !r.Resource.OfNodes():
 		return nil, nil
 	case !r.Resource.Cluster:
 		return []metaclient.ResourceConfig{*r}, nil

@@ -37,7 +37,9 @@ func warnings(resources []metaclient.Resource, alter []kadm.AlterConfig, finaliz
 	var all []string
 	for _, r := range resources {
 		stored := metadata.Resource{Type: metadata.ResourceTopic, Name: r.Topic}
-		if r.Topic == "" {
+		if r.Group != "" {
+			stored = metadata.Resource{Type: metadata.ResourceGroup, Name: r.Group}
+		} else if r.OfNodes() {
 			stored = metadata.Resource{Type: metadata.ResourceBroker, Name: command.BrokerName(r)}
 		}
 		for _, a := range alter {
