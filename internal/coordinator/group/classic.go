@@ -37,6 +37,11 @@ func (c classicMembers) status() status {
 	return status{protocolType: c.ProtocolType(), state: c.State().String(), members: c.Size(), empty: c.State() == Empty && c.Pending() == 0}
 }
 
+// Leave implements classicServer.
+func (c classicMembers) Leave(members []LeaveMember) ([]error, error) {
+	return c.Group.Leave(members), nil
+}
+
 func (c classicMembers) checkDelete() error {
 	if c.State() != Empty {
 		return ErrGroupNotEmpty

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
@@ -43,6 +44,9 @@ type Config struct {
 		Do(context.Context, []state.Request) []state.Result
 	}
 
+	// Settings returns the settings of a consumer or share group in an image. [the defaults]
+	Settings func(im *metadata.Image, group string) config.Group
+
 	Logger *slog.Logger
 }
 
@@ -77,6 +81,10 @@ func (c Config) withDefaults() Config {
 	number(&c.CleanRecords, 100_000)
 	if c.Image == nil {
 		c.Image = metadata.Empty
+	}
+	if c.Settings == nil {
+		defaults := config.GroupOf(config.Layers{})
+		c.Settings = func(*metadata.Image, string) config.Group { return defaults }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

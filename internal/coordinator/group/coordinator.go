@@ -18,6 +18,8 @@ type Coordinator struct {
 	host        *statelog.Host[*machine]
 	usage       usage
 	connections connections
+	topics      topicView
+	resolver    resolver
 
 	mu          sync.Mutex             // protects changed
 	changed     []statelog.TopicChange // topics whose offsets are to be moved or deleted
@@ -32,7 +34,8 @@ const expireBatch = 10_000
 
 // New returns a coordinator that serves no group until SetPartitions and Elected are called. The caller must call Run.
 func New(cfg Config, log statelog.Log) *Coordinator {
-	c := &Coordinator{cfg: cfg.withDefaults(), changedWake: make(chan struct{}, 1)}
+	c := &Coordinator{cfg: cfg.withDefaults(), changedWake: make(chan struct{}, 1), resolver: newResolver()}
+	c.topics.image = c.cfg.Image
 	c.host = statelog.NewHost(statelog.Options[*machine]{Log: log, New: c.newMachine, Stopped: ErrStopped, LoadWait: c.cfg.LoadWait,
 		MaxBatchBytes: c.cfg.MaxBatchBytes, CleanBytes: c.cfg.CleanBytes, CleanRecords: c.cfg.CleanRecords, Logger: c.cfg.Logger,
 		Messages: statelog.MessagesAbout("group partition", "groups")})
@@ -41,6 +44,7 @@ func New(cfg Config, log statelog.Log) *Coordinator {
 
 func (c *Coordinator) newMachine(partition int32, j *statelog.Journal) *machine {
 	m := newMachine(&c.cfg, c.cfg.Logger.With("partition", partition), &c.usage, j, newMemberID)
+	m.topics = &c.topics
 	m.detach = func(work func(*term)) {
 		c.host.Go(func() {
 			t, err := c.host.Await(context.Background(), partition)

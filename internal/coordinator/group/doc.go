@@ -15,7 +15,9 @@
 // of topics. An append that waits for room in the log holds its partition's lock.
 //
 // Files: coordinator.go (life cycle, upkeep), calls.go (entry points), machine.go (groups, appends, accounting), group.go (one id), kind.go
-// (what a kind of group implements), classic.go (the classic kind), route.go (requests of the classic protocol), load.go, offsets.go,
+// (what a kind of group implements), classic.go (the classic kind), route.go (requests of the classic protocol), consumer.go (the consumer
+// kind), consumer_calls.go (its requests), consumer_classic.go (its classic members), convert.go (between the two), regex.go (subscriptions
+// by regular expression), share*.go (the share kind), load.go, offsets.go, census.go (counts, for metrics),
 // transaction.go, delete.go (deletion and expiry), topics.go (topics that change), positions.go (all offsets, for metrics), config.go, api.go,
 // errors.go.
 package group

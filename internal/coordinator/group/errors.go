@@ -25,6 +25,8 @@ var (
 	ErrRecordTooLarge = errors.New("group metadata record too large")
 	// ErrStaleConnection is returned for offsets of a transaction on a connection that their producer has replaced (T9).
 	ErrStaleConnection = errors.New("producer has used a newer connection")
+	// ErrProtocolDisabled is returned for a kind of group that the metadata.version or the settings do not allow.
+	ErrProtocolDisabled = errors.New("this group protocol is not enabled")
 	// ErrStopped is returned when the coordinator is shutting down.
 	ErrStopped = errors.New("coordinator is stopped")
 )

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -19,6 +20,18 @@ type group struct {
 
 	// leftovers are tombstones for the records of another kind, which a crash in a conversion has left in the log. They precede the next write.
 	leftovers []statelog.Record
+
+	cached   *config.Group // nil until settings is called
+	cachedAt int64         // offset of the image that they are from
+}
+
+// settings returns the group's current settings. The caller must not change them.
+func (g *group) settings() *config.Group {
+	if im := g.m.image(); g.cached == nil || g.cachedAt != im.Offset() {
+		s := g.m.cfg.Settings(im, g.id)
+		g.cached, g.cachedAt = &s, im.Offset()
+	}
+	return g.cached
 }
 
 // Now returns the time of the current input.

@@ -22,6 +22,8 @@ type machine struct {
 	usage   *usage
 	journal *statelog.Journal
 	newID   func() string // the random part of a member id
+	topics  *topicView
+	view    *metadata.Image // what topics gave for the current call of a consumer group
 	// detach runs work in a goroutine of its own, with the term of this machine, unless that is over.
 	detach func(work func(*term))
 
@@ -41,7 +43,7 @@ type usage struct {
 const groupOverhead = 1000
 
 func newMachine(cfg *Config, log *slog.Logger, u *usage, journal *statelog.Journal, newID func() string) *machine {
-	return &machine{cfg: cfg, log: log, usage: u, journal: journal, newID: newID,
+	return &machine{cfg: cfg, log: log, usage: u, journal: journal, newID: newID, topics: &topicView{image: cfg.Image},
 		classic: classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, NewMemberTimeout: cfg.NewMemberTimeout,
 			MaxGroupSize: cfg.MaxGroupSize, MaxPending: cfg.MaxPending, Logger: log},
 		groups: map[string]*group{}, restoring: map[string]*[kinds]restorer{},

@@ -5,6 +5,7 @@ import "github.com/chronik-io/chronik/internal/meta/metadata"
 // Position is where a group is in its topics: those in which it has offsets, and those to which its members subscribe.
 type Position struct {
 	Group    string
+	Kind     Kind // a share group has no Topics: its offsets are not kept here
 	Members  int
 	CommitMs int64 // of its latest commit, in Unix milliseconds; 0 if there is none
 	Topics   []TopicPosition
@@ -27,14 +28,14 @@ type Committed struct {
 // HasGroups reports whether this node coordinates a group. It never waits.
 func (c *Coordinator) HasGroups() bool { return c.usage.groups.Load() > 0 }
 
-// Positions calls visit for each classic or consumer group that this node coordinates, with the topics that clients see in im. It reports whether that was all of
+// Positions calls visit for each group that this node coordinates, with the topics that clients see in im. It reports whether that was all of
 // them: none is still being loaded. visit runs under the lock of the group's partition, and must keep no slice of the position. Like every request,
 // Positions waits while an append to that partition waits for the disk.
 func (c *Coordinator) Positions(im *metadata.Image, visit func(*Position)) (complete bool) {
 	var p Position
 	return c.eachMachine(func(m *machine) {
 		for _, g := range m.groups {
-			if g.members.kind() != KindShare && !g.deleted() {
+			if !g.deleted() {
 				p.read(g, im)
 				visit(&p)
 			}
@@ -44,7 +45,10 @@ func (c *Coordinator) Positions(im *metadata.Image, visit func(*Position)) (comp
 
 // read replaces p by the position of a group.
 func (p *Position) read(g *group, im *metadata.Image) {
-	*p = Position{Group: g.id, Members: g.members.status().members, Topics: p.Topics[:0], offsets: p.offsets[:0]}
+	*p = Position{Group: g.id, Kind: g.members.kind(), Members: g.members.status().members, Topics: p.Topics[:0], offsets: p.offsets[:0]}
+	if p.Kind == KindShare {
+		return
+	}
 	for name, partitions := range g.offsets.Topics() {
 		t, from := im.ClientTopic(name), len(p.offsets)
 		if t == nil {

@@ -11,7 +11,7 @@ type classicServer interface {
 	Join(*JoinRequest, *statelog.Reply[JoinResult])
 	Sync(*SyncRequest, *statelog.Reply[SyncResult])
 	Heartbeat(*HeartbeatRequest) error
-	Leave([]LeaveMember) []error
+	Leave([]LeaveMember) ([]error, error)
 }
 
 // classicServer returns the group that answers requests of the classic protocol for an id, or nil.
@@ -25,7 +25,7 @@ func (m *machine) classicServer(id string) classicServer {
 
 // join handles JoinGroup. The caller has checked sizes and the session timeout.
 func (m *machine) join(r *JoinRequest, rep *statelog.Reply[JoinResult]) {
-	if err := m.checkCreateClassic(r); err != nil {
+	if err := m.prepareJoin(r); err != nil {
 		rep.Answer(JoinResult{MemberID: r.MemberID}, err)
 		return
 	}
@@ -38,10 +38,11 @@ func (m *machine) join(r *JoinRequest, rep *statelog.Reply[JoinResult]) {
 	}
 }
 
-// checkCreateClassic returns an error if a group does not exist and the join cannot create it.
-func (m *machine) checkCreateClassic(r *JoinRequest) error {
+// prepareJoin returns an error if a join would have to create a classic group and cannot. An empty consumer group gives way to it.
+func (m *machine) prepareJoin(r *JoinRequest) error {
+	g := m.groups[r.Group]
 	switch {
-	case m.groups[r.Group] != nil:
+	case g != nil && (g.members.kind() != KindConsumer || !g.members.status().empty):
 		return nil
 	case r.MemberID != "":
 		return ErrUnknownMember
@@ -49,6 +50,8 @@ func (m *machine) checkCreateClassic(r *JoinRequest) error {
 		return ErrInconsistentProtocol
 	case m.full():
 		return statelog.ErrStateFull
+	case g != nil:
+		return m.vacate(g)
 	}
 	return nil
 }
@@ -85,7 +88,8 @@ func (m *machine) leave(group string, members []LeaveMember, rep *statelog.Reply
 		return
 	}
 	g := m.groups[group]
-	answerDurable(g, rep, s.Leave(members), nil)
+	results, err := s.Leave(members)
+	answerDurable(g, rep, results, err)
 	m.forgetUnused(g)
 }
 

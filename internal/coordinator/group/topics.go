@@ -4,9 +4,37 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
+
+// topicView is an image that is replaced only when subscriptions may mean something else, not when leaders or in-sync replicas change.
+type topicView struct {
+	image func() *metadata.Image
+	last  atomic.Pointer[metadata.Image] // nil before the first Apply
+}
+
+func (v *topicView) current() *metadata.Image {
+	if im := v.last.Load(); im != nil {
+		return im
+	}
+	return v.image()
+}
+
+// Apply handles a new metadata image: groups look at their topics again if these, or the permissions for them, may have changed. It does not
+// block.
+func (c *Coordinator) Apply(_, cur *metadata.Image, d *metadata.Delta) {
+	topics := len(d.TopicsCreated)+len(d.TopicsDeleted)+len(d.TopicsRenamed) > 0 ||
+		slices.ContainsFunc(d.Partitions, func(p metadata.PartitionChange) bool { return p.Old == nil })
+	if topics || d.ACLs || len(d.Configs) > 0 || c.topics.last.Load() == nil { // the authorizer is a setting
+		c.topics.last.Store(cur)
+	}
+	if topics {
+		wake(c.changedWake)
+	}
+}
 
 // TopicsChanged makes the committed offsets follow their topics into the trash and out of it, and drops those of topics that were deleted for
 // good. If __consumer_offsets itself was deleted, it drops all groups. It does not block.

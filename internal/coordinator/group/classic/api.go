@@ -30,6 +30,7 @@ type JoinRequest struct {
 	// CanSkipAssignment reports whether the client supports JoinResult.SkipAssignment (JoinGroup v9+).
 	CanSkipAssignment bool
 	Reason            string // logged
+	Connection        uint64 // on which the request has arrived; larger for newer ones. Only consumer groups use it
 }
 
 // JoinMember describes one member to the group leader.

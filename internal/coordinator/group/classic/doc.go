@@ -19,5 +19,6 @@
 // Concurrency: the package does no I/O, reads no clock and starts no goroutine. Its caller serializes all calls.
 //
 // Files: host.go (settings, and what a group needs from the coordinator), group.go (members and votes), join.go, rebalance.go, sync.go
-// (also heartbeats and leaving), commit.go (who may commit), describe.go, record.go (stored format), check.go (invariants), api.go, errors.go.
+// (also heartbeats and leaving), commit.go (who may commit), describe.go, record.go (stored format), convert.go (to and from another kind of
+// group), check.go (invariants), api.go, errors.go.
 package classic

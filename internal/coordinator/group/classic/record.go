@@ -114,10 +114,7 @@ func (g *Group) Restore(stored *Stored) {
 			g.cfg.Logger.Warn("stored group lists a member twice", "group", g.id, "member", mem.id)
 			continue
 		}
-		g.add(mem, v.ProtocolType)
-		g.watch(mem)
-		g.recost(mem)
-		g.touch(mem)
+		g.adopt(mem, v.ProtocolType)
 	}
 	if v.Leader != nil && g.members[*v.Leader] != nil {
 		g.leader = *v.Leader
