@@ -23,7 +23,8 @@ func (s *Server) handleOffsetCommit(r *request, req *kmsg.OffsetCommitRequest) k
 	defer func(began time.Time) { s.latencies.commit.observe(time.Since(began)) }(time.Now())
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	instance, err := instanceOf(req.InstanceID)
-	commit := group.CommitRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: instance, Generation: req.Generation, Retention: -1, Placed: r.placed}
+	commit := group.CommitRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: instance, Generation: req.Generation, Retention: -1, Placed: r.placed,
+		BeforeEpochs: r.version < 9}
 	if r.version <= 4 && req.RetentionTimeMillis >= 0 {
 		commit.Retention = time.Duration(min(req.RetentionTimeMillis, maxRetention.Milliseconds())) * time.Millisecond
 	}

@@ -64,8 +64,14 @@ func (s *Server) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg
 	requireStable bool) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = req.Group
+	by := group.Fetcher{Epoch: -1}
+	if version >= 9 {
+		if by.Epoch = req.MemberEpoch; req.MemberID != nil {
+			by.MemberID = *req.MemberID
+		}
+	}
 	if req.Topics == nil {
-		found, err := s.deps.Groups.FetchOffsets(ctx, req.Group, nil)
+		found, err := s.deps.Groups.FetchOffsetsAs(ctx, req.Group, by, nil)
 		resp.ErrorCode = groupCode(err)
 		for _, t := range found {
 			out := offsetTopic(t, requireStable)
@@ -95,7 +101,7 @@ func (s *Server) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg
 		}
 		asked = append(asked, ask)
 	}
-	found, err := s.deps.Groups.FetchOffsets(ctx, req.Group, asked)
+	found, err := s.deps.Groups.FetchOffsetsAs(ctx, req.Group, by, asked)
 	if err != nil {
 		resp.ErrorCode, resp.Topics = groupCode(err), nil
 		return resp

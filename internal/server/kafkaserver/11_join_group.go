@@ -1,10 +1,12 @@
 package kafkaserver
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/group/consumer"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,6 +29,7 @@ func (s *Server) handleJoinGroup(r *request, req *kmsg.JoinGroupRequest) kmsg.Re
 		// Older clients treat the error as fatal (KIP-394), and static members are identified by their instance ID.
 		RequireKnownMember: r.version >= 4 && instance == "",
 		CanSkipAssignment:  r.version >= 9,
+		Connection:         r.connection(),
 	}
 	if r.version == 0 {
 		join.RebalanceTimeout = join.SessionTimeout
@@ -39,6 +42,10 @@ func (s *Server) handleJoinGroup(r *request, req *kmsg.JoinGroupRequest) kmsg.Re
 	}
 	r.detach()
 	res, err := s.deps.Groups.Join(r.ctx, join)
+	if errors.Is(err, consumer.ErrStaleConnection) {
+		r.conn.end(err)
+		return nil
+	}
 	resp.MemberID = res.MemberID
 	if err != nil {
 		resp.ErrorCode = groupCode(err)

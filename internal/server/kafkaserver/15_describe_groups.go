@@ -24,7 +24,7 @@ func (s *Server) handleDescribeGroups(r *request, req *kmsg.DescribeGroupsReques
 		case errors.Is(err, group.ErrGroupNotFound): // an error only from version 6 on
 			g.State = group.Dead.String()
 			if r.version >= 6 {
-				g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(fmt.Errorf("group %s not found", id))
+				g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(fmt.Errorf("group %s not found, or not a classic group", id))
 			}
 		case err != nil:
 			g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(err)

@@ -52,6 +52,9 @@ func init() {
 		kmsg.DeleteGroups:    each(deletes, group, groups),
 		kmsg.ListGroups:      on(checkListGroups),
 
+		kmsg.ConsumerGroupHeartbeat: on(checkConsumerGroupHeartbeat),
+		kmsg.ConsumerGroupDescribe:  each(describe, group, groups), // and the assigned topics: seesAssignments
+
 		// Topics and settings.
 		kmsg.Metadata:                on(checkMetadata),
 		kmsg.DescribeTopicPartitions: each(describe, topic, topics), // without names, the handler lists what the client may describe

@@ -7,6 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/group/classic"
+	"github.com/chronik-io/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
@@ -14,19 +17,19 @@ func init() {
 	mapErrors(
 		errorMapping{group.ErrInvalidGroupID, kerr.InvalidGroupID},
 		errorMapping{group.ErrInvalidSessionTimeout, kerr.InvalidSessionTimeout},
-		errorMapping{group.ErrInvalidRequest, kerr.InvalidRequest},
-		errorMapping{group.ErrUnknownMember, kerr.UnknownMemberID},
-		errorMapping{group.ErrMemberIDRequired, kerr.MemberIDRequired},
-		errorMapping{group.ErrFencedInstance, kerr.FencedInstanceID},
-		errorMapping{group.ErrIllegalGeneration, kerr.IllegalGeneration},
-		errorMapping{group.ErrInconsistentProtocol, kerr.InconsistentGroupProtocol},
-		errorMapping{group.ErrRebalanceInProgress, kerr.RebalanceInProgress},
-		errorMapping{group.ErrGroupFull, kerr.GroupMaxSizeReached},
+		errorMapping{classic.ErrInvalidRequest, kerr.InvalidRequest},
+		errorMapping{classic.ErrUnknownMember, kerr.UnknownMemberID},
+		errorMapping{classic.ErrMemberIDRequired, kerr.MemberIDRequired},
+		errorMapping{classic.ErrFencedInstance, kerr.FencedInstanceID},
+		errorMapping{classic.ErrIllegalGeneration, kerr.IllegalGeneration},
+		errorMapping{classic.ErrInconsistentProtocol, kerr.InconsistentGroupProtocol},
+		errorMapping{classic.ErrRebalanceInProgress, kerr.RebalanceInProgress},
+		errorMapping{classic.ErrGroupFull, kerr.GroupMaxSizeReached},
 		errorMapping{group.ErrGroupNotFound, kerr.GroupIDNotFound},
 		errorMapping{group.ErrGroupNotEmpty, kerr.NonEmptyGroup},
-		errorMapping{group.ErrSubscribed, kerr.GroupSubscribedToTopic},
-		errorMapping{group.ErrUnknownTopic, kerr.UnknownTopicOrPartition},
-		errorMapping{group.ErrMetadataTooLarge, kerr.OffsetMetadataTooLarge},
+		errorMapping{offsets.ErrSubscribed, kerr.GroupSubscribedToTopic},
+		errorMapping{offsets.ErrUnknownTopic, kerr.UnknownTopicOrPartition},
+		errorMapping{offsets.ErrMetadataTooLarge, kerr.OffsetMetadataTooLarge},
 		errorMapping{statelog.ErrStateFull, kerr.PolicyViolation},
 		errorMapping{group.ErrRecordTooLarge, kerr.MessageTooLarge},
 		errorMapping{statelog.ErrLoading, kerr.CoordinatorLoadInProgress},
@@ -35,6 +38,24 @@ func init() {
 		errorMapping{group.ErrStaleConnection, kerr.CoordinatorNotAvailable}, // the connection is closed instead
 		errorMapping{group.ErrStopped, kerr.CoordinatorNotAvailable},
 		errorMapping{statelog.ErrCorruptRecord, kerr.KafkaStorageError},
+		errorMapping{group.ErrProtocolDisabled, kerr.UnsupportedVersion},
+
+		errorMapping{consumer.ErrInvalidRequest, kerr.InvalidRequest},
+		errorMapping{consumer.ErrUnsupportedAssignor, kerr.UnsupportedAssignor},
+		errorMapping{consumer.ErrInvalidRegex, kerr.InvalidRegularExpression},
+		errorMapping{consumer.ErrUnknownMember, kerr.UnknownMemberID},
+		errorMapping{consumer.ErrFencedEpoch, kerr.FencedMemberEpoch},
+		errorMapping{consumer.ErrStaleEpoch, kerr.StaleMemberEpoch},
+		errorMapping{consumer.ErrUnreleasedInstance, kerr.UnreleasedInstanceID},
+		errorMapping{consumer.ErrFencedInstance, kerr.FencedInstanceID},
+		errorMapping{consumer.ErrGroupFull, kerr.GroupMaxSizeReached},
+		errorMapping{consumer.ErrOldCommitVersion, kerr.UnsupportedVersion},
+		errorMapping{consumer.ErrIllegalGeneration, kerr.IllegalGeneration},
+		errorMapping{consumer.ErrRebalanceInProgress, kerr.RebalanceInProgress},
+		errorMapping{consumer.ErrInconsistentProtocol, kerr.InconsistentGroupProtocol},
+		errorMapping{consumer.ErrMemberIDRequired, kerr.MemberIDRequired},
+		errorMapping{consumer.ErrNotConvertible, kerr.GroupIDNotFound},
+		errorMapping{consumer.ErrStaleConnection, kerr.CoordinatorNotAvailable}, // the connection is closed instead
 	)
 }
 

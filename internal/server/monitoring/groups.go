@@ -15,6 +15,10 @@ var (
 	descMembers       = describe("group_members", "members of a group coordinated here", "group")
 	descLagComplete   = describe("group_lag_complete", "1 if this node could read all groups that it coordinates")
 	descUnnamedGroups = describe("metrics_unnamed_groups", "groups over metrics_max_groups, which are summed as "+other)
+
+	descGroups      = describe("coordinator_groups", "groups coordinated here", "type", "state")
+	descTypeMembers = describe("coordinator_members", "members of the groups coordinated here", "type")
+	descRebalances  = describe("coordinator_rebalances_total", "rebalances that have begun in groups coordinated here", "type")
 )
 
 // collect reports the groups within the limits by name, and the sum of the others.
@@ -32,6 +36,13 @@ func (l lags) collect(ch chan<- prometheus.Metric, limits Limits) {
 	}
 	ch <- gauge(descUnnamedGroups, len(groups)-named)
 	ch <- prometheus.MustNewConstMetric(descLagComplete, prometheus.GaugeValue, oneIf(l.complete))
+	for _, c := range l.census {
+		for state, n := range c.Groups {
+			ch <- gauge(descGroups, n, c.Kind.String(), state)
+		}
+		ch <- gauge(descTypeMembers, c.Members, c.Kind.String())
+		ch <- prometheus.MustNewConstMetric(descRebalances, prometheus.CounterValue, float64(c.Rebalances), c.Kind.String())
+	}
 }
 
 // byActivity puts the groups with members first, in a stable order, and then those that have committed last. So abandoned groups displace
@@ -63,6 +74,10 @@ func sumOf(groups []groupLag) groupLag {
 
 // collect reports a group with its first topics by name, and the sum of the others.
 func (g groupLag) collect(ch chan<- prometheus.Metric, label string, namedTopics int) {
+	ch <- gauge(descMembers, g.members, label)
+	if g.share {
+		return
+	}
 	topics := g.topics
 	if len(topics) > namedTopics {
 		topics = slices.SortedFunc(slices.Values(topics), func(a, b topicLag) int { return strings.Compare(a.topic, b.topic) })
@@ -79,5 +94,4 @@ func (g groupLag) collect(ch chan<- prometheus.Metric, label string, namedTopics
 		}
 	}
 	ch <- gauge(descLagUnknown, unknown, label)
-	ch <- gauge(descMembers, g.members, label)
 }

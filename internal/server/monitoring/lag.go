@@ -22,6 +22,7 @@ const (
 type Groups interface {
 	HasGroups() bool
 	Positions(*metadata.Image, func(*group.Position)) (complete bool)
+	Census() []group.Census
 }
 
 // Leaders know the offsets of partitions; see broker.Broker.
@@ -44,6 +45,7 @@ type topicLag struct {
 
 type groupLag struct {
 	name     string
+	share    bool // its lag is not measured
 	members  int
 	commitMs int64
 	topics   []topicLag
@@ -52,6 +54,7 @@ type groupLag struct {
 // lags are the result of a measurement.
 type lags struct {
 	groups   []groupLag
+	census   []group.Census
 	complete bool // no group of this node is missing
 }
 
@@ -72,7 +75,7 @@ func measureLags(im *metadata.Image, groups Groups, leaders Leaders) (l lags) {
 		unread[id] = lagFromStart(partitions)
 	}
 	l.complete = groups.Positions(im, func(p *group.Position) {
-		g := groupLag{name: p.Group, members: p.Members, commitMs: p.CommitMs, topics: make([]topicLag, len(p.Topics))}
+		g := groupLag{name: p.Group, share: p.Kind == group.KindShare, members: p.Members, commitMs: p.CommitMs, topics: make([]topicLag, len(p.Topics))}
 		for i, t := range p.Topics {
 			g.topics[i] = topicLag{t.Topic.Name, lag{unknown: len(t.Topic.Partitions)}}
 			if partitions, ok := offsets[t.Topic.ID]; ok {
@@ -82,6 +85,7 @@ func measureLags(im *metadata.Image, groups Groups, leaders Leaders) (l lags) {
 		}
 		l.groups = append(l.groups, g)
 	})
+	l.census = groups.Census()
 	return l
 }
 

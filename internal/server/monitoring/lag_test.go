@@ -23,6 +23,8 @@ type positions []group.Position
 
 func (p positions) HasGroups() bool { return len(p) > 0 }
 
+func (p positions) Census() []group.Census { return nil }
+
 func (p positions) Positions(_ *metadata.Image, visit func(*group.Position)) bool {
 	for i := range p {
 		visit(&p[i])

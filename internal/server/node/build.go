@@ -158,6 +158,7 @@ func (n *Node) build(context.Context) error {
 	n.meta.Subscribe(n.replicas.Apply)
 	n.meta.Subscribe(n.controller.Apply)
 	n.meta.SubscribeRole(n.controller.Lead)
+	n.meta.Subscribe(n.groups.Apply)
 	n.meta.Subscribe(n.groupLeadership.Apply)
 	n.meta.Subscribe(n.txnLeadership.Apply)
 	n.meta.Subscribe(n.shareLeadership.Apply)
@@ -368,6 +369,9 @@ func (n *Node) groupConfig() group.Config {
 		MaxStateBytes:         n.memory.Groups,
 		MaxMessageBytes: func() int {
 			return int(config.TopicInt(config.MaxMessageBytes, controller.Layers(n.meta.Image(), n.static, n.id.NodeID, group.TopicName)))
+		},
+		Settings: func(im *metadata.Image, id string) config.Group {
+			return controller.GroupSettings(im, n.static, n.id.NodeID, id)
 		},
 		ShareState: n.shareState,
 		Image:      n.meta.Image,

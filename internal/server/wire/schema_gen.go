@@ -558,6 +558,31 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "DurationFilterMillis", kind: walkSkip, size: 8, added: 1},
 		{name: "TransactionalIDPattern", kind: walkString, nullable: true, added: 2},
 	},
+	68: { // ConsumerGroupHeartbeatRequest
+		{name: "Group", kind: walkString},
+		{name: "MemberID", kind: walkString},
+		{name: "MemberEpoch", kind: walkSkip, size: 4},
+		{name: "InstanceID", kind: walkString, nullable: true},
+		{name: "RackID", kind: walkString, nullable: true},
+		{name: "RebalanceTimeoutMillis", kind: walkSkip, size: 4},
+		{name: "SubscribedTopicNames", kind: walkArray, nullable: true, bare: true, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "SubscribedTopicRegex", kind: walkString, nullable: true, added: 1},
+		{name: "ServerAssignor", kind: walkString, nullable: true},
+		{name: "Topics", kind: walkArray, nullable: true, elem: []schemaField{
+			{name: "TopicID", kind: walkSkip, size: 16},
+			{name: "Partitions", kind: walkArray, bare: true, elem: []schemaField{
+				{name: "", kind: walkSkip, size: 4},
+			}},
+		}},
+	},
+	69: { // ConsumerGroupDescribeRequest
+		{name: "Groups", kind: walkArray, bare: true, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "IncludeAuthorizedOperations", kind: walkSkip, size: 1},
+	},
 	74: { // ListConfigResourcesRequest
 		{name: "ResourceTypes", kind: walkArray, added: 1, bare: true, elem: []schemaField{
 			{name: "", kind: walkSkip, size: 1},
