@@ -180,6 +180,7 @@ func TestWhereTheSettingApplies(t *testing.T) {
 			w.allow(metadata.ResourceTopic, "t", "false")
 		}, false},
 		"groups":       {metadata.OffsetsTopic, func(w *offlineWorld) { w.allow(metadata.ResourceBroker, "", "true") }, true},
+		"share state":  {metadata.ShareStateTopic, func(w *offlineWorld) { w.allow(metadata.ResourceBroker, "", "true") }, false},
 		"transactions": {metadata.TransactionsTopic, func(w *offlineWorld) { w.allow(metadata.ResourceBroker, "", "true") }, false},
 	} {
 		w := newOfflineWorld(t, tt.topic)

@@ -129,11 +129,17 @@ func (m *machine) look(id string) *status {
 type chores struct {
 	nowMs        int64
 	late, unused []string
-	owing        map[*transaction][]owedMarker // their paying is set
+	owing        []debt
+}
+
+// debt is the markers that a transactional id owes. Its paying is set.
+type debt struct {
+	t    *transaction
+	owed []owedMarker
 }
 
 func (m *machine) chores(idExpiration time.Duration) chores {
-	c := chores{nowMs: m.j.NowMs(), owing: map[*transaction][]owedMarker{}}
+	c := chores{nowMs: m.j.NowMs()}
 	for id, t := range m.txns {
 		switch st := t.status; {
 		case t.busy || st == nil:
@@ -143,7 +149,7 @@ func (m *machine) chores(idExpiration time.Duration) chores {
 			c.unused = append(c.unused, id)
 		}
 		if t.status != nil && len(t.status.owed) > 0 && !t.paying {
-			c.owing[t], t.paying = t.status.owed, true
+			c.owing, t.paying = append(c.owing, debt{t, t.status.owed}), true
 		}
 	}
 	return c

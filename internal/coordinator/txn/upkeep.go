@@ -26,8 +26,8 @@ func (c *Coordinator) runUpkeep(ctx context.Context) {
 func (s *shard) upkeep() {
 	var todo chores
 	s.With(func(m *machine) { todo = m.chores(s.c.o.IDExpiration) })
-	for t, owed := range todo.owing {
-		s.c.host.Go(func() { s.pay(t, owed) })
+	for _, d := range todo.owing {
+		s.c.host.Go(func() { s.pay(d.t, d.owed) })
 	}
 	for _, id := range todo.late {
 		s.abortLate(id, todo.nowMs)
