@@ -26,6 +26,17 @@ func (w *world) checkOwners(c *client) {
 	}
 }
 
+// checkTargets verifies that a target that counts as complete gives no partition to two members.
+func (w *world) checkTargets(d consumer.Description) {
+	var all set
+	for _, m := range d.Members {
+		if all&setOf(m.Target) != 0 && d.State != consumer.Assigning {
+			w.fail("the targets of epoch %d overlap", d.AssignmentEpoch)
+		}
+		all |= setOf(m.Target)
+	}
+}
+
 func (w *world) clientOf(memberID string) *client {
 	for _, c := range w.clients {
 		if c.id == memberID {

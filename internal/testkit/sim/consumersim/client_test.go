@@ -181,24 +181,24 @@ func (c *client) call(timeout time.Duration, serve func(answer func(handle func(
 func (c *client) commitLater() {
 	c.w.after(c.w.upTo(1200*ms), func() {
 		if !c.stopped && c.w.now < faultyTime+sessionTimeout {
-			c.commit()
+			c.commit(c.owned, c.w.upTo(pick(c.w, 10*ms, 3*time.Second)))
 			c.commitLater()
 		}
 	})
 }
 
-// commit commits one partition, and judges the outcome when the request arrives.
-func (c *client) commit() {
+// commit commits one of the partitions, and judges the outcome when the request arrives.
+func (c *client) commit(partitions set, delay time.Duration) {
 	w := c.w
 	readmitted := c.zombie() && w.heard[c.id] >= w.removed[c.id] // its epoch is newer than its partitions
-	if !c.joined || c.owned == 0 || readmitted {
+	if !c.joined || partitions == 0 || readmitted {
 		return
 	}
 	i := w.rand.IntN(64)
-	i = (i + bits.TrailingZeros64(bits.RotateLeft64(uint64(c.owned), -i))) % 64
+	i = (i + bits.TrailingZeros64(bits.RotateLeft64(uint64(partitions), -i))) % 64
 	partition, losses, conversions := set(1)<<i, c.losses[i], w.conversions
 	r := consumer.Commit{MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, Transactional: w.chance(0.3), Partitions: partition.all}
-	w.after(w.upTo(pick(w, 10*ms, 3*time.Second)), func() {
+	w.after(delay, func() {
 		decided, err := w.server.commit(r)
 		if !decided || conversions != w.conversions || partition&w.partitionsOf(topicNames) == 0 {
 			return

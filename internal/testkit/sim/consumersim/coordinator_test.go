@@ -217,6 +217,7 @@ func (h *host) failover() {
 	}
 	h.log = h.log[:keep]
 	h.serve(h.replay())
+	w.checkTargets(h.group.Describe())
 }
 
 // clean appends the live records, and then drops any number of those before them.

@@ -109,7 +109,7 @@ func (c *client) apply(assigned set, sent time.Duration) {
 	if c.assigned = assigned; c.owned&^assigned == 0 {
 		c.current, c.mustReport = sent, c.mustReport || changed
 	} else if changed {
-		c.w.after(c.w.upTo(500*ms), c.revoke)
+		c.w.after(c.w.upTo(pick(c.w, 20*ms, 500*ms)), c.revoke)
 	}
 	c.own(c.owned | assigned)
 }
@@ -117,6 +117,9 @@ func (c *client) apply(assigned set, sent time.Duration) {
 func (c *client) revoke() {
 	if c.stopped || c.stuck || c.owned&^c.assigned == 0 {
 		return
+	}
+	for i := range time.Duration(6) { // commits that the revocation overtakes
+		c.commit(c.owned&^c.assigned, i*100*ms+c.w.upTo(100*ms))
 	}
 	c.own(c.owned & c.assigned)
 	c.mustReport = true
