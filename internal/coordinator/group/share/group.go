@@ -114,8 +114,8 @@ func (g *Group) Loaded() {
 // Size returns the size of what Live returns. It is zero for a group that does not exist in the log.
 func (g *Group) Size() statelog.Size { return g.live }
 
-// AssignmentEpoch returns the group epoch for which the target assignment was computed.
-func (g *Group) AssignmentEpoch() int32 { return g.targetEpoch }
+// Epoch returns the group epoch.
+func (g *Group) Epoch() int32 { return g.epoch }
 
 // Members returns the number of members.
 func (g *Group) Members() int { return len(g.members) }
