@@ -598,6 +598,21 @@ var requestSchemas = map[int16][]schemaField{
 			{name: "Partition", kind: walkSkip, size: 4},
 		}},
 	},
+	76: { // ShareGroupHeartbeatRequest
+		{name: "GroupID", kind: walkString},
+		{name: "MemberID", kind: walkString},
+		{name: "MemberEpoch", kind: walkSkip, size: 4},
+		{name: "RackID", kind: walkString, nullable: true},
+		{name: "SubscribedTopicNames", kind: walkArray, nullable: true, bare: true, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+	},
+	77: { // ShareGroupDescribeRequest
+		{name: "GroupIDs", kind: walkArray, bare: true, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "IncludeAuthorizedOperations", kind: walkSkip, size: 1},
+	},
 	78: { // ShareFetchRequest
 		{name: "GroupID", kind: walkString, nullable: true},
 		{name: "MemberID", kind: walkString, nullable: true},
@@ -665,6 +680,33 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "ClusterID", kind: walkString, nullable: true},
 		{name: "VoterID", kind: walkSkip, size: 4},
 		{name: "VoterDirectoryID", kind: walkSkip, size: 16},
+	},
+	90: { // DescribeShareGroupOffsetsRequest
+		{name: "Groups", kind: walkArray, elem: []schemaField{
+			{name: "GroupID", kind: walkString},
+			{name: "Topics", kind: walkArray, nullable: true, elem: []schemaField{
+				{name: "Topic", kind: walkString},
+				{name: "Partitions", kind: walkArray, bare: true, elem: []schemaField{
+					{name: "", kind: walkSkip, size: 4},
+				}},
+			}},
+		}},
+	},
+	91: { // AlterShareGroupOffsetsRequest
+		{name: "GroupID", kind: walkString},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "Topic", kind: walkString},
+			{name: "Partitions", kind: walkArray, elem: []schemaField{
+				{name: "Partition", kind: walkSkip, size: 4},
+				{name: "StartOffset", kind: walkSkip, size: 8},
+			}},
+		}},
+	},
+	92: { // DeleteShareGroupOffsetsRequest
+		{name: "GroupID", kind: walkString},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "Topic", kind: walkString},
+		}},
 	},
 	20000: { // NodeInfoRequest
 		{name: "HashAt", kind: walkSkip, size: 8},
