@@ -55,6 +55,13 @@ func init() {
 		kmsg.ConsumerGroupHeartbeat: on(checkConsumerGroupHeartbeat),
 		kmsg.ConsumerGroupDescribe:  each(describe, group, groups), // and the assigned topics: seesAssignments
 
+		// Share groups.
+		kmsg.ShareGroupHeartbeat:       on(checkShareGroupHeartbeat),
+		kmsg.ShareGroupDescribe:        on(checkShareGroupDescribe),
+		kmsg.DescribeShareGroupOffsets: on(checkDescribeShareGroupOffsets),
+		kmsg.AlterShareGroupOffsets:    all(whole(read, group, "GroupID"), each(read, topic, topics)),
+		kmsg.DeleteShareGroupOffsets:   all(whole(deletes, group, "GroupID"), each(read, topic, topics)),
+
 		// Topics and settings.
 		kmsg.Metadata:                on(checkMetadata),
 		kmsg.DescribeTopicPartitions: each(describe, topic, topics), // without names, the handler lists what the client may describe

@@ -21,7 +21,7 @@ import (
 )
 
 // domains are the packages whose errors are returned to clients.
-var domains = []string{"cluster/controller", "cluster/session", "cluster/controllerclient", "meta/metadata", "meta/metalog", "storage/partition", "storage/recordbatch", "cluster/replica", "storage/wal", "coordinator/group", "coordinator/group/classic", "coordinator/group/consumer", "coordinator/group/offsets", "coordinator/statelog", "coordinator/share", "coordinator/share/queue"}
+var domains = []string{"cluster/controller", "cluster/session", "cluster/controllerclient", "meta/metadata", "meta/metalog", "storage/partition", "storage/recordbatch", "cluster/replica", "storage/wal", "coordinator/group", "coordinator/group/classic", "coordinator/group/consumer", "coordinator/group/offsets", "coordinator/group/share", "coordinator/statelog", "coordinator/share", "coordinator/share/queue"}
 
 // TestErrorTableIsComplete checks that every exported sentinel of a domain package is mapped. A missing one would be returned as
 // UNKNOWN_SERVER_ERROR, which looks like a server bug to clients.
