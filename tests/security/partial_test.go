@@ -71,7 +71,7 @@ func TestWhatIsHiddenOrDown(t *testing.T) {
 	c.settle(t)
 	member := c.asRoot(t, kgo.ConsumerGroup("app-live"), kgo.ConsumeTopics("app-here", "app-there"), kgo.DisableAutoCommit())
 	must(t, member.PollRecords(t.Context(), 1).Err())
-	c.expect(t, "none", "group list -o wide", cli.ExitPartial, `app-live .* 1\+ .*app-here-0: TOPIC_AUTHORIZATION_FAILED\nfirst .*GROUP_AUTHORIZATION_FAILED`)
+	c.expect(t, "none", "group list -o wide", cli.ExitPartial, `app-live .* 1\+ .*app-here-0: TOPIC_AUTHORIZATION_FAILED +classic\nfirst .*GROUP_AUTHORIZATION_FAILED`)
 	c.expect(t, "none", "doctor", cli.ExitNo, `1 problem(?s:.*)offsets-topic-replicas(?s:.*)not checked: .*group-retention-risk, group-missed-records`)
 	member.Close()
 
