@@ -84,6 +84,8 @@ func (t *translation) replication() error {
 	t.lower(config.OffsetsTopicReplicationFactor, nodes, "the number of nodes")
 	replicas := cmp.Or(t.lower(config.TransactionTopicReplication, nodes, "the number of nodes"), min(3, nodes))
 	t.lower(config.TransactionTopicMinISR, replicas, "the number of replicas")
+	replicas = cmp.Or(t.lower(config.ShareTopicReplication, nodes, "the number of nodes"), min(3, nodes))
+	t.lower(config.ShareTopicMinISR, replicas, "the number of replicas")
 
 	from := t.settings[config.DefaultReplicationFactor]
 	replicas = cmp.Or(t.own.ReplicationFactor, t.lower(config.DefaultReplicationFactor, nodes, "the number of nodes"), min(3, nodes))

@@ -97,6 +97,8 @@ func TestTranslations(t *testing.T) {
 		{"ZooKeeper's brokers with voters", zooKeeper + "KAFKA_BROKER_ID=2 KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@k:9093,3@c:9093", []string{"bind.raft 0.0.0.0:9093", "advertise.wal k:9291"}},
 		{"too many replicas", single + "KAFKA_DEFAULT_REPLICATION_FACTOR=3 KAFKA_MIN_INSYNC_REPLICAS=2 KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3 KAFKA_TRANSACTION_STATE_LOG_MIN_ISR=2",
 			[]string{"replication_factor 1", "min_insync_replicas 1", "kafka.offsets.topic.replication.factor 1", "kafka.transaction.state.log.min.isr 1", "KAFKA_MIN_INSYNC_REPLICAS: lowered from 2 to 1"}},
+		{"too many replicas of share state", single + "KAFKA_SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR=3 KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR=2",
+			[]string{"kafka.share.coordinator.state.topic.replication.factor 1", "kafka.share.coordinator.state.topic.min.isr 1"}},
 		{"one replica on three nodes", three + "KAFKA_DEFAULT_REPLICATION_FACTOR=1", []string{"replication_factor 1", "min_insync_replicas 1"}},
 		{"directories", "KAFKA_LOG_DIRS=/a,/b KAFKA_LOG_DIR=/c", []string{"data_dir /a environment KAFKA_LOG_DIRS", "KAFKA_LOG_DIRS: a node has one", "ignored KAFKA_LOG_DIR: "}},
 		{"empty values", "KAFKA_NUM_PARTITIONS= KAFKA_SSL_KEY_PASSWORD= KAFKA_LOG_CLEANUP_POLICY=", []string{"kafka.log.cleanup.policy environment", "!num.partitions"}},

@@ -22,6 +22,7 @@ type rig struct {
 	t     *testing.T
 	log   *statelogtest.Log
 	epoch int32
+	cfg   Config
 	stop  func()
 	next  int64 // producer id
 	im    atomic.Pointer[metadata.Image]
@@ -61,7 +62,7 @@ func (r *rig) start(im *metadata.Image) {
 	}
 	r.epoch++
 	r.log.Lead(0, r.epoch)
-	r.Coordinator = New(Options{Log: r.log, Image: r.im.Load, SendMarkers: r.send, NewProducerID: func(context.Context) (int64, error) {
+	r.Coordinator = New(Options{Config: r.cfg, Log: r.log, Image: r.im.Load, SendMarkers: r.send, NewProducerID: func(context.Context) (int64, error) {
 		r.next++
 		return r.next, nil
 	}})
@@ -257,6 +258,7 @@ func TestCleaningAndExpiration(t *testing.T) {
 		if start, _ := r.log.Range(0); start < 60 {
 			t.Errorf("the log begins at %d", start)
 		}
+		r.cfg.UpkeepEvery = time.Hour
 		r.start(nil)
 		time.Sleep(time.Second)
 		r.expect("x", Ongoing)

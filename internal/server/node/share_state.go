@@ -12,6 +12,7 @@ func (n *Node) buildShareState() {
 		Log:                storage.Log{Topic: state.TopicName, Metadata: n.meta, Replicas: n.replicas, Store: n.store, Confirmed: func() bool { return n.broker.Confirmed() }},
 		Image:              n.meta.Image,
 		UpdatesPerSnapshot: int(n.setting(config.ShareUpdatesPerSnapshot)),
+		MaxBytes:           n.memory.Scale(state.DefaultMaxBytes),
 		Logger:             n.logger,
 	})
 	n.shareLeadership = storage.NewLeadership(state.TopicName, n.replicas, coordinator, nil)

@@ -2,6 +2,9 @@ package node
 
 import (
 	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -85,7 +88,12 @@ func TestShareStateSurvivesItsCoordinator(t *testing.T) {
 
 // Earlier releases let users create a topic of that name (D13).
 func TestUsersTopicWithTheNameOfShareState(t *testing.T) {
-	n := startNode(t, Options{})
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	n := startNode(t, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	defer stopNode(t, n)
 	create(t, n, "jobs", 1)
 	self, id := []int32{n.id.NodeID}, uuid.New()
@@ -100,6 +108,9 @@ func TestUsersTopicWithTheNameOfShareState(t *testing.T) {
 	}
 	if c := findShareCoordinator(t, n, key.String()); c.ErrorCode != kerr.CoordinatorNotAvailable.Code || !strings.Contains(*c.ErrorMessage, "chronikctl topic delete") {
 		t.Errorf("error %d: %s", c.ErrorCode, *c.ErrorMessage)
+	}
+	if text, err := os.ReadFile(log.Name()); err != nil || strings.Contains(string(text), "share state loaded") {
+		t.Errorf("the coordinator has read the user's topic (%v)", err)
 	}
 	if end := n.replicas.Get(id, 0).Log().End(); end != 0 {
 		t.Errorf("the user's topic has %d records", end)

@@ -18,15 +18,16 @@ const (
 	topicGrace = time.Minute
 	// entryOverhead estimates the memory of a share partition in addition to its record.
 	entryOverhead = 250
-	// defaultMaxBytes holds about 750,000 idle share partitions.
-	defaultMaxBytes = 256 << 20
 )
+
+// DefaultMaxBytes holds about 380,000 idle share partitions.
+const DefaultMaxBytes = 128 << 20
 
 // Environment is what the machines of a node share. Its zero value is valid.
 type Environment struct {
 	// UpdatesPerSnapshot is how many updates follow a snapshot.
 	UpdatesPerSnapshot int
-	// MaxBytes is the memory from which on no share partition is initialized. [256 MiB]
+	// MaxBytes is the memory from which on no share partition is initialized. [DefaultMaxBytes]
 	MaxBytes int64
 	// TopicExists reports whether a topic exists, in the trash or not. [all do]
 	TopicExists func(uuid.UUID) bool
@@ -38,7 +39,7 @@ type Environment struct {
 func (e *Environment) full(times int64) bool {
 	limit := e.MaxBytes
 	if limit <= 0 {
-		limit = defaultMaxBytes
+		limit = DefaultMaxBytes
 	}
 	return e.bytes.Load() >= times*limit
 }
