@@ -38,7 +38,10 @@ func (g *Group) Import(s Snapshot) {
 			rebalanceTimeout: m.RebalanceTimeout, protocols: m.Protocols, assignment: m.Assignment}, ConsumerProtocol)
 	}
 	g.refreshSubscribed()
+	leader := g.leader
+	g.leader = "" // no member has computed these assignments, so Restore starts a rebalance
 	g.setStored(g.encode(assignments))
+	g.leader = leader
 }
 
 // adopt adds a member that belongs to the current generation.

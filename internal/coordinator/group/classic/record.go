@@ -118,6 +118,8 @@ func (g *Group) Restore(stored *Stored) {
 	}
 	if v.Leader != nil && g.members[*v.Leader] != nil {
 		g.leader = *v.Leader
+	} else {
+		g.Rebalance("the stored group has no leader")
 	}
 }
 
