@@ -75,9 +75,6 @@ func sumOf(groups []groupLag) groupLag {
 // collect reports a group with its first topics by name, and the sum of the others.
 func (g groupLag) collect(ch chan<- prometheus.Metric, label string, namedTopics int) {
 	ch <- gauge(descMembers, g.members, label)
-	if g.share {
-		return
-	}
 	topics := g.topics
 	if len(topics) > namedTopics {
 		topics = slices.SortedFunc(slices.Values(topics), func(a, b topicLag) int { return strings.Compare(a.topic, b.topic) })
