@@ -22,6 +22,7 @@ const (
 type Groups interface {
 	HasGroups() bool
 	Positions(*metadata.Image, func(*group.Position)) (complete bool)
+	SharePositions(context.Context, *metadata.Image) (positions []group.SharePosition, complete bool)
 	Census() []group.Census
 }
 
@@ -45,7 +46,6 @@ type topicLag struct {
 
 type groupLag struct {
 	name     string
-	share    bool // its lag is not measured
 	members  int
 	commitMs int64
 	topics   []topicLag
@@ -75,7 +75,10 @@ func measureLags(im *metadata.Image, groups Groups, leaders Leaders) (l lags) {
 		unread[id] = lagFromStart(partitions)
 	}
 	l.complete = groups.Positions(im, func(p *group.Position) {
-		g := groupLag{name: p.Group, share: p.Kind == group.KindShare, members: p.Members, commitMs: p.CommitMs, topics: make([]topicLag, len(p.Topics))}
+		if p.Kind == group.KindShare {
+			return
+		}
+		g := groupLag{name: p.Group, members: p.Members, commitMs: p.CommitMs, topics: make([]topicLag, len(p.Topics))}
 		for i, t := range p.Topics {
 			g.topics[i] = topicLag{t.Topic.Name, lag{unknown: len(t.Topic.Partitions)}}
 			if partitions, ok := offsets[t.Topic.ID]; ok {
@@ -85,6 +88,7 @@ func measureLags(im *metadata.Image, groups Groups, leaders Leaders) (l lags) {
 		}
 		l.groups = append(l.groups, g)
 	})
+	l.addShareGroups(im, groups, offsets)
 	l.census = groups.Census()
 	return l
 }
