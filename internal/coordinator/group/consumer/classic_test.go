@@ -34,7 +34,7 @@ func TestMigrationAndBack(t *testing.T) {
 	g, err := FromClassic("g", r, ClassicGroup{Generation: 7, Members: []ClassicMember{classicMember("old", all)}})
 	wantErr(t, "convert", err, nil)
 	r.g, r.log = g, g.LiveRecords(nil)
-	if _, ok := g.ToClassic(); ok || size(r.join("new", "a").Assignment) != 0 {
+	if size(r.join("new", "a").Assignment) != 0 {
 		t.Fatalf("%+v", g.Describe())
 	}
 	wantErr(t, "heartbeat", g.HeartbeatClassic(Caller{MemberID: "old", Generation: 7}), ErrRebalanceInProgress)
@@ -50,7 +50,13 @@ func TestMigrationAndBack(t *testing.T) {
 	r.checkReplay()
 
 	r.must(beating("new", LeaveEpoch, nil))
-	wantErr(t, "heartbeat", r.g.HeartbeatClassic(c), ErrRebalanceInProgress)
+	if back, ok := r.g.ToClassic(); !ok || back.Generation != c.Generation {
+		t.Fatalf("%+v, %v", back, ok)
+	}
+	wantErr(t, "heartbeat", r.g.HeartbeatClassic(c), ErrRebalanceInProgress) // a host that could not store the conversion
+	if _, ok := r.g.ToClassic(); ok {
+		t.Fatal("converted during a rebalance")
+	}
 	c, assignment := r.rejoin("old")
 	back, ok := r.g.ToClassic()
 	if !ok || back.Generation != c.Generation || back.Protocol != "sticky" || !bytes.Equal(back.Members[0].Assignment, all) ||

@@ -65,17 +65,12 @@ func (g *Group) holdUnassigned(m *member, owned grants) {
 	}
 }
 
-// ToClassic returns the group as a stable classic group if it should become one now (C22). The host asks after each call, which is cheap
-// while the answer is no. It checks the size limit of classic groups, appends the classic group's record and then tombstones for
-// LiveRecords, and starts a rebalance, so that a leader watches the topics again.
+// ToClassic returns the group as a classic group if it should become one now (C22). The host asks after each call, which is cheap while
+// the answer is no. It checks the size limit of classic groups, and appends the classic group's record and then tombstones for LiveRecords.
+// Some partitions may have no member: the host starts a rebalance, and does so again if it loads that record.
 func (g *Group) ToClassic() (ClassicGroup, bool) {
-	if g.classics != g.size || g.State() != Stable || !g.host.Settings().Downgrade {
+	if g.size == 0 || g.classics != g.size || g.incomplete || !g.host.Settings().Downgrade || !g.atRest() {
 		return ClassicGroup{}, false
-	}
-	for _, m := range g.members {
-		if !m.rebalanceEnd.IsZero() { // it has not synced
-			return ClassicGroup{}, false
-		}
 	}
 	members := g.sorted()
 	protocols := members[0].metadata.classic.protocols
@@ -83,7 +78,7 @@ func (g *Group) ToClassic() (ClassicGroup, bool) {
 	if common < 0 {
 		return ClassicGroup{}, false
 	}
-	c := ClassicGroup{Generation: g.Epoch(), Protocol: protocols[common].Name}
+	c := ClassicGroup{Generation: members[0].current.epoch, Protocol: protocols[common].Name}
 	for _, m := range members {
 		d := m.metadata
 		c.Members = append(c.Members, ClassicMember{ID: m.id, InstanceID: d.instanceID, Client: d.client, Protocols: d.classic.protocols,
@@ -91,4 +86,14 @@ func (g *Group) ToClassic() (ClassicGroup, bool) {
 			Assignment: g.classicAssignment(m)})
 	}
 	return c, true
+}
+
+// atRest reports whether all members are stable in the same epoch, and the group waits for none of them to join or sync.
+func (g *Group) atRest() bool {
+	for _, m := range g.members {
+		if g.settled[m.current.epoch] != g.size || !m.rebalanceEnd.IsZero() {
+			return false
+		}
+	}
+	return true
 }

@@ -76,6 +76,7 @@ func TestRevokeBeforeAssign(t *testing.T) {
 	if got := r.must(beating("b", b.Epoch, nil)); size(got.Assignment) != 2 || r.g.State() != Stable {
 		t.Fatalf("%+v", got)
 	}
+	r.refused("previous epoch, partitions of another", beating("a", a.Epoch, a.Assignment), ErrFencedEpoch)
 	r.refused("ahead", beating("a", b.Epoch+1, nil), ErrFencedEpoch)
 	r.refused("never had", beating("b", a.Epoch, nil), ErrFencedEpoch)
 	r.refused("unknown", beating("c", 1, nil), ErrUnknownMember)

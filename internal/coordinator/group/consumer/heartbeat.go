@@ -106,7 +106,7 @@ func (m *member) checkConnection(connection uint64) error {
 // beat handles a heartbeat with an epoch above 0.
 func (g *Group) beat(m *member, r *HeartbeatRequest, owned report) error {
 	c := m.current
-	if r.Epoch != c.epoch && (r.Epoch != c.previous || c.epoch == StaticLeaveEpoch) {
+	if r.Epoch != c.epoch && !c.mayHaveMissed(r.Epoch, owned) {
 		return fmt.Errorf("%w: it is %d, not %d; give up all partitions and join again", ErrFencedEpoch, c.epoch, r.Epoch)
 	}
 	g.extendSession(m) // even if the log refuses the step
@@ -117,6 +117,12 @@ func (g *Group) beat(m *member, r *HeartbeatRequest, owned report) error {
 		g.reconcile(m, c, owned)
 	}
 	return nil
+}
+
+// mayHaveMissed reports whether a member with this epoch and these partitions has only missed the answer that raised its epoch (C9).
+func (c *current) mayHaveMissed(epoch int32, owned report) bool {
+	return epoch == c.previous && c.epoch != StaticLeaveEpoch &&
+		!slices.ContainsFunc(owned.owned, func(p grant) bool { return !c.assigned.has(p) && !c.revoked.has(p) })
 }
 
 // applyTo returns a member's metadata with the fields that the request contains.

@@ -199,8 +199,11 @@ func (c *client) commit(partitions set, delay time.Duration) {
 	partition, losses, conversions := set(1)<<i, c.losses[i], w.conversions
 	r := consumer.Commit{MemberID: c.id, InstanceID: c.instance, Epoch: c.epoch, Transactional: w.chance(0.3), Partitions: partition.all}
 	w.after(delay, func() {
+		if partition&w.partitionsOf(topicNames) == 0 { // refused before it reaches the coordinator
+			return
+		}
 		decided, err := w.server.commit(r)
-		if !decided || conversions != w.conversions || partition&w.partitionsOf(topicNames) == 0 {
+		if !decided || conversions != w.conversions {
 			return
 		}
 		if err != nil {

@@ -44,6 +44,11 @@ func (h *host) Settings() config.ConsumerGroup       { return h.w.settings }
 func (h *host) Topic(name string) (uuid.UUID, int32) { return h.w.topic(name) }
 func (h *host) NewMemberID() string                  { return name("c", h.w.next()) }
 
+func (h *host) advance(to time.Duration) bool {
+	h.w.now = to
+	return true
+}
+
 func (h *host) Append(records []statelog.Record) error {
 	w := h.w
 	if w.chance(w.faultRate / 3) {

@@ -17,7 +17,8 @@
 //  6. A client that follows the protocol is neither fenced nor removed.
 //  7. The limits on size and on the frequency of assignments hold.
 //
-// Concurrency: a world runs on one goroutine.
+// Concurrency: a world runs on one goroutine. With package group it runs in a synctest bubble; member ids are random there, so a seed
+// repeats its faults only roughly.
 //
 // Files, all of them tests:
 //
@@ -28,5 +29,6 @@
 //	classic_test.go      a classic client, and its assignor
 //	coordinator_test.go  the host of the group, with its log
 //	barrier_test.go      a model of a classic group, for the time before and after a migration
+//	real_test.go         package group in place of these two, with its classic groups and its conversions
 //	sim_test.go          seeds and seeded mistakes
 package consumersim

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group/consumer"
@@ -73,7 +74,7 @@ func (c *client) refused(err error) {
 		w.counts.Unreleased++
 	case errors.Is(err, consumer.ErrGroupFull):
 		w.counts.Full++
-	case errors.Is(err, consumer.ErrNotConvertible) && w.settings.MaxSize < 100:
+	case errors.Is(err, consumer.ErrNotConvertible) && strings.Contains(err.Error(), "max.size"):
 	case !c.zombie():
 		w.fail("%s followed the protocol and was refused: %v", c.id, err)
 	}

@@ -44,17 +44,21 @@ func run(seed int, trace func(string, ...any)) (w *world) {
 	return w
 }
 
+func (n *counts) add(o counts) {
+	a, b := reflect.ValueOf(n).Elem(), reflect.ValueOf(o)
+	for i := range a.NumField() {
+		a.Field(i).SetInt(a.Field(i).Int() + b.Field(i).Int())
+	}
+}
+
 // hunt runs seeds until one fails.
 func hunt(from, seeds int) (seed int, failure string, all counts) {
-	sum := reflect.ValueOf(&all).Elem()
 	for seed = from; seed < from+seeds; seed++ {
 		w := run(seed, nil)
 		if w.failure != "" {
 			return seed, w.failure, all
 		}
-		for i := range sum.NumField() {
-			sum.Field(i).SetInt(sum.Field(i).Int() + reflect.ValueOf(w.counts).Field(i).Int())
-		}
+		all.add(w.counts)
 	}
 	return -1, "", all
 }
@@ -108,15 +112,22 @@ func TestMutationsApply(t *testing.T) {
 	}
 }
 
+// slowMistakes need hundreds of seeds or more.
+var slowMistakes = []string{"c02-matches-never-change", "c15-member-epoch-suffices", "c19-epoch-after-removal", "c21-unassigned-is-free"}
+
 // TestScorecard verifies that the simulation finds each seeded mistake.
 func TestScorecard(t *testing.T) {
 	if !mutation.Compiled() {
 		mutation.Run(t, mutated)
 		return
 	}
-	const budget = 5000
+	const budget = 20_000
 	for _, name := range mutation.Names() {
 		if only := os.Getenv("CHRONIK_BUG"); only != "" && !slices.Contains(strings.Split(only, ","), name) {
+			continue
+		}
+		if slices.Contains(slowMistakes, name) && os.Getenv("CHRONIK_SLOW_BUGS")+os.Getenv("CHRONIK_BUG") == "" {
+			t.Logf("%-36s left to CHRONIK_SLOW_BUGS=1", name)
 			continue
 		}
 		if err := mutation.Select(name); err != nil {

@@ -71,6 +71,8 @@ type coordinator interface {
 	leave(l consumer.Leaver)
 	// commit returns false if the group is classic, or if the coordinator could not decide.
 	commit(c consumer.Commit) (decided bool, err error)
+	// advance moves the world's clock to a time. It returns false if it has stopped earlier, to pass on an answer.
+	advance(to time.Duration) bool
 	topicsChanged()
 	failover()
 	clean()
@@ -158,12 +160,19 @@ func (w *world) after(d time.Duration, do func()) {
 
 func (w *world) pass(d time.Duration) {
 	end := w.now + d
-	for w.failure == "" && len(w.events) > 0 && w.events[0].at <= end {
-		e := heap.Pop(&w.events).(*event)
-		w.now = e.at
-		e.do()
+	for w.failure == "" {
+		next := end
+		if len(w.events) > 0 {
+			next = min(end, w.events[0].at)
+		}
+		if !w.server.advance(next) {
+			continue
+		}
+		if len(w.events) == 0 || w.events[0].at > end {
+			return
+		}
+		heap.Pop(&w.events).(*event).do()
 	}
-	w.now = end
 }
 
 func (w *world) log(format string, args ...any) {
@@ -249,7 +258,7 @@ func (w *world) disturbClient(c *client) {
 	case n < 80:
 		c.resubscribe()
 	case n < 90:
-		c.stuck = true
+		c.stuck = !c.classic || c.instance == "" // a classic group keeps a static member that does not rejoin
 	case c.instance != "" && !c.classic:
 		p := c.profile
 		p.twin = true
