@@ -36,6 +36,7 @@ type Group struct {
 	changes       []change  // of the current step
 	incomplete    bool      // the log ended within a step (C19)
 	urgent        bool      // the target may be partly written, so the assignment interval does not apply (C19)
+	computeAfter  time.Time // spaces attempts to store a target while the log refuses them
 	topicsVersion int       // rises when names may stand for other topics
 	checked       int       // the topicsVersion that was last compared with the target's
 	due           time.Time // no timeout ends earlier; zero if there is none

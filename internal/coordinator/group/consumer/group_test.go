@@ -197,6 +197,23 @@ func TestRefusedRemovalIsRetried(t *testing.T) {
 	}
 }
 
+func TestRefusedTargetIsNotComputedForEveryHeartbeat(t *testing.T) {
+	r := newRig(t)
+	r.join("m", "a")
+	r.join("n", "a")
+	r.settle()
+	epoch := r.g.Epoch()
+	r.must(beating("n", LeaveEpoch, nil))
+	r.refuse = errors.New("no replicas")
+	r.refused("new target", beating("m", epoch, nil), r.refuse)
+	r.must(beating("m", epoch, nil))
+	r.refuse = nil
+	r.pass(time.Millisecond)
+	if got := r.must(beating("m", epoch, nil)); size(got.Assignment) != 4 {
+		t.Fatalf("%+v", got)
+	}
+}
+
 // TestEveryPrefixRecovers cuts a history behind each record. The same members join again, at once or after the repair (C19).
 func TestEveryPrefixRecovers(t *testing.T) {
 	history := newRig(t)

@@ -11,6 +11,9 @@ func (g *Group) reconcile(m *member, from *current, owned report) {
 	if from == m.current && from.state == stable && from.epoch == g.assignmentEpoch() && !g.outdated() {
 		return
 	}
+	if from == m.current && g.urgent && from.epoch > 0 { // the target may be partly written (C19)
+		return
+	}
 	next := g.advance(m, from, owned)
 	if next.previous = from.previous; next.epoch != from.epoch {
 		next.previous = max(from.epoch, 0)

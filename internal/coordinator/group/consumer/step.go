@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"slices"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
@@ -24,7 +25,7 @@ func (g *Group) put(k key, v value) {
 
 // step runs do and appends what it has put. If either fails, the state is as before (C17).
 func (g *Group) step(do func() error) error {
-	incomplete, urgent, checked := g.incomplete, g.urgent, g.checked
+	incomplete, urgent, checked, assignment := g.incomplete, g.urgent, g.checked, g.assignment
 	if g.incomplete {
 		g.repair()
 	}
@@ -37,6 +38,9 @@ func (g *Group) step(do func() error) error {
 		err = g.host.Append(records)
 	}
 	if err != nil {
+		if g.assignment != assignment {
+			g.computeAfter = g.host.Now().Add(time.Duration(g.size) * shortIntervalPerMember)
+		}
 		for _, c := range slices.Backward(g.changes) {
 			g.apply(c.key, c.old)
 		}

@@ -52,9 +52,17 @@ func (g *Group) updateTarget() {
 		}
 		g.checked = g.topicsVersion
 	}
-	if g.outdated() && (g.urgent || !g.assignedWithin(g.host.Settings().AssignmentInterval)) {
+	if g.outdated() && g.mayCompute() {
 		g.computeTarget()
 	}
+}
+
+// mayCompute reports whether it is time for the assignor. After a refused step it pauses, or every heartbeat would run it.
+func (g *Group) mayCompute() bool {
+	if g.assignmentEpoch() > 0 && g.host.Now().Before(g.computeAfter) {
+		return false
+	}
+	return g.urgent || !g.assignedWithin(g.host.Settings().AssignmentInterval)
 }
 
 // computeTarget stores the targets that change, and then the assignment epoch (C19).
