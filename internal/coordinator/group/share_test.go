@@ -105,20 +105,20 @@ func TestShareGroupWithoutShareCoordinator(t *testing.T) {
 		r.setDown(true)
 		err := r.reset(9)
 		if r.want("reset", err, statelog.ErrNotAvailable); errors.Is(err, statelog.ErrNotCoordinator) {
-			t.Errorf("the client is told to look for another coordinator: %v", err)
+			r.Errorf("the client is told to look for another coordinator: %v", err)
 		}
-		_, err = r.c.ShareOffsets(t.Context(), "g", func(uuid.UUID) bool { return true })
+		_, err = r.c.ShareOffsets(r.Context(), "g", func(uuid.UUID) bool { return true })
 		r.want("offsets", err, statelog.ErrNotAvailable)
 		r.wantAssigned(0)
 		r.failOver()
 		time.Sleep(20 * time.Second)
 		if calls := r.setDown(false); calls > 25 {
-			t.Errorf("%d calls without a pause", calls)
+			r.Errorf("%d calls without a pause", calls)
 		}
 		time.Sleep(3 * time.Second)
 		r.wantAssigned(2)
 		if got := r.summary(); got.Start != 7 {
-			t.Errorf("E12: %+v", got)
+			r.Errorf("E12: %+v", got)
 		}
 	})
 }
@@ -126,31 +126,31 @@ func TestShareGroupWithoutShareCoordinator(t *testing.T) {
 func TestShareGroupIsDeletedAfterItsState(t *testing.T) {
 	withShareRig(t, func(r *shareRig) {
 		r.wantAssigned(0)
-		r.want("deletion", r.c.DeleteGroup(t.Context(), "g"), share.ErrNotEmpty)
+		r.want("deletion", r.c.DeleteGroup(r.Context(), "g"), share.ErrNotEmpty)
 		term, _ := r.c.host.Current(0)
 		r.want("cleaning", term.Clean(), nil)
 		r.failOver()
 		r.wantAssigned(2)
 		time.Sleep(time.Minute) // the session ends
 		r.setDown(true)
-		r.want("deletion", r.c.DeleteGroup(t.Context(), "g"), statelog.ErrNotAvailable)
+		r.want("deletion", r.c.DeleteGroup(r.Context(), "g"), statelog.ErrNotAvailable)
 		r.setDown(false)
 		r.failOver()
 		r.want("state after the deletion was resumed", r.summary().Err, state.ErrNotInitialized)
 		r.want("reset", r.reset(3), nil)
-		r.want("deletion", r.c.DeleteGroup(t.Context(), "g"), nil)
+		r.want("deletion", r.c.DeleteGroup(r.Context(), "g"), nil)
 		r.want("state", r.summary().Err, state.ErrNotInitialized)
 		for range 2 {
 			var live statelog.Size
 			_ = r.c.eachMachine(func(m *machine) { live = m.journal.Live })
 			if groups, bytes := r.c.usage.groups.Load(), r.c.usage.bytes.Load(); groups != 0 || bytes != 0 || live != (statelog.Size{}) {
-				t.Errorf("%d groups, %d bytes and the records %v are left", groups, bytes, live)
+				r.Errorf("%d groups, %d bytes and the records %v are left", groups, bytes, live)
 			}
 			r.failOver()
 		}
 		r.want("reset of a new group with the id", r.reset(5), nil)
 		if got := r.summary(); got.Start != 5 {
-			t.Errorf("E11: %+v", got)
+			r.Errorf("E11: %+v", got)
 		}
 	})
 }
@@ -166,10 +166,10 @@ func TestShareGroupOfACoordinatorThatIsCutOff(t *testing.T) {
 			_, err := r.beat("g", epoch)
 			r.want("R18", err, statelog.ErrNotCoordinator)
 		}
-		_, err := r.c.DescribeShareGroup(t.Context(), "g")
+		_, err := r.c.DescribeShareGroup(r.Context(), "g")
 		r.want("R18", err, statelog.ErrNotCoordinator)
 		if time.Sleep(10 * time.Second); r.setDown(false) != calls {
-			t.Error("it keeps sending its task")
+			r.Error("it keeps sending its task")
 		}
 	})
 }
@@ -186,7 +186,7 @@ func TestShareGroupKeepsItsID(t *testing.T) {
 		_, err = r.beat("new", share.JoinEpoch)
 		r.want("join", err, statelog.ErrNotAvailable)
 		if list, _ := r.c.List(); len(list) != 2 || list[1].Kind != KindShare || list[1].State != "Stable" {
-			t.Errorf("groups: %+v", list)
+			r.Errorf("groups: %+v", list)
 		}
 	})
 }
