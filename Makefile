@@ -112,8 +112,8 @@ sim: sim-consumers sim-shares sim-transactions ## the simulators: SEEDS=n
 sim-consumers: ## the simulator of consumer groups alone: SEEDS=n
 	CHRONIK_SEEDS=$(SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/consumersim -count=1 -timeout 0 -v -run 'TestSeeds'
 
-sim-shares: ## the simulator of share partitions alone: SEEDS=n
-	CHRONIK_SEEDS=$(SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/sharesim -count=1 -timeout 0 -v -run 'TestSeeds'
+sim-shares: ## the simulators of share partitions and share groups alone: SEEDS=n
+	CHRONIK_SEEDS=$(SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/sharesim ./internal/coordinator/group/share -count=1 -timeout 0 -v -run 'TestSeeds'
 
 sim-transactions: ## the simulator of transactions alone: TXN_SEEDS=n
 	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/txnsim -count=1 -timeout 0 -v -run 'TestSeeds'
