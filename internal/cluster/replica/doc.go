@@ -41,7 +41,7 @@
 //     continues.
 //  12. A log end is returned to clients only after StillLeads and then a confirmation by the controller were
 //     checked, both after reading the log (R18): internal/server/kafkaserver/confirmed.go and
-//     internal/coordinator/group/confirm.go.
+//     internal/coordinator/statelog/term.go.
 //  13. A planned change of leader is a hand-over. The old leader holds clients' appends for at most 1 s, the
 //     next leader receives the rest of the log, and then the new epoch begins. While the outcome of a
 //     hand-over is unknown, acks=1 is answered only for records that the next leader has (G20).
