@@ -46,6 +46,9 @@ func TestShareGroupCommands(t *testing.T) {
 	sh.expect(t, "group list --type share,Consumer -o name", 0, `^group/workers\n$`)
 	sh.expect(t, "group list --type queue", cli.ExitUsage, "must be classic, consumer or share")
 	sh.expect(t, "group describe workers", 0, `share group · epoch \d+ .*assignor simple\nTOPIC +PARTITION +START OFFSET .*\njobs +0 +0 +10 +10 `)
+	if r := sh.run(t, "__complete", "group", "list", "--type", "consumer,"); !strings.Contains(r.out, "consumer,share\n") {
+		t.Errorf("%+v", r)
+	}
 	sh.expect(t, "group describe worker", cli.ExitFailed, `did you mean workers`)
 	sh.expect(t, "group seek workers --to +3 --yes", 0, `skips 3 records`)
 	sh.expect(t, "group seek workers --to-group billing --yes", 0, `jobs +0 +3 +4 `)

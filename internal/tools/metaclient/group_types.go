@@ -22,12 +22,14 @@ const (
 	ShareGroup    GroupType = "share"    // KIP-932
 )
 
-// GroupTypeNames are the values that ParseGroupType accepts.
-var GroupTypeNames = []string{string(ClassicGroup), string(ConsumerGroup), string(ShareGroup)}
+// GroupTypeNames returns the values that ParseGroupType accepts.
+func GroupTypeNames() []string {
+	return []string{string(ClassicGroup), string(ConsumerGroup), string(ShareGroup)}
+}
 
 // ParseGroupType parses the value of a flag, in any case.
 func ParseGroupType(flag, value string) (GroupType, error) {
-	if name := strings.ToLower(value); slices.Contains(GroupTypeNames, name) {
+	if name := strings.ToLower(value); slices.Contains(GroupTypeNames(), name) {
 		return GroupType(name), nil
 	}
 	return "", cli.Usagef("%s %q: must be classic, consumer or share", flag, value)
@@ -77,7 +79,7 @@ func (c *Client) listGroupsOnce(ctx context.Context) (listed []ListedGroup, fail
 			if t == "" { // before version 5
 				t = ClassicGroup
 			}
-			if slices.Contains(GroupTypeNames, string(t)) { // Kafka also has streams groups
+			if slices.Contains(GroupTypeNames(), string(t)) { // Kafka also has streams groups
 				listed = append(listed, ListedGroup{Name: g.Group, Type: t, State: g.GroupState})
 			}
 		}

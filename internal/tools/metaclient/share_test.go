@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 func TestEveryAcquiredOffsetIsAcknowledged(t *testing.T) {
@@ -82,5 +84,43 @@ func TestShareLagLeavesOutFinishedRecords(t *testing.T) {
 	}
 	if r := fetch(1); len(r) != 1 || r[0].Offset != 0 || r[0].Deliveries != 2 {
 		t.Errorf("%+v", r[0])
+	}
+}
+
+// chronik-top may connect before an upgrade is finalized, when the nodes do not advertise the requests for the newer groups yet.
+func TestGroupsOfATypeThatWasEnabledAfterConnecting(t *testing.T) {
+	cl, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "jobs"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	var finalized atomic.Bool
+	cl.ControlKey(int16(kmsg.ApiVersions), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+		kversion.V3_0_0().EachMaxKeyVersion(func(key, version int16) {
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: version})
+		})
+		return resp, nil, !finalized.Load()
+	})
+	open := func() *Client {
+		c, err := OpenTarget("chronik-top", Target{Bootstrap: cl.ListenAddrs()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(c.Close)
+		return c
+	}
+	early, start := open(), kadm.Offsets{}
+	if groups, err := early.Groups(t.Context(), time.Now(), "workers"); err != nil || groups[0].State != "Dead" {
+		t.Fatal(groups, err)
+	}
+	finalized.Store(true)
+	start.AddOffset("jobs", 0, 0, -1)
+	if _, err := open().Admin().AlterShareGroupOffsets(t.Context(), "workers", start); err != nil {
+		t.Fatal(err)
+	}
+	if g, err := early.RequireGroup(t.Context(), time.Now(), "workers"); err != nil || g.Type != ShareGroup || len(g.Partitions) != 1 {
+		t.Errorf("%+v, %v", g, err)
 	}
 }

@@ -59,7 +59,9 @@ If a partition is offline or hidden from this user, LAG is a lower bound (500+) 
 	return cmd
 }
 
-var completeTypes = cobra.FixedCompletions(metaclient.GroupTypeNames, cobra.ShellCompDirectiveNoFileComp)
+func completeTypes(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return metaclient.GroupTypeNames(), cobra.ShellCompDirectiveNoFileComp
+}
 
 func listGroups(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, patterns []string, types []metaclient.GroupType) error {
 	listed, partial := c.ListGroups(ctx)
@@ -208,11 +210,15 @@ func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error
 	if g.Coordinator >= 0 {
 		facts = append(facts, fmt.Sprintf("coordinator node %d", g.Coordinator))
 	}
+	details := typeFacts(g)
+	if g.Epoch == nil { // they are few
+		facts, details = append(facts, details...), nil
+	}
 	if _, err := fmt.Fprintf(w, "%s   %s   %s\n", st.Bold("group "+cli.Printable(g.Name)), st.Mark(state.Level, state.Text), st.Dim(strings.Join(facts, " · "))); err != nil {
 		return err
 	}
-	if facts := typeFacts(g); len(facts) > 0 {
-		fmt.Fprintln(w, st.Dim(strings.Join(facts, " · ")))
+	if len(details) > 0 {
+		fmt.Fprintln(w, st.Dim(strings.Join(details, " · ")))
 	}
 	if g.Error != "" {
 		fmt.Fprintln(w, st.Mark(cli.LevelBad, cli.Printable(g.Error)))

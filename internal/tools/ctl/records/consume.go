@@ -75,7 +75,7 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
 	f.BoolVar(&o.beginning, "from-beginning", false, "begin at the start, which is the default; a group continues at its committed offsets, as in Kafka")
 	f.BoolVar(&o.committed, "read-committed", false, "leave out aborted transactions, and wait where an open one begins")
 	o.registry.register(cmd)
-	_ = cmd.RegisterFlagCompletionFunc("group-protocol", cobra.FixedCompletions(metaclient.GroupTypeNames, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("group-protocol", cobra.FixedCompletions(metaclient.GroupTypeNames(), cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("offset", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return []string{"start", "end", ":end", "@-1h:", "json", "jsonl"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 	})
