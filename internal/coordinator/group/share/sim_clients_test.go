@@ -84,7 +84,7 @@ func (m *client) beat() {
 		case errors.Is(err, share.ErrFencedEpoch) || errors.Is(err, share.ErrUnknownMember):
 			m.epoch, m.assignment = share.JoinEpoch, nil
 		case err == nil:
-			if m.epoch, m.join, m.unsent = result.Epoch, join, false; result.HasAssignment {
+			if m.epoch, m.join, m.unsent = result.Epoch, join, m.unsent && r.Topics == nil; result.HasAssignment {
 				m.assignment = result.Assignment
 			}
 			m.beatAfter(result.Interval)
@@ -111,8 +111,10 @@ func (c *coordinator) heartbeat(r *share.HeartbeatRequest) (share.HeartbeatResul
 	if err == nil || errors.Is(err, errRefused) && r.Epoch != share.LeaveEpoch {
 		c.heard[r.MemberID] = w.now
 	}
-	if !known && c.g.Has(r.MemberID) {
+	if known != c.g.Has(r.MemberID) {
 		w.joins[r.MemberID]++
+	}
+	if !known && c.g.Has(r.MemberID) {
 		c.heard[r.MemberID] = w.now
 		if c.request {
 			w.fail("E14: %s has joined while offsets are changed", r.MemberID)

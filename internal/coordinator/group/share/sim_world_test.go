@@ -43,7 +43,7 @@ type world struct {
 	leader  *coordinator
 	states  *states
 	clients []*client
-	// joins counts how often each member has been added to the group.
+	// joins counts how often each member has been added or removed. A removal that a crash cuts off may fence it.
 	joins map[string]int
 	// lastUse is the number of the last request that may create state.
 	lastUse int
@@ -247,6 +247,7 @@ func (c *coordinator) tick(at time.Time) {
 			continue
 		}
 		c.w.counts["expired members"]++
+		c.w.joins[m.id]++
 		end := c.heard[m.id].Add(c.w.settings.SessionTimeout)
 		endedInPause := end.After(c.pausedAt) && c.paused.Sub(end) > time.Second && c.w.now.Sub(c.paused) < 10*ms
 		if c.w.now.Before(end) || endedInPause {
