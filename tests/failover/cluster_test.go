@@ -30,7 +30,8 @@ func TestMain(m *testing.M) {
 // TestFailover runs all parts one after the other on the same cluster.
 func TestFailover(t *testing.T) {
 	c := &rig{Cluster: testcluster.StartCluster(t, nodes, testcluster.Options{
-		Config: "[kafka]\n\"group.initial.rebalance.delay.ms\" = 500\n"})}
+		Config: "[kafka]\n\"group.initial.rebalance.delay.ms\" = 500\n" +
+			"\"group.consumer.min.heartbeat.interval.ms\" = 500\n\"group.consumer.heartbeat.interval.ms\" = 500\n\"group.consumer.assignment.interval.ms\" = 0\n"})}
 	c.admin = kadm.NewClient(c.client(t))
 	for _, part := range []struct {
 		name string
@@ -39,6 +40,7 @@ func TestFailover(t *testing.T) {
 		{"coordinator", coordinatorKilled},
 		{"rebalance", killedInRebalance},
 		{"static", staticMembers},
+		{"migration", migrated},
 		{"clean", cleanedLog},
 		{"producer", leaderKilled},
 		{"transaction", producerGone},

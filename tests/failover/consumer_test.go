@@ -44,7 +44,7 @@ type member struct {
 }
 
 // join starts a member. An empty instance makes it a dynamic member.
-func (c *rig) join(t *testing.T, name, topic, instance string, offsets *Offsets) *member {
+func (c *rig) join(t *testing.T, name, topic, instance string, offsets *Offsets, more ...kgo.Opt) *member {
 	t.Helper()
 	m := &member{name: name, offsets: offsets, done: make(chan struct{}), lastSeen: time.Now()}
 	opts := []kgo.Opt{kgo.WithLogger(kgo.BasicLogger(&m.log, kgo.LogLevelDebug, nil)), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(offsets.group), kgo.DisableAutoCommit(), kgo.SessionTimeout(sessionTime),
@@ -60,7 +60,7 @@ func (c *rig) join(t *testing.T, name, topic, instance string, offsets *Offsets)
 	if instance != "" {
 		opts = append(opts, kgo.InstanceID(instance))
 	}
-	m.kafka = c.client(t, opts...)
+	m.kafka = c.client(t, append(opts, more...)...)
 	m.ctx, m.cancel = context.WithCancel(t.Context())
 	go m.run(t)
 	t.Cleanup(func() {
@@ -138,7 +138,7 @@ func (m *member) run(t *testing.T) {
 
 // mayRefuse reports whether err is an error of a commit that consumers must expect: during a rebalance, or because it can be retried.
 func mayRefuse(err error) bool {
-	for _, e := range []error{kerr.RebalanceInProgress, kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.FencedInstanceID} {
+	for _, e := range []error{kerr.RebalanceInProgress, kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.StaleMemberEpoch} {
 		if errors.Is(err, e) {
 			return true
 		}

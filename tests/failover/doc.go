@@ -11,7 +11,8 @@
 // It takes a minute in `go test`. CHRONIK_FAILOVER_KILLS=20 sets the number of kills of each part.
 //
 // Files: offsets.go (acknowledged offsets, compared with those that clients fetch). Tests: cluster_test.go (the cluster and its leaders),
-// consumer_test.go (members of a group), group_test.go, static_test.go, clean_test.go, producer_test.go, damage_test.go (bits flipped in
+// consumer_test.go (members of a group), group_test.go, static_test.go, protocol_test.go (to the consumer protocol and back), clean_test.go,
+// producer_test.go, damage_test.go (bits flipped in
 // segments of a follower and of a leader), unclean_test.go (unclean elections), throttle_test.go (throttled moves),
 // many_test.go (a benchmark with 20,000 partitions).
 package failover

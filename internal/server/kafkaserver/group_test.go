@@ -359,15 +359,18 @@ func TestGroupErrorsAreMapped(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := 0
-	for _, pkg := range []string{"group", "statelog"} {
+	for _, pkg := range []string{"group", "group/classic", "group/offsets", "statelog"} {
 		f, err := parser.ParseFile(token.NewFileSet(), "../../coordinator/"+pkg+"/errors.go", nil, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		ast.Inspect(f, func(node ast.Node) bool {
 			if v, ok := node.(*ast.ValueSpec); ok {
+				if _, passedOn := v.Values[0].(*ast.SelectorExpr); passedOn {
+					return true
+				}
 				n++
-				if !regexp.MustCompile(`\{` + pkg + `\.` + v.Names[0].Name + `,`).Match(table) {
+				if !regexp.MustCompile(`\{` + f.Name.Name + `\.` + v.Names[0].Name + `,`).Match(table) {
 					t.Errorf("%s is not in the table", v.Names[0].Name)
 				}
 			}

@@ -126,3 +126,10 @@ func TestHungMeasurement(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupsOfAllTypes(t *testing.T) {
+	l := lags{census: []group.Census{{Kind: group.KindConsumer, Groups: map[string]int{"Stable": 3, "Empty": 0}, Members: 7, Rebalances: 9}}}
+	got := l.gather(t, Limits{Topics: 1, Groups: 1})
+	got.expect(t, "coordinator_", samples{"groups Stable consumer": 3, "groups Empty consumer": 0,
+		"members consumer": 7, "rebalances_total consumer": 9})
+}
