@@ -26,12 +26,17 @@ var commonFields = fields{
 
 var (
 	absent  = fields{"Topic": "absent", "TopicNames": "absent", "TopicID": [16]byte{9}}
-	configs = map[string]fields{"": {}, "broker": {"ResourceType": 4, "ResourceName": "1"}}
-	someACL = fields{"ResourcePatternType": 3, "Principal": "User:other", "Host": "*", "Operation": 3, "PermissionType": 3}
+	configs = map[string]fields{"": {}, "broker": {"ResourceType": 4, "ResourceName": "1"}, "group": {"ResourceType": 32, "ResourceName": "billing"}}
+	// The groups readers and jobs have a member that reads orders; idle is a share group without members.
+	consumerBeat = fields{"Group": "readers", "MemberEpoch": 1, "SubscribedTopicNames": "orders", "Topics": nil}
+	shareBeat    = fields{"GroupID": "jobs", "MemberEpoch": 1, "SubscribedTopicNames": "orders"}
+	openSession  = fields{"GroupID": "jobs", "MaxBytes": 1000, "MaxRecords": 1, "BatchSize": 1, "AcknowledgementBatches": nil, "ForgottenTopicsData": nil}
+	acknowledge  = fields{"inSession": true, "GroupID": "jobs", "ShareSessionEpoch": 1, "AcknowledgeTypes": 1, "ForgottenTopicsData": nil}
+	someACL      = fields{"ResourcePatternType": 3, "Principal": "User:other", "Host": "*", "Operation": 3, "PermissionType": 3}
 )
 
 // variants are the requests of each API, by what distinguishes them. An API that is not listed has one request, with commonFields.
-// "since" is the first version that can express the request.
+// "since" is the first version that can express the request. "inSession" opens a share session before it.
 var variants = map[kmsg.Key]map[string]fields{
 	kmsg.Produce: {"": {"Acks": -1, "Records": batch()}, "absent": with(absent, fields{"Acks": -1, "Records": batch()})},
 	kmsg.Fetch:   {"": {"ForgottenTopics": nil}, "absent": with(absent, fields{"ForgottenTopics": nil})},
@@ -41,7 +46,8 @@ var variants = map[kmsg.Key]map[string]fields{
 	kmsg.OffsetCommit: {"": {"MemberID": ""}, "absent": with(absent, fields{"MemberID": ""})},
 	kmsg.OffsetFetch:  {"": {"MemberID": nil}, "all": {"since": 2, "MemberID": nil, "Topics": nil}},
 	kmsg.FindCoordinator: {"": {"CoordinatorKey": "billing", "CoordinatorKeys": "billing"},
-		"transaction": {"since": 1, "CoordinatorType": 1, "CoordinatorKey": "payments", "CoordinatorKeys": "payments"}},
+		"transaction": {"since": 1, "CoordinatorType": 1, "CoordinatorKey": "payments", "CoordinatorKeys": "payments"},
+		"share":       {"since": 6, "CoordinatorType": 2, "CoordinatorKeys": "jobs:AAAAAAAAAAAAAAAAAAAACQ:0"}},
 	kmsg.JoinGroup:    {"": {"SessionTimeoutMillis": 30_000, "ProtocolType": "consumer", "Name": "range"}},
 	kmsg.SyncGroup:    {"": {"ProtocolType": "consumer", "Protocol": "range"}},
 	kmsg.ApiVersions:  {"": {"ClientSoftwareName": "test", "ClientSoftwareVersion": "1"}},
@@ -68,6 +74,15 @@ var variants = map[kmsg.Key]map[string]fields{
 	kmsg.UpdateFeatures:               {"": {"Feature": "absent", "MaxVersionLevel": 1, "UpgradeType": 1}},
 	kmsg.UnregisterBroker:             {"": {"BrokerID": 9}},
 	kmsg.DescribeTopicPartitions:      {"": {}, "all": {"Topics": nil}},
+	kmsg.ConsumerGroupHeartbeat:       {"": consumerBeat},
+	kmsg.ConsumerGroupDescribe:        {"": {"Groups": "readers"}},
+	kmsg.ShareGroupHeartbeat:          {"": shareBeat},
+	kmsg.ShareGroupDescribe:           {"": {"GroupIDs": "jobs"}},
+	kmsg.ShareFetch:                   {"": openSession, "acknowledge": with(acknowledge, fields{"MaxBytes": 1000, "MaxRecords": 1, "BatchSize": 1})},
+	kmsg.ShareAcknowledge:             {"": acknowledge},
+	kmsg.DescribeShareGroupOffsets:    {"": {"GroupID": "idle"}, "all": {"GroupID": "idle", "Topics": nil}},
+	kmsg.AlterShareGroupOffsets:       {"": {"GroupID": "idle"}},
+	kmsg.DeleteShareGroupOffsets:      {"": with(absent, fields{"GroupID": "idle"})},
 	kmsg.AddRaftVoter:                 {"": {"ClusterID": "other"}},
 	kmsg.RemoveRaftVoter:              {"": {"ClusterID": "other"}},
 }

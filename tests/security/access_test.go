@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -94,7 +95,8 @@ func startBroker(t *testing.T) *broker {
 	sasl := testcluster.FreeAddress(t)
 	s := testcluster.StartCluster(t, 1, testcluster.Options{NodeConfig: func(int) string {
 		return `kafka = { listeners = "PLAINTEXT://KAFKA,SASL_PLAINTEXT://` + sasl + `", "authorizer.class.name" = "StandardAuthorizer", ` +
-			`"super.users" = "User:root", "connection.failed.authentication.delay.ms" = "1" }` + "\n"
+			`"super.users" = "User:root", "connection.failed.authentication.delay.ms" = "1", ` +
+			`"offsets.topic.num.partitions" = "1", "group.share.assignment.interval.ms" = "0", "share.coordinator.state.topic.num.partitions" = "1" }` + "\n"
 	}}).Nodes[0]
 	return &broker{t, s.Kafka, sasl, dial(t, "unix", s.Dir+"/admin.sock")}
 }
@@ -144,11 +146,30 @@ func (b *broker) prepare() [16]byte {
 	created := b.retry(with(variants[kmsg.CreateTopics][""], fields{"Topic": "orders", "ValidateOnly": false}).request(kmsg.CreateTopics, 7))
 	b.retry(variants[kmsg.Produce][""].request(kmsg.Produce, 9))
 	for _, f := range variants[kmsg.FindCoordinator] {
-		b.retry(f.request(kmsg.FindCoordinator, 3))
+		b.retry(f.request(kmsg.FindCoordinator, 6))
 	}
 	b.retry(variants[kmsg.OffsetCommit][""].request(kmsg.OffsetCommit, 8))
 	b.retry(variants[kmsg.InitProducerID]["transaction"].request(kmsg.InitProducerID, 4))
-	return created.(*kmsg.CreateTopicsResponse).Topics[0].TopicID
+	b.retry(variants[kmsg.AlterShareGroupOffsets][""].request(kmsg.AlterShareGroupOffsets, 0))
+	topic := created.(*kmsg.CreateTopicsResponse).Topics[0].TopicID
+	b.joinGroups()
+	b.retry(with(openSession, fields{"TopicID": topic}).request(kmsg.ShareFetch, 2))
+	return topic
+}
+
+// joinGroups lets a member join readers and jobs, or join again before its session ends, and waits until it has the partition of orders.
+func (b *broker) joinGroups() {
+	member := fields{"MemberID": "member", "MemberEpoch": 0, "RebalanceTimeoutMillis": 30_000}
+	consumer := with(consumerBeat, member).request(kmsg.ConsumerGroupHeartbeat, 1).(*kmsg.ConsumerGroupHeartbeatRequest)
+	consumer.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for _, join := range []kmsg.Request{consumer, with(shareBeat, member).request(kmsg.ShareGroupHeartbeat, 1)} {
+		assigned := func(field string) bool { return strings.HasSuffix(field, ".TopicID=ID") }
+		for deadline := time.Now().Add(time.Minute); !slices.ContainsFunc(flatten("", reflect.ValueOf(b.retry(join))), assigned); time.Sleep(20 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				b.t.Fatalf("%T: no assignment", join)
+			}
+		}
+	}
 }
 
 func (b *broker) connect(user string) net.Conn {
@@ -164,6 +185,7 @@ func (b *broker) connect(user string) net.Conn {
 func (b *broker) askAll(served []kmsg.ApiVersionsResponseApiKey) answers {
 	topic, all := fields{"TopicID": b.prepare()}, answers{}
 	for _, user := range users {
+		b.joinGroups()
 		nc := b.connect(user)
 		for _, api := range served {
 			key := kmsg.Key(api.ApiKey)
@@ -175,6 +197,10 @@ func (b *broker) askAll(served []kmsg.ApiVersionsResponseApiKey) answers {
 				since, _ := f["since"].(int)
 				for v := max(api.MinVersion, int16(since)); v <= api.MaxVersion; v++ {
 					q := question{strings.TrimSuffix(key.Name()+"/"+name, "/"), v, user}
+					if f["inSession"] != nil {
+						_, err := ask(nc, with(topic, openSession).request(kmsg.ShareFetch, v))
+						must(b.t, err)
+					}
 					resp, err := ask(nc, with(topic, f).request(key, v))
 					if all[q] = "closed"; err == nil {
 						all[q] = summary(resp)
