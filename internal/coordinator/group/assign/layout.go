@@ -186,7 +186,7 @@ func (l *layout) result(assigned [][]int32) []Assignment {
 	all := make([]Assignment, len(l.members))
 	for rank, numbers := range assigned {
 		slices.Sort(numbers)
-		a := Assignment{}
+		a := make(Assignment, l.countTopics(numbers))
 		for len(numbers) > 0 {
 			t, n := l.topicOf[numbers[0]], 0
 			for ; n < len(numbers) && numbers[n] < t.first+t.count; n++ {
@@ -197,4 +197,14 @@ func (l *layout) result(assigned [][]int32) []Assignment {
 		all[l.order[rank]] = a
 	}
 	return all
+}
+
+// countTopics returns to how many topics sorted numbers belong.
+func (l *layout) countTopics(numbers []int32) (count int) {
+	for i, n := range numbers {
+		if i == 0 || l.topicOf[n] != l.topicOf[numbers[i-1]] {
+			count++
+		}
+	}
+	return count
 }
