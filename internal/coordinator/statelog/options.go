@@ -13,7 +13,7 @@ type Options[M Machine] struct {
 	New func(partition int32, j *Journal) M
 	// Started is called without the lock when a term is loaded. It must return soon after the term ends. [nothing]
 	Started func(*Term[M])
-	// Stopped is the error of requests that wait when Run ends, or arrive later. [ErrNotCoordinator]
+	// Stopped is the error of requests that wait when Run ends. [ErrNotCoordinator]
 	Stopped error
 
 	LoadWait      time.Duration // how long a request waits for a partition that is loading [1 s]

@@ -72,7 +72,9 @@ func withCluster(t *testing.T, fn func(t *testing.T, c *cluster)) {
 
 // publish sets the metadata: the topic of jobs, and TopicName if its partitions have leaders.
 func (c *cluster) publish(internal bool, leaders ...int32) {
-	events := []metadata.Event{&metadata.BrokerRegistered{BrokerID: 1, BrokerEpoch: 1, Incarnation: uuid.UUID{1}, DiskID: uuid.UUID{1}},
+	events := []metadata.Event{
+		&metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.ShareGroupVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}, {NodeID: 2, DiskID: uuid.UUID{2}}}},
+		&metadata.BrokerRegistered{BrokerID: 1, BrokerEpoch: 1, Incarnation: uuid.UUID{1}, DiskID: uuid.UUID{1}},
 		&metadata.BrokerRegistered{BrokerID: 2, BrokerEpoch: 2, Incarnation: uuid.UUID{2}, DiskID: uuid.UUID{2}},
 		&metadata.TopicCreated{Name: "jobs", TopicID: jobs.Topic, Partitions: []metadata.PartitionState{{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}}}}
 	if len(leaders) > 0 {
@@ -210,6 +212,31 @@ func TestSlowLogIsAwaited(t *testing.T) {
 		c.all(4, initialize(OpInitialize, 1, 0))
 		if _, end := c.log.Range(0); end != 2 {
 			t.Errorf("two requests have appended %d records", end)
+		}
+	})
+}
+
+// D11.
+func TestStateFollowsItsTopic(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.lead(1, 2)
+		c.all(4, initialize(OpInitialize, 1, 0))
+		after := func(ev metadata.Event) error {
+			b := metadata.NewBatch(c.im.Load())
+			if err := b.Apply(c.im.Load().Offset()+1, ev); err != nil {
+				t.Fatal(err)
+			}
+			im, _ := b.Done()
+			c.im.Store(im)
+			time.Sleep(2 * time.Minute)
+			_, err := c.Read(t.Context(), jobs, 1)
+			return err
+		}
+		if err := after(&metadata.TopicTrashed{Name: "jobs", TopicID: jobs.Topic, TrashName: metadata.TrashName(jobs.Topic), TimestampMs: 1}); err != nil {
+			t.Errorf("in the trash: %v", err)
+		}
+		if err := after(&metadata.TopicDeleted{Name: metadata.TrashName(jobs.Topic), TopicID: jobs.Topic}); !errors.Is(err, ErrNotInitialized) {
+			t.Errorf("deleted for good: %v", err)
 		}
 	})
 }

@@ -11,8 +11,12 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// sweepEvery is the interval of Machine.Sweep.
-const sweepEvery = time.Minute
+const (
+	// sweepEvery is the interval of Machine.Sweep.
+	sweepEvery = time.Minute
+	// maxBatchBytes makes the tombstones of a sweep fit into the smallest segments.
+	maxBatchBytes = 512 << 10
+)
 
 // Options configure a Coordinator.
 type Options struct {
@@ -39,7 +43,7 @@ func New(o Options) *Coordinator {
 	}
 	env := &Environment{UpdatesPerSnapshot: o.UpdatesPerSnapshot, MaxBytes: o.MaxBytes,
 		TopicExists: func(id uuid.UUID) bool { return o.Image().TopicByID(id) != nil }}
-	return &Coordinator{log: o.Logger, host: statelog.NewHost(statelog.Options[*Machine]{Log: o.Log, Logger: o.Logger,
+	return &Coordinator{log: o.Logger, host: statelog.NewHost(statelog.Options[*Machine]{Log: o.Log, Logger: o.Logger, MaxBatchBytes: maxBatchBytes,
 		New:      func(_ int32, j *statelog.Journal) *Machine { return NewMachine(env, j) },
 		Messages: statelog.MessagesAbout("share state", "share_partitions")})}
 }
