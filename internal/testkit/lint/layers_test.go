@@ -48,6 +48,7 @@ var siblings = map[string][]string{
 
 	"group": {"share", "statelog"},
 	"txn":   {"group", "statelog"},
+	"share": {"statelog"},
 
 	"kafkaserver": {"logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
