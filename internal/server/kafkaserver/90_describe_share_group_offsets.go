@@ -119,6 +119,8 @@ func allShareTopics(im *metadata.Image, found map[uuid.UUID][]group.ShareOffset)
 		}
 		topics = append(topics, t)
 	}
-	slices.SortFunc(topics, func(a, b kmsg.DescribeShareGroupOffsetsRequestGroupTopic) int { return strings.Compare(a.Topic, b.Topic) })
+	slices.SortFunc(topics, func(a, b kmsg.DescribeShareGroupOffsetsRequestGroupTopic) int {
+		return strings.Compare(a.Topic, b.Topic)
+	})
 	return topics
 }
