@@ -1,6 +1,8 @@
 package kafkaserver
 
 import (
+	"maps"
+
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -55,13 +57,6 @@ func init() {
 		kmsg.ConsumerGroupHeartbeat: on(checkConsumerGroupHeartbeat),
 		kmsg.ConsumerGroupDescribe:  each(describe, group, groups), // and the assigned topics: seesAssignments
 
-		// Share groups.
-		kmsg.ShareGroupHeartbeat:       on(checkShareGroupHeartbeat),
-		kmsg.ShareGroupDescribe:        on(checkShareGroupDescribe),
-		kmsg.DescribeShareGroupOffsets: on(checkDescribeShareGroupOffsets),
-		kmsg.AlterShareGroupOffsets:    all(whole(read, group, "GroupID"), each(read, topic, topics)),
-		kmsg.DeleteShareGroupOffsets:   all(whole(deletes, group, "GroupID"), each(read, topic, topics)),
-
 		// Topics and settings.
 		kmsg.Metadata:                on(checkMetadata),
 		kmsg.DescribeTopicPartitions: each(describe, topic, topics), // without names, the handler lists what the client may describe
@@ -112,6 +107,22 @@ func init() {
 		kmsg.Key(chronikapi.DescribeTrash):      on(checkDescribeTrash),
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
+	}
+	maps.Copy(checks, shareGroupChecks())
+}
+
+func shareGroupChecks() map[kmsg.Key]check {
+	const (
+		topic, group  = metadata.ACLTopic, metadata.ACLGroup
+		read, deletes = metadata.OpRead, metadata.OpDelete
+	)
+	topics := items{"Topics", "Topics", "Topic"}
+	return map[kmsg.Key]check{
+		kmsg.ShareGroupHeartbeat:       on(checkShareGroupHeartbeat),
+		kmsg.ShareGroupDescribe:        on(checkShareGroupDescribe),
+		kmsg.DescribeShareGroupOffsets: on(checkDescribeShareGroupOffsets),
+		kmsg.AlterShareGroupOffsets:    all(whole(read, group, "GroupID"), each(read, topic, topics)),
+		kmsg.DeleteShareGroupOffsets:   all(whole(deletes, group, "GroupID"), each(read, topic, topics)),
 	}
 }
 

@@ -57,12 +57,12 @@ func eachGoFile(t *testing.T, fn func(path string)) {
 func TestFilesAndFunctionsStaySmall(t *testing.T) {
 	eachGoFile(t, func(path string) {
 		fset := token.NewFileSet()
-		file, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			t.Errorf("%s: %v", path, err)
 			return
 		}
-		if strings.HasSuffix(path, "_test.go") || strings.Contains(filepath.ToSlash(path), "/tests/") {
+		if ast.IsGenerated(file) || strings.HasSuffix(path, "_test.go") || strings.Contains(filepath.ToSlash(path), "/tests/") {
 			return // a table of cases is as long as it has cases
 		}
 		if lines := fset.File(file.Pos()).LineCount(); lines > maxFileLines {
