@@ -194,9 +194,12 @@ func (q *Queues) sweepPartitions() {
 		idle = sweepEvery
 	}
 	for _, p := range all {
-		if im.ClientTopicByID(p.key.Topic) == nil || !p.belongsTo(q.o.Replicas.Get(p.key.Topic, p.key.Partition)) {
+		switch {
+		case !p.belongsTo(q.o.Replicas.Get(p.key.Topic, p.key.Partition)):
 			p.close(errReload)
-		} else {
+		case im.ClientTopicByID(p.key.Topic) == nil: // in the trash, from which it may return in this epoch (Q1)
+			p.closeIf(errReload, func() bool { return p.machine == nil || !p.unstored() })
+		default:
 			p.evictIfIdle(idle)
 		}
 	}

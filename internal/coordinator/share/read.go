@@ -17,8 +17,8 @@ func (f *fetch) take(ctx context.Context, e *entry) {
 	if im := f.q.o.Image(); im != f.im { // rights and settings may have changed during the wait
 		f.im, f.group = im, f.q.o.Settings(im, f.s.key.group)
 	}
-	_, err := f.q.leader(f.im, &f.r.Caller, e.id)
-	if err == nil && p.deposed() {
+	r, err := f.q.leader(f.im, &f.r.Caller, e.id)
+	if err == nil && !p.belongsTo(r) {
 		p.close(errReload)
 	}
 	if err == nil {

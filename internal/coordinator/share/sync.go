@@ -176,6 +176,9 @@ func (p *sharePartition) load() error {
 		if err != nil {
 			return err
 		}
+		if err := p.q.confirm(p.q.ctx, p, time.Now().Add(confirmWait)); err != nil { // a deposed leader's log ends earlier
+			return statelog.Unavailable(err)
+		}
 		machine.Begin(offset)
 	}
 	p.mu.Lock()
