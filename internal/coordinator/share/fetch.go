@@ -17,6 +17,8 @@ const (
 	confirmPoll = 10 * time.Millisecond
 	// turnWait is how long a fetch stays in line beyond its maximum wait if there are records.
 	turnWait = 20 * time.Millisecond
+	// shortestYield is the least that a fetch waits before it yields to acknowledgements (Q38).
+	shortestYield = time.Millisecond
 )
 
 // FetchRequest is a ShareFetch request.
@@ -182,6 +184,8 @@ func (f *fetch) awaitTurn(ctx context.Context) (turn *entry) {
 			}
 		}
 	}()
+	holds, _ := f.locks()
+	yieldAt := f.nextYield()
 	for {
 		for i := range order {
 			at := (f.s.turn + i) % len(order)
@@ -190,10 +194,44 @@ func (f *fetch) awaitTurn(ctx context.Context) (turn *entry) {
 				return e
 			}
 		}
-		if !f.timeLeft() || !f.sleep(ctx, f.s.wake) {
+		if holds && !time.Now().Before(yieldAt) {
+			var blocks bool
+			if holds, blocks = f.locks(); blocks {
+				return nil
+			}
+			yieldAt = f.nextYield()
+		}
+		if !f.timeLeft() {
+			return nil
+		}
+		until := f.deadline
+		if holds && yieldAt.Before(until) {
+			until = yieldAt
+		}
+		if !f.sleep(ctx, f.s.wake, until) {
 			return nil
 		}
 	}
+}
+
+// locks reports whether the session has locks, and whether some of them are in a full window.
+func (f *fetch) locks() (holds, blocks bool) {
+	for _, e := range f.s.order {
+		if e.waits && e.holds {
+			if e.holds, blocks = e.p.heldBy(f.s.owner); blocks {
+				return true, true
+			}
+			holds = holds || e.holds
+		}
+	}
+	return holds, false
+}
+
+// nextYield returns when a fetch next checks whether it keeps its client from making room (Q38).
+// The time since the last delivery doubles until then, so a slow application causes few requests.
+func (f *fetch) nextYield() time.Time {
+	now := time.Now()
+	return now.Add(max(now.Sub(f.s.acquired), shortestYield))
 }
 
 // timeLeft reports whether the fetch may wait. At its deadline it gets turnWait more if there are
@@ -212,10 +250,10 @@ func (f *fetch) timeLeft() bool {
 	return false
 }
 
-// sleep waits for a token or the deadline. It returns false if the request or its session has ended.
-func (f *fetch) sleep(ctx context.Context, wake <-chan struct{}) bool {
+// sleep waits for a token or a time. It returns false if the request or its session has ended.
+func (f *fetch) sleep(ctx context.Context, wake <-chan struct{}, until time.Time) bool {
 	began := time.Now()
-	t := time.NewTimer(f.deadline.Sub(began))
+	t := time.NewTimer(until.Sub(began))
 	defer func() {
 		t.Stop()
 		f.Waited += time.Since(began)
@@ -243,7 +281,7 @@ func (f *fetch) gather(ctx context.Context) {
 	w := replica.NewFetchWaiter()
 	w.Watch(replicas)
 	defer w.Stop()
-	for len(replicas) > 0 && !f.enough() && time.Now().Before(f.deadline) && f.sleep(ctx, w.C) {
+	for len(replicas) > 0 && !f.enough() && time.Now().Before(f.deadline) && f.sleep(ctx, w.C, f.deadline) {
 	}
 }
 

@@ -98,6 +98,14 @@ func (p *sharePartition) due(check uint64, committed bool) bool {
 	return ok
 }
 
+// heldBy reports whether an owner has locks, and whether the window is full besides.
+func (p *sharePartition) heldBy(owner string) (holds, blocks bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	holds = p.serving() && p.machine.Holds(owner)
+	return holds, holds && p.machine.Full()
+}
+
 // leave removes a fetch from the line, and wakes the next one if there is something for it (Q32).
 func (p *sharePartition) leave(at *place, committed bool) {
 	if p.line.leave(at) && p.due(0, committed) {

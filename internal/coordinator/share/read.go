@@ -72,6 +72,7 @@ func (f *fetch) acquire(ctx context.Context, e *entry) error {
 	d = Delivery{TopicPartition: e.id, Records: read.only(grant.Batches), Acquired: grant.Ranges}
 	f.Deliveries = append(f.Deliveries, d)
 	f.records, f.bytes, f.acquired, e.waits = f.records-int(grant.Records), f.bytes-len(d.Records), true, false
+	e.holds, f.s.acquired = true, time.Now()
 	f.q.counts.acquired.Add(grant.Records)
 	p.replica.Traffic().Out.Add(int64(len(d.Records)), grant.Records)
 	return nil

@@ -66,9 +66,10 @@ type session struct {
 	entries  map[TopicPartition]*entry
 
 	// Owned by the request that has set fetching.
-	order []*entry
-	turn  int           // index in order at which the next fetch begins
-	wake  chan struct{} // capacity 1
+	order    []*entry
+	turn     int           // index in order at which the next fetch begins
+	wake     chan struct{} // capacity 1
+	acquired time.Time     // when it last got records
 }
 
 // entry is a partition of a session. The request that has set session.fetching owns it.
@@ -78,6 +79,7 @@ type entry struct {
 	check uint64          // the check of p that must succeed before the session acquires from it (Q20)
 	place place
 	waits bool // the current fetch still expects records from p
+	holds bool // the session may have locks in p
 }
 
 func (s *session) isClosed() bool {

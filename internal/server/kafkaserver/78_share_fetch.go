@@ -94,7 +94,7 @@ func (f *shareFetcher) convert(req *kmsg.ShareFetchRequest) error {
 	case err != nil:
 		return err
 	case req.IsRenewAck && (req.MaxWaitMillis != 0 || req.MinBytes != 0 || req.MaxBytes != 0 || req.MaxRecords != 0):
-		return fmt.Errorf("%w: a request that renews locks must not fetch records", share.ErrInvalidRequest)
+		return share.ErrInvalidRequest // a request that renews locks must not fetch records
 	case req.ShareAcquireMode < 0 || req.ShareAcquireMode > acquireRecordLimit:
 		return fmt.Errorf("%w: unknown acquire mode %d", share.ErrInvalidRequest, req.ShareAcquireMode)
 	}

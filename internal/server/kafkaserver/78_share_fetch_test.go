@@ -24,6 +24,7 @@ func TestShareFetch(t *testing.T) {
 		"locks":               testShareLocks,
 		"consumers in turn":   testShareConsumersInTurn,
 		"window":              testShareWindow,
+		"fetching ahead":      testShareFetchingAhead,
 		"partitions in turn":  testSharePartitionsInTurn,
 		"minimum bytes":       testShareMinBytes,
 		"first offset":        testShareFirstOffset,
@@ -149,6 +150,30 @@ func testShareWindow(t *testing.T) {
 	atOnce(t, "room in the window", func() { b.gets("0:4-7x1", waiting) })
 	b.wantAck(nil, 5, 5, queue.Release)
 	atOnce(t, "a released record", func() { a.gets("0:5-5x2", next) })
+}
+
+// Q38.
+func testShareFetchingAhead(t *testing.T) {
+	r := newShareRig(t, 1)
+	r.configure(func(g *config.ShareGroup) { g.MaxLocks = 4 })
+	r.produce(0, 2)
+	a, b := r.member("a"), r.member("b")
+	a.want("0:0-1x1")
+	waiting := a.begin(maxWait(5*time.Second), maxRecords(1))
+	time.Sleep(100 * time.Millisecond)
+	r.produce(0, 2, 2)
+	a.gets("0:2-3x1", waiting) // it waited, as there was room
+	atOnce(t, "a fetch that keeps acknowledgements back", func() { a.want("", maxWait(5*time.Second)) })
+	fetches := 0
+	for began := time.Now(); time.Since(began) < time.Second; fetches++ {
+		a.want("", maxWait(5*time.Second))
+	}
+	if fetches > 11 {
+		t.Errorf("a slow consumer fetched %d times in a second", fetches)
+	}
+	if d := elapsed(func() { b.want("") }); d < 500*time.Millisecond {
+		t.Errorf("a fetch without locks returned after %v", d)
+	}
 }
 
 // Q33.
@@ -377,8 +402,9 @@ func testShareLeaders(t *testing.T) {
 	next := withShares(t, second.stack, share.Options{State: old.store})
 	second.put("t", 0, 2)
 	first.put("t", 0, 2)
-	first.replica("t", 0).Log().SetHighWatermark(10)
 	a := old.member("a")
+	a.want("")
+	first.replica("t", 0).Log().SetHighWatermark(10)
 
 	first.unconfirmed.Store(true)
 	a.want("0:NOT_LEADER_OR_FOLLOWER")

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/coordinator/share"
-	"github.com/chronik-io/chronik/internal/coordinator/share/queue"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -33,10 +32,11 @@ func mergeAcks(acks []share.Acknowledgement) []share.Acknowledgement {
 	return merged
 }
 
-// shareErrorText returns the message of an error. As in Kafka, a malformed acknowledgement has none. Nor has a refusal, which would reveal
-// the name of a topic.
+// shareErrorText returns the message of an error. As in Kafka, one that says no more than its code has none. Nor has a refusal, which
+// would reveal the name of a topic.
 func shareErrorText(err error) *string {
-	if err == nil || err == queue.ErrInvalidAck || errors.Is(err, kerr.TopicAuthorizationFailed) {
+	_, joined := err.(interface{ Unwrap() []error })
+	if errors.Unwrap(err) == nil && !joined || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil
 	}
 	return errorText(err)
