@@ -44,6 +44,7 @@ func TestFailover(t *testing.T) {
 		{"clean", cleanedLog},
 		{"producer", leaderKilled},
 		{"transaction", producerGone},
+		{"share", shareGroupSurvives},
 		{"all", allKilled},
 	} {
 		if !t.Run(part.name, func(t *testing.T) { part.run(t, c) }) {

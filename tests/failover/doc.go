@@ -14,5 +14,5 @@
 // consumer_test.go (members of a group), group_test.go, static_test.go, protocol_test.go (to the consumer protocol and back), clean_test.go,
 // producer_test.go, damage_test.go (bits flipped in
 // segments of a follower and of a leader), unclean_test.go (unclean elections), throttle_test.go (throttled moves),
-// many_test.go (a benchmark with 20,000 partitions).
+// share_test.go (share groups), many_test.go (a benchmark with 20,000 partitions).
 package failover

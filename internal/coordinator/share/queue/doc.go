@@ -19,6 +19,7 @@
 //	batches.go      what the log returned, and aborted transactions
 //	acknowledge.go  acknowledgements and their validation
 //	locks.go        timeouts and closed sessions
+//	holds.go        whether a member has locks, and whether the window is full
 //	write.go        what must be stored, and when it is
 //	errors.go       errors
 package queue
