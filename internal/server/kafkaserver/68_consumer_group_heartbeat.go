@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/authz"
 	"github.com/chronik-io/chronik/internal/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -31,7 +32,9 @@ func (s *Server) handleConsumerGroupHeartbeat(r *request, req *kmsg.ConsumerGrou
 		return nil
 	}
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = groupCode(err), errorText(err)
+		if resp.ErrorCode = groupCode(err); resp.ErrorCode != kerr.NotCoordinator.Code { // for which Kafka sends no message
+			resp.ErrorMessage = errorText(err)
+		}
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.Epoch, int32(res.Interval.Milliseconds())

@@ -33,7 +33,7 @@ func (s *Server) handleConsumerGroupDescribe(r *request, req *kmsg.ConsumerGroup
 		d, err := s.deps.Groups.DescribeConsumer(r.ctx, id)
 		members := describeConsumers(s.image(), d.Members)
 		switch {
-		case errors.Is(err, group.ErrInvalidGroupID): // Kafka sends no message
+		case errors.Is(err, group.ErrInvalidGroupID), groupCode(err) == kerr.NotCoordinator.Code: // Kafka sends no message
 			g.ErrorCode = groupCode(err)
 		case err != nil:
 			g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(err)
