@@ -1,4 +1,4 @@
-# What kcat_killed.sh and console_killed.sh have in common. To be sourced, in this folder. CHRONIK_NODES is the nodes' directory.
+# What kcat_killed.sh, console_killed.sh and console_groups.sh have in common. To be sourced, in this folder. CHRONIK_NODES is the nodes' directory.
 . ./nodes.sh
 work=$(mktemp -d)
 trap 'touch "$work/stop"; kill $(jobs -p) 2>/dev/null || true; rm -rf "$work"' EXIT

@@ -3,8 +3,9 @@
 # Kafka's console tools, and kcat; transactional producers also of aiokafka and kafkajs. On three nodes also Kafka Connect, MirrorMaker and
 # Kafka Streams (apps), and the exactly-once modes of Flink, Connect, Streams, Spring and syslog-ng (frameworks; FRAMEWORKS=regexp selects).
 # The suite "changes" adds and removes nodes and moves replicas with topicctl and with Kafka's tools.
+# The suite "groups" has consumer groups (KIP-848) and share groups: Java, librdkafka, franz-go and Kafka's tools. GROUPS_KAFKA chooses the Java release.
 # The suite "registry" decodes the records of Confluent's serializers with chronikctl and a schema registry.
-# Usage: run.sh [1|3] [go|python|java|transactions|console|kcat|sasl|registry|apps|frameworks|changes]...   (one node, and all suites without an argument)
+# Usage: run.sh [1|3] [go|python|java|transactions|groups|console|kcat|sasl|registry|apps|frameworks|changes]...   (one node, and all suites without an argument)
 # On three nodes each client also works on while nodes are killed (kills.sh); KILLS=only runs nothing but that.
 # It installs what it needs: Go modules, Python virtual environments, jars by their Maven coordinates, npm packages, kcat from Debian.
 # CHRONIK_BOOTSTRAP=host:port uses a server that runs already, without kills. CHRONIK_CLIENTS_DIR keeps the downloads (default
@@ -22,6 +23,7 @@ old_kafkajs=1.16.0
 old_aiokafka=0.10.0
 old_confluent=2.3.0 # for Python
 apps_kafka=4.3.1 # Connect, MirrorMaker with the cluster that it copies, and Streams
+groups_kafka=${GROUPS_KAFKA:-4.3.1}
 flink=2.2.1
 flink_connector=5.0.0-2.2
 spring=4.2.0
@@ -31,7 +33,7 @@ mkdir -p "$work"
 nodes=1
 case "${1:-}" in 1|3) nodes=$1; shift ;; esac
 suites=("$@")
-[ $# -gt 0 ] || suites=(go python java transactions console kcat sasl registry)
+[ $# -gt 0 ] || suites=(go python java transactions groups console kcat sasl registry)
 [ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes)
 failed=()
 
@@ -77,7 +79,7 @@ ready() {
 # The newest release of each library runs everything, an old one what every application needs: all codecs, groups, offsets, topics.
 suite_go() {
   go vet ./...
-  go test -count=1 -parallel 8 -timeout 15m ${kills:+-v -run TestNodesKilled} ./...
+  go test -count=1 -parallel 8 -timeout 15m ${kills:+-v -run TestNodesKilled} -skip TestNodesKilledUnderGroupKinds ./... # that is in suite_groups
   [ -n "$kills" ] || go test -tags old -modfile=old.mod -count=1 -parallel 8 -timeout 5m -run 'TestCodecs|TestGroupResumesAtItsCommit|TestAdministration' ./...
 }
 
@@ -183,6 +185,25 @@ kafkajs-$old_kafkajs env NODE_PATH=$work/node-$old_kafkajs/node_modules node nod
 END
   [ -n "$kills" ] || CHRONIK_COPIERS=$work/copiers-all go test -count=1 -parallel 8 -timeout 5m -run TestTransactionsCopyExactlyOnce .
   [ -z "${CHRONIK_NODES:-}" ] || CHRONIK_COPIERS=$work/copiers go test -count=1 -parallel 8 -timeout 5m -v -run TestNodesKilledInTransactions .
+}
+
+# Members of consumer groups and share groups. Those that are not Go's are programs, which members_test.go runs.
+suite_groups() {
+  local kafka=$groups_kafka classes=$work/groups-$groups_kafka java code=0
+  jars
+  environment newest
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -d "$classes" -cp "$libs/*" java/{Member,Copier,GroupsTest}.java
+  java="java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp $classes:$(printf %s: "$libs"/{kafka-clients,slf4j-api}-*.jar)"
+  printf '%s\n' "java-$kafka $java Member" "librdkafka $work/python-newest/bin/python python/member.py" >"$classes/members"
+  echo "java-$kafka $java -Dgroup.protocol=consumer Copier" >"$classes/copiers"
+  export CHRONIK_MEMBERS=$classes/members CHRONIK_COPIERS=$classes/copiers CHRONIK_COPIERS_FENCE=1
+  if [ -z "$kills" ]; then
+    go test -count=1 -parallel 8 -timeout 10m -v -run 'TestGroupKinds|TestTransactionsCopyExactlyOnce' . || code=1
+    $java GroupsTest "$CHRONIK_BOOTSTRAP" || code=1
+    CHRONIK_LIBS=$libs ./console_groups.sh || code=1
+  fi
+  [ -z "${CHRONIK_NODES:-}" ] || go test -count=1 -timeout 15m -v -run 'TestNodesKilled(UnderGroupKinds|InTransactions)' . || code=1
+  return "$code"
 }
 
 suite_console() {

@@ -95,7 +95,7 @@ func copyExactlyOnce(t *testing.T, c copier, work func(write func())) {
 	defer stop()
 	var running sync.WaitGroup
 	members := 2
-	if os.Getenv("CHRONIK_COPIERS") != "" {
+	if os.Getenv("CHRONIK_COPIERS") != "" && os.Getenv("CHRONIK_COPIERS_FENCE") == "" {
 		members = 1 // aiokafka and kafkajs do not fence members that a rebalance has replaced (KIP-447)
 	}
 	for i := range members {

@@ -16,7 +16,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /**
  * The Java client copies the records of one topic to another until it is killed, each batch in a transaction with its offsets.
  * transactions_test.go starts it, and again if it ends. Arguments: ADDRESSES INPUT OUTPUT GROUP TRANSACTIONAL_ID ABORTS, one of so many
- * transactions is aborted.
+ * transactions is aborted. The system property group.protocol chooses the protocol of the group.
  */
 public class Copier {
     public static void main(String[] args) {
@@ -25,9 +25,11 @@ public class Copier {
         Random random = new Random();
         KafkaProducer<String, String> producer = new KafkaProducer<>(Map.of("bootstrap.servers", servers, "transactional.id", id),
             new StringSerializer(), new StringSerializer());
-        KafkaConsumer<String, String> consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", servers, "group.id", group, "isolation.level", "read_committed",
-            "auto.offset.reset", "earliest", "enable.auto.commit", "false", "session.timeout.ms", 10_000, "heartbeat.interval.ms", 1_000),
-            new StringDeserializer(), new StringDeserializer());
+        Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", servers, "group.id", group, "isolation.level", "read_committed",
+            "auto.offset.reset", "earliest", "enable.auto.commit", "false"));
+        String protocol = System.getProperty("group.protocol");
+        config.putAll(protocol != null ? Map.of("group.protocol", protocol) : Map.of("session.timeout.ms", 10_000, "heartbeat.interval.ms", 1_000));
+        KafkaConsumer<String, String> consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
         producer.initTransactions(); // ends what an earlier process has left open
         consumer.subscribe(List.of(input));
         for (;;) {
