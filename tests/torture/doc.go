@@ -5,7 +5,8 @@
 //
 // The load consists of idempotent producers and a non-idempotent one, all with acks=all and unique values; automatically created topics;
 // bursts of large records, which are placed, to topics that are deleted afterwards; consumers that follow the log, and others that restart at old offsets;
-// increasing group offsets; and instances of an application that copies records in transactions with its offsets, and is restarted at random.
+// increasing group offsets; a consumer group (KIP-848) and a share group (KIP-932) whose members come and go; and instances of an application
+// that copies records in transactions with its offsets, is restarted at random, and changes between the classic and the consumer protocol.
 // The checks:
 //
 //  1. Every acknowledged record is present at its offset. Every consumer of an offset receives the same record, from any node.
@@ -20,6 +21,10 @@
 //     of a transaction or nothing, and nothing of one that was aborted. At rest they reach the end within a time limit.
 //  9. While a single fault lasts in a cluster that was whole, all partitions acknowledge records again, and the status names the node or
 //     link. The limit for the outage is 10 s with CHRONIK_SPEED=1, and a minute otherwise.
+//  10. No partition of the consumer group has two owners. No member is fenced before its session can have ended, whatever happens to the
+//     coordinator, and no epoch goes back. At rest the group converges within a time limit.
+//  11. No record of the share group is delivered to a request that was sent after its acceptance or rejection was confirmed. At rest the group
+//     passes all records within a time limit, and none that no member has accepted or rejected.
 //
 // The faults of check 9 are called "alone". They include disks that hang or crawl, one-way firewalls, a leader that reaches only the
 // controller, long round trips, new addresses, and founders that are replaced by new machines. Each ends as soon as the check is met. The
@@ -41,7 +46,8 @@
 //
 // Files: fault.go (faults and their schedule), do.go (fault injection), disk.go (full disks), load_test.go (producers), burst_test.go,
 // consume_test.go (consumers, commits), table_test.go (a compacted topic), transfer_test.go (transactions), tally_test.go
-// (their checks), change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
+// (their checks), member_test.go (check 10), queue_test.go (share consumers), delivery_test.go (check 11),
+// change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
 // alone_test.go (check 9), move_test.go (new addresses), outage_test.go (the tables), isolate_test.go,
 // settle_test.go (checks at rest), torture_test.go (the run).
 package torture

@@ -55,6 +55,8 @@ type load struct {
 	groups     atomic.Int64
 	table      table
 	transfers  *transfers
+	ownership  ownership
+	deliveries deliveries
 
 	mu          sync.Mutex // protects the fields below
 	autos       []string   // automatically created topics
@@ -117,6 +119,8 @@ func (l *load) start() {
 	l.follow(kgo.Rack(rackOf(2)))
 	l.rewind()
 	l.commit()
+	l.joinGroup()
+	l.share()
 }
 
 // producer returns a client for the given options.

@@ -67,6 +67,8 @@ func (r *run) settle() {
 		}
 	}
 	big = append(big, r.checkTransfers(ctx)...)
+	r.checkMembers(ctx)
+	r.checkQueue(ctx, all)
 	r.settled++
 	r.verdict = l.ledger.Check(all)
 	t.Logf("at rest after %d faults: %v", r.faults, r.verdict)

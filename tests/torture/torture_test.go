@@ -35,6 +35,17 @@ min_free_bytes = 201326592
 "offsets.topic.num.partitions" = 6
 "transaction.state.log.num.partitions" = 6
 "group.min.session.timeout.ms" = 1000
+"group.consumer.min.heartbeat.interval.ms" = 300
+"group.consumer.heartbeat.interval.ms" = 300
+"group.consumer.min.session.timeout.ms" = 4000
+"group.consumer.session.timeout.ms" = 4000
+"group.share.min.heartbeat.interval.ms" = 300
+"group.share.heartbeat.interval.ms" = 300
+"group.share.min.session.timeout.ms" = 4000
+"group.share.session.timeout.ms" = 4000
+"group.share.min.record.lock.duration.ms" = 1000
+"group.share.max.delivery.count.limit" = 25
+"share.coordinator.state.topic.num.partitions" = 3
 "log.segment.bytes" = 4194304
 "log.cleaner.backoff.ms" = 500
 "replica.selector.class" = "RackAwareReplicaSelector"
@@ -269,7 +280,9 @@ func TestTorture(t *testing.T) {
 // enoughDone reports whether the load, with that many acknowledged records, has done enough for the run to show something.
 func (r *run) enoughDone(acked int) bool {
 	l, least := r.load, 20*r.faults
-	return r.placed > 0 && acked >= least && l.consumed.Load() >= int64(least) && l.commits.Load() >= int64(r.faults) && l.transfers.count(committedOutcome) >= r.faults
+	grants, _ := l.ownership.counts()
+	_, confirmed := l.deliveries.counts()
+	return grants >= partitions && confirmed >= least && r.placed > 0 && acked >= least && l.consumed.Load() >= int64(least) && l.commits.Load() >= int64(r.faults) && l.transfers.count(committedOutcome) >= r.faults
 }
 
 func (r *run) report(took time.Duration) {
@@ -288,6 +301,10 @@ func (r *run) report(took time.Duration) {
 		r.diverged, r.compared, r.settled)
 	t.Log(r.operator.report())
 	t.Log(l.transfers.report())
+	grants, expired := l.ownership.counts()
+	t.Logf("consumer group: %d partitions granted, %d members fenced after their session", grants, expired)
+	delivered, confirmed := l.deliveries.counts()
+	t.Logf("share group: %d deliveries, %d records confirmed as accepted or rejected", delivered, confirmed)
 	t.Logf("compacted topic: %d records removed", r.removed)
 	t.Logf("large records in bursts: acked %d, read %d, up to %d bytes placed; stops that were too slow: %d", r.bursts.Acked, r.bursts.Read, r.placed,
 		r.tormentor.slowStops.Load())

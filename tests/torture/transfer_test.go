@@ -130,7 +130,8 @@ type instance struct {
 	conns  []net.Conn
 }
 
-// newInstance starts an instance. With old, it uses the first transaction protocol, in which a producer keeps its epoch.
+// newInstance starts an instance. With old, it uses the first transaction protocol, in which a producer keeps its epoch. Of the
+// others, every second one uses the consumer protocol (KIP-848), so the group migrates back and forth.
 func (l *load) newInstance(id string, life int, old bool) *instance {
 	x := &instance{name: fmt.Sprintf("%s.%d", id, life)}
 	x.ctx, x.cancel = context.WithCancel(l.ctx)
@@ -140,6 +141,8 @@ func (l *load) newInstance(id string, life int, old bool) *instance {
 		kgo.DefaultProduceTopic(transferOutput), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.Dialer(x.dial)}
 	if old {
 		o = append(o, kgo.MaxVersions(kversion.V3_7_0()))
+	} else if life%2 == 1 {
+		o = append(o, kgo.ServerSideBalancer())
 	}
 	var err error
 	if x.session, err = kgo.NewGroupTransactSession(l.options(o...)...); err != nil {
