@@ -3,6 +3,7 @@
 # CHRONIK_LIBS the directory of the jars.
 set -euo pipefail
 . ./killed.sh
+trap '[ "$BASH_SUBSHELL" != 0 ] || { echo "not ok - line $LINENO"; cat "$work/tool.err"; }' ERR
 jvm=(java -Xshare:auto -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dlog4j2.configurationFile="$CHRONIK_LIBS/log4j2.properties" -cp "$CHRONIK_LIBS/*")
 t=org.apache.kafka.tools
 b=(--bootstrap-server "$CHRONIK_BOOTSTRAP")
