@@ -12,19 +12,21 @@ group=$topic-consumer
 queue=$topic-share
 
 # tool CLASS ARGUMENT...: prints its output with single spaces.
-tool() { "${jvm[@]}" "$t.$1" "${b[@]}" "${@:2}" 2>"$work/tool.err" | tr -s ' \t' ' ' | sed 's/ $//'; }
-consumer_groups() { tool consumer.group.ConsumerGroupCommand "$@"; }
-share_groups() { tool consumer.group.ShareGroupCommand "$@"; }
-configs() { tool ConfigCommand --entity-type groups --entity-name "$queue" "$@"; }
+tool() { "${jvm[@]}" "$1" "${b[@]}" "${@:2}" 2>"$work/tool.err" | tr -s ' \t' ' ' | sed 's/ $//'; }
+consumer_groups() { tool $t.consumer.group.ConsumerGroupCommand "$@"; }
+share_groups() { tool $t.consumer.group.ShareGroupCommand "$@"; }
+config_command=$t.ConfigCommand
+[ ! -f "$CHRONIK_LIBS/kafka-tools-4.3.1.jar" ] || config_command=kafka.admin.ConfigCommand # it has moved in 4.4
+configs() { tool "$config_command" --entity-type groups --entity-name "$queue" "$@"; }
 
 # total COLUMN: the sum of the column with that heading, over the rows of the topic.
 total() { awk -v name="$1" -v t="$topic" '$1 == "GROUP" { for (i = 1; i <= NF; i++) if ($i == name) c = i } $2 == t { n += $c; rows++ } END { print rows ? n : "no rows" }'; }
 
 # formatted TOPIC FORMATTER: the topic's records, as far as the formatter knows them.
-formatted() { tool consumer.ConsoleConsumer --topic "$1" --from-beginning --timeout-ms 8000 --formatter "$t.consumer.$2"; }
+formatted() { tool $t.consumer.ConsoleConsumer --topic "$1" --from-beginning --timeout-ms 8000 --formatter "$t.consumer.$2"; }
 
 check "kafka-features shows both features" $'group.version 1\nshare.version 1' \
-  "$(tool FeatureCommand describe | awk '$2 ~ /^(group|share)\.version$/ { print $2, $8 }')"
+  "$(tool $t.FeatureCommand describe | awk '$2 ~ /^(group|share)\.version$/ { print $2, $8 }')"
 configs --alter --add-config share.auto.offset.reset=earliest,share.delivery.count.limit=3 >/dev/null
 check "kafka-configs sets and shows the settings of a group" $'share.auto.offset.reset=earliest\nshare.delivery.count.limit=3' \
   "$(configs --describe | awk '/sensitive=/ { print $1 }' | sort)"
@@ -33,8 +35,8 @@ check "kafka-configs is refused a bad value" 1 \
 configs --alter --delete-config share.delivery.count.limit >/dev/null
 check "kafka-configs --all shows the default again" share.delivery.count.limit=5 "$(configs --describe --all | awk '$1 ~ /^share.delivery.count.limit=/ { print $1 }')"
 
-tool TopicCommand --create --topic "$topic" --partitions 3 >/dev/null
-seq 100 | sed 's/.*/&:&/' | tool ConsoleProducer --topic "$topic" --reader-property parse.key=true --reader-property key.separator=: >/dev/null
+tool $t.TopicCommand --create --topic "$topic" --partitions 3 >/dev/null
+seq 100 | sed 's/.*/&:&/' | tool $t.ConsoleProducer --topic "$topic" --reader-property parse.key=true --reader-property key.separator=: >/dev/null
 "${jvm[@]}" $t.consumer.ConsoleConsumer "${b[@]}" --topic "$topic" --group "$group" --from-beginning --command-property group.protocol=consumer \
   >"$work/consumed" 2>"$work/consumed.err" &
 consumer=$!
@@ -44,7 +46,7 @@ for _ in $(seq 450); do [ "$(cat "$work/consumed" "$work/shared" | wc -l)" -lt 2
 check "the console consumer reads with the consumer protocol" "$(seq 100)" "$(sort -n "$work/consumed")"
 check "the console share consumer reads" "$(seq 100)" "$(sort -n "$work/shared")"
 
-check "kafka-groups --list shows the types" "$group Consumer consumer"$'\n'"$queue Share share" "$(tool GroupsCommand --list | grep "^$topic" | sort)"
+check "kafka-groups --list shows the types" "$group Consumer consumer"$'\n'"$queue Share share" "$(tool $t.GroupsCommand --list | grep "^$topic" | sort)"
 check "kafka-consumer-groups --list leaves out share groups" "$group Consumer Stable" "$(consumer_groups --list --type --state | grep "^$topic")"
 check "kafka-consumer-groups --state" 1 "$(consumer_groups --describe --group "$group" --state --verbose | grep -cE "^$group .* uniform Stable ([0-9]+) \1 1$")"
 check "kafka-consumer-groups --members" 1 "$(consumer_groups --describe --group "$group" --members --verbose | grep -cE " 3 ([0-9]+) $topic:0,1,2 \1 $topic:0,1,2$")"
@@ -72,12 +74,12 @@ check "kafka-share-groups --describe shows the start offsets" 100 "$(share_group
 share_groups --reset-offsets --to-earliest --topic "$topic" --group "$queue" --execute >/dev/null
 check "kafka-share-groups --reset-offsets" 100 "$(share_groups --describe --group "$queue" | total LAG)"
 check "the console share consumer reads again, and rejects" "$(seq 100)" \
-  "$(tool consumer.ConsoleShareConsumer --topic "$topic" --group "$queue" --reject --max-messages 100 --timeout-ms 60000 | sort -n)"
+  "$(tool $t.consumer.ConsoleShareConsumer --topic "$topic" --group "$queue" --reject --max-messages 100 --timeout-ms 60000 | sort -n)"
 check "rejected records leave no lag" 0 "$(share_groups --describe --group "$queue" | total LAG)"
 share_groups --delete-offsets --group "$queue" --topic "$topic" >/dev/null
 check "kafka-share-groups --delete-offsets" "no rows" "$(share_groups --describe --group "$queue" | total LAG)"
 share_groups --delete --group "$queue" >/dev/null
 consumer_groups --delete --group "$group" >/dev/null
-tool GroupsCommand --list >"$work/groups"
+tool $t.GroupsCommand --list >"$work/groups"
 check "both tools delete their groups" "" "$(grep "^$topic" "$work/groups" || true)"
 echo "1..$number"
