@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Kafka's own tools with consumer groups (KIP-848) and share groups (KIP-932), as a user types them. CHRONIK_BOOTSTRAP is the server,
 # CHRONIK_LIBS the directory of the jars.
-set -euo pipefail
+set -Eeuo pipefail
 . ./killed.sh
 trap '[ "$BASH_SUBSHELL" != 0 ] || { echo "not ok - line $LINENO"; cat "$work/tool.err"; }' ERR
 jvm=(java -Xshare:auto -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dlog4j2.configurationFile="$CHRONIK_LIBS/log4j2.properties" -cp "$CHRONIK_LIBS/*")
