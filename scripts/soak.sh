@@ -31,8 +31,8 @@ step_torture() { make torture DURATION="${DURATION:-60s}"; }
 step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
 step_counts() { bench/counts.py; }
 step_conformance() { make conformance; }
-step_clients() { tests/clients/run.sh python java transactions console sasl registry; }
-step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions apps; }
+step_clients() { tests/clients/run.sh python java transactions groups console sasl registry; }
+step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions groups apps; }
 step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
 step_packages() { tests/deploy/packages/run.sh; }
