@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // Tool is chronik-bench.
@@ -39,6 +40,9 @@ func build(app *cli.App, root *cobra.Command) {
   chronik-bench --async --duration 10s --save report.html --save run.json
   chronik-bench --mode e2e --rate 5000
   chronik-bench --mode consume
+  chronik-bench --mode consume --group-protocol consumer --consumers 4
+  chronik-bench --mode queue --consumers 32 --rate 5000
+  chronik-bench --mode rebalance --consumers 50 --partitions 100
   chronik-bench --mode mixed --rate 5000
   chronik-bench --mode transactions --clients 64 --transaction-records 100
   chronik-bench --mode failover --fault 'kill -9 $(cat node$CHRONIK_BENCH_NODE.pid)'
@@ -56,7 +60,8 @@ func newOptions(cmd *cobra.Command, formats []cli.Format) *Options {
 	o.register(cmd.Flags())
 	o.out.Register(cmd)
 	for flag, values := range map[string][]string{"mode": modes, "acks": {"all", "1", "0"},
-		"compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "payload": {payloadRandom, payloadJSON}, "ops": allOps} {
+		"compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "payload": {payloadRandom, payloadJSON}, "ops": allOps,
+		"group-protocol": metaclient.GroupTypeNames()} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 	}
 	return o

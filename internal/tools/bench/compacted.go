@@ -54,7 +54,7 @@ func (c *checker) lostKeys(latest latestKeys) (lost int64) {
 // checkKeys returns an error if the topic is compacted and the run would write records without keys, which brokers refuse.
 func (r *run) checkKeys() error {
 	switch {
-	case !r.compacted || r.o.Mode == modeConsume && !r.ownTopic || r.o.Mode == modeMetadata:
+	case !r.compacted || r.o.Mode == modeConsume && !r.ownTopic || countsRequests(r.o.Mode):
 		return nil
 	case r.keys == nil:
 		return cli.Usagef("topic %s is compacted, so its records need keys", r.topic).WithNext("--keyed")

@@ -74,6 +74,9 @@ type metric struct {
 
 // metricsOf returns the figures that runs like this one have.
 func metricsOf(r *Report) []metric {
+	if r.Load.Mode == modeRebalance {
+		return rebalanceMetrics()
+	}
 	all := []metric{{"throughput", r.Load.unit() + "/s", false, func(r *Report) float64 { return r.Result.PerSecond }, func(r Row) float64 { return r.PerSecond }}}
 	if r.Latency != nil && r.Load.Model != modelAsync {
 		of := func(pick func(*Latency) float64) func(*Report) float64 {

@@ -110,7 +110,7 @@ func (r *run) startConsume(ctx context.Context) (*consumeLoad, error) {
 		load.wg.Go(func() { c.read(ctx) })
 	}
 	if !any {
-		return nil, cli.Failf("topic %s is empty: there is nothing to read", r.topic).WithNext("leave out --topic, or write first with --mode produce --topic %s", cli.Quote(r.topic))
+		return nil, r.emptyTopic()
 	}
 	return load, nil
 }

@@ -13,15 +13,19 @@
 //  4. --verify reads everything back. If an acknowledged record is lost, duplicated, reordered or corrupt, the exit code is 1, whatever
 //     the speed.
 //  5. The measuring path has no locks, and no allocations except for the client library's. One goroutine per client finishes its records
-//     and owns its histograms. The sampler takes them over by exchanging pointers.
+//     and owns its histograms. The sampler takes them over by exchanging pointers. The members of a group are the exception: they share one
+//     check and one recorder, and take its lock once per response.
 //  6. Ctrl-C ends the load, waits for outstanding records, and reports.
 //  7. compare refuses runs whose figures mean different things, and says what limits its conclusions.
+//  8. A run with a group uses a new one and deletes it. It changes no setting of a group.
 //
 // Concurrency: recorder.go describes the exchange of histograms, ring.go the queue of free records in the open loop.
 //
 // Files: options.go and command.go (flags), run.go (phases), topic.go, limit.go, end.go (runs whose cluster is gone).
 // Load: produce.go (closed loop), pump.go (open loop, async), consume.go, endtoend.go, transactions.go, operations.go and alter.go (metadata),
 // mixed.go, failover.go.
+// Groups: group.go (flags, cleaning up), group_join.go, group_read.go (members that read; mode queue), group_backlog.go (mode consume), and for
+// mode rebalance: rebalance.go, rebalance_view.go (what the members see together), member.go, member_classic.go.
 // Measurements: recorder.go, ring.go, sampler.go, histogramlog.go, environment.go, usage.go, system_*.go. Integrity: payload.go, integrity.go (the
 // check), verify.go (reading back), compacted.go.
 // Results: report.go, report_text.go, output.go (formats), output_bench.go, page.go and chart.go (HTML), resultset.go (saved reports), compare.go,

@@ -241,10 +241,15 @@ func (r *run) damage(ctx context.Context, f *fault) {
 		r.abort(&cli.Error{Code: metaclient.Code(err), What: "find the node for --fault", Err: err})
 		return
 	}
-	env := []string{fmt.Sprintf("CHRONIK_BENCH_NODE=%d", leader), "CHRONIK_BENCH_ADDRESS=" + address}
 	begun := r.clock.now()
 	f.result = Failover{Fault: r.o.Fault, Node: leader, Led: led, AtS: float64(begun-r.window.start.Load())/1e9 + r.o.Warmup.Seconds()}
 	f.begun.Store(begun)
+	r.inject(ctx, f, leader, address)
+}
+
+// inject runs the commands of a fault that has begun, for a node.
+func (r *run) inject(ctx context.Context, f *fault, node int32, address string) {
+	env := []string{fmt.Sprintf("CHRONIK_BENCH_NODE=%d", node), "CHRONIK_BENCH_ADDRESS=" + address}
 	if err := runCommand(ctx, r.o.Fault, env, r.stopped.ch); err != nil {
 		r.abort(&cli.Error{Code: cli.ExitFailed, What: "--fault", Err: err})
 	} else {
@@ -254,7 +259,7 @@ func (r *run) damage(ctx context.Context, f *fault) {
 		return
 	}
 	r.sleepUntil(r.clock.now() + int64(r.o.RepairAfter)) // if the load ends before, the cluster is still repaired
-	f.result.RepairMs = ms(r.clock.now() - begun)
+	f.result.RepairMs = ms(r.clock.now() - f.begun.Load())
 	switch err := runCommand(context.WithoutCancel(ctx), r.o.Repair, env, r.stopped.ch); {
 	case errors.Is(err, errStillRunning): // it may be the node itself
 		r.app.Hintf("--repair: %v", err)

@@ -40,7 +40,7 @@ func (r *run) noteLimit(name, value, where string) {
 // checkSize returns an error if the cluster would reject every record of the run. It does not check compressed runs, because only the
 // broker knows the compressed size.
 func (r *run) checkSize() error {
-	if r.o.Compression != "none" || r.o.Mode == modeMetadata || r.o.Mode == modeConsume && !r.ownTopic {
+	if r.o.Compression != "none" || countsRequests(r.o.Mode) || r.o.Mode == modeConsume && !r.ownTopic {
 		return nil
 	}
 	least := int64(r.o.size) + batchOverhead

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // Modes of a run.
@@ -22,9 +23,11 @@ const (
 	modeMetadata     = "metadata"
 	modeFailover     = "failover"
 	modeMixed        = "mixed"
+	modeQueue        = "queue"
+	modeRebalance    = "rebalance"
 )
 
-var modes = []string{modeProduce, modeConsume, modeEndToEnd, modeTransactions, modeMixed, modeMetadata, modeFailover}
+var modes = []string{modeProduce, modeConsume, modeEndToEnd, modeTransactions, modeMixed, modeMetadata, modeFailover, modeQueue, modeRebalance}
 
 // Kinds of payload.
 const (
@@ -87,6 +90,9 @@ type Options struct {
 	// Fault and Repair are the shell commands of mode failover. RepairAfter starts when Fault has ended.
 	Fault, Repair           string
 	FaultAfter, RepairAfter time.Duration
+	// Protocol is the type of the run's group, or "" if it has none. Consumers is the number of its members.
+	Protocol  metaclient.GroupType
+	Consumers int
 
 	given map[string]bool // names of the flags that were set
 	out   cli.Output
@@ -109,7 +115,7 @@ func (s *sizeFlag) Set(v string) error {
 
 func (o *Options) register(f *pflag.FlagSet) {
 	o.size, o.batch = 1024, 1_000_000
-	f.StringVar(&o.Mode, "mode", modeProduce, "produce, consume, e2e (produce to consume), transactions, mixed (produce while consumers read older records), metadata (topics and settings) or failover")
+	f.StringVar(&o.Mode, "mode", modeProduce, "produce, consume, e2e (produce to consume), transactions, mixed (produce while consumers read older records), metadata (topics and settings), failover, queue (produce to a share group) or rebalance (members join a group)")
 	f.StringVar(&o.Topic, "topic", "", "use this topic; without it the run creates a topic of its own and removes it")
 	f.BoolVar(&o.CreateTopic, "create-topic", false, "create --topic when it does not exist")
 	f.BoolVar(&o.KeepTopic, "keep-topic", false, "do not remove the run's own topic")
@@ -140,8 +146,8 @@ func (o *Options) register(f *pflag.FlagSet) {
 	f.StringVar(&o.Payload, "payload", payloadRandom, "filler: random (does not compress) or json (does)")
 	f.BoolVar(&o.Verify, "verify", false, "read everything back: lost, duplicated, reordered or corrupt records make exit code 1")
 	f.IntVar(&o.TransactionRecords, "transaction-records", 10, "mode transactions: records in each; every client writes one transaction after the other")
-	f.StringVar(&o.Fault, "fault", "", "mode failover: shell `command` that kills or pauses a node; CHRONIK_BENCH_NODE is the id of the one that leads most partitions, CHRONIK_BENCH_ADDRESS its host:port")
-	f.DurationVar(&o.FaultAfter, "fault-after", 0, "mode failover: run --fault after this part of the measured time; 0 for a third of --duration")
+	f.StringVar(&o.Fault, "fault", "", "mode failover: shell `command` that kills or pauses a node; CHRONIK_BENCH_NODE is the id of the one that leads most partitions, CHRONIK_BENCH_ADDRESS its host:port; in mode rebalance, the node is the group's coordinator")
+	f.DurationVar(&o.FaultAfter, "fault-after", 0, "mode failover: run --fault after this part of the measured time; 0 for a third of --duration (mode rebalance: after the group is stable; 0 for 2s)")
 	f.StringVar(&o.Repair, "repair", "", "mode failover: shell `command` that starts the node again, also when the run is interrupted")
 	f.DurationVar(&o.RepairAfter, "repair-after", 0, "mode failover: run --repair after this time without the node; 0 for a third of --duration")
 	f.StringArrayVar(&o.Save, "save", nil, "write the report to this `file` too, in the format of its extension: .json, .yaml, .csv, .html (plots), .hlog (HdrHistogram), .bench (Go), .txt")
@@ -152,6 +158,8 @@ func (o *Options) register(f *pflag.FlagSet) {
 	f.IntVar(&o.AlterTopics, "alter-topics", 1, "with --ops alter: each request changes a setting of this many topics")
 	f.BoolVar(&o.Forwarded, "forwarded", false, "with --ops alter: send all requests to one node that is not the controller, instead of to all nodes in turn")
 	f.BoolVar(&o.FanOut, "fan-out", false, "mode consume: every client reads all partitions, instead of its share of them")
+	f.StringVar((*string)(&o.Protocol), "group-protocol", "", "modes consume, queue and rebalance: the `protocol` of the run's group: classic, consumer or share (default: no group, share, and consumer)")
+	f.IntVar(&o.Consumers, "consumers", 1, "members of the run's group")
 }
 
 // model returns the load model of the run.
@@ -176,6 +184,9 @@ func (o *Options) complete() error {
 	}
 	if (o.Mode == modeMetadata || o.Mode == modeConsume) && (o.given["rate"] || o.given["async"]) {
 		return cli.Usagef("--mode %s runs as fast as the cluster; it cannot be combined with --rate or --async", o.Mode)
+	}
+	if err := o.completeGroup(); err != nil {
+		return err
 	}
 	if o.Async && o.Rate > 0 {
 		return cli.Usagef("--async and --rate cannot be combined: a rate is an open loop")
@@ -234,8 +245,12 @@ func (o *Options) completeLoad() error {
 		if err := o.completeFailover(); err != nil {
 			return err
 		}
+	} else if o.Mode == modeRebalance {
+		if err := o.completeRebalance(); err != nil {
+			return err
+		}
 	} else if o.Fault+o.Repair != "" {
-		return cli.Usagef("--fault and --repair need --mode failover")
+		return cli.Usagef("--fault and --repair need --mode failover or rebalance")
 	}
 	if o.Verify && (o.Mode == modeTransactions || o.Mode == modeMetadata) {
 		return cli.Usagef("--mode %s does not support --verify", o.Mode)

@@ -26,6 +26,9 @@ func (rep *Report) writeBench(w io.Writer, parameter, value string) error {
 	if l.Mode != modeMetadata {
 		settings += fmt.Sprintf("/size=%d/partitions=%d/acks=%s", l.MessageSize, l.Partitions, l.Acks)
 	}
+	if l.Consumers > 0 {
+		settings += fmt.Sprintf("/group=%s/consumers=%d", l.GroupProtocol, l.Consumers)
+	}
 	if parameter != "" && !strings.Contains(settings, "/"+strings.TrimPrefix(parameter, "message-")+"=") {
 		settings += "/" + parameter + "=" + value
 	}
@@ -41,6 +44,12 @@ func (rep *Report) writeBench(w io.Writer, parameter, value string) error {
 	line(name, r.Records, r.PerSecond, rep.Latency)
 	if r.MiBPerS > 0 {
 		fmt.Fprintf(&b, "\t%.2f MB/s", r.MiBPerS*(1<<20)/1e6)
+	}
+	if g := rep.Rebalance; g != nil && g.StableMs > 0 {
+		fmt.Fprintf(&b, "\t%.0f stable-ns", g.StableMs*1e6)
+		if g.Pause != nil {
+			fmt.Fprintf(&b, "\t%.0f pause-ns", g.Pause.PauseMs*1e6)
+		}
 	}
 	b.WriteString("\n")
 	for _, op := range rep.Operations {

@@ -51,6 +51,12 @@ func (rep *Report) page() *page {
 	if f := rep.Failover; f != nil {
 		p.Figures = append(p.Figures, figure{"longest gap", msText(f.GapMs)})
 	}
+	if b := rep.Rebalance; b != nil {
+		p.Figures = append(p.Figures, figure{"stable after", msText(b.StableMs)})
+		if b.Pause != nil {
+			p.Figures = append(p.Figures, figure{"pause", msText(b.Pause.PauseMs)})
+		}
+	}
 	p.Figures = append(p.Figures, figure{"failed", cli.Count(r.Failed)})
 	p.Charts = []chart{rep.throughputChart(), rep.latencyChart(), rep.distributionChart()}
 	if len(rep.Operations) > 0 {

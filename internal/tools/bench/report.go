@@ -24,6 +24,7 @@ const (
 	verdictCluster   = "cluster"
 	verdictIntegrity = "integrity"
 	verdictFailover  = "failover"
+	verdictGroup     = "group"
 )
 
 // Report is the result of a run, with the kind BenchReport.
@@ -47,6 +48,8 @@ type Report struct {
 	Interrupted bool         `json:"interrupted"`
 	// Distribution contains the latency by percentile, in ascending order. Each step halves the records above it.
 	Distribution []Percentile `json:"distribution,omitempty"`
+	Group        *Group       `json:"group,omitempty"`     // mode queue, and mode consume with a group
+	Rebalance    *Rebalance   `json:"rebalance,omitempty"` // mode rebalance
 
 	histograms []byte // of all intervals, as a log; nil unless it is written
 	failedAcks int64
@@ -82,6 +85,9 @@ type Load struct {
 	AlterTopics int  `json:"alterTopics,omitempty"`
 	Forwarded   bool `json:"forwarded,omitempty"` // mode metadata: all requests went to one node that is not the controller
 	FanOut      bool `json:"fanOut,omitempty"`    // mode consume: every client read all partitions
+	// GroupProtocol is the type of the run's group, if it has one, and Consumers the number of its members.
+	GroupProtocol string `json:"groupProtocol,omitempty"`
+	Consumers     int    `json:"consumers,omitempty"`
 }
 
 func newLoad(o *Options) Load {
@@ -94,6 +100,9 @@ func newLoad(o *Options) Load {
 		l.AlterTopics = o.AlterTopics
 	}
 	l.Forwarded, l.FanOut = o.Forwarded, o.FanOut
+	if o.Protocol != "" {
+		l.GroupProtocol, l.Consumers = string(o.Protocol), o.Consumers
+	}
 	switch l.Model {
 	case modelClosed:
 		l.Concurrency = o.Concurrency
@@ -197,9 +206,12 @@ func (rep *Report) measure(r *run, s *sampler, u usageBetween) {
 // conclude adds the verdicts.
 func (rep *Report) conclude(o *Options) {
 	rep.Verdicts = []Verdict{rep.saturation()}
-	if o.Mode == modeFailover { // throughput is not expected to be steady
+	switch o.Mode {
+	case modeFailover: // throughput is not expected to be steady
 		rep.Verdicts = append(rep.Verdicts, rep.Failover.verdict())
-	} else {
+	case modeRebalance:
+		rep.Verdicts = append(rep.Verdicts, rep.Rebalance.verdict(rep.Load, o.Fault != ""))
+	default:
 		rep.Verdicts = append(rep.Verdicts, rep.steadyThroughput())
 	}
 	if rep.unhealthy != "" {
@@ -208,7 +220,7 @@ func (rep *Report) conclude(o *Options) {
 	if rep.ended != nil {
 		rep.Verdicts = append(rep.Verdicts, Verdict{verdictCluster, true, "ENDED EARLY: " + rep.ended.Error()})
 	}
-	if o.Mode == modeMetadata || o.Mode == modeTransactions {
+	if countsRequests(o.Mode) || o.Mode == modeTransactions {
 		return
 	}
 	i := rep.Integrity
@@ -219,6 +231,8 @@ func (rep *Report) conclude(o *Options) {
 		rep.Verdicts = append(rep.Verdicts, Verdict{verdictIntegrity, true, fmt.Sprintf("RECORDS DAMAGED: lost %d, duplicated %d, reordered %d, corrupt %d of %s read", i.Lost, i.Duplicated, i.Reordered, i.Corrupt, cli.Count(i.Read))})
 	case i.Verified:
 		rep.Verdicts = append(rep.Verdicts, Verdict{verdictIntegrity, false, fmt.Sprintf("%s records read back: lost 0, duplicated 0, reordered 0, corrupt 0", cli.Count(i.Read)) + i.compaction()})
+	case rep.Group != nil:
+		rep.Verdicts = append(rep.Verdicts, Verdict{verdictIntegrity, true, "NOT VERIFIED: the run ended before the group had received all records"})
 	default:
 		rep.Verdicts = append(rep.Verdicts, Verdict{verdictIntegrity, false, "not read back; every acknowledgement had an offset above the one before (--verify reads everything)"})
 	}
@@ -293,13 +307,14 @@ func mean(v []float64) float64 {
 	return s / float64(max(1, len(v)))
 }
 
-// broken reports whether acknowledged records are lost or damaged, or the cluster did not recover from a fault.
+// broken reports whether acknowledged records are lost or damaged, the cluster did not recover from a fault, or a group misbehaved.
 func (rep *Report) broken() bool {
-	return rep.damaged() || rep.Failover != nil && rep.Failover.RecoveredMs < 0
+	return rep.damaged() || rep.Failover != nil && rep.Failover.RecoveredMs < 0 || rep.verdictIsBad(verdictGroup)
 }
 
 func (rep *Report) damaged() bool {
-	return rep.Integrity.Verified && rep.Integrity.bad() || rep.Consumed != nil && rep.Consumed.Lost+rep.Consumed.Corrupt > 0
+	return rep.Integrity.Verified && rep.Integrity.bad() || rep.Consumed != nil && rep.Consumed.Lost+rep.Consumed.Corrupt > 0 ||
+		rep.Rebalance != nil && rep.Rebalance.TwoOwners > 0
 }
 
 // exit returns the error of a finished run, or nil if it succeeded.
@@ -313,7 +328,7 @@ func (rep *Report) exit() error {
 		return rep.verifyErr
 	case rep.ended != nil:
 		return rep.ended
-	case rep.Result.Records+rep.Result.Late == 0:
+	case rep.Result.Records+rep.Result.Late == 0 && rep.Rebalance == nil:
 		e := &cli.Error{Code: cli.ExitFailed, What: "nothing was measured", Err: causeOf(rep.Result.ErrorsText)}
 		if rep.Result.ErrorsText == "" && rep.Result.Discarded > 0 {
 			e.What += ": everything was in the warm-up"

@@ -43,7 +43,15 @@ func (l Load) describe() string {
 	if l.Forwarded {
 		clients += " of a node that is not the controller"
 	}
+	group := fmt.Sprintf("a %s group of %s", l.GroupProtocol, cli.Plural(l.Consumers, "member"))
+	if l.Mode == modeQueue {
+		clients += ", to " + group
+	}
 	switch {
+	case l.Mode == modeRebalance:
+		return group + ", who join at the same time"
+	case l.Mode == modeConsume && l.Consumers > 0:
+		return "every record once, as fast as possible, " + group
 	case l.FanOut:
 		return fmt.Sprintf("as fast as possible, %s, each with all partitions", clients)
 	case l.Mode == modeConsume:
@@ -56,12 +64,15 @@ func (l Load) describe() string {
 	return fmt.Sprintf("closed loop: %d %s outstanding, %s", l.Concurrency, l.unit(), clients)
 }
 
+// countsRequests reports whether the figures of a mode are those of requests without records.
+func countsRequests(mode string) bool { return mode == modeMetadata || mode == modeRebalance }
+
 // unit returns what the figures count.
 func (l Load) unit() string {
-	switch l.Mode {
-	case modeMetadata:
+	switch {
+	case countsRequests(l.Mode):
 		return "requests"
-	case modeTransactions:
+	case l.Mode == modeTransactions:
 		return "transactions"
 	}
 	return "records"
@@ -78,6 +89,9 @@ func (l Load) describeRecords() string {
 		return "a new topic for each round"
 	}
 	parts := []string{fmt.Sprintf("topic %s, %s, %s", l.Topic, cli.Plural(l.Partitions, "partition"), cli.Plural(l.Replicas, "replica")), cli.Bytes(l.MessageSize)}
+	if l.Mode == modeRebalance {
+		return parts[0]
+	}
 	if l.Mode == modeTransactions {
 		parts = append(parts, cli.Plural(l.TransactionRecords, "record")+" in each transaction")
 	}
@@ -149,7 +163,7 @@ func (rep *Report) rowGrid() *cli.Grid {
 		switch {
 		case r.Phase == phaseDrain:
 			rate, size = "-", "-"
-		case rep.Load.Mode == modeMetadata:
+		case countsRequests(rep.Load.Mode):
 			size = "-"
 		}
 		g.Add(fmt.Sprintf("%.1fs", r.EndS), r.Phase, rate, size, msText(r.P50Ms), msText(r.P99Ms), msText(r.P999Ms), msText(r.MaxMs),
@@ -161,12 +175,12 @@ func (rep *Report) rowGrid() *cli.Grid {
 func (rep *Report) writeResult(b *strings.Builder, st cli.Style) {
 	r := rep.Result
 	rate := fmt.Sprintf("%s %s/s", cli.Count(int64(r.PerSecond)), rep.Load.unit())
-	if rep.Load.Mode != modeMetadata {
+	if !countsRequests(rep.Load.Mode) {
 		rate += fmt.Sprintf("   %.1f MiB/s", r.MiBPerS)
 	}
 	fmt.Fprintf(b, "%-12s %s   %s\n", "throughput", st.Bold(rate), st.Dim(fmt.Sprintf("(%s in %.1fs; %s of the warm-up discarded, %s ended later)", cli.Count(r.Records), r.Seconds, cli.Count(r.Discarded), cli.Count(r.Late))))
 	name := "latency"
-	if rep.Load.Mode == modeEndToEnd {
+	if rep.Load.Mode == modeEndToEnd || rep.Load.Mode == modeQueue {
 		name = "end to end"
 	}
 	writeLatency(b, st, name, rep.Latency)
@@ -184,6 +198,12 @@ func (rep *Report) writeResult(b *strings.Builder, st cli.Style) {
 	}
 	if rep.Failover != nil {
 		rep.Failover.writeText(b, st)
+	}
+	if rep.Group != nil {
+		rep.Group.writeText(b, st)
+	}
+	if rep.Rebalance != nil {
+		rep.Rebalance.writeText(b, st)
 	}
 	if r.Failed > 0 {
 		fmt.Fprintf(b, "%-12s %s\n", "failed", st.Bad(fmt.Sprintf("%s: %s", cli.Count(r.Failed), cli.Printable(r.ErrorsText))))

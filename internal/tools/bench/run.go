@@ -34,7 +34,7 @@ type run struct {
 	producers []*producerClient
 	ledgers   []*ledger
 	recorders []*recorder // the sources of the interval table and of the result
-	acks      []*recorder // mode e2e: recorders of the producers
+	acks      []*recorder // modes e2e and queue: recorders of the producers
 	errors    errorCounts
 	acked     int64
 	limits    []limit // settings of the cluster that limit the size of a record
@@ -42,6 +42,9 @@ type run struct {
 	gaveUp    atomic.Bool
 	failFast  bool // end the load at the first record that fails
 	aborted   atomic.Pointer[cli.Error]
+
+	readers   *groupReaders // mode queue, and mode consume with a group
+	rebalance *rebalance    // mode rebalance
 }
 
 // execute runs all phases: connect, prepare, load, verify, clean up.
@@ -53,6 +56,9 @@ func execute(ctx context.Context, app *cli.App, o *Options) (*Report, error) {
 	defer meta.Close()
 	r := &run{o: o, app: app, meta: meta, clock: clock{time.Now()}, id: rand.Uint64(), stopped: newStopFlag(), contact: metaclient.NewContact()}
 	rep := &Report{Started: app.Now().UTC(), Load: newLoad(o), Environment: r.readEnvironment(ctx)}
+	if err := r.requireGroup(ctx); err != nil {
+		return nil, err
+	}
 	if o.Keyed {
 		r.keys = makeKeys(o.Keys)
 	}
@@ -69,6 +75,13 @@ func execute(ctx context.Context, app *cli.App, o *Options) (*Report, error) {
 	}
 	if o.Mode == modeConsume || o.Mode == modeMixed {
 		if err := r.prefill(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if o.Protocol != "" {
+		closeGroup, err := r.openGroup(ctx)
+		defer closeGroup()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -165,7 +178,14 @@ type activity struct {
 func (r *run) start(ctx context.Context) (activity, error) {
 	switch r.o.Mode {
 	case modeConsume:
+		if r.readers != nil {
+			return r.backlogActivity(ctx)
+		}
 		return r.consumeActivity(ctx)
+	case modeQueue:
+		return r.queueActivity(ctx)
+	case modeRebalance:
+		return r.rebalanceActivity(ctx)
 	case modeMetadata:
 		return r.metadataActivity(ctx)
 	case modeEndToEnd:
@@ -225,14 +245,19 @@ func (r *run) endToEndActivity() (activity, error) {
 		},
 		report: func(rep *Report) {
 			rep.Integrity = integrity
-			acks := newShard(r.o.model() == modelOpen)
-			for _, rec := range r.acks {
-				acks.merge(rec.cur.Load())
-			}
-			rep.Acknowledge, rep.ScheduleLag = newLatency(acks.response), newLatency(acks.lag)
-			rep.failedAcks = acks.failed
+			r.reportAcks(rep)
 		},
 	}, nil
+}
+
+// reportAcks adds the figures of the producers to a report whose main figures are those of consumers.
+func (r *run) reportAcks(rep *Report) {
+	acks := newShard(r.o.model() == modelOpen)
+	for _, rec := range r.acks {
+		acks.merge(rec.cur.Load())
+	}
+	rep.Acknowledge, rep.ScheduleLag = newLatency(acks.response), newLatency(acks.lag)
+	rep.failedAcks = acks.failed
 }
 
 func (r *run) consumeActivity(ctx context.Context) (activity, error) {

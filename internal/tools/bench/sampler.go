@@ -52,7 +52,7 @@ type sampler struct {
 
 // startSampler starts to collect rows. Call finish when all measuring goroutines have ended.
 func (r *run) startSampler(onRow func(Row)) *sampler {
-	open := r.o.model() == modelOpen && r.o.Mode != modeEndToEnd // in mode e2e the producers have a schedule, the consumer does not
+	open := r.o.model() == modelOpen && r.o.Mode != modeEndToEnd && r.o.Mode != modeQueue // there the producers have a schedule, the consumers do not
 	s := &sampler{run: r, recorders: r.recorders, total: newShard(open), carry: newShard(open), stop: make(chan struct{}), onRow: onRow,
 		begin: r.clock.now(), lastUsage: readUsage()}
 	s.last = s.begin
@@ -148,7 +148,7 @@ func (s *sampler) row(sh *shard, end int64) {
 	}
 	if seconds > 0 && r.Phase != phaseDrain { // outstanding records all complete within a moment, which is not a rate
 		r.PerSecond = float64(r.Records) / seconds
-		if s.run.o.Mode != modeMetadata { // requests have no size in this mode
+		if !countsRequests(s.run.o.Mode) { // which have no size
 			r.MiBPerS = r.PerSecond * float64(s.run.o.size) / (1 << 20)
 			if s.run.o.Mode == modeTransactions {
 				r.MiBPerS *= float64(s.run.o.TransactionRecords)

@@ -17,7 +17,7 @@ import (
 
 // sweepable are the flags that a sweep can vary.
 var sweepable = []string{"concurrency", "clients", "rate", "message-size", "partitions", "replication-factor", "acks", "compression", "linger", "batch-bytes", "max-in-flight", "keys",
-	"transaction-records", "max-outstanding"}
+	"transaction-records", "max-outstanding", "consumers"}
 
 // Sweep contains runs that differ in one parameter, with the kind BenchSweep.
 type Sweep struct {
@@ -103,6 +103,8 @@ func (o *Options) variants(flags *pflag.FlagSet, name string, values []string) (
 			return nil, e.WithNext("chronik-bench sweep %s=%s", s, strings.Join(values, ","))
 		}
 		return nil, e
+	case o.Mode == modeRebalance:
+		return nil, cli.Usagef("a sweep shows throughput and latency, which --mode rebalance does not measure")
 	case o.given[name]:
 		return nil, cli.Usagef("--%s and the values of the sweep exclude each other", name)
 	case o.Topic != "" && (name == "partitions" || name == "replication-factor"):
