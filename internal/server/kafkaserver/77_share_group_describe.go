@@ -17,7 +17,11 @@ func init() {
 // handleShareGroupDescribe describes share groups and their members.
 func (s *Server) handleShareGroupDescribe(r *request, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	seen := map[string]int{}
 	for _, id := range req.GroupIDs {
+		if seen[id]++; seen[id] > maxGroupRepeats { // each description may be large
+			continue
+		}
 		g := s.describeShareGroup(r, id)
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = r.access(s).operations(metadata.ACLGroup, id)

@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -66,5 +67,13 @@ func TestShareGroupsNeedTheMetadataVersion(t *testing.T) {
 		"delete":    c.ask(0, &kmsg.DeleteShareGroupOffsetsRequest{GroupID: "g"}).(*kmsg.DeleteShareGroupOffsetsResponse).ErrorCode,
 	} {
 		wantCode(t, name, got, kerr.UnsupportedVersion)
+	}
+}
+
+func TestShareGroupsAreDescribedOnlySoOften(t *testing.T) {
+	req := &kmsg.ShareGroupDescribeRequest{GroupIDs: append(slices.Repeat([]string{"g"}, 1000), "h")}
+	groups := newStack(t, Limits{}).dial(t).ask(1, req).(*kmsg.ShareGroupDescribeResponse).Groups
+	if len(groups) != maxGroupRepeats+1 || groups[maxGroupRepeats].GroupID != "h" {
+		t.Errorf("%d groups in the response", len(groups))
 	}
 }
