@@ -25,7 +25,8 @@ func (r *run) seekGroup(ctx context.Context, starts []int64) error {
 	}
 	group := &metaclient.Group{Name: r.groupName()}
 	group.Type = r.o.Protocol
-	err := retryWhile(ctx, unreachable, func() error {
+	retry := func(err error) bool { return unreachable(err) || metaclient.Missing(err) } // the coordinator may not know a new topic yet
+	err := retryWhile(ctx, retry, func() error {
 		results, err := r.meta.SetOffsets(ctx, group, offsets)
 		return errors.Join(err, results.Error())
 	})

@@ -76,6 +76,20 @@ func TestRecordsThatAGroupNeverGetsAreLost(t *testing.T) {
 	}
 }
 
+// Kafka's coordinator may learn of a new topic later than its leaders.
+func TestGroupWaitsUntilTheCoordinatorKnowsTheTopic(t *testing.T) {
+	t.Parallel()
+	cl := groupCluster(t)
+	cl.ControlKey(int16(kmsg.AlterShareGroupOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
+		resp.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		return resp, nil, true
+	})
+	if code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--mode", "queue", "--messages", "10"); code != 0 || rep.Integrity.Read != 10 {
+		t.Errorf("exit code %d, %+v\n%s", code, rep.Integrity, errOut)
+	}
+}
+
 func TestBacklogSeesEveryKindOfDamage(t *testing.T) {
 	b := newBacklog([]int64{10})
 	for _, offset := range []int64{10, 11, 13, 14} {
