@@ -24,17 +24,22 @@
 //	patch.go     the format of patches
 //	apply.go     variants of functions in a copy of the source
 //	run.go       the overlay, and running a test in it
+//	fail.go      mutations that ordinary tests find
 //	README.md    how to write a mutation
 package mutation
 
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 )
 
 // Switch enables one mutation. Generated code reads On at the start of each function that the mutation changes.
 type Switch struct{ On bool }
+
+// selectVariable names the mutation with which a process starts.
+const selectVariable = "CHRONIK_MUTATION"
 
 var switches = map[string]*Switch{}
 
@@ -43,7 +48,7 @@ func Register(name string) *Switch {
 	if switches[name] != nil {
 		panic(fmt.Sprintf("mutation %s exists in two packages", name))
 	}
-	s := &Switch{}
+	s := &Switch{On: os.Getenv(selectVariable) == name}
 	switches[name] = s
 	return s
 }

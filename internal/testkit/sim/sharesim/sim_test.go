@@ -3,7 +3,9 @@ package sharesim
 import (
 	"maps"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,13 +135,14 @@ func TestScorecard(t *testing.T) {
 		return
 	}
 	hunt(t, callersMistake) // before any mutation is selected
-	for _, name := range mutation.Names() {
+	names := slices.DeleteFunc(mutation.Names(), func(name string) bool { return strings.HasPrefix(name, mutation.UnitPrefix) })
+	for _, name := range names {
 		if err := mutation.Select(name); err != nil {
 			t.Fatal(err)
 		}
 		hunt(t, name)
 	}
-	if n := len(mutation.Names()) + 1; n != len(scorecard) {
+	if n := len(names) + 1; n != len(scorecard) {
 		t.Errorf("%d mistakes exist, but the scorecard lists %d", n, len(scorecard))
 	}
 }
