@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -80,6 +81,8 @@ type rig struct {
 	stop     func()
 	machines atomic.Int32 // made and not dropped
 	reading  func()       // called for each record that is loaded
+	// meanwhile is called once, when the host has decided to replace a term and has not done so yet.
+	meanwhile atomic.Pointer[func()]
 }
 
 func run(t *testing.T, fn func(t *testing.T, r *rig)) {
@@ -90,6 +93,11 @@ func run(t *testing.T, fn func(t *testing.T, r *rig)) {
 				r.machines.Add(1)
 				return &table{r, j, map[string]string{}, map[int64][2]string{}}
 			}})
+		r.Intercept(func() {
+			if fn := r.meanwhile.Swap(nil); fn != nil {
+				(*fn)()
+			}
+		})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = r.Run(ctx) })
@@ -212,6 +220,26 @@ func TestFailedAppendReloads(t *testing.T) {
 	})
 }
 
+// A reload in the old leader epoch does not displace an election.
+func TestElectionDuringAReload(t *testing.T) {
+	run(t, func(t *testing.T, r *rig) {
+		old := r.with(func(*table) {})
+		synctest.Wait()
+		reloaded := false
+		r.meanwhile.Store(new(func() {
+			r.log.Set(func(f *statelogtest.Faults) { f.Fail = errDisk })
+			reloaded = errors.Is(r.put(0, "a", "1"), statelog.ErrNotAvailable) && !old.With(func(*table) {})
+			r.log.Lead(0, r.epoch+1)
+		}))
+		if r.Elected(0, r.epoch+1); !reloaded {
+			t.Fatal("no reload came in between")
+		}
+		if term := r.with(func(*table) {}); term.Epoch() != r.epoch+1 {
+			t.Errorf("the term has leader epoch %d", term.Epoch())
+		}
+	})
+}
+
 // The end of a term answers requests without waiting for the log (L7).
 func TestEndOfTerm(t *testing.T) {
 	for want, end := range map[error]func(*rig){statelog.ErrNotCoordinator: func(r *rig) { r.Resigned(0) }, errStopped: func(r *rig) { r.stop() }} {
@@ -283,6 +311,23 @@ func TestCleaner(t *testing.T) {
 	}
 }
 
+// The log start stays until the rewritten state is durable (L9).
+func TestCleanerWaitsForItsRecords(t *testing.T) {
+	run(t, func(t *testing.T, r *rig) {
+		must(t, r.put(0, "a", "1"))
+		term := r.with(func(*table) {})
+		r.log.Set(func(f *statelogtest.Faults) { f.Delay = time.Hour })
+		cleaned := make(chan error, 1)
+		go func() { cleaned <- term.Clean() }()
+		synctest.Wait()
+		before, _ := r.log.Range(0)
+		must(t, <-cleaned)
+		if after, _ := r.log.Range(0); before != 0 || after != 1 {
+			t.Errorf("the log began at %d while the state was written, and then at %d", before, after)
+		}
+	})
+}
+
 // The records of an open transaction survive cleaning, and take effect with its marker (L10).
 func TestCleanerKeepsOpenTransactions(t *testing.T) {
 	run(t, func(t *testing.T, r *rig) {
@@ -304,4 +349,13 @@ func TestCleanerKeepsOpenTransactions(t *testing.T) {
 		r.elect(0)
 		r.want("a", "new", nil)
 	})
+}
+
+// Stored groups and transactions are found only while these stay the same (L1). The hashes are Java's.
+func TestPartitionOf(t *testing.T) {
+	for id, hash := range map[string]int32{"": 0, "hello": 99162322, "\U0001F600": 1772899, "Hello World": -862545276} {
+		if got, want := statelog.PartitionOf(id, 50), hash&math.MaxInt32%50; got != want {
+			t.Errorf("%q belongs to partition %d, want %d", id, got, want)
+		}
+	}
 }

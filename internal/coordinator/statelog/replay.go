@@ -56,8 +56,8 @@ func EachRecord(b *recordbatch.Batch, from int64, add func(key, value []byte) er
 	return nil
 }
 
-// PartitionOf returns the partition that holds an id if the topic has n partitions, or -1 if n is 0. Like Kafka it uses the hash of a Java
-// string.
+// PartitionOf returns the partition that holds an id if the topic has n partitions, or -1 if n is 0. It uses the hash of a Java
+// string (L1).
 func PartitionOf(id string, n int32) int32 {
 	if n <= 0 {
 		return -1
