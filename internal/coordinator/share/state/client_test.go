@@ -241,6 +241,18 @@ func TestStateFollowsItsTopic(t *testing.T) {
 	})
 }
 
+// D13.
+func TestForeignTopic(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.lead(1)
+		c.publish(false, 1)
+		err := c.Do(t.Context(), []Request{initialize(OpInitialize, 1, 0)})[0].Err
+		if _, end := c.log.Range(0); !errors.Is(err, ErrForeignTopic) || end != 0 {
+			t.Errorf("%v, and the topic has %d records", err, end)
+		}
+	})
+}
+
 func TestTopicIsCreatedOnFirstUse(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		created := 0

@@ -1,0 +1,22 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/testkit/mutation"
+)
+
+// The tests find the seeded mistakes of the rules that package sharesim does not simulate. It checks that the patches apply.
+func TestScorecard(t *testing.T) {
+	if !mutation.Compiled() {
+		mutation.Run(t, ".")
+		return
+	}
+	mutation.MustFail(t, map[string]string{
+		"unit-d03-marker-expires-early": "^TestDeletion$",
+		"unit-d03-marker-stays":         "^TestDeletion$",
+		"unit-d11-dropped-in-the-trash": "^TestStateFollowsItsTopic$",
+		"unit-d11-never-swept":          "^TestStateFollowsItsTopic$",
+		"unit-d13-foreign-topic-used":   "^TestForeignTopic$",
+	})
+}
