@@ -181,10 +181,20 @@ func (p *sharePartition) load() error {
 		}
 		machine.Begin(offset)
 	}
+	p.warnIfAhead(machine.End())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.machine, p.stateEpoch = machine, stored.StateEpoch
 	return nil
+}
+
+// warnIfAhead warns if the stored state reaches beyond the log, as after an unclean election. New records at these offsets count as
+// done, and only a reset moves the start offset back (D7).
+func (p *sharePartition) warnIfAhead(end int64) {
+	if logEnd := p.replica.End(); end > logEnd {
+		p.q.o.Logger.Warn("share group is ahead of the log and will skip new records: stop its members and reset its offsets",
+			"group", p.key.group, "topic", p.replica.Topic(), "partition", p.key.Partition, "log_end", logEnd, "skips_until", end)
+	}
 }
 
 // firstOffset applies share.auto.offset.reset.
