@@ -58,6 +58,7 @@ func (q *Queues) Fetch(ctx context.Context, r *FetchRequest) (FetchResult, error
 	began := time.Now()
 	s, err := q.beginFetch(r)
 	if err != nil {
+		r.Acks = nil // the refusal may wait for long
 		return FetchResult{}, err
 	}
 	f := fetch{q: q, s: s, r: r, im: q.o.Image(), deadline: began.Add(r.MaxWait), records: r.MaxRecords, bytes: r.MaxBytes}

@@ -29,6 +29,7 @@ func mergeAcks(acks []share.Acknowledgement) []share.Acknowledgement {
 			merged = append(merged, a)
 		}
 	}
+	clear(acks[len(merged):]) // a fetch may wait for long, and would keep their batches
 	return merged
 }
 
