@@ -2,6 +2,9 @@ package kafkaserver
 
 import (
 	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,11 +26,15 @@ func TestShareFetch(t *testing.T) {
 		"limits of a fetch":   testShareFetchLimits,
 		"locks":               testShareLocks,
 		"consumers in turn":   testShareConsumersInTurn,
+		"turn is passed on":   testShareTurnIsPassedOn,
 		"window":              testShareWindow,
 		"fetching ahead":      testShareFetchingAhead,
 		"partitions in turn":  testSharePartitionsInTurn,
 		"minimum bytes":       testShareMinBytes,
 		"first offset":        testShareFirstOffset,
+		"one first offset":    testShareOneFirstOffset,
+		"ahead of the log":    testShareAheadOfTheLog,
+		"deposed meanwhile":   testShareDeposedMeanwhile,
 		"log start":           testShareLogStart,
 		"transactions":        testShareTransactions,
 		"gaps":                testShareGaps,
@@ -137,6 +144,28 @@ func testShareConsumersInTurn(t *testing.T) {
 	}
 }
 
+// Each fetch wakes the next, so a line that is longer than the number of events is served at once (Q32).
+func testShareTurnIsPassedOn(t *testing.T) {
+	const n = 8
+	r := newShareRig(t, 1)
+	r.produce(0, n)
+	a := r.member("a")
+	a.want("0:0-7x1")
+	var members []*sharer
+	var waits []func() string
+	for i := range n {
+		m := r.member(fmt.Sprint("m", i))
+		members, waits = append(members, m), append(waits, m.begin(maxWait(5*time.Second), maxRecords(1), func(q *kmsg.ShareFetchRequest) { q.ShareAcquireMode = 1 }))
+		synctest.Wait()
+	}
+	a.wantAck(nil, 0, n-1, queue.Release)
+	atOnce(t, "the released records", func() {
+		for i, m := range members {
+			m.gets(fmt.Sprintf("0:%d-%dx2", i, i), waits[i])
+		}
+	})
+}
+
 // The consumer that makes room does not overtake the one that waits for it.
 func testShareWindow(t *testing.T) {
 	r := newShareRig(t, 1)
@@ -235,6 +264,63 @@ func testShareFirstOffset(t *testing.T) {
 			t.Errorf("%s: stored start offset %d, want %d", group, got, c.start)
 		}
 	}
+}
+
+// Neither idleness nor the trash makes a leader choose again while its first start offset is not stored (Q1).
+func testShareOneFirstOffset(t *testing.T) {
+	r := newShareRig(t, 1)
+	r.configure(func(g *config.ShareGroup) { g.Reset.Kind = config.ResetLatest })
+	r.produce(0, 2)
+	r.store.readOnly.Store(true)
+	a := r.member("a")
+	a.want("")
+	r.produce(0, 2)
+	a.want("")
+	time.Sleep(100 * time.Second)
+	if _, err := r.deps.Controller.DeleteTopics(t.Context(), []controller.TopicRef{{ID: a.topic}}); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(5 * time.Second)
+	if _, err := r.deps.Controller.RestoreTopic(t.Context(), controller.Restoration{ID: a.topic}, false); err != nil {
+		t.Fatal(err)
+	}
+	r.store.readOnly.Store(false)
+	r.member("b").want("0:2-3x1")
+	if n := r.store.reads.Load(); n != 1 {
+		t.Errorf("the state was loaded %d times", n)
+	}
+}
+
+func testShareAheadOfTheLog(t *testing.T) {
+	var log strings.Builder
+	r := newShareRigWith(t, 1, share.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	r.produce(0, 2)
+	r.member("a").want("0:0-1x1")
+	for start, warnings := range []int{0, 0, 0, 1} {
+		r.store.reset(int64(start))
+		r.member("a").begin()()
+		if synctest.Wait(); strings.Count(log.String(), "ahead of the log") != warnings {
+			t.Fatalf("with start offset %d the log has %q", start, log.String())
+		}
+	}
+	if want := "group=g topic=t partition=0 log_end=2 skips_until=3"; !strings.Contains(log.String(), want) {
+		t.Errorf("the warning is %q", log.String())
+	}
+	r.produce(0, 2)
+	r.member("a").want("0:3-3x1")
+	r.store.reset(2)
+	r.member("a").want("0:2-3x1")
+}
+
+// Q34.
+func testShareDeposedMeanwhile(t *testing.T) {
+	var r *shareRig
+	var recovered atomic.Bool
+	r = newShareRigWith(t, 1, share.Options{Confirmed: func() bool { return recovered.Load() || r.deps.Shares.Stats().Locked == 0 }})
+	r.produce(0, 2)
+	r.member("a").want("0:NOT_LEADER_OR_FOLLOWER")
+	recovered.Store(true)
+	r.member("b").want("0:0-1x2")
 }
 
 func testShareLogStart(t *testing.T) {

@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -26,8 +27,10 @@ import (
 
 // shareStore stands in for the share coordinator. All groups but "nobody" have state.
 type shareStore struct {
-	down   atomic.Bool
-	writes atomic.Int64 // that change something
+	down     atomic.Bool
+	readOnly atomic.Bool
+	reads    atomic.Int64
+	writes   atomic.Int64 // that change something
 
 	mu     sync.Mutex
 	epoch  int32
@@ -53,6 +56,7 @@ func (s *shareStore) Read(_ context.Context, k state.Key, leaderEpoch int32) (st
 	}
 	stored := s.states[k]
 	stored.leaderEpoch = leaderEpoch
+	s.reads.Add(1)
 	out := state.State{StateEpoch: s.epoch, Start: stored.start}
 	for _, o := range slices.Sorted(maps.Keys(stored.offsets)) {
 		if o >= stored.start {
@@ -67,7 +71,7 @@ func (s *shareStore) Write(_ context.Context, k state.Key, stateEpoch, leaderEpo
 	defer s.mu.Unlock()
 	stored := s.states[k]
 	switch {
-	case s.down.Load():
+	case s.down.Load(), s.readOnly.Load():
 		return statelog.ErrNotAvailable
 	case stateEpoch != s.epoch:
 		return state.ErrStateEpoch
@@ -111,10 +115,14 @@ type shareRig struct {
 
 // newShareRig returns a single node with the topic "t".
 func newShareRig(t *testing.T, partitions int32) *shareRig {
+	return newShareRigWith(t, partitions, share.Options{})
+}
+
+func newShareRigWith(t *testing.T, partitions int32, o share.Options) *shareRig {
 	s := newStack(t, Limits{})
 	s.upgrade(t)
 	s.topic(t, "t", partitions)
-	return withShares(t, s, share.Options{})
+	return withShares(t, s, o)
 }
 
 func withShares(t *testing.T, s *stack, o share.Options) *shareRig {
@@ -125,7 +133,10 @@ func withShares(t *testing.T, s *stack, o share.Options) *shareRig {
 	g := config.GroupOf(config.Layers{}).Share
 	g.Reset.Kind = config.ResetEarliest
 	r.settings.Store(&g)
-	o.Replicas, o.Image, o.State, o.Confirmed, o.Logger = s.deps.Replicas, s.image, r.store, s.confirmed, slog.New(slog.DiscardHandler)
+	o.Replicas, o.Image, o.State, o.Logger = s.deps.Replicas, s.image, r.store, cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.Confirmed == nil {
+		o.Confirmed = s.confirmed
+	}
 	o.Settings = func(*metadata.Image, string) config.ShareGroup { return *r.settings.Load() }
 	queues := share.New(o)
 	s.mu.Lock() // which a new connection takes before it reads deps

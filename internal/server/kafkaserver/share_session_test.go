@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"crypto/tls"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,7 @@ func TestShareSessions(t *testing.T) {
 		"invalid requests": testShareInvalidRequests,
 		"end":              testShareSessionEnd,
 		"limits":           testShareLimits,
+		"refused acks":     testShareRefusedAcks,
 		"access":           testShareAccess,
 		"principals":       testSharePrincipals,
 	} {
@@ -133,6 +135,31 @@ func testShareLimits(t *testing.T) {
 		c.want("SHARE_SESSION_LIMIT_REACHED")
 	}
 	r.member("c", 1).want("")
+}
+
+// A refused fetch waits as long as its client likes, and its memory is no longer reserved.
+func testShareRefusedAcks(t *testing.T) {
+	r := newShareRigWith(t, 1, share.Options{MaxPartitions: 1})
+	var ask share.FetchRequest
+	ask.Caller = share.Caller{Group: "g", Member: "a", Conn: t.Context()}
+	if _, err := r.deps.Shares.Fetch(t.Context(), &ask); err != nil {
+		t.Fatal(err)
+	}
+	ask.Epoch, ask.Acks = 1, []share.Acknowledgement{{Batches: make([]queue.Ack, 1)}}
+	for n := range int32(30) {
+		ask.Partitions = append(ask.Partitions, share.TopicPartition{Partition: n})
+	}
+	if _, err := r.deps.Shares.Fetch(t.Context(), &ask); !errors.Is(err, share.ErrSessionLimit) || ask.Acks != nil {
+		t.Errorf("%v, and the request keeps %+v", err, ask.Acks)
+	}
+}
+
+// The batches of a partition that is named twice are freed with the others before the fetch waits.
+func TestMergedAcksAreNotKept(t *testing.T) {
+	acks := []share.Acknowledgement{{Batches: make([]queue.Ack, 1)}, {Batches: make([]queue.Ack, 2)}}
+	if merged := mergeAcks(acks); len(merged) != 1 || len(merged[0].Batches) != 3 || acks[1].Batches != nil {
+		t.Errorf("merged %+v, and left %+v", merged, acks[1])
+	}
 }
 
 func testShareAccess(t *testing.T) {
