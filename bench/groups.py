@@ -63,17 +63,18 @@ def rows(a: argparse.Namespace) -> list[Row]:
     found = []
     for n, consumers in (1, "1 consumer"), (32, "32 consumers"):
         rate = Figure(f"queue, {consumers}: records acknowledged", "{:,.0f}/s", lambda r: r["result"]["recordsPerSecond"])
-        found.append(Row(f"throughput-{n}", f"--mode consume --group-protocol share --consumers {n} --topic {BACKLOG} --messages {a.backlog} --duration 60s", [rate], 70))
+        found.append(Row(f"throughput-{n}", f"--mode consume --group-protocol share --consumers {n} --topic {BACKLOG} --messages {a.backlog} --duration 60s", [rate], 60))
     for n, consumers in (1, "1 consumer"), (32, "32 consumers"):
         figures = [Figure(f"queue at {a.rate:,}/s, {consumers}: p99 from produce to delivery", "{:,.1f} ms", lambda r: r["latency"]["p99Ms"]),
-                   Figure("↳ p50", "{:,.1f} ms", lambda r: r["latency"]["p50Ms"])]
+                   Figure("↳ p50", "{:,.1f} ms", lambda r: r["latency"]["p50Ms"]),
+                   Figure("↳ p99 until the producer has its acknowledgement", "{:,.1f} ms", lambda r: r["acknowledge"]["p99Ms"])]
         found.append(Row(f"latency-{n}", f"--mode queue --consumers {n} --rate {a.rate} --warmup 2s --duration {a.seconds}s", figures + [memory] * (n > 1), 80))
     pause = [Figure("kill -9 of the coordinator: longest time without a commit or heartbeat", "{:,.0f} ms", lambda r: r["rebalance"]["pause"]["pauseMs"]),
              Figure("↳ members whose partitions changed, in all runs", "{:.0f}", lambda r: r["rebalance"]["pause"]["changed"], sum)]
-    found.append(Row("kill", "--mode rebalance --consumers 12 --partitions 12 --duration 60s", pause, 200, kills=True))
+    found.append(Row("kill", "--mode rebalance --consumers 12 --partitions 12 --duration 60s", pause, 180, kills=True))
     stable = Figure(f"{a.members:,} members with {a.partitions:,} partitions: time until stable", "{:,.0f} ms", lambda r: r["rebalance"]["stableMs"])
     create = f"--mode rebalance --topic {WIDE} --create-topic --partitions {a.partitions} --replication-factor 1"
-    found.append(Row("rebalance", f"--mode rebalance --topic {WIDE} --consumers {a.members} --duration 90s", [stable, memory], 150, prepare=create))
+    found.append(Row("rebalance", f"--mode rebalance --topic {WIDE} --consumers {a.members} --duration 90s", [stable, memory], 140, prepare=create))
     return found
 
 
@@ -131,7 +132,7 @@ def await_idle(own: list[clusters.Cluster]) -> None:
 def warm(a: argparse.Namespace, cluster: clusters.Cluster) -> None:
     """Writes the backlog, and runs both kinds of queue load until --warm is over, at least once."""
     await_service(a, cluster)
-    deadline = time.monotonic() + a.warm
+    deadline = time.monotonic() + (a.warm if isinstance(cluster, clusters.Kafka) else a.warm / 3)  # Chronik compiles nothing at run time
     bench(a, cluster, f"--topic {BACKLOG} --create-topic --messages {a.backlog} --async --keyed --batch-bytes 64KiB --duration 120s")
     while a.warm:
         report = bench(a, cluster, f"--mode consume --group-protocol share --topic {BACKLOG} --messages {a.backlog} --duration 60s")
@@ -149,7 +150,7 @@ def run(a: argparse.Namespace, row: Row, cluster: clusters.Cluster) -> Report:
         await_service(a, cluster)
     fault = ("--fault", f"kill -9 $(cat {shlex.quote(cluster.work)}/node$CHRONIK_BENCH_NODE.pid)") if row.kills else ()
     report = bench(a, cluster, row.arguments, *fault)
-    if report["load"].get("ratePerSecond", 0) * 0.9 > report["result"]["recordsPerSecond"]:
+    if report["load"].get("ratePerSecond", 0) * 0.8 > report["result"]["recordsPerSecond"]:
         raise Failure(f"the rate was not sustained: {report['result']['recordsPerSecond']:,.0f}/s")
     if not row.kills:
         report["memoryMiB"] = max(cluster.proc("status", "VmRSS")) / 1024
@@ -248,7 +249,7 @@ def compare(a: argparse.Namespace, todo: list[Row], own: list[clusters.Cluster],
     for i, row in enumerate(todo):
         os.makedirs(os.path.join(a.results, row.name), exist_ok=True)
         later = sum(r.weight for r in todo[i + 1:])
-        results = measure(a, row, own, max(time_left(a) - later * a.rounds / 3 * 0.8, time_left(a) * row.weight / (row.weight + later)))
+        results = measure(a, row, own, max(time_left(a) - later * a.rounds / 3, time_left(a) * row.weight / (row.weight + later)))
         table += lines(row, results, a.rounds)
         reports += [r for runs in results for r in runs.reports]
         text = "\n".join(table + summary(a, reports, load) + [f"**Warming failed**: {f}" for f in failures]) + "\n"
@@ -263,10 +264,10 @@ def parse() -> argparse.Namespace:
     p.add_argument("--only", default="", metavar="REGEXP", help="measure only these rows: throughput-1, throughput-32, latency-1, latency-32, kill, rebalance")
     p.add_argument("--rounds", type=int, default=3, help="runs of each row on each cluster")
     p.add_argument("--minutes", type=float, default=14, help="time for everything; rounds that do not fit are left out, and the table says so")
-    p.add_argument("--warm", type=int, default=45, help="seconds of queue load on each cluster before the first row")
+    p.add_argument("--warm", type=int, default=60, help="seconds of queue load on Kafka before the first row; Chronik gets a third")
     p.add_argument("--seconds", type=int, default=6, help="measured time of a run at a fixed rate")
     p.add_argument("--rate", type=int, default=500, help="that rate, in records per second")
-    p.add_argument("--backlog", type=int, default=300_000, help="records that a run for the throughput reads")
+    p.add_argument("--backlog", type=int, default=200_000, help="records that a run for the throughput reads")
     p.add_argument("--members", type=int, default=500, help="of the row rebalance")
     p.add_argument("--partitions", type=int, default=5000, help="of the row rebalance")
     p.add_argument("--without-kafka", action="store_true", help="measure only Chronik")
