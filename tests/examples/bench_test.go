@@ -21,6 +21,7 @@ var short = map[*regexp.Regexp]string{
 	regexp.MustCompile(`^chronik-bench .*mode consume`):   " --messages 20000 --timeout 30s",
 	regexp.MustCompile(`^chronik-bench .*mode mixed`):     " --topic perf --duration 2s --timeout 30s", // an earlier example has written to it
 	regexp.MustCompile(`^chronik-bench .*mode failover`):  " --duration 12s --warmup 500ms --timeout 30s",
+	regexp.MustCompile(`^chronik-bench .*mode rebalance`): " --partitions 100 --timeout 30s", // it ends when the group is stable
 }
 
 // documented returns the commands of docs/reference/benchmarks.md, except for those in loops.
