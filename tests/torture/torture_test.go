@@ -236,9 +236,9 @@ func budget(t *testing.T) (faults int, until time.Time) {
 // TestTorture verifies the guarantees of replication with real processes: no acknowledged record is lost, duplicated, moved or reordered,
 // and all replicas are identical.
 func TestTorture(t *testing.T) {
-	faults, until := budget(t)
 	seed := rounds.Seed(t)
 	r, have := newRun(t, seed)
+	faults, until := budget(t) // after the server is built, which can take longer than the whole run
 	var match *regexp.Regexp
 	if v := os.Getenv("CHRONIK_TORTURE_KINDS"); v != "" {
 		match = regexp.MustCompile(v)
