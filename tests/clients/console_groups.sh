@@ -37,8 +37,9 @@ check "kafka-configs --all shows the default again" share.delivery.count.limit=5
 
 tool $t.TopicCommand --create --topic "$topic" --partitions 3 >/dev/null
 seq 100 | sed 's/.*/&:&/' | tool $t.ConsoleProducer --topic "$topic" --reader-property parse.key=true --reader-property key.separator=: >/dev/null
+# It commits only when it ends. Otherwise the readers of __consumer_offsets would never reach their timeout.
 "${jvm[@]}" $t.consumer.ConsoleConsumer "${b[@]}" --topic "$topic" --group "$group" --from-beginning --command-property group.protocol=consumer \
-  >"$work/consumed" 2>"$work/consumed.err" &
+  --command-property auto.commit.interval.ms=3600000 >"$work/consumed" 2>"$work/consumed.err" &
 consumer=$!
 "${jvm[@]}" $t.consumer.ConsoleShareConsumer "${b[@]}" --topic "$topic" --group "$queue" >"$work/shared" 2>"$work/shared.err" &
 sharer=$!

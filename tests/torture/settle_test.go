@@ -67,8 +67,10 @@ func (r *run) settle() {
 		}
 	}
 	big = append(big, r.checkTransfers(ctx)...)
+	copied := time.Now()
 	r.checkMembers(ctx)
 	r.checkQueue(ctx, all)
+	t.Logf("the consumer group and the share group came to rest %v after the transactions", time.Since(copied).Round(time.Millisecond))
 	r.settled++
 	r.verdict = l.ledger.Check(all)
 	t.Logf("at rest after %d faults: %v", r.faults, r.verdict)
