@@ -13,8 +13,8 @@ queue=$topic-share
 
 # tool CLASS ARGUMENT...: prints its output with single spaces.
 tool() { "${jvm[@]}" "$1" "${b[@]}" "${@:2}" 2>"$work/tool.err" | tr -s ' \t' ' ' | sed 's/ $//'; }
-consumer_groups() { tool $t.consumer.group.ConsumerGroupCommand "$@"; }
-share_groups() { tool $t.consumer.group.ShareGroupCommand "$@"; }
+consumer_groups() { tool $t.consumer.group.ConsumerGroupCommand --timeout 60000 "$@"; }
+share_groups() { tool $t.consumer.group.ShareGroupCommand --timeout 60000 "$@"; }
 config_command=$t.ConfigCommand
 [ ! -f "$CHRONIK_LIBS/kafka-tools-4.3.1.jar" ] || config_command=kafka.admin.ConfigCommand # it has moved in 4.4
 configs() { tool "$config_command" --entity-type groups --entity-name "$queue" "$@"; }

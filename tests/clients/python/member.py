@@ -7,7 +7,14 @@ import threading
 import time
 from collections.abc import Callable
 
-from confluent_kafka import AcknowledgeType, Consumer, KafkaException, Message, ShareConsumer, TopicPartition
+from confluent_kafka import (
+    AcknowledgeType,
+    Consumer,
+    KafkaException,
+    Message,
+    ShareConsumer,
+    TopicPartition,
+)
 
 RELEASE_EVERY = 7
 POLL_SECONDS = 0.2
