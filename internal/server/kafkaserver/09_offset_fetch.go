@@ -17,7 +17,12 @@ func init() {
 func (s *Server) handleOffsetFetch(r *request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	if r.version >= 8 {
 		resp := kmsg.NewPtrOffsetFetchResponse()
+		seen := mentions{}
 		for i := range req.Groups {
+			if g := &req.Groups[i]; g.Topics == nil && seen.exceeded(g.Group) {
+				resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: kerr.InvalidRequest.Code})
+				continue
+			}
 			resp.Groups = append(resp.Groups, s.fetchGroupOffsets(r.ctx, r.version, &req.Groups[i], req.RequireStable))
 		}
 		return resp

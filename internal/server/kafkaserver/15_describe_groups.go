@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -16,9 +17,15 @@ func init() {
 // handleDescribeGroups describes groups and their members.
 func (s *Server) handleDescribeGroups(r *request, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
+	seen := mentions{}
 	for _, id := range req.Groups {
 		g := kmsg.NewDescribeGroupsResponseGroup()
 		g.Group = id
+		if seen.exceeded(id) {
+			g.ErrorCode, g.ErrorMessage = kerr.InvalidRequest.Code, errorText(errMentions)
+			resp.Groups = append(resp.Groups, g)
+			continue
+		}
 		d, err := s.deps.Groups.Describe(r.ctx, id)
 		switch {
 		case errors.Is(err, group.ErrGroupNotFound): // an error only from version 6 on

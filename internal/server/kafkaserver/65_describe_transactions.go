@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -11,9 +12,15 @@ func init() {
 // handleDescribeTransactions returns the state of transactional ids that this node coordinates.
 func (s *Server) handleDescribeTransactions(r *request, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	seen := mentions{}
 	for _, id := range req.TransactionalIDs {
 		out := kmsg.NewDescribeTransactionsResponseTransactionState()
 		out.TransactionalID = id
+		if seen.exceeded(id) {
+			out.ErrorCode = kerr.InvalidRequest.Code
+			resp.TransactionStates = append(resp.TransactionStates, out)
+			continue
+		}
 		d, err := s.deps.Txns.Describe(r.ctx, id)
 		if err != nil {
 			out.ErrorCode = txnCode(err, fencedSince)

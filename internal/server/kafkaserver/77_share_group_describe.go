@@ -17,9 +17,9 @@ func init() {
 // handleShareGroupDescribe describes share groups and their members.
 func (s *Server) handleShareGroupDescribe(r *request, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
-	seen := map[string]int{}
+	seen := mentions{}
 	for _, id := range req.GroupIDs {
-		if seen[id]++; seen[id] > maxGroupRepeats { // each description may be large
+		if seen.exceeded(id) {
 			continue
 		}
 		g := s.describeShareGroup(r, id)

@@ -2,7 +2,6 @@ package kafkaserver
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -21,8 +20,6 @@ import (
 const (
 	// endsWithin is how long a request waits for the end offsets of partitions. Without them, their lag is unknown.
 	endsWithin = 2 * time.Second
-	// maxGroupRepeats is how often a request may name a group. Each time may cost a read of all its partitions.
-	maxGroupRepeats = 10
 )
 
 func init() {
@@ -45,21 +42,20 @@ func (s *Server) handleDescribeShareGroupOffsets(r *request, req *kmsg.DescribeS
 		}
 		return ends
 	})
-	seen := map[string]int{}
+	seen := mentions{}
 	for i := range req.Groups {
 		asked, g := &req.Groups[i], kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		g.GroupID = asked.GroupID
 		switch g.ErrorCode, g.ErrorMessage = s.shareGroupsOff(); {
 		case g.ErrorCode != 0:
-		case seen[g.GroupID] >= maxGroupRepeats:
-			g.ErrorCode, g.ErrorMessage = kerr.InvalidRequest.Code, errorText(fmt.Errorf("the request names the group more than %d times", maxGroupRepeats))
+		case seen.exceeded(g.GroupID):
+			g.ErrorCode, g.ErrorMessage = kerr.InvalidRequest.Code, errorText(errMentions)
 		default:
 			var err error
 			if g.Topics, err = s.shareGroupOffsets(r.ctx, im, asked, ends); err != nil {
 				g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(err)
 			}
 		}
-		seen[g.GroupID]++
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp

@@ -73,7 +73,7 @@ func TestShareGroupsNeedTheMetadataVersion(t *testing.T) {
 func TestShareGroupsAreDescribedOnlySoOften(t *testing.T) {
 	req := &kmsg.ShareGroupDescribeRequest{GroupIDs: append(slices.Repeat([]string{"g"}, 1000), "h")}
 	groups := newStack(t, Limits{}).dial(t).ask(1, req).(*kmsg.ShareGroupDescribeResponse).Groups
-	if len(groups) != maxGroupRepeats+1 || groups[maxGroupRepeats].GroupID != "h" {
+	if len(groups) != maxMentions+1 || groups[maxMentions].GroupID != "h" {
 		t.Errorf("%d groups in the response", len(groups))
 	}
 }

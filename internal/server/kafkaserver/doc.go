@@ -30,7 +30,7 @@
 // fetch_shared.go (records that consumers share), metadata_topic.go (the metadata log as a topic),
 // share_response.go (what ShareFetch and ShareAcknowledge have in common), share_coordinator.go (the topic of share state),
 // topics.go (lookups), admin_call.go and forward*.go (requests to the controller),
-// quota.go and quota_mutations.go (quotas), stats*.go, latency.go, outline.go (a part of NodeInfo), survey.go (the same facts for other nodes),
+// quota.go and quota_mutations.go (quotas), stats*.go, latency.go, mentions.go (repeated names), outline.go (a part of NodeInfo), survey.go (the same facts for other nodes),
 // and NN_*.go, one per API key.
 //
 // To add an API: write NN_name.go with a handler `func (s *Server) handleX(r *request, req *kmsg.XRequest) kmsg.Response`, register it
