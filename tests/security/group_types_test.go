@@ -52,6 +52,7 @@ func TestToolsWithEachTypeOfGroup(t *testing.T) {
 	c.expect(t, "root", "topic restore app-jobs --yes", cli.ExitOK, `with the offsets of 2 groups`)
 	c.settle(t)
 
+	readWithoutSettings(t, c)
 	hideAndMigrate(t, c)
 
 	c.Nodes[2].Kill()
@@ -61,6 +62,23 @@ func TestToolsWithEachTypeOfGroup(t *testing.T) {
 	c.eventually(t, "app", "group seek app-audit --to end --yes", cli.ExitOK, `● set`)
 	c.expect(t, "app", "group delete-offsets app-workers app-jobs --yes", cli.ExitOK, `● deleted`)
 	c.expect(t, "app", "group delete app-workers app-audit --yes", cli.ExitOK, `app-audit +● deleted.*\napp-workers +● deleted`)
+}
+
+// readWithoutSettings reads a queue as a user who may not read its settings, and begins two as one who may.
+func readWithoutSettings(t *testing.T, c *company) {
+	c.must(t, "root", "acl create none read app-jobs group/app-early")
+	c.must(t, "root", "config set group/app-early share.auto.offset.reset=earliest")
+	c.settle(t)
+	c.expect(t, "none", "consume app-jobs -g app-early --group-protocol share -n 1", cli.ExitOK, `^job\n$`)
+	for _, n := range c.Nodes {
+		if denied := regexp.MustCompile(`access denied.*DescribeConfigs.*`).FindString(n.Log()); denied != "" {
+			t.Error(denied)
+		}
+	}
+	const seek = "group seek app-part app-jobs:0 --type share --to start --yes"
+	c.expect(t, "app", seek, cli.ExitOK, `in app-jobs:1,2, and begins there at the end`) // of a new group
+	c.expect(t, "app", seek, cli.ExitOK, `in app-jobs:1,2, and begins there at the end`)
+	c.expect(t, "app", "group seek app-part --to start --yes", cli.ExitOK, `app-jobs +2 +- +0 `)
 }
 
 // hideAndMigrate describes groups with members, whose topics only root may describe.

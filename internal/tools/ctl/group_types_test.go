@@ -123,6 +123,7 @@ func TestConsumeExplainsGroupProtocols(t *testing.T) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		return resp, nil, true
 	})
+	sh.expect(t, "config set group/fresh share.auto.offset.reset=latest", 0, "")
 	sh.expect(t, "consume jobs -g fresh --group-protocol share", cli.ExitDenied, `begins at the end of jobs.* group seek fresh jobs --type share --to start\n.*GROUP_AUTHORIZATION_FAILED`)
 }
 
@@ -176,4 +177,87 @@ func TestConsumerGroupNeverLooksDeadOrEmpty(t *testing.T) {
 	code.Store(int32(kerr.UnknownServerError.Code))
 	sh.expect(t, "group list billing -o wide", cli.ExitPartial, `Unknown .*UNKNOWN_SERVER_ERROR`)
 	sh.expect(t, "group seek billing --to end --yes", cli.ExitUnreachable, "UNKNOWN_SERVER_ERROR")
+}
+
+// fillOrders writes 5 records to each partition of orders.
+func fillOrders(t *testing.T, sh shell) {
+	sh.in = "a\nb\nc\nd\ne\n"
+	sh.expect(t, "produce orders -p 0", 0, "")
+	sh.expect(t, "produce orders -p 1", 0, "")
+}
+
+func TestSeekSkipsNoPartitionSilently(t *testing.T) {
+	_, sh := newQueue(t)
+	fillOrders(t, sh)
+	sh.expect(t, "group seek half orders:0 --to 2 --yes", 0, "")
+	sh.expect(t, "group seek queue --type share --to-group half --yes", 0, `orders +0 +- +2 .*\norders +1 +- +0 (?s:.*)in orders:1: group queue begins at the start`)
+	sh.expect(t, "group seek copy --to-group half --yes", 0, `in orders:1: group copy is not changed there`)
+	if got := positions(t, sh, "copy"); got != "orders-0=2" {
+		t.Error(got)
+	}
+	sh.expect(t, "group seek half orders:1 --to +1 --yes", cli.ExitFailed, `group seek half orders:1 --to '?start\+1`)
+	sh.expect(t, "group seek half orders --to -1 --yes", 0, `not changed there.* group seek half orders:1 --to end-1`)
+	sh.expect(t, "group seek half jobs --to-group copy --yes", cli.ExitFailed, `group copy has no offsets there`)
+
+	sh.expect(t, "group seek part orders:0 --type share --to 1 --yes", 0, `no start offsets in orders:1, .*at the end.* group seek part orders:1 --to start`)
+	sh.expect(t, "config set group/part share.auto.offset.reset=latest", 0, "")
+	sh.expect(t, "group seek next --to-group part --dry-run", 0, `orders +1 +- +5 `)
+	sh.expect(t, "config set group/part share.auto.offset.reset=earliest", 0, "")
+	sh.expect(t, "group seek next --to-group part --dry-run", 0, `orders +1 +- +0 `)
+	sh.expect(t, "group seek part --to start --yes", 0, `orders +1 +- +0 `)
+}
+
+func TestSeekNamesAnOfflinePartition(t *testing.T) {
+	cl, sh := newQueue(t)
+	cl.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		for _, asked := range req.(*kmsg.ListOffsetsRequest).Topics {
+			topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
+			for _, p := range asked.Partitions {
+				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: int16(p.Partition) * kerr.LeaderNotAvailable.Code})
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+		return resp, nil, true
+	})
+	sh.expect(t, "group seek other orders --to end --yes --timeout 500ms", cli.ExitUnreachable, `offsets of orders-1: LEADER_NOT_AVAILABLE`)
+}
+
+func TestSettingsOfGroupsByPattern(t *testing.T) {
+	_, sh := newQueue(t)
+	const limit = " share.delivery.count.limit=3"
+	sh.expect(t, "config set group/work*"+limit, 0, `\ngroup/workers .*changed`)
+	sh.expect(t, "config get group/n*", cli.ExitFailed, `no group matches n\*`)
+	sh.expect(t, "config get group/n[", cli.ExitUsage, `group/n\\\[`)
+	sh.expect(t, `config set group/work/\*`+limit, 0, `undo: chronikctl config unset 'group/work/'\\\\'\*' `)
+	sh.expect(t, `config set group/a\b`+limit, 0, `group/a\\\\b `)
+	sh.expect(t, "config set group/work*,group/workers --dry-run -o name"+limit, 0, `^group/work/\\\*\ngroup/workers\n`)
+}
+
+func TestShareConsumerAdvisesOnlyWhatItKnows(t *testing.T) {
+	cl, sh := newQueue(t)
+	cl.ControlKey(int16(kmsg.ShareGroupHeartbeat), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ShareGroupHeartbeatResponse)
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, new("Too many topics.")
+		return resp, nil, true
+	})
+	const refused = `^[^\n]*INVALID_REQUEST \(Too many topics\)\n$`
+	sh.expect(t, "consume jobs -g fresh --group-protocol share", cli.ExitFailed, refused) // this cluster reports no default settings
+	sh.expect(t, "config set group/workers share.auto.offset.reset=latest", 0, "")
+	sh.expect(t, "consume orders -g workers --group-protocol share", cli.ExitFailed, refused) // it has no records
+	cl.ControlKey(int16(kmsg.DescribeShareGroupOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
+		resp.Groups = []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: "workers", ErrorCode: kerr.UnknownServerError.Code}}
+		return resp, nil, true
+	})
+	sh.expect(t, asWorker, cli.ExitFailed, refused)
+	for _, args := range [][]string{{"consume", "jobs", "--group= ", "--group-protocol=share"}, {"consume", "jobs", "--group= ", "--group-protocol=consumer"},
+		{"group", "seek", " ", "jobs", "--type=share", "--to=end"}} {
+		if r := sh.run(t, args...); r.code != cli.ExitUsage || !strings.Contains(r.err, "must not be blank") {
+			t.Errorf("%q: %+v", args, r)
+		}
+	}
 }

@@ -27,6 +27,9 @@ type Resource struct {
 // OfNodes reports whether the resource is a node or the cluster.
 func (r Resource) OfNodes() bool { return r.Topic == "" && r.Group == "" }
 
+// patternEscaper keeps the name of a group from being read as a pattern.
+var patternEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
+
 // String returns the resource as it is given in arguments: topic/orders, group/billing, node/1, cluster.
 func (r Resource) String() string {
 	switch {
@@ -35,7 +38,7 @@ func (r Resource) String() string {
 	case r.Topic != "":
 		return "topic/" + r.Topic
 	case r.Group != "":
-		return "group/" + r.Group
+		return "group/" + patternEscaper.Replace(r.Group)
 	}
 	return fmt.Sprintf("node/%d", r.Node)
 }

@@ -30,9 +30,12 @@ func Explain(what string, err error) error {
 	}
 	e := &cli.Error{Code: Code(err), What: what, Err: err}
 	var ke *kerr.Error
+	var said *brokerError
 	switch {
 	case loginCause(err) != "":
 		e.Code, e.Err = cli.ExitDenied, errors.New(loginCause(err))
+	case errors.As(err, &said):
+		e.Err = said
 	case errors.As(err, &ke):
 		e.Err = KafkaError(ke)
 	case tlsCause(err) != "":
@@ -48,6 +51,24 @@ func Explain(what string, err error) error {
 		}
 	}
 	return e
+}
+
+// brokerError is one of Kafka's errors with the broker's message, which says more than the general description.
+type brokerError struct {
+	code    error
+	message string
+}
+
+func (e *brokerError) Error() string { return Cause(e.code) + " (" + cli.Printable(e.message) + ")" }
+func (e *brokerError) Unwrap() error { return e.code }
+
+// errorWithMessage returns the error of a response, or nil.
+func errorWithMessage(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err == nil || deref(message) == "" {
+		return err
+	}
+	return &brokerError{err, strings.TrimSuffix(*message, ".")}
 }
 
 // refusedToken begins the broker's message about a token, which says what is wrong with it.

@@ -141,3 +141,11 @@ func disabled(versions *kmsg.ApiVersionsResponse, feature string) bool {
 		return f.Name == feature && f.MaxVersionLevel > 0
 	})
 }
+
+// CheckName returns an error for a blank name, which only a classic group may have.
+func (t GroupType) CheckName(name string) error {
+	if (t == ConsumerGroup || t == ShareGroup) && strings.TrimSpace(name) == "" {
+		return cli.Usagef("the name of a %s group must not be blank", t)
+	}
+	return nil
+}

@@ -2,12 +2,14 @@ package metaclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
@@ -164,7 +166,42 @@ func ListOffsets(ctx context.Context, what string, list func(context.Context, ..
 		}
 		return err
 	})
+	if failed := failedPartitions(listed, err); Temporary(err) && failed != "" {
+		return listed, &cli.Error{Code: cli.ExitUnreachable, What: what + " of " + failed, Err: errors.Unwrap(Explain(what, err)), Next: cli.Ctl("status").String()}
+	}
 	return listed, Explain(what, err)
+}
+
+// failedPartitions names the first few partitions whose offsets could not be listed.
+func failedPartitions(listed kadm.ListedOffsets, err error) string {
+	failed := kadm.TopicsSet{}
+	listed.Each(func(l kadm.ListedOffset) {
+		if l.Err != nil && l.Partition >= 0 {
+			failed.Add(l.Topic, l.Partition)
+		}
+	})
+	if shards := new(kadm.ShardErrors); errors.As(err, &shards) {
+		for _, s := range shards.Errs {
+			if req, ok := s.Req.(*kmsg.ListOffsetsRequest); ok {
+				for _, t := range req.Topics {
+					for _, p := range t.Partitions {
+						failed.Add(t.Topic, p.Partition)
+					}
+				}
+			}
+		}
+	}
+	var names []string
+	for _, t := range failed.Sorted() {
+		for _, p := range t.Partitions {
+			names = append(names, fmt.Sprintf("%s-%d", t.Topic, p))
+		}
+	}
+	const shown = 5
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("%d more", len(names)-shown))
+	}
+	return strings.Join(names, ", ")
 }
 
 // Resolve returns the offsets of a range in every partition of the topics.

@@ -99,7 +99,7 @@ func (m *shareMember) send(ctx context.Context, req *kmsg.ShareGroupHeartbeatReq
 	if m.coordinator == nil {
 		found, err := (&kmsg.FindCoordinatorRequest{CoordinatorKey: m.group}).RequestWith(ctx, m.kafka)
 		if err == nil {
-			err = kerr.ErrorForCode(found.ErrorCode)
+			err = errorWithMessage(found.ErrorCode, found.ErrorMessage)
 		}
 		if err != nil {
 			return nil, err
@@ -108,7 +108,7 @@ func (m *shareMember) send(ctx context.Context, req *kmsg.ShareGroupHeartbeatReq
 	}
 	resp, err := req.RequestWith(ctx, m.coordinator)
 	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
+		err = errorWithMessage(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
 		m.coordinator = nil

@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 )
@@ -101,7 +103,7 @@ func (c *Client) correctShareLag(ctx context.Context, groups []Group) {
 // ShareResets returns the ShareResetSetting of the groups for which this client can read it.
 func (c *Client) ShareResets(ctx context.Context, groups ...string) map[string]string {
 	resets := map[string]string{}
-	for chunk := range slices.Chunk(groups, configBatch) {
+	for chunk := range slices.Chunk(c.withReadableSettings(ctx, groups), configBatch) {
 		answer, err := c.askAny(ctx, func() kmsg.Request {
 			req := kmsg.NewPtrDescribeConfigsRequest()
 			for _, g := range chunk {
@@ -122,6 +124,56 @@ func (c *Client) ShareResets(ctx context.Context, groups ...string) map[string]s
 		}
 	}
 	return resets
+}
+
+// withReadableSettings returns the share groups, existing or not, whose settings this client may read. Reading a group does not need that
+// permission, and a node would log the attempt as denied. Not all other brokers report the permission, so for them it returns all groups.
+func (c *Client) withReadableSettings(ctx context.Context, groups []string) (readable []string) {
+	if len(groups) == 0 {
+		return nil
+	}
+	if _, known := c.Visibility(ctx); !known {
+		return groups
+	}
+	var others []string
+	note := func(group string, operations int32) {
+		if operations&(1<<kmsg.ACLOperationDescribeConfigs) != 0 {
+			readable = append(readable, group)
+		}
+	}
+	for _, shard := range c.askCoordinators(ctx, &kmsg.ShareGroupDescribeRequest{GroupIDs: groups, IncludeAuthorizedOperations: true}) {
+		if resp, ok := shard.Resp.(*kmsg.ShareGroupDescribeResponse); ok && shard.Err == nil {
+			for _, g := range resp.Groups {
+				if g.ErrorCode != 0 {
+					others = append(others, g.GroupID)
+				}
+				note(g.GroupID, g.AuthorizedOperations)
+			}
+		}
+	}
+	for _, g := range c.describeAnyName(ctx, others) {
+		note(g.Group, g.AuthorizedOperations)
+	}
+	return readable
+}
+
+// describeAnyName sends version 5 of DescribeGroups, the last that reports the permissions on a name that is not that of a classic group.
+func (c *Client) describeAnyName(ctx context.Context, names []string) []kmsg.DescribeGroupsResponseGroup {
+	if len(names) == 0 {
+		return nil
+	}
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.DescribeGroups), 5)
+	older, err := c.With(kgo.MaxVersions(versions))
+	if err != nil {
+		return nil
+	}
+	defer CloseWithin(older.Close)
+	resp, err := (&kmsg.DescribeGroupsRequest{Groups: names, IncludeAuthorizedOperations: true}).RequestWith(ctx, older)
+	if err != nil {
+		return nil
+	}
+	return resp.Groups
 }
 
 // SetOffsets commits offsets of a group without members, or sets them as start offsets if it is a share group.

@@ -99,7 +99,7 @@ func (st *StoredSettings) addDynamic(r metadata.Resource, name, value string) {
 	case config.SourceTopic:
 		v.Resource, v.Place = "topic/"+r.Name, "topic"
 	case config.SourceGroup:
-		v.Resource, v.Place = "group/"+r.Name, "group"
+		v.Resource, v.Place = metaclient.Resource{Group: r.Name}.String(), "group"
 	case config.SourceBroker:
 		v.Resource, v.Place = "node/"+r.Name, "node"
 	}

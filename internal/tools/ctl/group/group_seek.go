@@ -35,7 +35,8 @@ TIME is -1h, a date, RFC 3339, or Unix seconds or milliseconds. ` + command.Sele
 The members of the group must be stopped first, because their next commit would undo the change.
 
 A share group gets new start offsets, and forgets which later records it has delivered or finished. A group that does not exist is
-created, as a share group only with --type share. --to-group takes a group of any type.`,
+created, as a share group only with --type share. --to-group takes a group of any type. In partitions that are left without a start
+offset, the group begins where its share.auto.offset.reset says, by default at the end.`,
 		Example: `  chronikctl group seek billing --to start --dry-run
   chronikctl group seek billing --to @-1h --yes
   chronikctl group seek billing orders:0 --to -100 --yes
@@ -55,6 +56,9 @@ created, as a share group only with --type share. --to-group takes a group of an
 				if o.typ, err = metaclient.ParseGroupType("--type", string(o.typ)); err != nil {
 					return err
 				}
+			}
+			if err := o.typ.CheckName(groupNames(args[:1])[0]); err != nil {
+				return err
 			}
 			c, err := command.Connect(cmd.Context(), app)
 			if err != nil {
@@ -109,7 +113,10 @@ func seekGroup(parent context.Context, app *cli.App, c *metaclient.Client, o *se
 		return err
 	}
 	if len(rows) == 0 {
-		return cli.Failf("group %s has no %s there", name, g.OffsetsNoun()).WithNext("%s", cli.Ctl("group describe", name))
+		return nothingToSeek(o, g, some)
+	}
+	if err := explainRest(ctx, app, c, o, g, some, rows); err != nil {
+		return err
 	}
 	if !o.change.Yes && !o.change.DryRun && app.InTTY {
 		if err := seekView(rows).Table.Write(app.Err, app.ErrStyle(), false); err != nil {
@@ -210,12 +217,13 @@ func planSeek(ctx context.Context, app *cli.App, c *metaclient.Client, o *seekOp
 		committed[command.PartitionID{Topic: p.Topic, Partition: p.Partition}] = p
 	}
 	if o.toGroup != "" {
-		return planCopy(ctx, app, c, o.toGroup, committed, some)
+		return planCopy(ctx, app, c, o.toGroup, g, committed, some)
 	}
 	topics := some.Topics()
+	share := g.Type == metaclient.ShareGroup // it would begin at the end of a partition that is left out
 	if len(topics) == 0 {
 		for _, p := range g.Partitions {
-			if p.Committed >= 0 && !p.Deleted() && !slices.Contains(topics, p.Topic) {
+			if (p.Committed >= 0 || share) && !p.Deleted() && !slices.Contains(topics, p.Topic) {
 				topics = append(topics, p.Topic)
 			}
 		}
@@ -239,7 +247,7 @@ func planSeek(ctx context.Context, app *cli.App, c *metaclient.Client, o *seekOp
 		for _, n := range details[t].Partitions.Numbers() {
 			id := command.PartitionID{Topic: t, Partition: n}
 			p, known := committed[id]
-			if !some.Has(t, n) || (len(some) == 0 || relative(o.to)) && (!known || p.Committed < 0) {
+			if !some.Has(t, n) || (len(some) == 0 && !share || relative(o.to)) && (!known || p.Committed < 0) {
 				continue
 			}
 			rows = append(rows, newSeekRow(id, committed, target(id)))
@@ -286,24 +294,6 @@ func seekTarget(ctx context.Context, app *cli.App, c *metaclient.Client, to stri
 	return func(id command.PartitionID) int64 {
 		return min(spans[id.Topic][id.Partition].Start, whole[id.Topic][id.Partition].End)
 	}, nil
-}
-
-// planCopy takes the offsets of another group.
-func planCopy(ctx context.Context, app *cli.App, c *metaclient.Client, from string, committed map[command.PartitionID]metaclient.GroupPartition, some command.Selection) ([]seekRow, error) {
-	other, err := c.RequireGroup(ctx, app.Now(), strings.TrimPrefix(from, "group/"))
-	if err != nil {
-		return nil, err
-	}
-	if err := requireOffsets(ctx, c, other, some); err != nil {
-		return nil, err
-	}
-	rows := []seekRow{}
-	for _, p := range other.Partitions {
-		if p.Committed >= 0 && some.Has(p.Topic, p.Partition) {
-			rows = append(rows, newSeekRow(command.PartitionID{Topic: p.Topic, Partition: p.Partition}, committed, p.Committed))
-		}
-	}
-	return rows, nil
 }
 
 // commitRows commits the offsets and prints the result of each partition.

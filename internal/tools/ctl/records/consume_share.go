@@ -29,6 +29,8 @@ func (o *consumeOptions) checkGroupFlags(changed func(flag string) bool, topics 
 	switch {
 	case o.group == "" && changed("group-protocol"):
 		return cli.Usagef("--group-protocol needs --group")
+	case o.protocol.CheckName(o.group) != nil:
+		return o.protocol.CheckName(o.group)
 	case o.protocol != metaclient.ShareGroup:
 		return nil
 	case o.beginning || o.offsetGiven:
@@ -36,7 +38,7 @@ func (o *consumeOptions) checkGroupFlags(changed func(flag string) bool, topics 
 			WithNext("%s", seekShareGroup(o.group, topics))
 	case o.committed:
 		return cli.Usagef("a share group cannot be combined with --read-committed: that is a setting of the group").
-			WithNext("%s", cli.Ctl("config set", "group/"+o.group, "share.isolation.level=read_committed"))
+			WithNext("%s", cli.Ctl("config set", metaclient.Resource{Group: o.group}.String(), "share.isolation.level=read_committed"))
 	}
 	return nil
 }
@@ -60,31 +62,29 @@ func (r *consuming) checkGroup(ctx context.Context) error {
 	}
 	if err != nil {
 		r.app.Verbosef("%v", err) // joining the group reports an error that lasts
-	}
-	if r.o.protocol == metaclient.ShareGroup {
+	} else if r.o.protocol == metaclient.ShareGroup {
 		r.explainShareStart(ctx, g)
 	}
 	return nil
 }
 
-// explainShareStart says that the group skips the existing records of topics that are new to it. g is nil if it could not be described.
+// explainShareStart says that the group skips the existing records of topics that are new to it. It says nothing unless that is certain,
+// because its advice makes a group that has begun deliver accepted records again.
 func (r *consuming) explainShareStart(ctx context.Context, g *metaclient.Group) {
 	fresh := slices.DeleteFunc(slices.Clone(r.topics), func(t string) bool {
-		return g != nil && slices.ContainsFunc(g.Partitions, func(p metaclient.GroupPartition) bool { return p.Topic == t && p.Committed >= 0 })
+		return slices.ContainsFunc(g.Partitions, func(p metaclient.GroupPartition) bool { return p.Topic == t && (p.Committed >= 0 || p.Error != "") })
 	})
-	if len(fresh) == 0 {
+	if len(fresh) == 0 || g.HasMembers() || r.cluster.ShareResets(ctx, g.Name)[g.Name] != metaclient.ShareResetDefault {
 		return
 	}
-	unless := ""
-	switch r.cluster.ShareResets(ctx, r.o.group)[r.o.group] {
-	case metaclient.ShareResetDefault:
-	case "":
-		unless = ", unless its " + metaclient.ShareResetSetting + " says otherwise"
-	default:
-		return
+	spans, err := r.cluster.Resolve(ctx, metaclient.Range{To: metaclient.AtEnd, Bounded: true}, fresh...)
+	fresh = slices.DeleteFunc(fresh, func(t string) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(spans[t])), func(s metaclient.Span) bool { return s.Start < s.End })
+	})
+	if err == nil && len(fresh) > 0 {
+		r.app.Hintf("share group %s begins at the end of %s; to read all records, also those accepted by then, stop its members and run: %s", g.Name,
+			strings.Join(fresh, ", "), seekShareGroup(g.Name, fresh))
 	}
-	r.app.Hintf("share group %s begins at the end of %s%s; to read earlier records too, stop its members and run: %s", r.o.group, strings.Join(fresh, ", "), unless,
-		seekShareGroup(r.o.group, fresh))
 }
 
 // asShareMember prints the records that it acquires, until the limit is reached or the user interrupts it.

@@ -20,7 +20,8 @@ import (
 
 // resourceHelp describes the first argument of the commands for settings.
 const resourceHelp = "RESOURCE is a topic (orders, topic/orders), several (orders,payments or 'log-*'), a node (node/1), or cluster for the defaults of all nodes.\n" +
-	"It may also be a group, which need not exist yet (group/billing), several (group/billing,group/audit), or 'group/*' for all that have settings."
+	"It may also be a group, which need not exist yet (group/billing), several (group/billing,group/audit), or a pattern ('group/work*') for groups\n" +
+	`that exist or have settings. In the name of a group, write \*, \?, \[ and \\ for these characters.`
 
 func NewCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Show, change, compare and explain settings of topics, groups, nodes and the cluster"}
@@ -31,7 +32,7 @@ func NewCommand(app *cli.App) *cobra.Command {
 // parseResources parses a RESOURCE argument. Patterns select from the topics of the cluster.
 func parseResources(ctx context.Context, app *cli.App, c *metaclient.Client, arg string) ([]metaclient.Resource, error) {
 	if names, ok := strings.CutPrefix(arg, "group/"); ok {
-		return parseGroups(ctx, c, names)
+		return parseGroups(ctx, app, c, names)
 	}
 	var all []metaclient.Resource
 	var known []string
@@ -78,28 +79,6 @@ func parseResources(ctx context.Context, app *cli.App, c *metaclient.Client, arg
 		if len(all) == before {
 			return nil, cli.Failf("no topic matches %s", name).WithNext("chronikctl topic list")
 		}
-	}
-	return all, nil
-}
-
-// parseGroups parses a RESOURCE argument after its first "group/". The name of a group may contain commas and the characters of patterns.
-func parseGroups(ctx context.Context, c *metaclient.Client, arg string) ([]metaclient.Resource, error) {
-	names := strings.Split(arg, ",group/")
-	if arg == "*" {
-		var err error
-		if names, err = c.ConfiguredGroups(ctx); err != nil {
-			return nil, err
-		}
-		if len(names) == 0 {
-			return nil, cli.Failf("no group has settings").WithNext("chronikctl config explain 'consumer.*' 'share.*'")
-		}
-	}
-	var all []metaclient.Resource
-	for _, name := range names {
-		if name == "" {
-			return nil, cli.Usagef("group/ needs the name of a group")
-		}
-		all = append(all, metaclient.Resource{Group: name})
 	}
 	return all, nil
 }
@@ -183,7 +162,7 @@ func CompleteSettings(app *cli.App, suffix string) cobra.CompletionFunc {
 		}
 		groups, _ := c.GroupNames(ctx) // the other resources are worth completing without them
 		for _, g := range groups {
-			names = append(names, "group/"+g)
+			names = append(names, metaclient.Resource{Group: g}.String())
 		}
 		return append(names, m.Topics.Names()...), nil
 	})
