@@ -300,6 +300,9 @@ func (n *node) commit(c consumer.Commit) (bool, error) {
 		r.Offsets = append(r.Offsets, group.CommitOffset{Topic: n.w.topics[id[0]-1].name, TopicID: id, Partition: index, LeaderEpoch: -1})
 	}
 	_, err := n.c.Commit(n.ctx, r)
+	if slices.Contains(n.w.topics, topic{r.Offsets[0].Topic, 0}) {
+		n.look() // a commit that finds offsets of a deleted topic under the same name removes the members (B8)
+	}
 	err = n.refusal("", err)
 	return n.modern && !errors.Is(err, errUnavailable), err
 }
