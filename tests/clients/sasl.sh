@@ -7,7 +7,7 @@ bin=$(cd ../../bin && pwd) scripts=$PWD
 dir=$(mktemp -d)
 node=
 end() {
-  [ -z "$node" ] || kill "$node" 2>/dev/null || true
+  [ -z "$node" ] || { kill "$node" 2>/dev/null && wait "$node"; } || true # it writes to its directory until it has stopped
   rm -rf "$dir"
 }
 trap end EXIT
