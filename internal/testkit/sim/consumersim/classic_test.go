@@ -86,6 +86,7 @@ func (c *client) sync(joinSent time.Duration) {
 func (c *client) synced(assigned set, joinSent time.Duration) {
 	if c.assigned = assigned; c.owned&^assigned == 0 {
 		c.current, c.joined = joinSent, true
+		c.resubscribed = c.resubscribed || c.zombie() // removed in the instant of its join: only another one shows that it is current
 		c.own(assigned)
 		c.sleep(c.w.upTo(heartbeatEvery), c.classicBeat)
 		return

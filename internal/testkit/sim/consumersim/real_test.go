@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/uuid"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // node is package group's coordinator. Its batches are small, so that a refused append can cut a step or a conversion.
@@ -192,6 +193,7 @@ func (n *node) reloaded() {
 		for _, id := range n.members {
 			n.w.removed[id] = n.w.now
 		}
+		n.rejoinClassic() // the excuse ends with a join
 	}
 }
 
@@ -267,6 +269,12 @@ func (n *node) lead(result group.JoinResult) {
 	subscriptions := map[string][]byte{}
 	for _, m := range result.Members {
 		subscriptions[m.MemberID] = m.Metadata
+		// As in Kafka, a classic group keeps a static member that misses a rebalance. The leader does not learn what that member owns.
+		var s kmsg.ConsumerMemberMetadata
+		c := n.w.clientOf(m.MemberID)
+		if c != nil && c.instance != "" && s.ReadFrom(m.Metadata) == nil && s.Generation < c.epoch && c.epoch < result.Generation {
+			n.w.removed[c.id] = n.w.now
+		}
 	}
 	n.leader, n.assignments = result.MemberID, n.w.lead(subscriptions)
 }
