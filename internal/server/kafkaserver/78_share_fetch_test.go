@@ -284,11 +284,13 @@ func testShareOneFirstOffset(t *testing.T) {
 	if _, err := r.deps.Controller.RestoreTopic(t.Context(), controller.Restoration{ID: a.topic}, false); err != nil {
 		t.Fatal(err)
 	}
-	r.store.readOnly.Store(false)
-	r.member("b").want("0:2-3x1")
-	if n := r.store.reads.Load(); n != 1 {
+	b := r.member("b")
+	b.want("")
+	if n := r.store.reads.Load(); n != 1 { // once the offset is stored, the idle partition may be evicted and loaded again
 		t.Errorf("the state was loaded %d times", n)
 	}
+	r.store.readOnly.Store(false)
+	b.want("0:2-3x1")
 }
 
 func testShareAheadOfTheLog(t *testing.T) {
