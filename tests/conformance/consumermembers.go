@@ -204,7 +204,7 @@ func commitWithAssignmentEpoch(p *probe) {
 	commit("no member", -1, "", t)
 	a.beat(u)
 	if len(a.partitions()) != 1 {
-		p.fail("the member was not told to give up a partition")
+		p.fail("the member was not asked to give up a partition")
 	}
 	commit("old epoch, a partition that it is to give up", old, a.id, t)
 	p.converge(a)

@@ -38,7 +38,7 @@ type holding struct {
 	until      time.Time // its session lasts at least so long
 }
 
-// ownership checks what the members of the group are told.
+// ownership checks the assignments that the members of the group receive.
 type ownership struct {
 	mu      sync.Mutex // guards the rest
 	members map[string]holding

@@ -105,7 +105,7 @@ func TestShareGroupWithoutShareCoordinator(t *testing.T) {
 		r.setDown(true)
 		err := r.reset(9)
 		if r.want("reset", err, statelog.ErrNotAvailable); errors.Is(err, statelog.ErrNotCoordinator) {
-			r.Errorf("the client is told to look for another coordinator: %v", err)
+			r.Errorf("the error sends the client to another coordinator: %v", err)
 		}
 		_, err = r.c.ShareOffsets(r.Context(), "g", func(uuid.UUID) bool { return true })
 		r.want("offsets", err, statelog.ErrNotAvailable)

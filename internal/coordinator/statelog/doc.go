@@ -10,7 +10,7 @@
 // Lock order: shard.mu, Host.mu, shard.doneMu. An append that waits for room in the log holds its partition's lock.
 //
 // Files without I/O: machine.go (what a coordinator implements), journal.go (appends and held answers), timers.go, topics.go (changes of
-// topics that coordinators are told about), errors.go.
+// topics that coordinators are notified of), errors.go.
 //
 // Other files: host.go (the partitions that this node leads), term.go (one leadership), shard.go (lock and completions), load.go, replay.go
 // (reading the log, and the partition of an id), clean.go, call.go (requests that wait for an answer), options.go, log.go (interface to the log).

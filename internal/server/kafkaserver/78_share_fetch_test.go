@@ -530,7 +530,7 @@ func testShareQuota(t *testing.T) {
 	a.want("0:1-1x1")
 	b.want("") // another connection does not avoid the quota
 	if b.last.ThrottleMillis == 0 {
-		t.Error("a client without records is not told to wait")
+		t.Error("a client without records gets no throttle time")
 	}
 	a.awaits("share fetch", asked, a.last.ThrottleMillis, 3500*time.Millisecond)
 	b.want("0:2-2x1")

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group/assign"
 )
 
-// startGroup lets members join within 2 s, with 10 partitions for each, and heartbeat when they are told to, until the group is stable.
+// startGroup lets members join within 2 s, with 10 partitions for each, and heartbeat at the returned interval, until the group is stable.
 func startGroup(tb testing.TB, members int) (r *rig, took time.Duration, heartbeats int) {
 	r = newRig(tb)
 	r.settings.AssignmentInterval, r.topics["a"] = time.Second, int32(10*members)

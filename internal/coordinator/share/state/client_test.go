@@ -94,7 +94,7 @@ func (c *cluster) publish(internal bool, leaders ...int32) {
 	c.im.Store(im)
 }
 
-// lead gives the partitions new leaders. The old ones are not told.
+// lead gives the partitions new leaders. The old ones are not notified.
 func (c *cluster) lead(leaders ...int32) {
 	c.epoch++
 	for n, id := range leaders {

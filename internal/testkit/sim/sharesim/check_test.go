@@ -17,7 +17,7 @@ type era struct {
 type fate struct {
 	deliveries int16 // by all leaders
 	finished   bool  // a member has accepted or rejected it
-	confirmed  bool  // a member was told that it is done
+	confirmed  bool  // a member has received the confirmation that it is done
 	released   int16 // the highest delivery count whose release was confirmed
 }
 
@@ -146,8 +146,8 @@ func eachOffset(acks []queue.Ack, do func(offset int64, kind int8)) {
 	}
 }
 
-// acknowledged checks the verdict on acknowledgements, and returns what to call when the member is
-// told that they have succeeded.
+// acknowledged checks the verdict on acknowledgements, and returns what to call when the member
+// receives their confirmation.
 func (ob *observer) acknowledged(member string, acks []queue.Ack, err error) (confirmed func()) {
 	w, valid := ob.w, true
 	eachOffset(acks, func(o int64, _ int8) { valid = valid && (o < ob.checkedTo || ob.locks[o].member == member) })
