@@ -39,6 +39,11 @@ const (
 	MethodBatch       Method = 30  // several clients' changes with a ticket, to the controller
 	MethodShareState  Method = 31  // a node to a share coordinator: read or change the state of share partitions
 	MethodSearch      Method = 33  // a leader to all transaction coordinators: find the open transactions of a producer
+	MethodMirrorState Method = 34  // the controller to a node: the progress of the mirror partitions that it leads
+	MethodMirrorStart Method = 35  // the controller to a node: move the log starts of mirror partitions
+	MethodMirrorEvent Method = 36  // a leader of mirror partitions to the controller: halts and cut-over offsets
+	MethodMirrorProbe Method = 37  // the controller to a node: try every broker of a source
+	MethodCopyOffsets Method = 38  // the controller to a coordinator of groups: offsets that a mirror has copied
 	MethodCheckpoint  Method = 40  // a node to all others: its disk has a new checkpoint
 	MethodFound       Method = 240 // and above, to 255: founding
 )

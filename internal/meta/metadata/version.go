@@ -35,6 +35,9 @@ const ConsumerGroupVersion int32 = 4
 // their state.
 const ShareGroupVersion int32 = 4
 
+// MirrorVersion is the first metadata.version with mirrors of other clusters. Earlier builds would let clients write to their topics.
+const MirrorVersion int32 = 4
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

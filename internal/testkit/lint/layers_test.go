@@ -16,7 +16,7 @@ import (
 const module = "github.com/chronik-io/chronik"
 
 // layers lists the folders of internal/, lowest first. A package may import every package of an earlier layer.
-var layers = []string{"leaves", "storage", "meta", "security", "cluster", "coordinator", "server", "tools", "testkit"}
+var layers = []string{"leaves", "storage", "meta", "security", "cluster", "coordinator", "remote", "server", "tools", "testkit"}
 
 // leaves are the packages directly in internal/, which form the lowest layer.
 var leaves = []string{"chronikapi", "config", "platform", "shellword", "textfile", "uuid", "version"}
@@ -86,10 +86,10 @@ var libraries = []struct {
 	{"github.com/twmb/avro", []string{"internal/tools/registry"}},
 	{"github.com/bufbuild/protocompile", []string{"internal/tools/registry"}},
 	{"go.etcd.io/bbolt", []string{"internal/cluster/membership"}},
-	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/remote/mirror/source", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/server/wire", "internal/coordinator/group", "internal/coordinator/txn", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/server/kafkaserver", "internal/tools/metaclient", "internal/tools/cli", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/server/wire", "internal/coordinator/group", "internal/coordinator/txn", "internal/remote/mirror/source", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/remote/mirror/source", "internal/server/kafkaserver", "internal/tools/metaclient", "internal/tools/cli", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 }
 
 type goPackage struct {
