@@ -24,7 +24,11 @@ const (
 	Rollback           int16 = 20012
 	ChangeSecurity     int16 = 20013
 	ElectUnclean       int16 = 20014
-	LastKey            int16 = ElectUnclean
+	CreateMirror       int16 = 20015
+	DescribeMirrors    int16 = 20016
+	ChangeMirror       int16 = 20017
+	CutOverMirror      int16 = 20018
+	LastKey            int16 = CutOverMirror
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -69,6 +73,14 @@ func RequestForKey(key int16) kmsg.Request {
 		return &ChangeSecurityRequest{}
 	case ElectUnclean:
 		return &ElectUncleanRequest{}
+	case CreateMirror:
+		return &CreateMirrorRequest{}
+	case DescribeMirrors:
+		return &DescribeMirrorsRequest{}
+	case ChangeMirror:
+		return &ChangeMirrorRequest{}
+	case CutOverMirror:
+		return &CutOverMirrorRequest{}
 	}
 	return nil
 }
@@ -106,6 +118,14 @@ func Name(key int16) string {
 		return "ChangeSecurity"
 	case ElectUnclean:
 		return "ElectUnclean"
+	case CreateMirror:
+		return "CreateMirror"
+	case DescribeMirrors:
+		return "DescribeMirrors"
+	case ChangeMirror:
+		return "ChangeMirror"
+	case CutOverMirror:
+		return "CutOverMirror"
 	}
 	return kmsg.NameForKey(key)
 }

@@ -1,0 +1,107 @@
+package chronikapi
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The actions of ChangeMirrorRequest.
+const (
+	MirrorPause  = "pause"
+	MirrorResume = "resume"
+	MirrorRecopy = "recopy"
+	MirrorDelete = "delete"
+)
+
+// ChangeMirrorRequest asks the controller to pause, resume or recopy topics of a mirror, or to delete the mirror. It is safe to repeat.
+type ChangeMirrorRequest struct {
+	versioned
+	Action string
+	Mirror string
+	// Topics is empty for all topics of the mirror that are still copied. MirrorRecopy needs topics, and MirrorDelete takes none.
+	Topics []MirrorTopicName
+	// Force makes MirrorResume accept that deleted keys may remain (X8).
+	Force bool
+	// ValidateOnly changes nothing. For MirrorRecopy it returns the ids of the topics, and the offsets that were committed here.
+	ValidateOnly bool
+}
+
+// MirrorTopicName names a topic of a mirror.
+type MirrorTopicName struct {
+	Topic string
+	// ID is the topic's id here. MirrorRecopy needs the one that ValidateOnly has returned, so that a repeated request does not discard
+	// the new copy. The other actions ignore it.
+	ID [16]byte
+}
+
+func (r *ChangeMirrorRequest) fields(w *wire) {
+	w.string(&r.Action)
+	w.string(&r.Mirror)
+	list(w, &r.Topics, func(w *wire, t *MirrorTopicName) {
+		w.string(&t.Topic)
+		w.id(&t.ID)
+	})
+	w.bool(&r.Force)
+	w.bool(&r.ValidateOnly)
+}
+
+// ChangeMirrorResponse is the outcome of a ChangeMirrorRequest. A request changes all of its topics or none.
+type ChangeMirrorResponse struct {
+	versioned
+	ErrorCode    int16
+	ErrorMessage string
+	// Topics are those that the request applies to.
+	Topics []MirrorTopicName
+	// Committed lists the offsets that were committed here, which MirrorRecopy moves to the trash with their topic.
+	Committed []MirrorGroupTopic
+	// HiddenGroups counts the entries that Committed leaves out because the client may not describe their groups.
+	HiddenGroups int32
+}
+
+// MirrorGroupTopic is a group's offsets in one topic.
+type MirrorGroupTopic struct {
+	Group, Topic string
+}
+
+func (r *ChangeMirrorResponse) fields(w *wire) {
+	w.i16(&r.ErrorCode)
+	w.string(&r.ErrorMessage)
+	list(w, &r.Topics, func(w *wire, t *MirrorTopicName) {
+		w.string(&t.Topic)
+		w.id(&t.ID)
+	})
+	list(w, &r.Committed, func(w *wire, c *MirrorGroupTopic) {
+		w.string(&c.Group)
+		w.string(&c.Topic)
+	})
+	w.i32(&r.HiddenGroups)
+}
+
+// Key returns ChangeMirror.
+func (*ChangeMirrorRequest) Key() int16 { return ChangeMirror }
+
+// ResponseKind returns an empty response.
+func (r *ChangeMirrorRequest) ResponseKind() kmsg.Response {
+	return &ChangeMirrorResponse{versioned: r.versioned}
+}
+
+// AppendTo appends the encoded request to b.
+func (r *ChangeMirrorRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a request.
+func (r *ChangeMirrorRequest) ReadFrom(b []byte) error {
+	return readMessage("ChangeMirror request", b, r.Version, r)
+}
+
+// Key returns ChangeMirror.
+func (*ChangeMirrorResponse) Key() int16 { return ChangeMirror }
+
+// RequestKind returns an empty request.
+func (r *ChangeMirrorResponse) RequestKind() kmsg.Request {
+	return &ChangeMirrorRequest{versioned: r.versioned}
+}
+
+// AppendTo appends the encoded response to b.
+func (r *ChangeMirrorResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a response.
+func (r *ChangeMirrorResponse) ReadFrom(b []byte) error {
+	return readMessage("ChangeMirror response", b, r.Version, r)
+}

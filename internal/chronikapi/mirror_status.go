@@ -1,0 +1,209 @@
+package chronikapi
+
+// The states of a topic or partition of a mirror. A topic has the first state in this list that one of its partitions has.
+const (
+	MirrorClosing    = "closing" // between steps 1 and 3 of the cut-over (X14)
+	MirrorHalted     = "halted"
+	MirrorPaused     = "paused"
+	MirrorUnknown    = "unknown" // no leader reports on it, or the leader has not reached the source
+	MirrorCopying    = "copying" // in its first copy
+	MirrorFollowing  = "following"
+	MirrorPromoted   = "promoted"
+	MirrorFailedOver = "failed over"
+)
+
+// Whether a mirror's source answers the controller.
+const (
+	SourceUnknown     = "unknown" // not asked yet, or nothing is copied
+	SourceReachable   = "reachable"
+	SourceUnreachable = "unreachable" // also if it denies access or is another cluster; see SourceError
+)
+
+// The states of a group's offsets (X10).
+const (
+	MirrorGroupEqual     = "equal"          // to those of the source in the last round
+	MirrorGroupBehind    = "behind"         // some are not copied yet, or are capped at the local end
+	MirrorGroupMembers   = "members here"   // not overwritten
+	MirrorGroupCommitted = "committed here" // not overwritten
+)
+
+// MirrorStatus describes a mirror. Numbers that are unknown are None. Texts can come from the source.
+type MirrorStatus struct {
+	Name string
+	// Deleted is set for a mirror that is gone, and whose read-only topics were restored from the trash (X17). Only Name, Topics and
+	// Progress are set then.
+	Deleted         bool
+	Bootstrap       []string
+	SourceClusterID string
+	// Login is set if the nodes log in with a file (X16).
+	Login                        bool
+	TopicPatterns, GroupPatterns []string
+	// StartAt is as in CreateMirrorRequest.
+	StartAt int64
+	// CopiesACLs is false if the mirror never copied ACLs, and after its first cut-over.
+	CopiesACLs bool
+
+	// Source is SourceUnknown, SourceReachable or SourceUnreachable.
+	Source string
+	// SourceError is the last error of a request to the source, until such a request succeeds.
+	SourceError string
+	// SourceAgeMs is the time since the source last answered this controller.
+	SourceAgeMs int64
+	// RoundAgeMs is the time since the last complete round read the groups' offsets (X10), and RoundError is why no later one has ended.
+	RoundAgeMs int64
+	RoundError string
+	// SettingsAgeMs is the time since topics, settings and ACLs were last compared (X11), and SettingsError is why that has failed since.
+	SettingsAgeMs int64
+	SettingsError string
+
+	// Progress sums up the topics in Topics that are still copied.
+	Progress MirrorProgress
+	Topics   []MirrorTopic
+	Groups   []MirrorGroup
+	// GroupCount and EqualGroups count the groups that are copied, and those in state MirrorGroupEqual, whether or not Groups lists them.
+	GroupCount, EqualGroups int64
+	Skipped                 []MirrorSkip
+	// Excluded are the topics that were deleted here, and are not copied again (X17).
+	Excluded []string
+	// ACLDifferences and Warnings are sentences.
+	ACLDifferences, Warnings []string
+	// HiddenTopics counts the topics that the client may not describe, and HiddenHalted their halted partitions.
+	HiddenTopics, HiddenHalted int32
+}
+
+// MirrorProgress is how far the copy of a partition, topic or mirror has come. A sum is None if any of its parts is unknown.
+type MirrorProgress struct {
+	// Lag is the number of offsets that the source had, when it last answered, and that are not committed here.
+	Lag int64
+	// BehindMs is the age of the newest source end that is committed here; the largest for several partitions.
+	BehindMs int64
+	// AgeMs is the time since the source answered with the end from which Lag is computed; the largest for several partitions.
+	AgeMs int64
+	// BytesPerSecond and RecordsPerSecond are the recent rate of the copy.
+	BytesPerSecond, RecordsPerSecond int64
+	// LeftMs is the time until Lag is 0. It is None if the lag is not shrinking.
+	LeftMs int64
+	// SkippedOffsets were removed from the source before they were copied (X5).
+	SkippedOffsets int64
+}
+
+// MirrorTopic describes a topic of a mirror.
+type MirrorTopic struct {
+	Topic     string
+	ID        [16]byte
+	State     string
+	Compacted bool
+	Progress  MirrorProgress
+	// PartitionCount counts all partitions. Halted counts those that are halted (X8), Unverified those that could not be compared with
+	// the source (X7), and Ignored those that rounds do not wait for (X10).
+	PartitionCount, Halted, Unverified, Ignored int32
+	// Error is the first error of a partition that is being retried.
+	Error string
+	// CutOverMs is the time of the cut-over in Unix milliseconds, or None.
+	CutOverMs int64
+	// SourceGrown is how many offsets the source has beyond the cut-over offsets of a promoted topic (X12); None if that is unknown, and
+	// for other topics.
+	SourceGrown int64
+	Partitions  []MirrorPartition
+}
+
+// MirrorPartition describes a partition of a mirror.
+type MirrorPartition struct {
+	Partition, Leader int32
+	State             string
+	// SourceEnd is the source's high watermark, and End the local one.
+	SourceEnd, End      int64
+	Progress            MirrorProgress
+	OpenTransactions    int64
+	Unverified, Ignored bool
+	// Error is why the leader's last fetch has failed.
+	Error string
+	// HaltCode is empty unless the partition is halted. HaltMs is in Unix milliseconds.
+	HaltCode, HaltText string
+	HaltOffset, HaltMs int64
+	// CutOverOffset is None until the partition is writable.
+	CutOverOffset int64
+}
+
+// MirrorGroup describes the copied offsets of a group.
+type MirrorGroup struct {
+	Group string
+	State string
+}
+
+func mirrorStatusFields(w *wire, m *MirrorStatus) {
+	w.string(&m.Name)
+	w.bool(&m.Deleted)
+	list(w, &m.Bootstrap, (*wire).string)
+	w.string(&m.SourceClusterID)
+	w.bool(&m.Login)
+	list(w, &m.TopicPatterns, (*wire).string)
+	list(w, &m.GroupPatterns, (*wire).string)
+	w.i64(&m.StartAt)
+	w.bool(&m.CopiesACLs)
+	w.string(&m.Source)
+	w.string(&m.SourceError)
+	w.i64(&m.SourceAgeMs)
+	w.i64(&m.RoundAgeMs)
+	w.string(&m.RoundError)
+	w.i64(&m.SettingsAgeMs)
+	w.string(&m.SettingsError)
+	m.Progress.fields(w)
+	list(w, &m.Topics, mirrorTopicFields)
+	list(w, &m.Groups, func(w *wire, g *MirrorGroup) {
+		w.string(&g.Group)
+		w.string(&g.State)
+	})
+	w.i64(&m.GroupCount)
+	w.i64(&m.EqualGroups)
+	list(w, &m.Skipped, mirrorSkipFields)
+	list(w, &m.Excluded, (*wire).string)
+	list(w, &m.ACLDifferences, (*wire).string)
+	list(w, &m.Warnings, (*wire).string)
+	w.i32(&m.HiddenTopics)
+	w.i32(&m.HiddenHalted)
+}
+
+func (p *MirrorProgress) fields(w *wire) {
+	w.i64(&p.Lag)
+	w.i64(&p.BehindMs)
+	w.i64(&p.AgeMs)
+	w.i64(&p.BytesPerSecond)
+	w.i64(&p.RecordsPerSecond)
+	w.i64(&p.LeftMs)
+	w.i64(&p.SkippedOffsets)
+}
+
+func mirrorTopicFields(w *wire, t *MirrorTopic) {
+	w.string(&t.Topic)
+	w.id(&t.ID)
+	w.string(&t.State)
+	w.bool(&t.Compacted)
+	t.Progress.fields(w)
+	w.i32(&t.PartitionCount)
+	w.i32(&t.Halted)
+	w.i32(&t.Unverified)
+	w.i32(&t.Ignored)
+	w.string(&t.Error)
+	w.i64(&t.CutOverMs)
+	w.i64(&t.SourceGrown)
+	list(w, &t.Partitions, mirrorPartitionFields)
+}
+
+func mirrorPartitionFields(w *wire, p *MirrorPartition) {
+	w.i32(&p.Partition)
+	w.i32(&p.Leader)
+	w.string(&p.State)
+	w.i64(&p.SourceEnd)
+	w.i64(&p.End)
+	p.Progress.fields(w)
+	w.i64(&p.OpenTransactions)
+	w.bool(&p.Unverified)
+	w.bool(&p.Ignored)
+	w.string(&p.Error)
+	w.string(&p.HaltCode)
+	w.string(&p.HaltText)
+	w.i64(&p.HaltOffset)
+	w.i64(&p.HaltMs)
+	w.i64(&p.CutOverOffset)
+}
