@@ -115,25 +115,7 @@ suite_python() {
   [ -z "${CHRONIK_NODES:-}" ] || "$work/python-newest/bin/python" python/test_killed.py
 }
 
-# dependencies DIR GROUP:ARTIFACT:VERSION...: loads jars and what they need, and a quiet configuration for their logs.
-dependencies() {
-  local dir=$1 group artifact version
-  shift
-  [ ! -f "$dir/complete" ] || return 0
-  "$root/scripts/need.sh" mvn=maven
-  {
-    echo '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
-    echo '<groupId>chronik</groupId><artifactId>clients</artifactId><version>1</version><dependencies>'
-    for a in "$@"; do
-      IFS=: read -r group artifact version <<<"$a"
-      echo "<dependency><groupId>$group</groupId><artifactId>$artifact</artifactId><version>$version</version></dependency>"
-    done
-    echo '</dependencies></project>'
-  } >"$work/pom.xml"
-  (cd "$work" && mvn -q -B dependency:copy-dependencies -DoutputDirectory="$dir" >/dev/null)
-  printf 'status=error\nrootLogger.level=error\nrootLogger.appenderRef.s.ref=S\nappender.s.type=Console\nappender.s.target=SYSTEM_ERR\nappender.s.name=S\nappender.s.layout.type=PatternLayout\nappender.s.layout.pattern=%%d %%p %%c %%m%%n\n' >"$dir/log4j2.properties"
-  touch "$dir/complete"
-}
+dependencies() { "$root/scripts/need-jars.sh" "$@"; }
 
 jars() {
   libs=$work/libs-$kafka
