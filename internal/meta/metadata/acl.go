@@ -141,6 +141,8 @@ type ACLSet struct {
 	ACLPattern
 	// Entries are sorted and distinct.
 	Entries []ACLEntry `json:"entries"`
+	// Copied are those of Entries that mirrors created, in the same order.
+	Copied []CopiedACL `json:"copied,omitempty"`
 
 	hash Hash
 }

@@ -37,6 +37,8 @@ type Delta struct {
 	Nodes                        []int32
 	Cluster, Voters, ProducerIDs bool
 	Operations, ACLs             bool
+	// Mirrors is set if a mirror or one of its marks changed. If Topic.Mirror changes, all partitions of the topic are in Partitions.
+	Mirrors bool
 	// Users are the names of added, removed and changed users, ascending.
 	Users []string
 }
@@ -44,7 +46,7 @@ type Delta struct {
 // Empty reports whether the delta contains no change.
 func (d *Delta) Empty() bool {
 	return len(d.TopicsDeleted)+len(d.TopicsCreated)+len(d.Partitions)+len(d.Configs)+len(d.Brokers)+len(d.Nodes)+len(d.Users) == 0 &&
-		!d.Cluster && !d.Voters && !d.ProducerIDs && !d.Operations && !d.ACLs
+		!d.Cluster && !d.Voters && !d.ProducerIDs && !d.Operations && !d.ACLs && !d.Mirrors
 }
 
 // Apply returns the image after one entry, and leaves im unchanged. Its cost depends only on the size of the change. The error wraps

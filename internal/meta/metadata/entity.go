@@ -106,6 +106,8 @@ type Partition struct {
 	Added []int32 `json:"added,omitempty"`
 	// Planned is set if the reassignment in progress was started by an operation rather than by a user.
 	Planned bool `json:"planned,omitempty"`
+	// Mirror is nil unless a mirror created the partition.
+	Mirror *PartitionMirror `json:"mirror,omitempty"`
 
 	hash Hash
 }
@@ -174,6 +176,9 @@ type Topic struct {
 	// spent there in total, which does not count for the retention of records from before RestoredMs (B9).
 	RestoredMs int64
 	PausedMs   int64
+
+	// Mirror is nil unless a mirror created the topic.
+	Mirror *TopicMirror
 
 	hash Hash
 }

@@ -18,6 +18,7 @@ type Image struct {
 	voters      *voterSet
 	producerIDs *producerIDs
 	operations  []*Operation // ascending ids
+	mirrors     []*Mirror    // by name
 
 	topics     *iradix.Tree[*Topic]          // by name
 	topicIDs   *iradix.Tree[*Topic]          // by topic id
@@ -28,6 +29,7 @@ type Image struct {
 	configs    *iradix.Tree[*configResource] // by entity key
 	acls       *iradix.Tree[*ACLSet]         // by entity key
 	users      *iradix.Tree[*User]           // by name
+	marks      *iradix.Tree[*MirrorMark]     // by entity key
 
 	partitionCount int
 	quotaCount     int // entities with quotas
@@ -50,6 +52,7 @@ var emptyImage = &Image{
 	configs:     iradix.New[*configResource](),
 	acls:        iradix.New[*ACLSet](),
 	users:       iradix.New[*User](),
+	marks:       iradix.New[*MirrorMark](),
 }
 
 // Empty returns the image before the first event: no cluster, offset -1.
