@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -15,6 +16,8 @@ const (
 	None = -1
 	// ReservedProducerID is the producer of the ABORT markers that end no transaction (X4). No cluster counts its producers that far.
 	ReservedProducerID = math.MaxInt64
+	// OwnCoordinatorEpoch tells the markers that a mirror writes itself from those of coordinators.
+	OwnCoordinatorEpoch = -2
 	// MissingMs is how long the source may lack the partition before the copier halts (X8).
 	MissingMs = 60_000
 )
@@ -26,12 +29,17 @@ type Log interface {
 	HighWatermark() int64
 	// Open returns the transactions that have no marker below End, in the order of their first offsets.
 	Open() []Transaction
-	// Read returns the first batch that is not a gap and ends at or after from, committed or not, or nothing if there is none. More
-	// batches may follow it. from is at least Start and below End.
-	Read(from int64) ([]byte, error)
-	// Append appends consecutive batches that begin at End, and gives them the local leader epoch (X2). Their checksums are verified. An empty
-	// one is a gap, for which the verbatim point is raised (X4). It may change the bytes but not keep them, and may fail after some batches.
+	// FirstOffset returns where the first batch that is not a gap begins, or End if there is none.
+	FirstOffset() (int64, error)
+	// BatchBefore returns the last batch that is not a gap and ends below offset, committed or not; nil if there is none.
+	BatchBefore(offset int64) ([]byte, error)
+	// Append appends consecutive batches that begin at End, and gives them the local leader epoch (X2). It may change the bytes but not keep
+	// them, and may fail after some batches.
 	Append(batches []byte) error
+	// AppendGap makes the offsets from End to an offset above it a gap (X4).
+	AppendGap(to int64) error
+	// AppendAbort appends an ABORT marker whose coordinator epoch is OwnCoordinatorEpoch.
+	AppendAbort(producerID int64, producerEpoch int16, timestampMs int64) error
 	// AdvanceStart moves the log start to an offset that is at most the high watermark.
 	AdvanceStart(offset int64) error
 }
@@ -54,13 +62,21 @@ type Config struct {
 	FirstCopy bool
 	// SinceMs is the time from which X8 counts: the hourly record, or else any time before the first fetch, such as the topic's creation.
 	SinceMs int64
-	// ForcedMs is the time of the last accepted resume --force; 0 for none. It lasts until the partition has caught up.
-	ForcedMs int64
+	// Forced is set if resume --force has accepted that deleted keys may remain (X8).
+	Forced bool
 	// MaxBatchBytes is the size of the largest batch that the log takes.
 	MaxBatchBytes int
 
 	Compacted         bool  // cleanup.policy has compact
 	DeleteRetentionMs int64 // delete.retention.ms
+}
+
+// ConfigOf returns the configuration for partition n of a topic that a mirror is copying. The caller adds what the log knows: MaxBatchBytes,
+// Compacted and DeleteRetentionMs.
+func ConfigOf(im *metadata.Image, t *metadata.Topic, n int32) Config {
+	m, p := im.MirrorOf(t), t.Partition(n)
+	return Config{ClusterID: m.SourceClusterID, TopicID: t.Mirror.SourceID, StartAtMs: m.StartMs, FirstCopy: p.LeaderEpoch == p.Mirror.FirstEpoch,
+		SinceMs: im.MirrorCaughtUpMs(t), Forced: p.Mirror.Forced}
 }
 
 // Kind is the kind of a request.
@@ -112,25 +128,9 @@ type Response struct {
 	Batches       []byte // may end with a part of a batch; Log.Append may change them
 }
 
-// Reason is why a copier has halted (X8).
-type Reason uint8
-
-// The reasons for a halt.
-const (
-	Differs      Reason = iota + 1 // the source has other records
-	Shorter                        // the source's log ends below the local one
-	OtherCluster                   // the source's addresses lead to another cluster
-	Recreated                      // the source's topic has another id
-	Missing                        // the source has lacked the partition for MissingMs
-	OldFormat                      // message format 0 or 1
-	TooLarge                       // a batch is larger than Config.MaxBatchBytes
-	Damaged                        // the source keeps sending a damaged batch
-	Cleaned                        // a tombstone or a marker may have been missed
-)
-
 // Halt says why and where a copier has halted.
 type Halt struct {
-	Reason Reason
+	Code   metadata.HaltCode
 	Offset int64
 	Text   string // a clause without the partition's name; it contains nothing that the source has sent except numbers
 }

@@ -3,8 +3,8 @@ package copier
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -14,13 +14,11 @@ const (
 	lengthEnd      = 12
 	positionMagic  = 16
 
-	// maxOffset limits the offsets that are accepted, and thus the batches that a gap needs. A million records a second take two years to
-	// get there.
-	maxOffset = 1 << 46
+	// maxOffset limits the offsets that are accepted, and thus the batches that a gap needs. A million records a second take half a year
+	// to get there.
+	maxOffset = 1 << 44
 	// maxDamaged is how many damaged responses in a row halt the copier.
 	maxDamaged = 3
-	// ownCoordinator is the coordinator epoch of the markers that a mirror writes itself. No coordinator has it.
-	ownCoordinator = -2
 )
 
 // batch returns the verified batch at the start of b. Its Bytes are nil if there is no whole batch, or if the copier has halted. A fault
@@ -45,9 +43,9 @@ func (c *Copier) batch(b []byte, first bool) (recordbatch.Batch, error) {
 	switch {
 	case !first:
 	case old:
-		c.stop(OldFormat, at, "the source has message format %d at offset %d, and only format 2 can be copied", b[positionMagic], at)
+		c.stop(metadata.HaltOldFormat, at, "the source has message format %d at offset %d, and only format 2 can be copied", b[positionMagic], at)
 	case size > int64(c.cfg.MaxBatchBytes):
-		c.stop(TooLarge, at, "the batch at offset %d has %d bytes, and this cluster stores at most %d", at, size, c.cfg.MaxBatchBytes)
+		c.stop(metadata.HaltTooLarge, at, "the batch at offset %d has %d bytes, and this cluster stores at most %d", at, size, c.cfg.MaxBatchBytes)
 	case fault != nil:
 		return none, c.noteDamage(at, fault)
 	default:
@@ -58,7 +56,7 @@ func (c *Copier) batch(b []byte, first bool) (recordbatch.Batch, error) {
 
 func (c *Copier) noteDamage(at int64, fault error) error {
 	if c.damaged++; c.damaged >= maxDamaged {
-		c.stop(Damaged, at, "the source's batch at offset %d is damaged: %v", at, fault)
+		c.stop(metadata.HaltCorrupt, at, "the source's batch at offset %d is damaged: %v", at, fault)
 	}
 	return fmt.Errorf("%w at offset %d: %w", ErrDamaged, at, fault)
 }
@@ -151,9 +149,9 @@ func (c *Copier) appendCopied(batches []byte) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	before := c.log.End()
+	from := c.log.End()
 	err := c.log.Append(batches)
-	taken := recordbatch.Select(batches, before, c.log.End(), len(batches))
+	taken := recordbatch.Select(batches, from, c.log.End(), len(batches))
 	c.status.Bytes += int64(len(taken.Bytes))
 	c.status.Records += taken.Records
 	return err
@@ -171,31 +169,20 @@ func (c *Copier) fill(to int64, endsLog bool, timestampMs int64) error {
 }
 
 func appendGaps(log Log, to int64) error {
-	var gaps []byte
-	for from := log.End(); from < to; from += math.MaxInt32 {
-		gaps = recordbatch.AppendGap(gaps, from, min(to, from+math.MaxInt32)-1, -1)
-	}
-	if len(gaps) == 0 {
+	if to <= log.End() {
 		return nil
 	}
-	return log.Append(gaps)
+	return log.AppendGap(to)
 }
 
 // appendAborts appends an ABORT marker for each transaction.
 func appendAborts(log Log, open []Transaction, timestampMs int64) error {
-	var markers []byte
-	for i, t := range open {
-		m, err := recordbatch.BuildMarker(t.ProducerID, t.ProducerEpoch, recordbatch.Marker{CoordinatorEpoch: ownCoordinator, Started: -1}, timestampMs)
-		if err != nil {
+	for _, t := range open {
+		if err := log.AppendAbort(t.ProducerID, t.ProducerEpoch, timestampMs); err != nil {
 			return err
 		}
-		recordbatch.PatchBaseOffset(m, log.End()+int64(i))
-		markers = append(markers, m...)
 	}
-	if len(markers) == 0 {
-		return nil
-	}
-	return log.Append(markers)
+	return nil
 }
 
 // appendPart appends the records that a batch has from the local end on. That happens if an earlier leader has filled offsets that the source
@@ -211,7 +198,7 @@ func (c *Copier) appendPart(b *recordbatch.Batch) error {
 			err = recordbatch.ErrRecords
 		}
 		if err != nil {
-			c.stop(Damaged, next, "the source's batch at offset %d is damaged: %v", next, err)
+			c.stop(metadata.HaltCorrupt, next, "the source's batch at offset %d is damaged: %v", next, err)
 			return nil
 		}
 		if r.Offset < next {

@@ -1,6 +1,10 @@
 package copier
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
 
 // maxEnds limits the ends of the source that wait to be committed here.
 const maxEnds = 32
@@ -10,8 +14,7 @@ type sample struct{ offset, ms int64 }
 
 // behind is what a copier remembers to tell how far behind it is, and what it may therefore have missed (X8).
 type behind struct {
-	ends   []sample // ends of the source that are not committed here, in rising order
-	forced bool     // resume --force is in effect
+	ends []sample // ends of the source that are not committed here, in rising order
 	// Local ends, with the time of a fetch: what lies above was on the source at that time or later. The last is the current response's.
 	fetches [3]sample
 }
@@ -39,7 +42,7 @@ func (b *behind) observe(end, ms int64) {
 }
 
 // committed takes the ends of the source that the local high watermark has reached.
-func (c *Copier) committed(hw, nowMs int64) {
+func (c *Copier) committed(hw int64) {
 	b := &c.behind
 	n := 0
 	for n < len(b.ends) && b.ends[n].offset <= hw {
@@ -51,9 +54,6 @@ func (c *Copier) committed(hw, nowMs int64) {
 	ms := b.ends[n-1].ms
 	b.ends = slices.Delete(b.ends, 0, n)
 	c.status.CaughtUpMs, c.status.SinceMs, c.status.FirstCopy = ms, max(c.status.SinceMs, ms), false
-	if nowMs-ms <= c.cfg.DeleteRetentionMs {
-		b.forced = false
-	}
 }
 
 // fetching notes that a response is about to be appended at end.
@@ -75,10 +75,10 @@ func (c *Copier) mayMiss(offset, nowMs int64) bool {
 	open := c.log.Open()
 	switch {
 	case len(open) > 0 && open[0].FirstOffset < c.recentlyFetched(nowMs):
-		c.stop(Cleaned, offset, "the source has compacted records at offset %d while the copy was more than delete.retention.ms behind, "+
+		c.stop(metadata.HaltMarker, offset, "the source has compacted records at offset %d while the copy was more than delete.retention.ms behind, "+
 			"and the marker of the transaction at offset %d may be among them", offset, open[0].FirstOffset)
-	case !c.behind.forced:
-		c.stop(Cleaned, offset, "the source has compacted records at offset %d while the copy was more than delete.retention.ms behind, "+
+	case !c.cfg.Forced:
+		c.stop(metadata.HaltTombstones, offset, "the source has compacted records at offset %d while the copy was more than delete.retention.ms behind, "+
 			"so deleted keys may remain here", offset)
 	}
 	return c.halt == nil

@@ -7,11 +7,11 @@ func Close(log Log, nowMs int64) (cutOver int64, err error) {
 	open := log.Open()
 	if len(open) == 0 && log.End() > log.Start() {
 		// The copy may have stopped right after a gap. Readers would not reach the end then (X4).
-		last, err := read(log, log.End()-1)
+		last, err := before(log, log.End())
 		if err != nil {
 			return None, err
 		}
-		if last.Bytes == nil {
+		if last.Bytes == nil || last.LastOffset() < log.End()-1 {
 			open = []Transaction{{ProducerID: ReservedProducerID}}
 		}
 	}

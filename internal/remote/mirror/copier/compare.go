@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -14,28 +15,17 @@ import (
 // span is the offsets [base, end) of a batch.
 type span struct{ base, end int64 }
 
-// read returns the first local batch that ends at or after from. Its Bytes are nil if there is none.
-func read(log Log, from int64) (recordbatch.Batch, error) {
-	if from = max(from, log.Start()); from >= log.End() {
+// before returns the last local batch that ends below an offset. Its Bytes are nil if there is none.
+func before(log Log, offset int64) (recordbatch.Batch, error) {
+	bytes, err := log.BatchBefore(min(offset, log.End()))
+	if err != nil {
+		return recordbatch.Batch{}, fmt.Errorf("read the copy below offset %d: %w", offset, err)
+	}
+	if len(bytes) == 0 {
 		return recordbatch.Batch{}, nil
 	}
-	bytes, err := log.Read(from)
-	if err != nil {
-		return recordbatch.Batch{}, fmt.Errorf("read the copy at offset %d: %w", from, err)
-	}
-	for b, err := range recordbatch.Batches(bytes) {
-		return b, err
-	}
-	return recordbatch.Batch{}, nil
-}
-
-// firstOffset returns where the first batch of a log begins, or the end if there is none.
-func firstOffset(log Log) (int64, error) {
-	b, err := read(log, 0)
-	if b.Bytes == nil {
-		return log.End(), err
-	}
-	return b.BaseOffset, nil
+	h, err := recordbatch.ParseHeader(bytes)
+	return recordbatch.Batch{Header: h, Bytes: bytes}, err
 }
 
 // own reports whether a mirror has written the batch: this one, or one that it copies.
@@ -44,13 +34,13 @@ func own(b *recordbatch.Batch) bool {
 		return false
 	}
 	m, err := recordbatch.ParseMarker(b.Bytes)
-	return err == nil && m.CoordinatorEpoch == ownCoordinator
+	return err == nil && m.CoordinatorEpoch == OwnCoordinatorEpoch
 }
 
 // lastCopied returns the last batch that is neither a gap nor a mirror's own marker; zero if there is none.
 func lastCopied(log Log) (span, error) {
 	for below := log.End(); ; {
-		b, err := lastBelow(log, below)
+		b, err := before(log, below)
 		if err != nil || b.Bytes == nil {
 			return span{}, err
 		}
@@ -59,23 +49,6 @@ func lastCopied(log Log) (span, error) {
 		}
 		below = b.BaseOffset
 	}
-}
-
-// lastBelow returns the last batch that begins below an offset. That takes one read, or a binary search if a gap is in the way.
-func lastBelow(log Log, below int64) (last recordbatch.Batch, err error) {
-	low, high := log.Start(), below // a later batch than last can only end in [low, high)
-	for from := high - 1; low < high; from = low + (high-low)/2 {
-		b, err := read(log, from)
-		if err != nil {
-			return recordbatch.Batch{}, err
-		}
-		if b.Bytes != nil && b.BaseOffset < below {
-			last, low = b, b.LastOffset()+1
-		} else {
-			high = from
-		}
-	}
-	return last, nil
 }
 
 // compare handles the response for the last copied batch. It enters copying if nothing differs.
@@ -104,18 +77,18 @@ func (c *Copier) compareWithLog(theirs *recordbatch.Batch) (common int, err erro
 	if !copyable(theirs) {
 		return 0, nil
 	}
-	for from := theirs.BaseOffset; from <= theirs.LastOffset(); {
-		ours, err := read(c.log, from)
-		if err != nil || ours.Bytes == nil || ours.BaseOffset > theirs.LastOffset() {
+	for below := theirs.LastOffset() + 1; below > theirs.BaseOffset; {
+		ours, err := before(c.log, below)
+		if err != nil || ours.Bytes == nil || ours.LastOffset() < theirs.BaseOffset {
 			return common, err
 		}
-		from = ours.LastOffset() + 1
+		below = ours.BaseOffset
 		if own(&ours) {
 			continue
 		}
 		n, differsAt := compareBatches(&ours, theirs)
 		if differsAt != None {
-			c.stop(Differs, differsAt, "the source has another record at offset %d", differsAt)
+			c.stop(metadata.HaltDiffers, differsAt, "the source has another record at offset %d", differsAt)
 			return common, nil
 		}
 		common += n

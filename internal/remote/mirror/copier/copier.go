@@ -3,6 +3,7 @@ package copier
 import (
 	"fmt"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -59,7 +60,7 @@ type Copier struct {
 
 // New returns the copier for a log that this node has begun to lead.
 func New(cfg Config, log Log) *Copier {
-	return &Copier{cfg: cfg, log: log, missingSince: None, leadingGap: None, behind: behind{forced: cfg.ForcedMs > 0 && cfg.ForcedMs >= cfg.SinceMs},
+	return &Copier{cfg: cfg, log: log, missingSince: None, leadingGap: None,
 		status: Status{SourceStart: None, SourceEnd: None, SourceMs: None, CaughtUpMs: None, SinceMs: cfg.SinceMs, FirstCopy: cfg.FirstCopy}}
 }
 
@@ -112,25 +113,25 @@ func (c *Copier) enter(s step) {
 	c.generation++
 }
 
-func (c *Copier) stop(reason Reason, offset int64, format string, args ...any) {
-	c.halt = &Halt{Reason: reason, Offset: offset, Text: fmt.Sprintf(format, args...)}
+func (c *Copier) stop(code metadata.HaltCode, offset int64, format string, args ...any) {
+	c.halt = &Halt{Code: code, Offset: offset, Text: fmt.Sprintf(format, args...)}
 }
 
-// Described takes the source's metadata, whether or not the copier has asked for it. It returns the errors of Log.Read.
+// Described takes the source's metadata, whether or not the copier has asked for it. It returns the errors of the log.
 func (c *Copier) Described(s Source, nowMs int64) error {
 	switch {
 	case c.halt != nil:
 	case c.cfg.ClusterID != "" && s.ClusterID != c.cfg.ClusterID:
-		c.stop(OtherCluster, c.log.End(), "the source's addresses lead to another cluster")
+		c.stop(metadata.HaltOtherCluster, c.log.End(), "the source's addresses lead to another cluster")
 	case s.Missing:
 		c.described = false
 		if c.missingSince == None {
 			c.missingSince = nowMs
 		} else if nowMs-c.missingSince >= MissingMs {
-			c.stop(Missing, c.log.End(), "the partition has been missing on the source for a minute")
+			c.stop(metadata.HaltMissing, c.log.End(), "the partition has been missing on the source for a minute")
 		}
 	case c.cfg.TopicID != (uuid.UUID{}) && s.TopicID != (uuid.UUID{}) && s.TopicID != c.cfg.TopicID:
-		c.stop(Recreated, c.log.End(), "the topic was deleted and created again on the source")
+		c.stop(metadata.HaltRecreated, c.log.End(), "the topic was deleted and created again on the source")
 	case !c.described || s.LeaderEpoch != c.sourceEpoch:
 		c.missingSince, c.sourceEpoch = None, s.LeaderEpoch
 		return c.restart()
@@ -149,7 +150,7 @@ func (c *Copier) restart() error {
 	c.described, c.connected = false, false
 	last, err := lastCopied(c.log)
 	if err == nil && c.leadingGap == None {
-		c.leadingGap, err = firstOffset(c.log)
+		c.leadingGap, err = c.log.FirstOffset()
 	}
 	if err != nil {
 		return err
@@ -242,7 +243,7 @@ func (c *Copier) startIs(start int64) {
 	end := c.log.End()
 	c.status.SourceStart = start
 	if start <= c.refused {
-		c.stop(Shorter, end, "the source's log ends below offset %d", max(c.refused, end))
+		c.stop(metadata.HaltShorter, end, "the source's log ends below offset %d", max(c.refused, end))
 		return
 	}
 	if c.refusedIn == comparing || c.refusedIn == probing {
@@ -259,7 +260,7 @@ func (c *Copier) startIs(start int64) {
 // Tick does what has become possible because more of the log is committed. It returns the errors of Log.AdvanceStart.
 func (c *Copier) Tick(nowMs int64) error {
 	hw := c.log.HighWatermark()
-	c.committed(hw, nowMs)
+	c.committed(hw)
 	if c.nextStart > c.log.Start() && hw >= c.startAfter {
 		return c.log.AdvanceStart(c.nextStart)
 	}
