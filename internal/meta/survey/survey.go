@@ -32,6 +32,7 @@ const (
 	Entry      Subject = "entry"      // EntryHash
 	Operations Subject = "operations" // Operations; only the controller answers
 	Trash      Subject = "trash"      // TrashBytes; only the controller answers
+	Mirrors    Subject = "mirrors"    // Mirrors; only the controller answers
 )
 
 // Question asks a node about one subject.
@@ -65,6 +66,8 @@ type Answer struct {
 	Operations []byte `json:"operations,omitempty"`
 	// TrashBytes is the size of all replicas of the topics in the trash.
 	TrashBytes int64 `json:"trashBytes,omitempty"`
+	// Mirrors is an encoded chronikapi.DescribeMirrorsResponse of version 0.
+	Mirrors []byte `json:"mirrors,omitempty"`
 }
 
 // Member is a node of the metadata log.
