@@ -1,0 +1,90 @@
+package round
+
+import "fmt"
+
+// delay is what a Machine remembers of a partition from one round to the next.
+type delay struct {
+	delaying bool
+	sinceMs  int64
+	late     bool
+	end      int64 // the source's, in the latest round
+}
+
+// delayed records that the partition holds up a round.
+func (d *delay) delayed(nowMs, lateMs int64) {
+	if !d.delaying {
+		d.delaying, d.sinceMs = true, nowMs
+	}
+	d.late = nowMs-d.sinceMs >= lateMs
+}
+
+// reason decides whether a round that begins waits for the partition. A late one has caught up when it has all that the round before has
+// read: a busy partition never has what a round has just read.
+func (p *partition) reason() Reason {
+	if p.Halted || p.Paused || p.late && p.Reported && p.delay.end != unknown && p.Stable >= p.delay.end {
+		*p.delay = delay{end: unknown}
+	}
+	switch {
+	case p.Halted:
+		return Halted
+	case p.Paused:
+		return Paused
+	case p.Reported && p.FirstCopy:
+		return FirstCopy
+	case p.late:
+		return Late
+	}
+	return Awaited
+}
+
+// Progress takes the current state of the mirror's partitions. The step stays Wait until the round can write, or has to end.
+func (m *Machine) Progress(nowMs int64, partitions []Partition) {
+	r := m.current
+	present := r.update(partitions)
+	var waiting []Name
+	var dropped error
+	for i := range r.partitions {
+		p := &r.partitions[i]
+		if !present[i] {
+			p.Halted = true // deleted, copied again or cut over
+		}
+		if p.skip != Awaited || p.reached {
+			continue
+		}
+		if p.reached = present[i] && p.Reported && p.Stable >= p.end; p.reached {
+			p.delaying, p.late = false, false
+			continue
+		}
+		p.delayed(nowMs, m.o.LateMs)
+		waiting = append(waiting, p.Name)
+		if dropped == nil && (r.last || p.late || p.Halted || p.Paused || p.Reported && p.FirstCopy) {
+			dropped = fmt.Errorf("%s has not reached the source's end, offset %d", p.Name, p.end)
+		}
+	}
+	if !r.last {
+		m.status.Waiting = waiting
+	}
+	if dropped != nil {
+		m.finish(dropped)
+	} else if len(waiting) == 0 {
+		m.advance()
+	}
+}
+
+// update takes the state of the partitions, and reports which of the round's are among them.
+func (r *round) update(partitions []Partition) (present []bool) {
+	present = make([]bool, len(r.partitions))
+	for _, now := range partitions {
+		i, ok := r.byName[now.Name]
+		if !ok || r.partitions[i].TopicID != now.TopicID {
+			continue
+		}
+		p := &r.partitions[i]
+		if present[i] = true; p.reached { // a new leader may report less than was committed
+			p.Halted, p.Paused = now.Halted, now.Paused
+		} else {
+			p.Partition = now
+		}
+	}
+	return present
+}
