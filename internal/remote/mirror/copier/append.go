@@ -61,6 +61,22 @@ func (c *Copier) noteDamage(at int64, fault error) error {
 	return fmt.Errorf("%w at offset %d: %w", ErrDamaged, at, fault)
 }
 
+// checkOrder checks that the batches of a response for an offset ascend from there. No checksum covers their base offsets, and a wrong one
+// would pass for a gap.
+func checkOrder(batches []byte, offset int64) error {
+	next := int64(0)
+	for b, err := range recordbatch.Batches(batches) {
+		if err != nil { // a partial batch, or one that Copier.batch rejects
+			break
+		}
+		if b.BaseOffset < next || b.LastOffset() < offset {
+			return fmt.Errorf("offsets %d to %d are out of order", b.BaseOffset, b.LastOffset())
+		}
+		next = b.LastOffset() + 1
+	}
+	return nil
+}
+
 // verify checks the checksum and the framing of the batch at the start of b (X2). It decompresses nothing.
 func verify(b []byte) (recordbatch.Header, error) {
 	h, err := recordbatch.VerifyCRC(b)

@@ -183,6 +183,9 @@ func (c *Copier) Fetched(r Request, res Response, nowMs int64) error {
 		c.enter(listingStart)
 		return nil
 	}
+	if err := checkOrder(res.Batches, r.Offset); err != nil {
+		return c.noteDamage(r.Offset, err)
+	}
 	c.status.SourceStart, c.status.SourceEnd, c.status.SourceMs = res.LogStart, res.HighWatermark, res.SentMs
 	err := c.take(&res, nowMs)
 	if c.step == copying && c.halt == nil {
