@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/ctl/group"
 	"github.com/chronik-io/chronik/internal/tools/ctl/history"
+	"github.com/chronik-io/chronik/internal/tools/ctl/mirror"
 	"github.com/chronik-io/chronik/internal/tools/ctl/profile"
 	"github.com/chronik-io/chronik/internal/tools/ctl/records"
 	"github.com/chronik-io/chronik/internal/tools/ctl/security"
@@ -36,5 +37,6 @@ func build(app *cli.App, root *cobra.Command) {
 	root.AddCommand(cluster.NewStatusCommand(app), servertool.NewClusterCommand(app), topic.NewCommand(app), topic.NewPartitionCommand(app), group.NewCommand(app),
 		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
 		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
-		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app))
+		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app),
+		mirror.NewCommand(app))
 }

@@ -30,6 +30,8 @@ type Facts struct {
 	Later []*chronikapi.NodeInfoResponse
 	// Transactions are those that have been open for longer than LongTransaction.
 	Transactions []OpenTransaction
+	// Mirrors is nil if the cluster has none, or does not report them.
+	Mirrors []Mirror
 	// Trash is the size of the deleted topics that can be restored, of all replicas together. It is read only if a disk is nearly full.
 	Trash struct {
 		Topics int

@@ -57,6 +57,14 @@ const (
 	OperationBlocked Code = "operation-blocked" // it cannot be completed as the cluster is now
 	OperationStalled Code = "operation-stalled" // some of its partitions make no progress
 	MoveStalled      Code = "move-stalled"      // a reassignment adds a replica on a node that is down
+
+	MirrorHalted            Code = "mirror-halted"
+	MirrorSourceUnreachable Code = "mirror-source-unreachable" // also if it denies access
+	MirrorBehind            Code = "mirror-behind"
+	MirrorOffsetsStale      Code = "mirror-offsets-stale"
+	MirrorSettingsStale     Code = "mirror-settings-stale"
+	MirrorCutOverStuck      Code = "mirror-cut-over-stuck"
+	MirrorSourceGrew        Code = "mirror-source-grew" // after a promotion
 )
 
 // Finding is one reason for a verdict. A finding of severity Healthy is a note, such as why the cluster tolerates no failure.
@@ -78,6 +86,9 @@ type Finding struct {
 
 	// Cause is why a node that runs only half works: one of chronikapi's causes of a Trouble, or empty.
 	Cause string `json:"cause,omitempty"`
+
+	// Mirror is the name of the mirror that the finding is about.
+	Mirror string `json:"mirror,omitempty"`
 
 	// Missing is how many of Nodes have to return for a quorum (NoQuorum).
 	Missing int `json:"-"`

@@ -35,6 +35,7 @@ func Judge(f *Facts) *Status {
 	s.judgeOperations(f)
 	s.judgeMoves(f)
 	s.judgeTransactions(f)
+	s.judgeMirrors(f)
 	s.judgeUnlisted(f)
 	s.judgeUpgrade(f)
 	s.judgeView(f)

@@ -25,6 +25,8 @@ type Status struct {
 	// Partitions are those that the user may describe, without the metadata log's, by topic and number. Hidden are the others.
 	Partitions []Partition `json:"-"`
 	Hidden     []Partition `json:"-"`
+	// Mirrors is nil if the cluster has none, or does not report them.
+	Mirrors []Mirror `json:"-"`
 	// Gap is set if there may be further partitions.
 	Gap *Gap `json:"-"`
 }

@@ -141,6 +141,14 @@ func absolute(path string) string {
 // socketPrefix begins the address of a node's admin socket, which is a path.
 const socketPrefix = "unix:"
 
+// NetworkAddress checks the address of a broker that is reached over the network, and adds Kafka's default port if it has none.
+func NetworkAddress(a string) (string, error) {
+	if strings.HasPrefix(strings.TrimSpace(a), socketPrefix) {
+		return "", fmt.Errorf("%q is not a HOST:PORT address", a)
+	}
+	return hostPort(a)
+}
+
 // hostPort adds Kafka's default port if the address has none.
 func hostPort(a string) (string, error) {
 	a = strings.TrimSpace(a)

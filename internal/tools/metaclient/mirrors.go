@@ -1,0 +1,73 @@
+package metaclient
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/health"
+)
+
+// MirrorCheckTime is how long a cluster may take to check the source of a new mirror.
+const MirrorCheckTime = time.Minute
+
+// Mirrors returns the mirrors that a request selects, in order of their names.
+func (c *Client) Mirrors(ctx context.Context, req chronikapi.DescribeMirrorsRequest) ([]health.Mirror, error) {
+	resp, err := c.control(ctx, "read the mirrors", &req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*chronikapi.DescribeMirrorsResponse)
+	return health.NewMirrors(r.Mirrors), refusal(r.ErrorCode, r.ErrorMessage)
+}
+
+// KnownMirrors is for commands about something else. It returns no mirrors if the cluster does not report them in time, or not to this user.
+func (c *Client) KnownMirrors(ctx context.Context) []health.Mirror {
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
+	defer cancel()
+	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeMirrorsRequest{} })
+	if resp, ok := answer.(*chronikapi.DescribeMirrorsResponse); err == nil && ok && resp.ErrorCode == 0 && len(resp.Mirrors) > 0 {
+		return health.NewMirrors(resp.Mirrors)
+	}
+	return nil
+}
+
+// CreateMirror checks a source and begins to copy it. Obstacles are part of the response, and no error.
+func (c *Client) CreateMirror(ctx context.Context, req *chronikapi.CreateMirrorRequest) (*chronikapi.CreateMirrorResponse, error) {
+	// The check can take longer than the library waits for other requests.
+	kc, err := c.With(kgo.RequestTimeoutOverhead(MirrorCheckTime))
+	if err != nil {
+		return nil, err
+	}
+	patient := &Client{kafka: kc, reason: c.reason}
+	defer patient.Close()
+	resp, err := patient.control(ctx, "create the mirror", req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*chronikapi.CreateMirrorResponse)
+	return r, refusal(r.ErrorCode, r.ErrorMessage)
+}
+
+// ChangeMirror pauses, resumes or recopies topics, or deletes a mirror.
+func (c *Client) ChangeMirror(ctx context.Context, req *chronikapi.ChangeMirrorRequest) (*chronikapi.ChangeMirrorResponse, error) {
+	resp, err := c.control(ctx, "change the mirror", req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*chronikapi.ChangeMirrorResponse)
+	return r, refusal(r.ErrorCode, r.ErrorMessage)
+}
+
+// CutOverMirror asks once for a promotion or a failover, and returns how far it has come.
+func (c *Client) CutOverMirror(ctx context.Context, req *chronikapi.CutOverMirrorRequest) (*chronikapi.CutOverMirrorResponse, error) {
+	resp, err := c.control(ctx, "cut over", req)
+	if err != nil {
+		return nil, err
+	}
+	r := resp.(*chronikapi.CutOverMirrorResponse)
+	return r, refusal(r.ErrorCode, r.ErrorMessage)
+}
