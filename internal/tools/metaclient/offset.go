@@ -21,6 +21,9 @@ type Position struct {
 	time  time.Time
 }
 
+// Time returns the time of a position that was given as @T.
+func (p Position) Time() time.Time { return p.time }
+
 type positionKind uint8
 
 const (

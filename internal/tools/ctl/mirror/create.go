@@ -107,10 +107,10 @@ func parseStart(s string, now time.Time) (int64, error) {
 	switch {
 	case err != nil:
 		return 0, cli.Usagef("--start-at: %v", err).WithNext(next)
-	case p.Time.After(now) || p.Time.UnixMilli() < 0:
+	case p.Time().After(now) || p.Time().UnixMilli() < 0:
 		return 0, cli.Usagef("--start-at %s: must be between 1970 and now", s).WithNext(next)
 	}
-	return p.Time.UnixMilli(), nil
+	return p.Time().UnixMilli(), nil
 }
 
 // createResult is the document of `mirror create`. Numbers that are not known are -1.

@@ -131,7 +131,9 @@ func topicNames(all []health.Mirror) []string {
 
 func completeMirrors(app *cli.App) cobra.CompletionFunc { return complete(app, "mirrors", mirrorNames) }
 
-func completeTopics(app *cli.App) cobra.CompletionFunc { return complete(app, "mirror topics", topicNames) }
+func completeTopics(app *cli.App) cobra.CompletionFunc {
+	return complete(app, "mirror topics", topicNames)
+}
 
 func complete(app *cli.App, what string, names func([]health.Mirror) []string) cobra.CompletionFunc {
 	return command.CompleteNames(app, what, func(ctx context.Context, c *metaclient.Client) ([]string, error) {
