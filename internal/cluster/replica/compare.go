@@ -230,7 +230,7 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 	x := Range{Topic: r.id.Topic, Partition: r.id.Partition, LeaderEpoch: epoch, From: from, To: hw}
 	if p := r.log.CleanPoints(); from < p.Verbatim {
 		if x.To, x.Clean = p.Verbatim, p.Verbatim; !x.comparable(r.log) {
-			c.missed = true // until the cleaner has reached the end of what was copied
+			c.missed = c.missed || r.log.Config().Compact // until the cleaner has reached the end of what was copied
 			return x.To
 		}
 	}

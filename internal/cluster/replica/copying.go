@@ -37,6 +37,7 @@ type copies struct {
 	mu      sync.Mutex                // guards the rest, and the intakes
 	streams map[*intake]chan struct{} // each with the channel that is poked when it has new credit
 	budget  budget
+	backlog backlog
 }
 
 func (c *copies) add(x *intake, wake chan struct{}) {
@@ -103,6 +104,7 @@ func (c *copies) grant(period time.Duration, store *partition.Store) bool {
 	u := store.Usage()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.endIdleBacklog(time.Now())
 	all := make([]*intake, 0, len(c.streams))
 	copying := false
 	for x := range c.streams {

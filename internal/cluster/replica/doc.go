@@ -77,5 +77,6 @@
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
 // damage and the log start: damage.go, compare.go, logstart.go;
+// partitions of mirrors: mirror.go (appends), mirror_credit.go (they yield to clients), cutover.go;
 // saved high watermarks: save.go; what clients write and read: traffic.go.
 package replica

@@ -66,7 +66,7 @@ func (r *Replica) receiveSound(ctx context.Context, p *core.Push, batches []byte
 		if err := r.prepareCopy(p); err != nil {
 			return nil, err
 		}
-		if end, refusal, err = r.take(ctx, p, batches, nowMs); refusal != nil || err != nil {
+		if end, refusal, err = r.takeAcross(ctx, p, batches, nowMs); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}

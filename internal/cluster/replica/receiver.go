@@ -151,7 +151,7 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 		if err != nil {
 			return err
 		}
-		b, records = rest, records || len(batches) > 0
+		b, records = rest, records || len(batches) > 0 && !v.set.mirrors(id, &p)
 		p.Leader, p.LeaderNonce = peer.Member.NodeID, peer.Nonce
 		refusal, err := v.set.receive(ctx, id, &p, batches, nowMs)
 		if err != nil {

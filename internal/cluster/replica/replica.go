@@ -35,6 +35,11 @@ var (
 	// ErrHighWatermarkUnknown is returned while a new leader has not committed everything up to the start of
 	// its epoch (R17).
 	ErrHighWatermarkUnknown = errors.New("high watermark not known yet")
+	// ErrBusy is returned, with the reason, while a mirror cannot append.
+	ErrBusy = errors.New("cannot append now")
+	// ErrClosing is returned for clients' changes during a cut-over. The partition becomes writable in another
+	// leader epoch.
+	ErrClosing = errors.New("partition is not writable before its cut-over has ended")
 	// ErrDiverged is returned when this log contradicts its leader's below what was acknowledged. It stops
 	// the process.
 	ErrDiverged = core.ErrDiverged
@@ -61,6 +66,9 @@ type Replica struct {
 	urgent      atomic.Uint32             // urgency of copies
 	throttled   atomic.Pointer[throttled] // nil if no throttle applies
 
+	mirror atomic.Pointer[core.Mirror] // of the last view that was applied to the log; written under mu
+	phase  atomic.Uint32               // a core.MirrorPhase; written under mu
+
 	reported  atomic.Bool  // damage was reported and is to be verified
 	corruptAt atomic.Int32 // 1 while corrupt is set
 	renewals  atomic.Int64 // how often the log was reset
@@ -68,21 +76,22 @@ type Replica struct {
 
 	receiving sync.Mutex // held while a push is appended; before mu in the lock order
 
-	mu        sync.Mutex // guards the rest
-	view      *core.View
-	ledSince  int32          // the first of the consecutive leader epochs in which this process leads
-	renewing  bool           // this process begins the next of them: waits continue
-	leading   *core.Leader   // while the view names this node as leader
-	following *core.Follower // otherwise
-	halted    bool           // nothing more is accepted in this leader epoch
-	held      bool           // clients' appends are held for a hand-over
-	leaving   bool           // acks=1 may be waiting for the outcome of a proposal to replace this leader
-	handed    handed         // the last hand-over
-	dropped   bool
-	corrupt   error       // damage of the log, until it is reset
-	all       waitQueue   // acks=all: wait for the high watermark
-	own       waitQueue   // acks=1: wait for the local durable end
-	watches   *fetchWatch // waiting fetches
+	mu         sync.Mutex // guards the rest
+	view       *core.View
+	ledSince   int32          // the first of the consecutive leader epochs in which this process leads
+	preparedIn int32          // the leader epoch of the view that mirror is from
+	renewing   bool           // this process begins the next of them: waits continue
+	leading    *core.Leader   // while the view names this node as leader
+	following  *core.Follower // otherwise
+	halted     bool           // nothing more is accepted in this leader epoch
+	held       bool           // clients' appends are held for a hand-over
+	leaving    bool           // acks=1 may be waiting for the outcome of a proposal to replace this leader
+	handed     handed         // the last hand-over
+	dropped    bool
+	corrupt    error       // damage of the log, until it is reset
+	all        waitQueue   // acks=all: wait for the high watermark
+	own        waitQueue   // acks=1: wait for the local durable end
+	watches    *fetchWatch // waiting fetches
 }
 
 // ID returns the partition's id.

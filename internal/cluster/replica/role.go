@@ -40,7 +40,13 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 	if r.log == nil {
 		return false, nil
 	}
-	follows, err = r.takeRole(v, newEpoch, leads)
+	prepared := false
+	if v.Mirror != nil {
+		prepared, err = r.prepareMirror(v)
+	}
+	if err == nil {
+		follows, err = r.takeRole(v, newEpoch || prepared, leads)
+	}
 	r.endRenewal()
 	if err != nil {
 		return false, err

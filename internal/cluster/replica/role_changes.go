@@ -63,5 +63,9 @@ func (s *Set) applyState(im *metadata.Image, t *metadata.Topic, p *metadata.Part
 	if r.log != nil && r.log.Fault() != nil {
 		r.noteFault() // before it takes its role
 	}
+	if t.Mirror != nil {
+		r.keepAfterCutOver(t.Mirror)
+		s.mirrorsChanged = true
+	}
 	return r.update(NewView(im, t.Name, p), s.registered && !s.isolated && p.Leader == s.o.NodeID)
 }

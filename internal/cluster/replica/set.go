@@ -63,20 +63,21 @@ type Set struct {
 
 	compaction *time.Ticker // moves the clean points
 
-	wakes     commitWakes
-	notified  atomic.Pointer[func()] // OnCommitted
-	started   time.Time
-	done      atomic.Bool   // Run has ended
-	isr       chan struct{} // capacity 1: check the ISRs now
-	gather    atomic.Bool   // hand-overs wait for each other, to be proposed together
-	moving    atomic.Bool   // an operation moves replicas
-	taking    atomic.Bool   // the image shows this incarnation: pushes may be accepted
-	reports   chan report   // capacity maxReports
-	copies    copies        // to this node
-	throttles throttles
-	pace      pace
-	fileRate  int64 // this node's rate as a follower, unless the metadata has one
-	stats     struct{ damaged, repaired, compared, differ atomic.Int64 }
+	wakes       commitWakes
+	notified    atomic.Pointer[func()] // OnCommitted
+	mirrorRoles atomic.Pointer[func()] // OnMirrorRoles
+	started     time.Time
+	done        atomic.Bool   // Run has ended
+	isr         chan struct{} // capacity 1: check the ISRs now
+	gather      atomic.Bool   // hand-overs wait for each other, to be proposed together
+	moving      atomic.Bool   // an operation moves replicas
+	taking      atomic.Bool   // the image shows this incarnation: pushes may be accepted
+	reports     chan report   // capacity maxReports
+	copies      copies        // to this node
+	throttles   throttles
+	pace        pace
+	fileRate    int64 // this node's rate as a follower, unless the metadata has one
+	stats       struct{ damaged, repaired, compared, differ atomic.Int64 }
 
 	peersMu   sync.Mutex // guards the four below; after Replica.mu in the lock order
 	senders   map[senderID]*sender
@@ -90,14 +91,15 @@ type Set struct {
 	drops  map[partition.ID]*partition.Log // to be dropped
 	wake   chan struct{}
 
-	applying   sync.Mutex // one image at a time; guards the rest. Before mu in the lock order.
-	image      *metadata.Image
-	registered bool // the image shows this incarnation
-	isolated   bool // no controller has answered for so long that other nodes may lead this node's partitions
-	offline    bool // some replica's log could not be created
-	defaultsOf *metadata.Image
-	defaults   TopicSettings     // of topics without settings of their own, in defaultsOf
-	inherited  inheritedSettings // since the last updateAll
+	applying       sync.Mutex // one image at a time; guards the rest. Before mu in the lock order.
+	image          *metadata.Image
+	registered     bool // the image shows this incarnation
+	isolated       bool // no controller has answered for so long that other nodes may lead this node's partitions
+	offline        bool // some replica's log could not be created
+	mirrorsChanged bool // a replica of a mirror topic was updated or dropped; see endApplying
+	defaultsOf     *metadata.Image
+	defaults       TopicSettings     // of topics without settings of their own, in defaultsOf
+	inherited      inheritedSettings // since the last updateAll
 }
 
 // topicReplicas are this node's replicas of one topic by partition number; nil for partitions without one. It
@@ -186,7 +188,7 @@ func (s *Set) All() []*Replica {
 // were removed, and keeps logs of unknown topics, because the metadata may only be behind.
 func (s *Set) Load(im *metadata.Image) error {
 	s.applying.Lock()
-	defer s.applying.Unlock()
+	defer s.endApplying()
 	s.image = im
 	s.throttles.image.Store(im)
 	s.setRegistered(s.isRegistered(im))
@@ -227,7 +229,7 @@ func (s *Set) removed(l *partition.Log, p *metadata.Partition) bool {
 // Apply applies a new image; it is a metalog subscriber.
 func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	s.applying.Lock()
-	defer s.applying.Unlock()
+	defer s.endApplying()
 	s.throttles.image.Store(cur)
 	s.image = cur
 	s.moving.Store(movesReplicas(cur))
@@ -297,7 +299,7 @@ func (s *Set) retryOffline() {
 		s.offline = false
 		s.updateAll(s.image)
 	}
-	s.applying.Unlock()
+	s.endApplying()
 	if tried && s.o.Retried != nil {
 		s.o.Retried()
 	}
@@ -306,7 +308,7 @@ func (s *Set) retryOffline() {
 // SetIsolated makes this node's replicas stop leading, whatever the image says, or lead again.
 func (s *Set) SetIsolated(isolated bool) {
 	s.applying.Lock()
-	defer s.applying.Unlock()
+	defer s.endApplying()
 	if s.isolated == isolated {
 		return
 	}
@@ -330,6 +332,7 @@ func (s *Set) updateTopic(im *metadata.Image, t *metadata.Topic) error {
 	s.mu.RLock()
 	old := s.topics[t.ID]
 	s.mu.RUnlock()
+	s.mirrorsChanged = s.mirrorsChanged || t.Mirror != nil
 	settings := s.settings(im, t)
 	if settings.Log.Compact && !t.Internal && im.Cluster().MetadataVersion < metadata.CompactionVersion {
 		settings.Log.Compact, settings.Log.Delete = false, true // the node's default, which does not apply yet
@@ -437,6 +440,7 @@ func (r *Replica) open(p *metadata.Partition, c partition.LogConfig, errs *[]err
 
 // dropTopic removes a deleted topic's replicas from the table. Their logs are dropped in the background.
 func (s *Set) dropTopic(t *metadata.Topic) {
+	s.mirrorsChanged = s.mirrorsChanged || t.Mirror != nil
 	s.mu.Lock()
 	old := s.topics[t.ID]
 	delete(s.topics, t.ID)

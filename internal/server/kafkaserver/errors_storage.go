@@ -36,6 +36,7 @@ func init() {
 		errorMapping{partition.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 		errorMapping{partition.ErrStaleLeaderEpoch, kerr.NotLeaderForPartition},
 		errorMapping{partition.ErrHeld, kerr.NotLeaderForPartition}, // produce waits, so only disconnected clients get this
+		errorMapping{partition.ErrReadOnly, kerr.PolicyViolation},
 		errorMapping{partition.ErrTooLarge, kerr.MessageTooLarge},
 		errorMapping{partition.ErrNoSpace, kerr.KafkaStorageError},
 		errorMapping{partition.ErrWALFull, kerr.KafkaStorageError},

@@ -54,6 +54,9 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 	if o.LeaderEpoch < l.leaderEpoch {
 		return res, fmt.Errorf("append to %s, epoch %d, current epoch %d: %w", l.id, o.LeaderEpoch, l.leaderEpoch, ErrStaleLeaderEpoch)
 	}
+	if l.readOnly.Load() && !o.Replicated {
+		return res, fmt.Errorf("append to %s: %w", l.id, ErrReadOnly)
+	}
 	if l.held && !o.Replicated && !o.Internal {
 		return res, fmt.Errorf("append to %s: %w", l.id, ErrHeld)
 	}

@@ -34,7 +34,7 @@
 // Log.segMu, Log.mu, Store.mu, then the WAL's. Log.durableMu and the mutexes of package segment are leaves.
 //
 // Files: api.go (types, errors), log.go (the struct, offsets), append.go, replicate.go (followers: appends, Reset,
-// log start), committed.go (copies that bypass the WAL), truncate.go, read.go, push.go (reads for followers,
+// log start), committed.go (copies that bypass the WAL), mirror.go (copies of another cluster), truncate.go, read.go, push.go (reads for followers,
 // checksums), inspect.go (stopped nodes), extent.go (sizes before reading), lookup.go (timestamps), lineage.go
 // (leader epochs), producer.go (idempotence), producer_window.go (the last batches of a producer), producer_order.go (eviction
 // within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL

@@ -66,7 +66,9 @@ type Log struct {
 	stateBytes   atomic.Int64 // size of the last State that this process has written
 	recoveredEnd int64        // does not change after the recovery
 
-	transactional atomic.Bool // a transaction may be open, or its marker may not be committed; written under mu
+	transactional atomic.Bool  // a transaction may be open, or its marker may not be committed; written under mu
+	readOnly      atomic.Bool  // see SetReadOnly; written under mu
+	keepUntilMs   atomic.Int64 // see KeepUntil
 
 	mu           sync.Mutex // guards all fields up to the next blank line; not held during file I/O, except to place a batch
 	cfg          *LogConfig
@@ -324,6 +326,9 @@ func (l *Log) moveStart(n int64) {
 // AdvanceStart moves the log start to n, at most to the high watermark (DeleteRecords). Lower values are ignored.
 // SyncStart makes it durable.
 func (l *Log) AdvanceStart(n int64) error {
+	if l.readOnly.Load() {
+		return fmt.Errorf("advance log start of %s: %w", l.id, ErrReadOnly)
+	}
 	moved, err := l.advanceStart(n)
 	if err != nil || !moved {
 		return err

@@ -72,7 +72,8 @@ func (s *Store) PlacedBytes() int64 { return s.placing.total.Load() }
 
 // mayPlace reports whether the log is of a kind that places (W13, W14). The caller holds mu.
 func (l *Log) mayPlace() bool {
-	return l.store.placing.enabled.Load() && !l.cfg.Compact && l.verbatim.Load() == 0 && !l.cleanWork()
+	gaps := l.verbatim.Load() > l.segEnd.Load() || l.points.clean > 0 // those of a mirror do not matter once they have left the view
+	return l.store.placing.enabled.Load() && !l.cfg.Compact && !gaps && !l.cleanWork()
 }
 
 // placeBatch tries to place a batch, after which following bytes will be appended at once. If it returns false and no error, the

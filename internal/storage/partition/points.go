@@ -52,6 +52,11 @@ func (l *Log) RaiseVerbatim(v int64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
+	return l.recordVerbatim(v)
+}
+
+// recordVerbatim implements RaiseVerbatim. The caller holds mu.
+func (l *Log) recordVerbatim(v int64) error {
 	if v <= l.verbatim.Load() {
 		return nil
 	}

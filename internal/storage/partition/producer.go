@@ -261,6 +261,11 @@ func (l *Log) TakeProducerTable(b []byte, end int64) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.recordProducers(b, end)
+}
+
+// recordProducers implements TakeProducerTable. The caller holds mu.
+func (l *Log) recordProducers(b []byte, end int64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}

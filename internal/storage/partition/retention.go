@@ -101,6 +101,10 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 	if err != nil || idle || l.follower.Load() || !cfg.Delete || cfg.RetentionBytes < 0 && cfg.RetentionMs < 0 {
 		return err
 	}
+	if l.readOnly.Load() { // X5
+		return nil
+	}
+	byTime = byTime && nowMs >= l.keepUntilMs.Load()
 	filed := l.readFiledPieces()
 	s.maint.Lock()
 	defer s.maint.Unlock()

@@ -34,6 +34,6 @@
 //	61              records, compressed as one block if a codec is set
 //
 // Files: header.go (parse, patch), errors.go, validate.go (shallow and deep checks), walk.go (varint walk), batches.go and records.go (iterators),
-// span.go (a part of what was read), build.go (Builder), gap.go (empty batches), filter.go (compaction), codec.go (decompression),
+// span.go (a part of what was read), build.go (Builder), gap.go (empty batches), mirror.go (what mirrors copy), filter.go (compaction), codec.go (decompression),
 // compress.go (encoders and their levels), recompress.go (compression.type), lz4.go (LZ4 frames).
 package recordbatch

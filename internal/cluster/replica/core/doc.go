@@ -24,5 +24,6 @@
 //	follower.go  a follower: which pushes fit, and what becomes of its log
 //	repair.go    damaged logs, and the log start
 //	clean.go     log compaction, and the producer table of a follower that joins the ISR
+//	mirror.go    partitions of a mirror: who may append, the cut-over, and the source's epochs
 //	window.go    unacknowledged frames at both ends of a stream
 package core

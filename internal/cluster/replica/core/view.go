@@ -31,6 +31,8 @@ type View struct {
 	Yields bool
 	// MinISR is min.insync.replicas of the topic, at most the number of replicas.
 	MinISR int
+	// Mirror is nil unless a mirror created the partition.
+	Mirror *Mirror
 }
 
 // Member returns a replica's broker, or nil.

@@ -1,0 +1,17 @@
+package recordbatch
+
+import "math"
+
+// FillerProducerID is the producer id of ABORT markers that end no transaction. A mirror writes one where its log would otherwise end with a
+// gap (X4). No cluster gives this id to a producer.
+const FillerProducerID int64 = math.MaxInt64
+
+// Copyable reports whether a mirror stores a batch of its source: it has records, and is a transaction's marker if it is a control batch.
+// The offsets of other batches become gaps (X4).
+func Copyable(b Batch) bool {
+	if !b.Control() || b.Count <= 0 {
+		return b.Count > 0
+	}
+	_, err := ParseMarker(b.Bytes)
+	return err == nil && b.Transactional() && b.HasProducer()
+}
