@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/platform"
+	"github.com/chronik-io/chronik/internal/security/clientlogin"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/version"
 )
@@ -180,7 +181,7 @@ func (c *Client) Reach(ctx context.Context) error {
 		err  error
 	}
 	results := make(chan result, len(c.Target.Bootstrap))
-	encrypted, err := targetTLS(c.Target.Settings)
+	encrypted, err := clientlogin.TLS(c.Target.Settings)
 	if err != nil {
 		return cli.Usagef("%v", err)
 	}

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/security/clientconfig"
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/metaclient/clientconfig"
 )
 
 // commandConfig is what the file of --command-config contributes to a target.

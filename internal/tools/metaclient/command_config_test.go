@@ -19,6 +19,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/security/clientlogin"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -169,7 +170,7 @@ func (s stores) connect(t *testing.T, host, text string) error {
 	server, accepted := must(l.Accept()), make(chan error, 1)
 	defer server.Close()
 	go func() { accepted <- server.(*tls.Conn).Handshake() }()
-	if err := handshake(t.Context(), client, host+":9092", must(targetTLS(target.Settings))); err != nil {
+	if err := handshake(t.Context(), client, host+":9092", must(clientlogin.TLS(target.Settings))); err != nil {
 		return err
 	}
 	return <-accepted

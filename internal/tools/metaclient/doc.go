@@ -4,7 +4,7 @@
 // Why it exists: three tools that find, connect to and read a cluster in different ways would disagree when something is wrong. This
 // package is the only implementation of finding the cluster (flags, profile, environment, a node's config file), connecting to it, and
 // explaining errors. Two packages build on it: logreader reads the metadata log, and replicacheck compares replicas.
-// It builds on clientconfig and keystore, which read the files of Kafka clients.
+// It builds on clientconfig and clientlogin in internal/security, which read the files of Kafka clients and set up TLS and SASL.
 //
 // Invariants:
 //  1. All requests use the Kafka protocol on the Kafka port. On other Kafka-compatible clusters, functions that need a missing API return
@@ -17,7 +17,7 @@
 // Concurrency: a Client is safe for concurrent use.
 //
 // Files: target.go and profiles.go (find the cluster), command_config.go (--command-config),
-// settings.go and tls_settings.go (-X), tokens.go (OAUTHBEARER), client.go, ask.go and tls.go (connections), contact.go (detects
+// settings.go (-X), tokens.go (OAUTHBEARER), client.go, ask.go and tls.go (connections), contact.go (detects
 // silent clusters), retry.go (temporary errors), explain.go (errors), status*.go (read the facts for internal/tools/health), extents.go and
 // metadatalog.go (start and end of logs), offset.go (offsets and times in arguments). Each other file has the requests about its subject.
 // Groups: groups.go, group_types.go (listing), group_describe.go, lag.go, share_offsets.go; share_reader.go, share_member.go and

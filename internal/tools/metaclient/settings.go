@@ -1,7 +1,7 @@
 package metaclient
 
 import (
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -9,11 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-io/chronik/internal/textfile"
+	"github.com/chronik-io/chronik/internal/security/clientlogin"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -91,89 +88,29 @@ func settingOptions(s map[string]string) ([]kgo.Opt, error) {
 			opts = append(opts, d.opt(time.Duration(ms)*time.Millisecond))
 		}
 	}
-	protocol := protocolOf(s)
+	protocol := clientlogin.Protocol(s)
 	switch protocol {
 	case "plaintext", "ssl", "sasl_plaintext", "sasl_ssl":
 	default:
 		return nil, cli.Usagef("-X security.protocol=%s: must be plaintext, ssl, sasl_plaintext or sasl_ssl", protocol)
 	}
-	if strings.HasSuffix(protocol, "ssl") {
-		cfg, err := tlsConfig(s)
-		if err != nil {
-			return nil, cli.Usagef("%v", err)
-		}
+	cfg, err := clientlogin.TLS(s)
+	if err != nil {
+		return nil, cli.Usagef("%v", err)
+	}
+	if cfg != nil {
 		opts = append(opts, kgo.DialTLSConfig(cfg))
 	}
-	if strings.HasPrefix(protocol, "sasl") {
-		m, err := mechanisms(s, strings.HasSuffix(protocol, "ssl"))
-		if err != nil {
-			return nil, cli.Usagef("%v", err)
-		}
+	switch m, err := clientlogin.Mechanisms(s, explainToken); {
+	case errors.As(err, new(clientlogin.SettingError)):
+		return nil, cli.Usagef("-X %v", err)
+	case err != nil:
+		return nil, cli.Usagef("%v", err)
+	case m != nil:
 		opts = append(opts, kgo.SASL(m...))
 	}
 	return opts, nil
 }
 
 // Protocol returns the security protocol in Kafka's spelling, such as SASL_SSL.
-func (t Target) Protocol() string { return strings.ToUpper(protocolOf(t.Settings)) }
-
-// protocolOf returns the security protocol, in lower case.
-func protocolOf(s map[string]string) string {
-	if p := strings.ToLower(s["security.protocol"]); p != "" {
-		return p
-	}
-	return impliedProtocol(s)
-}
-
-// impliedProtocol returns the security protocol that the other settings require.
-func impliedProtocol(s map[string]string) string {
-	name := ""
-	if s["sasl.username"] != "" || s["sasl.mechanism"] != "" {
-		name = "sasl_"
-	}
-	for _, k := range slices.Concat(alternatives[0], alternatives[1], []string{"enable.ssl.certificate.verification", "ssl.enabled.protocols",
-		"ssl.endpoint.identification.algorithm"}) {
-		if s[k] != "" {
-			return name + "ssl"
-		}
-	}
-	return name + "plaintext"
-}
-
-// mechanisms returns how to authenticate, in the order of preference.
-func mechanisms(s map[string]string, encrypted bool) ([]sasl.Mechanism, error) {
-	m := strings.ToUpper(s["sasl.mechanism"])
-	if m == "OAUTHBEARER" {
-		return tokens(s)
-	}
-	user := s["sasl.username"]
-	pass, err := secret(s["sasl.password"])
-	if err != nil {
-		return nil, fmt.Errorf("read the password: %w", err)
-	}
-	if user == "" {
-		return nil, fmt.Errorf("-X sasl.username is missing")
-	}
-	all := []sasl.Mechanism{scram.Auth{User: user, Pass: pass}.AsSha512Mechanism(), scram.Auth{User: user, Pass: pass}.AsSha256Mechanism(),
-		plain.Auth{User: user, Pass: pass}.AsMechanism()}
-	if m == "" && !encrypted {
-		return all[:2], nil // a forged broker would ask for the password itself
-	}
-	if m != "" {
-		all = slices.DeleteFunc(all, func(o sasl.Mechanism) bool { return o.Name() != m })
-	}
-	if len(all) == 0 {
-		return nil, fmt.Errorf("-X sasl.mechanism=%s: must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER", m)
-	}
-	return all, nil
-}
-
-// secret returns a secret that is given literally or as file:PATH.
-func secret(v string) (string, error) {
-	path, ok := strings.CutPrefix(v, "file:")
-	if !ok {
-		return v, nil
-	}
-	b, err := textfile.Read(path)
-	return strings.TrimRight(string(b), "\r\n"), err
-}
+func (t Target) Protocol() string { return strings.ToUpper(clientlogin.Protocol(t.Settings)) }

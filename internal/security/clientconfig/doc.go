@@ -1,4 +1,5 @@
-// Package clientconfig translates the properties file of a Kafka client, as --command-config names it, into the settings of -X.
+// Package clientconfig translates the properties file of a Kafka client, as --command-config names it or a mirror has it, into the
+// settings of -X.
 //
 // Invariants:
 //  1. A security setting is honoured or refused, never dropped. Settings of a layer that the protocol does not use have no effect, as in Kafka.
@@ -7,5 +8,5 @@
 //
 // Concurrency: the package has no state.
 //
-// Files: file.go (the syntax), settings.go (the meaning of the keys), jaas.go (sasl.jaas.config).
+// Files: file.go (the syntax), settings.go (the meaning of the keys), jaas.go (sasl.jaas.config), address.go (HOST:PORT).
 package clientconfig

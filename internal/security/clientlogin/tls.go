@@ -1,4 +1,4 @@
-package metaclient
+package clientlogin
 
 import (
 	"crypto/tls"
@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
-	"github.com/chronik-io/chronik/internal/tools/metaclient/keystore"
+	"github.com/chronik-io/chronik/internal/security/keystore"
 )
 
 // alternatives are the groups of settings that give the same thing in different forms.
@@ -20,8 +20,8 @@ var alternatives = [][]string{
 	{"ssl.key.location", "ssl.key.pem", "ssl.keystore.location"},
 }
 
-// override changes a setting, and removes its alternatives.
-func override(s map[string]string, name, value string) {
+// Override changes a setting, and removes its alternatives.
+func Override(s map[string]string, name, value string) {
 	for _, group := range alternatives {
 		if slices.Contains(group, name) {
 			for _, other := range group {
@@ -32,7 +32,11 @@ func override(s map[string]string, name, value string) {
 	s[name] = value
 }
 
-func tlsConfig(s map[string]string) (cfg *tls.Config, err error) {
+// TLS returns the TLS configuration that the settings ask for, or nil if their protocol has no TLS.
+func TLS(s map[string]string) (cfg *tls.Config, err error) {
+	if !strings.HasSuffix(Protocol(s), "ssl") {
+		return nil, nil
+	}
 	for _, group := range alternatives {
 		if given := slices.DeleteFunc(slices.Clone(group), func(name string) bool { return s[name] == "" }); len(given) > 1 {
 			return nil, fmt.Errorf("%s and %s cannot be combined", given[0], given[1])
@@ -94,7 +98,7 @@ func setVerification(cfg *tls.Config, s map[string]string) error {
 func authorities(s map[string]string) (*x509.CertPool, error) {
 	switch {
 	case s["ssl.ca.location"] != "":
-		pool, _, err := certs.ReadAuthorities(s["ssl.ca.location"]) // see warnOfSkipped
+		pool, _, err := certs.ReadAuthorities(s["ssl.ca.location"]) // see Skipped
 		return pool, err
 	case s["ssl.ca.pem"] != "":
 		pool, err := keystore.Authorities([]byte(s["ssl.ca.pem"]), "")
@@ -165,4 +169,17 @@ func from(source string, err error) error {
 		return fmt.Errorf("%s: %w", source, err)
 	}
 	return nil
+}
+
+// Skipped describes the parts of the PEM files that cannot be used. They are no error, because the rest may be all that is needed. Files
+// that cannot be read at all are left to TLS and Mechanisms.
+func Skipped(s map[string]string) (all []string) {
+	for _, key := range []string{"ssl.ca.location", "ssl.certificate.location", ProviderCA} {
+		if path := s[key]; path != "" {
+			if _, skipped, err := certs.ReadAuthorities(path); err == nil && skipped != "" {
+				all = append(all, string(skipped))
+			}
+		}
+	}
+	return all
 }
