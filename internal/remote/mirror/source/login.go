@@ -1,0 +1,92 @@
+package source
+
+import (
+	"crypto/tls"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-io/chronik/internal/security/clientconfig"
+	"github.com/chronik-io/chronik/internal/security/clientlogin"
+)
+
+// maxBootstrap is the largest number of bootstrap addresses.
+const maxBootstrap = 100
+
+// login is where and how to connect. It is immutable.
+type login struct {
+	origin     string // where the operator changes it
+	fromFile   bool
+	bootstrap  []string
+	tls        *tls.Config
+	mechanisms []sasl.Mechanism
+	identity   string
+	secrets    []string
+}
+
+// newLogin takes settings with the names of -X.
+func newLogin(origin string, bootstrap []string, settings map[string]string) (l *login, err error) {
+	l = &login{origin: origin}
+	if l.bootstrap, err = addresses(bootstrap); err != nil {
+		return nil, err
+	}
+	for _, name := range secretSettings {
+		if settings[name] != "" {
+			l.secrets = append(l.secrets, settings[name])
+		}
+	}
+	if l.tls, err = clientlogin.TLS(settings); err != nil {
+		return nil, err
+	}
+	l.mechanisms, err = clientlogin.Mechanisms(settings, func(f clientlogin.TokenFailure) error {
+		return errorf(Login, "cannot %s (check %s)", l.redact(f.What+": "+f.Cause.Error()), origin)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(l.mechanisms) > 0 && l.mechanisms[0].Name() != "OAUTHBEARER" && settings["sasl.password"] == "" {
+		return nil, fmt.Errorf("the password is missing")
+	}
+	l.identity = strings.ToUpper(clientlogin.Protocol(settings))
+	if user := settings["sasl.username"] + settings["sasl.oauthbearer.client.id"]; len(l.mechanisms) > 0 {
+		l.identity += " as " + Printable(user)
+	} else if l.tls != nil && len(l.tls.Certificates) > 0 && l.tls.Certificates[0].Leaf != nil {
+		l.identity += " as " + Printable(l.tls.Certificates[0].Leaf.Subject.String())
+	}
+	return l, nil
+}
+
+var secretSettings = []string{"sasl.password", "sasl.oauthbearer.client.secret", "ssl.key.password", "ssl.key.pem", "ssl.keystore.password"}
+
+// redact removes the secrets from a text that others wrote. Very short ones stay, because the holes in ordinary words would give them away.
+func (l *login) redact(text string) string {
+	for _, secret := range l.secrets {
+		if len(secret) >= 6 {
+			text = strings.ReplaceAll(text, secret, "[hidden]")
+		}
+	}
+	return text
+}
+
+// addresses returns distinct HOST:PORT addresses, at least one.
+func addresses(list []string) ([]string, error) {
+	if len(list) == 0 || len(list) > maxBootstrap {
+		return nil, fmt.Errorf("a source needs 1 to %d addresses", maxBootstrap)
+	}
+	var all []string
+	for _, a := range list {
+		if len(a) > 300 || strings.ContainsFunc(strings.TrimSpace(a), func(r rune) bool { return r <= ' ' || r > '~' || r == '@' || r == ',' }) {
+			return nil, fmt.Errorf("an address of the source is not HOST:PORT") // not quoted: it may be USER:PASSWORD@HOST
+		}
+		a, err := clientconfig.HostPort(strings.TrimSpace(a))
+		if err != nil {
+			return nil, err
+		}
+		if a = strings.ToLower(a); !slices.Contains(all, a) {
+			all = append(all, a)
+		}
+	}
+	return all, nil
+}
