@@ -2,15 +2,14 @@ package metaclient
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/security/clientconfig"
+	"github.com/chronik-io/chronik/internal/security/clientlogin"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -99,11 +98,11 @@ func (t *Target) applyFlags(app *cli.App) error {
 		t.Settings["security.protocol"] = protocolWithFlags(app, stated)
 	}
 	if app.CA != "" {
-		override(t.Settings, "ssl.ca.location", absolute(app.CA))
+		clientlogin.Override(t.Settings, "ssl.ca.location", absolute(app.CA))
 	}
 	if app.Cert != "" {
-		override(t.Settings, "ssl.certificate.location", absolute(app.Cert))
-		override(t.Settings, "ssl.key.location", strings.TrimSuffix(absolute(app.Cert), filepath.Ext(app.Cert))+".key")
+		clientlogin.Override(t.Settings, "ssl.certificate.location", absolute(app.Cert))
+		clientlogin.Override(t.Settings, "ssl.key.location", strings.TrimSuffix(absolute(app.Cert), filepath.Ext(app.Cert))+".key")
 	}
 	if app.User != "" {
 		if t.Settings["sasl.username"] != app.User {
@@ -119,7 +118,7 @@ func (t *Target) applyFlags(app *cli.App) error {
 		if path, ok := strings.CutPrefix(v, "file:"); ok {
 			v = "file:" + absolute(path)
 		}
-		override(t.Settings, strings.TrimSpace(k), v)
+		clientlogin.Override(t.Settings, strings.TrimSpace(k), v)
 	}
 	return nil
 }
@@ -155,25 +154,7 @@ func hostPort(a string) (string, error) {
 	if path, ok := strings.CutPrefix(a, socketPrefix); ok {
 		return socketPrefix + absolute(path), nil
 	}
-	if a == "" {
-		return "", errors.New("empty address")
-	}
-	if strings.Contains(a, "/") {
-		return "", fmt.Errorf("%q is not a HOST:PORT address", a)
-	}
-	if host, port, err := net.SplitHostPort(a); err == nil {
-		if host == "" {
-			host = "localhost"
-		}
-		if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-			return "", fmt.Errorf("%q has no port from 1 to 65535", a)
-		}
-		return net.JoinHostPort(host, port), nil
-	}
-	if strings.Count(a, ":") > 1 && !strings.HasPrefix(a, "[") {
-		return net.JoinHostPort(a, "9092"), nil
-	}
-	return net.JoinHostPort(strings.Trim(a, "[]"), "9092"), nil
+	return clientconfig.HostPort(a)
 }
 
 // nodeAddress returns the Kafka address in a node's config file: the advertised one, else the bound one, else the default. If the node has
@@ -207,7 +188,7 @@ func nodeAddress(path string, settings map[string]string) (string, error) {
 	}
 	for name, file := range map[string]string{"ssl.ca.location": files.CA, "ssl.certificate.location": files.Cert, "ssl.key.location": files.Key} {
 		if file != "" {
-			override(settings, name, file)
+			clientlogin.Override(settings, name, file)
 		}
 	}
 	for _, a := range []string{node.Advertise.Kafka, node.Bind.Kafka} {

@@ -27,5 +27,3 @@ func handshake(ctx context.Context, conn net.Conn, address string, config *tls.C
 
 // tlsCause describes a TLS error for users; "" for other errors.
 func tlsCause(err error) string { return clientlogin.TLSCause(err, "--cert FILE", "--ca FILE") }
-
-var override = clientlogin.Override
