@@ -282,6 +282,9 @@ func (r *Replica) AppendTransactional(batch []byte, epoch int32, started int64, 
 	if err := r.checkEpoch(epoch); err != nil {
 		return false, err
 	}
+	if err := r.CheckWritable(); err != nil {
+		return false, err
+	}
 	info, err := recordbatch.Validate(batch, recordbatch.Limits{Internal: true})
 	if err != nil {
 		return false, fmt.Errorf("append to %s-%d: %w", r.Topic(), r.id.Partition, err)
@@ -366,6 +369,9 @@ func (r *Replica) ReadCommitted(epoch int32, dst []byte, from int64, maxBytes in
 // share a sync. It returns partition.ErrOutOfRange for offsets above the high watermark.
 func (r *Replica) AdvanceStart(offset int64) (int64, error) {
 	if err := r.CheckLeader(-1); err != nil {
+		return 0, err
+	}
+	if err := r.CheckWritable(); err != nil {
 		return 0, err
 	}
 	hw := r.log.HighWatermark()

@@ -247,6 +247,10 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 		part.fail(err, -1)
 		return
 	}
+	if err := checkWritable(t.topic, r); err != nil {
+		part.fail(err, -1)
+		return
+	}
 	log := r.Log()
 	config := log.Config()
 	info, err := p.s.validator.validate(p.conn.ctx, part.records, config.Limits(p.nowMs))

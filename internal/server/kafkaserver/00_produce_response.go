@@ -113,7 +113,8 @@ func (p *produceCall) kmsgPart(topic uuid.UUID, part *producePart, leaders map[i
 			rp.ErrorRecords = append(rp.ErrorRecords, re)
 		}
 	}
-	if errors.Is(part.err, recordbatch.ErrMagic) || errors.Is(part.err, recordbatch.ErrDecompress) || part.code == kerr.InvalidTxnState.Code || !errorKnown(part.err) {
+	if errors.Is(part.err, recordbatch.ErrMagic) || errors.Is(part.err, recordbatch.ErrDecompress) || part.code == kerr.InvalidTxnState.Code ||
+		part.code == kerr.PolicyViolation.Code || !errorKnown(part.err) {
 		rp.ErrorMessage = errorText(part.err)
 	}
 	if part.code == kerr.NotLeaderForPartition.Code && p.version >= 10 {

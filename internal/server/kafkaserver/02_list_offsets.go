@@ -146,18 +146,10 @@ func checkHighWatermark(rep *replica.Replica, version int16) error {
 
 // epochAt returns the leader epoch of the record at an offset, or the current leader epoch if the offset is the log end.
 func epochAt(log *partition.Log, offset int64) int32 {
-	for epoch := int32(0); ; {
-		found, end := log.EpochEnd(epoch)
-		switch {
-		case end < 0:
-			return log.LeaderEpoch()
-		case end > offset:
-			return found
-		}
-		if epoch = max(epoch, found) + 1; epoch > log.LeaderEpoch() {
-			return log.LeaderEpoch()
-		}
+	if epoch, ok := log.EpochAt(offset); ok {
+		return epoch
 	}
+	return log.LeaderEpoch()
 }
 
 // metadataOffsetFor finds an offset in the metadata log.

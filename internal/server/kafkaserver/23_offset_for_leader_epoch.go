@@ -43,6 +43,9 @@ func epochEnd(rep *replica.Replica, epoch int32) (int32, int64) {
 	if epoch < 0 {
 		return -1, -1
 	}
+	if end, foreign := rep.ForeignEnd(epoch); foreign {
+		return epoch, end
+	}
 	if epoch == rep.LeaderEpoch() {
 		return epoch, rep.End() // even if the epoch has no records yet
 	}

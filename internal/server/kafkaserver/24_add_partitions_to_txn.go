@@ -42,7 +42,7 @@ func (s *Server) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransac
 	resp.TransactionalID = req.TransactionalID
 	im := s.image()
 	add := txn.AddRequest{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Connection: r.conn.number}
-	unknown := 0
+	refused, closing := false, false
 	for _, t := range req.Topics {
 		topic := im.ClientTopic(t.Topic)
 		out := kmsg.NewAddPartitionsToTxnResponseTransactionTopic()
@@ -50,9 +50,8 @@ func (s *Server) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransac
 		for _, n := range t.Partitions {
 			p := kmsg.NewAddPartitionsToTxnResponseTransactionTopicPartition()
 			p.Partition = n
-			if topic == nil || topic.Partition(n) == nil {
-				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
-				unknown++
+			if err := refuseInTransaction(topic, n); err != nil {
+				p.ErrorCode, refused, closing = err.Code, true, closing || err == kerr.ConcurrentTransactions
 			}
 			out.Partitions = append(out.Partitions, p)
 			add.Partitions = append(add.Partitions, txn.Partition{Topic: t.Topic, Partition: n})
@@ -60,7 +59,10 @@ func (s *Server) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransac
 		resp.Topics = append(resp.Topics, out)
 	}
 	one := func(int) error { return kerr.OperationNotAttempted }
-	if unknown == 0 {
+	if closing { // clients repeat the request only if no partition has another error
+		one = func(int) error { return kerr.ConcurrentTransactions }
+	}
+	if !refused {
 		one = s.addOrVerify(r.ctx, &add, req.VerifyOnly)
 	}
 	i := 0

@@ -53,7 +53,11 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 		resp.Topics = append(resp.Topics, out)
 	}
 	producers := func(p txn.MarkerPartition) (txn.Producers, error) {
-		r, err := s.leaderOf(im.ClientTopicByID(p.Topic).Name, p.Partition, -1)
+		t := im.ClientTopicByID(p.Topic)
+		r, err := s.leaderOf(t.Name, p.Partition, -1)
+		if err == nil {
+			err = checkWritable(t, r)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -49,7 +49,9 @@ func (s *Server) describeProducers(ctx context.Context, deadline time.Time, im *
 	}
 	var states []partition.ProducerState
 	err = s.asLeader(ctx, deadline, topic, n, -1, func(r *replica.Replica) error {
-		states = r.Log().Producers()
+		if states = nil; !r.ReadOnly() { // a mirror has the source's producers, whose open transactions tools would take for hanging
+			states = r.Log().Producers()
+		}
 		return nil
 	})
 	if err != nil {

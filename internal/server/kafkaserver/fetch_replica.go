@@ -54,6 +54,9 @@ func (p *fetchPart) checkPosition(log *partition.Log, hw, start int64) (diverged
 	}
 	if p.lastEpoch >= 0 {
 		epoch, end := log.EpochEnd(p.lastEpoch)
+		if foreignEnd, foreign := p.replica.ForeignEnd(p.lastEpoch); foreign { // X9
+			epoch, end = p.lastEpoch, foreignEnd
+		}
 		switch {
 		case end < 0:
 			return false, p.unreached()
@@ -66,7 +69,7 @@ func (p *fetchPart) checkPosition(log *partition.Log, hw, start int64) (diverged
 			return true, nil
 		}
 	}
-	if p.offset > log.End() {
+	if p.offset > log.End() && !p.replica.ReadOnly() { // X3: a client that comes from the source may be ahead of the mirror
 		return false, p.unreached()
 	}
 	return false, nil

@@ -31,7 +31,7 @@ var (
 	// ErrHeld is returned for client appends during a planned change of leader. See Log.Hold.
 	ErrHeld = errors.New("appends are held back")
 	// ErrReadOnly is returned for clients' changes to a log that a mirror fills. See Log.SetReadOnly.
-	ErrReadOnly = errors.New("partition is read-only until its mirror is promoted")
+	ErrReadOnly = errors.New("partition is read-only")
 	// ErrTooLarge is returned for a batch that does not fit into a segment or a WAL slot.
 	ErrTooLarge = errors.New("batch larger than a segment")
 	// ErrNoSpace is returned while the disk's free space is below the low-water mark.

@@ -94,7 +94,8 @@ func (a Abort) Batch() ([]byte, error) {
 	if a.ProducerID < 0 {
 		return nil, fmt.Errorf("build marker of producer %d: %w", a.ProducerID, ErrBadBatch)
 	}
-	b, err := recordbatch.BuildMarker(a.ProducerID, a.ProducerEpoch, recordbatch.Marker{Started: -1}, a.TimestampMs)
+	m := recordbatch.Marker{CoordinatorEpoch: recordbatch.MirrorCoordinatorEpoch, Started: -1}
+	b, err := recordbatch.BuildMarker(a.ProducerID, a.ProducerEpoch, m, a.TimestampMs)
 	if err == nil {
 		recordbatch.PatchBaseOffset(b, a.Offset)
 	}

@@ -6,6 +6,9 @@ import "math"
 // gap (X4). No cluster gives this id to a producer.
 const FillerProducerID int64 = math.MaxInt64
 
+// MirrorCoordinatorEpoch is the coordinator epoch of the markers that a mirror writes itself. No coordinator has it, and tools use -1.
+const MirrorCoordinatorEpoch int32 = -2
+
 // Copyable reports whether a mirror stores a batch of its source: it has records, and is a transaction's marker if it is a control batch.
 // The offsets of other batches become gaps (X4).
 func Copyable(b Batch) bool {
