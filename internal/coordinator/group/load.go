@@ -53,6 +53,9 @@ func (m *machine) loadOffset(key, value []byte) error {
 	if err != nil {
 		return err
 	}
+	if s.Offset != nil && s.Offset.Copy != nil {
+		m.fence.Admit(*s.Offset.Copy)
+	}
 	g := m.create(s.Group)
 	g.offsets.Replay(&s)
 	m.forgetUnused(g)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group/classic"
+	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -29,6 +30,7 @@ type machine struct {
 
 	groups     map[string]*group
 	open       *offsets.Transactions
+	fence      copied.Fence
 	restoring  map[string]*[kinds]restorer // nil once the partition is loaded
 	lastDelete int64                       // number of the last append for a group that is forgotten
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,10 @@ const (
 
 	tagTopicID     = 0         // the tagged field that contains the topic id
 	maxStringBytes = 1<<15 - 1 // strings have a length of 16 bits
+
+	// tagCopy is the tagged field of a copied offset: the mirror's id, and the round's term and sequence. Kafka skips it.
+	tagCopy   = 10_000
+	copyBytes = 16 + 8 + 8
 )
 
 // IsKeyType reports whether keys that begin with this number are those of offsets.
@@ -39,6 +44,9 @@ func (o *Offset) Encode() []byte {
 		v.Version = valueWithExpiry
 	case o.Topic.IsZero():
 		v.Version = valueWithoutID
+	case o.Copy != nil:
+		field := kbin.AppendUuid(make([]byte, 0, copyBytes), o.Copy.Mirror)
+		v.UnknownTags.Set(tagCopy, kbin.AppendInt64(kbin.AppendInt64(field, o.Copy.Round.Term), o.Copy.Round.Sequence))
 	}
 	return v.AppendTo(make([]byte, 0, 52+len(o.Metadata)))
 }
@@ -46,7 +54,11 @@ func (o *Offset) Encode() []byte {
 // storedBytes estimates the size of an offset's record.
 func storedBytes(group, topic string, o *Offset) int64 {
 	const fixed = 2 + 2 + 2 + 4 + 2 + 8 + 4 + 2 + 8
-	return int64(fixed + len(group) + len(topic) + len(o.Metadata) + statelog.RecordOverhead)
+	bytes := int64(fixed + len(group) + len(topic) + len(o.Metadata) + statelog.RecordOverhead)
+	if o.Copy != nil {
+		bytes += copyBytes
+	}
+	return bytes
 }
 
 // Stored is a decoded record.
@@ -102,6 +114,12 @@ func decodeTagged(value []byte) *Offset {
 		tag, field := r.Uvarint(), r.Span(int(r.Uvarint()))
 		if tag == tagTopicID && copy(o.Topic[:], field) != len(o.Topic) {
 			return nil
+		}
+		if tag == tagCopy {
+			f := kbin.Reader{Src: field}
+			if o.Copy = (&copied.Tag{Mirror: f.Uuid(), Round: copied.Round{Term: f.Int64(), Sequence: f.Int64()}}); !f.Ok() {
+				return nil
+			}
 		}
 	}
 	if r.Complete() != nil {

@@ -95,7 +95,7 @@ func (s *Set) Expired(r Retention, keep time.Duration, inUse func(topic string) 
 			if o.ExpireMs >= 0 {
 				over = nowMs >= o.ExpireMs
 			}
-			if over && !s.inTrash(topic, &o) {
+			if over && !s.inTrash(topic, &o) && !s.keptForMirror(&o, keep) {
 				gone = append(gone, Place{topic, partition})
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -32,6 +33,8 @@ type Offset struct {
 	ExpireMs    int64 // -1: offsets.retention.minutes applies
 	// Topic is the topic that the offset belongs to; zero if it is unknown, because the stored format does not contain it.
 	Topic uuid.UUID
+	// Copy is set if a mirror has copied the offset from its source (X10). Offsets may share one.
+	Copy *copied.Tag
 }
 
 // Set holds the committed offsets of one group.
