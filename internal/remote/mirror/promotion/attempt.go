@@ -2,6 +2,7 @@ package promotion
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/remote/mirror/round"
@@ -94,8 +95,8 @@ func (a *Attempt) Report() Report {
 	if a.failure != "" {
 		r.Obstacles = append(r.Obstacles, a.failure)
 	}
-	if a.step == GaveUp && len(r.Obstacles) == 0 {
-		r.Obstacles = []string{"the source could not be watched for long enough"}
+	if len(r.Obstacles) == 0 && (a.quietLeftMs > 0 || a.step == GaveUp) {
+		r.Obstacles = []string{fmt.Sprintf("the source has to stay unchanged for %g s", float64(a.o.QuietMs)/1000)}
 	}
 	return r
 }
