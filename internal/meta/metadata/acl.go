@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // ACLVersion is the first metadata.version with ACLs.
@@ -152,17 +154,28 @@ type ACLsChanged struct {
 	ACLPattern
 	Add    []ACLEntry `json:"add"`
 	Remove []ACLEntry `json:"remove"`
+	// MirrorID is the mirror that makes the change, zero for a user. It owns what it adds, and removes only what it owns (X11).
+	MirrorID uuid.UUID `json:"mirrorId,omitzero"`
 }
 
 func (*ACLsChanged) Type() string  { return "AclsChanged" }
 func (*ACLsChanged) Version() int  { return 1 }
 func (e *ACLsChanged) Key() string { return e.ACLPattern.key() }
-func (*ACLsChanged) since() int32  { return ACLVersion }
+
+func (e *ACLsChanged) since() int32 {
+	if !e.MirrorID.IsZero() {
+		return MirrorVersion
+	}
+	return ACLVersion
+}
 
 func (e *ACLsChanged) appendFields(w *jsonWriter) {
 	e.ACLPattern.append(w)
 	objects(w, "add", e.Add, appendACLEntry)
 	objects(w, "remove", e.Remove, appendACLEntry)
+	if !e.MirrorID.IsZero() {
+		w.uuid("mirrorId", e.MirrorID)
+	}
 }
 
 func (p *ACLPattern) append(w *jsonWriter) {
@@ -189,7 +202,10 @@ func (e *ACLsChanged) apply(b *Batch) error {
 	}
 	key := []byte(e.key())
 	old, had := b.acls.get(key)
-	next := &ACLSet{ACLPattern: e.ACLPattern}
+	if err := b.checkMirrorACLs(e, old); err != nil {
+		return err
+	}
+	next := &ACLSet{ACLPattern: e.ACLPattern, Copied: e.copiedAfter(old)}
 	if had {
 		next.Entries = slices.Clone(old.Entries)
 	}
@@ -228,6 +244,9 @@ func (s *ACLSet) entity() record {
 	return newRecord(s.key(), func(w *jsonWriter) {
 		s.append(w)
 		objects(w, "entries", s.Entries, appendACLEntry)
+		if len(s.Copied) > 0 {
+			objects(w, "copied", s.Copied, appendCopiedACL)
+		}
 	})
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 func aclImage(t *testing.T, events ...Event) *Image {
@@ -20,7 +22,7 @@ func TestACLsForAResource(t *testing.T) {
 	e := ACLEntry{"User:a", Wildcard, OpRead, PermissionAllow}
 	im := aclImage(t, topicACL(PatternLiteral, "orders", e), topicACL(PatternLiteral, "orders-eu", e), topicACL(PatternLiteral, Wildcard, e),
 		topicACL(PatternPrefixed, "ord", e), topicACL(PatternPrefixed, "orders", e), topicACL(PatternPrefixed, "orders-eu", e),
-		topicACL(PatternPrefixed, "x", e), &ACLsChanged{ACLPattern{ACLGroup, PatternLiteral, "orders"}, []ACLEntry{e}, nil})
+		topicACL(PatternPrefixed, "x", e), &ACLsChanged{ACLPattern{ACLGroup, PatternLiteral, "orders"}, []ACLEntry{e}, nil, uuid.UUID{}})
 	var got []string
 	for s := range im.ACLsFor(ACLTopic, "orders") {
 		got = append(got, s.key())
@@ -41,7 +43,7 @@ func TestRefusedACLs(t *testing.T) {
 	}{
 		{"the ACL exists", topicACL(PatternLiteral, "t", e)},
 		{"the ACL exists", topicACL(PatternLiteral, "u", e, e)},
-		{"no such ACL", &ACLsChanged{ACLPattern{ACLTopic, PatternPrefixed, "t"}, nil, []ACLEntry{e}}},
+		{"no such ACL", &ACLsChanged{ACLPattern{ACLTopic, PatternPrefixed, "t"}, nil, []ACLEntry{e}, uuid.UUID{}}},
 		{"no ACL to add", topicACL(PatternLiteral, "t")},
 		{"not a pattern type", topicACL("glob", "t", e)},
 		{"name of the resource is empty", topicACL(PatternPrefixed, "", e)},
@@ -49,7 +51,7 @@ func TestRefusedACLs(t *testing.T) {
 		{"host is empty", topicACL(PatternLiteral, "u", ACLEntry{"User:a", "", OpRead, PermissionAllow})},
 		{"no operation", topicACL(PatternLiteral, "u", ACLEntry{"User:a", Wildcard, OpIdempotentWrite, PermissionAllow})},
 		{"not a permission", topicACL(PatternLiteral, "u", ACLEntry{"User:a", Wildcard, OpRead, "maybe"})},
-		{"only resource of type cluster", &ACLsChanged{ACLPattern{ACLCluster, PatternLiteral, "c"}, []ACLEntry{{"User:a", Wildcard, OpAlter, PermissionAllow}}, nil}},
+		{"only resource of type cluster", &ACLsChanged{ACLPattern{ACLCluster, PatternLiteral, "c"}, []ACLEntry{{"User:a", Wildcard, OpAlter, PermissionAllow}}, nil, uuid.UUID{}}},
 	} {
 		_, _, err := Apply(im, Entry{im.Offset() + 1, tt.ev})
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), tt.why) {

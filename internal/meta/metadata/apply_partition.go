@@ -9,7 +9,11 @@ import (
 )
 
 func newPartition(s *PartitionState) *Partition {
-	return &Partition{Replicas: slices.Clone(s.Replicas), ISR: slices.Clone(s.ISR), Leader: s.Leader}
+	p := &Partition{Replicas: slices.Clone(s.Replicas), ISR: slices.Clone(s.ISR), Leader: s.Leader, LeaderEpoch: s.FirstEpoch}
+	if s.FirstEpoch != 0 {
+		p.Mirror = &PartitionMirror{FirstEpoch: s.FirstEpoch}
+	}
+	return p
 }
 
 // checkNewPartition checks the partition, and that all its replicas are registered brokers.

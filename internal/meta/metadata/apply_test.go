@@ -37,13 +37,13 @@ func mustApply(t testing.TB, im *Image, events ...Event) *Image {
 func TestApplyRefuses(t *testing.T) {
 	im := mustApply(t, fixture(t), &ClusterFounded{ClusterID: "c", Founders: []Voter{{1, idA}}},
 		&VotersChanged{[]Voter{{1, idA}}},
-		&TopicCreated{Name: "gone", TopicID: idB, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1}}},
+		&TopicCreated{Name: "gone", TopicID: idB, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1, 0}}},
 		&TopicDeleted{"gone", idB, 1})
 	idC := uuid.UUID{15: 0xc}
 	create := func(name string, id uuid.UUID, p ...PartitionState) *TopicCreated {
 		return &TopicCreated{Name: name, TopicID: id, Partitions: p}
 	}
-	ok := PartitionState{[]int32{1, 2}, []int32{1}, 1}
+	ok := PartitionState{[]int32{1, 2}, []int32{1}, 1, 0}
 	tests := []struct {
 		why string // a part of the error
 		ev  Event
@@ -65,11 +65,11 @@ func TestApplyRefuses(t *testing.T) {
 		{"name is invalid", create("a/b", idC, ok)},
 		{"no partitions", create("u", idC)},
 		{"zero", create("u", uuid.UUID{}, ok)},
-		{"no replicas", create("u", idC, PartitionState{nil, nil, NoLeader})},
-		{"not one of the replicas", create("u", idC, PartitionState{[]int32{1}, []int32{2}, 2})},
-		{"not in the ISR", create("u", idC, PartitionState{[]int32{1, 2}, []int32{1}, 2})},
-		{"duplicate", create("u", idC, PartitionState{[]int32{1, 1}, []int32{1}, 1})},
-		{"broker 9 is not registered", create("u", idC, PartitionState{[]int32{9}, []int32{9}, 9})},
+		{"no replicas", create("u", idC, PartitionState{nil, nil, NoLeader, 0})},
+		{"not one of the replicas", create("u", idC, PartitionState{[]int32{1}, []int32{2}, 2, 0})},
+		{"not in the ISR", create("u", idC, PartitionState{[]int32{1, 2}, []int32{1}, 2, 0})},
+		{"duplicate", create("u", idC, PartitionState{[]int32{1, 1}, []int32{1}, 1, 0})},
+		{"broker 9 is not registered", create("u", idC, PartitionState{[]int32{9}, []int32{9}, 9, 0})},
 		{"not UTF-8", &TopicCreated{Name: "u", TopicID: idC, Partitions: []PartitionState{ok}, Configs: map[string]string{"a": "\xff"}}},
 		{"do not follow", &PartitionsAdded{"t", idA, 2, []PartitionState{ok}}},
 		{"do not follow", &PartitionsAdded{"t", idA, 1, nil}},
@@ -209,7 +209,7 @@ func TestTopicNames(t *testing.T) {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
-	im := mustApply(t, fixture(t), &TopicCreated{Name: "a.b_c", TopicID: idB, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1}}})
+	im := mustApply(t, fixture(t), &TopicCreated{Name: "a.b_c", TopicID: idB, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1, 0}}})
 	for name, want := range map[string]string{"a_b.c": "a.b_c", "a.b_c": "a.b_c", "a.bc": "", "t": ""} {
 		if got := im.CollidingTopic(name); got != want {
 			t.Errorf("%q collides with %q, want %q", name, got, want)

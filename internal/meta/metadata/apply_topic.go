@@ -58,6 +58,9 @@ func (e *TopicCreated) apply(b *Batch) error {
 	if err := checkStrings(e.Configs); err != nil {
 		return err
 	}
+	if err := b.checkOrigin(e); err != nil {
+		return err
+	}
 	for i := range e.Partitions {
 		if err := b.checkNewPartition(&e.Partitions[i]); err != nil {
 			return fmt.Errorf("partition %d: %w", i, err)
@@ -65,6 +68,10 @@ func (e *TopicCreated) apply(b *Batch) error {
 	}
 	t := &Topic{Name: e.Name, ID: e.TopicID, Internal: e.Internal, CreatedMs: e.TimestampMs,
 		Partitions: make([]*Partition, 0, len(e.Partitions))}
+	if e.Mirror != nil {
+		t.Mirror = &TopicMirror{MirrorOrigin: *e.Mirror, State: MirrorCopying}
+		b.include(t)
+	}
 	t.hash = t.entity().hash()
 	b.exchange(Hash{}, t.hash)
 	if b.created == nil {
@@ -90,6 +97,12 @@ func (e *PartitionsAdded) apply(b *Batch) error {
 	if t.InTrash() {
 		return errors.New("the topic is in the trash")
 	}
+	if t.MirrorState() == MirrorClosing {
+		return errors.New("the cut-over of the topic is in progress")
+	}
+	if err := checkFirstEpochs(e.Partitions, t.ReadOnly()); err != nil {
+		return err
+	}
 	if int(e.First) != len(t.Partitions) || len(e.Partitions) == 0 {
 		return fmt.Errorf("%d partitions starting at %d do not follow the topic's %d", len(e.Partitions), e.First, len(t.Partitions))
 	}
@@ -110,6 +123,7 @@ func (e *TopicDeleted) apply(b *Batch) error {
 	if err != nil {
 		return err
 	}
+	b.exclude(t)
 	b.setConfig(Resource{ResourceTopic, t.Name}, nil)
 	b.topics.remove([]byte(t.Name))
 	b.topicIDs.remove(idIndex(t.ID))

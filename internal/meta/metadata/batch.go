@@ -73,6 +73,7 @@ type Batch struct {
 	configs     table[*configResource]
 	acls        table[*ACLSet]
 	users       table[*User]
+	marks       table[*MirrorMark]
 	owned       map[uuid.UUID]*Topic // topics that this batch has copied and may modify
 	created     map[uuid.UUID]bool
 	renamed     map[uuid.UUID]bool
@@ -87,6 +88,7 @@ type Batch struct {
 	producerIDs bool
 	operations  bool
 	aclsChanged bool
+	mirrors     bool
 	offset      int64 // of the event being applied
 }
 
@@ -150,6 +152,7 @@ func NewBatch(im *Image) *Batch {
 		configs:    table[*configResource]{tree: im.configs},
 		acls:       table[*ACLSet]{tree: im.acls},
 		users:      table[*User]{tree: im.users},
+		marks:      table[*MirrorMark]{tree: im.marks},
 	}
 }
 
@@ -178,9 +181,9 @@ func (b *Batch) Done() (*Image, *Delta) {
 	im := b.next
 	im.topics, im.topicIDs, im.collisions = b.topics.commit(), b.topicIDs.commit(), b.collisions.commit()
 	im.tombstones, im.brokers, im.configs = b.tombstones.commit(), b.brokers.commit(), b.configs.commit()
-	im.nodes, im.acls, im.users = b.nodes.commit(), b.acls.commit(), b.users.commit()
+	im.nodes, im.acls, im.users, im.marks = b.nodes.commit(), b.acls.commit(), b.users.commit(), b.marks.commit()
 	d := &Delta{TopicsDeleted: b.deleted, Cluster: b.cluster, Voters: b.voters, ProducerIDs: b.producerIDs, Operations: b.operations,
-		ACLs: b.aclsChanged}
+		ACLs: b.aclsChanged, Mirrors: b.mirrors}
 	for id := range b.created {
 		if t, ok := im.topicIDs.Get(idIndex(id)); ok {
 			d.TopicsCreated = append(d.TopicsCreated, t)
@@ -270,6 +273,11 @@ func (b *Batch) setPartition(t *Topic, n int32, p *Partition) {
 		t.Partitions[n] = p
 		b.exchange(old.hash, p.hash)
 	}
+	b.notePartition(t, n, old)
+}
+
+// notePartition lists a partition in the delta. old is its state before the event.
+func (b *Batch) notePartition(t *Topic, n int32, old *Partition) {
 	if b.created[t.ID] {
 		return
 	}

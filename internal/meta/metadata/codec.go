@@ -242,6 +242,14 @@ func (w *jsonWriter) levelMap(name string, m map[string]int16) {
 	w.buf = append(w.buf, '}')
 }
 
+// object appends an object, whose fields are written by the callback.
+func (w *jsonWriter) object(name string, fields func(w *jsonWriter)) {
+	w.name(name)
+	w.buf, w.open = append(w.buf, '{'), false
+	fields(w)
+	w.buf, w.open = append(w.buf, '}'), true
+}
+
 // objects appends a list of objects, whose fields are written by the callback.
 func objects[T any](w *jsonWriter, name string, list []T, fields func(w *jsonWriter, v *T)) {
 	w.name(name)

@@ -37,6 +37,9 @@ func (e *TopicCreated) appendFields(w *jsonWriter) {
 	w.int("timestampMs", e.TimestampMs)
 	objects(w, "partitions", e.Partitions, appendPartitionState)
 	w.stringMap("configs", e.Configs)
+	if e.Mirror != nil {
+		w.object("mirror", e.Mirror.appendFields)
+	}
 }
 
 func (e *TopicDeleted) appendFields(w *jsonWriter) {
@@ -160,6 +163,9 @@ func appendPartitionState(w *jsonWriter, p *PartitionState) {
 	w.ints("replicas", p.Replicas)
 	w.ints("isr", p.ISR)
 	w.int("leader", int64(p.Leader))
+	if p.FirstEpoch != 0 {
+		w.int("firstEpoch", int64(p.FirstEpoch))
+	}
 }
 
 func appendBrokerEpoch(w *jsonWriter, id int32, epoch int64) {

@@ -63,11 +63,20 @@ func (r *fieldReader) topicCreated() *TopicCreated {
 	r.list(func() {
 		r.skip('{')
 		r.open = false
-		ev.Partitions = append(ev.Partitions, PartitionState{Replicas: r.ints("replicas"), ISR: r.ints("isr"), Leader: r.int("leader")})
+		p := PartitionState{Replicas: r.ints("replicas"), ISR: r.ints("isr"), Leader: r.int("leader")}
+		if r.has("firstEpoch") {
+			p.FirstEpoch = r.int("firstEpoch")
+		}
+		ev.Partitions = append(ev.Partitions, p)
 		r.skip('}')
 	})
 	r.open = true
 	ev.Configs = r.stringMap("configs")
+	if r.has("mirror") {
+		origin := r.mirrorOrigin()
+		ev.Mirror = &origin
+		r.skip('}')
+	}
 	return ev
 }
 
@@ -90,6 +99,9 @@ func fastPartition(value []byte) (topic string, n int32, p Partition, ok bool) {
 	if r.has("planned") {
 		p.Planned = r.bool("planned")
 	}
+	if r.has("mirror") {
+		p.Mirror = r.partitionMirror()
+	}
 	return topic, n, p, r.end()
 }
 
@@ -103,6 +115,9 @@ func fastTopic(value []byte) (t Topic, ok bool) {
 	}
 	if r.has("restoredMs") {
 		t.RestoredMs, t.PausedMs = r.long("restoredMs"), r.long("pausedMs")
+	}
+	if r.has("mirror") {
+		t.Mirror = r.topicMirror()
 	}
 	return t, r.end()
 }
@@ -155,6 +170,13 @@ func (r *fieldReader) name(name string) {
 		return
 	}
 	r.b = r.b[n+3:]
+}
+
+// begin parses the name and the opening brace of a field that is an object.
+func (r *fieldReader) begin(name string) {
+	r.name(name)
+	r.skip('{')
+	r.open = false
 }
 
 // text parses a string without escapes. The result is a slice of the input.

@@ -36,6 +36,14 @@ func Diff(a, b *Image) []Change {
 	merge(slices.Collect(a.Users()), slices.Collect(b.Users()),
 		func(x, y *User) int { return cmp.Compare(x.Name, y.Name) },
 		func(x, y *User) { d.pair(x.shown(), y.shown()) })
+	merge(a.mirrors, b.mirrors,
+		func(x, y *Mirror) int { return cmp.Compare(x.Name, y.Name) },
+		func(x, y *Mirror) { d.pair(entityOf(x), entityOf(y)) })
+	merge(slices.Collect(walk(a.marks)), slices.Collect(walk(b.marks)),
+		func(x, y *MirrorMark) int {
+			return cmp.Compare(mirrorMarkKey(x.MirrorID, x.Topic), mirrorMarkKey(y.MirrorID, y.Topic))
+		},
+		func(x, y *MirrorMark) { d.pair(entityOf(x), entityOf(y)) })
 	merge(slices.Collect(a.Tombstones()), slices.Collect(b.Tombstones()),
 		func(x, y *Tombstone) int { return slices.Compare(x.ID[:], y.ID[:]) },
 		func(x, y *Tombstone) { d.pair(entityOf(x), entityOf(y)) })

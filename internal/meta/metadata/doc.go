@@ -9,7 +9,8 @@
 //
 //  1. An Image is immutable, and so is every pointer, slice and map reached from it.
 //  2. Apply is atomic: it applies the whole event, or returns an error and leaves the image unchanged.
-//  3. Epochs only increase: the broker epoch with each registration, the leader epoch with each new leader, and the partition epoch by
+//  3. Epochs only increase: the broker epoch with each registration, the leader epoch with each new leader (and with
+//     some events of mirrors, which keep the leader), and the partition epoch by
 //     exactly one with each change of the partition.
 //  4. In each partition the in-sync replicas (ISR) are replicas, the leader is in the ISR or is -1, and the eligible leader replicas
 //     (ELR) are replicas outside the ISR.
@@ -34,7 +35,7 @@
 //	3  users, access control lists (ACLs), client quotas
 //	4  settings that earlier builds ignore or refuse, random digests of credentials, failover from nodes that make no progress,
 //	   changes that are forwarded in batches, bulk that is written straight to segments, groups of the consumer protocol,
-//	   share groups, settings of groups
+//	   share groups, settings of groups, mirrors
 //
 // # Concurrency
 //
@@ -57,9 +58,11 @@
 //	acl.go        access control lists; internal/security/authz decides with them
 //	user.go       users and their credentials; user_digest.go keeps digests and hashes from exposing passwords
 //	quota.go      whom client quotas limit; they are settings
+//	mirror.go     mirrors; mirror_topic.go: their topics and partitions; mirror_mark.go: deleted topics; mirror_acl.go: copied ACLs
+//	mirror_events.go  the events of mirrors; mirror_codec.go
 //	operation.go  operations: changes to the cluster that take time
 //	version.go    metadata.version: what the log may contain
 //	snapshot.go   the file format of an image: sorted keyed records
 //	diff.go       the differences between two images
-//	undo.go       how changes are undone; undo_fields.go, undo_class.go
+//	undo.go       how changes are undone; undo_fields.go, undo_class.go, undo_mirror.go
 package metadata

@@ -79,11 +79,13 @@ type BrokerUnregistered struct {
 	BrokerEpoch int64 `json:"brokerEpoch"`
 }
 
-// PartitionState is the initial state of a partition. Both epochs start at 0.
+// PartitionState is the initial state of a partition. Both epochs start at 0, unless FirstEpoch is set.
 type PartitionState struct {
 	Replicas []int32 `json:"replicas"`
 	ISR      []int32 `json:"isr"`
 	Leader   int32   `json:"leader"`
+	// FirstEpoch is the first leader epoch of a partition that a mirror copies (X9), and 0 for all others.
+	FirstEpoch int32 `json:"firstEpoch,omitempty"`
 }
 
 // TopicCreated creates a topic with all its partitions and settings.
@@ -94,6 +96,8 @@ type TopicCreated struct {
 	TimestampMs int64             `json:"timestampMs"`
 	Partitions  []PartitionState  `json:"partitions"`
 	Configs     map[string]string `json:"configs"`
+	// Mirror is set if a mirror creates the topic, which then starts as MirrorCopying.
+	Mirror *MirrorOrigin `json:"mirror,omitempty"`
 }
 
 // TopicDeleted removes a topic with its settings and leaves a tombstone.

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 
@@ -44,4 +45,40 @@ func (im *Image) MirrorACLs(mirror uuid.UUID) iter.Seq[ACL] {
 			}
 		}
 	}
+}
+
+// checkMirrorACLs checks a change by a mirror, given the ACLs of the pattern, which may be nil.
+func (b *Batch) checkMirrorACLs(e *ACLsChanged, old *ACLSet) error {
+	if e.MirrorID.IsZero() {
+		return nil
+	}
+	if m := b.next.MirrorByID(e.MirrorID); m == nil || !m.CopiesACLs() {
+		return fmt.Errorf("no mirror with id %s copies ACLs", e.MirrorID)
+	}
+	for _, x := range e.Remove {
+		if old.copiedBy(x) != e.MirrorID {
+			return fmt.Errorf("the mirror did not create the ACL %v", x)
+		}
+	}
+	return nil
+}
+
+// copiedAfter returns ACLSet.Copied after the event, given the ACLs of the pattern, which may be nil.
+func (e *ACLsChanged) copiedAfter(old *ACLSet) []CopiedACL {
+	var copied []CopiedACL
+	if old != nil {
+		copied = slices.Clone(old.Copied)
+	}
+	for _, x := range e.Remove {
+		if i, ok := findCopied(copied, x); ok {
+			copied = slices.Delete(copied, i, i+1)
+		}
+	}
+	if !e.MirrorID.IsZero() {
+		for _, x := range e.Add {
+			i, _ := findCopied(copied, x)
+			copied = slices.Insert(copied, i, CopiedACL{x, e.MirrorID})
+		}
+	}
+	return copied
 }

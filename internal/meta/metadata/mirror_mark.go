@@ -35,6 +35,9 @@ func (im *Image) MirrorMarks(mirror uuid.UUID) iter.Seq[*MirrorMark] {
 	}
 }
 
+// MirrorMarkCount returns the number of marks of all mirrors.
+func (im *Image) MirrorMarkCount() int { return im.marks.Len() }
+
 // MirrorExcludes reports whether a mirror no longer copies a topic, because its copy was deleted (X17).
 func (im *Image) MirrorExcludes(mirror uuid.UUID, topic string) bool {
 	m := im.MirrorMark(mirror, topic)

@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"math"
+	"slices"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/config"
@@ -9,6 +11,9 @@ import (
 
 // MirrorEpochGap is the distance between the leader epoch of a partition on the source and its first leader epoch here (X9).
 const MirrorEpochGap int32 = 1 << 20
+
+// MaxMirrorFirstEpoch is the highest first leader epoch. It leaves room for 2^24 elections.
+const MaxMirrorFirstEpoch int32 = math.MaxInt32 - 1<<24
 
 // MirrorState is the state of a topic that a mirror created.
 type MirrorState string
@@ -138,6 +143,20 @@ func (t *Topic) MirrorState() MirrorState {
 // ReadOnly reports whether at least one partition of the topic is read-only (X3).
 func (t *Topic) ReadOnly() bool { return t.Mirror != nil && t.Mirror.State != MirrorCutOver }
 
+// AwaitsCutOver reports whether the topic belongs to a mirror and its cut-over has not begun.
+func (t *Topic) AwaitsCutOver() bool {
+	return t.MirrorState() == MirrorCopying || t.MirrorState() == MirrorPaused
+}
+
+// HasSourceName reports whether a mirror created the topic and it has its name on the source. It has another one in the trash, and if it
+// was restored under another name; it can then no longer be copied.
+func (t *Topic) HasSourceName() bool { return t.Mirror != nil && t.Mirror.SourceName == t.Name }
+
+// Halted reports whether the copy of at least one partition has halted.
+func (t *Topic) Halted() bool {
+	return slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.Halt() != nil })
+}
+
 // Copies reports whether the leader of partition n fetches from the source.
 func (t *Topic) Copies(n int32) bool {
 	p := t.Partition(n)
@@ -153,7 +172,7 @@ func (t *Topic) Closes(n int32) bool {
 // IsCopiedSetting reports whether a mirror copies a topic setting. Those of replication and tiering stay local (X11).
 func IsCopiedSetting(name string) bool {
 	switch name {
-	case config.MinInsyncReplicas, "unclean.leader.election.enable", config.LeaderThrottledReplicas, config.FollowerThrottledReplicas:
+	case config.MinInsyncReplicas, config.UncleanLeaderElection, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas:
 		return false
 	}
 	return !strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.retention.")
@@ -174,7 +193,7 @@ type CutOverReport struct {
 	Partition, LeaderEpoch int32
 	// Offset is the end of the leader's log, all of which is committed.
 	Offset int64
-	// Reopen is set by a leader whose log ends, at Offset, below the recorded cut-over offset. The controller then removes the cut-over in
+	// Reopen is set by a leader that cannot apply the recorded cut-over after an unclean election. The controller then removes it in
 	// a new leader epoch, so that whoever leads repeats step 2.
 	Reopen bool `json:",omitempty"`
 }

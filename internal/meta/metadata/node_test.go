@@ -18,7 +18,7 @@ func members(t *testing.T) *Image {
 	return mustApply(t, Empty(), &VotersChanged{founders}, &ClusterFounded{ClusterID: "c", MetadataVersion: 1, Founders: founders},
 		&BrokerRegistered{BrokerID: 1, BrokerEpoch: 2, Incarnation: idA, DiskID: disk(1)},
 		&BrokerRegistered{BrokerID: 2, BrokerEpoch: 3, Incarnation: idA, DiskID: disk(2)},
-		&TopicCreated{Name: "t", TopicID: idA, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1}}})
+		&TopicCreated{Name: "t", TopicID: idA, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1, 0}}})
 }
 
 func ids(im *Image) (ids []int32) {

@@ -118,6 +118,9 @@ func (s *source) event(im *Image) Event {
 		}
 		return e
 	}
+	if im.Cluster().MetadataVersion >= MirrorVersion && s.pick(2) == 0 {
+		return s.mirror(im)
+	}
 	if im.Cluster().MetadataVersion > 1 && s.pick(6) == 0 {
 		if t.InTrash() {
 			return &TopicRestored{t.ID, fmt.Sprintf("t%s%d", []string{".", "_"}[s.pick(2)], s.pick(40)), int64(s.pick(1e6))}
@@ -290,6 +293,9 @@ func checkDelta(t *testing.T, old, cur *Image, d *Delta) {
 	}
 	for _, x := range d.Partitions {
 		named[partitionKey(x.Topic.Name, x.Partition)] = true
+		if x.Topic.Mirror != nil && x.Partition == 0 { // a change of Topic.Mirror lists all partitions
+			named[topicKey(x.Topic.Name)] = true
+		}
 		if _, p := old.Partition(x.Topic.ID, x.Partition); p != x.Old {
 			t.Fatalf("old state of %s-%d is not the old image's", x.Topic.Name, x.Partition)
 		}
@@ -312,13 +318,14 @@ func checkDelta(t *testing.T, old, cur *Image, d *Delta) {
 	for set := range cur.ACLs() {
 		named[set.key()] = d.ACLs
 	}
+	cur.mirrorRecords(func(r record) bool { named[r.key] = d.Mirrors; return true })
 	named[keyCluster], named[keyVoters], named[keyProducerIDs] = d.Cluster, d.Voters, d.ProducerIDs
 	for _, c := range Diff(old, cur) {
 		if !named[c.Key] && c.After != nil {
 			t.Fatalf("%s differs and is not in the delta", c.Key)
 		}
 	}
-	if old.Hash() == cur.Hash() && len(d.Partitions) > 0 {
+	if old.Hash() == cur.Hash() && len(d.Partitions) > 0 && d.Partitions[0].Topic.Mirror == nil { // a pause changes no partition
 		t.Fatal("a delta for equal images")
 	}
 }

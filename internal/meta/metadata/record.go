@@ -76,6 +76,9 @@ func (t *Topic) entity() record {
 			w.int("restoredMs", t.RestoredMs)
 			w.int("pausedMs", t.PausedMs)
 		}
+		if t.Mirror != nil {
+			w.object("mirror", t.Mirror.appendFields)
+		}
 	})
 }
 
@@ -120,6 +123,9 @@ func (p *Partition) entity(topic string, n int32) record {
 	}
 	if p.Planned {
 		w.bool("planned", true)
+	}
+	if p.Mirror != nil {
+		w.buf = p.Mirror.appendTo(w.buf)
 	}
 	key := make([]byte, 0, 32)
 	key = append(append(append(key, "partition/"...), topic...), '/')
@@ -167,6 +173,9 @@ func (im *Image) records(yield func(record) bool) {
 			return
 		}
 	}
+	if !im.mirrorRecords(yield) {
+		return
+	}
 	for t := range im.Tombstones() {
 		if !yield(t.entity()) {
 			return
@@ -182,4 +191,19 @@ func (im *Image) records(yield func(record) bool) {
 			}
 		}
 	}
+}
+
+// mirrorRecords yields the mirrors and their marks. It returns false if yield does.
+func (im *Image) mirrorRecords(yield func(record) bool) bool {
+	for _, m := range im.mirrors {
+		if !yield(m.entity()) {
+			return false
+		}
+	}
+	for m := range walk(im.marks) {
+		if !yield(m.entity()) {
+			return false
+		}
+	}
+	return true
 }

@@ -146,6 +146,7 @@ type loader struct {
 	configs    *iradix.Txn[*configResource]
 	acls       *iradix.Txn[*ACLSet]
 	users      *iradix.Txn[*User]
+	marks      *iradix.Txn[*MirrorMark]
 	partitions map[string]map[int32]*Partition // by topic, because the keys are not in numeric order
 }
 
@@ -154,7 +155,7 @@ func newLoader(offset int64) *loader {
 	im.offset = offset
 	return &loader{im: &im, topics: im.topics.Txn(), topicIDs: im.topicIDs.Txn(), collisions: im.collisions.Txn(), tombstones: im.tombstones.Txn(),
 		brokers: im.brokers.Txn(), nodes: im.nodes.Txn(), configs: im.configs.Txn(), acls: im.acls.Txn(), users: im.users.Txn(),
-		partitions: make(map[string]map[int32]*Partition)}
+		marks: im.marks.Txn(), partitions: make(map[string]map[int32]*Partition)}
 }
 
 // add adds one record. The hash is computed from the bytes read, so it matches the writer's even if this build would encode the entity
@@ -215,6 +216,10 @@ func (l *loader) add(r record) error {
 		}
 		l.users.Insert([]byte(u.Name), u)
 		return sameKey(r.key, userKey(u.Name))
+	case "mirror":
+		return l.addMirror(r, h)
+	case "mirror-mark":
+		return l.addMark(r, h)
 	case "config":
 		return l.addConfig(r, h)
 	case "topic":
@@ -230,6 +235,24 @@ func sameKey(stored, derived string) error {
 		return fmt.Errorf("the value belongs to %q", derived)
 	}
 	return nil
+}
+
+func (l *loader) addMirror(r record, h Hash) error {
+	m := &Mirror{hash: h}
+	if err := strictUnmarshal(r.value, m); err != nil {
+		return err
+	}
+	l.im.mirrors = append(l.im.mirrors, m) // the keys are in the order of the names
+	return sameKey(r.key, mirrorKey(m.Name))
+}
+
+func (l *loader) addMark(r record, h Hash) error {
+	m := &MirrorMark{hash: h}
+	if err := strictUnmarshal(r.value, m); err != nil {
+		return err
+	}
+	l.marks.Insert([]byte(r.key), m)
+	return sameKey(r.key, mirrorMarkKey(m.MirrorID, m.Topic))
 }
 
 func (l *loader) addConfig(r record, h Hash) error {
@@ -259,6 +282,8 @@ func (l *loader) addTopic(r record, h Hash) error {
 		TrashedOffset int64     `json:"trashedOffset"`
 		RestoredMs    int64     `json:"restoredMs"`
 		PausedMs      int64     `json:"pausedMs"`
+
+		Mirror *TopicMirror `json:"mirror"`
 	}
 	t := &Topic{}
 	if fast, ok := fastTopic(r.value); ok {
@@ -267,7 +292,7 @@ func (l *loader) addTopic(r record, h Hash) error {
 		return err
 	} else {
 		*t = Topic{Name: v.Name, ID: v.ID, Internal: v.Internal, CreatedMs: v.CreatedMs, FormerName: v.FormerName, TrashedMs: v.TrashedMs,
-			TrashedOffset: v.TrashedOffset, RestoredMs: v.RestoredMs, PausedMs: v.PausedMs}
+			TrashedOffset: v.TrashedOffset, RestoredMs: v.RestoredMs, PausedMs: v.PausedMs, Mirror: v.Mirror}
 	}
 	t.hash = h
 	parts := l.partitions[t.Name]
@@ -279,6 +304,9 @@ func (l *loader) addTopic(r record, h Hash) error {
 			return fmt.Errorf("partition %d of %d is missing", n, len(parts))
 		}
 		t.Partitions[n] = p
+	}
+	if err := t.checkMirror(); err != nil {
+		return err
 	}
 	l.im.partitionCount += len(parts)
 	l.im.renamedMs = max(l.im.renamedMs, t.TrashedMs, t.RestoredMs)
@@ -323,7 +351,7 @@ func (l *loader) image() (*Image, error) {
 	}
 	im := l.im
 	im.topics, im.topicIDs, im.collisions = l.topics.Commit(), l.topicIDs.Commit(), l.collisions.Commit()
-	im.tombstones, im.acls, im.users = l.tombstones.Commit(), l.acls.Commit(), l.users.Commit()
+	im.tombstones, im.acls, im.users, im.marks = l.tombstones.Commit(), l.acls.Commit(), l.users.Commit(), l.marks.Commit()
 	slices.SortFunc(im.operations, func(x, y *Operation) int { return cmp.Compare(x.ID, y.ID) })
 	im.brokers, im.nodes, im.configs = l.brokers.Commit(), l.nodes.Commit(), l.configs.Commit()
 	return im, nil

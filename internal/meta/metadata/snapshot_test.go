@@ -34,7 +34,7 @@ func TestSnapshotOfEverything(t *testing.T) {
 	im := mustApply(t, fixture(t), &ClusterFounded{ClusterID: "c", MetadataVersion: 1, Features: map[string]int16{"f": 1}, Founders: []Voter{{1, idA}}, TimestampMs: 9},
 		&VotersChanged{[]Voter{{1, idA}}}, &ProducerIDsAllocated{1, 0, 0, 1000},
 		&ConfigChanged{ResourceBroker, "", map[string]string{"a": "b"}, nil},
-		&TopicCreated{Name: "many", TopicID: idB, Partitions: slices.Repeat([]PartitionState{{[]int32{1}, []int32{1}, 1}}, 120)},
+		&TopicCreated{Name: "many", TopicID: idB, Partitions: slices.Repeat([]PartitionState{{[]int32{1}, []int32{1}, 1, 0}}, 120)},
 		&TopicDeleted{"t", idA, 7})
 	back := reload(t, im)
 	if back.Hash() != im.Hash() || back.Offset() != im.Offset() || back.PartitionCount() != 120 || back.NextProducerID() != 1000 ||
@@ -42,7 +42,7 @@ func TestSnapshotOfEverything(t *testing.T) {
 		t.Errorf("got %+v", back)
 	}
 	// The decoded image behaves like the original.
-	ev := &PartitionsAdded{"many", idB, 120, []PartitionState{{[]int32{1}, []int32{1}, 1}}}
+	ev := &PartitionsAdded{"many", idB, 120, []PartitionState{{[]int32{1}, []int32{1}, 1, 0}}}
 	if a, b := mustApply(t, im, ev), mustApply(t, back, ev); a.Hash() != b.Hash() || recomputed(b) != b.Hash() {
 		t.Error("the decoded image diverged")
 	}
@@ -81,7 +81,7 @@ func TestDiff(t *testing.T) {
 	a := fixture(t)
 	b := mustApply(t, a, &UpdateISR{"t", idA, 0, []int32{1}, nil, []int64{0}, 0, 1},
 		&ConfigChanged{ResourceTopic, "t", map[string]string{"k": "v"}, nil}, &BrokerFenced{3, 2},
-		&TopicCreated{Name: "u", TopicID: idB, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1}}})
+		&TopicCreated{Name: "u", TopicID: idB, Partitions: []PartitionState{{[]int32{1}, []int32{1}, 1, 0}}})
 	var keys []string
 	for _, c := range Diff(a, b) {
 		keys = append(keys, c.Key)

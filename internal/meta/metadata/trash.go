@@ -72,8 +72,12 @@ func (e *TopicTrashed) apply(b *Batch) error {
 	case e.TrashName != TrashName(e.TopicID):
 		return fmt.Errorf("the hidden name of the topic is %q, not %q", TrashName(e.TopicID), e.TrashName)
 	}
+	b.exclude(t)
 	b.rename(t, e.TrashName, func(t *Topic) {
 		t.FormerName, t.TrashedMs, t.TrashedOffset = e.Name, e.TimestampMs, b.offset
+		if t.MirrorState() == MirrorCopying {
+			t.Mirror = t.Mirror.withState(MirrorPaused)
+		}
 	})
 	b.next.renamedMs = max(b.next.renamedMs, e.TimestampMs)
 	b.next.trash.Topics++
@@ -96,6 +100,7 @@ func (e *TopicRestored) apply(b *Batch) error {
 		t.PausedMs += max(e.TimestampMs-t.TrashedMs, 0)
 		t.RestoredMs = e.TimestampMs
 		t.FormerName, t.TrashedMs, t.TrashedOffset = "", 0, 0
+		b.include(t)
 	})
 	return nil
 }

@@ -145,6 +145,8 @@ func (u *undoing) field(f field, ch change) {
 		}
 		if slices.Contains(securitySettings, f.setting) {
 			s.Kind, s.Class, s.Reason = UndoNothing, UndoNever, "security has its own commands: chronikctl cluster security --help"
+		} else if ch.copied {
+			s.Kind, s.Class, s.Reason = UndoNothing, UndoNever, reasonCopied
 		} else if s.Reason = u.o.loses(s.Resource, f.setting, cur, ch.before); s.Reason != "" {
 			s.Class = UndoLossy
 		}
@@ -157,6 +159,8 @@ func (u *undoing) field(f field, ch change) {
 		s.Kind, s.Class, s.Field, s.Reason = UndoNothing, UndoNever, "member", "nodes have their own commands: chronikctl cluster --help"
 	case fieldUser:
 		s.Kind, s.Class, s.Field, s.Reason = UndoNothing, UndoNever, "password", "users have their own commands: chronikctl user --help"
+	case fieldMirror, fieldMirrorState:
+		s.Kind, s.Class, s.Field, s.Reason = UndoNothing, UndoNever, "mirror", reasonMirror
 	case fieldVersion:
 		s.Kind, s.Class, s.Field, s.Reason = UndoNothing, UndoNever, "metadata.version", "a finalized version is never lowered"
 	case fieldACLs:
@@ -178,6 +182,10 @@ func (u *undoing) field(f field, ch change) {
 // topic completes the step for a topic that was created, deleted or renamed.
 func (u *undoing) topic(s *UndoStep, ch change) {
 	s.Field = "name"
+	if !ch.before.set && ch.copied {
+		s.Kind, s.Class, s.Topic, s.Reason = UndoNothing, UndoNever, ch.after.text, reasonCopied
+		return
+	}
 	if !ch.before.set {
 		s.Kind, s.Class, s.Topic, s.Reason = UndoDelete, UndoLossy, ch.after.text, "the topic did not exist; it goes to the trash with its records"
 		return
@@ -191,6 +199,8 @@ func (u *undoing) topic(s *UndoStep, ch change) {
 		s.Kind, s.Class = UndoRename, UndoSafe
 	case t != nil:
 		s.Kind, s.Class = UndoRestore, UndoSafe
+	case ch.copied:
+		s.Kind, s.Class, s.Reason = UndoNothing, UndoImpossible, reasonRecopy
 	case u.o.RecreateEmpty && u.changes.lost[s.TopicID] != nil:
 		s.Kind, s.Class, s.Reason, s.Lost = UndoRecreate, UndoSafe, "its records are gone; it comes back empty", u.changes.lost[s.TopicID]
 	default:

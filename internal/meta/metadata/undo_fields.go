@@ -24,6 +24,8 @@ const (
 	fieldNode
 	fieldVersion
 	fieldACLs // of a pattern
+	fieldMirror
+	fieldMirrorState // of a topic
 )
 
 // field identifies one value in an image that users can change. Topics are identified by id, because their names can be used again.
@@ -31,7 +33,7 @@ type field struct {
 	kind      fieldKind
 	topic     uuid.UUID
 	resource  Resource // of a setting, unless it is a topic's
-	setting   string   // of a resource, the name of a user, or the key of a pattern with ACLs
+	setting   string   // of a resource, the name of a user or mirror, or the key of a pattern with ACLs
 	partition int32
 	node      int32
 }
@@ -50,7 +52,11 @@ func (v value) pointer() *string {
 }
 
 // change is how a field was changed.
-type change struct{ before, after value }
+type change struct {
+	before, after value
+	// copied is set for the creation of a mirror topic, for the deletion of a read-only one, and for settings that a mirror copied.
+	copied bool
+}
 
 // LostTopic describes a topic that no longer exists, so that it can be created again.
 type LostTopic struct {
@@ -98,14 +104,16 @@ func ChangesBetween(before, after *Image) *Changes {
 		})
 	for id := range topics {
 		c.topic(id, before, after)
+		c.mirrorTopic(before.TopicByID(id), after.TopicByID(id), before, after)
 	}
 	c.members(before, after)
+	c.mirrors(before, after)
 	return c
 }
 
 func (c *Changes) set(f field, before, after value) {
 	if before != after {
-		c.fields[f] = change{before, after}
+		c.fields[f] = change{before: before, after: after}
 	}
 }
 
@@ -171,7 +179,7 @@ func (c *Changes) members(before, after *Image) {
 	merge(slices.Collect(before.ACLs()), slices.Collect(after.ACLs()),
 		func(x, y *ACLSet) int { return cmp.Compare(x.key(), y.key()) },
 		func(x, y *ACLSet) {
-			if x != nil {
+			if x = withCopiedACLs(before, x, y); x != nil {
 				c.acls[x.key()] = x
 			}
 			for _, s := range [...]*ACLSet{x, y} {
@@ -268,6 +276,8 @@ func (f field) in(im *Image) (v value, ok bool) {
 		return userIn(im.User(f.setting)), true
 	case fieldVersion:
 		return versionIn(im), true
+	case fieldMirror:
+		return mirrorIn(im.Mirror(f.setting)), true
 	case fieldACLs:
 		s, _ := im.acls.Get([]byte(f.setting))
 		return aclsIn(s), true
@@ -284,6 +294,8 @@ func (f field) in(im *Image) (v value, ok bool) {
 		return value{}, false
 	case f.kind == fieldPartitions:
 		return countIn(t), true
+	case f.kind == fieldMirrorState:
+		return mirrorStateIn(t), true
 	case f.kind == fieldSetting:
 		return settingIn(im.Config(ResourceTopic, t.Name), f.setting), true
 	}
@@ -299,7 +311,7 @@ func (f field) in(im *Image) (v value, ok bool) {
 func (c *Changes) Then(later *Changes) {
 	for f, next := range later.fields {
 		if first, ok := c.fields[f]; ok && first.after == next.before {
-			next.before = first.before
+			next.before, next.copied = first.before, first.copied || next.copied
 		} else if f.kind == fieldACLs {
 			c.acls[f.setting] = later.acls[f.setting]
 		}
@@ -326,7 +338,7 @@ func (c *Changes) Concerns(key string) bool {
 // key returns the key of the entity in the log that the field belongs to. topic is the name of its topic.
 func (f field) key(topic string) string {
 	switch f.kind {
-	case fieldName, fieldPartitions:
+	case fieldName, fieldPartitions, fieldMirrorState:
 		return topicKey(topic)
 	case fieldReplicas:
 		return partitionKey(topic, f.partition)
@@ -334,6 +346,8 @@ func (f field) key(topic string) string {
 		return nodeKey(f.node)
 	case fieldUser:
 		return userKey(f.setting)
+	case fieldMirror:
+		return mirrorKey(f.setting)
 	case fieldVersion:
 		return keyCluster
 	case fieldACLs:

@@ -218,7 +218,7 @@ func steps(p *UndoPlan) string {
 }
 
 func allow(user string, op ACLOperation) Event {
-	return &ACLsChanged{ACLPattern{ACLTopic, PatternLiteral, "orders"}, []ACLEntry{{"User:" + user, Wildcard, op, PermissionAllow}}, nil}
+	return &ACLsChanged{ACLPattern{ACLTopic, PatternLiteral, "orders"}, []ACLEntry{{"User:" + user, Wildcard, op, PermissionAllow}}, nil, uuid.UUID{}}
 }
 
 func set(topic, name, value string) Event {

@@ -156,6 +156,9 @@ func Describe(e Entry) string {
 	case *metadata.BrokerUnregistered:
 		return fmt.Sprintf("broker %d unregistered", ev.BrokerID)
 	case *metadata.TopicCreated:
+		if ev.Mirror != nil {
+			return fmt.Sprintf("topic %s created by mirror %s, %s", ev.Name, ev.Mirror.MirrorName, cli.Plural(len(ev.Partitions), "partition"))
+		}
 		return fmt.Sprintf("topic %s created, %s", ev.Name, cli.Plural(len(ev.Partitions), "partition"))
 	case *metadata.TopicDeleted:
 		return fmt.Sprintf("topic %s deleted", ev.Name)
@@ -209,6 +212,9 @@ func Describe(e Entry) string {
 		return fmt.Sprintf("operation %d started: %s", ev.ID, ev.Kind)
 	case *metadata.OperationEnded:
 		return fmt.Sprintf("operation %d ended: %s", ev.ID, ev.State)
+	}
+	if text := describeMirror(e.Event); text != "" {
+		return text
 	}
 	if e.Err != nil {
 		return e.Err.Error()
@@ -297,10 +303,16 @@ func sortedNames(m map[string]string) []string {
 
 func describeACLs(ev *metadata.ACLsChanged) string {
 	text := "ACLs changed"
+	if !ev.MirrorID.IsZero() {
+		text += " by a mirror"
+	}
 	for _, e := range ev.Add {
 		text += ", created: " + metaclient.ACLText(metadata.ACL{ACLPattern: ev.ACLPattern, ACLEntry: e})
 	}
 	for _, e := range ev.Remove {
+		if slices.Contains(ev.Add, e) { // a user has taken it over from a mirror
+			continue
+		}
 		text += ", deleted: " + metaclient.ACLText(metadata.ACL{ACLPattern: ev.ACLPattern, ACLEntry: e})
 	}
 	return text

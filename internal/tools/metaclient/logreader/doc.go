@@ -7,5 +7,6 @@
 // Concurrency: a Tail or Fold must be used by one goroutine only.
 //
 // Files: entry.go (decodes entries), tail.go (follows the log), fold.go (builds an image), history.go (the past, by offset or time),
-// verify.go (replays the log and compares the nodes with it), directory.go (stopped nodes), changes.go (describes what an entry changed).
+// verify.go (replays the log and compares the nodes with it), directory.go (stopped nodes), changes.go (describes what an entry changed),
+// mirror.go (describes the events of mirrors).
 package logreader
