@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
-// CreateACLs adds ACLs in one proposal. It succeeds for ACLs that already exist. The results are in the order of the
-// request.
+// CreateACLs adds ACLs in one proposal. It succeeds for ACLs that already exist; one that a mirror has created then
+// belongs to the user, and the mirror no longer removes it (X11). The results are in the order of the request.
 func (c *Controller) CreateACLs(ctx context.Context, acls []metadata.ACL) ([]error, error) {
 	var results []error
 	err := c.propose(ctx, "create acls", func(d *draft) error {
@@ -29,8 +29,12 @@ func (c *Controller) CreateACLs(ctx context.Context, acls []metadata.ACL) ([]err
 				changes[a.ACLPattern] = ev
 				order = append(order, a.ACLPattern)
 			}
-			if !slices.Contains(ev.Add, a.ACLEntry) && !d.image().HasACL(a) {
+			switch {
+			case slices.Contains(ev.Add, a.ACLEntry):
+			case !d.image().HasACL(a):
 				ev.Add = append(ev.Add, a.ACLEntry)
+			case removableByMirror(d.image(), a):
+				ev.Remove, ev.Add = append(ev.Remove, a.ACLEntry), append(ev.Add, a.ACLEntry)
 			}
 		}
 		for _, p := range order {

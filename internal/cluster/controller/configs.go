@@ -95,6 +95,9 @@ func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChan
 		if im.Topic(r.Resource.Name).Internal {
 			return alterInternal(d, ev)
 		}
+		if err := checkCopiedSettings(im, im.Topic(r.Resource.Name), ev); err != nil {
+			return err
+		}
 		if err := checkTopicConfigs(after); err != nil {
 			return err
 		}

@@ -58,20 +58,31 @@ func (c *Controller) CreateTopics(ctx context.Context, topics []NewTopic, valida
 
 // AutoCreateTopics creates missing topics that a client has named, with default settings, including the
 // cluster's own topics. It succeeds for topics that exist by now. The caller checks whether automatic
-// creation is allowed.
+// creation is allowed. Names that are left to a mirror come last in the results.
 func (c *Controller) AutoCreateTopics(ctx context.Context, names []string) ([]TopicResult, error) {
 	im := c.log.Image()
 	topics := make([]NewTopic, 0, len(names))
+	var refused []TopicResult
 	for _, n := range names {
-		topics = append(topics, c.autoTopic(im, n))
+		if err := checkAutoCreation(im, n); err != nil {
+			refused = append(refused, TopicResult{Name: n, Err: err})
+		} else {
+			topics = append(topics, c.autoTopic(im, n))
+		}
+	}
+	if len(topics) == 0 && len(refused) > 0 {
+		return refused, nil // without a proposal, because clients ask again and again
 	}
 	results, err := c.createTopics(ctx, topics, false, true)
+	if err != nil {
+		return nil, err
+	}
 	for i := range results {
 		if errors.Is(results[i].Err, ErrTopicExists) {
 			results[i].Err = nil
 		}
 	}
-	return results, err
+	return append(results, refused...), nil
 }
 
 // coordinatorTopics are the topics in which coordinators keep their state, with the settings that describe them.
@@ -140,46 +151,58 @@ func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, valida
 	return results, nil
 }
 
-// createTopic validates one topic, in the same order as Kafka, and drafts its event.
+// createTopic drafts the event of a topic that no mirror copies.
 func (c *Controller) createTopic(d *draft, t *NewTopic, internal bool, r *TopicResult) error {
-	if err := checkNewName(d.image(), t.Name, internal); err != nil {
+	if err := checkUnreserved(d.image(), t.Name, uuid.UUID{}); err != nil {
 		return err
 	}
-	if old := d.image().ClientTopic(t.Name); old != nil {
-		r.ID, r.Partitions = old.ID, int32(len(old.Partitions))
-		return refuse(ErrTopicExists, "Topic '%s' already exists.", t.Name)
+	ev, err := c.planTopic(d.image(), t, internal, r)
+	if err != nil {
+		return err
 	}
-	isInternal := isCoordinatorTopic(d.image(), t.Name)
+	return d.add(ev)
+}
+
+// planTopic validates one topic, in the same order as Kafka, and returns its event.
+func (c *Controller) planTopic(im *metadata.Image, t *NewTopic, internal bool, r *TopicResult) (*metadata.TopicCreated, error) {
+	if err := checkNewName(im, t.Name, internal); err != nil {
+		return nil, err
+	}
+	if old := im.ClientTopic(t.Name); old != nil {
+		r.ID, r.Partitions = old.ID, int32(len(old.Partitions))
+		return nil, refuse(ErrTopicExists, "Topic '%s' already exists.", t.Name)
+	}
+	isInternal := isCoordinatorTopic(im, t.Name)
 	if internal && !isInternal && t.Name == metadata.ShareStateTopic {
-		return refuse(ErrInvalidRequest, "Share groups need metadata.version %d.", metadata.ShareGroupVersion)
+		return nil, refuse(ErrInvalidRequest, "Share groups need metadata.version %d.", metadata.ShareGroupVersion)
 	}
 	configs, err := newTopicConfigs(t.Configs)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !isInternal {
-		if err := checkCompaction(d.image(), configs); err != nil {
-			return err
+		if err := checkCompaction(im, configs); err != nil {
+			return nil, err
 		}
 	}
-	if err := checkFinalized(d.image(), metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, configs); err != nil {
-		return err
+	if err := checkFinalized(im, metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, configs); err != nil {
+		return nil, err
 	}
 	var parts []metadata.PartitionState
 	if len(t.Assignment) > 0 {
-		parts, err = manualPartitions(d.image(), t)
+		parts, err = manualPartitions(im, t)
 	} else {
-		parts, err = c.placedPartitions(d.image(), t)
+		parts, err = c.placedPartitions(im, t)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if total := clientPartitions(d.image()) + len(parts); len(parts) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
-		return c.refuseTooMany(len(parts), total)
+	if total := clientPartitions(im) + len(parts); len(parts) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
+		return nil, c.refuseTooMany(len(parts), total)
 	}
 	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = c.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
-	return d.add(&metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: c.nowMs(),
-		Partitions: parts, Configs: configs})
+	return &metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: c.nowMs(),
+		Partitions: parts, Configs: configs}, nil
 }
 
 func (c *Controller) refuseTooMany(topic, total int) error {

@@ -58,5 +58,9 @@
 //	abandon.go        partitions that only a removed node has; lost_disks.go is for several nodes at once
 //	estimate.go       how long an operation takes
 //	voters.go         which nodes vote on the metadata log
+//	mirrors.go        mirrors that are created and deleted; mirror_guards.go: what users may not do to their topics and names
+//	mirror_topics.go  the topics and partitions that a mirror creates; mirror_settings.go, mirror_acls.go: what else it copies
+//	mirror_halts.go   halts, pause and resume; mirror_progress.go: the hourly record
+//	mirror_cut_over.go  steps 1 and 3 of a cut-over
 //	brokers.go        registration, fencing, producer id blocks
 package controller

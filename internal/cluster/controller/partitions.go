@@ -64,29 +64,41 @@ func (c *Controller) addPartitions(d *draft, n *NewPartitions) error {
 	if t == nil {
 		return ErrUnknownTopic
 	}
+	if t.ReadOnly() {
+		return refuseReadOnly(d.image(), t, "the number of partitions")
+	}
+	ev, err := c.planPartitions(d.image(), t, n)
+	if err != nil {
+		return err
+	}
+	return d.add(ev)
+}
+
+// planPartitions validates and places the new partitions of a topic, and returns their event.
+func (c *Controller) planPartitions(im *metadata.Image, t *metadata.Topic, n *NewPartitions) (*metadata.PartitionsAdded, error) {
 	have := len(t.Partitions)
 	switch {
 	case int(n.Count) == have:
-		return refuse(ErrInvalidPartitions, "Topic already has %d partition(s).", have)
+		return nil, refuse(ErrInvalidPartitions, "Topic already has %d partition(s).", have)
 	case int(n.Count) < have:
-		return refuse(ErrInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, n.Count)
+		return nil, refuse(ErrInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, n.Count)
 	}
 	more := int(n.Count) - have
-	if total := clientPartitions(d.image()) + more; int(n.Count) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
-		return c.refuseTooMany(int(n.Count), total)
+	if total := clientPartitions(im) + more; int(n.Count) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
+		return nil, c.refuseTooMany(int(n.Count), total)
 	}
 	replicas := len(t.Partitions[0].TargetReplicas())
 	var parts []metadata.PartitionState
 	var err error
 	if n.Assignments == nil {
-		parts, err = place(d.image(), more, replicas)
+		parts, err = place(im, more, replicas)
 	} else {
-		parts, err = assignedPartitions(d.image(), n.Assignments, int32(have), more, replicas)
+		parts, err = assignedPartitions(im, n.Assignments, int32(have), more, replicas)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return d.add(&metadata.PartitionsAdded{Name: t.Name, TopicID: t.ID, First: int32(have), Partitions: parts})
+	return &metadata.PartitionsAdded{Name: t.Name, TopicID: t.ID, First: int32(have), Partitions: parts}, nil
 }
 
 func assignedPartitions(im *metadata.Image, lists [][]int32, first int32, more, replicas int) ([]metadata.PartitionState, error) {

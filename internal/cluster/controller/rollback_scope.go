@@ -241,6 +241,8 @@ func changedFields(ev metadata.Event) []string {
 		return []string{"replicas"}
 	case *metadata.ACLsChanged:
 		return []string{"acls"}
+	case *metadata.MirrorCreated, *metadata.MirrorDeleted, *metadata.MirrorTopicChanged:
+		return []string{"mirror"}
 	}
 	return []string{"name"}
 }

@@ -65,6 +65,13 @@ func (c *Controller) restoreTopic(d *draft, t *metadata.Topic, name string) erro
 	if im.Topic(name) != nil {
 		return refuse(ErrTopicExists, "Another topic is now named %s.", name)
 	}
+	var mirror uuid.UUID // a copy may return to the name that is reserved for its successor, which ends the recopy
+	if t.Mirror != nil && t.Mirror.SourceName == name {
+		mirror = t.Mirror.MirrorID
+	}
+	if err := checkUnreserved(im, name, mirror); err != nil {
+		return err
+	}
 	if total := clientPartitions(im) + len(t.Partitions); total > c.limits.Partitions {
 		return c.refuseTooMany(len(t.Partitions), total)
 	}
