@@ -91,6 +91,7 @@ func (c *Client) Serve() {
 	c.o.Mesh.Handle(peer.MethodISR, c.serveISR)
 	c.o.Mesh.Handle(peer.MethodResign, c.serveResign)
 	c.o.Mesh.Handle(peer.MethodLogEnd, c.serveLogEnd)
+	c.o.Mesh.Handle(peer.MethodMirrorEvent, c.serveMirrors)
 }
 
 // NothingDone reports whether a request failed without any effect because there was no controller for it. It can be sent again.

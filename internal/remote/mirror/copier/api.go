@@ -2,9 +2,9 @@ package copier
 
 import (
 	"errors"
-	"math"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -15,9 +15,9 @@ const (
 	// None is an offset or a time that is not known.
 	None = -1
 	// ReservedProducerID is the producer of the ABORT markers that end no transaction (X4). No cluster counts its producers that far.
-	ReservedProducerID = math.MaxInt64
+	ReservedProducerID = recordbatch.FillerProducerID
 	// OwnCoordinatorEpoch tells the markers that a mirror writes itself from those of coordinators.
-	OwnCoordinatorEpoch = -2
+	OwnCoordinatorEpoch = recordbatch.MirrorCoordinatorEpoch
 	// MissingMs is how long the source may lack the partition before the copier halts (X8).
 	MissingMs = 60_000
 )

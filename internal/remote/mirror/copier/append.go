@@ -92,18 +92,6 @@ func verify(b []byte) (recordbatch.Header, error) {
 	return h, err
 }
 
-// copyable reports whether a batch is copied. The others become gaps (X4).
-func copyable(b *recordbatch.Batch) bool {
-	if b.Gap() {
-		return false
-	}
-	if !b.Control() {
-		return true
-	}
-	_, err := recordbatch.ParseMarker(b.Bytes)
-	return err == nil && b.HasProducer()
-}
-
 // copy appends what a response has above the local end. Consecutive batches go to the log together, straight from the response.
 func (c *Copier) copy(res *Response, nowMs int64) error {
 	if len(res.Batches) == 0 { // proves no gap (X4)
@@ -120,7 +108,7 @@ func (c *Copier) copy(res *Response, nowMs int64) error {
 		if b.Bytes == nil {
 			return c.appendCopied(res.Batches[from:at])
 		}
-		if b.BaseOffset != next || b.Count <= b.LastOffsetDelta || !copyable(&b) {
+		if b.BaseOffset != next || b.Count <= b.LastOffsetDelta || !recordbatch.Copyable(b) {
 			if err := c.appendCopied(res.Batches[from:at]); err != nil {
 				return err
 			}
@@ -152,7 +140,7 @@ func (c *Copier) prepare(b *recordbatch.Batch, res *Response, nowMs int64) (verb
 		return false, nil
 	}
 	switch {
-	case !copyable(b):
+	case !recordbatch.Copyable(*b):
 		return false, c.fill(b.LastOffset()+1, b.LastOffset()+1 >= res.HighWatermark, b.MaxTimestamp)
 	case b.BaseOffset < end:
 		return false, c.appendPart(b)

@@ -74,7 +74,7 @@ func (c *Copier) compare(res *Response) error {
 // compareWithLog compares the records that both a batch of the source and the local log have, and returns their number. It halts if one differs.
 // What a cleaner may change does not count: which records remain, the attributes of a batch, and the base of its timestamps.
 func (c *Copier) compareWithLog(theirs *recordbatch.Batch) (common int, err error) {
-	if !copyable(theirs) {
+	if !recordbatch.Copyable(*theirs) {
 		return 0, nil
 	}
 	for below := theirs.LastOffset() + 1; below > theirs.BaseOffset; {
