@@ -1,8 +1,8 @@
 package round
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
-	"hash/fnv"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -57,7 +57,7 @@ type Offset struct {
 
 // Digest returns a checksum of the group's offsets in the topics that wanted accepts, in any order. It is 0 if there are none.
 func (g *Group) Digest(wanted func(topic string) bool) (sum uint64) {
-	h, b := fnv.New64a(), []byte(nil)
+	var b []byte
 	for _, o := range g.Offsets {
 		if o.Offset < 0 || !wanted(o.Topic) {
 			continue
@@ -66,9 +66,8 @@ func (g *Group) Digest(wanted func(topic string) bool) (sum uint64) {
 		for _, s := range [...]string{g.ID, o.Topic, o.Metadata} {
 			b = append(binary.AppendUvarint(b, uint64(len(s))), s...)
 		}
-		h.Reset()
-		_, _ = h.Write(b) // never fails
-		sum += h.Sum64()
+		h := sha256.Sum256(b)
+		sum += binary.BigEndian.Uint64(h[:])
 	}
 	return sum
 }

@@ -84,7 +84,11 @@ func (m *Machine) Begin(nowMs int64, number copied.Round, partitions []Partition
 		p.skip = p.reason()
 	})
 	m.delays, m.status.Ignored = delays, m.current.ignored()
+	if len(partitions) == 0 {
+		m.status = Status{Written: true, ReadMs: nowMs}
+	}
 	if len(m.Topics()) == 0 {
+		m.status.doubt()
 		m.finish(nil)
 	}
 }

@@ -53,6 +53,9 @@ func (m *Machine) lost(err error) {
 	for i := range m.current.partitions {
 		*m.current.partitions[i].delay = delay{end: unknown}
 	}
+	if !m.current.last {
+		m.status.doubt()
+	}
 	m.finish(err)
 }
 

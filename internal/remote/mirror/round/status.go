@@ -39,6 +39,7 @@ const (
 	CommittedHere  GroupState = "committed here" // some were committed here, and are not copied until they are deleted
 	ShareGroupHere GroupState = "share group"    // nothing is copied, because the id is that of a share group here
 	Failed         GroupState = "failed"
+	Unknown        GroupState = "unknown" // it was equal, but the source cannot be read, or all partitions are halted or paused
 )
 
 // GroupStatus describes a group that has offsets in the mirror's topics on the source, or that has failed.
@@ -90,6 +91,15 @@ func (s *Status) reread(g *GroupStatus) {
 	i, ok := slices.BinarySearchFunc(s.Groups, g.ID, func(a GroupStatus, id string) int { return cmp.Compare(a.ID, id) })
 	if ok && s.Groups[i].State == Equal && s.Groups[i].digest != g.digest {
 		s.Groups[i].State = Following
+	}
+}
+
+// doubt withdraws Equal from all groups, because the source is not being read.
+func (s *Status) doubt() {
+	for i := range s.Groups {
+		if s.Groups[i].State == Equal {
+			s.Groups[i].State = Unknown
+		}
 	}
 }
 

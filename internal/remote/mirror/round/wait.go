@@ -21,7 +21,8 @@ func (d *delay) delayed(nowMs, lateMs int64) {
 // reason decides whether a round that begins waits for the partition. A late one has caught up when it has all that the round before has
 // read: a busy partition never has what a round has just read.
 func (p *partition) reason() Reason {
-	if p.Halted || p.Paused || p.late && p.Reported && p.delay.end != unknown && p.Stable >= p.delay.end {
+	caughtUp := p.Reported && p.delay.end != unknown && p.Stable >= p.delay.end
+	if caughtUp || p.Halted || p.Paused || p.Reported && p.FirstCopy {
 		*p.delay = delay{end: unknown}
 	}
 	switch {

@@ -2,7 +2,6 @@ package round
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -93,7 +92,7 @@ func (r *round) judge(g *group, result *copied.Result, names map[copied.Partitio
 		g.State = ShareGroupHere
 	case result.Refusal != copied.Accepted:
 		g.State, g.Error = Failed, cmp.Or(result.Error, "its coordinator has stored a later round")
-		r.fail(fmt.Errorf("cannot store the offsets of group %q: %w", g.ID, errors.New(g.Error)))
+		r.fail(fmt.Errorf("cannot store the offsets of group %q: %s", g.ID, g.Error))
 	case g.Own > 0:
 		g.State = CommittedHere
 	case g.Behind > 0:
