@@ -201,10 +201,12 @@ func (p *part) noteSize(answer *source.Fetched, alone bool) {
 	switch {
 	case err == nil && h.Size() <= len(answer.Records):
 		p.demand = demand{batchBytes: h.Size()}
-	case answer.HighWatermark > answer.Offset && !alone:
-		p.demand.starved++
+	case answer.HighWatermark <= answer.Offset:
+		p.demand.starved, p.demand.withheld = 0, 0
+	case alone:
+		p.demand.starved, p.demand.withheld = 0, p.demand.withheld+1
 	default:
-		p.demand.starved = 0
+		p.demand.starved++
 	}
 }
 

@@ -164,6 +164,27 @@ func TestRefusedPartitionsDoNotHoldUpOthers(t *testing.T) {
 	}, kfake.SeedTopics(1, "denied", "full", "sound"))
 }
 
+func TestSourceThatSendsNothingIsExplained(t *testing.T) {
+	for hw, want := range map[int64]string{0: "below the end of the copy", 5: "sends no records from offset 1"} {
+		run(t, func(r *rig) {
+			r.produce("a", 0, "x")
+			r.mirror("a", true)
+			r.expect(time.Second, "a", "1")
+			r.source.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				r.source.KeepControl()
+				res := req.ResponseKind().(*kmsg.FetchResponse)
+				res.Topics = []kmsg.FetchResponseTopic{{TopicID: r.topic("a").Mirror.SourceID, Partitions: []kmsg.FetchResponseTopicPartition{{HighWatermark: hw}}}}
+				return res, nil, true
+			})
+			r.cut(false)
+			r.expect(2*warnAfter, "a", "1")
+			if p := r.progress("a")[0]; !strings.Contains(p.Error, want) {
+				r.Errorf("progress %+v, want %q", p, want)
+			}
+		}, kfake.SeedTopics(1, "a"))
+	}
+}
+
 func TestBatchesLargerThanAResponse(t *testing.T) {
 	run(t, func(r *rig) {
 		r.o.MemoryBytes = 1

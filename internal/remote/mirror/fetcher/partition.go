@@ -1,7 +1,7 @@
 package fetcher
 
 import (
-	"cmp"
+	"fmt"
 	"sync"
 	"time"
 
@@ -18,9 +18,8 @@ const (
 	// A partition that fails is tried again after leastRetry, and at least every mostRetry.
 	leastRetry = 10 * time.Millisecond
 	mostRetry  = 2 * time.Second
-
-	blockedText = "the source has deleted records that were not copied, and too few offsets are missing to abort the open transactions: " +
-		"wait until its log start moves again, or recopy the topic"
+	// withheldAfter is the number of empty answers for a partition alone after which the status mentions them.
+	withheldAfter = 3
 )
 
 // part is a read-only partition that this node leads.
@@ -32,6 +31,7 @@ type part struct {
 	mu       sync.Mutex // guards the fields up to shownMu; held during appends
 	epoch    int32
 	copier   *copier.Copier // of epoch; nil if nothing was copied in it
+	began    int64          // when it was created, in Unix milliseconds
 	copies   bool           // the copier runs
 	ref      source.Ref
 	totals   *totals
@@ -101,7 +101,7 @@ func (p *part) start(im *metadata.Image, t *metadata.Topic) {
 	cfg.MaxBatchBytes, cfg.Compacted, cfg.DeleteRetentionMs = p.f.o.Replicas.MaxBatchBytes(), settings.Compact, settings.DeleteRetentionMs
 	cfg.FirstCopy = cfg.FirstCopy && p.r.End() == 0 || p.earlier.FirstCopy
 	cfg.SinceMs = max(cfg.SinceMs, p.earlier.SinceMs)
-	p.copier = copier.New(cfg, p.log())
+	p.copier, p.began = copier.New(cfg, p.log()), time.Now().UnixMilli()
 	p.ref = source.Ref{Topic: t.Mirror.SourceName, TopicID: t.Mirror.SourceID, Partition: p.id.Partition}
 	p.totals = p.f.totalsOf(im, im.MirrorOf(t))
 	p.show("")
@@ -142,8 +142,8 @@ func (p *part) status() copier.Status {
 // show publishes the status with a problem, or "" for none. mu is held.
 func (p *part) show(problem string) {
 	s := p.status()
-	if s.Blocked && p.copies {
-		problem = cmp.Or(problem, blockedText)
+	if problem == "" && p.copies {
+		problem = p.obstacle(&s)
 	}
 	p.shownMu.Lock()
 	defer p.shownMu.Unlock()
@@ -152,6 +152,20 @@ func (p *part) show(problem string) {
 		p.totals.records.Add(s.Records - p.shown.Records)
 	}
 	p.shown.Status, p.shown.problem = s, problem
+}
+
+// obstacle returns why a copier does not advance although nothing fails, or "". mu is held.
+func (p *part) obstacle(s *copier.Status) string {
+	switch end := p.r.End(); {
+	case s.Blocked:
+		return "the source has deleted records that were not copied, and too few offsets are missing to abort the open transactions: " +
+			"wait until its log start moves again, or recopy the topic"
+	case p.demand.withheld >= withheldAfter:
+		return fmt.Sprintf("the source's log ends at offset %d, but it sends no records from offset %d on: copying continues with its next record", s.SourceEnd, end)
+	case s.SourceEnd != None && s.SourceEnd < end && s.SourceMs-max(s.CaughtUpMs, p.began) > warnAfter.Milliseconds():
+		return fmt.Sprintf("the source's high watermark is %d, below the end of the copy at %d: check the source's health", s.SourceEnd, end)
+	}
+	return ""
 }
 
 // settle records the outcome of a step. After an error the partition pauses. mu is held.

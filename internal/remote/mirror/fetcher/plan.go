@@ -22,6 +22,7 @@ const (
 type demand struct {
 	batchBytes int // of the first batch of the last response with records
 	starved    int // answers without records although the source has some
+	withheld   int // the same, for fetches of this partition alone
 }
 
 // bytesPerOffset estimates the size of the records that a copier lacks.
