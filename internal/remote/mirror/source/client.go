@@ -52,6 +52,7 @@ func (c *Client) Close() { c.stop() }
 type LoginInfo struct {
 	File      string // the login file in use, or ""
 	Bootstrap []string
+	User      string // of SASL, or else the subject of the certificate
 	Identity  string // the protocol and the user, as in "SASL_SSL as mirror"
 	// Problem says why the login file cannot be used. If the other fields are set, they describe the last good login, which stays in use.
 	Problem error
@@ -62,7 +63,7 @@ func (c *Client) Login() LoginInfo {
 	l, problem := c.currentLogin()
 	info := LoginInfo{Problem: problem}
 	if l != nil {
-		info.Bootstrap, info.Identity = l.bootstrap, l.identity
+		info.Bootstrap, info.User, info.Identity = l.bootstrap, l.user, l.identity
 		if l.fromFile {
 			info.File = l.origin
 		}

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"slices"
@@ -22,6 +23,7 @@ type login struct {
 	bootstrap  []string
 	tls        *tls.Config
 	mechanisms []sasl.Mechanism
+	user       string
 	identity   string
 	secrets    []string
 }
@@ -50,10 +52,13 @@ func newLogin(origin string, bootstrap []string, settings map[string]string) (l 
 		return nil, fmt.Errorf("the password is missing")
 	}
 	l.identity = strings.ToUpper(clientlogin.Protocol(settings))
-	if user := settings["sasl.username"] + settings["sasl.oauthbearer.client.id"]; len(l.mechanisms) > 0 {
-		l.identity += " as " + Printable(user)
+	if len(l.mechanisms) > 0 {
+		l.user = Printable(cmp.Or(settings["sasl.username"], settings["sasl.oauthbearer.client.id"]))
 	} else if l.tls != nil && len(l.tls.Certificates) > 0 && l.tls.Certificates[0].Leaf != nil {
-		l.identity += " as " + Printable(l.tls.Certificates[0].Leaf.Subject.String())
+		l.user = Printable(l.tls.Certificates[0].Leaf.Subject.String())
+	}
+	if l.user != "" {
+		l.identity += " as " + l.user
 	}
 	return l, nil
 }

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/security/clientconfig"
 	"github.com/chronik-io/chronik/internal/security/keystore"
 	"github.com/chronik-io/chronik/internal/textfile"
@@ -25,25 +25,26 @@ var errNoFile = errors.New("the file does not exist")
 
 // loginFile is mirrors/NAME.properties. Its owner serializes the calls.
 type loginFile struct {
-	path   string
-	digest [sha256.Size]byte // of good's settings, and of the files that they name
-	good   *login
+	path    string
+	anyMode bool
+	digest  [sha256.Size]byte // of good's settings, and of the files that they name
+	good    *login
 }
 
-func newLoginFile(dir, mirror string) (*loginFile, error) {
+func newLoginFile(o Options, mirror string) (*loginFile, error) {
 	if !fileName.MatchString(mirror) {
 		return nil, errorf(Failed, "%q is not the name of a mirror: use letters, digits, '.', '_' and '-'", mirror)
 	}
-	if dir == "" {
+	if o.Dir == "" {
 		return &loginFile{}, nil
 	}
-	return &loginFile{path: filepath.Join(dir, mirror+".properties")}, nil
+	return &loginFile{path: filepath.Join(o.Dir, mirror+".properties"), anyMode: o.AnyMode}, nil
 }
 
 // origin names the file in messages.
 func (f *loginFile) origin() string {
 	if f.path == "" {
-		return "the mirror's login file, which needs the setting mirrors.dir"
+		return "the mirror's login file, which needs the setting mirrors_dir"
 	}
 	return f.path
 }
@@ -87,8 +88,8 @@ func (f *loginFile) read() (bootstrap []string, settings map[string]string, err 
 		return nil, nil, err
 	}
 	hasSecret := slices.ContainsFunc(secretSettings, func(name string) bool { return settings[name] != "" })
-	if hasSecret && info.Mode().Perm()&0o004 != 0 && runtime.GOOS != "windows" {
-		return nil, nil, errors.New("it has a secret, and every user of the machine can read it: remove that right with chmod o-r")
+	if hasSecret && platform.Permissions(info)&0o007 != 0 && !f.anyMode {
+		return nil, nil, errors.New("it has a secret, and every user of the machine can read it: chmod 600 it")
 	}
 	return bootstrap, settings, nil
 }

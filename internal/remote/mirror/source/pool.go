@@ -33,8 +33,10 @@ func SpecOf(m *metadata.Mirror) Spec {
 // Options configure clients. The zero value is valid.
 type Options struct {
 	// Dir has the login files. Empty: there are none.
-	Dir    string
-	Logger *slog.Logger
+	Dir string
+	// AnyMode accepts a login file with a secret that every user of the machine can read.
+	AnyMode bool
+	Logger  *slog.Logger
 	// Timeout bounds one request to one broker, including the wait of a fetch. Default: 15 s; at least 1 s.
 	Timeout time.Duration
 	// Reload is how long a login file is used before it is read again. Default: 2 s.
@@ -71,7 +73,7 @@ func NewPool(opts Options) *Pool {
 // Resolve returns the Spec of a new mirror, without a cluster id. from may be empty if the mirror has a login file, and must otherwise be
 // among the file's addresses (X16). It does not connect.
 func (p *Pool) Resolve(name string, from []string) (Spec, error) {
-	file, err := newLoginFile(p.opts.Dir, name)
+	file, err := newLoginFile(p.opts, name)
 	if err != nil {
 		return Spec{}, err
 	}
@@ -121,7 +123,7 @@ func (p *Pool) Client(spec Spec) *Client {
 // Open returns a client that is not shared, for a mirror that does not exist yet. The caller closes it.
 func (p *Pool) Open(spec Spec) *Client {
 	c := newClient(spec, p.opts)
-	c.file, c.problem = newLoginFile(p.opts.Dir, spec.Name)
+	c.file, c.problem = newLoginFile(p.opts, spec.Name)
 	return c
 }
 

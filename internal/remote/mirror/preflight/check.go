@@ -1,0 +1,165 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
+	"github.com/chronik-io/chronik/internal/remote/mirror/source"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// Mesh is the part of *peer.Mesh that a Checker uses.
+type Mesh interface {
+	Handle(method peer.Method, fn peer.CallHandler)
+	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
+}
+
+// Controller is the part of *controller.Controller that a check uses, always with validateOnly.
+type Controller interface {
+	CreateMirror(ctx context.Context, m metadata.Mirror, validateOnly bool) (*metadata.Mirror, error)
+	CreateMirrorTopics(ctx context.Context, mirror uuid.UUID, topics []controller.NewMirrorTopic, validateOnly bool) ([]controller.MirrorTopicResult, error)
+}
+
+// Options configure a Checker. All but Timeout are required.
+type Options struct {
+	NodeID  int32
+	Image   func() *metadata.Image
+	Mesh    Mesh
+	Sources *source.Pool
+	// Usage returns the state of any node's disk.
+	Usage func(ctx context.Context, node int32) (controller.Usage, error)
+	// MaxBatchBytes is the size of the largest batch that fits into the WAL.
+	MaxBatchBytes int
+	// EnforcesACLs reports whether this cluster has an authorizer that does more than audit.
+	EnforcesACLs func() bool
+	// Timeout bounds a check. Default: 40 s.
+	Timeout time.Duration
+}
+
+// Checker checks sources. Every node has one.
+type Checker struct{ o Options }
+
+// New returns a Checker, which answers the controller's probes from now on.
+func New(o Options) *Checker {
+	o.Timeout = cmp.Or(o.Timeout, 40*time.Second)
+	c := &Checker{o}
+	o.Mesh.Handle(peer.MethodMirrorProbe, c.answerProbe)
+	return c
+}
+
+// check is one run. Its parts run concurrently; each sets other fields of the report.
+type check struct {
+	*Checker
+	im         *metadata.Image
+	controller Controller
+	client     *source.Client
+	report     Report
+	wanted     *metadata.Mirror // not changed while the parts run
+
+	obstacles, warnings findings
+}
+
+// Check runs on the controller. wanted has the name, the patterns, the start, whether ACLs are copied, and the addresses unless they are
+// in a login file. The error is that of ctx, or says that this node is not the controller; everything else is in the report.
+func (c *Checker) Check(ctx context.Context, ctrl Controller, wanted metadata.Mirror) (Report, error) {
+	k := &check{Checker: c, im: c.o.Image(), controller: ctrl, wanted: &wanted,
+		report: Report{Mirror: wanted, Topics: Unknown, Partitions: Unknown, Groups: Unknown, ACLs: Unknown, Bytes: Unknown, DiskPercent: Unknown}}
+	bounded, cancel := context.WithTimeout(ctx, c.o.Timeout)
+	defer cancel()
+	err := k.run(bounded)
+	if err == nil {
+		err = k.validate(ctx) // again, with what the source has added
+	}
+	if err = cmp.Or(ctx.Err(), err); err != nil {
+		return Report{}, err
+	}
+	k.report.Obstacles, k.report.Warnings = k.obstacles.sentences(), k.warnings.sentences()
+	return k.report, nil
+}
+
+// validate asks the controller whether it would create the mirror.
+func (k *check) validate(ctx context.Context) error {
+	m := k.report.Mirror
+	if len(m.Bootstrap) == 0 { // that is an obstacle already
+		return nil
+	}
+	_, err := k.controller.CreateMirror(ctx, m, true)
+	return k.refusal(err)
+}
+
+// refusal makes a refusal of the controller an obstacle, and returns other errors.
+func (k *check) refusal(err error) error {
+	if _, refused := errors.AsType[*controller.Refusal](err); refused {
+		k.obstacles.add("%v", err)
+		return nil
+	}
+	return err
+}
+
+func (k *check) run(ctx context.Context) error {
+	spec, err := k.o.Sources.Resolve(k.wanted.Name, k.wanted.Bootstrap)
+	if err != nil {
+		k.obstacles.add("%v", err)
+		k.report.Mirror.Bootstrap = nil
+		return nil
+	}
+	m := &k.report.Mirror
+	if m.Bootstrap, m.Login = spec.Bootstrap, spec.Login; m.Check() != nil {
+		return nil // validate names it
+	}
+	k.client = k.o.Sources.Open(spec)
+	defer k.client.Close()
+	listing, err := k.client.AllTopics(ctx)
+	if err != nil {
+		k.obstacles.add("node %d cannot read the source: %v", k.o.NodeID, err)
+		return nil
+	}
+	if m.SourceClusterID, spec.ClusterID = listing.ID, listing.ID; listing.ID == k.im.Cluster().ID {
+		k.obstacles.add("the source has the id of this cluster, %s: a mirror copies another cluster; check --from and --bootstrap", listing.ID)
+		return nil
+	}
+	var wg sync.WaitGroup
+	var acls reconcile.Report
+	wg.Go(func() { k.checkNodes(ctx, spec) })
+	wg.Go(func() { k.checkGroups(ctx) })
+	wg.Go(func() { acls = k.checkAccess(ctx, listing) })
+	skipped, err := k.checkTopics(ctx, listing)
+	wg.Wait()
+	k.report.Skipped = slices.Concat(skipped.Topics, skipped.Settings)
+	for _, difference := range acls.ACLs {
+		k.warnings.about(difference, "some ACLs are not copied: %s")
+	}
+	if skipped.Unlisted > 0 {
+		k.warnings.add("%d more topics and settings are skipped", skipped.Unlisted)
+	}
+	if ctx.Err() != nil && err != nil {
+		k.obstacles.add("the check took longer than %s: choose fewer topics with --topics", k.o.Timeout)
+		return nil
+	}
+	return err
+}
+
+// failed makes an error about one topic or group an obstacle. A missing right becomes one sentence for all that lack it.
+func (k *check) failed(name string, err error) {
+	if e, ok := errors.AsType[*source.Error](err); ok && e.Kind == source.Denied {
+		k.obstacles.about(name, "the source denies access: allow the mirror's login "+e.Right+" %s")
+	} else {
+		k.obstacles.add("%v", err)
+	}
+}
+
+func plural(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
