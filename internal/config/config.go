@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 )
@@ -51,6 +52,7 @@ type Config struct {
 	Bind              Addresses
 	Advertise         Addresses // as configured; "" means the bound address
 	TLS               TLSFiles
+	MirrorsDir        string   // as configured; see MirrorLogins
 	Peers             []Peer   // founders; empty for a cluster of one
 	HTTP              string   // host:port or HTTPOff
 	LogFormat         string   // "text" or "json"
@@ -105,6 +107,19 @@ func (s Source) String() string {
 
 // Source returns the origin of a key such as "bind.kafka" or "kafka.num.partitions".
 func (c *Config) Source(key string) Source { return c.sources[key] }
+
+// MirrorLogins returns the directory with the login files of mirrors.
+func (c *Config) MirrorLogins() string {
+	switch {
+	case c.MirrorsDir == "" && c.File == "":
+		return "/etc/chronik/mirrors"
+	case c.MirrorsDir == "":
+		return filepath.Join(filepath.Dir(c.File), "mirrors")
+	case c.Source("mirrors_dir").Kind == FromFile && !filepath.IsAbs(c.MirrorsDir):
+		return filepath.Join(filepath.Dir(c.File), c.MirrorsDir)
+	}
+	return c.MirrorsDir
+}
 
 // Nodes returns the number of founders of the cluster.
 func (c *Config) Nodes() int { return max(1, len(c.Peers)) }

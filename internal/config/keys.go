@@ -72,6 +72,7 @@ var keys = []key{
 		func(c *Config) string { return strconv.Itoa(c.MetricsMaxGroups) }, func(c *Config, v any) { c.MetricsMaxGroups = v.(int) }},
 	{"write_once", "", true, "whether busy partitions write large batches straight to their segments instead of through the node WAL",
 		func(c *Config) string { return strconv.FormatBool(c.WriteOnce) }, func(c *Config, v any) { c.WriteOnce = v.(bool) }},
+	textKey("mirrors_dir", "", "", "directory with the login files of mirrors, NAME.properties; default: mirrors beside the configuration file, or /etc/chronik/mirrors without one", func(c *Config) *string { return &c.MirrorsDir }),
 }
 
 // textKey returns a key with a string value.

@@ -99,7 +99,7 @@ func (c *Config) checkIdentity() error {
 func (c *Config) checkHome() error {
 	for _, k := range keys {
 		path := k.get(c)
-		if k.name != "data_dir" && !strings.HasPrefix(k.name, "tls.") || path != "~" && !strings.HasPrefix(path, "~/") {
+		if k.name != "data_dir" && k.name != "mirrors_dir" && !strings.HasPrefix(k.name, "tls.") || path != "~" && !strings.HasPrefix(path, "~/") {
 			continue
 		}
 		if _, err := os.Stat(path); err != nil {

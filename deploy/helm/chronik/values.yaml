@@ -24,6 +24,10 @@ tls:
 # Run without TLS and authentication: whoever can reach a pod can do everything.
 insecure: false
 
+mirrors:
+  # A Secret with the logins of mirrors: NAME.properties for each, and the stores that these name. Changes need no restart.
+  secretName: ""
+
 racks:
   # The racks of node 1, node 2 and so on.
   byNode: []

@@ -21,7 +21,7 @@ func helm(verb, set, file string) *exec.Cmd {
 func TestLint(t *testing.T) {
 	run(t, exec.Command("helm", "lint", "--strict", chart))
 	run(t, helm("lint", "insecure=true,racks.podLabel=rack,antiAffinity=preferred", ""))
-	run(t, helm("lint", "tls.secretName=ca,tls.nodeSecrets={a,b,c},racks.byNode={a,b,c},podMonitor.enabled=true,podMonitor.labels.release=a", ""))
+	run(t, helm("lint", "tls.secretName=ca,tls.nodeSecrets={a,b,c},mirrors.secretName=logins,racks.byNode={a,b,c},podMonitor.enabled=true,podMonitor.labels.release=a", ""))
 }
 
 func TestRefusedValues(t *testing.T) {

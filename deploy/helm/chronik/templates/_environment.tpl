@@ -69,6 +69,9 @@ CHRONIK_TLS_CA: /etc/chronik/tls/ca.crt
 CHRONIK_TLS_CERT: /etc/chronik/tls/node$(NODE_ID).crt
 CHRONIK_TLS_KEY: /etc/chronik/tls/node$(NODE_ID).key
 {{- end }}
+{{- if ($v.mirrors).secretName }}
+CHRONIK_MIRRORS_DIR: /etc/chronik/mirrors
+{{- end }}
 {{- if $v.racks.byNode }}
 CHRONIK_CONFIG: /etc/chronik/racks/node$(NODE_ID).toml
 {{- end }}

@@ -111,13 +111,16 @@ spec:
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /etc/chronik/tls, readOnly: true}
             {{- end }}
+            {{- if (.Values.mirrors).secretName }}
+            - {name: mirrors, mountPath: /etc/chronik/mirrors, readOnly: true}
+            {{- end }}
             {{- if .Values.racks.byNode }}
             - {name: racks, mountPath: /etc/chronik/racks, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or .Values.tls.secretName .Values.racks.byNode .Values.extraVolumes }}
+      {{- if or .Values.tls.secretName (.Values.mirrors).secretName .Values.racks.byNode .Values.extraVolumes }}
       volumes:
         {{- if .Values.tls.secretName }}
         - name: tls
@@ -136,6 +139,17 @@ spec:
                     - {key: tls.crt, path: node{{ add1 $i }}.crt}
                     - {key: tls.key, path: node{{ add1 $i }}.key}
               {{- end }}
+        {{- end }}
+        {{- with (.Values.mirrors).secretName }}
+        - name: mirrors
+          projected:
+            # 0440: a node refuses a password that every user can read.
+            defaultMode: 288
+            sources:
+              - secret:
+                  name: {{ quote . }}
+                  # A pod starts even if the Secret was deleted after a migration.
+                  optional: true
         {{- end }}
         {{- if .Values.racks.byNode }}
         - name: racks
