@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -122,6 +123,9 @@ func (c *Client) offsetsAt(ctx context.Context, coordinator int32, groups []Grou
 }
 
 func groupOffsetsOf(g kmsg.OffsetFetchResponseGroup) GroupOffsets {
+	if g.ErrorCode == kerr.GroupIDNotFound.Code { // it was deleted, so it has no offsets
+		return GroupOffsets{Group: g.Group}
+	}
 	n := need{"Describe", "group", g.Group}
 	out := GroupOffsets{Group: g.Group, Err: n.errorFor(g.ErrorCode)}
 	if out.Err != nil {
