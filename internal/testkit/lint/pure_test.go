@@ -13,10 +13,13 @@ import (
 // pure lists the protocol cores with everything that they may import. A core is a step function: no I/O, no clock, no goroutine, no lock
 // and no randomness, so that a simulator can run it under any order of events.
 var pure = map[string][]string{
-	"internal/meta/metalog/core":       {"crypto/sha256", "encoding/binary", "errors", "fmt", "iter", "math", "slices", module + "/internal/meta/metadata"},
-	"internal/coordinator/share/queue": {"errors", "fmt", "math", "slices"},
-	"internal/cluster/ordering":        {"cmp", "slices"},
-	"internal/cluster/replica/core":    {"errors", "fmt", "math", "slices"},
+	"internal/meta/metalog/core":        {"crypto/sha256", "encoding/binary", "errors", "fmt", "iter", "math", "slices", module + "/internal/meta/metadata"},
+	"internal/coordinator/share/queue":  {"errors", "fmt", "math", "slices"},
+	"internal/coordinator/group/copied": {module + "/internal/uuid"},
+	"internal/remote/mirror/round":      {"cmp", "crypto/sha256", "encoding/binary", "errors", "fmt", "slices", module + "/internal/coordinator/group/copied", module + "/internal/uuid"},
+	"internal/remote/mirror/promotion":  {"cmp", "errors", "fmt", "slices", module + "/internal/remote/mirror/round"},
+	"internal/cluster/ordering":         {"cmp", "slices"},
+	"internal/cluster/replica/core":     {"errors", "fmt", "math", "slices"},
 }
 
 func TestCoresArePure(t *testing.T) {
