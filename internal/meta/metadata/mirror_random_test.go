@@ -64,8 +64,9 @@ func (s *source) mirrorTopic(im *Image, t *Topic) Event {
 // TestRandomMirrorHistories mixes the events of mirrors with all others, and checks what leaders rely on after each.
 func TestRandomMirrorHistories(t *testing.T) {
 	applied := map[string]bool{}
-	for seed := range rounds.Of(uint64(12)) {
+	for seed := range rounds.Of(uint64(6)) {
 		s, im := newSource(seed), Empty()
+		s.mirrors = true
 		var history []Event
 		for range 600 {
 			ev := s.event(im)

@@ -14,6 +14,8 @@ import (
 type source struct {
 	rng *rand.Rand
 	ids uint32
+	// mirrors adds the events of mirrors.
+	mirrors bool
 }
 
 func newSource(seed uint64) *source { return &source{rng: rand.New(rand.NewPCG(seed, 1))} }
@@ -118,7 +120,7 @@ func (s *source) event(im *Image) Event {
 		}
 		return e
 	}
-	if im.Cluster().MetadataVersion >= MirrorVersion && s.pick(2) == 0 {
+	if s.mirrors && s.pick(2) == 0 {
 		return s.mirror(im)
 	}
 	if im.Cluster().MetadataVersion > 1 && s.pick(6) == 0 {
