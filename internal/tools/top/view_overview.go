@@ -232,7 +232,7 @@ func (m *model) topics(t theme, width, height int) []string {
 // bookkeeping reports whether an entry only maintains the log or the cluster's own tables, and changes nothing that users see.
 func (e *Event) bookkeeping() bool {
 	switch e.Event.(type) {
-	case *metadata.ProducerIDsAllocated, *metadata.TombstonesPurged:
+	case *metadata.ProducerIDsAllocated, *metadata.TombstonesPurged, *metadata.MirrorProgressRecorded:
 		return true
 	}
 	return e.Type == "noop" || e.Type == logreader.TypeImageHash
@@ -308,7 +308,7 @@ func (m *model) painted(t theme, e Event) string {
 		text += " by " + printable(e.Author.Name())
 	}
 	switch ev := e.Event.(type) {
-	case *metadata.BrokerFenced, *metadata.BrokerUnregistered, *metadata.TopicDeleted:
+	case *metadata.BrokerFenced, *metadata.BrokerUnregistered, *metadata.TopicDeleted, *metadata.MirrorHalted:
 		return t.warn.Render(t.glyphs.warn + " " + text)
 	case *metadata.SetLeader:
 		if ev.Leader < 0 {
