@@ -28,7 +28,7 @@ var order = []Step{ReadStarts, ReadOffsets, ReadEnds, Wait, Write, MoveStarts}
 // Options are the limits of rounds. Zero means the default.
 type Options struct {
 	LateMs   int64 // how long a partition may delay rounds [15 min]
-	MaxBytes int   // memory for the offsets of a round; further groups fail [64 MiB]
+	MaxBytes int   // memory for the offsets of a round; further groups fail [128 MiB]
 }
 
 // Machine runs the rounds of one mirror, one at a time.
@@ -70,7 +70,7 @@ const unknown = -1
 
 // New returns the machine of a mirror.
 func New(mirror uuid.UUID, o Options) *Machine {
-	o.LateMs, o.MaxBytes = cmp.Or(o.LateMs, 15*60_000), cmp.Or(o.MaxBytes, 64<<20)
+	o.LateMs, o.MaxBytes = cmp.Or(o.LateMs, 15*60_000), cmp.Or(o.MaxBytes, 128<<20)
 	return &Machine{mirror: mirror, o: o}
 }
 
