@@ -42,7 +42,7 @@ func (r *ChangeMirrorRequest) fields(w *wire) {
 	w.bool(&r.ValidateOnly)
 }
 
-// ChangeMirrorResponse is the outcome of a ChangeMirrorRequest. A request changes all of its topics or none.
+// ChangeMirrorResponse is the outcome of a ChangeMirrorRequest. All topics are checked before one is changed.
 type ChangeMirrorResponse struct {
 	versioned
 	ErrorCode    int16
@@ -51,7 +51,7 @@ type ChangeMirrorResponse struct {
 	Topics []MirrorTopicName
 	// Committed lists the offsets that were committed here, which MirrorRecopy moves to the trash with their topic.
 	Committed []MirrorGroupTopic
-	// HiddenGroups counts the entries that Committed leaves out because the client may not describe their groups.
+	// HiddenGroups counts the entries that Committed leaves out: there are too many, or the client may not describe their groups.
 	HiddenGroups int32
 }
 

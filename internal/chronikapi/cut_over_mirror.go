@@ -30,6 +30,8 @@ type CutOverMirrorRequest struct {
 	Attempt [16]byte
 	// ValidateOnly only returns the plan.
 	ValidateOnly bool
+	// Abandon ends the promotion with this Attempt, unless the copying has stopped already. The state is then CutOverGaveUp.
+	Abandon bool
 }
 
 func (r *CutOverMirrorRequest) fields(w *wire) {
@@ -38,6 +40,7 @@ func (r *CutOverMirrorRequest) fields(w *wire) {
 	w.bool(&r.Failover)
 	w.id(&r.Attempt)
 	w.bool(&r.ValidateOnly)
+	w.bool(&r.Abandon)
 }
 
 // CutOverMirrorResponse is the state of a cut-over.

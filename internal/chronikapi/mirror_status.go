@@ -5,7 +5,7 @@ const (
 	MirrorClosing    = "closing" // between steps 1 and 3 of the cut-over (X14)
 	MirrorHalted     = "halted"
 	MirrorPaused     = "paused"
-	MirrorUnknown    = "unknown" // no leader reports on it, or the leader has not reached the source
+	MirrorUnknown    = "unknown" // no leader reports on it, or the source does not answer its leader
 	MirrorCopying    = "copying" // in its first copy
 	MirrorFollowing  = "following"
 	MirrorPromoted   = "promoted"
@@ -40,8 +40,8 @@ type MirrorStatus struct {
 	TopicPatterns, GroupPatterns []string
 	// StartAt is as in CreateMirrorRequest.
 	StartAt int64
-	// CopiesACLs is false if the mirror never copied ACLs, and after its first cut-over.
-	CopiesACLs bool
+	// ACLs is set if the mirror was created to copy ACLs, and CopiesACLs until its first cut-over.
+	ACLs, CopiesACLs bool
 
 	// Source is SourceUnknown, SourceReachable or SourceUnreachable.
 	Source string
@@ -56,7 +56,7 @@ type MirrorStatus struct {
 	SettingsAgeMs int64
 	SettingsError string
 
-	// Progress sums up the topics in Topics that are still copied.
+	// Progress sums up the partitions that are being copied: not those that are paused or halted. It includes hidden topics.
 	Progress MirrorProgress
 	Topics   []MirrorTopic
 	Groups   []MirrorGroup
@@ -99,7 +99,7 @@ type MirrorTopic struct {
 	PartitionCount, Halted, Unverified, Ignored int32
 	// Error is the first error of a partition that is being retried.
 	Error string
-	// CutOverMs is the time of the cut-over in Unix milliseconds, or None.
+	// CutOverMs is the time of the cut-over in Unix milliseconds, that of step 1 while the topic is closing, or None.
 	CutOverMs int64
 	// SourceGrown is how many offsets the source has beyond the cut-over offsets of a promoted topic (X12); None if that is unknown, and
 	// for other topics.
@@ -140,6 +140,7 @@ func mirrorStatusFields(w *wire, m *MirrorStatus) {
 	list(w, &m.TopicPatterns, (*wire).string)
 	list(w, &m.GroupPatterns, (*wire).string)
 	w.i64(&m.StartAt)
+	w.bool(&m.ACLs)
 	w.bool(&m.CopiesACLs)
 	w.string(&m.Source)
 	w.string(&m.SourceError)
