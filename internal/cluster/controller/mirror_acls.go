@@ -82,7 +82,7 @@ func whyNotCopied(m *metadata.Mirror, a *metadata.ACL) string {
 }
 
 // orderACLs returns the steps without duplicates, in an order in which no client gets a permission that it has neither before nor
-// afterwards (A9). ALLOW entries are added before others are removed, because a resource without ACLs may be open to everybody.
+// afterwards (X11). ALLOW entries are added before others are removed, because a resource without ACLs may be open to everybody.
 func orderACLs(add, remove []metadata.ACL) []aclStep {
 	var steps []aclStep
 	seen := map[metadata.ACL]bool{}

@@ -62,7 +62,7 @@ func applyEntries(im *metadata.Image, entries []Entry, fn changed) (*metadata.Im
 
 // deltaBetween returns the difference between two images that are any number of entries apart, for an installed image.
 func deltaBetween(old, cur *metadata.Image) *metadata.Delta {
-	d := &metadata.Delta{Cluster: true, Voters: true, ProducerIDs: true}
+	d := &metadata.Delta{Cluster: true, Voters: true, ProducerIDs: true, Operations: true, ACLs: true, Mirrors: true}
 	configs := map[metadata.Resource]bool{}
 	for t := range old.Topics() {
 		if cur.TopicByID(t.ID) == nil {
@@ -78,8 +78,9 @@ func deltaBetween(old, cur *metadata.Image) *metadata.Delta {
 		if before.Name != t.Name {
 			d.TopicsRenamed = append(d.TopicsRenamed, t)
 		}
+		mirrorChanged := !reflect.DeepEqual(before.Mirror, t.Mirror) // a pause changes no partition, but their leaders act on it
 		for n, p := range t.Partitions {
-			if was := before.Partition(int32(n)); was == nil || !reflect.DeepEqual(was, p) {
+			if was := before.Partition(int32(n)); was == nil || mirrorChanged || !reflect.DeepEqual(was, p) {
 				d.Partitions = append(d.Partitions, metadata.PartitionChange{Topic: t, Partition: int32(n), Old: was, New: p})
 			}
 		}
