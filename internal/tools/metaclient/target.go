@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"path/filepath"
