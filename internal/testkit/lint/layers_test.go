@@ -62,6 +62,8 @@ var siblings = map[string][]string{
 	"metaclient": {"cli", "health"},
 	"health":     {"cli"},
 	"selfcheck":  {"cli", "health", "metaclient"},
+
+	"realkafka": {"testcluster"},
 }
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the

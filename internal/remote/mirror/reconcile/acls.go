@@ -58,7 +58,7 @@ func (p *Plan) planACLs(im *metadata.Image, m *metadata.Mirror, source *ACLs) {
 			p.Report.differ("only here: " + Describe(a) + " (" + endedAtCutOver + ")")
 		}
 	}
-	// A9: no prefix of the changes allows what neither the old nor the new ACLs allow.
+	// X11: no prefix of the changes allows what neither the old nor the new ACLs allow.
 	slices.SortStableFunc(p.AddACLs, func(a, b metadata.ACL) int { return denies(b) - denies(a) })
 	slices.SortStableFunc(p.RemoveACLs, func(a, b metadata.ACL) int { return denies(a) - denies(b) })
 }
