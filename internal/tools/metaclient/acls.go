@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -84,10 +85,13 @@ func (c *Client) DeleteACLs(ctx context.Context, acls []metadata.ACL) ([]error, 
 	return errs, nil
 }
 
+// ErrNoAuthorizer is the cause of errors about ACLs on a cluster that has none.
+var ErrNoAuthorizer = errors.New("the cluster does not check permissions, because it has no authorizer")
+
 func aclError(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err == kerr.SecurityDisabled {
-		return &cli.Error{Code: cli.ExitFailed, What: "the cluster does not check permissions, because it has no authorizer", Next: "chronikctl cluster security enable --audit   (docs/security.md, Permissions)"}
+		return &cli.Error{Code: cli.ExitFailed, Err: ErrNoAuthorizer, Next: "chronikctl cluster security enable --audit   (docs/security.md, Permissions)"}
 	}
 	if err != nil && message != nil && *message != "" {
 		return &cli.Error{Code: Code(err), What: *message}

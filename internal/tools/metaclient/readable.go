@@ -36,6 +36,19 @@ func (c *Client) NextReadable(ctx context.Context, t kadm.TopicDetail, partition
 	return opts.Offset, nil
 }
 
+// FetchBatches returns the batches of a partition from an offset on, as its leader sends them, without waiting for new ones.
+func (c *Client) FetchBatches(ctx context.Context, t kadm.TopicDetail, partition int32, offset int64, maxBytes int32, committed bool) (*kmsg.FetchResponseTopicPartition, error) {
+	req := kmsg.NewPtrFetchRequest()
+	if req.MaxBytes = maxBytes; committed {
+		req.IsolationLevel = 1
+	}
+	part, err := c.fetchPartition(ctx, req, t, partition, offset)
+	if err != nil {
+		return nil, err
+	}
+	return part, kerr.ErrorForCode(part.ErrorCode)
+}
+
 // fetchPartition sends req for one partition to its leader. The response has up to req.MaxBytes, but at least one batch.
 func (c *Client) fetchPartition(ctx context.Context, req *kmsg.FetchRequest, t kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
 	detail, known := t.Partitions[partition]

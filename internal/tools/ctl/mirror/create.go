@@ -49,7 +49,7 @@ With that file, --name is enough.`,
 	f := cmd.Flags()
 	f.StringSliceVar(&o.from, "from", nil, "brokers of the source, as the nodes reach them: `HOST:PORT,...`")
 	f.StringVar(&o.name, "name", "", "the mirror's `name` (default: the first host of --from)")
-	f.StringSliceVar(&o.topics, "topics", nil, "copy only the topics that match these `patterns`, with * and ? (default: all)")
+	f.StringSliceVar(&o.topics, "topics", nil, "copy only the topics that match these `patterns`, with * and ?; !pattern leaves out (default: all)")
 	f.StringSliceVar(&o.groups, "groups", nil, "copy only the offsets of the groups that match these `patterns` (default: all)")
 	f.StringVar(&o.startAt, "start-at", "earliest", "`where` to begin: earliest, latest, or a time such as @-24h; compacted topics are always copied whole")
 	f.BoolVar(&o.noACLs, "no-acls", false, "do not copy ACLs")

@@ -22,7 +22,7 @@ func NewCommand(app *cli.App) *cobra.Command {
 A mirror copies records, topic settings, group offsets and ACLs, and never writes to its source. Its topics are read-only until promote
 or failover makes them writable.`,
 	}
-	cmd.AddCommand(createCommand(app), statusCommand(app), promoteCommand(app), failoverCommand(app), pauseCommand(app), resumeCommand(app),
+	cmd.AddCommand(createCommand(app), statusCommand(app), verifyCommand(app), promoteCommand(app), failoverCommand(app), pauseCommand(app), resumeCommand(app),
 		recopyCommand(app), deleteCommand(app))
 	return cmd
 }

@@ -1,0 +1,68 @@
+package mirrorcheck
+
+import (
+	"context"
+	"errors"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+// compareACLs checks that the source's ACLs on topics, groups and transactional ids exist here (X11).
+func (c *check) compareACLs(ctx context.Context) {
+	const subject = "acls"
+	switch {
+	case !c.Whole:
+		return
+	case !c.Mirror.CopiesACLs:
+		c.report.add(note(LeftOut, subject, "the mirror does not copy them"))
+		return
+	}
+	theirs, err := c.sides[source].acls(ctx)
+	if err != nil {
+		c.report.add(unread(subject, source.wrap(err)))
+	}
+	if len(theirs) == 0 {
+		return
+	}
+	ours, err := c.sides[here].acls(ctx)
+	if err != nil {
+		c.report.add(unread(subject, here.wrap(err)))
+		return
+	}
+	for a := range theirs {
+		switch {
+		case ours[a]:
+			c.report.ACLs++
+		case a.LocksOutWriters():
+			c.report.add(note(LeftOut, subject, "%s, which locks producers out of the source", metaclient.ACLText(a)))
+		default:
+			c.report.add(note(Differs, subject, "missing here: %s", metaclient.ACLText(a)))
+		}
+	}
+	for a := range ours {
+		if !theirs[a] {
+			c.report.add(note(LeftOut, subject, "ACLs that only this cluster has"))
+			break
+		}
+	}
+}
+
+// acls returns the ACLs of the kinds that are copied. A cluster without an authorizer has none.
+func (c *cluster) acls(ctx context.Context) (map[metadata.ACL]bool, error) {
+	var all []metadata.ACL
+	err := c.retry(ctx, func(ctx context.Context) (err error) {
+		all, err = c.ACLs(ctx)
+		return err
+	})
+	if err != nil && !errors.Is(err, metaclient.ErrNoAuthorizer) {
+		return nil, err
+	}
+	set := map[metadata.ACL]bool{}
+	for _, a := range all {
+		if a.Resource == metadata.ACLTopic || a.Resource == metadata.ACLGroup || a.Resource == metadata.ACLTransactionalID {
+			set[a] = true
+		}
+	}
+	return set, nil
+}
