@@ -78,7 +78,7 @@ func (b *broker) step(ctx context.Context) {
 	sent := time.Now()
 	res, err := b.fetcher.Fetch(ctx, source.FetchRequest{MaxWait: wait, MaxBytes: int32(responseBytes), Partitions: partitions})
 	if err != nil {
-		b.failed(ctx, fetches, err)
+		b.failed(ctx, fetches, withLogin(b.client, err))
 		return
 	}
 	if b.pause = 0; res.Reconnected {

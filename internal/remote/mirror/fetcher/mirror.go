@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -87,7 +88,7 @@ func (m *mirror) locate(ctx context.Context, client *source.Client) (complete bo
 		return false
 	}
 	if err != nil {
-		m.unavailable(parts, err)
+		m.unavailable(parts, withLogin(client, err))
 		return false
 	}
 	complete = true
@@ -106,6 +107,14 @@ func (m *mirror) locate(ctx context.Context, client *source.Client) (complete bo
 	}
 	m.runBrokers(ctx, client, led)
 	return complete
+}
+
+// withLogin adds to an error that this node's login file cannot be used, because the client then continues with an older login.
+func withLogin(client *source.Client, err error) error {
+	if problem := client.Login().Problem; problem != nil && problem.Error() != err.Error() {
+		return fmt.Errorf("%w; %v", err, problem)
+	}
+	return err
 }
 
 // unavailable handles a failure to read the metadata. The partitions that have a working leader continue.
