@@ -34,6 +34,7 @@ type Client struct {
 	mu        sync.Mutex
 	clusterID string
 	brokers   []Broker         // of the last answer, sorted by id
+	namedBy   []string         // the bootstrap addresses that led to brokers
 	topics    map[string]Topic // of the last answers, for routing
 	conns     map[string]*conn // by address; only those of brokers and bootstrap addresses
 	preferred string           // the address that answered last
@@ -103,11 +104,6 @@ func (c *Client) reload() {
 	case c.problem == nil && (known != nil || before != nil && before != c.login):
 		c.opts.Logger.Info("reloaded the login file of a mirror", "mirror", c.spec.Name)
 	}
-	if before != nil && !slices.Equal(before.bootstrap, c.login.bootstrap) { // the new login is not for the brokers of the old addresses
-		c.mu.Lock()
-		c.brokers, c.preferred = nil, ""
-		c.mu.Unlock()
-	}
 }
 
 func (c *Client) usableLogin() (*login, error) {
@@ -156,7 +152,7 @@ func (c *Client) locate(ctx context.Context, id int32) (*login, string, error) {
 			return nil, "", err
 		}
 		c.mu.Lock()
-		brokers := c.brokers
+		brokers := c.brokersFor(l)
 		c.mu.Unlock()
 		if i, ok := slices.BinarySearchFunc(brokers, id, func(b Broker, id int32) int { return cmp.Compare(b.ID, id) }); ok {
 			return l, brokers[i].Address, nil
@@ -176,6 +172,10 @@ func (c *Client) askAny(ctx context.Context, newRequest func() kmsg.Request) (km
 	if err != nil {
 		return nil, err
 	}
+	return c.askAnyWith(ctx, l, newRequest)
+}
+
+func (c *Client) askAnyWith(ctx context.Context, l *login, newRequest func() kmsg.Request) (_ kmsg.Response, err error) {
 	type answer struct {
 		address string
 		resp    kmsg.Response
@@ -214,12 +214,20 @@ func (c *Client) askAny(ctx context.Context, newRequest func() kmsg.Request) (km
 	return nil, err
 }
 
+// brokersFor returns the known brokers, unless they were named by other addresses than those of the login (X16). The caller holds mu.
+func (c *Client) brokersFor(l *login) []Broker {
+	if !slices.Equal(c.namedBy, l.bootstrap) {
+		return nil
+	}
+	return c.brokers
+}
+
 // candidates returns the addresses to ask, the most promising first.
 func (c *Client) candidates(l *login) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := slices.Clone(l.bootstrap)
-	for _, b := range c.brokers {
+	for _, b := range c.brokersFor(l) {
 		if !slices.Contains(all, b.Address) {
 			all = append(all, b.Address)
 		}

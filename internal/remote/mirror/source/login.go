@@ -3,18 +3,17 @@ package source
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/clientconfig"
 	"github.com/chronik-io/chronik/internal/security/clientlogin"
 )
-
-// maxBootstrap is the largest number of bootstrap addresses.
-const maxBootstrap = 100
 
 // login is where and how to connect. It is immutable.
 type login struct {
@@ -49,7 +48,7 @@ func newLogin(origin string, bootstrap []string, settings map[string]string) (l 
 		return nil, err
 	}
 	if len(l.mechanisms) > 0 && l.mechanisms[0].Name() != "OAUTHBEARER" && settings["sasl.password"] == "" {
-		return nil, fmt.Errorf("the password is missing")
+		return nil, errors.New("the password is missing")
 	}
 	l.identity = strings.ToUpper(clientlogin.Protocol(settings))
 	if len(l.mechanisms) > 0 {
@@ -77,17 +76,15 @@ func (l *login) redact(text string) string {
 
 // addresses returns distinct HOST:PORT addresses, at least one.
 func addresses(list []string) ([]string, error) {
-	if len(list) == 0 || len(list) > maxBootstrap {
-		return nil, fmt.Errorf("a source needs 1 to %d addresses", maxBootstrap)
+	if len(list) == 0 || len(list) > metadata.MaxMirrorAddresses {
+		return nil, fmt.Errorf("a source needs 1 to %d addresses", metadata.MaxMirrorAddresses)
 	}
 	var all []string
 	for _, a := range list {
-		if len(a) > 300 || strings.ContainsFunc(strings.TrimSpace(a), func(r rune) bool { return r <= ' ' || r > '~' || r == '@' || r == ',' }) {
-			return nil, fmt.Errorf("an address of the source is not HOST:PORT") // not quoted: it may be USER:PASSWORD@HOST
-		}
 		a, err := clientconfig.HostPort(strings.TrimSpace(a))
-		if err != nil {
-			return nil, err
+		if err != nil || len(a) > 300 || strings.ContainsFunc(a, func(r rune) bool { return r <= ' ' || r > '~' || r == '@' || r == ',' }) {
+			// It is not quoted: it may be USER:PASSWORD@HOST, or the next line of a file.
+			return nil, errors.New("an address of the source is not HOST:PORT with a port from 1 to 65535")
 		}
 		if a = strings.ToLower(a); !slices.Contains(all, a) {
 			all = append(all, a)

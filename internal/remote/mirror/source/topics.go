@@ -88,7 +88,11 @@ func metadataRequest(names []string) *kmsg.MetadataRequest {
 }
 
 func (c *Client) metadata(ctx context.Context, names []string) (Cluster, error) {
-	answer, err := c.askAny(ctx, func() kmsg.Request { return metadataRequest(names) })
+	l, err := c.usableLogin()
+	if err != nil {
+		return Cluster{}, err
+	}
+	answer, err := c.askAnyWith(ctx, l, func() kmsg.Request { return metadataRequest(names) })
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -111,7 +115,7 @@ func (c *Client) metadata(ctx context.Context, names []string) (Cluster, error) 
 	if names != nil {
 		cluster.Topics = cluster.only(names)
 	}
-	c.remember(cluster, names == nil)
+	c.remember(l, cluster, names == nil)
 	return cluster, nil
 }
 
@@ -145,7 +149,7 @@ func topicOf(t kmsg.MetadataResponseTopic) Topic {
 }
 
 // remember keeps an answer for routing, and closes the connections to brokers that are gone.
-func (c *Client) remember(cluster Cluster, allTopics bool) {
+func (c *Client) remember(l *login, cluster Cluster, allTopics bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if allTopics {
@@ -156,9 +160,9 @@ func (c *Client) remember(cluster Cluster, allTopics bool) {
 			delete(c.topics, t.Name)
 		}
 	}
-	c.brokers = slices.Clone(cluster.Brokers)
+	c.brokers, c.namedBy = slices.Clone(cluster.Brokers), l.bootstrap
 	for address, cn := range c.conns {
-		if !slices.Contains(cn.login.bootstrap, address) && !slices.ContainsFunc(c.brokers, func(b Broker) bool { return b.Address == address }) {
+		if !slices.Contains(l.bootstrap, address) && !slices.ContainsFunc(c.brokers, func(b Broker) bool { return b.Address == address }) {
 			cn.release()
 			delete(c.conns, address)
 		}
