@@ -124,8 +124,7 @@ func (k *check) run(ctx context.Context) error {
 		return nil
 	}
 	if m.SourceClusterID, spec.ClusterID = listing.ID, listing.ID; listing.ID == k.im.Cluster().ID {
-		k.obstacles.add("the source has the id of this cluster, %s: a mirror copies another cluster; check --from and --bootstrap", listing.ID)
-		return nil
+		return nil // validate names it
 	}
 	var wg sync.WaitGroup
 	var acls reconcile.Report
