@@ -18,6 +18,7 @@ var pure = map[string][]string{
 	"internal/coordinator/group/copied": {module + "/internal/uuid"},
 	"internal/remote/mirror/round":      {"cmp", "crypto/sha256", "encoding/binary", "errors", "fmt", "slices", module + "/internal/coordinator/group/copied", module + "/internal/uuid"},
 	"internal/remote/mirror/promotion":  {"cmp", "errors", "fmt", "slices", module + "/internal/remote/mirror/round"},
+	"internal/remote/mirror/reconcile":  {"fmt", "maps", "slices", "strconv", "strings", module + "/internal/config", module + "/internal/meta/metadata", module + "/internal/shellword", module + "/internal/uuid"},
 	"internal/cluster/ordering":         {"cmp", "slices"},
 	"internal/cluster/replica/core":     {"errors", "fmt", "math", "slices"},
 }
