@@ -31,6 +31,7 @@ type Sources struct {
 	Store    *partition.Store
 	Groups   Groups
 	Shares   *share.Queues
+	Mirrors  Mirrors
 	Leaders  Leaders
 	ReadyMs  int64 // from start to ready
 }
@@ -148,9 +149,11 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	measuring := c.lag.start(func() lags { return measureLags(s.Metadata.Image(), s.Groups, s.Leaders) })
+	collectMirrors := s.Mirrors.start()
 	s.collect(ch)
 	c.topics.collect(ch, s.Metadata.Image, s.NodeID, s.Replicas.Traffic)
 	measuring.wait().collect(ch, c.limits)
+	collectMirrors(ch)
 }
 
 // collect reports the metrics that name no topic or group.

@@ -1,0 +1,285 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/promotion"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile/reconciler"
+	"github.com/chronik-io/chronik/internal/remote/mirror/runner"
+	"github.com/chronik-io/chronik/internal/remote/mirror/source"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+const (
+	// probeTimeout bounds the question whether the source answers, passTimeout one pass of X11, and recordTimeout the record of X8.
+	probeTimeout  = 10 * time.Second
+	passTimeout   = 5 * time.Minute
+	recordTimeout = 10 * time.Second
+	// passWait is how long a request waits for the topics that it has ordered. They are created all the same if it takes longer.
+	passWait = 5 * time.Second
+	// firstRetry is the pause after a pass has failed. It doubles up to reconcileInterval.
+	firstRetry = time.Second
+)
+
+// watch is the work for one mirror during one term.
+type watch struct {
+	d          *Director
+	id         uuid.UUID
+	spec       source.Spec
+	log        *slog.Logger
+	began      time.Time
+	stop       context.CancelFunc
+	rounds     *runner.Runner
+	reconciler *reconciler.Reconciler
+	due        chan struct{} // capacity 1: a pass of X11 is wanted now
+	firstPass  chan struct{} // closed when the first pass has ended
+
+	mu       sync.Mutex // guards the fields below
+	seen     observations
+	nextPass chan struct{} // closed when the next pass to begin has ended
+	askers   []asker       // the latest first
+}
+
+// observations are what a watch has learned from the source. Maps and slices in them are replaced, never changed.
+type observations struct {
+	probed    bool // false before the first probe, and while the source is not needed
+	answered  time.Time
+	sourceErr error
+
+	reconciled   time.Time
+	report       reconcile.Report
+	reconcileErr error
+
+	grown map[uuid.UUID]int64 // by promoted topic, for those that could be read
+}
+
+func (o *observations) source() string {
+	switch {
+	case !o.probed:
+		return chronikapi.SourceUnknown
+	case o.sourceErr != nil:
+		return chronikapi.SourceUnreachable
+	}
+	return chronikapi.SourceReachable
+}
+
+// startWatch starts the work for a mirror. The caller holds d.mu.
+func (d *Director) startWatch(m *metadata.Mirror) *watch {
+	ctx, stop := context.WithCancel(d.ctx)
+	w := &watch{d: d, id: m.ID, spec: source.SpecOf(m), log: d.o.Logger.With("mirror", m.Name), began: time.Now(), stop: stop,
+		due: make(chan struct{}, 1), firstPass: make(chan struct{})}
+	w.nextPass = w.firstPass
+	w.reconciler = reconciler.New(reconciler.Options{Mirror: m.ID, Image: d.image, Sources: d.o.Sources, Controller: d.o.Controller, Logger: d.o.Logger})
+	w.rounds = runner.New(runner.Options{Mirror: m.ID, Term: d.term.epoch, Image: d.image, Source: runner.From(w.client), Leaders: d.o.Leaders,
+		Offsets: d.o.Offsets, Reconcile: w.reconcile, CutOver: w.closeTopics, Interval: d.interval(roundInterval), Logger: w.log,
+		Promotion: promotion.Options{QuietMs: max(1, d.interval(quietTime).Milliseconds()),
+			GiveUpMs: max(d.interval(giveUpTime), giveUpTime/6).Milliseconds(), LapseMs: max(d.interval(lapseTime), lapseTime/5).Milliseconds()}})
+	surveyor := d.term.surveyor
+	d.running.Go(func() { _ = w.rounds.Run(ctx) }) // it has no errors
+	d.running.Go(func() { w.followSettings(ctx) })
+	d.running.Go(func() { w.followSource(ctx) })
+	d.running.Go(func() { w.followProgress(ctx, surveyor) })
+	return w
+}
+
+func (w *watch) client() *source.Client { return w.d.o.Sources.Client(w.spec) }
+
+func (w *watch) observed() observations {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.seen
+}
+
+// observe changes the observations, and returns the former ones.
+func (w *watch) observe(change func(o *observations)) observations {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := w.seen
+	change(&w.seen)
+	return before
+}
+
+// pause waits for d or for a value on wake, which may be nil. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// followSettings repeats X11.
+func (w *watch) followSettings(ctx context.Context) {
+	for retry := firstRetry; ; {
+		w.mu.Lock()
+		done := w.nextPass
+		w.nextPass = make(chan struct{})
+		w.mu.Unlock()
+		wait := reconcileInterval
+		if w.reconcile(ctx) != nil {
+			wait, retry = retry, min(2*retry, reconcileInterval)
+		} else {
+			retry = firstRetry
+		}
+		close(done)
+		if !pause(ctx, w.d.interval(wait), w.due) {
+			return
+		}
+	}
+}
+
+// reconcileSoon orders a pass of X11, and waits a little for it.
+func (w *watch) reconcileSoon(ctx context.Context) {
+	w.mu.Lock()
+	done := w.nextPass
+	w.mu.Unlock()
+	signal(w.due)
+	w.await(ctx, done)
+}
+
+// await waits for the end of a pass, for at most passWait. It leaves the request time to answer.
+func (w *watch) await(ctx context.Context, done <-chan struct{}) {
+	wait := passWait
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	pause(ctx, wait, done)
+}
+
+// reconcile makes one pass of X11. Promotions call it too; the reconciler runs one pass at a time.
+func (w *watch) reconcile(ctx context.Context) error {
+	bounded, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	report, err := w.reconciler.Run(bounded)
+	if ctx.Err() != nil {
+		return cmp.Or(err, ctx.Err())
+	}
+	before := w.observe(func(o *observations) {
+		if o.reconcileErr = err; err == nil {
+			o.reconciled = time.Now()
+		}
+		if err == nil || len(report.Topics)+len(report.Settings)+len(report.ACLs) > 0 {
+			o.report = report
+		}
+	})
+	w.logChange(before.reconcileErr, err, "cannot copy topics, settings and ACLs", "copying topics, settings and ACLs again")
+	return err
+}
+
+// logChange logs the beginning and the end of a failure.
+func (w *watch) logChange(before, now error, begins, ends string) {
+	switch {
+	case before == nil && now != nil:
+		w.log.Warn(begins, "error", now)
+	case before != nil && now == nil:
+		w.log.Info(ends)
+	}
+}
+
+// followSource checks that the source answers, and that nobody writes to its promoted topics.
+func (w *watch) followSource(ctx context.Context) {
+	for {
+		w.probe(ctx)
+		w.checkGrowth(ctx)
+		if !pause(ctx, w.d.interval(roundInterval), nil) {
+			return
+		}
+	}
+}
+
+// needsSource is false once all topics of the mirror have left it: its source is then expected to go away.
+func (w *watch) needsSource() bool {
+	im := w.d.image()
+	if m := im.MirrorByID(w.id); m == nil || m.CutOverMs == 0 {
+		return m != nil
+	}
+	return len(awaiting(slices.Collect(im.MirrorTopics(w.id)))) > 0
+}
+
+func (w *watch) probe(ctx context.Context) {
+	if !w.needsSource() {
+		w.observe(func(o *observations) { o.probed, o.sourceErr = false, nil })
+		return
+	}
+	bounded, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err := w.client().Cluster(bounded)
+	if ctx.Err() != nil {
+		return
+	}
+	before := w.observe(func(o *observations) {
+		if o.probed, o.sourceErr = true, err; err == nil {
+			o.answered = time.Now()
+		}
+	})
+	w.logChange(before.sourceErr, err, "cannot reach the source of a mirror", "the source of a mirror answers again")
+}
+
+// checkGrowth raises the alarm of X12. A finding stays if the source or its topic goes away, which is normal after a promotion.
+func (w *watch) checkGrowth(ctx context.Context) {
+	promoted := slices.DeleteFunc(slices.Collect(w.d.image().MirrorTopics(w.id)), func(t *metadata.Topic) bool {
+		return t.ReadOnly() || t.Mirror.Kind != metadata.CutOverPromote
+	})
+	before, grown := w.observed().grown, map[uuid.UUID]int64{}
+	if len(promoted)+len(before) == 0 {
+		return
+	}
+	found, err := w.rounds.Grown(ctx)
+	offsets := map[string]int64{}
+	for _, g := range found {
+		offsets[g.Topic] = g.Offsets
+	}
+	for _, t := range promoted {
+		n := max(before[t.ID], offsets[t.Mirror.SourceName])
+		if err == nil || n > 0 {
+			grown[t.ID] = n
+		}
+		if n > 0 && before[t.ID] == 0 {
+			w.log.Error("the source of a promoted topic has got records", "topic", t.Name, "offsets", n)
+		}
+	}
+	w.observe(func(o *observations) { o.grown = grown })
+}
+
+// followProgress samples the progress, so that rates are known when somebody asks, and writes the hourly record of X8.
+func (w *watch) followProgress(ctx context.Context, surveyor *surveyor) {
+	var tried time.Time // a mirror without compacted topics writes no record
+	var failed error
+	for every := w.d.interval(roundInterval); pause(ctx, every, nil); {
+		s := surveyor.last.Load()
+		if time.Since(s.at) > every/2 {
+			if s, _ = surveyor.take(ctx); s == nil {
+				return
+			}
+		}
+		m := s.image.MirrorByID(w.id)
+		if m == nil || time.Since(latest(tried, time.UnixMilli(max(m.CreatedMs, m.Progress.RecordedMs)))) < w.d.interval(recordInterval) {
+			continue
+		}
+		times := s.caughtUp(w.id)
+		if len(times) == 0 { // the leaders have not answered
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, recordTimeout)
+		err := w.d.o.Controller.RecordMirrorProgress(bounded, w.id, times)
+		cancel()
+		if err == nil {
+			tried = time.Now()
+		}
+		if ctx.Err() == nil {
+			w.logChange(failed, err, "cannot record the progress of a mirror", "recorded the progress of a mirror")
+			failed = err
+		}
+	}
+}
