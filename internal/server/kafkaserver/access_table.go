@@ -109,6 +109,7 @@ func init() {
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
 	}
 	maps.Copy(checks, shareGroupChecks())
+	maps.Copy(checks, mirrorChecks())
 }
 
 func shareGroupChecks() map[kmsg.Key]check {

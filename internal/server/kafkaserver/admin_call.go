@@ -100,7 +100,13 @@ func readOnly(req kmsg.Request) bool {
 		return r.ValidateOnly
 	case *chronikapi.RollbackRequest:
 		return r.ValidateOnly
-	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest:
+	case *chronikapi.CreateMirrorRequest:
+		return r.ValidateOnly
+	case *chronikapi.ChangeMirrorRequest:
+		return r.ValidateOnly
+	case *chronikapi.CutOverMirrorRequest:
+		return r.ValidateOnly
+	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest, *chronikapi.DescribeMirrorsRequest:
 		return true
 	}
 	return false

@@ -53,6 +53,8 @@ type Deps struct {
 	Logger    *slog.Logger
 	// Shares serves share consumers.
 	Shares *share.Queues
+	// Mirrors answers the requests about mirrors; nil refuses them.
+	Mirrors Mirrors
 	// Client reaches the controller, which may be this node.
 	Client *controllerclient.Client
 	// Cluster reports the state of the other nodes; nil on a single node.

@@ -66,6 +66,12 @@ func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer
 		return w.operations.get(func() (*survey.Answer, error) { return w.readOperations(ctx) })
 	case survey.Trash:
 		return w.trash.get(func() (*survey.Answer, error) { return w.readTrash(ctx) })
+	case survey.Mirrors:
+		resp, err := w.s.describeMirrors(ctx, &chronikapi.DescribeMirrorsRequest{})
+		if err != nil {
+			return nil, err
+		}
+		return &survey.Answer{Mirrors: resp.AppendTo(nil)}, nil
 	}
 	return nil, fmt.Errorf("unknown subject %.40q", q.Subject)
 }

@@ -111,6 +111,7 @@ type Node struct {
 	shareState      *state.Client
 	shareLeadership *storage.Leadership
 	shares          *share.Queues
+	mirrors         mirrors
 	kafka           *kafkaserver.Server
 	surveyed        *findings.Cluster
 	suspected       chan struct{} // capacity 1: a process of another node may have ended

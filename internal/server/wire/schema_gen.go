@@ -805,4 +805,48 @@ var requestSchemas = map[int16][]schemaField{
 		}},
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 	},
+	20015: { // CreateMirrorRequest
+		{name: "ID", kind: walkSkip, size: 16},
+		{name: "Name", kind: walkString},
+		{name: "Bootstrap", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "Groups", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "StartAt", kind: walkSkip, size: 8},
+		{name: "NoACLs", kind: walkSkip, size: 1},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+	},
+	20016: { // DescribeMirrorsRequest
+		{name: "Mirror", kind: walkString},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "Partitions", kind: walkSkip, size: 1},
+		{name: "Groups", kind: walkSkip, size: 1},
+	},
+	20017: { // ChangeMirrorRequest
+		{name: "Action", kind: walkString},
+		{name: "Mirror", kind: walkString},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "Topic", kind: walkString},
+			{name: "ID", kind: walkSkip, size: 16},
+		}},
+		{name: "Force", kind: walkSkip, size: 1},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+	},
+	20018: { // CutOverMirrorRequest
+		{name: "Mirror", kind: walkString},
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "Failover", kind: walkSkip, size: 1},
+		{name: "Attempt", kind: walkSkip, size: 16},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+		{name: "Abandon", kind: walkSkip, size: 1},
+	},
 }
