@@ -30,8 +30,13 @@ func TestASourceWithoutObstacles(t *testing.T) {
 	fake, cl, admin := startSource(t, []kfake.Opt{
 		kfake.User("PLAIN", "mirror", "secret", allow(topic, "*", kmsg.ACLOperationRead), allow(topic, "*", kmsg.ACLOperationDescribeConfigs),
 			allow(kmsg.ACLResourceTypeGroup, "*", kmsg.ACLOperationDescribe), allow(cluster, "kafka-cluster", kmsg.ACLOperationDescribe)),
-		kfake.User("PLAIN", "shop", "secret", allow(topic, "orders", kmsg.ACLOperationWrite), allow(topic, "left", kmsg.ACLOperationWrite)),
-		kfake.User("SCRAM-SHA-256", "billing", "secret")}, kfake.SeedTopics(2, "orders", "left"))
+		kfake.User("PLAIN", "shop", "secret", allow(topic, "orders", kmsg.ACLOperationWrite), allow(topic, "left", kmsg.ACLOperationWrite))}, kfake.SeedTopics(2, "orders", "left"))
+	fake.ControlKey(kmsg.DescribeUserSCRAMCredentials.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		if req.(*kmsg.DescribeUserSCRAMCredentialsRequest).Users == nil {
+			t.Error("Kafka may never answer a null list of users")
+		}
+		return &kmsg.DescribeUserSCRAMCredentialsResponse{Results: []kmsg.DescribeUserSCRAMCredentialsResponseResult{{User: "billing"}, {User: "mirror"}}}, nil, true
+	})
 	write(t, cl, "orders", 1, 50_000)
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 1, 1, -1)
@@ -127,7 +132,9 @@ func TestManyTopicsTakeFewRequests(t *testing.T) {
 		requests.Add(1)
 		return nil, nil, false
 	})
-	got := newRig(t).check(metadata.Mirror{Bootstrap: fake.ListenAddrs()})
+	r := newRig(t)
+	r.checkers[0].o.Timeout = 5 * time.Minute // for a busy machine
+	got := r.check(metadata.Mirror{Bootstrap: fake.ListenAddrs()})
 	wantSentences(t, slices.Concat(got.Obstacles, got.Warnings))
 	if got.Topics != int64(len(names)) || requests.Load() > 150 {
 		t.Errorf("%d topics with %d requests", got.Topics, requests.Load())

@@ -78,6 +78,7 @@ type Committed struct {
 
 // Offsets returns the offsets of each of the groups that Groups has returned. A coordinator that is down or has moved fails only its own
 // groups. Without requireStable, a partition with an open transaction has its last stable offset instead of the error Unstable.
+// Kafka does not list a partition whose first offset is still in a transaction.
 func (c *Client) Offsets(ctx context.Context, groups []Group, requireStable bool) []GroupOffsets {
 	all := make([]GroupOffsets, len(groups))
 	byCoordinator := map[int32][]int{}

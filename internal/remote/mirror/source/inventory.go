@@ -48,7 +48,10 @@ func (c *Client) Sizes(ctx context.Context) (map[string]map[int32]int64, error) 
 // Users returns the sorted names of the users that have a SCRAM password. It needs Describe on the cluster, and is Unsupported with
 // KRaft before Kafka 3.5.
 func (c *Client) Users(ctx context.Context) ([]string, error) {
-	answer, err := c.askAny(ctx, func() kmsg.Request { return kmsg.NewPtrDescribeUserSCRAMCredentialsRequest() })
+	answer, err := c.askAny(ctx, func() kmsg.Request {
+		// Null means all users too, but Kafka 4.3 sends no answer to it if it denies access.
+		return &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{}}
+	})
 	if err != nil {
 		return nil, err
 	}
