@@ -30,3 +30,22 @@ func TestFilesForClients(t *testing.T) {
 		}
 	}
 }
+
+func TestMirrorLogins(t *testing.T) {
+	for _, tt := range []struct {
+		file, dir string
+		from      SourceKind
+		want      string
+	}{
+		{"", "", FromDefault, "/etc/chronik/mirrors"},
+		{"/conf/node.toml", "", FromDefault, "/conf/mirrors"},
+		{"/conf/node.toml", "logins", FromFile, "/conf/logins"},
+		{"/conf/node.toml", "/run/logins", FromFile, "/run/logins"},
+		{"/conf/node.toml", "logins", FromEnv, "logins"},
+	} {
+		c := Config{File: tt.file, MirrorsDir: tt.dir, sources: map[string]Source{"mirrors_dir": {Kind: tt.from}}}
+		if got := c.MirrorLogins(); got != tt.want {
+			t.Errorf("%+v: %s", tt, got)
+		}
+	}
+}
