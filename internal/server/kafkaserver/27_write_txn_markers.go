@@ -44,6 +44,10 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case s.deps.Replicas.Get(topic.ID, n) == nil:
 				p.ErrorCode = errorCode(replica.ErrNotLeader)
+			case topic.Closes(n):
+				p.ErrorCode = errorCode(replica.ErrClosing)
+			case topic.Partition(n).ReadOnly(): // X3
+				p.ErrorCode = kerr.PolicyViolation.Code
 			default:
 				where = append(where, place{i, k})
 				m.Partitions = append(m.Partitions, txn.MarkerPartition{Topic: topic.ID, Partition: n})
@@ -53,11 +57,7 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 		resp.Topics = append(resp.Topics, out)
 	}
 	producers := func(p txn.MarkerPartition) (txn.Producers, error) {
-		t := im.ClientTopicByID(p.Topic)
-		r, err := s.leaderOf(t.Name, p.Partition, -1)
-		if err == nil {
-			err = checkWritable(t, r)
-		}
+		r, err := s.leaderOf(im.ClientTopicByID(p.Topic).Name, p.Partition, -1)
 		if err != nil {
 			return nil, err
 		}

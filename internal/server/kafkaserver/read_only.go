@@ -21,7 +21,7 @@ func init() {
 	)
 }
 
-// checkWritable returns nil if clients may change a partition that this node leads. The error says what to do.
+// checkWritable returns nil if clients may produce to a partition that this node leads. The error says what to do.
 func checkWritable(t *metadata.Topic, r *replica.Replica) error {
 	err := r.CheckWritable()
 	if err == nil || t.Mirror == nil || !errors.Is(err, partition.ErrReadOnly) {
