@@ -128,5 +128,8 @@ func (r *Replica) takeAcross(ctx context.Context, p *core.Push, batches []byte, 
 	if copied == len(batches) {
 		return end, nil, nil
 	}
+	if err := r.prepareCopy(p); err != nil { // again, because the verbatim point was lowered
+		return 0, nil, err
+	}
 	return r.take(ctx, p, batches[copied:], nowMs)
 }

@@ -63,8 +63,12 @@ func sourceBatch(offset, producer int64, transactional bool, key string, value [
 	return raw
 }
 
-func plainAt(offset, producer int64) []byte { return sourceBatch(offset, producer, false, "k", []byte("v")) }
-func openAt(offset, producer int64) []byte  { return sourceBatch(offset, producer, true, "k", []byte("v")) }
+func plainAt(offset, producer int64) []byte {
+	return sourceBatch(offset, producer, false, "k", []byte("v"))
+}
+func openAt(offset, producer int64) []byte {
+	return sourceBatch(offset, producer, true, "k", []byte("v"))
+}
 
 // copyTo appends batches of the source at a leader.
 func (m *mirrored) copyTo(node int32, batches ...[]byte) {
@@ -81,6 +85,9 @@ func (m *mirrored) copyTo(node int32, batches ...[]byte) {
 // crash ends a node's process, and loses some of what it has not synced.
 func (m *mirrored) crash(node int32) {
 	x := m.nodes[node]
+	if err := x.fs.SyncDir("."); err != nil { // a node does that when it creates its data directory
+		m.t.Fatal(err)
+	}
 	left := x.fs.Crash(rand.New(rand.NewPCG(x.nonce, uint64(node))))
 	m.stop(node)
 	x.fs = left
@@ -128,8 +135,8 @@ func (m *mirrored) retry(node int32, producer int64) partition.AppendResult {
 	raw := plainAt(0, producer)
 	info, _ := recordbatch.Validate(raw, recordbatch.Limits{})
 	res, _, err := m.on(node).Append(raw, info, time.Now().UnixMilli(), true)
-	if err != nil {
-		m.t.Fatal(err)
+	if r := m.on(node); err != nil {
+		m.t.Fatalf("node %d in phase %d, end %d, open transactions %v: %v", node, r.Phase(), r.End(), r.OpenTransactions(), err)
 	}
 	m.until("the record is committed", func() bool { return m.on(node).HighWatermark() > res.LastOffset })
 	return res
@@ -243,8 +250,8 @@ func TestCutOverTruncatesStaleTail(t *testing.T) {
 		m.write(1, 0)
 		m.write(1, 2)
 		m.equal(m.id, 3, 1, 2, 3)
-		if r := m.on(1); r.LastStableOffset() != 3 || r.ReadOnly() {
-			t.Errorf("stable offset %d, phase %d", r.LastStableOffset(), r.Phase())
+		if r := m.on(1); r.LastStableOffset() != 3 || r.ReadOnly() || r.Log().CleanPoints().Verbatim > 1 {
+			t.Errorf("stable offset %d, phase %d, %+v", r.LastStableOffset(), r.Phase(), r.Log().CleanPoints())
 		}
 	})
 }
@@ -303,16 +310,13 @@ func testCutOverForgetsProducers(t *testing.T, m *mirrored, absence string) {
 // X15: a follower passes the cut-over offset within one push. It is in the ISR, so it gets no table of producers from its leader.
 func TestFollowerPassesCutOver(t *testing.T) {
 	withMirror(t, nil, func(t *testing.T, m *mirrored) {
-		m.stop(3)
-		m.inSync(1, 2)
 		m.copyTo(1, plainAt(0, 1))
 		m.close()
 		m.cutOver(1)
 		m.write(1, 0)
-		m.stop(2)
-		m.nodes[3].fs = vfs.NewMem()
-		m.lead("m", 1, 1, 3) // as if it had been in sync, and lost its disk unnoticed
 		m.set(&m.still, true)
+		m.stop(3)
+		m.nodes[3].fs = vfs.NewMem()
 		m.start(3)
 		m.equal(m.id, 2, 1, 3)
 		if got := m.on(3).Log().Producers(); len(got) != 1 || got[0].ProducerID != 0 {
@@ -396,6 +400,23 @@ func TestMirrorIsCompacted(t *testing.T) {
 	})
 }
 
+// X15: a new replica passes the cut-over offset in a log that was compacted on both sides of it.
+func TestCutOverInCompactedLog(t *testing.T) {
+	withMirror(t, map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0"}, func(t *testing.T, m *mirrored) {
+		m.copyTo(1, plainAt(5, 0))
+		m.close()
+		m.cutOver(1)
+		for producer := range int64(3) {
+			m.write(1, producer)
+		}
+		m.until("the log is clean", func() bool { return m.on(1).Log().CleanPoints().Clean == 8 })
+		m.stop(3)
+		m.nodes[3].fs = vfs.NewMem()
+		m.start(3)
+		m.equal(m.id, 9, 1, 3)
+	})
+}
+
 // X5: the copied records are older than retention.ms.
 func TestRetentionWaitsForCutOver(t *testing.T) {
 	withMirror(t, nil, func(t *testing.T, m *mirrored) {
@@ -408,6 +429,9 @@ func TestRetentionWaitsForCutOver(t *testing.T) {
 		c := &cluster{t: t, fs: vfs.NewFaulty(m.nodes[1].fs), im: m.im} // without the set's timers, so that hours are cheap
 		c.open()
 		c.set.o.Incarnation = uuid.UUID{}
+		c.set.o.Settings = func(_ *metadata.Image, _, name string) string {
+			return map[string]string{"cleanup.policy": "delete"}[name]
+		}
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- c.store.Run(ctx) }()

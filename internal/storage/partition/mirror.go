@@ -217,6 +217,9 @@ func (l *Log) BatchBefore(offset int64) (batch []byte, err error) {
 
 // ForgetProducers removes all producers without an open transaction if the log ends at end, and does nothing otherwise (X15). Aborted
 // transactions are kept. The record is in the WAL when it returns, even if no producer was known: a replay may know more.
+//
+// It also lowers the verbatim point to end, because gaps above it will not come any more. They would keep the log from placing, from being
+// compared, and its followers from joining the ISR under load (K6).
 func (l *Log) ForgetProducers(end int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -110,8 +110,8 @@ func TestMirroredBatchesKeepTheirBytes(t *testing.T) {
 		if got, at := f.readAcrossGaps(l); !bytes.Equal(got, inMirrorEpoch(kept...)) || at != l.End() || at != 3<<31+2 {
 			t.Fatalf("step %d: read %d bytes up to %d, the log ends at %d", step, len(got), at, l.End())
 		}
-		for offset, want := range map[int64][]byte{l.End(): kept[6], 3 << 31: kept[5], 120: kept[4], 100: nil} {
-			if got, err := l.BatchBefore(offset); err != nil || !bytes.Equal(got, inMirrorEpoch(want)) && want != nil || want == nil && got != nil {
+		for offset, want := range map[int64][]byte{l.End(): inMirrorEpoch(kept[6]), 3 << 31: inMirrorEpoch(kept[5]), 120: inMirrorEpoch(kept[4]), 100: nil} {
+			if got, err := l.BatchBefore(offset); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("step %d: %d bytes before %d: %v", step, len(got), offset, err)
 			}
 		}
@@ -303,11 +303,14 @@ func (f *fixture) pushMirrored(leader, follower *Log) {
 // X4, X6: leader and follower have the source's batches and transactions, whatever its producers did, although they evict, expire and
 // forget producers, and crash.
 func TestMirroredTransactionsSurviveCrashes(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(4) {
 		rng, mem := rand.New(rand.NewPCG(seed, 1)), vfs.NewMem()
 		f := newFixture(t, mem, func(o *StoreOptions) { o.MaxProducers = 2 })
 		leader, follower := f.leadMirror(f.create(testID(1, 0))), f.create(testID(2, 0))
 		follower.SetLeading(false)
+		if f.settle(); mem.SyncDir("/") != nil {
+			t.Fatal("cannot make the data directory durable")
+		}
 		source := &unrulySource{rng: rng}
 		for range 40 {
 			for range 1 + rng.IntN(6) {

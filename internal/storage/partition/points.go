@@ -15,7 +15,8 @@ type CleanPoints struct {
 	Verbatim int64 // at least Clean; from it on every batch is as it was written
 }
 
-// CleanPoints returns the points of compaction, which are durable. None is below the log start. Only a Reset lowers them.
+// CleanPoints returns the points of compaction, which are durable. None is below the log start. Only a Reset and
+// ForgetProducers lower them.
 func (l *Log) CleanPoints() CleanPoints {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -308,7 +308,10 @@ func (l *Log) replaceProducers(b []byte, end int64) error {
 		return fmt.Errorf("replace producers of %s: %w", l.id, err)
 	}
 	t.truncate(end)
-	outdated := end != l.end.Load() // this log may have the markers already
+	outdated := end != l.end.Load()                       // this log may have the markers already
+	if !outdated && slices.Equal(b, emptyProducerTable) { // see ForgetProducers
+		l.verbatim.Store(min(l.verbatim.Load(), end))
+	}
 	for _, p := range t.m {
 		if p.txn != nil && (outdated || p.txn.start >= l.start.Load()) {
 			p.txn.start = noTransaction

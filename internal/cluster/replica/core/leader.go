@@ -193,6 +193,10 @@ func (c *Leader) Next(id int32) (from int64, reset, ok bool) {
 func (c *Leader) Sent(id int32, p *Push, end int64, seq uint64) {
 	if f := c.follower(id); f != nil && f.next >= 0 {
 		f.next, f.reset = end, false
+		if c.view.Mirror.Recorded() != Writable {
+			// Gaps do not count: the source's producers never retry here, and no follower could join while a compacted log is copied.
+			p = &Push{Reset: p.Reset, Producers: p.Producers}
+		}
 		f.sentProducers(p, seq)
 	}
 }

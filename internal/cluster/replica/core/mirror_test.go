@@ -53,6 +53,19 @@ func TestCutOverOfLogs(t *testing.T) {
 	}
 }
 
+// K6: a follower keeps the leader's producers while a mirror appends gaps, or it could not join the ISR.
+func TestMirroredGapsKeepProducers(t *testing.T) {
+	for m, keeps := range map[*Mirror]bool{nil: false, {}: true, {CutOver: &CutOver{}}: false} {
+		c := NewLeader(1, &View{Leader: 1, ISR: []int32{1}, Members: []Member{{ID: 1}, {ID: 2}}, Mirror: m}, epochLog{}, 0, 0, 0)
+		c.Connected(2, 0, 0, 0)
+		c.Sent(2, &Push{Producers: []byte{0}}, 0, 1)
+		c.Sent(2, &Push{Points: Points{Verbatim: 5}}, 6, 2)
+		if c.AckedProducers(2, 1); c.follower(2).producers != keeps {
+			t.Errorf("%+v: the follower has the producers: %v", m, !keeps)
+		}
+	}
+}
+
 // X9
 func TestForeignEpochs(t *testing.T) {
 	copying, cut := &Mirror{FirstEpoch: 5}, &Mirror{FirstEpoch: 5, CutOver: &CutOver{Offset: 40, Epoch: 7}}
