@@ -16,7 +16,7 @@ const (
 	maxWait = 250 * time.Millisecond
 	// Small fetches are lingerLeast apart, or lingerEach for each partition, so that a trickle of records costs little processor time.
 	lingerLeast = 10 * time.Millisecond
-	lingerEach  = 25 * time.Microsecond
+	lingerEach  = 100 * time.Microsecond
 	// yieldWait is how long a fetch waits for the turn of its backlog (G5) before it goes without.
 	yieldWait = 20 * time.Millisecond
 )
@@ -197,10 +197,13 @@ func (b *broker) answer(a *asked, now time.Time, fn func(c *copier.Copier) error
 
 // noteSize remembers what an answer says about the size of the partition's batches. mu is held.
 func (p *part) noteSize(answer *source.Fetched, alone bool) {
-	h, err := recordbatch.ParseHeader(answer.Records)
+	if len(answer.Records) > 0 { // most answers are empty, and an error costs more than the rest of their handling
+		if h, err := recordbatch.ParseHeader(answer.Records); err == nil && h.Size() <= len(answer.Records) {
+			p.demand = demand{batchBytes: h.Size()}
+			return
+		}
+	}
 	switch {
-	case err == nil && h.Size() <= len(answer.Records):
-		p.demand = demand{batchBytes: h.Size()}
 	case answer.HighWatermark <= answer.Offset:
 		p.demand.starved, p.demand.withheld = 0, 0
 	case alone:
