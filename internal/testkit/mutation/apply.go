@@ -39,7 +39,17 @@ type declaration struct {
 // Apply returns the files of the package in dir as they are with all mutations in testdata/mutations compiled in, by path: those that
 // change, and one that is new. Every mutation must apply.
 func Apply(dir string) (map[string]string, error) {
-	patches, err := readPatches(dir)
+	return apply(dir, filepath.Join(dir, "testdata", "mutations"))
+}
+
+// ApplyOwn is Apply for the mutations that the calling test's package keeps for the package in dir: those in testdata/mutations/NAME, where NAME
+// is the last element of dir.
+func ApplyOwn(dir string) (map[string]string, error) {
+	return apply(dir, filepath.Join("testdata", "mutations", filepath.Base(dir)))
+}
+
+func apply(dir, patchDir string) (map[string]string, error) {
+	patches, err := readPatches(patchDir)
 	if err != nil {
 		return nil, err
 	}

@@ -27,14 +27,14 @@ var (
 	typeHeader = regexp.MustCompile(`^type\s+(\w+)`)
 )
 
-// readPatches reads the mutations of the package in dir.
+// readPatches reads the mutations in dir.
 func readPatches(dir string) ([]patch, error) {
-	paths, err := filepath.Glob(filepath.Join(dir, "testdata", "mutations", "*.patch"))
+	paths, err := filepath.Glob(filepath.Join(dir, "*.patch"))
 	if err != nil {
 		return nil, err
 	}
 	if len(paths) == 0 {
-		return nil, fmt.Errorf("cannot find mutations: no *.patch in %s", filepath.Join(dir, "testdata", "mutations"))
+		return nil, fmt.Errorf("cannot find mutations: no *.patch in %s", dir)
 	}
 	patches := make([]patch, len(paths))
 	for i, path := range paths {

@@ -16,6 +16,17 @@ import (
 // The build needs the go command and nothing else. Generated files are in a temporary directory. With -short, the test is skipped.
 func Run(t *testing.T, dirs ...string) {
 	t.Helper()
+	run(t, Apply, dirs)
+}
+
+// RunOwn is Run with the mutations of ApplyOwn. It is for packages whose own mutations belong to another scorecard.
+func RunOwn(t *testing.T, dirs ...string) {
+	t.Helper()
+	run(t, ApplyOwn, dirs)
+}
+
+func run(t *testing.T, apply func(dir string) (map[string]string, error), dirs []string) {
+	t.Helper()
 	if os.Getenv("CHRONIK_BUG") == "" && !strings.Contains(t.Name(), "Scorecard") && !strings.Contains(t.Name(), "SeededBugs") {
 		t.Fatal("make scorecards would not run this test: its name must contain Scorecard or SeededBugs")
 	}
@@ -29,7 +40,7 @@ func Run(t *testing.T, dirs ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		files, err := Apply(dir)
+		files, err := apply(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
