@@ -124,8 +124,13 @@ func (w *world) checkFetched(c *copying, r copier.Request, res *copier.Response)
 	if skipped := c.Status().Skipped; skipped < c.deleted {
 		w.failf("%v has skipped %d records, but status counts %d", d, c.deleted, skipped)
 	}
-	if !res.OutOfRange && r.Offset == res.HighWatermark && r.Offset == d.hw {
-		c.caughtUpMs = res.SentMs
+	if d.hw >= c.sourceEnd {
+		c.caughtUpMs = max(c.caughtUpMs, c.sourceEndMs)
+	}
+	if !res.OutOfRange && res.HighWatermark > c.sourceEnd {
+		if c.sourceEnd, c.sourceEndMs = res.HighWatermark, 0; r.Offset < d.End() && d.End() == c.sourceEnd && len(res.Batches) > 0 {
+			c.sourceEndMs = res.SentMs
+		}
 	}
 	if d.current() && d.hw == d.End() {
 		w.checkCaughtUp(d)
@@ -137,6 +142,9 @@ func (w *world) checkCaughtUp(d *leadership) {
 	p, from := d.part, w.source.log(d.part.name)
 	if w.source.rewritten[p.name.Topic] || d.End() != from.end || len(p.committed) != len(d.entries) {
 		return
+	}
+	if from.start < from.end && d.entries[len(d.entries)-1].kind == gap {
+		w.failf("%v ends in a gap, so readers do not reach offset %d", d, from.end)
 	}
 	for _, t := range d.Open() {
 		if _, open := from.open[t.ProducerID]; !open {

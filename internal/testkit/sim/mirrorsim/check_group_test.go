@@ -76,7 +76,16 @@ func (w *world) checkStored(group string, o copied.Offset, awaited map[round.Nam
 		w.failf("%s gets offset %d in %v, which is committed up to %d", group, o.Offset, p.name, p.committedEnd())
 	}
 	if group == application {
+		p.position = max(p.position, o.Offset)
 		w.checkPassed(p, o.Offset, awaited, "the application's offset")
+	}
+}
+
+// checkStart is called before a round moves a log start. The application must not find its offset below it (X5).
+func (w *world) checkStart(p *part, start int64, awaited map[round.Name]*part) {
+	w.checkPassed(p, start, awaited, "the log start")
+	if p.name.Topic == inTopic && w.tracksApplication() && start > max(p.position, p.skippedTo) {
+		w.failf("the log start of %v moves to %d, but the application has offset %d here", p.name, start, p.position)
 	}
 }
 

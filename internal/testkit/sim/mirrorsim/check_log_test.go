@@ -18,6 +18,7 @@ type partLedger struct {
 	visible      map[*record]bool // to read_committed, once no earlier transaction is open
 	uncleanEpoch int32
 	skippedTo    int64 // the highest log start that a copier has set; status counts what is below
+	position     int64 // the highest offset that a round has stored for the application
 	acknowledged []acknowledgement
 }
 

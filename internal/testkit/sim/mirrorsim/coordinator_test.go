@@ -37,7 +37,7 @@ func newCoordinator(w *world) *coordinator {
 // reload moves the coordinator to some node, which knows only the tags of the offsets that are stored.
 func (c *coordinator) reload() {
 	c.w.note("coordinator reloads")
-	c.node, c.fence, c.loadedAfterMs = pick(&c.w.schedule, c.w.nodes), copied.Fence{}, c.w.until(300)
+	c.node, c.fence, c.loadedAfterMs = pick(&c.w.schedule, c.w.nodes), copied.Fence{}, c.w.until(pick(&c.w.schedule, []int64{200, 200, 3000}))
 	for _, g := range c.groups {
 		for _, o := range g.offsets {
 			if o.tag != nil && c.w.mistake != fenceNotLoaded {

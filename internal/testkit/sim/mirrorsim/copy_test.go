@@ -18,9 +18,10 @@ type copying struct {
 	sourceEpoch int32 // of the latest fetch
 
 	// For the checker.
-	damaged    int   // responses
-	caughtUpMs int64 // when a fetch was sent that found nothing uncommitted here
-	deleted    int64 // offsets of records that were passed over because the source had deleted them
+	damaged                int   // responses
+	sourceEnd, sourceEndMs int64 // the highest that it has seen, and when it asked, if it has copied all of that response
+	caughtUpMs             int64 // the time of an end that is committed here
+	deleted                int64 // offsets of records that were passed over because the source had deleted them
 }
 
 func (d *leadership) startCopying(im *metadata.Image, t *metadata.Topic) {

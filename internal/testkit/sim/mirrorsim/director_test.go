@@ -197,6 +197,9 @@ func (d *director) begin(p *process, only []uuid.UUID) {
 
 func (d *director) step(p *process, only []uuid.UUID) {
 	m := d.machine
+	if p.fault(d.w.slowRoundPercent) {
+		p.sleep(p.between(30, 400))
+	}
 	switch m.Step() {
 	case round.ReadStarts:
 		m.Starts(d.positions(p, m.Topics(), copier.Earliest, nil))
@@ -266,7 +269,7 @@ func (d *director) moveStarts(p *process, starts []round.LogStart) (err error) {
 				return false
 			}
 			d.w.note("round moves a start")
-			d.w.checkPassed(l.part, min(s.Offset, l.hw), awaited, "the log start")
+			d.w.checkStart(l.part, min(s.Offset, l.hw), awaited)
 			l.leader.moveStart(min(s.Offset, l.hw))
 			return true
 		}) {

@@ -259,20 +259,27 @@ func (d *leadership) moveStart(offset int64) {
 func (d *leadership) close(p *process) {
 	for ; ; p.sleep(p.between(5, 100)) {
 		if offset, err := copier.Close(d, p.now); err == nil && offset != copier.None {
-			d.reportCutOver(p, offset, false)
+			if d.current() && p.fault(d.w.upheavalPercent) { // the report is still on its way
+				d.w.after(0, func() { d.w.elect(d.part) })
+				report := d.cutOverReport(offset, false)
+				d.w.after(p.between(10, 80), func() { report() })
+				p.sleep(timeoutMs)
+			}
+			tell(p, d.cutOverReport(offset, false))
 		}
 	}
 }
 
 func (d *leadership) reopen(p *process) {
 	for d.w.note("cut-over reopened"); ; p.sleep(100) {
-		d.reportCutOver(p, d.End(), true)
+		tell(p, d.cutOverReport(d.End(), true))
 	}
 }
 
-func (d *leadership) reportCutOver(p *process, offset int64, reopen bool) {
+// cutOverReport returns the request for step 3.
+func (d *leadership) cutOverReport(offset int64, reopen bool) func() bool {
 	report := metadata.CutOverReport{TopicID: d.part.id.Topic, Partition: d.part.id.Index, LeaderEpoch: d.epoch, Offset: offset, Reopen: reopen}
-	tell(p, func() bool {
+	return func() bool {
 		return succeeded(d.w.director.controller.CutOverPartitions(background, d.node.id, []metadata.CutOverReport{report}))
-	})
+	}
 }

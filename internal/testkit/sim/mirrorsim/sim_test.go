@@ -11,7 +11,16 @@ import (
 )
 
 // situations must all occur in a few thousand seeds.
-var situations = []string{}
+var situations = []string{
+	"application continues exactly once", "blocked", "caught up", "controller changes", "coordinator reloads", "copier moves the start",
+	"copy continues unverified", "cut-over reopened", "failed over", "forced", "halt: corrupt", "halt: differs", "halt: missed-marker",
+	"halt: missed-tombstones", "halt: missing", "halt: old-format", "halt: recreated", "halt: shorter", "halt: too-large", "listing of ACLs fails",
+	"node crashes", "offset committed here is kept", "older round refused", "paused", "promoted", "recopied", "round ignores: first copy",
+	"round ignores: halted", "round ignores: late", "round ignores: paused", "round moves a start", "source adds a partition",
+	"source deletes a topic", "source is lost", "source loses records", "source removes a marker", "source throttles",
+	"tail truncated at the cut-over", "topic halts: missing", "topic halts: recreated", "transaction hangs", "unclean election here",
+	"write acknowledged",
+}
 
 func fromEnv(t *testing.T, name string, otherwise uint64) uint64 {
 	t.Helper()

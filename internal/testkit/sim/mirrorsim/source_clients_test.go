@@ -150,7 +150,9 @@ func (s *source) transform(p *process, positions map[*sourceLog]int64) {
 		}
 	}
 	for _, i := range p.rng.Perm(len(steps)) {
-		p.sleep(pick(p.schedule, []int64{2, 10, 40, 250}))
+		if p.sleep(pick(p.schedule, []int64{2, 10, 40, 250})); p.fault(w.hangPercent) {
+			p.sleep(p.between(500, 3000))
+		}
 		steps[i]()
 	}
 }

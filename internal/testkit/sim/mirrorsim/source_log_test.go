@@ -122,6 +122,12 @@ func (l *sourceLog) electUnclean() {
 	l.w.note("source loses records")
 	l.lose(keep)
 	l.epoch++
+	for range l.w.between(0, 5) { // before the mirror notices
+		l.w.source.produce(l, plainProducer, nil, 1)
+	}
+	if l.name.Topic == outTopic && l.w.chance(50) {
+		l.deleteRecords(l.end - 1)
+	}
 	l.wake()
 }
 

@@ -136,7 +136,12 @@ func (s *source) logs() (all []*sourceLog) {
 	return all
 }
 
-func (s *source) anyLog() *sourceLog { return pick(&s.w.schedule, pick(&s.w.schedule, s.topics).logs) }
+func (s *source) anyLog() *sourceLog {
+	if s.w.focus != "" && s.w.chance(75) {
+		return s.topic(s.w.focus).logs[0]
+	}
+	return pick(&s.w.schedule, pick(&s.w.schedule, s.topics).logs)
+}
 
 func (s *source) remember(b *sourceBatch) { s.served[string(b.bytes[positionMagic:])] = b }
 
@@ -154,7 +159,11 @@ func (s *source) rewrite(l *sourceLog, from int64) {
 // retain is retention, or a DeleteRecords. Only the application deletes its input.
 func (s *source) retain() {
 	if l := s.anyLog(); l.name.Topic != inTopic && l.topic.settings[config.CleanupPolicy] != "compact" {
-		l.deleteRecords(min(s.w.between(l.start, l.end+3), l.end))
+		to := s.w.between(l.start, l.end+3)
+		if p := s.w.part(l.name); p != nil && s.w.chance(50) { // close to the end of the copy
+			to = p.committedEnd() + s.w.between(0, 3)
+		}
+		l.deleteRecords(to)
 	}
 }
 

@@ -45,6 +45,7 @@ type options struct {
 
 // profile is what a seed decides once. Most faults are off in most seeds, so that the others have an effect.
 type profile struct {
+	focus                     string // the topic that gets most writes and faults, if any
 	keys                      int
 	fetchBatches              int64
 	deleteRetentionMs, lateMs int64
@@ -53,7 +54,7 @@ type profile struct {
 
 	controlPercent, hangPercent, throttlePercent, damagePercent int // on the source
 	slowPushPercent, busyPercent, stallPercent                  int // here
-	listingFailsPercent, upheavalPercent                        int
+	slowRoundPercent, listingFailsPercent, upheavalPercent      int
 }
 
 type world struct {
@@ -114,6 +115,10 @@ func (w *world) setUp() {
 		repartitions: w.chance(60), topicIDs: w.chance(75), controlPercent: sometimes(30, 12), hangPercent: sometimes(30, 10),
 		throttlePercent: sometimes(40, 15), damagePercent: sometimes(15, 6), slowPushPercent: sometimes(50, 40), busyPercent: sometimes(40, 12),
 		stallPercent: sometimes(50, 6), listingFailsPercent: sometimes(40, 20), upheavalPercent: sometimes(60, 35)}
+	w.slowRoundPercent, w.focus = sometimes(50, 30), pick(&w.schedule, []string{"", "", outTopic, tableTopic})
+	if w.focus != "" && w.chance(60) {
+		w.stallPercent = 25
+	}
 	w.fetchesByID = w.topicIDs && w.chance(50)
 	w.tracef("%+v, loss %d %%, calm at %d", w.profile, w.lossPercent, w.calmMs)
 	w.source = newSource(w)

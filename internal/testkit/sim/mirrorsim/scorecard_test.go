@@ -1,0 +1,168 @@
+package mirrorsim
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/testkit/mutation"
+)
+
+// The gate compiles the mutations of the packages that few others import, and looks for the mistakes with small budgets. The soak does all.
+var (
+	mutatedInGate = []string{"../../../remote/mirror/copier", "../../../remote/mirror/round", "../../../remote/mirror/promotion",
+		"../../../remote/mirror/reconcile", "../../../coordinator/group/copied"}
+	mutated = slices.Concat(mutatedInGate, []string{"../../../cluster/replica/core", "../../../cluster/controller", "../../../meta/metadata"})
+)
+
+// The budgets, in seeds.
+const (
+	few  = 300
+	many = 20_000
+)
+
+// scorecard has the rule that each seeded mistake breaks, and the budget within which it must be found.
+var scorecard = []struct {
+	rule, name string
+	budget     uint64
+}{
+	{"X2", "checksum-unchecked", few},
+	{"X2", "source-epoch-kept", few},
+	{"X3", "writes-while-copying", few},
+	{"X4", "empty-response-is-a-gap", few},
+	{"X4", "log-ends-in-a-gap", many},
+	{"X4", "control-batch-copied", few},
+	{"X4", "cut-over-after-a-gap", few},
+	{"X5", "skip-leaves-transactions-open", few},
+	{"X5", "markers-do-not-fit", many},
+	{"X5", "start-before-commit", few},
+	{"X5", "skipped-not-counted", few},
+	{"X5", "starts-read-last", many},
+	{"X5", "start-moves-after-a-failure", many},
+	{"X5", "start-passes-unstable-offset", many},
+	{"X5", "start-follows-at-once", few},
+	{"X6", "aborts-ignored", few},
+	{"X6", "aborted-records-left-out", few},
+	{"X7", "no-comparison", few},
+	{"X7", "unverified-not-shown", many},
+	{"X7", "lagging-watermark-is-shorter", few},
+	{"X7", "out-of-range-is-shorter", few},
+	{"X8", "shorter-source-ignored", few},
+	{"X8", "missing-halts-at-once", few},
+	{"X8", "tombstones-missed", few},
+	{"X8", "missing-inside-a-batch", few},
+	{"X8", "force-accepts-open-transactions", many},
+	{"X8", "behind-since-the-last-fetch", few},
+	{"X8", "behind-for-ever", many},
+	{"X8", "record-overstates-progress", few},
+	{"X9", "first-epoch-ignores-source", few},
+	{"X9", "foreign-epoch-unknown", few},
+	{"X9", "foreign-epoch-never-ends", few},
+	{"X10", "ends-before-offsets", many},
+	{"X10", "waits-for-high-watermarks", few},
+	{"X10", "writes-without-dropped-partition", few},
+	{"X10", "offset-not-capped", few},
+	{"X10", "older-round-admitted", few},
+	{"X10", "terms-not-compared", few},
+	{"X10", "members-overwritten", few},
+	{"X10", "own-offset-overwritten", few},
+	{"X10", "pending-offset-overwritten", few},
+	{"X10", "fence-not-loaded", few},
+	{"X11", "allow-before-deny", few},
+	{"X11", "deny-removed-first", few},
+	{"X11", "lock-out-copied", few},
+	{"X11", "acls-after-the-cut-over", few},
+	{"X11", "local-setting-copied", few},
+	{"X11", "no-authorizer-is-empty", few},
+	{"X11", "settings-not-followed", few},
+	{"X11", "failed-listing-is-empty", few},
+	{"X12", "no-quiet-time", few},
+	{"X12", "no-last-round", few},
+	{"X12", "last-round-may-fail", many},
+	{"X12", "last-check-ignored", few},
+	{"X12", "unstable-offsets-ignored", many},
+	{"X12", "settings-not-repeated", few},
+	{"X13", "failover-refused-for-halts", few},
+	{"X13", "failover-waits-for-transactions", few},
+	{"X14", "transactions-stay-open", few},
+	{"X14", "uncommitted-cut-over", few},
+	{"X14", "stale-cut-over-accepted", many},
+	{"X14", "short-leader-writes", few},
+	{"X15", "stale-tail-kept", few},
+	{"X15", "producers-remembered", few},
+	{"X15", "late-follower-remembers", few},
+}
+
+// TestMutationsApply checks that each mutation still fits the source, and that the scorecard lists exactly the mistakes that exist.
+func TestMutationsApply(t *testing.T) {
+	for _, dir := range mutated {
+		if _, err := mutation.ApplyOwn(dir); err != nil {
+			t.Error(err)
+		}
+	}
+	var exist, listed []string
+	for _, path := range must(filepath.Glob("testdata/mutations/*/*.patch")) {
+		exist = append(exist, strings.TrimSuffix(filepath.Base(path), ".patch"))
+	}
+	for _, m := range modelMistakes {
+		exist = append(exist, string(m))
+	}
+	for _, m := range scorecard {
+		listed = append(listed, m.name)
+	}
+	slices.Sort(exist)
+	if slices.Sort(listed); !slices.Equal(exist, listed) {
+		t.Errorf("these mistakes exist:\n%v\nbut the scorecard lists:\n%v", exist, listed)
+	}
+}
+
+// TestScorecard verifies that the simulator finds each seeded mistake. CHRONIK_BUG=NAME looks for one, and with CHRONIK_SEED traces it.
+func TestScorecard(t *testing.T) {
+	only := os.Getenv("CHRONIK_BUG")
+	all := only != "" || os.Getenv("CHRONIK_SLOW_BUGS") != ""
+	if !mutation.Compiled() {
+		if all {
+			mutation.RunOwn(t, mutated...)
+		} else {
+			mutation.RunOwn(t, mutatedInGate...)
+		}
+		return
+	}
+	for _, m := range scorecard {
+		o, patch := options{}, m.name
+		if slices.Contains(modelMistakes, mistake(m.name)) {
+			o.mistake, patch = mistake(m.name), ""
+		}
+		if only != "" && !slices.Contains(strings.Split(only, ","), m.name) {
+			continue
+		}
+		if !all && (m.budget > few || patch != "" && !slices.Contains(mutation.Names(), patch)) {
+			t.Logf("%-3s %-34s needs CHRONIK_SLOW_BUGS=1", m.rule, m.name)
+			continue
+		}
+		if err := mutation.Select(patch); err != nil {
+			t.Fatal(err)
+		}
+		if seed, failure := hunt(t, o, m.budget); failure != "" {
+			t.Logf("%-3s %-34s seed %5d %.130s", m.rule, m.name, seed, failure)
+		} else {
+			t.Errorf("%-3s %-34s NOT FOUND in %d seeds", m.rule, m.name, m.budget)
+		}
+	}
+}
+
+// hunt returns the first seed that fails. A panic does not count: the checker has to find the mistake.
+func hunt(t *testing.T, o options, budget uint64) (seed uint64, failure string) {
+	if os.Getenv("CHRONIK_SEED") != "" {
+		o.seed, o.trace, budget = fromEnv(t, "CHRONIK_SEED", 0), t.Logf, 1
+	}
+	for range budget {
+		if failure, _ := run(o); failure != "" && !strings.HasPrefix(failure, "panic") {
+			return o.seed, failure
+		}
+		o.seed++
+	}
+	return 0, ""
+}
