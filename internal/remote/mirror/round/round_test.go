@@ -293,3 +293,12 @@ func TestLastRoundLeavesNothingOut(t *testing.T) {
 		t.Errorf("outcome %+v, status %+v", o, r.m.Status())
 	}
 }
+
+// A deposed controller, or a coordinator with old metadata, disagrees about whether a topic is being copied. The offsets are not stored then,
+// and a log start that moved would pass them.
+func TestNoStartMovesPastOffsetsThatWereLeft(t *testing.T) {
+	r := newRig(t)
+	r.result.Closed = 1
+	r.run()
+	r.want("the coordinator takes the topic for paused", "g:in=50")
+}

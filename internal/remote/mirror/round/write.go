@@ -82,6 +82,9 @@ func (r *round) judge(g *group, result *copied.Result, names map[copied.Partitio
 		unstable = unstable || o.unstable
 	}
 	g.Behind, g.Own = g.Behind+result.Closed, result.Own
+	if result.Closed > 0 { // the log starts would pass the offsets that it has left
+		r.fail(fmt.Errorf("cannot store all offsets of group %q: its coordinator takes a topic for paused or cut over", g.ID))
+	}
 	for _, id := range result.Protected {
 		g.Protected = append(g.Protected, names[id])
 	}
