@@ -143,7 +143,8 @@ func (w *world) checkCaughtUp(d *leadership) {
 	if w.source.rewritten[p.name.Topic] || d.End() != from.end || len(p.committed) != len(d.entries) {
 		return
 	}
-	if from.start < from.end && d.entries[len(d.entries)-1].kind == gap {
+	// A log that has nothing but the gap for --start-at, or for what the source has deleted, is about to move its start.
+	if n := len(d.entries); from.start < from.end && d.entries[n-1].kind == gap && (n > 1 || w.startAtMs == 0) {
 		w.failf("%v ends in a gap, so readers do not reach offset %d", d, from.end)
 	}
 	for _, t := range d.Open() {

@@ -37,7 +37,7 @@ func (o *operator) run() {
 	} else {
 		o.promote()
 	}
-	o.p.sleep(max(w.calmMs-w.now, 0))
+	o.p.sleep(max(w.calmMs-w.now, 0) + 300) // elections follow a cut-over a little later
 	o.await(w.notWritable, func() {})
 	for _, p := range w.parts {
 		w.write(p)

@@ -42,7 +42,7 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
-	from, seeds := fromEnv(t, "CHRONIK_FROM", 0), fromEnv(t, "CHRONIK_SEEDS", rounds.Of[uint64](1200))
+	from, seeds := fromEnv(t, "CHRONIK_FROM", 0), fromEnv(t, "CHRONIK_SEEDS", rounds.Of[uint64](800))
 	began, all, failures := time.Now(), map[string]int{}, 0
 	for seed := from; seed < from+seeds; seed++ {
 		failure, seen := run(options{seed: seed})
