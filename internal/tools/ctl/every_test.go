@@ -63,6 +63,15 @@ var forms = []struct{ command, works, fails string }{
 	{"metadata show", "", ""},
 	{"metadata tail", "-n 2", "--type Nothing"},
 	{"metadata verify", "", "--dir nothing"},
+	{"mirror create", "", "--from kafka1:x"},
+	{"mirror delete", "", "kafka1"},
+	{"mirror failover", "", ""},
+	{"mirror pause", "", "orders --all"},
+	{"mirror promote", "", ""},
+	{"mirror recopy", "", ""},
+	{"mirror resume", "", ""},
+	{"mirror status", "", ""},
+	{"mirror verify", "", ""},
 	{"operation cancel", "", "x"},
 	{"operation list", "", "now"},
 	{"operation show", "", "0"},
@@ -106,7 +115,7 @@ var forms = []struct{ command, works, fails string }{
 }
 
 // elsewhere finds the commands whose output other tests check, or that have none.
-var elsewhere = regexp.MustCompile(`^(cert|cluster [a-r]|cluster security|cluster up|cluster un|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
+var elsewhere = regexp.MustCompile(`^(cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
 
 // TestEveryCommandHasGoldens compares the table, the JSON document and an error of every command.
 func TestEveryCommandHasGoldens(t *testing.T) {

@@ -16,6 +16,7 @@ type Mirror struct {
 	TopicPatterns   []string `json:"topicPatterns"`
 	GroupPatterns   []string `json:"groupPatterns"`
 	StartAt         int64    `json:"startAt"` // Unix milliseconds; -2: earliest, -1: latest
+	ACLs            bool     `json:"acls"`    // it was created to copy them
 	CopiesACLs      bool     `json:"copiesAcls"`
 
 	Source        string `json:"source"`
@@ -115,7 +116,7 @@ func NewMirrorSkips(all []chronikapi.MirrorSkip) []MirrorSkip {
 
 func newMirror(m *chronikapi.MirrorStatus) Mirror {
 	return Mirror{Name: m.Name, Deleted: m.Deleted, Bootstrap: NotNil(m.Bootstrap), SourceClusterID: m.SourceClusterID, Login: m.Login,
-		TopicPatterns: NotNil(m.TopicPatterns), GroupPatterns: NotNil(m.GroupPatterns), StartAt: m.StartAt, CopiesACLs: m.CopiesACLs,
+		TopicPatterns: NotNil(m.TopicPatterns), GroupPatterns: NotNil(m.GroupPatterns), StartAt: m.StartAt, ACLs: m.ACLs, CopiesACLs: m.CopiesACLs,
 		Source: m.Source, SourceError: m.SourceError, SourceAgeMs: m.SourceAgeMs, RoundAgeMs: m.RoundAgeMs, RoundError: m.RoundError,
 		SettingsAgeMs: m.SettingsAgeMs, SettingsError: m.SettingsError, MirrorProgress: MirrorProgress(m.Progress),
 		Topics:     convert(m.Topics, func(t *chronikapi.MirrorTopic) MirrorTopic { return newMirrorTopic(m.Name, t) }),

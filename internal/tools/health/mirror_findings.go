@@ -19,8 +19,8 @@ const (
 // judgeMirrors adds the findings of all mirrors. They are notes: the cluster itself is sound, and a script that waits for a healthy
 // cluster between two restarts must not depend on another cluster.
 func (s *Status) judgeMirrors(f *Facts) {
-	s.Mirrors = f.Mirrors
 	for i := range f.Mirrors {
+		s.Mirrors = append(s.Mirrors, f.Mirrors[i].Summary())
 		s.Findings = append(s.Findings, f.Mirrors[i].Findings(f.Now)...)
 	}
 }

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -15,7 +16,7 @@ var mirrorStates = []string{chronikapi.MirrorHalted, chronikapi.MirrorClosing, c
 // MirrorLevel returns how the state of a topic or partition is marked.
 func MirrorLevel(state string) cli.Level {
 	switch state {
-	case chronikapi.MirrorHalted:
+	case chronikapi.MirrorHalted, chronikapi.SourceUnreachable:
 		return cli.LevelBad
 	case chronikapi.MirrorClosing, chronikapi.MirrorUnknown, chronikapi.MirrorPaused:
 		return cli.LevelWarn
@@ -76,4 +77,47 @@ func (p MirrorProgress) Text() string {
 		parts = append(parts, MirrorSpan(p.LeftMs)+" left")
 	}
 	return strings.Join(parts, ", ")
+}
+
+// MirrorSummary is a mirror in one line.
+type MirrorSummary struct {
+	Name string `json:"name"`
+	// State is the worst state of its topics, or chronikapi.SourceUnreachable. Topics counts them by state, for people.
+	State  string `json:"state"`
+	Topics string `json:"topics"`
+	MirrorProgress
+}
+
+// Summary returns the mirror without its lists. The progress is unknown if no topic is being copied.
+func (m *Mirror) Summary() MirrorSummary {
+	s := MirrorSummary{Name: m.Name, State: chronikapi.MirrorUnknown, Topics: MirrorStates(m.Topics), MirrorProgress: m.MirrorProgress}
+	for _, state := range slices.Backward(mirrorStates) {
+		if slices.ContainsFunc(m.Topics, func(t MirrorTopic) bool { return t.State == state }) {
+			s.State = state
+		}
+	}
+	switch {
+	case m.HiddenHalted > 0:
+		s.State = chronikapi.MirrorHalted
+	case m.Source == chronikapi.SourceUnreachable && s.State != chronikapi.MirrorHalted:
+		s.State = chronikapi.SourceUnreachable
+	}
+	if m.HiddenTopics > 0 {
+		s.Topics += fmt.Sprintf(", and %d that this user may not describe", m.HiddenTopics)
+	} else if len(m.TopicNames((*MirrorTopic).Active)) == 0 {
+		s.MirrorProgress = MirrorProgress{-1, -1, -1, -1, -1, -1, -1}
+	}
+	return s
+}
+
+// Text describes the mirror after its name.
+func (s *MirrorSummary) Text() string {
+	text := s.Topics
+	if s.State == chronikapi.SourceUnreachable {
+		text += "; source unreachable"
+	}
+	if progress := s.MirrorProgress.Text(); progress != "" {
+		text += "; " + progress
+	}
+	return text
 }

@@ -21,12 +21,12 @@ type Status struct {
 	// HashOffset is the entry whose hash was compared over all nodes, -1 for none.
 	HashOffset   int64 `json:"hashOffset"`
 	HashesDiffer bool  `json:"hashesDiffer"`
+	// Mirrors is nil if the cluster has none, or does not report them.
+	Mirrors []MirrorSummary `json:"mirrors,omitempty"`
 
 	// Partitions are those that the user may describe, without the metadata log's, by topic and number. Hidden are the others.
 	Partitions []Partition `json:"-"`
 	Hidden     []Partition `json:"-"`
-	// Mirrors is nil if the cluster has none, or does not report them.
-	Mirrors []Mirror `json:"-"`
 	// Gap is set if there may be further partitions.
 	Gap *Gap `json:"-"`
 }

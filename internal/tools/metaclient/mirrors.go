@@ -2,12 +2,16 @@ package metaclient
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
@@ -24,8 +28,8 @@ func (c *Client) Mirrors(ctx context.Context, req chronikapi.DescribeMirrorsRequ
 	return health.NewMirrors(r.Mirrors), refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// KnownMirrors is for commands about something else. It returns no mirrors if the cluster does not report them in time, or not to this user.
-func (c *Client) KnownMirrors(ctx context.Context) []health.Mirror {
+// knownMirrors returns none if the cluster does not report them in time, or not to this user.
+func (c *Client) knownMirrors(ctx context.Context) []health.Mirror {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeMirrorsRequest{} })
@@ -33,6 +37,33 @@ func (c *Client) KnownMirrors(ctx context.Context) []health.Mirror {
 		return health.NewMirrors(resp.Mirrors)
 	}
 	return nil
+}
+
+// ReadOnlyTopics returns those of some topics that a mirror keeps read-only, by name. It asks the controller only if their leader epochs
+// are as high as those of mirror topics (X9).
+func (c *Client) ReadOnlyTopics(ctx context.Context, topics kadm.TopicDetails) (map[string]*health.MirrorTopic, error) {
+	if !slices.ContainsFunc(topics.Sorted(), mayBeMirrored) {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
+	defer cancel()
+	all, err := c.Mirrors(ctx, chronikapi.DescribeMirrorsRequest{})
+	if errors.Is(err, ErrNotSupported) {
+		return nil, nil
+	}
+	found := map[string]*health.MirrorTopic{}
+	for _, m := range all {
+		for i, t := range m.Topics {
+			if topics.Has(t.Topic) && !t.Writable() {
+				found[t.Topic] = &m.Topics[i]
+			}
+		}
+	}
+	return found, err
+}
+
+func mayBeMirrored(t kadm.TopicDetail) bool {
+	return t.Partitions[0].LeaderEpoch >= metadata.MirrorEpochGap
 }
 
 // CreateMirror checks a source and begins to copy it. Obstacles are part of the response, and no error.

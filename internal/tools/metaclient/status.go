@@ -91,6 +91,7 @@ func (c *Client) readController(ctx context.Context, f *health.Facts) {
 	defer cancel()
 	f.Quorum, f.VoterEnds = readQuorum(ctx, c.askAny)
 	c.readOperations(ctx, f)
+	f.Mirrors = c.knownMirrors(ctx)
 }
 
 // readTopology reads brokers and partitions from Metadata, and fenced brokers from DescribeCluster if the cluster supports it.

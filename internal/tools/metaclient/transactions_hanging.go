@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
 // HangingTransactions returns the transactions that have been open for longer than a duration, oldest first. It includes those that were found
@@ -33,6 +34,11 @@ func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer 
 	}
 	partial = cmp.Or(doubt, partial)
 	if len(unknown) > 0 {
+		var err error
+		unknown, err = c.withoutCopied(ctx, unknown)
+		doubt = cmp.Or(doubt, err)
+	}
+	if len(unknown) > 0 {
 		if doubt == nil {
 			doubt = c.doubtHanging(ctx)
 		}
@@ -47,6 +53,23 @@ func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer 
 		partial = cmp.Or(partial, all[i].doubt)
 	}
 	return all, partial
+}
+
+// withoutCopied leaves out the transactions in read-only mirror topics. Their coordinators are on the source (X6).
+func (c *Client) withoutCopied(ctx context.Context, producers []kadm.DescribedProducer) ([]kadm.DescribedProducer, error) {
+	where := kadm.TopicsSet{}
+	for _, d := range producers {
+		where.Add(d.Topic, d.Partition)
+	}
+	topics, err := c.admin.ListTopicsWithInternal(ctx, where.Topics()...)
+	var readOnly map[string]*health.MirrorTopic
+	if err == nil {
+		readOnly, err = c.ReadOnlyTopics(ctx, topics)
+	}
+	if err != nil {
+		return producers, &cli.Error{Code: Code(err), What: "cannot tell whether a transaction is hanging or copied by a mirror", Err: err}
+	}
+	return slices.DeleteFunc(producers, func(d kadm.DescribedProducer) bool { return readOnly[d.Topic] != nil }), nil
 }
 
 // doubtHanging returns nil if it is certain that the lists of the coordinators are complete.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -14,18 +15,18 @@ func (c *check) compareACLs(ctx context.Context) {
 	switch {
 	case !c.Whole:
 		return
-	case !c.Mirror.CopiesACLs:
-		c.report.add(note(LeftOut, subject, "the mirror does not copy them"))
+	case !c.Mirror.ACLs:
+		c.report.add(note(LeftOut, subject, "ACLs, because of --no-acls"))
 		return
 	}
-	theirs, err := c.sides[source].acls(ctx)
+	theirs, err := c.sides[source].acls(ctx, &c.selection)
 	if err != nil {
 		c.report.add(unread(subject, source.wrap(err)))
 	}
 	if len(theirs) == 0 {
 		return
 	}
-	ours, err := c.sides[here].acls(ctx)
+	ours, err := c.sides[here].acls(ctx, &c.selection)
 	if err != nil {
 		c.report.add(unread(subject, here.wrap(err)))
 		return
@@ -48,8 +49,8 @@ func (c *check) compareACLs(ctx context.Context) {
 	}
 }
 
-// acls returns the ACLs of the kinds that are copied. A cluster without an authorizer has none.
-func (c *cluster) acls(ctx context.Context) (map[metadata.ACL]bool, error) {
+// acls returns the ACLs that concern a mirror. A cluster without an authorizer has none.
+func (c *cluster) acls(ctx context.Context, m *metadata.Mirror) (map[metadata.ACL]bool, error) {
 	var all []metadata.ACL
 	err := c.retry(ctx, func(ctx context.Context) (err error) {
 		all, err = c.ACLs(ctx)
@@ -60,7 +61,7 @@ func (c *cluster) acls(ctx context.Context) (map[metadata.ACL]bool, error) {
 	}
 	set := map[metadata.ACL]bool{}
 	for _, a := range all {
-		if a.Resource == metadata.ACLTopic || a.Resource == metadata.ACLGroup || a.Resource == metadata.ACLTransactionalID {
+		if reconcile.Concerns(m, a) {
 			set[a] = true
 		}
 	}

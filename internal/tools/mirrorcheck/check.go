@@ -21,6 +21,9 @@ import (
 // workers is how many partitions are compared at once.
 const workers = 4
 
+// hiddenPattern replaces the patterns of a mirror for a user who may not describe all topics and groups.
+const hiddenPattern = "(hidden)"
+
 // Options say what to compare.
 type Options struct {
 	Source, Here *metaclient.Client
@@ -59,6 +62,9 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		if err != nil {
 			return nil, metaclient.Explain("list the topics "+side(s).String(), err)
 		}
+	}
+	if slices.Contains(o.Mirror.GroupPatterns, hiddenPattern) || o.Whole && slices.Contains(o.Mirror.TopicPatterns, hiddenPattern) {
+		c.report.add(unread("mirror/"+o.Mirror.Name, &cli.Error{Code: cli.ExitDenied, What: "this user may not see which topics and groups it selects"}))
 	}
 	c.matchTopics()
 	compacted := c.compareSettings(ctx)
@@ -175,7 +181,7 @@ func (c *check) newPartition(t *health.MirrorTopic, n int32, compacted bool) *pa
 	}
 	switch {
 	case c.Mirror.StartAt != chronikapi.MirrorFromEarliest && !p.compacted:
-		p.lateStart = "records before the mirror's start (--start-at)"
+		p.lateStart = "records before the mirror's --start-at"
 	case p.cutOver >= 0:
 		p.lateStart = "records that were deleted here after the cut-over"
 	}

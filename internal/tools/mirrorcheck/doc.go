@@ -1,7 +1,7 @@
 // Package mirrorcheck compares a mirror with its source, for `chronikctl mirror verify`.
 //
 // Why it exists: a mirror's own status only says what the mirror believes. This package reads both clusters as a consumer would, and
-// shares no code with the copy.
+// shares only the choice of ACLs with the copy.
 //
 // Invariants:
 //  1. It only reads. It joins no group, and creates no topic.

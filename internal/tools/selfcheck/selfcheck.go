@@ -50,6 +50,7 @@ func Judge(ctx context.Context, cluster survey.Cluster) survey.Verdict {
 	c.confirmLinks(ctx)
 	c.compareHashes(ctx)
 	c.readOperations(ctx)
+	c.readMirrors(ctx)
 	c.readTrash(ctx)
 	if ctx.Err() != nil { // nodes have not had their time to answer
 		return survey.NoVerdict()
@@ -183,6 +184,23 @@ func (c *check) readOperations(ctx context.Context) {
 	for i := range resp.Operations {
 		c.facts.Operations = append(c.facts.Operations, health.NewOperation(&resp.Operations[i], resp.NowMs))
 	}
+}
+
+// readMirrors reads the state of the mirrors, if there is one.
+func (c *check) readMirrors(ctx context.Context) {
+	needed := len(c.image.Mirrors()) > 0
+	for t := range c.image.ClientTopics() {
+		needed = needed || t.ReadOnly() // its mirror may be gone (X17)
+	}
+	if !needed {
+		return
+	}
+	var resp chronikapi.DescribeMirrorsResponse
+	if a := c.askController(ctx, survey.Mirrors); a == nil || resp.ReadFrom(a.Mirrors) != nil {
+		c.unread = append(c.unread, mirrorCodes...)
+		return
+	}
+	c.facts.Mirrors = health.NewMirrors(resp.Mirrors)
 }
 
 // readTrash reads the size of the trash, if a disk is nearly full.

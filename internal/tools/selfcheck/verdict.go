@@ -15,9 +15,15 @@ var nodeCodes = []health.Code{
 	health.ReplicaBehind, health.MoveStalled,
 }
 
+// mirrorCodes need the controller's answer.
+var mirrorCodes = []health.Code{
+	health.MirrorHalted, health.MirrorSourceUnreachable, health.MirrorBehind, health.MirrorOffsetsStale, health.MirrorSettingsStale,
+	health.MirrorCutOverStuck, health.MirrorSourceGrew,
+}
+
 // Codes are those that a node judges. The others are about a client: whether it reaches the cluster and each advertised address, and what
 // its listener and its ACLs hide.
-var Codes = slices.Concat(nodeCodes, []health.Code{
+var Codes = slices.Concat(nodeCodes, mirrorCodes, []health.Code{
 	health.ViewPartial, health.UpgradeUnfinalized, health.TrashOnFullDisk, health.MetadataDiverged, health.NoController, health.NoQuorum,
 	health.PartitionOffline, health.PartitionUnderMinISR, health.PartitionUnreadable, health.PartitionRepairing, health.PartitionUnderReplicated,
 	health.MinISRNeedsAll, health.SingleReplica, health.TransactionOpen, health.OperationBlocked, health.OperationStalled,

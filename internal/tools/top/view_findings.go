@@ -32,7 +32,9 @@ func (t theme) finding(f health.Finding, width int) []string {
 	case health.Unavailable:
 		glyph, st = t.glyphs.bad, t.bad
 	case health.Healthy:
-		glyph, st = t.glyphs.dot, t.dim
+		if f.Mirror == "" { // a mirror's findings need action, although the cluster is healthy
+			glyph, st = t.glyphs.dot, t.dim
+		}
 	}
 	return hanging(st, glyph, f.Text, width)
 }

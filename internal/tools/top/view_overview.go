@@ -36,6 +36,9 @@ func (m *model) overview(t theme, width, height int) []string {
 	fits := height - len(out) - len(gap) - 2 // minus the section's title and the table's header
 	lists := 2 * (len(gap) + 3)              // the least that topics, groups and events need
 	out = slices.Concat(out, gap, m.nodes(t, width, max(1, min(fits, max(3, min(height/4, fits-lists))))))
+	if room := height - len(out) - len(gap) - 2; len(s.Status.Mirrors) > 0 && room > 0 {
+		out = slices.Concat(out, gap, m.mirrors(t, width, min(room, max(1, height/8))))
+	}
 	if height-len(out) < len(gap)+3 {
 		return out
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/ctl/history"
@@ -37,6 +38,11 @@ func writeBundle(parent context.Context, app *cli.App, x *examination, doc docto
 		files["settings.json"] = changedSettings(ctx, x)
 		if rows, err := topic.ListTopics(ctx, x.cluster, nil, true); err == nil {
 			files["topics.json"] = rows
+		}
+		if len(x.status.Mirrors) > 0 {
+			if mirrors, err := x.cluster.Mirrors(ctx, chronikapi.DescribeMirrorsRequest{Partitions: true, Groups: true}); err == nil {
+				files["mirrors.json"] = mirrors
+			}
 		}
 		if entries := latestEntries(ctx, x.cluster); len(entries) > 0 {
 			files["metadata.json"] = entries

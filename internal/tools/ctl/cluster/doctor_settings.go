@@ -35,6 +35,9 @@ func checkSettings(x *examination) diagnosis {
 		if v.Place == "trash" {
 			continue // not worth restoring the topic for; the plan of an upgrade lists those that matter
 		}
+		if v.Place == "topic" && metadata.IsCopiedSetting(v.Name) && x.readOnly(strings.TrimPrefix(v.Resource, "topic/")) {
+			continue // the mirror has set it, and it cannot be changed here (X3)
+		}
 		found = append(found, fmt.Sprintf("%s: %s %s", v.Where(), v.Assignment(), v.Effect))
 		if len(next) < shownEvidence && !slices.Contains(next, v.Remove) {
 			next = append(next, v.Remove)
@@ -47,4 +50,9 @@ func checkSettings(x *examination) diagnosis {
 		found = slices.Insert(found, 0, "this list is partial; it leaves out "+strings.Join(x.ineffective.Gaps, "; "))
 	}
 	return judge(checkNote, strings.Join(next, "\n"), found)
+}
+
+// readOnly reports whether a topic is known to be a read-only mirror topic.
+func (x *examination) readOnly(topic string) bool {
+	return x.image != nil && x.image.Topic(topic) != nil && x.image.Topic(topic).ReadOnly()
 }

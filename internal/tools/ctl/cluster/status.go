@@ -200,6 +200,7 @@ func writeStatus(w io.Writer, st cli.Style, s *health.Status, wide bool) error {
 		return err
 	}
 	writeOperations(&b, st, s.Operations)
+	writeMirrors(&b, st, s.Mirrors)
 	command.WriteFindings(&b, st, s.Findings)
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -217,6 +218,15 @@ func writeOperations(b *strings.Builder, st cli.Style, running []health.Operatio
 			next = fmt.Sprintf("restart node %d, or: chronikctl operation cancel %d", o.Node, o.ID)
 		}
 		fmt.Fprintf(b, "  %d (%s): %s   %s %s\n", o.ID, o.Name(), progressText(o), st.Dim("next:"), next)
+	}
+}
+
+func writeMirrors(b *strings.Builder, st cli.Style, all []health.MirrorSummary) {
+	if len(all) > 0 {
+		b.WriteString("\n" + st.Bold("mirrors") + "\n")
+	}
+	for _, m := range all {
+		fmt.Fprintf(b, "  %s: %s\n", st.Mark(health.MirrorLevel(m.State), cli.Printable(m.Name)), m.Text())
 	}
 }
 

@@ -85,21 +85,38 @@ func (w *cutOver) wait(ctx context.Context) (*chronikapi.CutOverMirrorResponse, 
 		}
 		if err := cli.Sleep(ctx, askInterval); err != nil {
 			w.progress.Clear()
-			w.app.Hintf("interrupted: %s\n%s", w.standing(!closingSince.IsZero()), cli.Lines(w.next()))
+			w.app.Hintf("interrupted: %s\n%s", w.abandon(ctx, !closingSince.IsZero()), cli.Lines(w.next()))
 			return nil, err
 		}
 	}
 }
 
+// abandon withdraws a promotion after Ctrl-C, and says where things stand.
+func (w *cutOver) abandon(ctx context.Context, closing bool) string {
+	if closing || w.req.Failover {
+		return w.standing(closing)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), metaclient.NodeProbeTimeout)
+	defer cancel()
+	req := w.req
+	req.Abandon = true
+	switch r, err := w.send(ctx, &req); {
+	case err != nil:
+		return w.standing(false)
+	case r.State == chronikapi.CutOverGaveUp:
+		return "the promotion is abandoned; the topics are still copied and read-only"
+	case r.State == chronikapi.CutOverDone:
+		return "the promotion had just ended; the topics are writable"
+	}
+	return w.standing(true)
+}
+
 // standing says what is known when the command ends before the cut-over.
 func (w *cutOver) standing(closing bool) string {
-	switch {
-	case closing:
+	if closing {
 		return "the copying has stopped, and the cut-over continues by itself; some topics are not writable yet"
-	case w.req.Failover:
-		return "it is not known whether the failover has begun"
 	}
-	return "the promotion is abandoned and the topics are still copied, unless its wait was just ending"
+	return "it is not known whether the cut-over has begun"
 }
 
 func (w *cutOver) next() string {

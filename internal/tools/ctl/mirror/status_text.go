@@ -71,14 +71,8 @@ func headline(m *health.Mirror) string {
 	if m.Deleted {
 		return "is deleted. Its topics were restored from the trash; failover makes them writable."
 	}
-	text := fmt.Sprintf("from %s: %s", strings.Join(m.Bootstrap, ","), health.MirrorStates(m.Topics))
-	if m.Source == chronikapi.SourceUnreachable {
-		text += "; source unreachable"
-	}
-	if progress := m.MirrorProgress.Text(); progress != "" && len(m.TopicNames((*health.MirrorTopic).Active)) > 0 {
-		text += "; in all " + progress
-	}
-	return text
+	summary := m.Summary()
+	return fmt.Sprintf("from %s: %s", strings.Join(m.Bootstrap, ","), summary.Text())
 }
 
 // notes returns the lines below the table: groups, and what is not copied or not certain.
@@ -101,9 +95,6 @@ func notes(m *health.Mirror, all bool) []string {
 		}
 		text = append(text, prefixed(kind.label, kind.items)...)
 	}
-	if m.HiddenTopics > 0 {
-		text = append(text, "Not shown: "+cli.Plural(int(m.HiddenTopics), "topic")+" that this user may not describe")
-	}
 	return text
 }
 
@@ -124,6 +115,7 @@ func groupLines(m *health.Mirror) []string {
 	for _, kind := range [][2]string{
 		{chronikapi.MirrorGroupEqual, "equal"},
 		{chronikapi.MirrorGroupBehind, "behind"},
+		{chronikapi.MirrorUnknown, "unknown, because the source is not being read"},
 		{chronikapi.MirrorGroupMembers, "not overwritten, because they have members here"},
 		{chronikapi.MirrorGroupCommitted, "not overwritten, because they have committed here (group delete-offsets resumes the copying)"},
 	} {

@@ -202,7 +202,7 @@ func verifyText(r *mirrorcheck.Report, wide bool) []string {
 		if wide {
 			list = strings.Join(subjects[key], ", ")
 		}
-		text = append(text, fmt.Sprintf("%s of %s: %s", label, list, key.Text))
+		text = append(text, fmt.Sprintf("%s: %s (%s)", label, key.Text, list))
 	}
 	same := fmt.Sprintf("%s, settings of %s, offsets of %s", cli.Plural(r.Records, "record"), cli.Plural(r.Topics, "topic"), cli.Plural(r.Groups, "group"))
 	if r.ACLs > 0 {

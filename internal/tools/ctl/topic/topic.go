@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,7 +41,8 @@ type topicRow struct {
 	Bytes             int64  `json:"bytes"` // of one copy of its partitions; -1 if unknown
 	Error             string `json:"error,omitempty"`
 	// BytesIncomplete is set if Bytes is a lower bound, because the size of some partitions is unknown.
-	BytesIncomplete bool `json:"bytesIncomplete,omitempty"`
+	BytesIncomplete bool       `json:"bytesIncomplete,omitempty"`
+	Mirror          *mirrorDoc `json:"mirror,omitempty"`
 }
 
 func topicListCommand(app *cli.App) *cobra.Command {
@@ -86,12 +88,15 @@ func ListTopics(ctx context.Context, c *metaclient.Client, patterns []string, in
 		return nil, metaclient.Explain("list topics", err)
 	}
 	sizes := partitionSizes(ctx, c, nil)
+	mirrors := readMirrors(ctx, c, all)
 	rows := []topicRow{}
 	for _, t := range all.Sorted() {
 		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) || t.IsInternal && !internal && len(patterns) == 0 || !command.MatchesAny(t.Topic, patterns) {
 			continue
 		}
-		rows = append(rows, newTopicRow(t, sizes))
+		row := newTopicRow(t, sizes)
+		row.Mirror = mirrors[t.Topic]
+		rows = append(rows, row)
 	}
 	return rows, nil
 }
@@ -136,11 +141,14 @@ func (r topicRow) state() cli.Cell {
 func topicListView(rows []topicRow) cli.View {
 	g := &cli.Grid{Empty: "no topics", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITIONS", Right: true}, {Title: "REPLICAS", Right: true},
 		{Title: "SIZE", Plain: "size_bytes,size_incomplete", Right: true}, {Title: "STATE"}, {Title: "ID", Wide: true}, {Title: "INTERNAL", Wide: true}}}
+	if slices.ContainsFunc(rows, func(r topicRow) bool { return r.Mirror != nil }) {
+		g.Columns = append(g.Columns, cli.Column{Title: "MIRROR"})
+	}
 	v := cli.View{Kind: "TopicList", Doc: rows, Table: g}
 	for _, r := range rows {
 		size := cli.Amount(command.AtLeast(cli.Bytes(r.Bytes), r.BytesIncomplete), r.Bytes)
 		size.Plain = append(size.Plain, strconv.FormatBool(r.BytesIncomplete))
-		g.Add(r.Name, r.Partitions, r.ReplicationFactor, size, r.state(), r.ID, r.Internal)
+		g.Add(r.Name, r.Partitions, r.ReplicationFactor, size, r.state(), r.ID, r.Internal, r.Mirror.String())
 		v.Names = append(v.Names, "topic/"+r.Name)
 	}
 	return v

@@ -95,6 +95,7 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	if !o.change.Yes {
 		showDeletePlan(ctx, app, c, topics)
 	}
+	noteMirrors(app, readMirrors(ctx, c, topics))
 	question, word := fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), ""
 	if keep > 0 {
 		app.Hintf("can be restored for %s", keptFor(trash.DelayMs))

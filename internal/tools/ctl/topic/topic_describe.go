@@ -27,7 +27,8 @@ type topicDoc struct {
 	Partitions []partitionDoc `json:"partitions"`
 	Configs    []configDoc    `json:"configs"`
 	// ConfigsError says why Configs is empty although the topic may have settings.
-	ConfigsError string `json:"configsError,omitempty"`
+	ConfigsError string     `json:"configsError,omitempty"`
+	Mirror       *mirrorDoc `json:"mirror,omitempty"`
 }
 
 type partitionDoc struct {
@@ -93,10 +94,11 @@ func describeTopics(ctx context.Context, c *metaclient.Client, names []string, a
 	if ctx.Err() != nil {
 		return nil, metaclient.Explain("describe "+strings.Join(names, ", "), ctx.Err())
 	}
+	mirrors := readMirrors(ctx, c, topics)
 	docs := []topicDoc{}
 	for _, n := range names {
 		t := topics[n]
-		d := topicDoc{Name: n, ID: uuid.UUID(t.ID).String(), Internal: t.IsInternal, Partitions: []partitionDoc{}, Configs: []configDoc{}}
+		d := topicDoc{Name: n, ID: uuid.UUID(t.ID).String(), Internal: t.IsInternal, Partitions: []partitionDoc{}, Configs: []configDoc{}, Mirror: mirrors[n]}
 		for _, p := range t.Partitions.Sorted() {
 			pd := partitionDoc{Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, StartOffset: -1, EndOffset: -1}
 			pd.StartOffset, pd.Error = listed(starts, startErr, n, p.Partition, pd.Error)
@@ -190,6 +192,9 @@ func writeTopic(w io.Writer, st cli.Style, d topicDoc, wide bool) error {
 		kind = ", internal"
 	}
 	fmt.Fprintf(w, "%s   %s\n", st.Bold("topic "+cli.Printable(d.Name)), st.Dim(fmt.Sprintf("id %s · %s · %s%s", d.ID, cli.Plural(len(d.Partitions), "partition"), count, kind)))
+	if d.Mirror != nil {
+		fmt.Fprintf(w, "%s   %s\n", cli.Printable(d.Mirror.String()), st.Dim("("+cli.Ctl("mirror status", d.Name).String()+")"))
+	}
 	g := partitionGrid(false)
 	addPartitions(g, d, false)
 	if err := g.Write(w, st, wide); err != nil {
