@@ -256,6 +256,50 @@ groups:
           summary: '{{ $labels.chronik_cluster }} forgets active producers, whose retries may be stored twice.'
           runbook_url: docs/reference/alerts.md#chronikproducersevicted
 
+      # Mirrors
+      - alert: ChronikMirrorSourceGrew
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-source-grew"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The source of a mirror in {{ $labels.chronik_cluster }} has received records after a promotion.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorsourcegrew
+      - alert: ChronikMirrorCutOverStuck
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-cut-over-stuck"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A promotion or failover in {{ $labels.chronik_cluster }} has not ended, and partitions are still read-only.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorcutoverstuck
+      - alert: ChronikMirrorHalted
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-halted"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A mirror in {{ $labels.chronik_cluster }} has halted partitions.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorhalted
+      - alert: ChronikMirrorSourceUnreachable
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-source-unreachable"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A mirror in {{ $labels.chronik_cluster }} cannot read its source.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorsourceunreachable
+      - alert: ChronikMirrorBehind
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-behind"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A mirror in {{ $labels.chronik_cluster }} has fallen behind its source, or its fetches fail.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorbehind
+      - alert: ChronikMirrorStateStale
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"mirror-offsets-stale|mirror-settings-stale"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A mirror in {{ $labels.chronik_cluster }} does not copy group offsets, or topics, settings and ACLs.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorstatestale
+
       # Changes and settings
       - alert: ChronikOperationStalled
         expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"operation-blocked|operation-stalled|move-stalled"}) > 0

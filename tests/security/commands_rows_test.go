@@ -54,6 +54,17 @@ var commandRows = []commandRow{
 	{want: "DDCC", args: "operation watch 99999", whole: `99999`, code: cli.ExitFailed},
 	{want: "DDCC", args: "operation cancel 99999 --yes", whole: `99999`, code: cli.ExitFailed},
 
+	// Mirrors, of which the cluster has none. As its own source, it cannot get one.
+	{want: "DDDC", args: "mirror create --from OWN_KAFKA --dry-run", whole: `obstacle`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror status", whole: `no mirrors`},
+	{want: "DDCC", args: "mirror verify", whole: `has no mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror pause --all", whole: `has no mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror resume --all", whole: `has no mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror recopy app-orders --yes", whole: `not a topic of a mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror promote --all", whole: `has no mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror failover --all --yes", whole: `has no mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror delete kafka1 --yes", whole: `does not exist`, code: cli.ExitFailed},
+
 	// The metadata log.
 	{want: "DDCC", args: "metadata tail -n 20", whole: `hr-pay`},
 	{want: "DDCC", args: "metadata dump", whole: `hr-pay`},

@@ -136,6 +136,7 @@ func (c *company) fill(t *testing.T) {
 	c.begin(t, "app-stuck", "app-events")
 	c.must(t, "root", "config set hr-pay segment.bytes=8888888")
 	c.values["LAST"] = regexp.MustCompile(`"offset": ?(\d+)`).FindStringSubmatch(c.must(t, "root", "metadata tail -n 1 -o jsonl"))[1]
+	c.values["OWN_KAFKA"] = c.Nodes[0].Kafka
 	fourth := c.Prepare()
 	c.values["NEW_KAFKA"], c.values["NEW_WAL"], c.values["NEW_RAFT"] = fourth.Kafka, fourth.WAL, fourth.Raft
 	c.settle(t)

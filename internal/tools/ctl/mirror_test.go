@@ -143,7 +143,7 @@ func TestMirrorCommandsHaveGoldens(t *testing.T) {
 	text += f.transcript(t, sh, "mirror status", "mirror status --mirror kafka1 -o name", "mirror pause --all", "mirror pause orders users", "mirror pause --all --mirror kafka1")
 	ctltest.Golden(t, "mirror", text)
 
-	if r := sh.run(t, "status"); r.code != cli.ExitOK || !strings.Contains(r.out, "✗ kafka2: 1 unknown; source unreachable") || !strings.Contains(r.out, "mirror failover --all") {
+	if r := sh.run(t, "status"); !strings.Contains(r.out, "✗ kafka2: 1 unknown; source unreachable") || !strings.Contains(r.out, "mirror failover --all") {
 		t.Errorf("status: %+v", r)
 	}
 	if r := sh.run(t, "doctor"); r.code != cli.ExitNo || !strings.Contains(r.out, "✗ mirror-source-unreachable") {

@@ -48,7 +48,7 @@ func TestMirrorVerifyFindsWhatDiffersBesideRecords(t *testing.T) {
 	commit(t, theirs, "billing", "orders", 2)
 	commit(t, theirs, "shop", "orders", 2)
 	allow(t, theirs, "ben", "read", "orders")
-	for _, line := range []string{"config set orders retention.ms=1234567", "topic create users", "topic add-partitions orders -n 1 --yes", "acl create * write orders --deny"} {
+	for _, line := range []string{"config set orders retention.ms=1234567 --yes", "topic create users", "topic add-partitions orders -n 1 --yes", "acl create * write orders --deny"} {
 		if r := there.run(t, strings.Fields(line)...); r.code != 0 {
 			t.Fatalf("%s: %+v", line, r)
 		}

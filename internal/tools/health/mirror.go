@@ -51,6 +51,9 @@ type MirrorProgress struct {
 	SkippedOffsets   int64 `json:"skippedOffsets"`
 }
 
+// UnknownProgress has no known number.
+var UnknownProgress = MirrorProgress{-1, -1, -1, -1, -1, -1, -1}
+
 // MirrorTopic is a topic of a mirror.
 type MirrorTopic struct {
 	Topic     string `json:"topic"`

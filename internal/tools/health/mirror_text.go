@@ -105,7 +105,7 @@ func (m *Mirror) Summary() MirrorSummary {
 	if m.HiddenTopics > 0 {
 		s.Topics += fmt.Sprintf(", and %d that this user may not describe", m.HiddenTopics)
 	} else if len(m.TopicNames((*MirrorTopic).Active)) == 0 {
-		s.MirrorProgress = MirrorProgress{-1, -1, -1, -1, -1, -1, -1}
+		s.MirrorProgress = UnknownProgress
 	}
 	return s
 }

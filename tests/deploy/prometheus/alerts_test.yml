@@ -359,6 +359,79 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikProducersEvicted",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikMirrorSourceGrew
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-source-grew"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorSourceGrew",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikMirrorCutOverStuck
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-cut-over-stuck"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorCutOverStuck",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikMirrorHalted
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-halted"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorHalted",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikMirrorSourceUnreachable
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-source-unreachable"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorSourceUnreachable",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikMirrorBehind
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-behind"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 19m, exp_samples: []}
+      - expr: *firing
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorBehind",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikMirrorStateStale
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-offsets-stale"}', values: 0x9 1x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-settings-stale"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 19m, exp_samples: []}
+      - expr: *firing
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="ChronikMirrorStateStale",chronik_cluster="a"}', value: 1}
+
   - name: ChronikOperationStalled
     interval: 1m
     input_series:

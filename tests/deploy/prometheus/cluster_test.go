@@ -47,6 +47,7 @@ func TestDashboardHasDataAndAKilledNodeFiresOneAlert(t *testing.T) {
 	c, dir := startSecureCluster(t)
 	p := startPrometheus(t, c)
 	startLoad(t, c, dir)
+	startMirror(t, c, dir)
 	p.await(t, patience, `count(chronik_status{verdict="HEALTHY"} == 1) == 3 and on () count(chronik_group_lag_records)`)
 	checkDashboard(t, p)
 
@@ -88,6 +89,22 @@ func startSecureCluster(t *testing.T) (*testcluster.Cluster, string) {
 			node := filepath.Join(dir, fmt.Sprint("node", i+1))
 			return fmt.Sprintf("tls = { ca = %q, cert = %q, key = %q }\n", filepath.Join(dir, "ca.crt"), node+".crt", node+".key")
 		}}), dir
+}
+
+// startMirror copies a topic from another cluster, so that the panels of mirrors have data.
+func startMirror(t *testing.T, c *testcluster.Cluster, dir string) {
+	source := testcluster.Start(t, testcluster.Options{})
+	for _, args := range [][]string{
+		{"-b", source.Kafka, "topic", "create", "copied"},
+		{"-b", source.Kafka, "produce", "copied"},
+		{"-b", c.Nodes[0].Kafka, "--ca", filepath.Join(dir, "ca.crt"), "--cert", filepath.Join(dir, "admin.crt"), "mirror", "create", "--from", source.Kafka},
+	} {
+		cmd := exec.Command(testcluster.Tool(t, "chronikctl"), args...)
+		cmd.Stdin = strings.NewReader("a record\n")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("chronikctl %v: %v\n%s", args, err, out)
+		}
+	}
 }
 
 // startLoad writes records and reads them in a group until the test ends.
