@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
@@ -215,6 +216,18 @@ func TestPauseHaltAndRecopy(t *testing.T) {
 	next.must(act(chronikapi.MirrorRecopy, plan.Topics...))
 	next.check("the topic after a repeated request", differ(next.describe("old").Topics[0].ID, id))
 	connect(t, next.seeds).await("orders", 0, "0=new") // a client keeps the id of a topic
+}
+
+// A share group's position is not copied, and the operator has to know.
+func TestShareGroupsAreNamed(t *testing.T) {
+	t.Parallel()
+	old, next := startChronik(t, 1, ""), startChronik(t, 1, "")
+	old.createTopic("jobs", 1)
+	next.createMirror(createRequest("old", old))
+	join := kmsg.NewPtrShareGroupHeartbeatRequest()
+	join.GroupID, join.MemberID, join.SubscribedTopicNames = "workers", "member", []string{"jobs"}
+	old.eventually("join", func() error { return kerr.ErrorForCode(ask[*kmsg.ShareGroupHeartbeatResponse](old, join).ErrorCode) })
+	next.awaitStatus("old", "the warning", func(m *chronikapi.MirrorStatus) bool { return strings.Contains(fmt.Sprint(m.Warnings), "share groups") })
 }
 
 // Sources that cannot be copied are named as obstacles, and leave nothing behind.

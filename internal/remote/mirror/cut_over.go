@@ -178,7 +178,8 @@ func (s *survey) lastKnown(t *metadata.Topic, out *chronikapi.CutOverTopic) {
 		if k.reported() {
 			out.OpenTransactions = sumKnown(max(out.OpenTransactions, 0), k.OpenTransactions)
 		}
-		if lag, ok := k.lag(); ok {
+		if !k.sourceAt.IsZero() {
+			lag := max(0, k.sourceEnd-k.End) // step 2 commits the whole log
 			out.Lag, out.AgeMs = sumKnown(max(out.Lag, 0), lag), max(out.AgeMs, ageMs(s.at, k.sourceAt))
 		} else {
 			out.UnknownPartitions++

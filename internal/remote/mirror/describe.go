@@ -112,6 +112,9 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 	if w.needsSource() {
 		out.Source, out.SourceError, out.SettingsError = seen.source(), text(seen.sourceErr), text(seen.reconcileErr)
 		out.RoundAgeMs, out.RoundError = ageMs(d.at, rounds.Read), text(rounds.Err)
+		if seen.shareGroups > 0 {
+			warnings.add("the positions of share groups are not copied, and the source has %d", seen.shareGroups)
+		}
 		addGroups(&out, &rounds.Status, allGroups, &warnings)
 		if problem := w.client().Login().Problem; problem != nil {
 			warnings.add("%v", problem)

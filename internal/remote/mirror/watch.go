@@ -57,6 +57,7 @@ type observations struct {
 	reconciled   time.Time
 	report       reconcile.Report
 	reconcileErr error
+	shareGroups  int // that the mirror selects, and cannot copy
 
 	grown map[uuid.UUID]int64 // by promoted topic, for those that could be read
 }
@@ -126,16 +127,32 @@ func (w *watch) followSettings(ctx context.Context) {
 		done := w.nextPass
 		w.nextPass = make(chan struct{})
 		w.mu.Unlock()
+		err := w.reconcile(ctx)
+		close(done)
 		wait := reconcileInterval
-		if w.reconcile(ctx) != nil {
+		if err != nil {
 			wait, retry = retry, min(2*retry, reconcileInterval)
 		} else {
 			retry = firstRetry
+			w.countShareGroups(ctx)
 		}
-		close(done)
 		if !pause(ctx, w.d.interval(wait), w.due) {
 			return
 		}
+	}
+}
+
+// countShareGroups keeps the former count if the groups cannot be listed. The rounds report that.
+func (w *watch) countShareGroups(ctx context.Context) {
+	m := w.d.image().MirrorByID(w.id)
+	if m == nil || !w.needsSource() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if groups, err := w.client().Groups(ctx); err == nil {
+		groups = slices.DeleteFunc(groups, func(g source.Group) bool { return !g.IsShare() || !m.SelectsGroup(g.ID) })
+		w.observe(func(o *observations) { o.shareGroups = len(groups) })
 	}
 }
 
