@@ -55,13 +55,14 @@ var siblings = map[string][]string{
 	"monitoring":  {"kafkaserver", "logging", "resources"},
 	"node":        {"findings", "kafkaserver", "logging", "monitoring", "resources"},
 
-	"ctl":        {"cli", "health", "metaclient", "registry"},
-	"registry":   {"cli"},
-	"bench":      {"cli", "health", "metaclient"},
-	"top":        {"cli", "health", "metaclient"},
-	"metaclient": {"cli", "health"},
-	"health":     {"cli"},
-	"selfcheck":  {"cli", "health", "metaclient"},
+	"ctl":         {"cli", "health", "metaclient", "mirrorcheck", "registry"},
+	"registry":    {"cli"},
+	"bench":       {"cli", "health", "metaclient"},
+	"top":         {"cli", "health", "metaclient"},
+	"metaclient":  {"cli", "health"},
+	"health":      {"cli"},
+	"mirrorcheck": {"cli", "health", "metaclient"},
+	"selfcheck":   {"cli", "health", "metaclient"},
 
 	"realkafka": {"testcluster"},
 }
@@ -90,9 +91,9 @@ var libraries = []struct {
 	{"github.com/bufbuild/protocompile", []string{"internal/tools/registry"}},
 	{"go.etcd.io/bbolt", []string{"internal/cluster/membership"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/testkit/realkafka", "internal/remote/mirror/source", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/testkit/realkafka", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/server/wire", "internal/coordinator/group", "internal/coordinator/txn", "internal/remote/mirror/source", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/remote/mirror/source", "internal/server/kafkaserver", "internal/tools/metaclient", "internal/tools/cli", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/testkit/realkafka", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/server/wire", "internal/coordinator/group", "internal/coordinator/txn", "internal/remote/mirror/source", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/remote/mirror/source", "internal/server/kafkaserver", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/cli", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 }
 
 type goPackage struct {
