@@ -12,6 +12,7 @@ var errNoAnswer = errors.New("the source's answer does not contain it")
 type group struct {
 	GroupStatus
 	offsets []offset
+	absent  []Name // partitions with an offset that this cluster does not have
 }
 
 type offset struct {
@@ -71,7 +72,7 @@ func (m *Machine) AddGroups(groups []Group) {
 			err = r.keep(&g, from, m.o.MaxBytes)
 		}
 		if err != nil {
-			g.State, g.Error, g.offsets = Failed, err.Error(), nil
+			g.State, g.Error, g.offsets, g.absent = Failed, err.Error(), nil, nil
 			r.fail(fmt.Errorf("cannot read the offsets of group %q: %w", g.ID, err))
 		}
 		r.digest += g.digest
@@ -90,8 +91,8 @@ func (r *round) keep(g *group, from *Group, maxBytes int) error {
 		}
 		g.Offsets++
 		i, exists := r.byName[o.Name]
-		if !exists { // a new partition (X11)
-			g.Behind++
+		if !exists {
+			g.absent, bytes = append(g.absent, o.Name), bytes+offsetBytes
 			continue
 		}
 		g.offsets = append(g.offsets, offset{max(o.Offset, unknown), o.Metadata, int32(i), o.Unstable})
@@ -121,11 +122,15 @@ func (m *Machine) Ends(nowMs int64, ends []Position, err error) {
 		m.lost(fmt.Errorf("cannot read the source's ends: %w", cmp.Or(err, errNoAnswer)))
 		return
 	}
+	added := map[Name]bool{}
 	for _, e := range ends {
 		if p := r.find(e.Name); p != nil {
 			p.end = max(e.Offset, unknown)
+		} else {
+			added[e.Name] = true
 		}
 	}
+	r.countAbsent(func(n Name) bool { return added[n] || err != nil })
 	var first error
 	for i := range r.partitions {
 		p, why := &r.partitions[i], cmp.Or(err, errNoAnswer)
@@ -144,4 +149,16 @@ func (m *Machine) Ends(nowMs int64, ends []Position, err error) {
 		return
 	}
 	m.advance()
+}
+
+// countAbsent counts the offsets in new partitions of the source as behind (X11). Other offsets in partitions that do not exist here are left
+// from a deleted topic of the same name. They may never expire, and must not keep a promotion waiting.
+func (r *round) countAbsent(onSource func(Name) bool) {
+	for i := range r.groups {
+		for _, n := range r.groups[i].absent {
+			if onSource(n) {
+				r.groups[i].Behind++
+			}
+		}
+	}
 }

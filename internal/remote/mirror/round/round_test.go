@@ -144,7 +144,8 @@ func TestWhatARoundWrites(t *testing.T) {
 		"paused input":           {func(r *rig) { r.local[0].Paused = true }, "out>10", Behind},
 		"first copy":             {func(r *rig) { behind(&r.local[0]).FirstCopy = true }, "g:in=8 in>5 out>10", Behind},
 		"beyond the end":         {func(r *rig) { r.groups[0].Offsets[0].Offset = 500 }, "g:in=100 in>10 out>10", Equal},
-		"new partition":          {func(r *rig) { r.groups[0].Offsets[1].Name = Name{"in", 1} }, everything, Behind},
+		"new partition":          {func(r *rig) { r.groups[0].Offsets[1].Name, r.ends[Name{"in", 1}] = Name{"in", 1}, 1 }, everything, Behind},
+		"former partition":       {func(r *rig) { r.groups[0].Offsets[1].Name = Name{"in", 1} }, everything, Equal},
 		"unstable":               {func(r *rig) { r.groups[0].Offsets[0] = Offset{in, 7, "", true} }, "g:in=7 in>7 out>10", Following},
 		"unstable, no value":     {func(r *rig) { r.groups[0].Offsets[0] = Offset{in, -1, "", true} }, "g:in=-1 out>10", Following},
 		"a start is missing":     {func(r *rig) { delete(r.starts, out) }, "g:in=50", Equal},
@@ -301,4 +302,22 @@ func TestNoStartMovesPastOffsetsThatWereLeft(t *testing.T) {
 	r.result.Closed = 1
 	r.run()
 	r.want("the coordinator takes the topic for paused", "g:in=50")
+}
+
+func TestOffsetsAgeWhileGroupsAreLeftOut(t *testing.T) {
+	for name, leaveOut := range map[string]func(r *rig){
+		"no listing":     func(r *rig) { r.groups, r.listErr = nil, errDown },
+		"not readable":   func(r *rig) { r.groups[0].Err = errDown },
+		"no coordinator": func(r *rig) { r.result.Refusal = copied.Unavailable },
+	} {
+		r := newRig(t)
+		r.nowMs = minute
+		r.run()
+		leaveOut(r)
+		r.nowMs += minute
+		r.run()
+		if s := r.m.Status(); !s.Complete || s.ReadMs != minute || s.Err == nil {
+			t.Errorf("%s: status %+v", name, s)
+		}
+	}
 }

@@ -59,10 +59,13 @@ type GroupStatus struct {
 
 // Status describes the rounds of a mirror.
 type Status struct {
-	// Written is set once a round has written its offsets. ReadMs is when the latest such round began, and Groups is its result, sorted by id.
+	// Written is set once a round has written offsets. Groups is the result of the latest such round, sorted by id.
 	Written bool
-	ReadMs  int64
 	Groups  []GroupStatus
+	// Complete is set once a round has read and stored the offsets of all groups. ReadMs is when the latest such round began.
+	Complete bool
+	ReadMs   int64
+
 	Ignored []Ignored
 	Waiting []Name // the partitions that the running round waits for
 	// Err says what the latest round has left undone. Log starts do not move while it is set.

@@ -64,7 +64,10 @@ func (m *Machine) Written(results []copied.Result) {
 	}
 	slices.SortFunc(groups, func(a, b GroupStatus) int { return cmp.Compare(a.ID, b.ID) })
 	if m.outcome.Groups, m.outcome.Digest = groups, r.digest; !r.last {
-		m.status.Groups, m.status.Written, m.status.ReadMs = slices.Clone(groups), true, r.beganMs
+		m.status.Groups, m.status.Written = slices.Clone(groups), true
+		if r.incomplete == nil { // alerts watch this time, so it must not advance while a group is left out
+			m.status.Complete, m.status.ReadMs = true, r.beganMs
+		}
 	}
 	m.advance()
 }

@@ -86,7 +86,7 @@ type Runner struct {
 // Status describes the rounds of a mirror.
 type Status struct {
 	round.Status
-	// Read is when the latest round that has written its offsets began; zero if there is none.
+	// Read is when the latest round that has stored the offsets of all groups began; zero if there is none.
 	Read time.Time
 }
 
@@ -119,7 +119,7 @@ func (r *Runner) Run(ctx context.Context) error {
 // Status returns the state of the rounds. The caller must not change its slices.
 func (r *Runner) Status() Status {
 	s := Status{Status: *r.status.Load()}
-	if s.Written {
+	if s.Complete {
 		s.Read = r.created.Add(time.Duration(s.ReadMs) * time.Millisecond)
 	}
 	return s
