@@ -82,9 +82,12 @@ type LaggingTopic struct {
 // CopiesACLs reports whether the mirror still copies ACLs. It stops at the first cut-over (X11).
 func (m *Mirror) CopiesACLs() bool { return m.ACLs && m.CutOverMs == 0 }
 
-// LocksOutWriters reports whether the ACL is a DENY of Write, or of all operations, for all users. Operators add such ACLs to the source
-// when they move its clients (X11).
+// LocksOutWriters reports whether the ACL is a DENY of Write, or of all operations, for all users on all hosts. Operators add such ACLs
+// to the source when they move its clients (X11).
 func (a *ACL) LocksOutWriters() bool {
+	if a.Host != Wildcard { // the ban of one machine has to hold here too
+		return false
+	}
 	return a.Permission == PermissionDeny && a.Principal == "User:*" && (a.Operation == OpWrite || a.Operation == OpAll)
 }
 

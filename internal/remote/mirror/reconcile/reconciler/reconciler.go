@@ -50,7 +50,7 @@ func New(o Options) *Reconciler {
 }
 
 // Run makes one pass, and returns what is not copied. It fails if the source cannot be read, or if this node is no longer the controller.
-// If only the ACLs cannot be listed, it applies the rest and returns both the report and that error.
+// If only the ACLs cannot be listed, it changes the topics that exist, and returns both the report and that error.
 func (r *Reconciler) Run(ctx context.Context) (reconcile.Report, error) {
 	select {
 	case r.turn <- struct{}{}:
@@ -83,12 +83,23 @@ func (r *Reconciler) Run(ctx context.Context) (reconcile.Report, error) {
 	}
 	// The plan is made from the image that chose what to read. The controller refuses what no longer fits.
 	plan := r.state.Plan(time.Since(r.began).Milliseconds(), im, m, snapshot)
+	if unlisted != nil {
+		postponeTopics(&plan)
+	}
 	for _, step := range []func(context.Context, *metadata.Mirror, *reconcile.Plan) error{r.changeACLs, r.changeTopics, r.createTopics} {
 		if err := step(ctx, m, &plan); err != nil {
 			return plan.Report, err
 		}
 	}
 	return plan.Report, unlisted
+}
+
+// postponeTopics keeps a plan from creating topics. Without their DENY entries, an ALLOW for a prefix or for all topics would open them (X11).
+func postponeTopics(p *reconcile.Plan) {
+	for _, t := range p.Create {
+		p.Report.Skip(t.Name, "", "it is created when the ACLs that protect it can be listed")
+	}
+	p.Create = nil
 }
 
 func (r *Reconciler) changeACLs(ctx context.Context, m *metadata.Mirror, p *reconcile.Plan) error {

@@ -229,3 +229,26 @@ func TestACLsFollow(t *testing.T) {
 	r.acls[0] = acl("a", "bert", allow)
 	r.wantACLs("a:anna a:own", "only on the source: allow User:bert", "only here: allow User:anna")
 }
+
+func TestTheBanOfAHostIsCopied(t *testing.T) {
+	r := newRig(t, metadata.Mirror{ACLs: true}, "a")
+	r.acls = append(r.acls, acl("a", "*", kmsg.ACLPermissionTypeDeny))
+	r.acls[0].ACLs[0].Host = "192.0.2.7"
+	r.wantACLs("a:*")
+}
+
+func TestNoTopicIsCreatedBeforeItsACLs(t *testing.T) {
+	r := newRig(t, metadata.Mirror{ACLs: true}, "a")
+	r.acls = append(r.acls, acl("*", "anna", kmsg.ACLPermissionTypeAllow))
+	r.wantACLs("*:anna")
+	must(r.admin.CreateTopic(t.Context(), 1, 1, nil, "secret"))
+	r.grow("a")
+	r.acls, r.aclError = append(r.acls, acl("secret", "anna", kmsg.ACLPermissionTypeDeny)), kerr.ClusterAuthorizationFailed.Code
+	if report, err := r.run(0); err == nil || len(report.Topics) != 1 {
+		t.Errorf("%v, error %v", report, err)
+	}
+	r.wantTopics("a:2:5")
+	r.aclError = 0
+	r.wantACLs("*:anna secret:anna")
+	r.wantTopics("a:2:5 secret:1")
+}
