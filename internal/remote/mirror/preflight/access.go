@@ -61,7 +61,28 @@ func (k *check) checkACLs(acls []metadata.ACL, authorizer bool) (copied []metada
 	}
 	k.report.Mirror.WriteDenies = m.WriteDenies
 	plan := new(reconcile.State).Plan(0, k.im, &m, reconcile.Snapshot{ACLs: &reconcile.ACLs{All: acls, Authorizer: authorizer}})
+	k.checkReach(plan.AddACLs)
 	return append(copied, plan.AddACLs...), plan.Report
+}
+
+// checkReach names the topics of this cluster to which ACLs of the source would apply. They were not written for them.
+func (k *check) checkReach(added []metadata.ACL) {
+	patterns := map[metadata.ACLPattern]bool{}
+	for _, a := range added {
+		patterns[a.ACLPattern] = true
+	}
+	has := func(kind metadata.PatternType, name string) bool {
+		return patterns[metadata.ACLPattern{Resource: metadata.ACLTopic, Type: kind, Name: name}]
+	}
+	for t := range k.im.ClientTopics() {
+		reached := has(metadata.PatternLiteral, t.Name) || has(metadata.PatternLiteral, metadata.Wildcard)
+		for n := len(t.Name); n > 0 && !reached; n-- {
+			reached = has(metadata.PatternPrefixed, t.Name[:n])
+		}
+		if reached && !t.Internal {
+			k.warnings.about(t.Name, "the source's ACLs also allow or deny access to topics that are here already: %s; --no-acls avoids that")
+		}
+	}
 }
 
 // checkHidden warns of topics that the listing may lack. The source denies a name whether or not a topic has it, so names that the

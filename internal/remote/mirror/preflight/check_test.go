@@ -153,3 +153,18 @@ func TestASilentSourceEndsTheCheck(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestACLsThatReachTopicsHere(t *testing.T) {
+	r := newRig(t)
+	for _, name := range []string{"orders", "payroll", "scratch"} {
+		must(r.ctrl.CreateTopics(t.Context(), []controller.NewTopic{{Name: name, Partitions: 1, ReplicationFactor: 1}}, false))
+	}
+	prefix := allow(kmsg.ACLResourceTypeTopic, "pay", kmsg.ACLOperationRead)
+	prefix.Pattern = kmsg.ACLResourcePatternTypePrefixed
+	fake, _, _ := startSource(t, []kfake.Opt{kfake.User("PLAIN", "shop", "secret", prefix, allow(kmsg.ACLResourceTypeTopic, "orders", kmsg.ACLOperationRead))},
+		kfake.SeedTopics(1, "payments"))
+	for node := range 3 {
+		r.login(node+1, fake.ListenAddrs()[0], "admin")
+	}
+	wantSentences(t, r.check(metadata.Mirror{ACLs: true}).Warnings, "topics that are here already: payroll;", "another topic with this name", "enforces none")
+}
