@@ -127,7 +127,11 @@ func (l *login) explain(address, request string, err error) error {
 }
 
 func (l *login) classify(request string, err error) (Kind, string) {
-	if cause := clientlogin.TLSCause(err, "set ssl.keystore.location", "set security.protocol to SSL or SASL_SSL"); cause != "" {
+	certificate := "set ssl.keystore.location"
+	if l.tls != nil && len(l.tls.Certificates) > 0 {
+		certificate = "the login has one, so check that it has not expired, and that the source trusts its authority"
+	}
+	if cause := clientlogin.TLSCause(err, certificate, "set security.protocol to SSL or SASL_SSL"); cause != "" {
 		return TLS, cause + " (check " + l.origin + ")"
 	}
 	_, firstRead := errors.AsType[*kgo.ErrFirstReadEOF](err)

@@ -157,6 +157,13 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+func TestRefusedCertificateIsNotCalledMissing(t *testing.T) {
+	for want, own := range map[string][]tls.Certificate{"set ssl.keystore.location": nil, "the source trusts its authority": {{}}} {
+		l := login{tls: &tls.Config{Certificates: own}}
+		wantKind(t, l.explain("kafka1:9093", "Metadata", tls.AlertError(46)), TLS, want)
+	}
+}
+
 func TestProviderOfTokensCannotEchoTheSecret(t *testing.T) {
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
