@@ -26,12 +26,12 @@ var obsolete = []string{timestampDifference, "message.format.version", "message.
 // skips, without Topic. An unknown setting is listed only if chosen has it: nobody relies on a default that they never heard of. It is an
 // error if the cleanup policy or the retention cannot be copied, because this cluster's defaults might delete records.
 func Settings(values map[string]string, chosen map[string]bool) (copied map[string]string, skipped []Skip, err error) {
-	values = translated(values)
+	values = Translated(values)
 	copied = make(map[string]string, len(values))
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		setting := config.TopicSetting(name)
 		switch {
-		case !metadata.IsCopiedSetting(name), slices.Contains(obsolete, name), setting == nil && !chosen[name]:
+		case !metadata.IsCopiedSetting(name), setting == nil && !chosen[name]:
 		case setting == nil:
 			skipped = append(skipped, Skip{Setting: printable(name), Reason: "this cluster has no such setting"})
 		default:
@@ -58,8 +58,8 @@ func Settings(values map[string]string, chosen map[string]bool) (copied map[stri
 	return copied, skipped, nil
 }
 
-// translated returns the settings with the values that mean the same here.
-func translated(source map[string]string) map[string]string {
+// Translated returns the settings of a source with the names and values that mean the same here.
+func Translated(source map[string]string) map[string]string {
 	values := maps.Clone(source)
 	if difference, ok := values[timestampDifference]; ok {
 		for _, name := range []string{config.MessageTimestampBeforeMax, config.MessageTimestampAfterMax} {
@@ -67,6 +67,9 @@ func translated(source map[string]string) map[string]string {
 				values[name] = difference
 			}
 		}
+	}
+	for _, name := range obsolete {
+		delete(values, name)
 	}
 	for _, name := range []string{config.RetentionMs, config.RetentionBytes} { // Kafka takes every negative number for no limit
 		if n, err := strconv.ParseInt(values[name], 10, 64); err == nil && n < 0 {
