@@ -68,7 +68,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		}
 		c.write(b.file(".properties"), b.properties())
 		if !c.usesZooKeeper() {
-			c.Run("kafka.tools.StorageTool", "format", "--cluster-id="+clusterID.String(), "--config", b.file(".properties"))
+			b.format(clusterID)
 		}
 		b.launch()
 		c.Brokers = append(c.Brokers, b)
@@ -98,10 +98,24 @@ func (c *Cluster) Run(class string, args ...string) string {
 	return string(out)
 }
 
+// ACLTool returns the class that kafka-acls.sh runs.
+func (c *Cluster) ACLTool() string {
+	if isOld(c.o.Release) {
+		return "kafka.admin.AclCommand"
+	}
+	return "org.apache.kafka.tools.AclCommand"
+}
+
 func (c *Cluster) usesZooKeeper() bool { return isOld(c.o.Release) }
 
 func (c *Cluster) write(path, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *Cluster) rename(from, to string) {
+	if err := os.Rename(from, to); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -128,6 +142,33 @@ func (b *Broker) Restart() {
 	}
 	b.launch()
 	b.p.await(b.c.t, b.serves)
+}
+
+// Replace kills the only broker of a cluster without ZooKeeper, and starts an empty cluster with another id at its addresses. The result
+// brings the first one back.
+func (b *Broker) Replace() (restore func()) {
+	b.c.t.Helper()
+	b.Kill()
+	b.c.rename(b.file(""), b.file(".first"))
+	b.format(uuid.New())
+	b.Restart()
+	return func() {
+		b.Kill()
+		b.c.rename(b.file(""), b.file(".second"))
+		b.c.rename(b.file(".first"), b.file(""))
+		b.Restart()
+	}
+}
+
+// CleanAgain makes the cleaner forget how far it has come. It removes tombstones and markers only in a later pass over a log, for which it
+// would otherwise wait until there are new records.
+func (b *Broker) CleanAgain() {
+	b.c.write(b.file(".checkpoint"), "0\n0\n") // the version, and the number of entries
+	b.c.rename(b.file(".checkpoint"), filepath.Join(b.file(""), "cleaner-offset-checkpoint"))
+}
+
+func (b *Broker) format(clusterID uuid.UUID) {
+	b.c.Run("kafka.tools.StorageTool", "format", "--cluster-id="+clusterID.String(), "--config", b.file(".properties"))
 }
 
 func (b *Broker) file(suffix string) string {
