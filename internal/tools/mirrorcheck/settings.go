@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -63,10 +65,10 @@ func (c *cluster) settings(ctx context.Context, topics []string) map[string]kadm
 func (c *check) settingNotes(t *health.MirrorTopic, theirs, ours []kadm.Config) []Note {
 	var notes []Note
 	subject := "topic/" + t.Topic
-	for _, s := range theirs {
+	for _, s := range translate(theirs) {
 		i := slices.IndexFunc(ours, func(o kadm.Config) bool { return o.Key == s.Key })
 		switch {
-		case !metadata.IsCopiedSetting(s.Key) || s.Value == nil:
+		case !metadata.IsCopiedSetting(s.Key):
 		case i >= 0 && sameValue(*s.Value, ours[i].MaybeValue()):
 		case c.skipped(t.Topic, s.Key) != "":
 			notes = append(notes, note(LeftOut, subject, "the setting %s: %s", s.Key, c.skipped(t.Topic, s.Key)))
@@ -78,6 +80,21 @@ func (c *check) settingNotes(t *health.MirrorTopic, theirs, ours []kadm.Config) 
 		}
 	}
 	return notes
+}
+
+// translate returns the settings that mean the same here. Kafka 3 has other names for some, and accepts other values.
+func translate(theirs []kadm.Config) (all []kadm.Config) {
+	values, sources := map[string]string{}, map[string]kmsg.ConfigSource{}
+	for _, s := range theirs {
+		if s.Value != nil {
+			values[s.Key], sources[s.Key] = *s.Value, s.Source
+		}
+	}
+	values = reconcile.Translated(values)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		all = append(all, kadm.Config{Key: name, Value: new(values[name]), Source: sources[name]})
+	}
+	return all
 }
 
 // sameValue ignores how a number is written, and the order of a list.
