@@ -233,13 +233,13 @@ def load_jars():
         return os.path.join(home, "libs")
     folder = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), ".venv", f"kafka-{KAFKA}")
     jars = os.path.join(folder, "libs")
-    if os.path.exists(os.path.join(folder, "complete")) and os.path.exists(os.path.join(jars, f"kafka-tools-{KAFKA}.jar")):
+    if os.path.exists(os.path.join(folder, "complete")) and os.path.exists(os.path.join(jars, f"connect-mirror-{KAFKA}.jar")):
         return jars
     if not shutil.which("mvn"):
         sys.exit(f"Kafka {KAFKA} is missing: set KAFKA_HOME to an unpacked release, or install Maven, which loads it")
     os.makedirs(folder, exist_ok=True)
     wanted = [("org.apache.kafka", "kafka_2.13", KAFKA), ("org.apache.logging.log4j", "log4j-core", LOG4J), ("org.apache.logging.log4j", "log4j-slf4j-impl", LOG4J),
-              ("org.apache.logging.log4j", "log4j-1.2-api", LOG4J), ("org.apache.kafka", "kafka-tools", KAFKA)]
+              ("org.apache.logging.log4j", "log4j-1.2-api", LOG4J), ("org.apache.kafka", "kafka-tools", KAFKA), ("org.apache.kafka", "connect-mirror", KAFKA)]
     with open(os.path.join(folder, "pom.xml"), "w") as f:
         f.write('<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
                 "<groupId>chronik</groupId><artifactId>kafka</artifactId><version>1</version><dependencies>")
