@@ -112,6 +112,8 @@ func (o *operator) repair() {
 		for i, state := range t.Partitions {
 			d, h := w.part(nameOf(t, i)).leader(), state.Halt()
 			switch {
+			case d != nil && o.hangs(d):
+				o.abandon(t)
 			case h == nil && (d == nil || d.copy == nil || !d.copy.Status().Blocked):
 				continue
 			case h == nil:
@@ -129,6 +131,12 @@ func (o *operator) repair() {
 			break
 		}
 	}
+}
+
+// hangs reports whether the copy has a transaction that can never end, because the source has lost it. Only a failover gets past that (X13).
+func (o *operator) hangs(d *leadership) bool {
+	from := o.w.source.log(d.part.name)
+	return !o.w.faulty() && o.w.source.rewritten[from.name.Topic] && d.End() == from.end && len(from.open) == 0 && len(d.Open()) > 0
 }
 
 // failOver gives up the source, which is gone or merely thought to be. Often a node fails with it.
