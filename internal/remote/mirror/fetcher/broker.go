@@ -26,6 +26,7 @@ var errLeaderChanged = errors.New("the partition's leader on the source has chan
 // broker copies the partitions that one broker of a source leads.
 type broker struct {
 	m        *mirror
+	id       int32
 	client   *source.Client
 	stop     context.CancelFunc
 	assigned signal
@@ -40,7 +41,7 @@ type broker struct {
 }
 
 func startBroker(ctx context.Context, m *mirror, client *source.Client, id int32) *broker {
-	b := &broker{m: m, client: client, assigned: newSignal(), fetcher: client.NewFetcher(id)}
+	b := &broker{m: m, id: id, client: client, assigned: newSignal(), fetcher: client.NewFetcher(id)}
 	b.parts.Store(new([]*part))
 	ctx, b.stop = context.WithCancel(ctx)
 	m.f.brokers.Add(1)
@@ -105,6 +106,8 @@ func (b *broker) gather(backlog bool) (fetches []asked, lists map[int64][]asked,
 			case a.request.Kind == copier.Describe:
 				b.m.refresh.send()
 				wait = min(wait, 2*leastRefresh)
+			case p.leader != b.id:
+				// It is being handed to another broker. A follower would answer too, and one that lags would seem shorter (X7).
 			case a.request.Kind == copier.List:
 				lists[a.request.Timestamp] = append(lists[a.request.Timestamp], a)
 			case a.request.Kind == copier.Wait:

@@ -265,3 +265,21 @@ func TestBacklogTakesTurnsAndLeavesRoom(t *testing.T) {
 		t.Error("a starved partition starves the others")
 	}
 }
+
+// A broker's loop still has a partition for a moment after its copier has learned the next leader epoch.
+func TestOnlyTheSourcesLeaderIsAsked(t *testing.T) {
+	run(t, func(r *rig) {
+		r.mirror("a", true)
+		for leader := range int32(2) {
+			r.must(r.source.MoveTopicPartition("a", 0, leader))
+			r.expect(2*time.Second, "a", "0")
+			for id := range int32(2) {
+				b := &broker{id: id}
+				b.parts.Store(r.led.Load())
+				if fetches, _, _ := b.gather(true); (len(fetches) == 1) != (id == leader) {
+					r.Errorf("%d fetches from broker %d, and the leader is %d", len(fetches), id, leader)
+				}
+			}
+		}
+	}, kfake.SeedTopics(1, "a"))
+}

@@ -102,7 +102,7 @@ func (m *mirror) locate(ctx context.Context, client *source.Client) (complete bo
 				m.failing(err)
 				return
 			}
-			led[leader] = append(led[leader], p)
+			p.leader, led[leader] = leader, append(led[leader], p)
 		})
 	}
 	m.runBrokers(ctx, client, led)

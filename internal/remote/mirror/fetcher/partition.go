@@ -34,6 +34,7 @@ type part struct {
 	began    int64          // when it was created, in Unix milliseconds
 	copies   bool           // the copier runs
 	ref      source.Ref
+	leader   int32 // the source's, in the leader epoch that the copier names
 	totals   *totals
 	earlier  copier.Status // what the copiers of earlier epochs knew
 	retryAt  time.Time
