@@ -69,6 +69,7 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 		if err := w.promote(ctx, req, open, resp); err != nil {
 			return nil, err
 		}
+		resp.Warnings = append(resp.Warnings, leftBehind(w.observed().report, req.Topics)...)
 	}
 	s, err := surveyor.take(ctx)
 	if err != nil {
@@ -151,6 +152,9 @@ func (s *survey) plan(failover bool, watches map[uuid.UUID]*watch, resp *chronik
 		if w := watches[t.Mirror.MirrorID]; !seen[w] {
 			seen[w] = true
 			w.planNotes(s.at, failover, &notes)
+			if failover && endsACLsOfOthers(s.image, t, resp.Topics) {
+				notes.add("afterwards no ACLs are copied, also for the other topics of mirror %s", t.Mirror.MirrorName)
+			}
 		}
 		s.lastKnown(t, &resp.Topics[i])
 		switch {

@@ -12,5 +12,5 @@
 //
 // Files: director.go (terms of office), watch.go (the periodic work of one mirror), progress.go (what the leaders report), measure.go
 // (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
-// change.go, cut_over.go with promote.go. gauges.go has the numbers for the metrics.
+// change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
 package mirror
