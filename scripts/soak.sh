@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
-waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes packages container chart prometheus race)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes mirrors packages container chart prometheus race)
 alone=(counts hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
@@ -35,6 +35,7 @@ step_clients() { tests/clients/run.sh python java transactions groups console sa
 step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions groups apps; }
 step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
+step_mirrors() { make test-mirrors; }
 step_packages() { tests/deploy/packages/run.sh; }
 step_container() { tests/deploy/container/run.sh; }
 step_chart() { tests/deploy/chart/run.sh; }
