@@ -109,7 +109,7 @@ func TestOlderRoundsAreRefused(t *testing.T) {
 }
 
 func TestRoundsLeaveWhatWasCommittedHere(t *testing.T) {
-	r, own := mirrorRig(t), copied.Result{Own: 1, Protected: []copied.Partition{{Topic: idB}}}
+	r, own := mirrorRig(t), copied.Result{Own: 1}
 	r.wantCopy("first", aRound(1, 1, 50, 60), copied.Result{Changed: 2}, 50, 60)
 	r.commit("g", "", -1, "t", 0, 50)
 	r.reload()
@@ -247,7 +247,7 @@ func TestCopyClient(t *testing.T) {
 			t.Fatal(err)
 		}
 		mesh.calls.Store(0)
-		if got := client.Store(ctx, req); !reflect.DeepEqual(got[0], copied.Result{Own: 1, Protected: []copied.Partition{{Topic: idB, Index: 1}}}) || mesh.calls.Load() != 5 {
+		if got := client.Store(ctx, req); !reflect.DeepEqual(got[0], copied.Result{Own: 1}) || mesh.calls.Load() != 5 {
 			t.Errorf("%+v after %d calls", got[0], mesh.calls.Load())
 		}
 		if own, err := client.CommittedHere(ctx, []uuid.UUID{idB}); err != nil || !reflect.DeepEqual(own, []OwnOffsets{{"g", idB, 1}}) {

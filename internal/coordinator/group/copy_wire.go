@@ -9,7 +9,7 @@ import (
 // A call of peer.MethodCopyOffsets is its kind, the offset of the sender's metadata, and a body. Arrays and strings are Kafka's compact ones.
 //
 //	store:  mirror, term, sequence, last, [complete partition], [group, [partition, offset, metadata]]
-//	        -> [refusal, retry, error, changed, closed, own, [protected partition]]
+//	        -> [refusal, retry, error, changed, closed, own]
 //	search: copies, [partition of __consumer_offsets], [topic id] -> [group, topic id, partitions]
 const (
 	callStore  = 0
@@ -63,10 +63,6 @@ func appendCopyResults(b []byte, results []copyResult) []byte {
 		for _, n := range [...]int{x.Changed, x.Closed, x.Own} {
 			b = kbin.AppendVarint(b, int32(n))
 		}
-		b = kbin.AppendCompactArrayLen(b, len(x.Protected))
-		for _, p := range x.Protected {
-			b = appendPartition(b, p)
-		}
 	}
 	return b
 }
@@ -76,9 +72,6 @@ func readCopyResults(r *codec.Reader) (results []copyResult) {
 		var x copyResult
 		x.Refusal, x.retry, x.Error = copied.Refusal(r.Int8()), r.Bool(), r.CompactString()
 		x.Changed, x.Closed, x.Own = int(r.Varint()), int(r.Varint()), int(r.Varint())
-		for range r.Array() {
-			x.Protected = append(x.Protected, readPartition(r))
-		}
 		results = append(results, x)
 	}
 	return results

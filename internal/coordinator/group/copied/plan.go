@@ -44,9 +44,7 @@ func Plan(r *Request, g *Group, here *Here) (c Changes, result Result) {
 		case !here.Copying(o.Topic):
 			result.Closed++
 		case exists && !old.Copied, here.Pending(o.Partition):
-			if result.Own++; result.Own <= MaxListed {
-				result.Protected = append(result.Protected, o.Partition)
-			}
+			result.Own++
 		case o.Offset == Keep:
 		case !exists || old.Offset != o:
 			result.Changed++

@@ -46,9 +46,6 @@ const (
 	Unavailable         // see Result.Error; the offsets may have been stored
 )
 
-// MaxListed bounds Result.Protected.
-const MaxListed = 10
-
 // Result says what became of the offsets of one group.
 type Result struct {
 	Refusal Refusal
@@ -57,7 +54,6 @@ type Result struct {
 	Changed int
 	// Closed counts the offsets of topics that the mirror no longer copies.
 	Closed int
-	// Own counts the offsets that were left because they were committed here. Protected names the first of them.
-	Own       int
-	Protected []Partition
+	// Own counts the offsets that were left because they were committed here.
+	Own int
 }

@@ -66,7 +66,7 @@ func (m *Machine) AddGroups(groups []Group) {
 	r := m.current
 	for i := range groups {
 		from := &groups[i]
-		g := group{GroupStatus: GroupStatus{ID: from.ID, SourceMembers: from.Members}}
+		g := group{GroupStatus: GroupStatus{ID: from.ID}}
 		err := from.Err
 		if err == nil {
 			err = r.keep(&g, from, m.o.MaxBytes)

@@ -44,15 +44,13 @@ const (
 
 // GroupStatus describes a group that has offsets in the mirror's topics on the source, or that has failed.
 type GroupStatus struct {
-	ID            string
-	State         GroupState
-	Error         string // if it has Failed
-	SourceMembers bool
-	Offsets       int    // on the source
-	Behind        int    // of these: capped, or not copied because of their partition
-	BelowStart    int    // of these: below the local log start, where the source has records that this cluster lacks
-	Own           int    // of these: not copied, because the group has committed here
-	Protected     []Name // the first of Own
+	ID         string
+	State      GroupState
+	Error      string // if it has Failed
+	Offsets    int    // on the source
+	Behind     int    // of these: capped, or not copied because of their partition
+	BelowStart int    // of these: below the local log start, where the source has records that this cluster lacks
+	Own        int    // of these: not copied, because the group has committed here
 
 	digest uint64
 }

@@ -47,15 +47,11 @@ func (m *Machine) Request() *copied.Request {
 // Written takes the result for each group of Request.
 func (m *Machine) Written(results []copied.Result) {
 	r := m.current
-	names := make(map[copied.Partition]Name, len(r.partitions))
-	for i := range r.partitions {
-		names[r.partitions[i].ID()] = r.partitions[i].Name
-	}
 	var groups []GroupStatus
 	for i := range r.groups {
 		g := &r.groups[i]
 		if g.State != Failed {
-			r.judge(g, &results[0], names)
+			r.judge(g, &results[0])
 			results = results[1:]
 		}
 		if g.Offsets > 0 || g.State == Failed {
@@ -73,7 +69,7 @@ func (m *Machine) Written(results []copied.Result) {
 }
 
 // judge sets the status of a group that was sent to its coordinator.
-func (r *round) judge(g *group, result *copied.Result, names map[copied.Partition]Name) {
+func (r *round) judge(g *group, result *copied.Result) {
 	unstable := false
 	for _, o := range g.offsets {
 		switch p := &r.partitions[o.partition]; {
@@ -87,9 +83,6 @@ func (r *round) judge(g *group, result *copied.Result, names map[copied.Partitio
 	g.Behind, g.Own = g.Behind+result.Closed, result.Own
 	if result.Closed > 0 { // the log starts would pass the offsets that it has left
 		r.fail(fmt.Errorf("cannot store all offsets of group %q: its coordinator takes a topic for paused or cut over", g.ID))
-	}
-	for _, id := range result.Protected {
-		g.Protected = append(g.Protected, names[id])
 	}
 	switch {
 	case result.Refusal == copied.HasMembers:

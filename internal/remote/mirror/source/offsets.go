@@ -12,14 +12,12 @@ import (
 // Position selects an offset of a partition.
 type Position struct {
 	timestamp int64
-	isolation int8
 }
 
 // The positions that every partition has.
 var (
 	LogStart      = Position{timestamp: -2}
 	HighWatermark = Position{timestamp: -1}
-	LastStable    = Position{timestamp: -1, isolation: 1}
 )
 
 // At is the position of the first record at or after a time. Its offset is -1 if there is no such record.
@@ -132,7 +130,7 @@ func (c *Client) listOffsets(ctx context.Context, cluster Cluster, at Position, 
 
 func listOffsetsRequest(cluster Cluster, at Position, refs []Ref, some []int) kmsg.Request {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID, req.IsolationLevel = -1, at.isolation
+	req.ReplicaID = -1
 	place, asked := map[string]int{}, map[named]bool{}
 	for _, i := range some {
 		ref := refs[i]

@@ -129,7 +129,7 @@ func TestReadsEverythingAndWritesNothing(t *testing.T) {
 				t.Fatalf("%+v", cluster)
 			}
 			ref := Ref{"a", cluster.Topics[0].ID, 1}
-			for at, want := range map[Position]int64{LogStart: 0, HighWatermark: 1, LastStable: 1, At(time.Unix(1, 0)): 0, At(time.Now().Add(time.Hour)): -1} {
+			for at, want := range map[Position]int64{LogStart: 0, HighWatermark: 1, At(time.Unix(1, 0)): 0, At(time.Now().Add(time.Hour)): -1} {
 				if got := must(c.ListOffsets(ctx, at, []Ref{ref}))[0]; got != (Offset{Offset: want}) {
 					t.Errorf("%v: %+v, want %d", at, got, want)
 				}
