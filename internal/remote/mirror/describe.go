@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -115,6 +116,7 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 		if seen.shareGroups > 0 {
 			warnings.add("the positions of share groups are not copied, and the source has %d", seen.shareGroups)
 		}
+		addWaiting(rounds.Waiting, d.at.Sub(latest(w.began, rounds.Read)), &warnings)
 		addGroups(&out, &rounds.Status, allGroups, &warnings)
 		if problem := w.client().Login().Problem; problem != nil {
 			warnings.add("%v", problem)
@@ -141,6 +143,13 @@ func text(err error) string {
 		return ""
 	}
 	return source.Printable(err.Error())
+}
+
+// addWaiting names a partition that holds up the offsets of all groups (X10), once these are a minute old.
+func addWaiting(waiting []round.Name, age time.Duration, warnings *sentences) {
+	if len(waiting) > 0 && age >= time.Minute {
+		warnings.add("group offsets wait for partitions that lag or have an open transaction: %d, such as %s", len(waiting), waiting[0])
+	}
 }
 
 // addGroups adds the result of the last round (X10).
