@@ -93,8 +93,11 @@ func (s *scope) choose(all []health.Mirror) ([]health.Mirror, error) {
 		case slices.Contains(mirrorNames(all), topic):
 			return nil, cli.Usagef("%s is a mirror, not a topic", topic).WithNext("use --mirror %s, with --all if the command has it", cli.Quote(topic))
 		default:
+			if slices.ContainsFunc(all, func(m health.Mirror) bool { return m.HiddenTopics > 0 }) {
+				where += ", or this user may not describe it"
+			}
 			return nil, cli.Failf("%s is not a topic of %s%s", topic, where, didYouMean(topic, known)).
-				WithNext("chronikctl mirror status   (lists the topics that this user may describe, and what is skipped)")
+				WithNext("chronikctl mirror status   (lists the topics, and what is skipped)")
 		}
 	}
 	return slices.DeleteFunc(all, func(m health.Mirror) bool { return len(s.topics) > 0 && len(m.TopicNames(s.has)) == 0 }), nil
