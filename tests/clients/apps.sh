@@ -62,27 +62,12 @@ orders() {
 
 # old_cluster: a node of Kafka, with a topic "orders".
 old_cluster() {
-  cat >"$work/kafka.properties" <<P
-process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@127.0.0.1:$((PORT + 2))
-listeners=PLAINTEXT://$kafka,CONTROLLER://127.0.0.1:$((PORT + 2))
-controller.listener.names=CONTROLLER
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
-log.dirs=$work/kafka
-offsets.topic.replication.factor=1
-offsets.topic.num.partitions=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-group.initial.rebalance.delay.ms=0
-P
-  "${java[@]}" kafka.tools.StorageTool format -t "$(uuid)" -c "$work/kafka.properties" >"$work/format.out" 2>&1
-  start kafka kafka.Kafka "$work/kafka.properties"
+  ./kafka.sh "$work" $((PORT + 1)) $((PORT + 2)) >"$work/kafka.out" 2>"$work/kafka.err" &
+  echo $! >"$work/kafka.pid"
+  disown
   until_ok "$bin/chronikctl" -b "$kafka" topic create orders
   orders 1 400
 }
-
-uuid() { head -c 16 /dev/urandom | base64 | tr '+/' 'ab' | head -c 22; }
 
 count() { # TOTAL
   "${java[@]}" java/CountApp.java "$CHRONIK_BOOTSTRAP" words "$work/state" "$1" 2>>"$work/count.err"

@@ -40,7 +40,7 @@ func copiersOf(t *testing.T) map[string]copier {
 // If CHRONIK_COPIER_PRINTS is set, the program must print that text, which proves that its planned failure has happened.
 func copyWithProgram(command []string) copier {
 	return func(ctx context.Context, t *testing.T, x copying) {
-		args := append(command[1:len(command):len(command)], os.Getenv("CHRONIK_BOOTSTRAP"), x.input, x.output, x.group, x.id, fmt.Sprint(x.aborts))
+		args := append(command[1:len(command):len(command)], x.servers, x.input, x.output, x.group, x.id, fmt.Sprint(x.aborts))
 		want, printed := os.Getenv("CHRONIK_COPIER_PRINTS"), false
 		defer func() {
 			if want != "" && !printed {

@@ -103,7 +103,7 @@ type groupMoment struct {
 // startGroup starts a producer and two members.
 func startGroup(t *testing.T, library, kind string, m member) *workingGroup {
 	topic := createTopic(t, killedPartitions)
-	g := &workingGroup{joining: joining{kind, topic + "-group", topic}, t: t, name: library + " " + kind + " group", admin: admin(t), member: m}
+	g := &workingGroup{joining: joining{os.Getenv("CHRONIK_BOOTSTRAP"), kind, topic + "-group", topic}, t: t, name: library + " " + kind + " group", admin: admin(t), member: m}
 	if kind == shareKind {
 		setGroupConfig(t, g.group, "share.auto.offset.reset", "earliest")
 	}

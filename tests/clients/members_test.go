@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +19,7 @@ import (
 
 // The kinds of groups.
 const (
+	classicKind  = "classic"
 	consumerKind = "consumer" // KIP-848
 	shareKind    = "share"    // KIP-932
 )
@@ -26,68 +28,84 @@ const (
 const releaseEvery = 7
 
 // joining says where a member works.
-type joining struct{ kind, group, topic string }
+type joining struct{ servers, kind, group, topic string }
 
 // member works in a group until ctx ends, and then leaves it. It reports events as history_test.go describes them.
 type member func(ctx context.Context, x joining, report func(event)) error
 
-// membersOf returns franz-go and the programs in the file CHRONIK_MEMBERS, which has a name and a command on each line.
+// membersOf returns franz-go and the programs in the file CHRONIK_MEMBERS.
 func membersOf(t *testing.T) map[string]member {
 	all := map[string]member{"franz-go": workWithFranz}
-	if path := os.Getenv("CHRONIK_MEMBERS"); path != "" {
+	for name, command := range programsIn(t, "CHRONIK_MEMBERS") {
+		all[name] = workWithProgram(command)
+	}
+	return all
+}
+
+// programsIn reads the file that a variable names, if it is set. Each line has a name and a command.
+func programsIn(t *testing.T, variable string) map[string][]string {
+	all := map[string][]string{}
+	if path := os.Getenv(variable); path != "" {
 		list, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(list)) {
 			words := strings.Fields(line)
-			all[words[0]] = workWithProgram(words[1:])
+			all[words[0]] = words[1:]
 		}
 	}
 	return all
 }
 
-// workWithProgram runs COMMAND ADDRESSES KIND GROUP TOPIC. The program prints a line "MICROSECONDS WHAT NUMBER" for each event, and leaves
-// the group when its input ends.
+// workWithProgram runs COMMAND ADDRESSES KIND GROUP TOPIC.
 func workWithProgram(command []string) member {
 	return func(ctx context.Context, x joining, report func(event)) error {
-		args := append(command[1:len(command):len(command)], os.Getenv("CHRONIK_BOOTSTRAP"), x.kind, x.group, x.topic)
-		cmd := exec.CommandContext(ctx, command[0], args...)
-		var stderr strings.Builder
-		in, err := cmd.StdinPipe()
-		if err != nil {
-			return err
-		}
-		out, err := cmd.StdoutPipe()
-		if err != nil {
-			return err
-		}
-		cmd.Stderr, cmd.Cancel, cmd.WaitDelay = &stderr, in.Close, patience
-		if err := cmd.Start(); err != nil {
-			return err
-		}
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			var e event
-			var micros int64
-			if _, err := fmt.Sscan(lines.Text(), &micros, &e.what, &e.number); err != nil {
-				e.what = lines.Text() // the history reports it
-			}
-			e.at = time.UnixMicro(micros)
-			report(e)
-		}
-		if err := cmd.Wait(); ctx.Err() == nil || !cmd.ProcessState.Success() {
-			text := stderr.String()
-			return fmt.Errorf("the program has ended: %v\n%s", err, text[max(0, len(text)-4000):])
-		}
-		return nil
+		return runProgram(ctx, slices.Concat(command, []string{x.servers, x.kind, x.group, x.topic}), report)
 	}
 }
 
+// runProgram runs a command until ctx ends. The program prints a line "MICROSECONDS WHAT NUMBER" for each event, and stops in order when its
+// input ends.
+func runProgram(ctx context.Context, command []string, report func(event)) error {
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	var stderr strings.Builder
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	cmd.Stderr, cmd.Cancel, cmd.WaitDelay = &stderr, in.Close, patience
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		var e event
+		var micros int64
+		if _, err := fmt.Sscan(lines.Text(), &micros, &e.what, &e.number); err != nil {
+			e.what = lines.Text() // the history reports it
+		}
+		e.at = time.UnixMicro(micros)
+		report(e)
+	}
+	if err := cmd.Wait(); ctx.Err() == nil || !cmd.ProcessState.Success() {
+		text := stderr.String()
+		return fmt.Errorf("the program has ended: %v\n%s", err, text[max(0, len(text)-4000):])
+	}
+	return nil
+}
+
 func workWithFranz(ctx context.Context, x joining, report func(event)) error {
-	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(os.Getenv("CHRONIK_BOOTSTRAP"), ",")...), kgo.ConsumeTopics(x.topic), kgo.FetchMaxWait(500 * time.Millisecond)}
+	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(x.servers, ",")...), kgo.ConsumeTopics(x.topic), kgo.FetchMaxWait(500 * time.Millisecond)}
 	tell := func(what string, number int) { report(event{at: time.Now(), what: what, number: number}) }
 	if x.kind == shareKind {
 		return shareWithFranz(ctx, append(options, kgo.ShareGroup(x.group)), tell)
+	}
+	if x.kind == consumerKind {
+		options = append(options, kgo.ServerSideBalancer())
 	}
 	return consumeWithFranz(ctx, append(options, kgo.ConsumerGroup(x.group)), tell)
 }
@@ -109,7 +127,7 @@ func consumeWithFranz(ctx context.Context, options []kgo.Opt, tell func(string, 
 			}
 		}
 	}
-	c, err := kgo.NewClient(append(options, kgo.ServerSideBalancer(), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+	c, err := kgo.NewClient(append(options, kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(each(assigned)), kgo.OnPartitionsRevoked(each(revoked)), kgo.OnPartitionsLost(each(lost)))...)
 	if err != nil {
 		return err

@@ -4,8 +4,9 @@
 # Kafka Streams (apps), and the exactly-once modes of Flink, Connect, Streams, Spring and syslog-ng (frameworks; FRAMEWORKS=regexp selects).
 # The suite "changes" adds and removes nodes and moves replicas with topicctl and with Kafka's tools.
 # The suite "groups" has consumer groups (KIP-848) and share groups: Java, librdkafka, franz-go and Kafka's tools. GROUPS_KAFKA chooses the Java release.
+# The suite "migration" moves clients and frameworks from Kafka to three nodes with a mirror. MIGRATION is a pattern for go test -run.
 # The suite "registry" decodes the records of Confluent's serializers with chronikctl and a schema registry.
-# Usage: run.sh [1|3] [go|python|java|transactions|groups|console|kcat|sasl|registry|apps|frameworks|changes]...   (one node, and all suites without an argument)
+# Usage: run.sh [1|3] [go|python|java|transactions|groups|console|kcat|sasl|registry|apps|frameworks|changes|migration]...   (one node, and all suites without an argument)
 # On three nodes each client also works on while nodes are killed (kills.sh); KILLS=only runs nothing but that.
 # It installs what it needs: Go modules, Python virtual environments, jars by their Maven coordinates, npm packages, kcat from Debian.
 # CHRONIK_BOOTSTRAP=host:port uses a server that runs already, without kills. CHRONIK_CLIENTS_DIR keeps the downloads (default
@@ -34,7 +35,7 @@ nodes=1
 case "${1:-}" in 1|3) nodes=$1; shift ;; esac
 suites=("$@")
 [ $# -gt 0 ] || suites=(go python java transactions groups console kcat sasl registry)
-[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes)
+[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes migration)
 failed=()
 
 end() {
@@ -249,14 +250,19 @@ syslog_ng() {
   touch "$1/complete"
 }
 
+flink_jars() {
+  flink_libs=$work/libs-flink-$flink-$flink_connector
+  dependencies "$flink_libs" org.apache.flink:flink-{clients,streaming-java,connector-base}:"$flink" \
+    org.apache.flink:flink-connector-kafka:"$flink_connector" org.slf4j:slf4j-simple:1.7.36
+}
+
 # Frameworks that manage transactions themselves. Each is a program as in suite_transactions. They are large, so they run one at a time.
 suite_frameworks() {
   [ -n "${CHRONIK_NODES:-}" ] || { echo 'frameworks: only on three nodes'; return 1; }
-  local classes=$work/frameworks flink_libs=$work/libs-flink-$flink-$flink_connector spring_libs=$work/libs-spring-$spring name code=0
+  local classes=$work/frameworks spring_libs=$work/libs-spring-$spring name code=0
   local java="java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir=$CHRONIK_NODES -Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
   apps_jars
-  dependencies "$flink_libs" org.apache.flink:flink-{clients,streaming-java,connector-base}:"$flink" \
-    org.apache.flink:flink-connector-kafka:"$flink_connector" org.slf4j:slf4j-simple:1.7.36
+  flink_jars
   dependencies "$spring_libs" org.springframework.kafka:spring-kafka:"$spring" org.slf4j:slf4j-simple:2.0.17
   syslog_ng "$work/syslog-ng"
   javac -J-XX:TieredStopAtLevel=1 -proc:none -d "$classes" -cp "$CHRONIK_LIBS/*:$flink_libs/*:$spring_libs/*" frameworks/*.java
@@ -284,6 +290,30 @@ suite_changes() {
   jars
   CGO_ENABLED=0 go build -C topicctl -o "$work/topicctl" github.com/segmentio/topicctl/cmd/topicctl
   CHRONIK_LIBS=$libs TOPICCTL=$work/topicctl PORT=${PORT:-29600} ./changes.sh
+}
+
+# Clients work on Kafka, and continue here after a mirror's cut-over. Each test starts a node of Kafka (kafka.sh).
+suite_migration() {
+  [ -n "${CHRONIK_NODES:-}" ] || { echo 'migration: only on three nodes'; return 1; }
+  local classes=$work/migration client java
+  apps_jars
+  flink_jars
+  environment newest
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -d "$classes" -cp "$CHRONIK_LIBS/*:$flink_libs/*" java/{Member,Copier}.java migration/*.java
+  java="java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Djava.io.tmpdir=$CHRONIK_NODES -Dorg.slf4j.simpleLogger.defaultLogLevel=error"
+  java+=" -Dlog4j2.configurationFile=$CHRONIK_LIBS/log4j2.properties -cp $classes"
+  client=$java:$(printf %s: "$CHRONIK_LIBS"/{kafka-clients,lz4-java,slf4j-api}-*.jar)
+  printf '%s\n' "java $client Member" "librdkafka $work/python-newest/bin/python python/member.py" >"$classes/members"
+  echo "java $client Copier" >"$classes/copiers"
+  cat >"$classes/applications" <<END
+seeker $client Seeker
+streams $java:$CHRONIK_LIBS/* StreamsCounter
+connect $java:$CHRONIK_LIBS/* ConnectFiles
+flink $java:$flink_libs/* FlinkSavepoint
+END
+  # Without CHRONIK_NODES no node is killed, so a copier must not end.
+  CHRONIK_NODES='' CHRONIK_MEMBERS=$classes/members CHRONIK_COPIERS=$classes/copiers CHRONIK_APPLICATIONS=$classes/applications \
+    go test -count=1 -parallel 12 -timeout 20m -v -run "${MIGRATION:-TestMigration}" .
 }
 
 if [ -z "${CHRONIK_BOOTSTRAP:-}" ]; then

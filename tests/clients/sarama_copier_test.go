@@ -5,7 +5,6 @@ package clients
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -27,7 +26,7 @@ func copyWithSarama(ctx context.Context, t *testing.T, x copying) {
 
 // saramaSession copies until ctx ends, or until an error after which the library wants a new producer.
 func saramaSession(ctx context.Context, x copying) error {
-	servers := strings.Split(os.Getenv("CHRONIK_BOOTSTRAP"), ",")
+	servers := strings.Split(x.servers, ",")
 	c := sarama.NewConfig()
 	c.Version = sarama.MaxVersion
 	c.Producer.Return.Successes, c.Producer.Idempotent, c.Producer.RequiredAcks, c.Net.MaxOpenRequests = true, true, sarama.WaitForAll, 1

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 // copying is a job that copies the records of one topic to another, each exactly once: it reads as a member of a group, and writes the records and its
 // offsets in the same transaction.
 type copying struct {
+	servers              string // separated by commas
 	input, output, group string
 	id                   string // transactional id
 	aborts               int    // it aborts one of so many transactions, and reads those records again
@@ -84,13 +86,13 @@ func TestNodesKilledInTransactions(t *testing.T) {
 // copyExactlyOnce calls work when records are being copied, and checks all that it has written.
 func copyExactlyOnce(t *testing.T, c copier, work func(write func())) {
 	input, output := createTopic(t, 3), createTopic(t, 3)
-	x := copying{input: input, output: output, group: input + "-group", aborts: 5, roll: dice(t)}
+	x := copying{servers: os.Getenv("CHRONIK_BOOTSTRAP"), input: input, output: output, group: input + "-group", aborts: 5, roll: dice(t)}
 	p := newFranzProducer(t, bootstrap(t), producerOptions{codec: "none", idempotent: true})
 	defer p.close()
 	w := &writer{p: p, topic: input}
-	writeAborted(t, input)
+	writeAborted(t, bootstrap(t), input)
 	w.batch(t)
-	writeAborted(t, input)
+	writeAborted(t, bootstrap(t), input)
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	var running sync.WaitGroup
@@ -120,9 +122,9 @@ func copyExactlyOnce(t *testing.T, c copier, work func(write func())) {
 }
 
 // writeAborted writes what nobody may copy.
-func writeAborted(t *testing.T, topic string) {
+func writeAborted(t *testing.T, servers []string, topic string) {
 	t.Helper()
-	c, err := kgo.NewClient(kgo.SeedBrokers(bootstrap(t)...), kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic+"-aborted"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	c, err := kgo.NewClient(kgo.SeedBrokers(servers...), kgo.DefaultProduceTopic(topic), kgo.TransactionalID(topic+"-aborted"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +197,7 @@ func copyWithFranz(ctx context.Context, t *testing.T, x copying) {
 
 // franzSession copies until ctx ends or End fails, after which the session cannot be used.
 func franzSession(ctx context.Context, t *testing.T, x copying) {
-	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(bootstrap(t)...), kgo.TransactionalID(x.id), kgo.ConsumerGroup(x.group), kgo.ConsumeTopics(x.input),
+	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(strings.Split(x.servers, ",")...), kgo.TransactionalID(x.id), kgo.ConsumerGroup(x.group), kgo.ConsumeTopics(x.input),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RequireStableFetchOffsets(), kgo.DefaultProduceTopic(x.output), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		t.Error(err)
@@ -236,8 +238,7 @@ func copyWithConfluent(ctx context.Context, t *testing.T, x copying) {
 
 // copySession copies until ctx ends, or until an error after which the library wants a new producer or the consumer's position is lost.
 func copySession(ctx context.Context, t *testing.T, x copying) (err error) {
-	servers := os.Getenv("CHRONIK_BOOTSTRAP")
-	p, err := kafka.NewProducer(&kafka.ConfigMap{"bootstrap.servers": servers, "transactional.id": x.id, "linger.ms": 1})
+	p, err := kafka.NewProducer(&kafka.ConfigMap{"bootstrap.servers": x.servers, "transactional.id": x.id, "linger.ms": 1})
 	if err != nil {
 		return err
 	}
@@ -246,7 +247,7 @@ func copySession(ctx context.Context, t *testing.T, x copying) (err error) {
 			p.Close()
 		}
 	}()
-	c, err := kafka.NewConsumer(&kafka.ConfigMap{"bootstrap.servers": servers, "group.id": x.group, "auto.offset.reset": "earliest", "enable.auto.commit": false,
+	c, err := kafka.NewConsumer(&kafka.ConfigMap{"bootstrap.servers": x.servers, "group.id": x.group, "auto.offset.reset": "earliest", "enable.auto.commit": false,
 		"isolation.level": "read_committed"})
 	if err != nil {
 		return err

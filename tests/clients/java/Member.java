@@ -42,8 +42,8 @@ public class Member {
         }
     }
 
-    static void consume(String servers, String group, String topic) {
-        try (var consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", servers, "group.id", group, "group.protocol", "consumer",
+    static void consume(String servers, String protocol, String group, String topic) {
+        try (var consumer = new KafkaConsumer<>(Map.of("bootstrap.servers", servers, "group.id", group, "group.protocol", protocol,
                 "auto.offset.reset", "earliest", "enable.auto.commit", "false"), new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(topic), new Listener());
             while (!stop) {
@@ -81,7 +81,8 @@ public class Member {
         }
     }
 
-    public static void main(String[] args) {
+    /** Sets stop when the input ends. */
+    static void watchInput() {
         Thread input = new Thread(() -> {
             try {
                 System.in.readAllBytes();
@@ -92,10 +93,14 @@ public class Member {
         });
         input.setDaemon(true);
         input.start();
+    }
+
+    public static void main(String[] args) {
+        watchInput();
         if (args[1].equals("share")) {
             share(args[0], args[2], args[3]);
         } else {
-            consume(args[0], args[2], args[3]);
+            consume(args[0], args[1], args[2], args[3]);
         }
     }
 }

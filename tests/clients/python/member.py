@@ -38,9 +38,9 @@ def number_of(message: Message) -> int:
     return int(message.value() or b"-1")
 
 
-def consume(servers: str, group: str, topic: str, running: Callable[[], bool]) -> None:
+def consume(protocol: str, servers: str, group: str, topic: str, running: Callable[[], bool]) -> None:
     # It commits what it has polled, in the background and before it gives up a partition.
-    consumer = Consumer({"bootstrap.servers": servers, "group.id": group, "group.protocol": "consumer", "auto.offset.reset": "earliest", "auto.commit.interval.ms": 200})
+    consumer = Consumer({"bootstrap.servers": servers, "group.id": group, "group.protocol": protocol, "auto.offset.reset": "earliest", "auto.commit.interval.ms": 200})
     consumer.subscribe([topic], on_assign=each("assigned"), on_revoke=each("revoked"), on_lost=each("lost"))
     while running():
         message = consumer.poll(POLL_SECONDS)
@@ -73,7 +73,10 @@ def share(servers: str, group: str, topic: str, running: Callable[[], bool]) -> 
 def main(servers: str, kind: str, group: str, topic: str) -> None:
     reader = threading.Thread(target=sys.stdin.read, daemon=True)
     reader.start()
-    {"consumer": consume, "share": share}[kind](servers, group, topic, reader.is_alive)
+    if kind == "share":
+        share(servers, group, topic, reader.is_alive)
+    else:
+        consume(kind, servers, group, topic, reader.is_alive)
 
 
 main(*sys.argv[1:])
