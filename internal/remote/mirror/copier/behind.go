@@ -68,8 +68,9 @@ func (c *Copier) fetching(end, sentMs int64) {
 }
 
 // mayMiss reports whether copying continues although records are missing from an offset on. Otherwise it halts (X8).
+// The local cleanup policy does not matter: the source's may have changed during a pause or an outage.
 func (c *Copier) mayMiss(offset, nowMs int64) bool {
-	if !c.cfg.Compacted || nowMs-c.status.SinceMs <= c.cfg.DeleteRetentionMs {
+	if nowMs-c.status.SinceMs <= c.cfg.DeleteRetentionMs {
 		return true
 	}
 	open := c.log.Open()

@@ -266,7 +266,7 @@ func TestBatchesThatCannotBeCopied(t *testing.T) {
 func TestCompactedWhileBehind(t *testing.T) {
 	begin := func(first []byte) *rig {
 		r := newRig(t, first)
-		r.cfg.Compacted = true // and the topic is older than delete.retention.ms
+		r.cfg.Compacted, r.cfg.SinceMs = true, 0 // the topic is older than delete.retention.ms
 		r.elect()
 		r.run()
 		r.cfg.SinceMs = r.Status().SinceMs
@@ -298,6 +298,14 @@ func TestCompactedWhileBehind(t *testing.T) {
 	r.has(inTransaction(0, "a", 7), commit(1, 7), inTransaction(2, "b", 7), commit(4, 7)) // the source still has that transaction's marker
 	r.elect()
 	r.expect("0a 1commit7 2b 4commit7 [0,5)", "")
+}
+
+func TestSourceBecameCompactedWhileBehind(t *testing.T) {
+	r := newRig(t, data(0, "a"))
+	r.run()
+	r.now += r.cfg.DeleteRetentionMs + 1
+	r.gets(data(4, "b"))
+	r.expect("0a [0,1)", metadata.HaltTombstones)
 }
 
 func TestBehindCountsOnlyCommittedEnds(t *testing.T) {

@@ -177,7 +177,7 @@ type rig struct {
 
 func newRig(t *testing.T, batches ...[]byte) *rig {
 	r := &rig{T: t, log: &fakeLog{room: -1}, now: 1_000_000, maxBytes: 1 << 20, source: Source{ClusterID: "a", TopicID: uuid.UUID{1}},
-		cfg: Config{ClusterID: "a", TopicID: uuid.UUID{1}, FirstCopy: true, MaxBatchBytes: 1000, DeleteRetentionMs: 10_000}}
+		cfg: Config{ClusterID: "a", TopicID: uuid.UUID{1}, FirstCopy: true, SinceMs: 1_000_000, MaxBatchBytes: 1000, DeleteRetentionMs: 10_000}}
 	r.has(batches...)
 	r.elect()
 	return r
