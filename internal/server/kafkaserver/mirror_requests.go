@@ -46,3 +46,9 @@ func (s *Server) CreateOffsetsTopic(ctx context.Context) error {
 
 // EnforcesACLs reports whether there is an authorizer that does more than log its decisions.
 func (s *Server) EnforcesACLs() bool { return enforces(s.authorizerAt(s.image())) }
+
+// OpenWithoutACL reports whether this node has an authorizer that allows what no ACL mentions.
+func (s *Server) OpenWithoutACL() bool {
+	a := s.authorizerAt(s.image())
+	return a != nil && a.OpenWithoutACL
+}

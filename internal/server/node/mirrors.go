@@ -37,7 +37,8 @@ func (n *Node) buildMirrors() {
 	m.fetcher = fetcher.New(fetcher.Options{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Mesh: n.mesh, Controller: n.client,
 		Sources: m.sources, MemoryBytes: int(fetcher.DefaultMemoryBytes * n.memory.Share), Logger: n.logger})
 	checker := preflight.New(preflight.Options{NodeID: n.id.NodeID, Image: n.meta.Image, Mesh: n.mesh, Sources: m.sources, Usage: n.broker.Usage,
-		MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }})
+		MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
+		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }})
 	m.director = mirror.New(mirror.Options{Controller: n.controller, Sources: m.sources, Preflight: checker, Leaders: m.fetcher, Offsets: m.offsets,
 		Speedup: n.mirrorSpeedup(), Logger: n.logger})
 	n.meta.Subscribe(m.director.Apply)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
@@ -35,6 +36,8 @@ func (k *check) checkAccess(ctx context.Context, listing source.Cluster) reconci
 	}
 	if len(acls) > 0 && !k.o.EnforcesACLs() {
 		k.warnings.add("the source has ACLs, but this cluster enforces none: every client here can read the copy; see chronikctl cluster security enable --help")
+	} else if authorizer && k.o.OpenWithoutACL() {
+		k.warnings.add("%s is set here: every client can read copied topics that have no ACL, which the source may keep closed", config.AllowWithoutACL)
 	}
 	k.findUsers(ctx, copied)
 	return report

@@ -41,6 +41,8 @@ type Options struct {
 	MaxBatchBytes int
 	// EnforcesACLs reports whether this cluster has an authorizer that does more than audit.
 	EnforcesACLs func() bool
+	// OpenWithoutACL reports whether that authorizer lets everyone use a resource to which no ACL applies.
+	OpenWithoutACL func() bool
 	// Timeout bounds a check. Default: 40 s.
 	Timeout time.Duration
 }

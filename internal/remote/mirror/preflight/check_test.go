@@ -167,4 +167,8 @@ func TestACLsThatReachTopicsHere(t *testing.T) {
 		r.login(node+1, fake.ListenAddrs()[0], "admin")
 	}
 	wantSentences(t, r.check(metadata.Mirror{ACLs: true}).Warnings, "topics that are here already: payroll;", "another topic with this name", "enforces none")
+
+	yes := func() bool { return true }
+	r.checkers[0].o.EnforcesACLs, r.checkers[0].o.OpenWithoutACL = yes, yes
+	wantSentences(t, r.check(metadata.Mirror{}).Warnings, "every client can read copied topics that have no ACL")
 }

@@ -79,7 +79,7 @@ func newRig(t *testing.T) *rig {
 		r.dirs[i] = t.TempDir()
 		r.checkers[i] = New(Options{NodeID: i + 1, Image: log.Image, Mesh: r, Sources: source.NewPool(source.Options{Dir: r.dirs[i]}),
 			Usage:         func(context.Context, int32) (controller.Usage, error) { return r.disk, nil },
-			MaxBatchBytes: 100_000, EnforcesACLs: func() bool { return false }})
+			MaxBatchBytes: 100_000, EnforcesACLs: func() bool { return false }, OpenWithoutACL: func() bool { return false }})
 	}
 	return r
 }
