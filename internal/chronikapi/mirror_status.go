@@ -27,6 +27,9 @@ const (
 	MirrorGroupCommitted = "committed here" // not overwritten
 )
 
+// HiddenPattern replaces the patterns of a mirror for a client that may not describe all topics and groups.
+const HiddenPattern = "(hidden)"
+
 // MirrorStatus describes a mirror. Numbers that are unknown are None. Texts can come from the source.
 type MirrorStatus struct {
 	Name string

@@ -149,5 +149,5 @@ func hiddenPatterns(patterns []string) []string {
 	if len(patterns) == 0 {
 		return nil
 	}
-	return []string{"(hidden)"}
+	return []string{chronikapi.HiddenPattern}
 }

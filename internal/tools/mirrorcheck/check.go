@@ -21,9 +21,6 @@ import (
 // workers is how many partitions are compared at once.
 const workers = 4
 
-// hiddenPattern replaces the patterns of a mirror for a user who may not describe all topics and groups.
-const hiddenPattern = "(hidden)"
-
 // Options say what to compare.
 type Options struct {
 	Source, Here *metaclient.Client
@@ -63,7 +60,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 			return nil, metaclient.Explain("list the topics "+side(s).String(), err)
 		}
 	}
-	if slices.Contains(o.Mirror.GroupPatterns, hiddenPattern) || o.Whole && slices.Contains(o.Mirror.TopicPatterns, hiddenPattern) {
+	if slices.Contains(o.Mirror.GroupPatterns, chronikapi.HiddenPattern) || o.Whole && slices.Contains(o.Mirror.TopicPatterns, chronikapi.HiddenPattern) {
 		c.report.add(unread("mirror/"+o.Mirror.Name, &cli.Error{Code: cli.ExitDenied, What: "this user may not see which topics and groups it selects"}))
 	}
 	c.matchTopics()
