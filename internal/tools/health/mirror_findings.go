@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -47,7 +48,7 @@ func (h *MirrorHalt) Describe() string {
 }
 
 func (m *Mirror) halted() Finding {
-	count, first, topic := int(m.HiddenHalted), "", ""
+	count, first, next := int(m.HiddenHalted), "", ""
 	for i := range m.Topics {
 		t := &m.Topics[i]
 		if t.State != chronikapi.MirrorHalted {
@@ -55,7 +56,7 @@ func (m *Mirror) halted() Finding {
 		}
 		count += int(t.Halted)
 		if at := slices.IndexFunc(t.Partitions, func(p MirrorPartition) bool { return p.Halt != nil }); at >= 0 && first == "" {
-			topic, first = t.Topic, fmt.Sprintf("%s-%d, %s", t.Topic, t.Partitions[at].Partition, t.Partitions[at].Halt.Describe())
+			next, first = t.Partitions[at].Halt.next(t.Topic), fmt.Sprintf("%s-%d, %s", t.Topic, t.Partitions[at].Partition, t.Partitions[at].Halt.Describe())
 		}
 	}
 	switch {
@@ -65,8 +66,16 @@ func (m *Mirror) halted() Finding {
 		return Finding{Code: MirrorHalted, Text: "copying has halted in " + Plural(count, "partition") + " that this user may not describe",
 			Next: "chronikctl mirror status   (as a super user)"}
 	}
-	return Finding{Code: MirrorHalted, Text: fmt.Sprintf("copying has halted in %s (%s)", Plural(count, "partition"), first),
-		Next: fmt.Sprintf("%s   (checks again)\n%s   (copies the topic from the beginning)", cli.Ctl("mirror resume", topic), cli.Ctl("mirror recopy", topic))}
+	return Finding{Code: MirrorHalted, Text: fmt.Sprintf("copying has halted in %s (%s)", Plural(count, "partition"), first), Next: next}
+}
+
+// next returns the ways out of a halt. If the source's topic is gone, the copy may be the last one, and recopy would put it in the trash.
+func (h *MirrorHalt) next(topic string) string {
+	resume := cli.Ctl("mirror resume", topic).String() + "   (checks again)\n"
+	if code := metadata.HaltCode(h.Code); code == metadata.HaltMissing || code == metadata.HaltOtherCluster {
+		return resume + cli.Ctl("mirror failover", topic).With("--dry-run").String() + "   (if the source's topic is gone for good)"
+	}
+	return resume + cli.Ctl("mirror recopy", topic).String() + "   (copies the topic from the beginning)"
 }
 
 func (m *Mirror) stuck(now time.Time) Finding {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -88,6 +89,7 @@ func notes(m *health.Mirror, all bool) []string {
 		{"Group offsets do not wait for: ", listed(m.TopicNames(func(t *health.MirrorTopic) bool { return t.Ignored > 0 }))},
 		{"Records were deleted on the source before they were copied: ", listed(m.TopicNames(func(t *health.MirrorTopic) bool { return t.SkippedOffsets > 0 }))},
 		{"ACLs differ: ", m.ACLDifferences},
+		{"Trying again: ", recentErrors(m)},
 		{"▲ ", m.Warnings},
 	} {
 		if n := len(kind.items) - mostListed; n > 0 && !all {
@@ -96,6 +98,17 @@ func notes(m *health.Mirror, all bool) []string {
 		text = append(text, prefixed(kind.label, kind.items)...)
 	}
 	return text
+}
+
+// recentErrors returns the errors of rounds and of settings that have not lasted long enough to be findings.
+func recentErrors(m *health.Mirror) []string {
+	if m.Source == chronikapi.SourceUnreachable {
+		return nil
+	}
+	findings := m.Findings(time.Time{})
+	return slices.DeleteFunc(slices.Compact([]string{m.RoundError, m.SettingsError}), func(text string) bool {
+		return text == "" || slices.ContainsFunc(findings, func(f health.Finding) bool { return strings.Contains(f.Text, text) })
+	})
 }
 
 func listed(names []string) []string {
