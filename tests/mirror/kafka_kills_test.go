@@ -111,12 +111,12 @@ func (v *victims) delay(by time.Duration) {
 }
 
 // killWhileClosing kills nodes after step 1 of a topic's cut-over, and before step 3 is done for all its partitions. Both steps raise the
-// leader epochs (X14), and a slow network keeps them apart.
-func (v *victims) killWhileClosing(topic, command string, nodes ...*testcluster.Server) {
+// leader epochs (X14), and a slow network keeps them apart. It returns false if the cut-over had ended before it was seen.
+func (v *victims) killWhileClosing(topic, command string, nodes ...*testcluster.Server) (inTime bool) {
 	v.t.Helper()
 	before := v.settle(topic)
 	controller := v.client(kgo.SeedBrokers(v.currentController().Kafka)).SeedBrokers()[0]
-	v.delay(50 * time.Millisecond)
+	v.delay(80 * time.Millisecond)
 	wait := v.start(command)
 	for ctx, closing := v.ctx(), false; !closing; time.Sleep(2 * time.Millisecond) {
 		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
@@ -128,12 +128,13 @@ func (v *victims) killWhileClosing(topic, command string, nodes ...*testcluster.
 		for _, p := range resp.Topics[0].Partitions {
 			steps = append(steps, p.LeaderEpoch-before[p.Partition].LeaderEpoch)
 		}
-		closing = slices.Min(steps) == 1
+		closing, inTime = slices.Min(steps) >= 1, slices.Min(steps) == 1
 	}
 	v.kill(nodes...)
 	o := wait()
 	v.t.Logf("$ chronikctl %s\n%s", command, o.text())
 	v.check("the exit code", differ(o.code, 0))
+	return inTime
 }
 
 // killLeader kills a broker that leads a partition of a topic, and starts it again when others have taken over.
@@ -232,7 +233,7 @@ func (v *victims) watchRounds(topic string) (stop func()) {
 func testKills(t *testing.T, k *realkafka.Cluster, old *side) {
 	const topic, partitions = "orders", 6
 	next := startVictims(t)
-	cuts := []string{"cut-leader", "cut-controller", "cut-all"}
+	cuts := []string{"cut-1", "cut-2", "cut-3", "cut-4", "cut-5", "cut-6"}
 	for _, cut := range cuts {
 		old.createReady(cut, 3)
 		old.transact(kgo.TryAbort, cut, 0, "aborted")
@@ -298,9 +299,21 @@ func testKills(t *testing.T, k *realkafka.Cluster, old *side) {
 	next.check("offsets", next.hasOffsets(old, "load"))
 	next.check("records", firstDifference(next.mustContents(topic), old.mustContents(topic)))
 
-	next.killWhileClosing(cuts[0], "mirror promote "+cuts[0], next.otherLeader(cuts[0]))
-	next.killWhileClosing(cuts[1], "mirror promote "+cuts[1], next.currentController())
-	next.killWhileClosing(cuts[2], "mirror promote "+cuts[2], next.nodes...)
+	pending := []func(cut string) []*testcluster.Server{
+		func(cut string) []*testcluster.Server { return []*testcluster.Server{next.otherLeader(cut)} },
+		func(string) []*testcluster.Server { return []*testcluster.Server{next.currentController()} },
+		func(string) []*testcluster.Server { return next.nodes },
+	}
+	for _, cut := range cuts { // a kill that comes too late is repeated with the next topic
+		if len(pending) == 0 {
+			next.ctl("mirror promote " + cut)
+		} else if next.killWhileClosing(cut, "mirror promote "+cut, pending[0](cut)...) {
+			pending = pending[1:]
+		} else {
+			t.Log("the kill came after the cut-over of", cut)
+		}
+	}
+	next.check("kills that never came in time", differ(len(pending), 0))
 	next.awaitCopy(old, cuts...)
 	next.ctl("mirror verify", "Equal")
 	for _, cut := range cuts {

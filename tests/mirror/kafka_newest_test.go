@@ -263,7 +263,7 @@ func testFailover(t *testing.T, k *realkafka.Cluster, old *side) {
 	next.exits(1, "mirror promote standby", "cannot connect")
 	next.ctl("mirror failover --all --dry-run", "3 transactions will be aborted")
 
-	next.killWhileClosing("standby", "mirror failover --all --yes", next.nodes...)
+	next.check("the kill came in time", differ(next.killWhileClosing("standby", "mirror failover --all --yes", next.nodes...), true))
 	next.awaitState("standby", chronikapi.MirrorFailedOver)
 	for p := range int32(3) {
 		next.transact(kgo.TryCommit, "standby", p, "c")

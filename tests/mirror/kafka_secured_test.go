@@ -89,6 +89,16 @@ func (s *secured) login(name, properties string) string {
 	return path
 }
 
+// accepted waits until a login passes the check. A broker that has just started may be too slow for its first TLS handshake.
+func (s *secured) accepted(properties string) {
+	s.Helper()
+	s.login("old", properties)
+	s.next.eventually("the check", func() error {
+		o := s.next.start("mirror create --name old --dry-run")()
+		return errors.Join(differ(o.code, 0), contains(o.text(), "1 topic"))
+	})
+}
+
 // refused checks that `create` fails with a login, says why, and changes nothing. It returns the output.
 func (s *secured) refused(properties string, phrases ...string) string {
 	s.Helper()
@@ -188,6 +198,7 @@ func TestKafkaPasswords(t *testing.T) {
 	for _, right := range needed {
 		old.grant(right)
 	}
+	s.accepted(good)
 	output := s.refused(trust(s.authority)+scramLogin("mirror", wrongPassword), "refused the login", "old.properties")
 	output += s.refused(trust(s.stranger)+scramLogin("mirror", password), "authority")
 	output += s.refused(strings.Replace(good, "SHA-512", "SHA-256", 1), "sasl.mechanism")
@@ -248,6 +259,7 @@ func TestKafkaCertificates(t *testing.T) {
 	for _, right := range rights("User:CN=mirror") {
 		old.grant(right)
 	}
+	s.accepted(protocol + s.keyPair(s.authority, "mirror"))
 	output := s.refused(protocol, "certificate")
 	output += s.refused(protocol+s.keyPair(s.stranger, "mirror"), "trusts")
 	s.copies(protocol + s.keyPair(s.authority, "mirror"))
