@@ -44,7 +44,8 @@ func startKafka(t *testing.T) *kafkaNode {
 	})
 	a := connectTo(t, k.address, franz).admin
 	for ctx := within(t, 3*patience); ; {
-		if brokers, err := a.ListBrokers(ctx); err == nil && len(brokers) == 1 {
+		// This also starts the group coordinator. While it loads, no mirror can be created.
+		if _, err := a.FetchOffsets(ctx, "nobody"); err == nil {
 			return k
 		}
 		select {
