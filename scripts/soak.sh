@@ -35,6 +35,7 @@ step_clients() { tests/clients/run.sh python java transactions groups console sa
 step_clients_killed() { KILLS=only tests/clients/run.sh 3 go python transactions groups apps; }
 step_frameworks() { tests/clients/run.sh 3 frameworks; }
 step_changes() { tests/clients/run.sh 3 changes; }
+step_migration() { tests/clients/run.sh 3 migration; }
 step_mirrors() { make test-mirrors; }
 step_packages() { tests/deploy/packages/run.sh; }
 step_container() { tests/deploy/container/run.sh; }
