@@ -49,7 +49,7 @@ func startBroker(ctx context.Context, m *mirror, client *source.Client, id int32
 		defer m.f.brokers.Add(-1)
 		defer b.fetcher.Close()
 		for ctx.Err() == nil {
-			b.step(ctx)
+			m.f.garbage.add(b.step(ctx))
 		}
 	})
 	return b
@@ -60,8 +60,8 @@ func (b *broker) assign(parts []*part) {
 	b.assigned.send()
 }
 
-// step sends the requests that the copiers have, or waits for some.
-func (b *broker) step(ctx context.Context) {
+// step sends the requests that the copiers have, or waits for some. It returns how many bytes of records it has received.
+func (b *broker) step(ctx context.Context) int {
 	fetches, lists, wait := b.gather(b.backlogMayContinue(ctx))
 	for timestamp, some := range lists {
 		b.list(ctx, timestamp, some)
@@ -69,7 +69,7 @@ func (b *broker) step(ctx context.Context) {
 	}
 	if len(fetches) == 0 {
 		b.assigned.wait(ctx, wait)
-		return
+		return 0
 	}
 	responseBytes := min(max(b.m.f.o.MemoryBytes/int(b.m.f.brokers.Load()), leastResponseBytes), mostResponseBytes)
 	chosen, partitions := b.planner.plan(fetches, responseBytes)
@@ -80,7 +80,7 @@ func (b *broker) step(ctx context.Context) {
 	res, err := b.fetcher.Fetch(ctx, source.FetchRequest{MaxWait: wait, MaxBytes: int32(responseBytes), Partitions: partitions})
 	if err != nil {
 		b.failed(ctx, fetches, withLogin(b.client, err))
-		return
+		return 0
 	}
 	if b.pause = 0; res.Reconnected {
 		b.connection = b.m.f.connections.Add(1)
@@ -89,6 +89,7 @@ func (b *broker) step(ctx context.Context) {
 	if res.Bytes < min(responseBytes, partitionBytes)/2 {
 		sleep(ctx, min(max(lingerLeast, time.Duration(len(chosen))*lingerEach), maxWait)-time.Since(sent))
 	}
+	return res.Bytes
 }
 
 // gather returns the copiers' fetches, their lists by timestamp, and how long it takes until another one may have a request.

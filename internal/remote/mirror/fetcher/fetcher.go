@@ -60,6 +60,7 @@ type Fetcher struct {
 	led         atomic.Pointer[[]*part] // sorted by id; written by Run
 	brokers     atomic.Int64            // running loops, which share the memory
 	connections atomic.Uint64           // numbers the connections to all sources
+	garbage     garbage
 
 	mu     sync.Mutex
 	totals map[uuid.UUID]*totals // by mirror
