@@ -254,13 +254,16 @@ class Run:
     def follow(self) -> None:
         """Measures the steady state, while the source gets records with keys at a fixed rate."""
         with self.arrivals() as seen:
+            time.sleep(1)  # for the consumer
+            os.sync()  # what the copy has left to write
             began, cpu = time.time(), self.cpu()
             clusters.Tools(self.a.bin, self.source).bench("--topic", self.topic, "--rate", str(self.a.rate), "--keyed", "--warmup", "0s",
                                                           "--duration", f"{WARMUP_SECONDS + self.a.seconds}s", *RECORDS)
             self.figures["steadyPercent"] = 100 * (self.cpu() - cpu) / (time.time() - began)
             self.await_records(sum(self.source_ends().values()))
             time.sleep(0.5)  # for the consumer
-        delays = [arrived - written for written, arrived in seen if written >= (began + WARMUP_SECONDS) * 1000]
+        first = min(seen, default=(0, 0))[0]
+        delays = [arrived - written for written, arrived in seen if written >= first + WARMUP_SECONDS * 1000]
         if len(delays) < 0.8 * self.a.rate * self.a.seconds:
             sys.exit(f"only {len(delays):,} records arrived in the steady state: lower --rate")
         percentiles = statistics.quantiles(delays, n=100, method="inclusive")
