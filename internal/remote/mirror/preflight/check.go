@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -100,8 +101,8 @@ func (k *check) validate(ctx context.Context) error {
 
 // refusal makes a refusal of the controller an obstacle, and returns other errors.
 func (k *check) refusal(err error) error {
-	if _, refused := errors.AsType[*controller.Refusal](err); refused {
-		k.obstacles.add("%v", err)
+	if r, refused := errors.AsType[*controller.Refusal](err); refused {
+		k.obstacles.add("%s", r.Message)
 		return nil
 	}
 	return err
@@ -128,6 +129,11 @@ func (k *check) run(ctx context.Context) error {
 	if m.SourceClusterID, spec.ClusterID = listing.ID, listing.ID; listing.ID == k.im.Cluster().ID {
 		return nil // validate names it
 	}
+	if same := k.im.Mirror(m.Name); same != nil && same.SourceClusterID == listing.ID {
+		k.obstacles.add("mirror %s already exists, and copies this source; for other topics, create a second mirror with --name and --topics", m.Name)
+		m.Bootstrap = nil
+		return nil
+	}
 	var wg sync.WaitGroup
 	var acls reconcile.Report
 	wg.Go(func() { k.checkNodes(ctx, spec) })
@@ -147,6 +153,16 @@ func (k *check) run(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// checkPatterns warns of the patterns of a flag that match no name. A typo would otherwise show only after the cut-over.
+func (k *check) checkPatterns(flag string, patterns, names []string) {
+	for _, p := range patterns {
+		one := metadata.Mirror{Groups: []string{strings.TrimPrefix(p, "!")}} // topics are matched in the same way
+		if !slices.ContainsFunc(names, one.SelectsGroup) {
+			k.warnings.about(p, "patterns of "+flag+" match nothing on the source (they are not regular expressions): %s")
+		}
+	}
 }
 
 // failed makes an error about one topic or group an obstacle. A missing right becomes one sentence for all that lack it.

@@ -84,7 +84,7 @@ func TestAllObstaclesAtOnce(t *testing.T) {
 	r.checkers[2] = nil
 	got = r.check(metadata.Mirror{Topics: []string{"hidden", "keys"}})
 	wantSentences(t, got.Obstacles, "Describe on topic hidden", "node 3, which does not answer")
-	wantSentences(t, got.Warnings, "node 2 connects with SASL_PLAINTEXT as admin", "keys", "groups that", "size", "users")
+	wantSentences(t, got.Warnings, "node 2 connects with SASL_PLAINTEXT as admin", "match nothing", "keys", "groups that", "size", "users")
 }
 
 func TestObstaclesOfTheClusters(t *testing.T) {
@@ -171,4 +171,14 @@ func TestACLsThatReachTopicsHere(t *testing.T) {
 	yes := func() bool { return true }
 	r.checkers[0].o.EnforcesACLs, r.checkers[0].o.OpenWithoutACL = yes, yes
 	wantSentences(t, r.check(metadata.Mirror{}).Warnings, "every client can read copied topics that have no ACL")
+}
+
+func TestPatternsThatMatchNothing(t *testing.T) {
+	fake, _, admin := startSource(t, nil, kfake.SeedTopics(1, "orders", "secret"))
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 0, -1)
+	must(admin.CommitOffsets(t.Context(), "billing", offsets))
+	got := newRig(t).check(metadata.Mirror{Bootstrap: fake.ListenAddrs(), Topics: []string{"ord*", "ord.*", "!secret", "!secrte"}, Groups: []string{"billing", "biling"}})
+	wantSentences(t, got.Obstacles)
+	wantSentences(t, got.Warnings, "expressions): !secrte, ord.*", "expressions): biling")
 }

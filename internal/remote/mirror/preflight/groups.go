@@ -15,8 +15,9 @@ func (k *check) checkGroups(ctx context.Context) {
 		return
 	}
 	var groups []source.Group
+	var ids []string
 	for _, g := range all {
-		switch {
+		switch ids = append(ids, g.ID); {
 		case !k.wanted.SelectsGroup(g.ID):
 		case g.IsShare():
 			k.warnings.about(g.ID, "the positions and settings of share groups are not copied: %s")
@@ -24,6 +25,7 @@ func (k *check) checkGroups(ctx context.Context) {
 			groups = append(groups, g)
 		}
 	}
+	k.checkPatterns("--groups", k.wanted.Groups, ids)
 	k.report.Groups = 0
 	for _, g := range k.client.Offsets(ctx, groups, false) {
 		switch {

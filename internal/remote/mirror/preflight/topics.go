@@ -35,11 +35,18 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 		k.obstacles.add("cannot read the topics of the source: %v", err)
 		return reconcile.Report{}, nil
 	}
+	var names []string
+	for _, t := range listing.Topics {
+		names = append(names, t.Name)
+	}
+	k.checkPatterns("--topics", k.wanted.Topics, names)
 	var readable []reconcile.Topic
 	var unreadable []topic
 	for _, t := range read {
-		switch {
-		case k.im.Topic(t.Name) != nil:
+		switch here := k.im.Topic(t.Name); {
+		case here != nil && here.ReadOnly():
+			k.obstacles.about(t.Name, "topics are already copied by mirror "+here.Mirror.MirrorName+": %s; leave them out with --topics '!NAME'")
+		case here != nil:
 			k.obstacles.about(t.Name, nameInUse)
 		case t.Err != nil:
 			k.failed(t.Name, t.Err)
@@ -73,7 +80,7 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 	return plan.Report, nil
 }
 
-const nameInUse = "names of topics are in use here: %s; delete these topics, or leave them out with --topics '!NAME'"
+const nameInUse = "names of topics are in use here: %s; leave them out with --topics '!NAME', or delete them here if nobody needs their records"
 
 // acceptedTopics returns the topics of a plan that the controller would create, and adds the others to its report.
 func (k *check) acceptedTopics(ctx context.Context, plan *reconcile.Plan) ([]topic, error) {
