@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -40,7 +42,9 @@ func (d *Director) Change(ctx context.Context, req *chronikapi.ChangeMirrorReque
 		err = d.exclusively(ctx, func() error { return d.pauseOrResume(ctx, m, req, resp) })
 	case chronikapi.MirrorRecopy:
 		if req.ValidateOnly {
-			err = d.planRecopy(ctx, m, req.Topics, resp)
+			if err = d.planRecopy(ctx, m, req.Topics, resp); err == nil {
+				err = w.checkSourceHas(ctx, namesOf(resp.Topics))
+			}
 		} else {
 			err = d.exclusively(ctx, func() error { return d.recopy(ctx, m, req.Topics, resp) })
 		}
@@ -163,6 +167,23 @@ func (d *Director) planRecopy(ctx context.Context, m *metadata.Mirror, topics []
 		resp.Committed = append(resp.Committed, chronikapi.MirrorGroupTopic{Group: o.Group, Topic: im.LabelOf(o.Topic)})
 	}
 	resp.HiddenGroups = int32(len(own) - len(resp.Committed))
+	return nil
+}
+
+// checkSourceHas refuses a recopy that would discard the only copy of a topic.
+func (w *watch) checkSourceHas(ctx context.Context, names []string) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout/2)
+	defer cancel()
+	found, err := w.client().Topics(ctx, names)
+	for _, t := range found.Topics {
+		if source.KindOf(t.Err) == source.Missing {
+			return refuse(controller.ErrMirrorState, "The source has no topic %s to copy again. Fail over to keep its records, or delete it.", t.Name)
+		}
+		err = cmp.Or(err, t.Err)
+	}
+	if err != nil {
+		return refuse(controller.ErrMirrorState, "The copy stays, because the source cannot be read: %s.", text(err))
+	}
 	return nil
 }
 

@@ -334,3 +334,12 @@ func TestTopicOfADeletedMirror(t *testing.T) {
 		r.want("the failover", []any{resp.Mirror, resp.State}, []any{"m", chronikapi.CutOverClosing})
 	})
 }
+
+// The first round of a new mirror may run before its topics exist. That says nothing about its groups.
+func TestGroupsAreUnknownWithoutTopics(t *testing.T) {
+	run(t, metadata.MirrorVersion, func(r *rig) {
+		r.mirror()
+		time.Sleep(time.Minute)
+		r.want("groups", r.status().GroupCount, none)
+	})
+}

@@ -72,6 +72,9 @@ func (m *Mirror) halted() Finding {
 // next returns the ways out of a halt. If the source's topic is gone, the copy may be the last one, and recopy would put it in the trash.
 func (h *MirrorHalt) next(topic string) string {
 	resume := cli.Ctl("mirror resume", topic).String() + "   (checks again)\n"
+	if metadata.HaltCode(h.Code) == metadata.HaltTombstones {
+		resume = cli.Ctl("mirror resume", topic).With("--force").String() + "   (accepts that deleted keys remain)\n"
+	}
 	if code := metadata.HaltCode(h.Code); code == metadata.HaltMissing || code == metadata.HaltOtherCluster {
 		return resume + cli.Ctl("mirror failover", topic).With("--dry-run").String() + "   (if the source's topic is gone for good)"
 	}

@@ -85,7 +85,7 @@ func (m *Machine) Begin(nowMs int64, number copied.Round, partitions []Partition
 	})
 	m.delays, m.status.Ignored = delays, m.current.ignored()
 	if len(partitions) == 0 {
-		m.status = Status{Written: true, Complete: true, ReadMs: nowMs}
+		m.status = Status{Complete: true, ReadMs: nowMs} // not Written: the topics of a new mirror may be about to appear, with groups
 	}
 	if len(m.Topics()) == 0 {
 		m.status.doubt()

@@ -81,7 +81,8 @@ func recopyCommand(app *cli.App) *cobra.Command {
 		Use: "recopy TOPIC...", Short: "Move topics to the trash and copy them again",
 		Long: `Move topics to the trash and copy them again, for example after the source's topic was recreated.
 
-Lists the offsets that groups have committed here, which go to the trash too, and asks for confirmation.`,
+Lists the offsets that groups have committed here, which go to the trash too, and asks for confirmation.
+It refuses if the source lacks the topic or cannot be read.`,
 		Example: "  chronikctl mirror recopy orders --dry-run\n  chronikctl mirror recopy orders --yes",
 		RunE:    o.runE(app),
 	}
