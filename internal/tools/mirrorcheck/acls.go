@@ -3,6 +3,7 @@ package mirrorcheck
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
@@ -20,13 +21,16 @@ func (c *check) compareACLs(ctx context.Context) {
 		return
 	}
 	theirs, err := c.sides[source].acls(ctx, &c.selection)
-	if err != nil {
+	if err != nil && !errors.Is(err, metaclient.ErrNoAuthorizer) {
 		c.report.add(unread(subject, source.wrap(err)))
 	}
 	if len(theirs) == 0 {
 		return
 	}
 	ours, err := c.sides[here].acls(ctx, &c.selection)
+	if errors.Is(err, metaclient.ErrNoAuthorizer) {
+		ours, err = c.sides[here].storedACLs(ctx, theirs)
+	}
 	if err != nil {
 		c.report.add(unread(subject, here.wrap(err)))
 		return
@@ -49,14 +53,14 @@ func (c *check) compareACLs(ctx context.Context) {
 	}
 }
 
-// acls returns the ACLs that concern a mirror. A cluster without an authorizer has none.
+// acls returns the ACLs that concern a mirror.
 func (c *cluster) acls(ctx context.Context, m *metadata.Mirror) (map[metadata.ACL]bool, error) {
 	var all []metadata.ACL
 	err := c.retry(ctx, func(ctx context.Context) (err error) {
 		all, err = c.ACLs(ctx)
 		return err
 	})
-	if err != nil && !errors.Is(err, metaclient.ErrNoAuthorizer) {
+	if err != nil {
 		return nil, err
 	}
 	set := map[metadata.ACL]bool{}
@@ -66,4 +70,21 @@ func (c *cluster) acls(ctx context.Context, m *metadata.Mirror) (map[metadata.AC
 		}
 	}
 	return set, nil
+}
+
+// storedACLs returns those of some ACLs that a Chronik cluster has. Without an authorizer it keeps the copies, but does not list them.
+func (c *cluster) storedACLs(ctx context.Context, wanted map[metadata.ACL]bool) (map[metadata.ACL]bool, error) {
+	set := map[metadata.ACL]bool{}
+	return set, c.retry(ctx, func(ctx context.Context) error {
+		base, err := c.GetImage(ctx, math.MaxInt64)
+		if err != nil {
+			return err
+		}
+		for a := range wanted {
+			if base.Image.HasACL(a) {
+				set[a] = true
+			}
+		}
+		return nil
+	})
 }
