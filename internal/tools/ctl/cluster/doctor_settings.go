@@ -35,8 +35,8 @@ func checkSettings(x *examination) diagnosis {
 		if v.Place == "trash" {
 			continue // not worth restoring the topic for; the plan of an upgrade lists those that matter
 		}
-		if v.Place == "topic" && metadata.IsCopiedSetting(v.Name) && x.readOnly(strings.TrimPrefix(v.Resource, "topic/")) {
-			continue // the mirror has set it, and it cannot be changed here (X3)
+		if v.Place == "topic" && x.setByMirror(&v) {
+			continue
 		}
 		found = append(found, fmt.Sprintf("%s: %s %s", v.Where(), v.Assignment(), v.Effect))
 		if len(next) < shownEvidence && !slices.Contains(next, v.Remove) {
@@ -52,7 +52,11 @@ func checkSettings(x *examination) diagnosis {
 	return judge(checkNote, strings.Join(next, "\n"), found)
 }
 
-// readOnly reports whether a topic is known to be a read-only mirror topic.
-func (x *examination) readOnly(topic string) bool {
-	return x.image != nil && x.image.Topic(topic) != nil && x.image.Topic(topic).ReadOnly()
+// setByMirror reports whether a mirror has given a topic a value that cannot be changed here (X3), or that nobody has chosen.
+func (x *examination) setByMirror(v *command.StoredValue) bool {
+	if x.image == nil || !metadata.IsCopiedSetting(v.Name) {
+		return false
+	}
+	t, s := x.image.Topic(strings.TrimPrefix(v.Resource, "topic/")), config.TopicSetting(v.Name)
+	return t != nil && t.Mirror != nil && (t.ReadOnly() || s != nil && s.Default != nil && *s.Default == v.Value)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -49,11 +50,19 @@ func failover(ctx context.Context, app *cli.App, c *metaclient.Client, o *changi
 	if err != nil {
 		return err
 	}
+	plan := w.result(r)
+	done := plan.names(chronikapi.MirrorPromoted, chronikapi.MirrorFailedOver)
+	if len(done) > 0 && len(done) == len(plan.Topics) {
+		if !o.change.DryRun {
+			plan.State = chronikapi.CutOverDone
+		}
+		return app.Print(&o.out, plan.view("MirrorFailoverResult", writable(done, "already writable")))
+	}
 	w.warn(failoverWarnings)
-	if m.Source == chronikapi.SourceReachable {
+	if m.Source == chronikapi.SourceReachable && !slices.ContainsFunc(m.Topics, func(t health.MirrorTopic) bool { return s.has(&t) && t.State == chronikapi.MirrorHalted }) {
 		w.warn([]string{"The source still answers, and this would lose nothing: " + s.command("mirror promote", m).String()})
 	}
-	plan := w.result(r)
+	plan.Warnings = w.warnings
 	if o.change.DryRun {
 		defer app.Hintf("dry run: nothing was changed")
 		return app.Print(&o.out, plan.view("MirrorFailoverResult", lossText(plan)))
@@ -84,14 +93,18 @@ func failover(ctx context.Context, app *cli.App, c *metaclient.Client, o *changi
 // lossText describes the plan of a failover. Its last line sums up the loss.
 func lossText(plan *cutOverResult) []string {
 	var lag, age, transactions, unknown int64
-	var lagging []string
+	var names, lagging []string
 	for _, t := range plan.Topics {
+		if t.State == chronikapi.MirrorPromoted || t.State == chronikapi.MirrorFailedOver {
+			continue
+		}
+		names = append(names, t.Topic)
 		lag, age, transactions, unknown = lag+max(0, t.Lag), max(age, t.AgeMs), transactions+max(0, t.OpenTransactions), unknown+int64(max(0, t.UnknownPartitions))
 		if t.Lag > 0 {
 			lagging = append(lagging, fmt.Sprintf("%s (%s)", t.Topic, cli.Count(t.Lag)))
 		}
 	}
-	text := []string{fmt.Sprintf("Failover of %s of mirror %s: %s", cli.Plural(len(plan.Topics), "topic"), plan.Mirror, some(plan.names()))}
+	text := []string{fmt.Sprintf("Failover of %s of mirror %s: %s", cli.Plural(len(names), "topic"), plan.Mirror, some(names))}
 	if len(lagging) > 0 {
 		text = append(text, "Records that are not copied: "+some(lagging))
 	}

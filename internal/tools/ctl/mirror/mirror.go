@@ -2,11 +2,13 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -63,8 +65,11 @@ func ask[Request, Response any](ctx context.Context, app *cli.App, send func(con
 // orNext gives an error a next step, unless it has one.
 func orNext(err error, next any) error {
 	if e, ok := err.(*cli.Error); ok && e.Next == "" && e.Code != cli.ExitDeclined {
-		if e.Code == cli.ExitDenied {
+		switch {
+		case errors.Is(e, kerr.ClusterAuthorizationFailed), errors.Is(e, kerr.TopicAuthorizationFailed):
 			next = "run the command as a super user"
+		case e.Code == cli.ExitDenied: // the login has failed, and any other command would too
+			return e
 		}
 		return e.WithNext("%s", next)
 	}

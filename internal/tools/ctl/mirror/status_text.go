@@ -34,6 +34,12 @@ func (o *statusOptions) write(w io.Writer, st cli.Style, doc *statusResult) erro
 			more = fmt.Sprintf("and %s   (-o wide lists all)", health.MirrorStates(shown.Topics[mostTopics:]))
 			shown.Topics = shown.Topics[:mostTopics]
 		}
+		if m.Source == chronikapi.SourceUnreachable && !wide { // the finding below has the error once
+			shown.Topics = slices.Clone(shown.Topics)
+			for i := range shown.Topics {
+				shown.Topics[i].Error = ""
+			}
+		}
 		if err := o.grid(shown).Write(&b, st, wide); err != nil {
 			return err
 		}
@@ -120,7 +126,7 @@ func listed(names []string) []string {
 
 func groupLines(m *health.Mirror) []string {
 	var text []string
-	if m.RoundAgeMs >= 0 && !m.Deleted {
+	if m.RoundAgeMs >= 0 && m.GroupCount >= 0 && !m.Deleted {
 		text = append(text, fmt.Sprintf("Group offsets, as the source had them %s ago: %s of %s equal", span(m.RoundAgeMs).Text, count(m.EqualGroups), count(m.GroupCount)))
 	} else if len(m.TopicNames((*health.MirrorTopic).Active)) > 0 {
 		text = append(text, "Group offsets have not been copied yet.")

@@ -382,7 +382,10 @@ func (p *producing) done(r *kgo.Record, line int, err error) {
 
 func recordCause(err error) string {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return "the topic does not exist (produce with --create, or chronikctl topic create)"
+		return "the topic does not exist (chronikctl topic create; --create does nothing if the cluster forbids it, or if a mirror would select the name)"
+	}
+	if errors.Is(err, kerr.PolicyViolation) {
+		return metaclient.Cause(err) + ": the topic may be a read-only copy (chronikctl mirror status)"
 	}
 	return metaclient.Cause(err)
 }

@@ -37,6 +37,6 @@ func readMirrors(ctx context.Context, c *metaclient.Client, topics kadm.TopicDet
 // noteMirrors says what deleting means for mirror topics (X17).
 func noteMirrors(app *cli.App, mirrors map[string]*mirrorDoc) {
 	for _, name := range command.SortedTopics(mirrors) {
-		app.Hintf("mirror %s stops copying %s, and the source keeps it; if it is restored, it is paused", mirrors[name].Name, name)
+		app.Hintf("mirror %s stops copying %s, and leaves the source alone; if it is restored, it is paused", mirrors[name].Name, name)
 	}
 }
