@@ -1,0 +1,223 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+)
+
+// guideCommand is a command of docs/mirroring.md. Only one in a block has an output.
+type guideCommand struct{ line, output string }
+
+var inlineCommand = regexp.MustCompile("`(chronikctl [^`]+)`")
+
+// readGuide returns all commands of the chapter, in its order.
+func readGuide(t *testing.T) (all []guideCommand) {
+	text, err := os.ReadFile("../../docs/mirroring.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, part := range strings.Split(string(text), "```") {
+		if i%2 == 0 {
+			for _, found := range inlineCommand.FindAllStringSubmatch(part, -1) {
+				all = append(all, guideCommand{line: found[1]})
+			}
+			continue
+		}
+		commands := regexp.MustCompile(`\n *\$ `).Split(part, -1)
+		if commands[0] != "" {
+			t.Fatalf("a block does not begin with a prompt:\n%s", part)
+		}
+		for _, command := range commands[1:] {
+			line, output, _ := strings.Cut(command, "\n")
+			all = append(all, guideCommand{line, output})
+		}
+	}
+	return all
+}
+
+// varying matches sizes, times and the fill of disks.
+var varying = regexp.MustCompile(`\b[0-9.]+( (B|KiB|%)|m?s\b)`)
+
+// steady returns the lines of an output without varying numbers, and without the padding that depends on them.
+func steady(output string) string {
+	var lines []string
+	for line := range strings.Lines(varying.ReplaceAllString(strings.TrimSpace(output), "N")) {
+		lines = append(lines, strings.Join(strings.Fields(line), " "))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// guideReader types the commands of the chapter. Only the hosts and ports, and TOPIC, are replaced.
+type guideReader struct {
+	old, next *side
+	// lockOut runs the command for the source that promote has printed.
+	lockOut func(printed string)
+	// missTombstone halts a paused topic. If it is nil, the reader does not wait for the halts that take long.
+	missTombstone func(topic string)
+
+	left []guideCommand
+}
+
+// guideMirror is the name that a mirror of a cluster on loopback gets.
+const guideMirror = "127.0.0.1"
+
+// take returns the next command, which must contain some words.
+func (g *guideReader) take(words, topic string) guideCommand {
+	g.next.t.Helper()
+	if len(g.left) == 0 || !strings.Contains(g.left[0].line, words) {
+		g.next.t.Fatalf("the chapter does not continue with %q, but with %q", words, g.left)
+	}
+	c := g.left[0]
+	g.left = g.left[1:]
+	hosts := strings.NewReplacer("kafka1:9092", g.old.seeds[0], "chronik1:9092", g.old.seeds[0], "kafka1", guideMirror)
+	return guideCommand{strings.ReplaceAll(hosts.Replace(c.line), "TOPIC", topic), hosts.Replace(c.output)}
+}
+
+// try types a command, and compares the terminal with the chapter.
+func (g *guideReader) try(c guideCommand, answer string) (string, error) {
+	out, code := g.next.screen(c.line, answer)
+	out = strings.ReplaceAll(out, " -b "+strings.Join(g.next.seeds, ","), "") // the chapter's cluster has the default address
+	if code != 0 || c.output != "" && steady(out) != steady(c.output) {
+		return out, fmt.Errorf("%s exits with %d, and shows\n%s\nThe chapter has\n%s", c.line, code, out, c.output)
+	}
+	return out, nil
+}
+
+// do types the next command once.
+func (g *guideReader) do(words, topic, answer string) string {
+	g.next.t.Helper()
+	out, err := g.try(g.take(words, topic), answer)
+	g.next.must(err)
+	return out
+}
+
+func (g *guideReader) follow() {
+	g.left = readGuide(g.next.t)
+	g.fillSource()
+	g.move()
+	g.endHalts()
+	g.failOver()
+	g.next.check("commands that were not typed", differ(g.left, nil))
+}
+
+// create creates a topic on the source with the values 1 to n.
+func (g *guideReader) create(topic string, n int, settings ...string) {
+	g.old.eventually("create "+topic, func() error { // Kafka refuses while it deletes a topic with this name
+		configs := map[string]*string{}
+		for _, setting := range settings {
+			name, value, _ := strings.Cut(setting, "=")
+			configs[name] = &value
+		}
+		_, err := g.old.adm.CreateTopic(g.old.ctx(), 1, -1, configs, topic)
+		return err
+	})
+	var values []string
+	for i := range n {
+		values = append(values, strconv.Itoa(i+1))
+	}
+	g.old.must(g.old.write(g.old.client(), topic, 0, values...))
+}
+
+func (g *guideReader) fillSource() {
+	g.create("orders", 10_000)
+	g.create("customers", 1000, "cleanup.policy=compact")
+	g.old.commit("billing", "orders", 0, 4000)
+	g.old.types("chronikctl acl create billing read orders group/billing", 0)
+	g.old.eventually("the ACLs", func() error { return differ(g.old.principalsWithACLs(), []string{"User:billing", "User:billing"}) })
+}
+
+func (g *guideReader) move() {
+	g.do("mirror create", "", "")
+	status := g.take("mirror status", "")
+	g.next.eventually("the copy", func() error { _, err := g.try(status, ""); return err })
+	g.do("mirror verify", "", "")
+	g.next.check("the groups", differ(strings.Contains(steady(g.do("status --groups", "", "")), "billing ● equal"), true))
+	g.lockOut(g.do("mirror promote", "", ""))
+	g.old.eventually("the lockout", func() error {
+		return differ(strings.Count(g.old.types("chronikctl acl list -o csv", 0), "deny"), 2)
+	})
+	g.do("consume", "", "")
+	g.do("produce", "", "")
+	g.next.check("the last record", differ(g.next.read("orders", 0)[10_000:], []string{"10000=10001"}))
+	g.do("mirror delete", "", "")
+}
+
+// state waits until the first partition of a topic is in a state, or has halted with that code.
+func (g *guideReader) state(topic, state string) {
+	g.next.t.Helper()
+	g.next.awaitStatus(guideMirror, topic+" is "+state, func(m *chronikapi.MirrorStatus) bool {
+		return slices.ContainsFunc(m.Topics, func(t chronikapi.MirrorTopic) bool {
+			return t.Topic == topic && (t.State == state || t.Partitions[0].HaltCode == state)
+		})
+	})
+}
+
+func (g *guideReader) endHalts() {
+	for _, topic := range []string{"h-recreated", "h-unwanted", "h-wanted"} {
+		g.create(topic, 1)
+	}
+	g.create("h-table", 1, "cleanup.policy=compact", "delete.retention.ms=1000")
+	g.next.types("chronikctl mirror create --topics 'h-*' --no-acls --from "+g.old.seeds[0], 0)
+	g.next.awaitFollowing(guideMirror, 4)
+	g.next.types("chronikctl mirror pause h-table", 0)
+	deleted, err := g.old.adm.DeleteTopics(g.old.ctx(), "h-recreated", "h-unwanted", "h-wanted")
+	g.old.must(errors.Join(err, deleted.Error()))
+	missing := time.After(time.Minute)
+	g.create("h-recreated", 2)
+	if g.missTombstone != nil {
+		g.missTombstone("h-table")
+		g.state("h-table", "missed-tombstones")
+		<-missing
+		g.state("h-unwanted", "missing")
+		g.state("h-wanted", "missing")
+	}
+
+	g.state("h-recreated", "recreated")
+	g.do("mirror recopy", "h-recreated", "y")
+	connect(g.next.t, g.next.seeds).await("h-recreated", 0, "0=1", "1=2") // a client keeps the id of a topic
+	g.do("topic delete", "h-unwanted", "y")
+	g.next.check("the deleted topic", differ(g.next.describe(guideMirror).Excluded, []string{"h-unwanted"}))
+	g.do("mirror failover", "h-wanted", guideMirror)
+	g.next.must(g.next.write(g.next.cl, "h-wanted", 0, "here"))
+	g.next.await("h-wanted", 0, "0=1", "1=here")
+	g.do("--force", "h-table", "y")
+	g.state("h-table", chronikapi.MirrorFollowing)
+	g.do("mirror pause", "", "")
+	g.state("h-table", chronikapi.MirrorPaused)
+	g.do("mirror resume", "", "")
+	g.state("h-table", chronikapi.MirrorFollowing)
+}
+
+// failOver gives the cluster that the applications have moved to a standby, and loses it.
+func (g *guideReader) failOver() {
+	g.old, g.next = g.next, startChronik(g.next.t, 1, "")
+	g.do("mirror create", "", "")
+	g.next.awaitFollowing(guideMirror, 5)
+	g.next.eventually("the offset of billing", func() error { return differ(g.next.committed("billing", "orders", 0), 4001) })
+	for _, node := range g.old.nodes {
+		node.Kill()
+	}
+	g.do("mirror failover", "", guideMirror)
+	g.next.must(g.next.write(g.next.cl, "orders", 0, "standby"))
+	g.next.check("the last records", differ(g.next.read("orders", 0)[10_000:], []string{"10000=10001", "10001=standby"}))
+}
+
+// TestKafkaGuide does the same with Kafka.
+func TestGuide(t *testing.T) {
+	t.Parallel()
+	old := startChronik(t, 1, withACLs)
+	g := guideReader{old: old, next: startChronik(t, 1, ""), lockOut: func(printed string) {
+		_, line, _ := strings.Cut(printed, "Chronik:")
+		old.types(line, 0)
+	}}
+	g.follow()
+}
