@@ -240,7 +240,7 @@ func testMissedTombstone(t *testing.T, k *realkafka.Cluster, old *side) {
 	next.awaitHalt("table", "missed-tombstones")
 	next.ctl("mirror resume table --force --yes")
 	next.await("table", 0, "0=deleted", "2=kept")
-	next.exits(10, "mirror verify", "deleted")
+	next.exits(10, "mirror verify", "table-0 differs at offset 0", "key is missing on the source")
 }
 
 // X13: the source is gone with an open transaction, and all nodes are killed between the steps of the cut-over.
