@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
-waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes mirrors packages container chart prometheus race)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes mirrors migration packages container chart prometheus race)
 alone=(counts hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
