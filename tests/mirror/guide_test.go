@@ -111,14 +111,16 @@ func (g *guideReader) follow() {
 
 // create creates a topic on the source with the values 1 to n.
 func (g *guideReader) create(topic string, n int, settings ...string) {
-	g.old.eventually("create "+topic, func() error { // Kafka refuses while it deletes a topic with this name
-		configs := map[string]*string{}
-		for _, setting := range settings {
-			name, value, _ := strings.Cut(setting, "=")
-			configs[name] = &value
-		}
-		_, err := g.old.adm.CreateTopic(g.old.ctx(), 1, -1, configs, topic)
-		return err
+	configs := map[string]*string{}
+	for _, setting := range settings {
+		name, value, _ := strings.Cut(setting, "=")
+		configs[name] = &value
+	}
+	created, err := g.old.adm.CreateTopic(g.old.ctx(), 1, -1, configs, topic)
+	g.old.must(err)
+	g.old.eventually("the broker learns of "+topic, func() error { // it may still have a deleted topic with this name
+		listed, err := g.old.adm.ListTopics(g.old.ctx(), topic)
+		return errors.Join(err, listed.Error(), differ(listed[topic].ID, created.ID))
 	})
 	var values []string
 	for i := range n {
@@ -215,7 +217,8 @@ func (g *guideReader) failOver() {
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	old := startChronik(t, 1, withACLs)
-	g := guideReader{old: old, next: startChronik(t, 1, ""), lockOut: func(printed string) {
+	next := startChronik(t, 1, `kafka = { "group.initial.rebalance.delay.ms" = "0" }`+"\n")
+	g := guideReader{old: old, next: next, lockOut: func(printed string) {
 		_, line, _ := strings.Cut(printed, "Chronik:")
 		old.types(line, 0)
 	}}
