@@ -82,6 +82,9 @@ func (b *broker) step(ctx context.Context) int {
 		b.failed(ctx, fetches, withLogin(b.client, err))
 		return 0
 	}
+	if res.Throttle > 0 && len(res.Partitions) == 0 {
+		showAll(fetches, "the source's quota delays the copy")
+	}
 	if b.pause = 0; res.Reconnected {
 		b.connection = b.m.f.connections.Add(1)
 	}
@@ -147,10 +150,15 @@ func (b *broker) failed(ctx context.Context, fetches []asked, err error) {
 	}
 	b.m.failing(err)
 	b.m.refresh.send()
-	for _, a := range fetches {
-		a.with(func(*copier.Copier) { a.show(source.Printable(err.Error())) })
-	}
+	showAll(fetches, source.Printable(err.Error()))
 	sleep(ctx, b.pause.next(leastRefresh, mostRefresh))
+}
+
+// showAll puts a problem into the progress of partitions, until their next answer.
+func showAll(fetches []asked, problem string) {
+	for _, a := range fetches {
+		a.with(func(*copier.Copier) { a.show(problem) })
+	}
 }
 
 // deliver hands each answer to its copier. The answers are in the order of the request, but some may be missing.

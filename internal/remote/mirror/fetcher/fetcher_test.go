@@ -185,6 +185,24 @@ func TestSourceThatSendsNothingIsExplained(t *testing.T) {
 	}
 }
 
+func TestQuotaOfTheSourceIsExplained(t *testing.T) {
+	run(t, func(r *rig) {
+		r.produce("a", 0, "x")
+		r.mirror("a", true)
+		r.expect(time.Second, "a", "1")
+		r.source.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			r.source.KeepControl()
+			res := req.ResponseKind().(*kmsg.FetchResponse)
+			res.ThrottleMillis = 1000
+			return res, nil, true
+		})
+		r.expect(5*time.Second, "a", "1")
+		if p := r.progress("a")[0]; !strings.Contains(p.Error, "quota") {
+			r.Errorf("progress %+v", p)
+		}
+	}, kfake.SeedTopics(1, "a"))
+}
+
 func TestBatchesLargerThanAResponse(t *testing.T) {
 	run(t, func(r *rig) {
 		r.o.MemoryBytes = 1
