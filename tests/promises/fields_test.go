@@ -15,6 +15,7 @@ var incidental = regexp.MustCompile(strings.Join([]string{
 	`\.(tookMs|repairMs|trouble|offsetsTrouble|groupsTrouble|transactionsTrouble|unread|waitsFor|blocked)\b`,
 	`^chronik-bench .*\.(errors|firstError|brokerConfigs\.)`,
 	`\.lostPartitions\[\]`,
+	`^chronikctl mirror .*\.(error|sourceError|offsetsError|settingsError|findings\[\]|warnings\[\]|notes\[\])`,
 }, "|"))
 
 // addCSV records the position of each column.

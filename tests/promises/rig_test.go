@@ -67,6 +67,7 @@ type rig struct {
 	t        *testing.T
 	bin, dir string
 	env      []string
+	nodeEnv  []string // for the nodes that start founds
 }
 
 func newRig(t *testing.T, bin string) *rig {
@@ -98,7 +99,7 @@ func (r *rig) start(nodes, version int) {
 		}
 		return text
 	}
-	o := testcluster.Options{Binary: filepath.Join(r.bin, "chronik-server"), NodeConfig: config}
+	o := testcluster.Options{Binary: filepath.Join(r.bin, "chronik-server"), NodeConfig: config, Env: r.nodeEnv}
 	if nodes == 1 {
 		o.Config = strings.ReplaceAll(config(0), "KAFKA", testcluster.FreeAddress(r.t))
 		r.Cluster = &testcluster.Cluster{Nodes: []*testcluster.Server{testcluster.Start(r.t, o)}}

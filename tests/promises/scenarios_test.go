@@ -9,7 +9,7 @@ import (
 
 // scenarios run in parallel, each on nodes of its own. Their names and command lines are part of the lists: add lines, and edit none.
 var scenarios = map[string]func(*script){
-	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership,
+	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership, "mirrors": mirrors,
 }
 
 func topics(s *script) {
@@ -238,4 +238,30 @@ func membership(s *script) {
 	s.inEachFormat(`chronikctl cluster replace-disk 4 --dry-run -o $O`)
 	s.run(`chronikctl cluster replace-disk 4 --yes --wait -o json`)
 	s.check(<-restarted)
+}
+
+func mirrors(s *script) {
+	s.start(1, 3)
+	s.setenv("SOURCE", s.Nodes[0].Kafka)
+	for _, format := range []string{"json", "jsonl", "csv"} {
+		s.must("chronikctl topic create a-$O b-$O -p 1", "O="+format)
+		s.await("seq 5 | chronikctl produce a-$O && chronikctl consume a-$O -g g-$O -n 2", "O="+format)
+	}
+	s.nodeEnv = []string{"CHRONIK_TEST_MIRROR_SPEEDUP=20"}
+	s.start(1, 3)
+	s.inEachFormat(`
+		chronikctl mirror create --from $SOURCE --name m --topics '*-$O' --groups g-$O -o $O
+		! test $(chronikctl mirror status -o csv | grep -c following) = 2 && chronikctl mirror status --groups -o csv | grep equal
+		? chronikctl mirror status -o $O
+		? chronikctl mirror status --partitions -o $O
+		? chronikctl mirror status --groups -o $O
+		chronikctl mirror verify -o $O
+		chronikctl mirror pause b-$O -o $O
+		chronikctl mirror resume b-$O -o $O
+		chronikctl mirror recopy b-$O --dry-run -o $O
+		echo x | chronikctl produce a-$O
+		! chronikctl mirror promote a-$O
+		chronikctl mirror promote a-$O -o $O
+		chronikctl mirror failover b-$O --yes -o $O
+		chronikctl mirror delete m --yes -o $O`)
 }
