@@ -17,8 +17,8 @@ func promoteCommand(app *cli.App) *cobra.Command {
 	var o changing
 	var s scope
 	cmd := &cobra.Command{
-		Use: "promote TOPIC...|--all", Short: "Finish the copy of topics and make them writable",
-		Long: `Finish the copy of topics and make them writable. Stop their producers and consumers on the source first.
+		Use: "promote TOPIC...|--all", Short: "Finish the copy of topics and open them for writes",
+		Long: `Finish the copy of topics and open them for writes. Stop their producers and consumers on the source first.
 
 Waits until the topics and their group offsets have not changed on the source for 10 s, everything is copied, and no transaction is open.
 After a minute it gives up with exit code 1, names the obstacle, and has changed nothing. Ctrl-C ends the wait.
