@@ -161,7 +161,7 @@ func TestEveryAPIChecks(t *testing.T) {
 				fill(reflect.ValueOf(req).Elem(), s.image().Topic("orders").ID)
 				codes, allowed := checked(t, s, a, v, who, req)
 				may := who == "User:anna" && a.key != kmsg.Key(chronikapi.CreateMirror) || who == "User:root" // no ACL allows that one
-				if a.key == kmsg.DescribeLogDirs && v < 3 && !may { // has no field for an error: the response is empty, as in Kafka
+				if a.key == kmsg.DescribeLogDirs && v < 3 && !may {                                           // has no field for an error: the response is empty, as in Kafka
 					codes = append(codes, kerr.ClusterAuthorizationFailed.Code)
 				}
 				if may && (!allowed || len(codes) > 0) || !may && len(codes) == 0 {
