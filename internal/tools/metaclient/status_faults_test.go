@@ -53,6 +53,8 @@ func (s *scripted) answer(at int32, key, version int16) kmsg.Response {
 		return &kmsg.ApiVersionsResponse{Version: version, ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: chronikapi.NodeInfo, MaxVersion: 3}}}
 	case chronikapi.DescribeOperations:
 		return &chronikapi.DescribeOperationsResponse{}
+	case chronikapi.DescribeMirrors:
+		return &chronikapi.DescribeMirrorsResponse{}
 	}
 	empty := kmsg.ResponseForKey(key)
 	empty.SetVersion(version)
