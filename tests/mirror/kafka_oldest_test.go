@@ -3,10 +3,13 @@
 package mirror
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/testkit/realkafka"
@@ -78,6 +81,7 @@ func TestKafkaOldFormat(t *testing.T) {
 	next.mirrorFrom(old, "--topics !upgraded", "1 topic")
 	next.awaitCopy(old, "downgraded")
 	old.alter("downgraded", format1)
+	old.awaitApplied()
 	old.must(old.write(old.cl, "downgraded", 0, "format-1"))
 	next.awaitHalt("downgraded", "old-format")
 	next.await("downgraded", 0, "0=a")
@@ -88,4 +92,17 @@ func TestKafkaOldFormat(t *testing.T) {
 	next.ctl("mirror create --name later --topics upgraded --from " + old.seeds[0] + " --start-at @" + from)
 	next.awaitPartitions("upgraded", 1)
 	next.await("upgraded", 0, "1=format-2")
+}
+
+// awaitApplied waits until a broker with ZooKeeper acts on the settings that it already describes. It applies changes in their order.
+func (s *side) awaitApplied() {
+	s.t.Helper()
+	s.createReady("applied", 1)
+	s.alter("applied", "max.message.bytes=1")
+	s.eventually("the broker's settings", func() error {
+		if err := s.write(s.cl, "applied", 0, "x"); !errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, kerr.RecordListTooLarge) {
+			return fmt.Errorf("a write that is too large: %v", err)
+		}
+		return nil
+	})
 }
