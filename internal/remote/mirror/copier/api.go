@@ -75,8 +75,12 @@ type Config struct {
 // Compacted and DeleteRetentionMs.
 func ConfigOf(im *metadata.Image, t *metadata.Topic, n int32) Config {
 	m, p := im.MirrorOf(t), t.Partition(n)
+	sinceMs := im.MirrorCaughtUpMs(t)
+	if p.UncleanEpoch != 0 { // the log may have lost what the hourly record counted (X8)
+		sinceMs = t.CreatedMs
+	}
 	return Config{ClusterID: m.SourceClusterID, TopicID: t.Mirror.SourceID, StartAtMs: m.StartMs, FirstCopy: p.LeaderEpoch == p.Mirror.FirstEpoch,
-		SinceMs: im.MirrorCaughtUpMs(t), Forced: p.Mirror.Forced}
+		SinceMs: sinceMs, Forced: p.Mirror.Forced}
 }
 
 // Kind is the kind of a request.
