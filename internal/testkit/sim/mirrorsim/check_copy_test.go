@@ -200,8 +200,9 @@ func (w *world) checkHalt(c *copying, h *copier.Halt) {
 
 func (w *world) checkTopicHalt(name string, pinned uuid.UUID, code metadata.HaltCode) {
 	t := w.source.topic(name)
-	if recreated, missing := t.id != pinned, t.deleted && w.now-t.deletedMs >= 60_000; !(code == metadata.HaltRecreated && recreated ||
-		code == metadata.HaltMissing && missing) {
+	// Another topic may have had the name for a moment in that minute, between two requests.
+	missing := t.deleted && slices.ContainsFunc(w.source.gone, func(d deletion) bool { return d.topic == pinned && w.now-d.ms >= 60_000 })
+	if !(code == metadata.HaltRecreated && t.id != pinned || code == metadata.HaltMissing && missing) {
 		w.failf("topic %s halts without a cause: %s", name, code)
 	}
 }

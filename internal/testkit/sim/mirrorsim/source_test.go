@@ -36,7 +36,11 @@ type sourceTopic struct {
 	settings   map[string]string // never changed in place
 	settingsMs int64
 	deleted    bool
-	deletedMs  int64
+}
+
+type deletion struct {
+	topic uuid.UUID
+	ms    int64
 }
 
 type sourceGroup struct {
@@ -48,6 +52,7 @@ type sourceGroup struct {
 type source struct {
 	w      *world
 	topics []*sourceTopic
+	gone   []deletion
 	groups map[string]*sourceGroup
 	acls   []metadata.ACL // never changed in place
 
@@ -176,7 +181,7 @@ func (s *source) recreate() {
 		return
 	}
 	w.note("source deletes a topic")
-	old.deleted, old.deletedMs, s.connection = true, w.now, s.connection+1
+	old.deleted, s.gone, s.connection = true, append(s.gone, deletion{old.id, w.now}), s.connection+1
 	for _, l := range old.logs {
 		s.rewrite(l, 0)
 		l.wake()
