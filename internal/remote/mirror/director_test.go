@@ -200,7 +200,10 @@ func TestEarlierVersionsRefuse(t *testing.T) {
 
 func TestProgress(t *testing.T) {
 	run(t, metadata.MirrorVersion, func(r *rig) {
+		r.Lead(false, 1) // or a round may end before the topic exists
 		r.mirror("a")
+		r.Lead(true, 2)
+		synctest.Wait()
 		unknown := chronikapi.MirrorProgress{Lag: none, BehindMs: none, AgeMs: none, BytesPerSecond: none, RecordsPerSecond: none, LeftMs: none, SkippedOffsets: none}
 		s := r.status()
 		r.want("without an answer", []any{s.Topics[0].State, s.Progress, s.Source, s.RoundAgeMs, s.GroupCount}, []any{"unknown", unknown, "unknown", none, none})
