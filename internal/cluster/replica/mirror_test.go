@@ -395,7 +395,9 @@ func TestMirrorIsCompacted(t *testing.T) {
 				t.Errorf("node %d has %v and %d tombstones, want %v", id, got, tombstones, want)
 			}
 		}
+		m.stop(3) // the comparison may have reached the end already; a new process makes it begin again
 		compared := m.nodes[1].set.stats.compared.Load()
+		m.start(3)
 		m.until("the replicas are compared", func() bool { return m.nodes[1].set.stats.compared.Load() > compared })
 	})
 }
