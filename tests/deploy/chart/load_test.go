@@ -124,6 +124,10 @@ func (l *load) finish() {
 	l.done.Wait()
 	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
 	defer cancel()
+	// A Service gets its name back a moment after its pods are healthy.
+	for c := l.client(); c.Ping(ctx) != nil && ctx.Err() == nil; {
+		time.Sleep(100 * time.Millisecond)
+	}
 	records, err := testcluster.ReadAll(ctx, l.seed, topic, partitions, l.options...)
 	check(l.t, err)
 	v := l.ledger.Check(records)
