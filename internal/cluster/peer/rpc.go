@@ -45,6 +45,11 @@ const (
 	MethodMirrorProbe Method = 37  // the controller to a node: try every broker of a source
 	MethodCopyOffsets Method = 38  // the controller to a coordinator of groups: offsets that a mirror has copied
 	MethodCheckpoint  Method = 40  // a node to all others: its disk has a new checkpoint
+	MethodHeads       Method = 41  // a leader to the controller: heads and log starts of stored partitions
+	MethodBackup      Method = 42  // the controller to a node: its part in a step of a backup
+	MethodStoreState  Method = 43  // a node to all others: what they have stored, and what is waiting
+	MethodRestore     Method = 44  // the controller to a node: its part in a restore
+	MethodClaim       Method = 45  // the controller to a node: compare the logs that it leads with the store
 	MethodFound       Method = 240 // and above, to 255: founding
 )
 

@@ -38,6 +38,9 @@ const ShareGroupVersion int32 = 4
 // MirrorVersion is the first metadata.version with mirrors of other clusters. Earlier builds would let clients write to their topics.
 const MirrorVersion int32 = 4
 
+// StoreVersion is the first metadata.version with backups and tiered topics. Earlier builds would take a local start for the log start.
+const StoreVersion int32 = 4
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

@@ -51,6 +51,9 @@ var siblings = map[string][]string{
 	"txn":   {"group", "statelog"},
 	"share": {"statelog"},
 
+	"tier":   {"objstore"},
+	"backup": {"objstore", "tier"},
+
 	"kafkaserver": {"logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
 	"node":        {"findings", "kafkaserver", "logging", "monitoring", "resources"},
@@ -89,6 +92,7 @@ var libraries = []struct {
 	{"github.com/twmb/franz-go/pkg/sr", []string{"internal/tools/registry"}},
 	{"github.com/twmb/avro", []string{"internal/tools/registry"}},
 	{"github.com/bufbuild/protocompile", []string{"internal/tools/registry"}},
+	{"github.com/minio/minio-go/v7", []string{"internal/remote/objstore", "internal/testkit/reals3"}},
 	{"go.etcd.io/bbolt", []string{"internal/cluster/membership"}},
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/testkit/realkafka", "internal/remote/mirror/source", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/testkit/realkafka", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
