@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/backup"
 	"github.com/chronik-io/chronik/internal/tools/ctl/cluster"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/ctl/group"
@@ -38,5 +39,5 @@ func build(app *cli.App, root *cobra.Command) {
 		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
 		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
 		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app),
-		mirror.NewCommand(app))
+		mirror.NewCommand(app), backup.NewCommand(app))
 }
