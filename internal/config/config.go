@@ -65,6 +65,7 @@ type Config struct {
 	HTTPProfiles      bool     // the http port serves profiles
 	MetricsMaxTopics  int      // topics that the metrics name
 	MetricsMaxGroups  int      // groups that the metrics name
+	Store             Store    // of backups and tiered topics
 	Kafka             map[string]string
 	sources           map[string]Source
 	listeners         []Listener // without the addresses of the first one, which are Bind.Kafka and Advertise.Kafka

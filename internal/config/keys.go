@@ -73,6 +73,14 @@ var keys = []key{
 	{"write_once", "", true, "whether busy partitions write large batches straight to their segments instead of through the node WAL",
 		func(c *Config) string { return strconv.FormatBool(c.WriteOnce) }, func(c *Config, v any) { c.WriteOnce = v.(bool) }},
 	textKey("mirrors_dir", "", "", "directory with the login files of mirrors, NAME.properties; default: mirrors beside the configuration file, or /etc/chronik/mirrors without one", func(c *Config) *string { return &c.MirrorsDir }),
+	textKey("store.url", "", "", "where backups and tiered topics are stored: s3://bucket/prefix, or a directory that all nodes share", func(c *Config) *string { return &c.Store.url }),
+	textKey("store.credentials", "", "", "file with the keys for the bucket, or instance for the role of the machine or pod", func(c *Config) *string { return &c.Store.Credentials }),
+	textKey("store.endpoint", "", "", "address of the S3 server, such as https://s3.example.com:9000; default: Amazon S3", func(c *Config) *string { return &c.Store.Endpoint }),
+	textKey("store.region", "", "us-east-1", "region of the bucket", func(c *Config) *string { return &c.Store.Region }),
+	textKey("store.ca", "", "", "PEM file of the authorities to trust for store.endpoint, instead of the system's", func(c *Config) *string { return &c.Store.CA }),
+	textKey("store.backup_interval", "", "15m", "time between backups; 0 for none", func(c *Config) *string { return &c.Store.backupInterval }),
+	textKey("store.backup_retention", "", "24h", "how long a backup is kept", func(c *Config) *string { return &c.Store.backupRetention }),
+	textKey("store.sweep_interval", "", "24h", "time between the sweeps that delete unused objects", func(c *Config) *string { return &c.Store.sweepInterval }),
 }
 
 // textKey returns a key with a string value.

@@ -55,7 +55,7 @@ func checkEnvironment(environ []string) error {
 		if !strings.HasPrefix(name, envPrefix) || slices.Contains(known, name) || IsServiceVariable(name, value) {
 			continue
 		}
-		group := slices.ContainsFunc([]string{"BIND_", "ADVERTISE_", "TLS_", "KAFKA_"}, func(g string) bool {
+		group := slices.ContainsFunc([]string{"BIND_", "ADVERTISE_", "TLS_", "KAFKA_", "STORE_"}, func(g string) bool {
 			return strings.HasPrefix(name, envPrefix+g)
 		})
 		if strings.HasPrefix(name, envPrefix+"CLUSTER_") { // such as CHRONIK_CLUSTER_DIR or _IP, which are no misspellings of _ID
@@ -75,6 +75,7 @@ func checkEnvironment(environ []string) error {
 func (c *Config) finish(doc *document) error {
 	steps := []func() error{
 		c.checkIdentity, c.checkHome, c.finishTLS, c.finishListeners, func() error { return c.checkPeers(doc) }, c.checkAddresses, c.checkReplication, c.checkForms, c.checkTokens, c.checkGroupDefaults, c.checkExposure,
+		c.finishStore,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
