@@ -1,0 +1,221 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Options configure a Keeper.
+type Options struct {
+	Prefix Prefix
+	// Probe fails if the store does not enforce conditional writes. It is called before the object is created.
+	Probe func(ctx context.Context) error
+	// Record commits that the object was created at this URL.
+	Record func(ctx context.Context, url string) error
+	// Ready reports whether the cluster's metadata.version allows a store.
+	Ready func() bool
+	// Spacing is the least time between two writes that Wake causes [200 ms]. Every is the time between the controller's checks [5 min].
+	Spacing, Every time.Duration
+	Logger         *slog.Logger
+}
+
+// Stats is the result of this node's last check.
+type Stats struct {
+	// Checked is zero before the first check.
+	Checked time.Time
+	// Reached is the offset of the metadata log that the object names, or -1 if Err is set.
+	Reached int64
+	Err     error
+}
+
+// Keeper checks the object for its node. While the node is the controller, it also creates and advances it.
+type Keeper struct {
+	o     Options
+	leads atomic.Bool
+	wake  chan struct{} // bound 1: a signal
+	turn  chan struct{} // bound 1: full while Lock is held
+
+	mu    sync.Mutex // guards stats
+	stats Stats
+}
+
+const (
+	firstRetry = 250 * time.Millisecond
+	lastRetry  = 30 * time.Second
+	// catchUp is the time that Check gives this node to apply the entry that the object names.
+	catchUp = 2 * time.Second
+)
+
+// NewKeeper returns a Keeper. Call Run.
+func NewKeeper(o Options) *Keeper {
+	if o.Spacing == 0 {
+		o.Spacing = 200 * time.Millisecond
+	}
+	if o.Every == 0 {
+		o.Every = 5 * time.Minute
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
+	return &Keeper{o: o, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), stats: Stats{Reached: -1}}
+}
+
+// Prefix returns what the Keeper checks.
+func (k *Keeper) Prefix() Prefix { return k.o.Prefix }
+
+// Check is Prefix.Check. It waits briefly if this node is behind.
+func (k *Keeper) Check(ctx context.Context) (reached int64, err error) {
+	for pause := catchUp / 32; ; pause *= 2 {
+		reached, err = k.o.Prefix.Check(ctx)
+		if !errors.Is(err, ErrBehind) || pause >= catchUp || !sleep(ctx, pause) {
+			return reached, k.note(ctx, reached, err)
+		}
+	}
+}
+
+// Await is Check, repeated until the object has reached an offset, a check fails, or ctx ends. The controller advances the object within
+// moments of a head, if it can.
+func (k *Keeper) Await(ctx context.Context, offset int64) (reached int64, err error) {
+	for pause := k.o.Spacing / 2; ; pause = min(2*pause, lastRetry) {
+		if reached, err = k.Check(ctx); err != nil || reached >= offset {
+			return reached, err
+		}
+		if !sleep(ctx, pause) {
+			return reached, ctx.Err()
+		}
+	}
+}
+
+// Advance is Prefix.Advance.
+func (k *Keeper) Advance(ctx context.Context, offset int64) (reached int64, err error) {
+	reached, err = k.o.Prefix.Advance(ctx, offset)
+	return reached, k.note(ctx, reached, err)
+}
+
+// Lock orders the controller's work on the store. A backup and a claim hold it from their first step to their last, and a sweep only while
+// it takes its image (S9).
+func (k *Keeper) Lock(ctx context.Context) (unlock func(), err error) {
+	select {
+	case k.turn <- struct{}{}:
+		return func() { <-k.turn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Stats returns the result of the last check, without a request.
+func (k *Keeper) Stats() Stats {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.stats
+}
+
+// Lead is a subscriber of the metadata log's role.
+func (k *Keeper) Lead(leads bool, _ uint64) {
+	k.leads.Store(leads)
+	k.Wake()
+}
+
+// Wake makes the controller advance the object to its image soon. It does not block.
+func (k *Keeper) Wake() {
+	if k.leads.Load() {
+		select {
+		case k.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Run returns when ctx ends.
+func (k *Keeper) Run(ctx context.Context) error {
+	var due <-chan time.Time
+	for retry := firstRetry; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-k.wake:
+		case <-due:
+		}
+		if due = nil; !k.leads.Load() || !k.o.Ready() {
+			continue
+		}
+		if k.keep(ctx) == nil {
+			due, retry = time.After(k.o.Every), firstRetry
+		} else {
+			due, retry = time.After(retry), min(2*retry, lastRetry)
+		}
+		sleep(ctx, k.o.Spacing)
+	}
+}
+
+func (k *Keeper) keep(ctx context.Context) error {
+	offset, url := k.o.Prefix.Log.Applied()
+	if url == "" {
+		if err := k.create(ctx); err != nil {
+			return k.note(ctx, -1, err)
+		}
+		offset, _ = k.o.Prefix.Log.Applied()
+	}
+	_, err := k.Advance(ctx, offset)
+	return err
+}
+
+func (k *Keeper) create(ctx context.Context) error {
+	if err := k.o.Probe(ctx); err != nil {
+		return err
+	}
+	if err := k.o.Prefix.Create(ctx); err != nil {
+		return err
+	}
+	return k.o.Record(ctx, k.o.Prefix.Store.String())
+}
+
+// note records the result of a check, logs it if it is news, and returns err.
+func (k *Keeper) note(ctx context.Context, reached int64, err error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	was := k.stats
+	if errors.Is(err, ErrNotCreated) && was.Err != nil { // keep the reason for which the controller could not create it
+		return err
+	}
+	k.stats = Stats{Checked: time.Now(), Reached: reached, Err: err}
+	switch {
+	case !was.Checked.IsZero() && kind(was.Err) == kind(err), errors.Is(err, ErrNotCreated):
+	case err == nil:
+		k.o.Logger.Info("the cluster owns its store", "url", k.o.Prefix.Store.String())
+	case NeedsClaim(err):
+		k.o.Logger.Error("uploads and sweeps are stopped", "error", err, "next", "chronikctl store claim --dry-run")
+	default:
+		k.o.Logger.Warn("cannot check who owns the store", "error", err)
+	}
+	return err
+}
+
+// kind groups the results of checks for the log.
+func kind(err error) int {
+	switch {
+	case err == nil:
+		return 0
+	case errors.Is(err, ErrNotCreated):
+		return 1
+	case NeedsClaim(err):
+		return 2
+	}
+	return 3
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
