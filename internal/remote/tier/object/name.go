@@ -1,6 +1,7 @@
 package object
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strconv"
 	"strings"
@@ -34,16 +35,36 @@ func (id ID) valid() bool { return id.Sequence >= 0 && id.Epoch >= 0 }
 
 // Folder holds the objects of one partition.
 type Folder struct {
-	Cluster   uuid.UUID
+	Cluster   string // the cluster's id, or its ClusterName
 	Topic     uuid.UUID
 	Partition int32
 }
 
+// maxClusterName keeps the name of a cluster's folder within what file systems allow.
+const maxClusterName = 200
+
+// ClusterName returns the name of a cluster's folder, without "/". A generated id is its own name. In a configured one, which may be any
+// text, bytes other than letters, digits, "-" and "_" become "_" and two hex digits. The name of a name is that name.
+func ClusterName(id string) string {
+	var b strings.Builder
+	for _, c := range []byte(id) {
+		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_' {
+			b.WriteByte(c)
+		} else {
+			fmt.Fprintf(&b, "_%02x", c)
+		}
+	}
+	if b.Len() > maxClusterName {
+		return fmt.Sprintf("%s_%x", b.String()[:100], sha256.Sum256([]byte(id)))
+	}
+	return b.String()
+}
+
 // TopicsFolder returns the folder with all topics of a cluster. It ends with "/".
-func TopicsFolder(cluster uuid.UUID) string { return cluster.String() + "/topics/" }
+func TopicsFolder(cluster string) string { return ClusterName(cluster) + "/topics/" }
 
 // TopicFolder returns the folder with all partitions of a topic. It ends with "/".
-func TopicFolder(cluster, topic uuid.UUID) string {
+func TopicFolder(cluster string, topic uuid.UUID) string {
 	return TopicsFolder(cluster) + topic.String() + "/"
 }
 
@@ -55,10 +76,10 @@ func (f Folder) String() string {
 // Name returns the name of an object in the folder.
 func (f Folder) Name(id ID, kind Kind) string { return f.String() + id.String() + "." + string(kind) }
 
-// ParseName is the inverse of Folder.Name. ok is false for every name that Folder.Name does not return.
+// ParseName is the inverse of Folder.Name. ok is false for every name that Folder.Name does not return. f.Cluster is the ClusterName.
 func ParseName(name string) (f Folder, id ID, kind Kind, ok bool) {
 	parts := strings.SplitN(name, "/", 5)
-	if len(parts) != 5 {
+	if len(parts) != 5 || parts[0] == "" {
 		return Folder{}, ID{}, "", false
 	}
 	base, suffix, _ := strings.Cut(parts[4], ".")
@@ -67,7 +88,7 @@ func ParseName(name string) (f Folder, id ID, kind Kind, ok bool) {
 		return Folder{}, ID{}, "", false
 	}
 	// A part that cannot be parsed does not give the same name again.
-	f.Cluster, _ = uuid.Parse(parts[0])
+	f.Cluster = parts[0]
 	f.Topic, _ = uuid.Parse(parts[2])
 	partition, _ := strconv.ParseUint(parts[3], 10, 31)
 	sequence, _ := strconv.ParseUint(fields[0], 16, 63)
