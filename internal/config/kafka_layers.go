@@ -45,6 +45,9 @@ func TopicValues(s *Setting, l Layers) []Value {
 	if v, ok := l.Topic[s.Name]; ok {
 		values = append(values, Value{s.Name, &v, SourceTopic})
 	}
+	if fixedByTiering(s, l.Topic) {
+		return append(values, Value{logCleanupPolicy, s.Default, SourceDefault})
+	}
 	return append(values, brokerValues(s.Synonyms, l)...)
 }
 
@@ -115,6 +118,9 @@ func first(names []Synonym, l *Layers) (*string, Synonym, ValueSource) {
 func Topic(s *Setting, l Layers) (*string, ValueSource) {
 	if v, ok := l.Topic[s.Name]; ok {
 		return &v, SourceTopic
+	}
+	if fixedByTiering(s, l.Topic) {
+		return s.Default, SourceDefault
 	}
 	v, from, source := first(s.Synonyms, &l)
 	switch {

@@ -46,7 +46,6 @@ var (
 // Why several settings have no effect.
 const (
 	alwaysSynced = "every record is on disk before it is acknowledged"
-	noTiers      = "tiered storage is not supported"
 	noJitter     = "segment.ms applies exactly"
 )
 
@@ -58,6 +57,7 @@ const (
 
 // topicSettings are all topic settings, sorted by name.
 var topicSettings = []Setting{
+	boolean(BackupEnable, true, "Whether backups contain the topic, if the cluster has a store. Kafka does not have this setting.").newlyDynamic(),
 	list(CleanupPolicy, "delete", policies, "What happens to old records: delete removes old segments, compact keeps the latest record of each key; both may be set. An empty list keeps all records.").
 		synonym("log.cleanup.policy"),
 	number(CompressionGzipLevel, TypeInt, -1, -1, "The level at which the leader compresses with gzip; -1 for the codec's default.").
@@ -77,8 +77,10 @@ var topicSettings = []Setting{
 	number(IndexIntervalBytes, TypeInt, 4096, 0, "Bytes between two entries of the offset index.").synonym("log.index.interval.bytes"),
 	list(LeaderThrottledReplicas, "", nil, "The leaders whose sending to replicas that catch up leader.replication.throttled.rate limits: pairs of partition:broker, or * for all.").
 		checked(throttled).deferred(throttles),
-	number("local.retention.bytes", TypeLong, -2, -2, noTiers).noEffect().synonym("log.local.retention.bytes"),
-	number("local.retention.ms", TypeLong, -2, -2, noTiers).noEffect().synonym("log.local.retention.ms"),
+	number(LocalRetentionBytes, TypeLong, -2, -2, "The size of a tiered partition on disk above which stored segments leave the disks; -1 for no limit, -2 for retention.bytes.").
+		synonym("log.local.retention.bytes"),
+	number(LocalRetentionMs, TypeLong, -2, -2, "The age above which stored segments of a tiered topic leave the disks; -1 for no limit, -2 for retention.ms.").
+		synonym("log.local.retention.ms"),
 	number("max.compaction.lag.ms", TypeLong, math.MaxInt64, 1, "The maximum time a record stays uncompacted.").
 		synonym("log.cleaner.max.compaction.lag.ms"),
 	number(MaxMessageBytes, TypeInt, 1048588, 0, "The largest record batch, as the producer sent it and as it is stored.").synonym("message.max.bytes"),
@@ -94,9 +96,10 @@ var topicSettings = []Setting{
 	number(MinInsyncReplicas, TypeInt, 1, 1, "In-sync replicas that must have a record before it is acknowledged to a producer with acks=all.").
 		synonym("min.insync.replicas"),
 	boolean("preallocate", false, "the write-ahead log is always preallocated, and segments never are").noEffect().synonym("log.preallocate"),
-	boolean("remote.log.copy.disable", false, noTiers).noEffect(),
-	boolean("remote.log.delete.on.disable", false, noTiers).noEffect(),
-	boolean("remote.storage.enable", false, noTiers).noEffect().checked(notTrue),
+	boolean(RemoteCopyDisable, false, "Whether uploads to the store stop. What is stored stays readable, and backups get no newer records.").
+		deferred("the topic's records are not uploaded to the store, so backups lack them"),
+	boolean(RemoteDeleteOnDisable, false, "Whether tiering may be turned off, which deletes the records that only the store has."),
+	boolean(RemoteStorageEnable, false, "Whether the topic is tiered: the disks keep only what local.retention.ms and local.retention.bytes allow, and the store has the rest."),
 	number(RetentionBytes, TypeLong, -1, -1, "The size of a partition above which old segments are deleted; -1 for no limit.").synonym("log.retention.bytes"),
 	number(RetentionMs, TypeLong, 604800000, -1, "The age above which segments are deleted; -1 for no limit.").
 		synonyms(Synonym{"log.retention.ms", 1}, Synonym{"log.retention.minutes", 60_000}, Synonym{"log.retention.hours", 3_600_000}),
@@ -156,13 +159,6 @@ func notZero(v string) error {
 func notEmpty(v string) error {
 	if v == "" {
 		return errors.New("value must not be empty")
-	}
-	return nil
-}
-
-func notTrue(v string) error {
-	if v == "true" {
-		return errors.New("this broker does not support tiered storage")
 	}
 	return nil
 }

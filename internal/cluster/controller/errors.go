@@ -47,6 +47,7 @@ var (
 	ErrRollbackOutdated         = errors.New("metadata changed since the rollback was planned")
 	ErrRollbackLossy            = errors.New("rollback can lose records")
 	ErrRollbackTooLarge         = errors.New("rollback too large")
+	ErrUnknownBackup            = errors.New("unknown backup")
 	ErrMirrorExists             = errors.New("mirror exists")
 	ErrUnknownMirror            = errors.New("unknown mirror")
 	ErrMirrorState              = errors.New("not possible in this state of the mirror or topic")

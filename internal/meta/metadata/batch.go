@@ -41,12 +41,17 @@ type Delta struct {
 	Mirrors bool
 	// Users are the names of added, removed and changed users, ascending.
 	Users []string
+	// Heads are the changed heads of topics that still exist, by topic name and number. Their partitions are not in Partitions for that.
+	Heads []HeadDelta
+	// Store is set if the state of the store or the last sweep changed.
+	Store, Backups bool
 }
 
 // Empty reports whether the delta contains no change.
 func (d *Delta) Empty() bool {
 	return len(d.TopicsDeleted)+len(d.TopicsCreated)+len(d.Partitions)+len(d.Configs)+len(d.Brokers)+len(d.Nodes)+len(d.Users) == 0 &&
-		!d.Cluster && !d.Voters && !d.ProducerIDs && !d.Operations && !d.ACLs && !d.Mirrors
+		!d.Cluster && !d.Voters && !d.ProducerIDs && !d.Operations && !d.ACLs && !d.Mirrors &&
+		len(d.Heads) == 0 && !d.Store && !d.Backups
 }
 
 // Apply returns the image after one entry, and leaves im unchanged. Its cost depends only on the size of the change. The error wraps
@@ -90,6 +95,10 @@ type Batch struct {
 	aclsChanged bool
 	mirrors     bool
 	offset      int64 // of the event being applied
+
+	heads                        table[*headEntity]
+	oldHeads                     map[partitionID]*Head
+	storeChanged, backupsChanged bool
 }
 
 type partitionID struct {
@@ -153,6 +162,7 @@ func NewBatch(im *Image) *Batch {
 		acls:       table[*ACLSet]{tree: im.acls},
 		users:      table[*User]{tree: im.users},
 		marks:      table[*MirrorMark]{tree: im.marks},
+		heads:      table[*headEntity]{tree: im.heads},
 	}
 }
 
@@ -182,6 +192,7 @@ func (b *Batch) Done() (*Image, *Delta) {
 	im.topics, im.topicIDs, im.collisions = b.topics.commit(), b.topicIDs.commit(), b.collisions.commit()
 	im.tombstones, im.brokers, im.configs = b.tombstones.commit(), b.brokers.commit(), b.configs.commit()
 	im.nodes, im.acls, im.users, im.marks = b.nodes.commit(), b.acls.commit(), b.users.commit(), b.marks.commit()
+	im.heads = b.heads.commit()
 	d := &Delta{TopicsDeleted: b.deleted, Cluster: b.cluster, Voters: b.voters, ProducerIDs: b.producerIDs, Operations: b.operations,
 		ACLs: b.aclsChanged, Mirrors: b.mirrors}
 	for id := range b.created {
@@ -221,6 +232,7 @@ func (b *Batch) Done() (*Image, *Delta) {
 	}
 	slices.Sort(d.Nodes)
 	d.Users = sortedKeys(b.userNames)
+	b.storeDelta(&im, d)
 	return &im, d
 }
 

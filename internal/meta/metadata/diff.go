@@ -49,6 +49,7 @@ func Diff(a, b *Image) []Change {
 		func(x, y *Tombstone) { d.pair(entityOf(x), entityOf(y)) })
 	merge(slices.Collect(a.Topics()), slices.Collect(b.Topics()),
 		func(x, y *Topic) int { return cmp.Compare(x.Name, y.Name) }, d.topics)
+	d.stored(a, b)
 	slices.SortFunc(d.changes, func(x, y Change) int { return cmp.Compare(x.Key, y.Key) })
 	return d.changes
 }

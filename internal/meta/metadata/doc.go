@@ -35,7 +35,7 @@
 //	3  users, access control lists (ACLs), client quotas
 //	4  settings that earlier builds ignore or refuse, random digests of credentials, failover from nodes that make no progress,
 //	   changes that are forwarded in batches, bulk that is written straight to segments, groups of the consumer protocol,
-//	   share groups, settings of groups, mirrors
+//	   share groups, settings of groups, mirrors, backups and tiered topics
 //
 // # Concurrency
 //
@@ -60,6 +60,9 @@
 //	quota.go      whom client quotas limit; they are settings
 //	mirror.go     mirrors; mirror_topic.go: their topics and partitions; mirror_mark.go: deleted topics; mirror_acl.go: copied ACLs
 //	mirror_events.go  the events of mirrors; mirror_codec.go
+//	store.go      the object store, its sweeps, and what a topic's settings ask of it; store_events.go, store_image.go
+//	head.go       what the store has of a partition; head_change.go: how leaders change that; head_codec.go
+//	backup.go     backups and when they expire
 //	operation.go  operations: changes to the cluster that take time
 //	version.go    metadata.version: what the log may contain
 //	snapshot.go   the file format of an image: sorted keyed records

@@ -196,6 +196,8 @@ type Tombstone struct {
 	ID        uuid.UUID `json:"id"`
 	Name      string    `json:"name"`
 	DeletedMs int64     `json:"deletedMs"`
+	// Stored is set while the store may have objects of the topic. The sweep needs the tombstone to delete them (S10).
+	Stored bool `json:"stored,omitempty"`
 
 	hash Hash
 }

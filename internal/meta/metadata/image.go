@@ -19,6 +19,9 @@ type Image struct {
 	producerIDs *producerIDs
 	operations  []*Operation // ascending ids
 	mirrors     []*Mirror    // by name
+	backups     []*Backup    // ascending numbers
+	store       *Store
+	sweep       *sweepEntity
 
 	topics     *iradix.Tree[*Topic]          // by name
 	topicIDs   *iradix.Tree[*Topic]          // by topic id
@@ -30,6 +33,7 @@ type Image struct {
 	acls       *iradix.Tree[*ACLSet]         // by entity key
 	users      *iradix.Tree[*User]           // by name
 	marks      *iradix.Tree[*MirrorMark]     // by entity key
+	heads      *iradix.Tree[*headEntity]     // by topic id and partition
 
 	partitionCount int
 	quotaCount     int // entities with quotas
@@ -53,6 +57,7 @@ var emptyImage = &Image{
 	acls:        iradix.New[*ACLSet](),
 	users:       iradix.New[*User](),
 	marks:       iradix.New[*MirrorMark](),
+	heads:       iradix.New[*headEntity](),
 }
 
 // Empty returns the image before the first event: no cluster, offset -1.

@@ -87,6 +87,9 @@ func (t *Tombstone) entity() record {
 		w.uuid("id", t.ID)
 		w.str("name", t.Name)
 		w.int("deletedMs", t.DeletedMs)
+		if t.Stored {
+			w.bool("stored", true)
+		}
 	})
 }
 
@@ -173,7 +176,7 @@ func (im *Image) records(yield func(record) bool) {
 			return
 		}
 	}
-	if !im.mirrorRecords(yield) {
+	if !im.mirrorRecords(yield) || !im.storeRecords(yield) {
 		return
 	}
 	for t := range im.Tombstones() {

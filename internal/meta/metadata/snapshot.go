@@ -147,6 +147,7 @@ type loader struct {
 	acls       *iradix.Txn[*ACLSet]
 	users      *iradix.Txn[*User]
 	marks      *iradix.Txn[*MirrorMark]
+	heads      *iradix.Txn[*headEntity]
 	partitions map[string]map[int32]*Partition // by topic, because the keys are not in numeric order
 }
 
@@ -155,7 +156,7 @@ func newLoader(offset int64) *loader {
 	im.offset = offset
 	return &loader{im: &im, topics: im.topics.Txn(), topicIDs: im.topicIDs.Txn(), collisions: im.collisions.Txn(), tombstones: im.tombstones.Txn(),
 		brokers: im.brokers.Txn(), nodes: im.nodes.Txn(), configs: im.configs.Txn(), acls: im.acls.Txn(), users: im.users.Txn(),
-		marks: im.marks.Txn(), partitions: make(map[string]map[int32]*Partition)}
+		marks: im.marks.Txn(), heads: im.heads.Txn(), partitions: make(map[string]map[int32]*Partition)}
 }
 
 // add adds one record. The hash is computed from the bytes read, so it matches the writer's even if this build would encode the entity
@@ -227,7 +228,7 @@ func (l *loader) add(r record) error {
 	case "partition":
 		return l.addPartition(r, h)
 	}
-	return ErrUnknownEvent
+	return l.addStored(kind, r, h)
 }
 
 func sameKey(stored, derived string) error {
@@ -354,5 +355,5 @@ func (l *loader) image() (*Image, error) {
 	im.tombstones, im.acls, im.users, im.marks = l.tombstones.Commit(), l.acls.Commit(), l.users.Commit(), l.marks.Commit()
 	slices.SortFunc(im.operations, func(x, y *Operation) int { return cmp.Compare(x.ID, y.ID) })
 	im.brokers, im.nodes, im.configs = l.brokers.Commit(), l.nodes.Commit(), l.configs.Commit()
-	return im, nil
+	return im, l.finishStored()
 }
