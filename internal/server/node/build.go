@@ -168,6 +168,7 @@ func (n *Node) build(context.Context) error {
 	n.meta.Subscribe(n.nodes.Apply)
 	n.buildBroker()
 	n.buildMirrors()
+	n.buildRemote()
 	return nil
 }
 
@@ -259,6 +260,7 @@ func (n *Node) serve(ctx context.Context) error {
 		return err
 	}
 	n.startMirrors()
+	n.startRemote()
 	n.answerSurveys()
 	n.onStop("leadership", n.broker.Resign)
 	n.client.ServeAdmin(n.kafka.ServeForwarded)

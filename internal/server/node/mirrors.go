@@ -40,7 +40,7 @@ func (n *Node) buildMirrors() {
 		MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
 		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }})
 	m.director = mirror.New(mirror.Options{Controller: n.controller, Sources: m.sources, Preflight: checker, Leaders: m.fetcher, Offsets: m.offsets,
-		Speedup: n.mirrorSpeedup(), Logger: n.logger})
+		Speedup: n.speedup(speedupVariable, "mirrors"), Logger: n.logger})
 	n.meta.Subscribe(m.director.Apply)
 	n.meta.SubscribeRole(m.director.Lead)
 }
@@ -61,16 +61,17 @@ func (m *mirrors) metrics() monitoring.Mirrors {
 	return monitoring.Mirrors{Gauges: m.director.Gauges, Totals: m.fetcher.Totals}
 }
 
-func (n *Node) mirrorSpeedup() int {
-	value, set := os.LookupEnv(speedupVariable)
+// speedup returns the factor in a variable for tests, or 1.
+func (n *Node) speedup(variable, subject string) int {
+	value, set := os.LookupEnv(variable)
 	if !set {
 		return 1
 	}
 	speedup, err := strconv.Atoi(value)
 	if err != nil || speedup < 1 || speedup > maxSpeedup {
-		n.logger.Warn("ignoring a variable that is not a number from 1 to 100", "variable", speedupVariable)
+		n.logger.Warn("ignoring a variable that is not a number from 1 to 100", "variable", variable)
 		return 1
 	}
-	n.logger.Warn("the intervals of mirrors are shortened for a test", "variable", speedupVariable, "speedup", speedup)
+	n.logger.Warn("the intervals of "+subject+" are shortened for a test", "variable", variable, "speedup", speedup)
 	return speedup
 }

@@ -112,6 +112,7 @@ type Node struct {
 	shareLeadership *storage.Leadership
 	shares          *share.Queues
 	mirrors         mirrors
+	remote          remote
 	kafka           *kafkaserver.Server
 	surveyed        *findings.Cluster
 	suspected       chan struct{} // capacity 1: a process of another node may have ended
@@ -235,6 +236,9 @@ func Format(c *config.Config, clusterID string) (datadir.Identity, error) {
 // bind binds the ports before anything is written.
 func (n *Node) bind(context.Context) error {
 	if err := n.openCertificate(); err != nil {
+		return err
+	}
+	if err := n.openObjects(); err != nil {
 		return err
 	}
 	ports, err := listen(n.c)

@@ -1,0 +1,53 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
+)
+
+// storeSpeedupVariable shortens the intervals of uploads, backups and sweeps for tests with real processes.
+const storeSpeedupVariable = "CHRONIK_TEST_STORE_SPEEDUP"
+
+// storeOpener holds what the stores of a node share.
+type storeOpener struct {
+	others objstore.Slots // of other directories, which must not block this node's if they hang
+}
+
+// openObjects opens the store of [store], if there is one. It does not touch the store, which may hang.
+func (n *Node) openObjects() (err error) {
+	n.remote.speedup = n.speedup(storeSpeedupVariable, "the store")
+	s := &n.c.Store
+	if !s.Enabled() {
+		return nil
+	}
+	n.remote.opener.others = objstore.NewSlots()
+	n.remote.objects, err = n.remote.opener.open(s.URL, objstore.DirOptions{Create: n.mayCreateStore})
+	return err
+}
+
+// mayCreateStore reports whether a missing directory is new rather than lost (S6).
+func (n *Node) mayCreateStore() bool { return true }
+
+// openObjectsAt opens the store at a URL that a request names, with this node's endpoint and credentials. It is cheap, does not touch
+// the store, and needs no closing. String of the result is the same for all spellings of the URL.
+func (n *Node) openObjectsAt(text string) (objstore.Store, error) {
+	u, err := config.ParseStoreURL(text, "")
+	switch {
+	case err != nil:
+		return nil, err
+	case !n.c.Store.Enabled():
+		return nil, fmt.Errorf("node %d has no [store] section in its configuration", n.c.NodeID)
+	case u == n.c.Store.URL:
+		return n.remote.objects, nil
+	}
+	return n.remote.opener.open(u, objstore.DirOptions{Slots: n.remote.opener.others})
+}
+
+func (o *storeOpener) open(u config.StoreURL, dir objstore.DirOptions) (objstore.Store, error) {
+	if u.Bucket == "" {
+		return objstore.NewDir(u.Dir, dir), nil
+	}
+	return nil, fmt.Errorf("%s: buckets are not supported", u)
+}
