@@ -9,7 +9,9 @@ import (
 	"hash/crc32"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
 // Errors of this package, besides those of the store; match with errors.Is.
@@ -50,6 +52,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Descriptor describes a backup and names its parts. Its texts come from the store: print them as text.
 type Descriptor struct {
+	// Cluster is the object.ClusterName of the cluster's id.
 	Cluster string `json:"cluster"`
 	ID      ID     `json:"id"`
 	// Time is when the backup began. A complete backup has every record that was acknowledged before.
@@ -71,6 +74,11 @@ type Descriptor struct {
 	// Bytes is the sum of the stored bytes of all heads.
 	Bytes int64 `json:"bytes"`
 	Parts Parts `json:"parts"`
+}
+
+// Backup returns the entry of the backup in the metadata.
+func (d *Descriptor) Backup() metadata.Backup {
+	return metadata.Backup{Number: d.ID.Number, Random: d.ID.Random, TimestampMs: d.Time.UnixMilli(), Complete: d.Complete}
 }
 
 // Gap is a partition that has contributed an older state than S16 asks for. For __consumer_offsets this means the offsets of its groups.
@@ -129,7 +137,7 @@ func decodeDescriptor(name string, data []byte, cluster string, id ID) (*Descrip
 	if err := json.Unmarshal(e.Backup, d); err != nil {
 		return nil, damaged(name, "%v", err)
 	}
-	if d.Cluster != cluster || d.ID != id {
+	if d.Cluster != object.ClusterName(cluster) || d.ID != id {
 		return nil, damaged(name, "it describes backup %d of cluster %.40q", d.ID.Number, d.Cluster)
 	}
 	if len(d.Gaps) > MaxGaps {

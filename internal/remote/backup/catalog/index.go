@@ -89,24 +89,24 @@ func LastNumber(ctx context.Context, s objstore.Store, cluster string) (last int
 }
 
 // Publish makes the index show a committed backup, kept until the given time. listed is what List has returned for it, or else only its id.
-// Publish reports whether it had to write. After that, only another List tells whether older marks have come to light.
-func Publish(ctx context.Context, s objstore.Store, cluster string, listed Entry, keptUntilMs int64) (wrote bool, err error) {
+// It writes only what is missing.
+func Publish(ctx context.Context, s objstore.Store, cluster string, listed Entry, keptUntilMs int64) error {
 	if !listed.published {
 		_, data, err := readDescriptor(ctx, s, draftName(cluster, listed.ID), cluster, listed.ID)
 		if err != nil {
-			return false, err
+			return err
 		}
 		name := DescriptorName(cluster, listed.ID)
 		if err := s.Put(ctx, name, data); err != nil {
-			return false, fmt.Errorf("write %s: %w", name, err)
+			return fmt.Errorf("write %s: %w", name, err)
 		}
 	}
 	if listed.KeptUntilMs == keptUntilMs {
-		return !listed.published, nil
+		return nil
 	}
 	name := markName(cluster, listed.ID, mark{listed.serial + 1, keptUntilMs})
 	if err := s.Put(ctx, name, []byte("The name of this object says until when the backup is kept, in Unix milliseconds.\n")); err != nil {
-		return false, fmt.Errorf("write %s: %w", name, err)
+		return fmt.Errorf("write %s: %w", name, err)
 	}
-	return true, nil
+	return nil
 }

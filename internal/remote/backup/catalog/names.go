@@ -1,9 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
 // ID names one attempt at a backup. An attempt takes the number after the last committed one, so attempts may share a number, but at most one
@@ -12,6 +16,9 @@ type ID struct {
 	Number int64
 	Random uint64
 }
+
+// IDOf returns the id in the names of the objects of a committed backup.
+func IDOf(b *metadata.Backup) ID { return ID{cmp.Or(b.StoredAs, b.Number), b.Random} }
 
 // String returns the id as it appears in the names of objects.
 func (id ID) String() string { return fmt.Sprintf("%010d-%016x", id.Number, id.Random) }
@@ -34,8 +41,9 @@ func (id *ID) UnmarshalText(text []byte) (err error) {
 // maxNumber is the highest number with which names sort by number.
 const maxNumber = 9_999_999_999
 
-// Folder returns the folder of all objects of a cluster's backups. IndexFolder sorts before PartsFolder.
-func Folder(cluster string) string { return cluster + "/backups/" }
+// Folder returns the folder of all objects of a cluster's backups. IndexFolder sorts before PartsFolder. Throughout this package, a cluster
+// is its id or its object.ClusterName.
+func Folder(cluster string) string { return object.ClusterName(cluster) + "/backups/" }
 
 // IndexFolder returns the folder of the descriptors and of the marks of `backup keep`.
 func IndexFolder(cluster string) string { return Folder(cluster) + "index/" }
@@ -44,7 +52,9 @@ func IndexFolder(cluster string) string { return Folder(cluster) + "index/" }
 func PartsFolder(cluster string) string { return Folder(cluster) + "parts/" }
 
 // DescriptorName returns the name of the descriptor that a restore looks for.
-func DescriptorName(cluster string, id ID) string { return IndexFolder(cluster) + id.String() + ".json" }
+func DescriptorName(cluster string, id ID) string {
+	return IndexFolder(cluster) + id.String() + ".json"
+}
 
 // draftName returns the name of the copy of the descriptor that is written before the backup is committed.
 func draftName(cluster string, id ID) string {

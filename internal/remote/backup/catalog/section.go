@@ -92,7 +92,9 @@ type sectionReader struct {
 }
 
 // object returns the name of the part that is being read.
-func (s *sectionReader) object() string { return partName(s.d.Cluster, s.d.ID, s.name, max(s.next-1, 0)) }
+func (s *sectionReader) object() string {
+	return partName(s.d.Cluster, s.d.ID, s.name, max(s.next-1, 0))
+}
 
 func (s *sectionReader) Read(p []byte) (int, error) {
 	for len(s.pending) == 0 && s.err == nil {

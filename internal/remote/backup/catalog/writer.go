@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
 // Writer writes the parts of one attempt. It holds at most one part of each section. After an error the attempt must be abandoned.
@@ -26,7 +27,7 @@ func NewWriter(ctx context.Context, s objstore.Store, cluster string, id ID, beg
 	if partBytes <= 0 || partBytes > MaxPartBytes {
 		partBytes = MaxPartBytes
 	}
-	w := &Writer{store: s, partBytes: partBytes, d: Descriptor{Cluster: cluster, ID: id, Time: stamp(began)}}
+	w := &Writer{store: s, partBytes: partBytes, d: Descriptor{Cluster: object.ClusterName(cluster), ID: id, Time: stamp(began)}}
 	w.image = sectionWriter{ctx: ctx, w: w, name: sectionImage, parts: &w.d.Parts.Image}
 	w.topics = sectionWriter{ctx: ctx, w: w, name: sectionTopics, parts: &w.d.Parts.Topics}
 	w.heads = sectionWriter{ctx: ctx, w: w, name: sectionHeads, parts: &w.d.Parts.Heads}
@@ -82,7 +83,9 @@ func (w *Writer) AddGap(g Gap) {
 	}
 }
 
-func shorten(reason string) string { return strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "") }
+func shorten(reason string) string {
+	return strings.ToValidUTF8(reason[:min(len(reason), maxReason)], "")
+}
 
 func addJSON(s *sectionWriter, v any) error {
 	data, err := json.Marshal(v)
