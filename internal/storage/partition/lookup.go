@@ -65,15 +65,21 @@ func (l *Log) viewSize(from, limit, enough int64) (bytes, next int64) {
 var noTimeOffset = TimeOffset{Offset: -1, TimestampMs: -1, LeaderEpoch: -1}
 
 // OffsetForTime returns the first record with a timestamp >= tsMs.
-func (l *Log) OffsetForTime(tsMs int64) (TimeOffset, error) {
-	return l.searchTime(func(maxTs int64) bool { return maxTs >= tsMs }, tsMs)
+func (l *Log) OffsetForTime(tsMs int64) (TimeOffset, error) { return l.OffsetForTimeFrom(0, tsMs) }
+
+// OffsetForTimeFrom is OffsetForTime for the records from an offset on.
+func (l *Log) OffsetForTimeFrom(from, tsMs int64) (TimeOffset, error) {
+	return l.searchTime(from, func(maxTs int64) bool { return maxTs >= tsMs }, tsMs)
 }
 
 // MaxTimestamp returns the first record with the largest timestamp.
-func (l *Log) MaxTimestamp() (TimeOffset, error) {
+func (l *Log) MaxTimestamp() (TimeOffset, error) { return l.MaxTimestampFrom(0) }
+
+// MaxTimestampFrom is MaxTimestamp for the records from an offset on.
+func (l *Log) MaxTimestampFrom(from int64) (TimeOffset, error) {
 	for range readAttempts {
 		segEnd, start := l.segEnd.Load(), l.Start()
-		largest, err := l.largestTime(start)
+		largest, err := l.largestTime(max(start, from))
 		if segEnd != l.segEnd.Load() || start != l.Start() {
 			continue // this may also have caused the error
 		}
@@ -83,7 +89,7 @@ func (l *Log) MaxTimestamp() (TimeOffset, error) {
 		if largest == segment.NoMaxTs {
 			return noTimeOffset, nil
 		}
-		return l.OffsetForTime(largest)
+		return l.OffsetForTimeFrom(from, largest)
 	}
 	return noTimeOffset, fmt.Errorf("search %s for the largest timestamp: batches moved on every attempt", l.id)
 }
@@ -173,10 +179,10 @@ func (l *Log) eachView(from int64, fn func(e *entry) bool) {
 	}
 }
 
-// searchTime finds the first batch, from the log start on, whose max timestamp satisfies want, and returns its first
+// searchTime finds the first batch, from offset from and the log start on, whose max timestamp satisfies want, and returns its first
 // record with a timestamp >= tsMs. If the batch has none, although its header says so, the search continues after it.
-func (l *Log) searchTime(want func(maxTs int64) bool, tsMs int64) (TimeOffset, error) {
-	from := l.Start()
+func (l *Log) searchTime(from int64, want func(maxTs int64) bool, tsMs int64) (TimeOffset, error) {
+	from = max(from, l.Start())
 	for moved := 0; moved < readAttempts; {
 		base, err := l.findTime(from, want, tsMs)
 		if err != nil || base < 0 {
