@@ -68,6 +68,7 @@ var siblings = map[string][]string{
 	"selfcheck":   {"cli", "health", "metaclient"},
 
 	"realkafka": {"testcluster"},
+	"reals3":    {"prerequisite", "testcluster", "teststore"},
 }
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
