@@ -37,9 +37,11 @@ type Manifest struct {
 	Topic     uuid.UUID
 	Partition int32
 	State
-	Pages    []Page
-	Entries  []Entry
-	Checksum uint32 // for the head
+	Pages   []Page
+	Entries []Entry
+	// Bytes and Checksum are those of the object, for the head.
+	Bytes    int
+	Checksum uint32
 }
 
 const (
@@ -89,7 +91,7 @@ func (m *Manifest) MemoryBytes() int {
 // EntryMemoryBytes is the memory that an Entry or a Page takes.
 const EntryMemoryBytes = 80
 
-// encode returns the object and sets m.Checksum.
+// encode returns the object and sets m.Bytes and m.Checksum.
 func (m *Manifest) encode() []byte {
 	var flags byte
 	for i, set := range []bool{m.Compact, m.Delete, m.Tiered} {
@@ -105,6 +107,7 @@ func (m *Manifest) encode() []byte {
 	})
 	b = appendList(appendList(b, m.Pages, (*Page).append), m.Entries, (*Entry).append)
 	b, m.Checksum = endFrame(b, 0)
+	m.Bytes = len(b)
 	return b
 }
 
@@ -114,7 +117,7 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Manifest{ID: readID(&r), Topic: r.Uuid(), Partition: r.Int32(), Checksum: sum}
+	m := &Manifest{ID: readID(&r), Topic: r.Uuid(), Partition: r.Int32(), Bytes: len(b), Checksum: sum}
 	m.State = State{LogStart: r.Int64(), End: r.Int64(), Verbatim: r.Int64(), Clean: r.Int64(), WrittenMs: r.Int64(), EndEpoch: r.Int32()}
 	flags := uint8(r.Int8())
 	m.Compact, m.Delete, m.Tiered = flags&flagCompact != 0, flags&flagDelete != 0, flags&flagTiered != 0

@@ -1,0 +1,79 @@
+package runner
+
+import (
+	"fmt"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+)
+
+// Backup begins step 3 of an attempt of a backup (S16) for those partitions for which it has not begun, and that the node leads in the given
+// epoch. It does not block. When a partition's head has all records below the high watermark, done is called with it, from another goroutine;
+// the head of an empty log may be nil. done must not block. It is not called if the leadership ends or a later attempt begins.
+func (r *Runner) Backup(attempt uint64, parts []Led, done func(partition.ID, *metadata.Head)) {
+	entries := make([]*entry, 0, len(parts))
+	for _, led := range parts {
+		if e := r.entry(led); e != nil {
+			entries = append(entries, e)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range entries {
+		if !e.backedUp || e.attempt != attempt {
+			e.backedUp, e.attempt, e.inbox.backup = true, attempt, done
+			r.expect(e)
+		}
+	}
+}
+
+// Waiting says why a partition is not done with a backup.
+func (r *Runner) Waiting(id partition.ID) string {
+	r.mu.Lock()
+	e := r.entries[id]
+	if e == nil {
+		r.mu.Unlock()
+		return upload.ErrNotLeader.Error()
+	}
+	state, notReady, err := e.state, e.notReady, e.err
+	r.mu.Unlock()
+	switch {
+	case notReady:
+		return upload.ErrNotReady.Error()
+	case err != nil:
+		return err.Error()
+	case state == upload.Proposed:
+		return "its head is being committed"
+	case state == upload.Blocked:
+		if t, ok := blocker(e); ok {
+			return fmt.Sprintf("the transaction of producer %d is open since offset %d", t.ProducerID, t.FirstOffset)
+		}
+		return "a transaction is ending"
+	}
+	return "it is uploading"
+}
+
+// blocker returns the oldest open transaction of a partition.
+func blocker(e *entry) (first partition.OpenTransaction, ok bool) {
+	for _, t := range e.leader.OpenTransactions() {
+		if !ok || t.FirstOffset < first.FirstOffset {
+			first, ok = t, true
+		}
+	}
+	return first, ok
+}
+
+// Again reports that the head with a sequence number refers to a lost object. If the node leads the partition and has its records, the next
+// head replaces all chunks.
+func (r *Runner) Again(id partition.ID, sequence int64) {
+	if r.changed.Swap(false) {
+		r.list()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.entries[id]; e != nil {
+		e.inbox.again = max(e.inbox.again, sequence)
+		r.enqueue(e)
+	}
+}
