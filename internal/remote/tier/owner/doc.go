@@ -18,5 +18,6 @@
 //	mark.go    the content of the object; README.md has its bytes
 //	errors.go  why a cluster does not own its prefix
 //	prefix.go  checking, creating, advancing and taking over
+//	log.go     the metadata log of a node as a Log
 //	keeper.go  what runs on each node
 package owner

@@ -12,7 +12,7 @@ import (
 // Options configure a Keeper.
 type Options struct {
 	Prefix Prefix
-	// Probe fails if the store does not enforce conditional writes. It is called before the object is created.
+	// Probe fails if the store does not enforce conditional writes. It must succeed once before Run writes the object.
 	Probe func(ctx context.Context) error
 	// Record commits that the object was created at this URL.
 	Record func(ctx context.Context, url string) error
@@ -37,7 +37,8 @@ type Keeper struct {
 	o     Options
 	leads atomic.Bool
 	wake  chan struct{} // bound 1: a signal
-	turn  chan struct{} // bound 1: full while Lock is held
+	// probed belongs to Run.
+	probed bool
 
 	mu    sync.Mutex // guards stats
 	stats Stats
@@ -61,7 +62,7 @@ func NewKeeper(o Options) *Keeper {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Keeper{o: o, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), stats: Stats{Reached: -1}}
+	return &Keeper{o: o, wake: make(chan struct{}, 1), stats: Stats{Reached: -1}}
 }
 
 // Prefix returns what the Keeper checks.
@@ -94,17 +95,6 @@ func (k *Keeper) Await(ctx context.Context, offset int64) (reached int64, err er
 func (k *Keeper) Advance(ctx context.Context, offset int64) (reached int64, err error) {
 	reached, err = k.o.Prefix.Advance(ctx, offset)
 	return reached, k.note(ctx, reached, err)
-}
-
-// Lock orders the controller's work on the store. A backup and a claim hold it from their first step to their last, and a sweep only while
-// it takes its image (S9).
-func (k *Keeper) Lock(ctx context.Context) (unlock func(), err error) {
-	select {
-	case k.turn <- struct{}{}:
-		return func() { <-k.turn }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 // Stats returns the result of the last check, without a request.
@@ -154,6 +144,17 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 func (k *Keeper) keep(ctx context.Context) error {
 	offset, url := k.o.Prefix.Log.Applied()
+	if !k.probed {
+		if url != "" { // the probe must not write to an empty mount point, or for an old copy
+			if _, err := k.Check(ctx); err != nil {
+				return err
+			}
+		}
+		if err := k.o.Probe(ctx); err != nil {
+			return k.note(ctx, -1, err)
+		}
+		k.probed = true
+	}
 	if url == "" {
 		if err := k.create(ctx); err != nil {
 			return k.note(ctx, -1, err)
@@ -165,9 +166,6 @@ func (k *Keeper) keep(ctx context.Context) error {
 }
 
 func (k *Keeper) create(ctx context.Context) error {
-	if err := k.o.Probe(ctx); err != nil {
-		return err
-	}
 	if err := k.o.Prefix.Create(ctx); err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
 // Hash is the hash of an entry of the metadata log. It covers all entries before.
@@ -32,7 +34,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Name returns the name of a cluster's object.
-func Name(clusterID string) string { return clusterID + "/owner" }
+func Name(clusterID string) string { return object.ClusterName(clusterID) + "/owner" }
 
 // Encode returns the bytes of the object.
 func (m Mark) Encode() []byte {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
 // Log is the metadata log on one node.
@@ -84,7 +85,7 @@ func (p Prefix) Create(ctx context.Context) error {
 // unused fails if the prefix has topics or backups. Then these disks were copied before the store was set up, and a sweep would delete them.
 func (p Prefix) unused(ctx context.Context) error {
 	for _, folder := range []string{"/backups/", "/topics/"} {
-		objects, _, err := p.Store.List(ctx, p.ClusterID+folder, "")
+		objects, _, err := p.Store.List(ctx, object.ClusterName(p.ClusterID)+folder, "")
 		if err != nil {
 			return fmt.Errorf("list the cluster's objects: %w", err)
 		}

@@ -1,0 +1,139 @@
+package claim
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+// Probe asks the leader of a partition about its log.
+type Probe struct {
+	Topic     uuid.UUID `json:"topic"`
+	Partition int32     `json:"partition"`
+	// Before selects the batch: the one with the last offset of the log below Before.
+	Before int64 `json:"before"`
+}
+
+// Local answers a Probe.
+type Local struct {
+	// Start is the local start, and End the log end.
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	// Batch is nil if the log has none there. In a gap it is the next one (K1).
+	Batch *Batch `json:"batch"`
+}
+
+// Batch identifies a record batch. The CRC covers its records, timestamps and producer, but not its epoch.
+type Batch struct {
+	Base  int64  `json:"base"`
+	Last  int64  `json:"last"`
+	CRC   uint32 `json:"crc"`
+	Epoch int32  `json:"epoch"`
+}
+
+// BatchOf returns the Batch with this header.
+func BatchOf(h recordbatch.Header) *Batch {
+	return &Batch{Base: h.BaseOffset, Last: h.LastOffset(), CRC: h.CRC, Epoch: h.LeaderEpoch}
+}
+
+// Peers is both ends of peer.MethodClaim.
+type Peers struct {
+	NodeID   int32
+	Mesh     *peer.Mesh
+	Replicas *replica.Set
+	// Kept is owner.NodeLog.Kept.
+	Kept func(offset int64) (owner.Hash, error)
+}
+
+// question asks for the hash of an entry of the metadata log, unless it has a Probe.
+type question struct {
+	Entry int64  `json:"entry,omitempty"`
+	Probe *Probe `json:"probe,omitempty"`
+}
+
+type answer struct {
+	Hash  owner.Hash `json:"hash"`
+	Local Local      `json:"local"`
+}
+
+// callWait bounds a call of another node.
+const callWait = 10 * time.Second
+
+// Serve makes this node answer.
+func (p *Peers) Serve() {
+	p.Mesh.Handle(peer.MethodClaim, func(_ context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
+		var q question
+		if err := json.Unmarshal(payload, &q); err != nil {
+			return nil, fmt.Errorf("decode a question about the store: %w", err)
+		}
+		a, err := p.answer(q)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(a)
+	})
+}
+
+// Hash returns the hash of a committed entry from the metadata log of a node.
+func (p *Peers) Hash(ctx context.Context, node int32, offset int64) (owner.Hash, error) {
+	a, err := p.ask(ctx, node, question{Entry: offset})
+	return a.Hash, err
+}
+
+// Inspect asks a node about a log that it leads.
+func (p *Peers) Inspect(ctx context.Context, node int32, probe Probe) (Local, error) {
+	a, err := p.ask(ctx, node, question{Probe: &probe})
+	return a.Local, err
+}
+
+func (p *Peers) ask(ctx context.Context, node int32, q question) (a answer, err error) {
+	if node == p.NodeID {
+		return p.answer(q)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callWait)
+	defer cancel()
+	payload, err := json.Marshal(q)
+	if err == nil {
+		payload, err = p.Mesh.Call(ctx, node, peer.MethodClaim, payload)
+	}
+	if err == nil {
+		err = json.Unmarshal(payload, &a)
+	}
+	return a, err
+}
+
+func (p *Peers) answer(q question) (a answer, err error) {
+	if q.Probe == nil {
+		a.Hash, err = p.Kept(q.Entry)
+	} else {
+		a.Local, err = p.inspect(*q.Probe)
+	}
+	return a, err
+}
+
+func (p *Peers) inspect(probe Probe) (Local, error) {
+	r := p.Replicas.Get(probe.Topic, probe.Partition)
+	if r == nil || r.Leader() != p.NodeID {
+		return Local{}, errors.New("it does not lead the partition")
+	}
+	l := Local{Start: r.Start(), End: r.End()}
+	offset := min(probe.Before, l.End) - 1
+	if offset < l.Start {
+		return l, nil
+	}
+	data, err := r.Log().Read(nil, offset, l.End, 1, true)
+	if err != nil || len(data) == 0 {
+		return l, err
+	}
+	h, err := recordbatch.ParseHeader(data)
+	l.Batch = BatchOf(h)
+	return l, err
+}

@@ -1,0 +1,77 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
+)
+
+// NodeLog is the Log of a running node.
+type NodeLog struct {
+	Meta *metalog.Log
+	// Ask returns Kept of another node.
+	Ask func(ctx context.Context, node int32, offset int64) (Hash, error)
+}
+
+// askWait bounds a call of Ask, and the wait for a majority in Confirm.
+const askWait = 5 * time.Second
+
+// Applied implements Log.
+func (l NodeLog) Applied() (offset int64, url string) {
+	im := l.Meta.Image()
+	if s := im.Store(); s != nil {
+		url = s.URL
+	}
+	return im.Offset(), url
+}
+
+// Hash implements Log. A node that began with an image, or has recycled its history, asks the others: committed entries are the same on all.
+func (l NodeLog) Hash(ctx context.Context, offset int64) (Hash, error) {
+	hash, err := l.Kept(offset)
+	if !errors.Is(err, ErrForgotten) {
+		return hash, err
+	}
+	for b := range l.Meta.Image().Brokers() {
+		if b.Fenced {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, askWait)
+		hash, err := l.Ask(ctx, b.ID, offset)
+		if cancel(); err == nil {
+			return hash, nil
+		}
+	}
+	return Hash{}, err
+}
+
+// Kept returns the hash of a committed entry from this node's log.
+func (l NodeLog) Kept(offset int64) (Hash, error) {
+	if st := l.Meta.Status(); offset == st.End-1 && offset < st.Commit { // known even if only an image has the entry
+		return st.LastHash, nil
+	}
+	start := l.Meta.StartOffset()
+	entries, _, err := l.Meta.ReadEntries(max(offset, start), 1)
+	switch {
+	case offset < start-1:
+		return Hash{}, fmt.Errorf("%w: it names %d, and the log begins at %d", ErrForgotten, offset, start)
+	case err != nil:
+		return Hash{}, err
+	case len(entries) == 0:
+		return Hash{}, fmt.Errorf("%w: %d", ErrBehind, offset)
+	case offset < start:
+		return entries[0].PrevHash, nil
+	}
+	return entries[0].Hash, nil
+}
+
+// Confirm implements Log.
+func (l NodeLog) Confirm(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askWait)
+	defer cancel()
+	_, err := l.Meta.Propose(ctx, func(*metadata.Image) ([]metadata.Event, error) { return nil, nil })
+	return err
+}
