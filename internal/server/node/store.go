@@ -1,18 +1,27 @@
 package node
 
-import "github.com/chronik-io/chronik/internal/remote/objstore"
+import (
+	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/claim"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+)
 
 // remote is this node's part in backups and tiered storage. Each part is wired in a file store_NAME.go.
 type remote struct {
 	objects objstore.Store // nil without [store]
 	opener  storeOpener
 	speedup int // divides the intervals that are not settings; 1 except in tests
+
+	owner *owner.Keeper // nil without [store]
+	logs  *claim.Peers
 }
 
 // buildRemote creates the parts. It runs on every node, also without [store], when the broker exists and the metadata is not yet applied.
 func (n *Node) buildRemote() {
+	n.buildOwner()
 }
 
 // startRemote starts their background work, when the Kafka server exists.
 func (n *Node) startRemote() {
+	n.startOwner()
 }
