@@ -49,7 +49,9 @@ func capacity(size int) int {
 }
 
 // cost returns the memory that the block takes.
-func (p *Place) cost() int64 { return int64(capacity(p.Bytes) + p.aborted*abortedBytes + blockOverhead) }
+func (p *Place) cost() int64 {
+	return int64(capacity(p.Bytes) + p.aborted*abortedBytes + blockOverhead)
+}
 
 func allocate(size int) ([]byte, error) {
 	if size <= mapAbove {

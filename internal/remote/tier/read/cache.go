@@ -46,7 +46,7 @@ type Log interface {
 	Leads() bool
 	LeaderEpoch() int32
 	Head() *metadata.Head
-	LocalStart() int64
+	Start() int64 // the local start
 }
 
 // Options configures a Cache. Defaults of zero fields are in brackets.

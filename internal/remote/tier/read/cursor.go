@@ -64,7 +64,9 @@ type cursor struct {
 func (k *cursor) key(s *step) blockKey { return blockKey{k.log.ID(), s.Chunk.ID, s.Position} }
 
 // ready reports whether the first block is in memory.
-func (k *cursor) ready() bool { return len(k.steps) > 0 && k.steps[0].block != nil && k.steps[0].block.loaded }
+func (k *cursor) ready() bool {
+	return len(k.steps) > 0 && k.steps[0].block != nil && k.steps[0].block.loaded
+}
 
 // end returns the offset after the steps.
 func (k *cursor) end() int64 {
@@ -76,7 +78,7 @@ func (k *cursor) end() int64 {
 
 // lacksSteps reports whether the cursor should locate more blocks.
 func (k *cursor) lacksSteps() bool {
-	if k.stale || k.end() >= k.log.LocalStart() {
+	if k.stale || k.end() >= k.log.Start() {
 		return false
 	}
 	if len(k.steps) == 0 {
@@ -250,7 +252,7 @@ func (c *Cache) locate(k *cursor) {
 		k.fail(err)
 	default:
 		for _, p := range places {
-			if p.Base < k.log.LocalStart() {
+			if p.Base < k.log.Start() {
 				k.steps = append(k.steps, step{Place: p})
 			}
 		}

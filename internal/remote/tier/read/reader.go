@@ -94,7 +94,7 @@ func (r Reader) Release(l *Lease, sent bool) {
 		switch {
 		case !sent:
 			k.position = l.position - len(l.Batches)
-		case l.Next >= k.log.LocalStart():
+		case l.Next >= k.log.Start():
 			c.remove(k)
 		default:
 			k.position = l.position
@@ -160,4 +160,4 @@ func (c *Cache) await(ctx context.Context, log Log, offset int64, use func([]byt
 // wholeLog is a log of which the blocks above the local start are read too.
 type wholeLog struct{ Log }
 
-func (wholeLog) LocalStart() int64 { return math.MaxInt64 }
+func (wholeLog) Start() int64 { return math.MaxInt64 }
