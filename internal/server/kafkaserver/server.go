@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/security/quota"
@@ -53,6 +54,8 @@ type Deps struct {
 	Logger    *slog.Logger
 	// Shares serves share consumers.
 	Shares *share.Queues
+	// Stored reads tiered topics; nil on a node without a store.
+	Stored *read.Cache
 	// Mirrors answers the requests about mirrors; nil refuses them.
 	Mirrors Mirrors
 	// Client reaches the controller, which may be this node.

@@ -4,6 +4,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+	"github.com/chronik-io/chronik/internal/remote/tier/read"
 )
 
 // remote is this node's part in backups and tiered storage. Each part is wired in a file store_NAME.go.
@@ -12,6 +13,7 @@ type remote struct {
 	opener  storeOpener
 	speedup int // divides the intervals that are not settings; 1 except in tests
 
+	reads *read.Cache   // nil without [store]
 	owner *owner.Keeper // nil without [store]
 	logs  *claim.Peers
 }
