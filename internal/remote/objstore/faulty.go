@@ -48,6 +48,9 @@ func NewFaulty(inner Store) *Faulty {
 	return &Faulty{inner: inner, replaced: make(chan struct{}), counts: Counts{Calls: map[Op]int{}}}
 }
 
+// Inner returns the store without the faults.
+func (f *Faulty) Inner() Store { return f.inner }
+
 // Inject sets the function that chooses the fault of each call; nil for none. Calls of plan never overlap, and must not use f.
 func (f *Faulty) Inject(plan func(op Op, name string) Fault) {
 	f.mu.Lock()

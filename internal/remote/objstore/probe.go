@@ -27,10 +27,13 @@ func probe(ctx context.Context, s Store, name string) error {
 		return err
 	}
 	first, err := s.Replace(ctx, name, []byte("probe 1\n"), left)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = s.Replace(ctx, name, []byte("probe 2\n"), first)
 	}
-	if _, err := s.Replace(ctx, name, []byte("probe 2\n"), first); err != nil {
+	if errors.Is(err, ErrChanged) {
+		return fmt.Errorf("%s: %w: it refuses a write whose condition holds; upgrade the server, or use another one", s, ErrNoConditions)
+	}
+	if err != nil {
 		return err
 	}
 	for _, stale := range []struct {

@@ -1,10 +1,13 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/objstore/s3"
 )
 
 // storeSpeedupVariable shortens the intervals of uploads, backups and sweeps for tests with real processes.
@@ -12,7 +15,8 @@ const storeSpeedupVariable = "CHRONIK_TEST_STORE_SPEEDUP"
 
 // storeOpener holds what the stores of a node share.
 type storeOpener struct {
-	others objstore.Slots // of other directories, which must not block this node's if they hang
+	buckets *s3.Client     // nil without store.credentials
+	others  objstore.Slots // of other directories, which must not block this node's if they hang
 }
 
 // openObjects opens the store of [store], if there is one. It does not touch the store, which may hang.
@@ -22,13 +26,25 @@ func (n *Node) openObjects() (err error) {
 	if !s.Enabled() {
 		return nil
 	}
+	if s.Credentials != "" {
+		buckets, err := s3.NewClient(s3.Options{Endpoint: s.Endpoint, Region: s.Region, CA: s.CA, KeysFile: s.Credentials,
+			Instance: s.Credentials == config.InstanceCredentials, AnyMode: slices.Contains(n.c.Insecure, "key"), Logger: n.logger})
+		if err != nil {
+			return err
+		}
+		n.remote.opener.buckets = buckets
+		n.onStop("object store", func(context.Context) error {
+			buckets.Close()
+			return nil
+		})
+	}
 	n.remote.opener.others = objstore.NewSlots()
 	n.remote.objects, err = n.remote.opener.open(s.URL, objstore.DirOptions{Create: n.mayCreateStore})
 	return err
 }
 
 // mayCreateStore reports whether a missing directory is new rather than lost (S6).
-func (n *Node) mayCreateStore() bool { return true }
+func (n *Node) mayCreateStore() bool { return n.meta.Image().Store() == nil }
 
 // openObjectsAt opens the store at a URL that a request names, with this node's endpoint and credentials. It is cheap, does not touch
 // the store, and needs no closing. String of the result is the same for all spellings of the URL.
@@ -49,5 +65,8 @@ func (o *storeOpener) open(u config.StoreURL, dir objstore.DirOptions) (objstore
 	if u.Bucket == "" {
 		return objstore.NewDir(u.Dir, dir), nil
 	}
-	return nil, fmt.Errorf("%s: buckets are not supported", u)
+	if o.buckets == nil {
+		return nil, fmt.Errorf("cannot open %s: set store.credentials on every node, and store.endpoint and store.region if the bucket needs them", u)
+	}
+	return o.buckets.Open(u.Bucket, u.Prefix), nil
 }
