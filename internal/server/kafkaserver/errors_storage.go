@@ -35,7 +35,8 @@ func init() {
 		errorMapping{partition.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 		errorMapping{partition.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 		errorMapping{partition.ErrStaleLeaderEpoch, kerr.NotLeaderForPartition},
-		errorMapping{partition.ErrHeld, kerr.NotLeaderForPartition}, // produce waits, so only disconnected clients get this
+		errorMapping{partition.ErrHeld, kerr.NotLeaderForPartition},   // produce waits, so only disconnected clients get this
+		errorMapping{partition.ErrTiered, kerr.NotLeaderForPartition}, // DeleteRecords commits the start instead
 		errorMapping{partition.ErrReadOnly, kerr.PolicyViolation},
 		errorMapping{partition.ErrTooLarge, kerr.MessageTooLarge},
 		errorMapping{partition.ErrNoSpace, kerr.KafkaStorageError},

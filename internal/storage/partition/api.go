@@ -32,6 +32,8 @@ var (
 	ErrHeld = errors.New("appends are held back")
 	// ErrReadOnly is returned for clients' changes to a log that a mirror fills. See Log.SetReadOnly.
 	ErrReadOnly = errors.New("partition is read-only")
+	// ErrTiered is returned for a move of the log start while the head decides it, or may be about to (S8). See Log.SetTiered.
+	ErrTiered = errors.New("the log start of a tiered partition is in the metadata")
 	// ErrTooLarge is returned for a batch that does not fit into a segment or a WAL slot.
 	ErrTooLarge = errors.New("batch larger than a segment")
 	// ErrNoSpace is returned while the disk's free space is below the low-water mark.
@@ -82,6 +84,10 @@ type LogConfig struct {
 	// PausedMs is how long the topic was in the trash. Retention and min.compaction.lag.ms do not count it toward the age of
 	// records from before ResumedMs (B9).
 	PausedMs, ResumedMs int64
+
+	// Tiered is remote.storage.enable. The local retention is the effective one, and counts only if Tiered is set.
+	Tiered                                bool
+	LocalRetentionMs, LocalRetentionBytes int64
 
 	Compression recordbatch.Compression // compression.type and its level; the caller applies it before Append
 
@@ -144,6 +150,8 @@ type AppendOptions struct {
 	Replicated bool
 	// Internal marks a batch of the cluster itself, which Hold does not affect.
 	Internal bool
+
+	spanning bool // a marker of AppendMarkers, which PauseTransactions does not affect
 }
 
 // AppendResult describes where a batch was appended.

@@ -96,6 +96,9 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 // checkProducer checks the producer of a batch that is not replicated. done is set if the log already contains the batch; res then describes it.
 // The caller holds mu.
 func (l *Log) checkProducer(batch []byte, h *recordbatch.Header, o *AppendOptions, res *AppendResult) (done bool, err error) {
+	if l.txnPausedIn == o.LeaderEpoch+1 && l.txnPausedIn > 0 && h.Transactional() && !o.spanning {
+		return false, fmt.Errorf("append to %s before it has the markers of stored transactions: %w", l.id, ErrPaused)
+	}
 	if h.Control() {
 		m, err := recordbatch.ParseMarker(batch)
 		if err != nil {

@@ -89,6 +89,8 @@ type Log struct {
 	leaderEpoch  int32
 	held         bool          // see Hold
 	paused       map[int64]int // by producer id: the requests that have called Pause
+	txnPausedIn  int32         // 1 + the leader epoch of PauseTransactions; 0 for none
+	tier         *tiering      // nil unless the log is or was tiered
 	producers    *producerTable
 	unsavedAges  bool // producers were replayed or have expired since the last State
 	active       activeMark
@@ -174,7 +176,7 @@ func (l *Log) ID() ID { return l.id }
 // Residency returns the partition epoch that was passed to Create.
 func (l *Log) Residency() int32 { return l.residency }
 
-// Start returns the log start offset.
+// Start returns the first offset on this disk. That is the log start offset unless the log is tiered (S7).
 func (l *Log) Start() int64 { return l.start.Load() }
 
 // End returns the offset of the next record.
@@ -324,12 +326,17 @@ func (l *Log) moveStart(n int64) {
 }
 
 // AdvanceStart moves the log start to n, at most to the high watermark (DeleteRecords). Lower values are ignored.
-// SyncStart makes it durable.
+// SyncStart makes it durable. It returns ErrTiered while the metadata decides the log start.
 func (l *Log) AdvanceStart(n int64) error {
 	if l.readOnly.Load() {
 		return fmt.Errorf("advance log start of %s: %w", l.id, ErrReadOnly)
 	}
-	moved, err := l.advanceStart(n)
+	return l.FollowSourceStart(n)
+}
+
+// FollowSourceStart is AdvanceStart that also works on the log of a mirror (X5).
+func (l *Log) FollowSourceStart(n int64) error {
+	moved, err := l.advanceOwnStart(n)
 	if err != nil || !moved {
 		return err
 	}
@@ -354,6 +361,22 @@ func (l *Log) SyncStart() error {
 func (l *Log) advanceStart(n int64) (moved bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.recordStart(n)
+}
+
+// advanceOwnStart is advanceStart for a move that clients see. The check and the move are one step, so that no move gets between
+// FreezeStart and the head that begins tiering (S8).
+func (l *Log) advanceOwnStart(n int64) (moved bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.tier; t != nil && (t.tiered || t.freezes > 0) {
+		return false, fmt.Errorf("advance log start of %s: %w", l.id, ErrTiered)
+	}
+	return l.recordStart(n)
+}
+
+// recordStart implements advanceStart. The caller holds mu.
+func (l *Log) recordStart(n int64) (moved bool, err error) {
 	if err := l.usable(); err != nil {
 		return false, err
 	}

@@ -94,6 +94,9 @@ func (s *Store) expireProducers(l *Log, nowMs int64) error {
 
 // retain applies retention to one log.
 func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
+	if l.Tiered() {
+		return l.retainLocal(nowMs, byTime)
+	}
 	l.mu.Lock()
 	cfg, idle := *l.cfg, len(l.view) == 0 && l.active.base < 0
 	err := l.usable()
@@ -116,8 +119,8 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 	if l.follower.Load() {
 		return nil
 	}
-	moved, err := l.advanceStart(start)
-	if err != nil {
+	moved, err := l.advanceOwnStart(start)
+	if err != nil && !errors.Is(err, ErrTiered) { // tiering is just beginning
 		return err
 	}
 	if moved {

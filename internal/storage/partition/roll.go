@@ -33,6 +33,9 @@ func (s *segmentStart) endsBefore(e *entry, position int64, cfg *LogConfig, now 
 	if position == 0 || e.gap() {
 		return false
 	}
+	if cfg.Tiered && s.endsForLocalRetention(position, cfg, now) {
+		return true
+	}
 	return position+e.size() > min(cfg.SegmentBytes, segment.MaxBytes) || cfg.SegmentMs > 0 && s.age(e, now) > cfg.SegmentMs
 }
 
@@ -43,4 +46,13 @@ func (s *segmentStart) age(e *entry, now func() time.Time) int64 {
 		return e.maxTs - s.firstTs
 	}
 	return now().UnixMilli() - s.openedMs
+}
+
+// endsForLocalRetention reports whether a segment of a tiered log has reached its share of the local retention. The age is that of the
+// file, because timestamps may be far from the time of writing.
+func (s *segmentStart) endsForLocalRetention(position int64, cfg *LogConfig, now func() time.Time) bool {
+	if cfg.LocalRetentionBytes >= 0 && position >= max(cfg.LocalRetentionBytes/localShares, minLocalSegmentBytes) {
+		return true
+	}
+	return cfg.LocalRetentionMs >= 0 && position >= minAgedSegmentBytes && now().UnixMilli()-s.openedMs > cfg.localShareMs()
 }
