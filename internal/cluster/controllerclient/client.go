@@ -92,6 +92,7 @@ func (c *Client) Serve() {
 	c.o.Mesh.Handle(peer.MethodResign, c.serveResign)
 	c.o.Mesh.Handle(peer.MethodLogEnd, c.serveLogEnd)
 	c.o.Mesh.Handle(peer.MethodMirrorEvent, c.serveMirrors)
+	c.o.Mesh.Handle(peer.MethodHeads, c.serveHeads)
 }
 
 // NothingDone reports whether a request failed without any effect because there was no controller for it. It can be sent again.

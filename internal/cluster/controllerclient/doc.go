@@ -26,6 +26,7 @@
 //	isr.go        ISR changes, among them hand-overs, that leaders propose
 //	resign.go     the resignation of a node that stops
 //	mirror.go     halts and cut-over offsets that the leaders of mirror partitions report
+//	heads.go      heads and log starts of stored partitions, which their leaders propose
 //	catchup.go    waiting for the metadata that the controller has
 //	admin.go      requests of clients, which the Kafka server forwards
 //	pipeline.go   streams: the changes of clients that wait for a batch or for its response

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -68,6 +69,14 @@ func topicSettings(lookup Settings, im *metadata.Image, topic string) TopicSetti
 	c.LogAppendTime = lookup(im, topic, "message.timestamp.type") == "LogAppendTime"
 	policy := lookup(im, topic, "cleanup.policy") // an empty one keeps all records
 	c.Compact, c.Delete = strings.Contains(policy, "compact"), strings.Contains(policy, "delete")
+	if c.Tiered = lookup(im, topic, config.RemoteStorageEnable) == "true"; c.Tiered {
+		c.Compact, c.Delete = false, true // whatever the brokers' default is (S5)
+		c.LocalRetentionMs, c.LocalRetentionBytes = c.RetentionMs, c.RetentionBytes
+		if lookup(im, topic, config.RemoteCopyDisable) != "true" {
+			number(config.LocalRetentionMs, func(v int64) { c.LocalRetentionMs = localRetention(c.RetentionMs, v) })
+			number(config.LocalRetentionBytes, func(v int64) { c.LocalRetentionBytes = localRetention(c.RetentionBytes, v) })
+		}
+	}
 	if im.Cluster().MetadataVersion >= metadata.EffectiveSettingsVersion {
 		c.Compression = recordbatch.CompressionOf(lookup(im, topic, "compression.type"))
 	}
@@ -75,4 +84,12 @@ func topicSettings(lookup Settings, im *metadata.Image, topic string) TopicSetti
 		number("compression."+codec.String()+".level", func(v int64) { c.Compression.Level = int32(v) })
 	}
 	return s
+}
+
+// localRetention returns the effective local retention, as config.LocalRetention does.
+func localRetention(total, local int64) int64 {
+	if local < 0 || total >= 0 && total < local {
+		return total
+	}
+	return local
 }

@@ -64,7 +64,7 @@
 // the log does not call it during a change of the log.
 //
 // Goroutines. Set.Run starts one goroutine each for expired waits, dropped logs, offline logs, ISRs, repairs,
-// credits, throttles and comparisons. Per other node and stream class it runs one sender, plus one goroutine that reads
+// credits, throttles, comparisons, markers of stored transactions and log starts of tiered mirrors. Per other node and stream class it runs one sender, plus one goroutine that reads
 // the answers. Run returns when all of them have. Set.Serve runs one goroutine per incoming stream, plus one
 // that writes answers, and on catch-up streams one that receives ahead. These belong to the mesh and may
 // briefly outlive Run, so the store is closed after the mesh.
@@ -77,6 +77,7 @@
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
 // damage and the log start: damage.go, compare.go, logstart.go;
+// partitions with a head in the store: stored.go (S7, S11), stored_markers.go, delete.go (DeleteRecords, S8), delete_hold.go (S16);
 // partitions of mirrors: mirror.go (appends), mirror_credit.go (they yield to clients), cutover.go;
 // saved high watermarks: save.go; what clients write and read: traffic.go.
 package replica

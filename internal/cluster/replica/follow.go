@@ -153,10 +153,14 @@ func (r *Replica) accept(p *core.Push, batches []byte) (rest []byte, end int64, 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := r.following
-	if f == nil || r.log == nil || r.dropped || r.halted {
+	if f == nil || r.log == nil || r.dropped || r.halted || r.view.LeaderEpoch != p.LeaderEpoch {
 		return nil, 0, &core.Refusal{NotReady: true}, nil
 	}
 	fits, ref, err := f.Check(p, r.log.HighWatermark())
+	if !ref.NotReady && f.Discards(p, StoredOf(r.head.Load())) {
+		refusal, err = r.discard(p)
+		return nil, 0, refusal, err
+	}
 	if err != nil || !fits {
 		return nil, 0, &ref, err
 	}

@@ -141,7 +141,8 @@ func (r *Replica) BatchBefore(offset int64) ([]byte, error) {
 }
 
 // AdvanceMirroredStart moves the log start to offset, as the leader of epoch in phase core.Copying (X5). Lower offsets are ignored. It returns
-// partition.ErrOutOfRange for one above the high watermark.
+// partition.ErrOutOfRange for one above the high watermark. While a backup delays deletions it does nothing, and the next round repeats it
+// (S16). The start of a tiered log is committed later, together with others (S8).
 func (r *Replica) AdvanceMirroredStart(epoch int32, offset int64) error {
 	if err := r.checkCopying(epoch, false); err != nil {
 		return err
@@ -149,9 +150,14 @@ func (r *Replica) AdvanceMirroredStart(epoch int32, offset int64) error {
 	if hw := r.log.HighWatermark(); offset > hw {
 		return fmt.Errorf("move the start of %s-%d to %d, high watermark %d: %w", r.Topic(), r.id.Partition, offset, hw, partition.ErrOutOfRange)
 	}
-	if offset <= r.log.Start() {
+	if offset <= r.LogStart() || !r.set.hold.Load().passes(r.id) {
 		return nil
 	}
-	defer r.markLinks()
-	return r.log.FollowStart(offset)
+	err := r.log.FollowSourceStart(offset)
+	if errors.Is(err, partition.ErrTiered) {
+		r.set.wantStart(r, epoch, offset)
+		return nil
+	}
+	r.markLinks()
+	return err
 }

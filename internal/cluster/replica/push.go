@@ -43,6 +43,7 @@ func (r *Replica) begin(v *core.View) error {
 		return nil
 	}
 	r.uncommitted.Store(r.log.HighWatermark() < r.leading.EpochStart())
+	r.beginStored(v)
 	r.leads.Store(true)
 	r.connectAll(v, now)
 	return nil

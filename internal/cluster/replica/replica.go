@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -69,6 +70,8 @@ type Replica struct {
 	mirror atomic.Pointer[core.Mirror] // of the last view that was applied to the log; written under mu
 	phase  atomic.Uint32               // a core.MirrorPhase; written under mu
 
+	head atomic.Pointer[metadata.Head] // of the image; nil if the store has nothing of the partition
+
 	reported  atomic.Bool  // damage was reported and is to be verified
 	corruptAt atomic.Int32 // 1 while corrupt is set
 	renewals  atomic.Int64 // how often the log was reset
@@ -87,6 +90,7 @@ type Replica struct {
 	held       bool           // clients' appends are held for a hand-over
 	leaving    bool           // acks=1 may be waiting for the outcome of a proposal to replace this leader
 	handed     handed         // the last hand-over
+	stored     storedState    // of the current leadership
 	dropped    bool
 	corrupt    error       // damage of the log, until it is reset
 	all        waitQueue   // acks=all: wait for the high watermark
@@ -155,7 +159,7 @@ func (r *Replica) CheckLeader(clientEpoch int32) error {
 	return nil
 }
 
-// Start returns the log start offset.
+// Start returns the first offset on this disk. Clients see LogStart.
 func (r *Replica) Start() int64 { return r.log.Start() }
 
 // End returns the log end offset.
@@ -206,6 +210,9 @@ func (r *Replica) AppendVerified(batch []byte, info recordbatch.Info, nowMs int6
 	case errors.Is(err, partition.ErrStaleLeaderEpoch) || errors.Is(err, partition.ErrDropped):
 		err = fmt.Errorf("%w: %w", ErrNotLeader, err)
 	case err == nil:
+		if h := r.head.Load(); h.IsTiered() {
+			res.LogStart = h.LogStart
+		}
 		r.markLinks()
 		r.set.copies.appended(r.set.o.Store)
 	}
@@ -366,8 +373,22 @@ func (r *Replica) ReadCommitted(epoch int32, dst []byte, from int64, maxBytes in
 
 // AdvanceStart advances the log start (for DeleteRecords, or to clean up group state); -1 means the high
 // watermark. It returns the new log start, which is durable when AwaitStart returns, so that many partitions
-// share a sync. It returns partition.ErrOutOfRange for offsets above the high watermark.
+// share a sync. It returns partition.ErrOutOfRange for offsets above the high watermark, and partition.ErrTiered
+// if the start has to be committed: see Set.DeleteRecords.
 func (r *Replica) AdvanceStart(offset int64) (int64, error) {
+	offset, err := r.checkStart(offset)
+	if err == nil {
+		err = r.log.AdvanceStart(offset)
+	}
+	if err != nil {
+		return 0, err
+	}
+	r.markLinks()
+	return r.log.Start(), nil
+}
+
+// checkStart returns the offset that AdvanceStart would move the log start to.
+func (r *Replica) checkStart(offset int64) (int64, error) {
 	if err := r.CheckLeader(-1); err != nil {
 		return 0, err
 	}
@@ -382,11 +403,7 @@ func (r *Replica) AdvanceStart(offset int64) (int64, error) {
 		return 0, fmt.Errorf("delete records of %s-%d below %d, high watermark %d: %w", r.Topic(), r.id.Partition, offset, hw,
 			partition.ErrOutOfRange)
 	}
-	if err := r.log.AdvanceStart(offset); err != nil {
-		return 0, err
-	}
-	r.markLinks()
-	return r.log.Start(), nil
+	return offset, nil
 }
 
 // durable is the log's hook: everything below end is on this node's disk. It runs on the WAL's completion

@@ -41,7 +41,7 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 		return false, nil
 	}
 	prepared := false
-	if v.Mirror != nil {
+	if err = r.prepareStored(v, newEpoch, leads); err == nil && v.Mirror != nil {
 		prepared, err = r.prepareMirror(v)
 	}
 	if err == nil {

@@ -67,5 +67,10 @@ func (s *Set) applyState(im *metadata.Image, t *metadata.Topic, p *metadata.Part
 		r.keepAfterCutOver(t.Mirror)
 		s.mirrorsChanged = true
 	}
-	return r.update(NewView(im, t.Name, p), s.registered && !s.isolated && p.Leader == s.o.NodeID)
+	r.setHead(im.Head(t.ID, r.id.Partition))
+	follows, err = r.update(NewView(im, t.Name, p), s.registered && !s.isolated && p.Leader == s.o.NodeID)
+	if im.Store() != nil && r.log != nil {
+		r.log.SetLeading(r.Leads()) // an isolated leader would not learn that tiering has begun, and apply the wrong retention
+	}
+	return follows, err
 }

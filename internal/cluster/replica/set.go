@@ -75,6 +75,8 @@ type Set struct {
 	reports     chan report   // capacity maxReports
 	copies      copies        // to this node
 	throttles   throttles
+	store       storeLink
+	hold        atomic.Pointer[DeleteHold] // nil unless a backup runs
 	pace        pace
 	fileRate    int64 // this node's rate as a follower, unless the metadata has one
 	stats       struct{ damaged, repaired, compared, differ atomic.Int64 }
@@ -144,6 +146,7 @@ func NewSet(o Options) *Set {
 	s.compaction = time.NewTicker(o.CompactEvery)
 	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]chan struct{}{}
 	s.throttles.wake, s.throttles.followers = make(chan struct{}, 1), map[int32]*bucket{}
+	s.store.markers, s.store.starts = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.fileRate = rateOf(o.Settings(metadata.Empty(), "", config.FollowerThrottledRate))
 	o.Store.OnNotified(s.storeTold)
 	return s
@@ -192,6 +195,9 @@ func (s *Set) Load(im *metadata.Image) error {
 	s.image = im
 	s.throttles.image.Store(im)
 	s.setRegistered(s.isRegistered(im))
+	for _, l := range s.o.Store.All() {
+		l.SetLeading(false) // or the log of a topic that the image lacks would get the default retention
+	}
 	for t := range im.Topics() {
 		if err := s.updateTopic(im, t); err != nil {
 			return err
@@ -236,6 +242,11 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	s.o.Store.SetPlacing(s.o.WriteOnce && cur.Cluster().MetadataVersion >= metadata.PlacingVersion)
 	for _, t := range d.TopicsDeleted {
 		s.dropTopic(t)
+	}
+	for _, h := range d.Heads {
+		if r := s.Get(h.Topic.ID, h.Partition); r != nil {
+			r.setHead(h.New)
+		}
 	}
 	if registered := s.isRegistered(cur); registered != s.registered {
 		s.setRegistered(registered)
@@ -477,7 +488,8 @@ func (s *Set) queueDrop(id partition.ID) {
 func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase} {
+	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase,
+		s.runMarkers, s.runMirrorStarts} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()

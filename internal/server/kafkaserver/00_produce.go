@@ -261,7 +261,7 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 		err = replica.ErrNotLeader // the log has yet to learn that the topic was restored (T22); the client tries again
 	}
 	if err != nil {
-		part.fail(err, logStartFor(err, log))
+		part.fail(err, logStartFor(err, r))
 		return
 	}
 	batch := part.records[:info.Size()]
@@ -296,7 +296,7 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 			part.fail(err, -1)
 			return
 		}
-		part.fail(err, logStartFor(err, log))
+		part.fail(err, logStartFor(err, r))
 		return
 	}
 	if !res.Duplicate {
@@ -376,7 +376,7 @@ func (p *produceCall) admit(log *partition.Log, n int) error {
 }
 
 // logStartFor returns the log start offset to send with an error. As in Kafka, it is set only if the log itself rejected the batch.
-func logStartFor(err error, log *partition.Log) int64 {
+func logStartFor(err error, r *replica.Replica) int64 {
 	for _, early := range []error{recordbatch.ErrNoBatch, recordbatch.ErrManyBatches, recordbatch.ErrOldMagic, recordbatch.ErrTooShort,
 		recordbatch.ErrMagic, recordbatch.ErrCRC, recordbatch.ErrTooLarge, replica.ErrNotLeader, replica.ErrNotEnoughReplicas,
 		kerr.UnsupportedCompressionType} {
@@ -384,7 +384,7 @@ func logStartFor(err error, log *partition.Log) int64 {
 			return -1
 		}
 	}
-	return log.Start()
+	return r.LogStart()
 }
 
 // fail sets the partition's error.

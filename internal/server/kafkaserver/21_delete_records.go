@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -15,13 +16,15 @@ func init() {
 	register(&api{key: kmsg.DeleteRecords, min: 0, max: 2}, (*Server).handleDeleteRecords)
 }
 
-// handleDeleteRecords advances log start offsets. It responds once the new offsets are durable on every replica that may be elected, so
-// that deleted records do not reappear after a leader change. A log start offset remains advanced even if that times out.
+// handleDeleteRecords advances log start offsets. It responds once the new offsets are durable on every replica that may be elected, or
+// committed in the metadata for tiered partitions (S8), so that deleted records do not reappear after a leader change. A log start offset
+// remains advanced even if that times out.
 func (s *Server) handleDeleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	ctx, cancel := context.WithTimeout(r.ctx, adminTimeout(req.TimeoutMillis))
 	defer cancel()
 	im := s.image()
+	var deletions []replica.Deletion // in the order of the response
 	for _, t := range groupByTopic(req.Topics,
 		func(t *kmsg.DeleteRecordsRequestTopic) (string, []kmsg.DeleteRecordsRequestTopicPartition) {
 			return t.Topic, t.Partitions
@@ -31,54 +34,48 @@ func (s *Server) handleDeleteRecords(r *request, req *kmsg.DeleteRecordsRequest)
 		answer.Topic = t.name
 		for _, p := range t.partitions {
 			a := kmsg.NewDeleteRecordsResponseTopicPartition()
-			low, err := s.deleteRecords(im, t.name, p.item.Partition, p.item.Offset)
-			a.Partition, a.LowWatermark, a.ErrorCode = p.item.Partition, low, errorCode(err)
+			a.Partition = p.item.Partition
 			answer.Partitions = append(answer.Partitions, a)
+			rep, err := s.deletableReplica(im, t.name, p.item.Partition, p.item.Offset)
+			deletions = append(deletions, replica.Deletion{Replica: rep, Offset: p.item.Offset, Err: err})
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
-	for i := range resp.Topics { // advance all partitions before waiting for any
-		t := im.ClientTopic(resp.Topics[i].Topic)
+	s.deps.Replicas.DeleteRecords(ctx, deletions)
+	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
-			a := &resp.Topics[i].Partitions[j]
-			if a.ErrorCode != 0 {
-				continue
+			a, d := &resp.Topics[i].Partitions[j], &deletions[0]
+			deletions = deletions[1:]
+			if d.Replica != nil && d.Err != nil {
+				d.Err = s.refusal(d.Replica, d.LeaderEpoch, d.Err)
 			}
-			err := error(kerr.NotLeaderForPartition)
-			if replica := s.deps.Replicas.Get(t.ID, a.Partition); replica != nil {
-				err = replica.AwaitStart(ctx, a.LowWatermark)
-			}
-			if err != nil {
-				a.LowWatermark, a.ErrorCode = -1, errorCode(err)
+			if a.LowWatermark, a.ErrorCode = d.LogStart, errorCode(d.Err); d.Err != nil {
+				a.LowWatermark = -1
 			}
 		}
 	}
 	return resp
 }
 
-// deleteRecords advances a log start offset to offset (-1: the high watermark). It returns the new log start offset, or -1 with an error.
-func (s *Server) deleteRecords(im *metadata.Image, topic string, n int32, offset int64) (low int64, err error) {
+// deletableReplica returns the replica whose log start a request may move to offset (-1: the high watermark).
+func (s *Server) deletableReplica(im *metadata.Image, topic string, n int32, offset int64) (*replica.Replica, error) {
 	t, policy := im.ClientTopic(topic), config.TopicList(config.CleanupPolicy, s.layers(im, topic))
 	switch {
 	case topic == metadata.MetadataTopic:
-		return -1, kerr.InvalidTopicException
+		return nil, kerr.InvalidTopicException
 	case t == nil || t.Partition(n) == nil:
-		return -1, kerr.UnknownTopicOrPartition
+		return nil, kerr.UnknownTopicOrPartition
 	case t.Internal:
-		return -1, kerr.InvalidTopicException
+		return nil, kerr.InvalidTopicException
 	case len(policy) > 0 && !slices.Contains(policy, "delete"): // with an empty policy, this is the only way to delete records
-		return -1, kerr.PolicyViolation
+		return nil, kerr.PolicyViolation
 	}
-	replica := s.deps.Replicas.Get(t.ID, n)
-	if replica == nil {
-		return -1, kerr.NotLeaderForPartition
+	rep := s.deps.Replicas.Get(t.ID, n)
+	if rep == nil {
+		return nil, kerr.NotLeaderForPartition
 	}
 	if offset < -1 {
-		return -1, partition.ErrOutOfRange
+		return nil, partition.ErrOutOfRange
 	}
-	epoch := replica.LeaderEpoch()
-	if low, err = replica.AdvanceStart(offset); err != nil {
-		return -1, s.refusal(replica, epoch, err)
-	}
-	return low, nil
+	return rep, nil
 }

@@ -23,6 +23,9 @@ func (l leaderLog) Open() []copier.Transaction {
 
 func (l leaderLog) FirstOffset() (int64, error) {
 	start, end := l.Start(), l.End()
+	if logStart := l.LogStart(); logStart < start { // the beginning of the log is only in the store
+		return logStart, nil
+	}
 	if start == end {
 		return end, nil
 	}
