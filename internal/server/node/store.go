@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/claim"
+	"github.com/chronik-io/chronik/internal/remote/tier/heads"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 )
@@ -13,6 +14,7 @@ type remote struct {
 	opener  storeOpener
 	speedup int // divides the intervals that are not settings; 1 except in tests
 
+	heads *heads.Client
 	reads *read.Cache   // nil without [store]
 	owner *owner.Keeper // nil without [store]
 	logs  *claim.Peers
@@ -20,6 +22,7 @@ type remote struct {
 
 // buildRemote creates the parts. It runs on every node, also without [store], when the broker exists and the metadata is not yet applied.
 func (n *Node) buildRemote() {
+	n.buildHeads()
 	n.buildOwner()
 }
 
