@@ -92,7 +92,8 @@ func CopyThrough(ctx context.Context, to Store, name string, from Store, source 
 	return to.Put(ctx, name, data)
 }
 
-func versionOf(data []byte) Version {
+// VersionOf returns the version that Dir and Mem give to an object.
+func VersionOf(data []byte) Version {
 	sum := sha256.Sum256(data)
 	return Version(hex.EncodeToString(sum[:16]))
 }

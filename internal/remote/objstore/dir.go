@@ -195,7 +195,7 @@ func (d *Dir) Read(ctx context.Context, name string, limit int64) ([]byte, Versi
 	if err != nil {
 		return nil, "", err
 	}
-	return data, versionOf(data), nil
+	return data, VersionOf(data), nil
 }
 
 func (d *Dir) read(name string, limit int64) (data []byte, err error) {

@@ -43,7 +43,7 @@ func (d *Dir) Replace(ctx context.Context, name string, data []byte, old Version
 	if err != nil {
 		return "", err
 	}
-	return versionOf(data), nil
+	return VersionOf(data), nil
 }
 
 // lock renames the folder temp to lock as soon as that is free.
@@ -82,7 +82,7 @@ func (d *Dir) commit(ctx context.Context, held, name string, old Version) error 
 	var current Version
 	switch data, err := d.read(name, maxReplaceBytes); {
 	case err == nil:
-		current = versionOf(data)
+		current = VersionOf(data)
 	case !errors.Is(err, ErrNotFound):
 		return err
 	}

@@ -102,7 +102,7 @@ func (m *Mem) Read(ctx context.Context, name string, limit int64) (data []byte, 
 		if err := CheckLimit(m.objects[i].Size, limit); err != nil {
 			return err
 		}
-		data, v = bytes.Clone(m.objects[i].data), versionOf(m.objects[i].data)
+		data, v = bytes.Clone(m.objects[i].data), VersionOf(m.objects[i].data)
 		return nil
 	})
 	return data, v, err
@@ -113,13 +113,13 @@ func (m *Mem) Replace(ctx context.Context, name string, data []byte, old Version
 	err = m.call(ctx, OpReplace, name, func() error {
 		var current Version
 		if i, found := m.find(name); found {
-			current = versionOf(m.objects[i].data)
+			current = VersionOf(m.objects[i].data)
 		}
 		if current != old {
 			return ErrChanged
 		}
 		m.set(name, data)
-		v = versionOf(data)
+		v = VersionOf(data)
 		return nil
 	})
 	return v, err

@@ -180,7 +180,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request, name string) error 
 	if sum := md5.Sum(data); err != nil || base64.StdEncoding.EncodeToString(sum[:]) != r.Header.Get("Content-Md5") {
 		return errBadDigest
 	}
-	v := objstore.Version("stored")
+	v := objstore.VersionOf(data)
 	if old := strings.Trim(r.Header.Get("If-Match"), `"`); old != "" || r.Header.Get("If-None-Match") == "*" {
 		v, err = s.store.Replace(r.Context(), name, data, objstore.Version(old))
 	} else {
