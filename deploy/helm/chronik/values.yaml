@@ -28,6 +28,10 @@ mirrors:
   # A Secret with the logins of mirrors: NAME.properties for each, and the stores that these name. Changes need no restart.
   secretName: ""
 
+store:
+  # A Secret with store.keys, the credentials of the bucket in settings.store.url: docs/reference/store.md. Changes need no restart.
+  secretName: ""
+
 racks:
   # The racks of node 1, node 2 and so on.
   byNode: []

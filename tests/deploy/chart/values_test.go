@@ -46,6 +46,16 @@ func TestRefusedValues(t *testing.T) {
 	refused(t, helm("template", "insecure=true", "kafka: {log.retention.ms: 9223372036854775807}"), "put it in quotes")
 }
 
+func TestStoreSecret(t *testing.T) {
+	manifest := run(t, helm("template", "insecure=true,store.secretName=keys,settings.store.url=s3://acme/a", ""))
+	for _, want := range []string{`"s3://acme/a"`, `"/etc/chronik/store/store.keys"`, "mountPath: /etc/chronik/store", `name: "keys"`} {
+		if !strings.Contains(manifest, want) {
+			t.Errorf("the manifest lacks %s", want)
+		}
+	}
+	refused(t, helm("template", "insecure=true,store.secretName=keys", ""), "needs settings.store.url")
+}
+
 func TestNumberAsImageTag(t *testing.T) {
 	for _, tag := range []string{"0", "2", "007", "1.10", "20260102"} {
 		if !strings.Contains(run(t, helm("template", "insecure=true,image.tag="+tag, "")), `"registry.example.com/chronik:`+tag+`"`) {

@@ -72,6 +72,14 @@ CHRONIK_TLS_KEY: /etc/chronik/tls/node$(NODE_ID).key
 {{- if ($v.mirrors).secretName }}
 CHRONIK_MIRRORS_DIR: /etc/chronik/mirrors
 {{- end }}
+{{- if ($v.store).secretName }}
+  {{- if not (get $given "CHRONIK_STORE_URL") }}
+    {{- fail "store.secretName needs settings.store.url" }}
+  {{- end }}
+  {{- if not (hasKey $given "CHRONIK_STORE_CREDENTIALS") }}
+CHRONIK_STORE_CREDENTIALS: /etc/chronik/store/store.keys
+  {{- end }}
+{{- end }}
 {{- if $v.racks.byNode }}
 CHRONIK_CONFIG: /etc/chronik/racks/node$(NODE_ID).toml
 {{- end }}

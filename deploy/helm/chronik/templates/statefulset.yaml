@@ -114,13 +114,16 @@ spec:
             {{- if (.Values.mirrors).secretName }}
             - {name: mirrors, mountPath: /etc/chronik/mirrors, readOnly: true}
             {{- end }}
+            {{- if (.Values.store).secretName }}
+            - {name: store, mountPath: /etc/chronik/store, readOnly: true}
+            {{- end }}
             {{- if .Values.racks.byNode }}
             - {name: racks, mountPath: /etc/chronik/racks, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-      {{- if or .Values.tls.secretName (.Values.mirrors).secretName .Values.racks.byNode .Values.extraVolumes }}
+      {{- if or .Values.tls.secretName (.Values.mirrors).secretName (.Values.store).secretName .Values.racks.byNode .Values.extraVolumes }}
       volumes:
         {{- if .Values.tls.secretName }}
         - name: tls
@@ -150,6 +153,15 @@ spec:
                   name: {{ quote . }}
                   # A pod starts even if the Secret was deleted after a migration.
                   optional: true
+        {{- end }}
+        {{- with (.Values.store).secretName }}
+        - name: store
+          projected:
+            # 0440: a node refuses keys that every user can read.
+            defaultMode: 288
+            sources:
+              - secret:
+                  name: {{ quote . }}
         {{- end }}
         {{- if .Values.racks.byNode }}
         - name: racks
