@@ -29,7 +29,7 @@ FAULTS   ?= 100
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster test-mirrors conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -78,8 +78,8 @@ race: test-tools ## the internal packages under the race detector
 
 lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
-	$(GO) vet -tags deploy,kafka ./...
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags deploy,kafka ./...
+	$(GO) vet -tags deploy,kafka,seaweed ./...
+	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags deploy,kafka,seaweed ./...
 	scripts/lint-scripts.sh
 
 vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev, or else a dated snapshot of it
@@ -102,6 +102,9 @@ test-cluster: build ## shell scripts against real processes, TAP output
 
 test-mirrors: test-tools ## mirrors from Apache Kafka, with kills on both sides; needs Java 17
 	$(GOTEST) -tags kafka -parallel 2 -run '^TestKafka' ./tests/mirror
+
+test-store: test-tools ## the store against SeaweedFS, which it installs from conda-forge
+	weed=$$(scripts/need-conda.sh weed seaweedfs=4.18) && export PATH="$$weed:$$PATH" && $(GOTEST) -tags seaweed -p 1 -run '^TestSeaweed' ./internal/remote/... ./tests/...
 
 conformance: ## every answer compared with those recorded from Apache Kafka
 	tests/conformance/run.sh
