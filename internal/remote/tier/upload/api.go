@@ -3,6 +3,7 @@ package upload
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
@@ -20,6 +21,9 @@ var (
 	ErrConflict = errors.New("the log differs from the store")
 )
 
+// Progress is the default of Options.ProgressMs. It passes twice within the limit of a backup (S16).
+const Progress = 4 * time.Minute
+
 // Options are shared by the partitions of a node. Zero fields take the defaults in brackets.
 type Options struct {
 	Store  objstore.Store
@@ -32,7 +36,7 @@ type Options struct {
 	Scheduled bool
 
 	ChunkBytes, BlockBytes, PageEntries int // [those of package object]
-	// ProgressMs is the time after which a partition that has not reached its goal commits what it has [4 min].
+	// ProgressMs is the time after which a partition that has not reached its goal commits what it has [Progress].
 	ProgressMs int64
 	// MaxPending is the number of chunks from which a retention check commits them, even if nothing else is due [256].
 	MaxPending int

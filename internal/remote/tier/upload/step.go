@@ -45,7 +45,7 @@ func (o Options) WithDefaults() *Options {
 		o.Memory = heap{}
 	}
 	o.ChunkBytes, o.BlockBytes = cmp.Or(o.ChunkBytes, object.ChunkBytes), cmp.Or(o.BlockBytes, object.BlockBytes)
-	o.ProgressMs, o.MaxPending = cmp.Or(o.ProgressMs, 4*60_000), cmp.Or(o.MaxPending, 256)
+	o.ProgressMs, o.MaxPending = cmp.Or(o.ProgressMs, Progress.Milliseconds()), cmp.Or(o.MaxPending, 256)
 	return &o
 }
 

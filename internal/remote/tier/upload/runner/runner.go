@@ -33,9 +33,12 @@ type Node interface {
 type Leader interface {
 	upload.Replica
 	// ReleaseLocal lets the local retention delete below an offset (S7).
-	ReleaseLocal(offset int64)
+	ReleaseLocal(offset int64) error
 	OpenTransactions() []partition.OpenTransaction
 }
+
+// Linger is the default of Options.Linger. Two events fit into the 20 s for which a backup delays DeleteRecords (S16).
+const Linger = 8 * time.Second
 
 // Options configure a Runner. Zero fields take the defaults in brackets.
 type Options struct {
@@ -48,7 +51,7 @@ type Options struct {
 
 	CheckEvery  time.Duration // interval of the retention check [5 min]
 	Tick        time.Duration // how often logs are looked at, and for how long a check of the owner counts [1 s]
-	Linger      time.Duration // how long heads wait for those of other partitions [8 s, so two tries fit into the 20 s of S16]
+	Linger      time.Duration // how long heads wait for those of other partitions [Linger]
 	MemoryBytes int64         // [128 MiB]
 	Workers     int           // partitions that upload at once [32]
 	Logger      *slog.Logger
@@ -122,7 +125,7 @@ const relistTicks = 10
 
 // New returns a Runner. Call Run.
 func New(o Options) *Runner {
-	o.CheckEvery, o.Tick, o.Linger = cmp.Or(o.CheckEvery, 5*time.Minute), cmp.Or(o.Tick, time.Second), cmp.Or(o.Linger, 8*time.Second)
+	o.CheckEvery, o.Tick, o.Linger = cmp.Or(o.CheckEvery, 5*time.Minute), cmp.Or(o.Tick, time.Second), cmp.Or(o.Linger, Linger)
 	o.MemoryBytes, o.Workers, o.Logger = cmp.Or(o.MemoryBytes, 128<<20), cmp.Or(o.Workers, 32), cmp.Or(o.Logger, slog.Default())
 	u := o.Upload
 	u.Owner, u.Memory = newSharedOwner(u.Owner, o.Tick), newMemory(o.MemoryBytes)

@@ -109,7 +109,8 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 	if e.releasing && out.State != upload.Proposed && !isNotLeader(out.err) {
 		offset, ok, err := e.p.Removable(ctx)
 		if ok && offset > 0 {
-			e.leader.ReleaseLocal(offset)
+			err = e.leader.ReleaseLocal(offset)
+			ok = err == nil
 		}
 		e.releasing, out.waits = !ok, out.waits || !ok
 		if out.err == nil {

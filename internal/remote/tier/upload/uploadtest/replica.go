@@ -74,7 +74,10 @@ func (r *Replica) Retention(end int64) (upload.Retention, error) {
 func (r *Replica) ReportCorrupt(int64, error) { r.Corrupt.Add(1) }
 
 // ReleaseLocal implements runner.Leader.
-func (r *Replica) ReleaseLocal(offset int64) { r.Released.Store(offset) }
+func (r *Replica) ReleaseLocal(offset int64) error {
+	r.Released.Store(offset)
+	return nil
+}
 
 // OpenTransactions implements runner.Leader.
 func (r *Replica) OpenTransactions() []partition.OpenTransaction { return r.Local.OpenTransactions() }
