@@ -105,7 +105,7 @@ func (b *Broker) offsetsHere() (out []byte) {
 			if !begun {
 				out, begun = append(out, t.ID[:]...), true
 			}
-			for _, v := range [...]int64{int64(n) + 1, r.Start(), r.HighWatermark()} {
+			for _, v := range [...]int64{int64(n) + 1, r.LogStart(), r.HighWatermark()} {
 				out = binary.AppendUvarint(out, uint64(v))
 			}
 		}

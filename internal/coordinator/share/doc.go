@@ -8,6 +8,6 @@
 // any of them. Lock order: Queues.mu, a replica's locks, line.mu; sharePartition.mu, line.mu.
 //
 // Files: queues.go (the tables, eviction), session.go, fetch.go (waiting), read.go (reading and
-// acquiring), line.go (the order of fetches), acknowledge.go, partition.go (a machine with its
+// acquiring), stored.go (tiered topics), line.go (the order of fetches), acknowledge.go, partition.go (a machine with its
 // timer), sync.go (calls to the share coordinator), stats.go, errors.go.
 package share

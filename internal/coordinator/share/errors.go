@@ -27,6 +27,8 @@ var (
 	ErrPartitionLimit = errors.New("too many share partitions on this node")
 	// ErrLoad is returned if the state of a share partition cannot be loaded, and retries will not help.
 	ErrLoad = errors.New("cannot load the share partition")
+	// ErrStore is returned while records that only the store has cannot be read (S13).
+	ErrStore = errors.New("cannot read the stored records")
 	// ErrTimeout is returned for acknowledgements that were not stored in time. They stay in
 	// effect on this leader, which keeps trying to store them.
 	ErrTimeout = errors.New("the share coordinator has not stored the acknowledgements yet")

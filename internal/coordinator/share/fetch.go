@@ -118,7 +118,8 @@ func (f *fetch) run(ctx context.Context) {
 // once, and some errors cost a call to the share coordinator each time.
 func (f *fetch) patient() bool {
 	for i := range f.Deliveries {
-		if err := f.Deliveries[i].Err; errors.Is(err, errNoState) || errors.Is(err, ErrLoad) || errors.Is(err, ErrPartitionLimit) {
+		if err := f.Deliveries[i].Err; errors.Is(err, errNoState) || errors.Is(err, ErrLoad) || errors.Is(err, ErrPartitionLimit) ||
+			errors.Is(err, ErrStore) {
 			return true
 		}
 	}
@@ -296,7 +297,7 @@ func (f *fetch) enough() bool {
 		}
 		limit := e.p.limit(f.group.ReadCommitted)
 		from, _, _ := e.p.next(e.check, limit)
-		if from < 0 || e.p.deposed() {
+		if from < 0 || e.p.deposed() || e.p.inStore(from) {
 			return true
 		}
 		if from < limit {

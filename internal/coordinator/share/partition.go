@@ -19,6 +19,7 @@ type sharePartition struct {
 	watch   *replica.FetchWaiter
 	line    line
 	closed  atomic.Bool // err is set
+	polled  atomic.Bool // Options.Stored keeps something for it
 
 	mu       sync.Mutex       // guards the rest
 	machine  *queue.Partition // nil until the state is loaded
@@ -72,7 +73,7 @@ func (p *sharePartition) limit(committed bool) int64 {
 // reading. ok is false if the log does not have that record yet. from is queue.NoOffset if nothing
 // can be acquired, or if the given check has not succeeded yet.
 func (p *sharePartition) next(check uint64, limit int64) (from, end int64, ok bool) {
-	logStart := p.replica.Start()
+	logStart := p.replica.LogStart()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.serving() || p.checked < check {
@@ -94,7 +95,11 @@ func (p *sharePartition) due(check uint64, committed bool) bool {
 	if p.closed.Load() || p.deposed() {
 		return true
 	}
-	_, _, ok := p.next(check, p.limit(committed))
+	from, _, ok := p.next(check, p.limit(committed))
+	if p.inStore(from) && ok {
+		ready, err := p.poll(from)
+		return ready || err != nil
+	}
 	return ok
 }
 

@@ -37,6 +37,7 @@ type Options struct {
 	Image    func() *metadata.Image
 	Settings func(im *metadata.Image, group string) config.ShareGroup
 	State    State
+	Stored   Stored // nil on a node without a store
 	// Confirmed reports whether no other node can lead what this node's metadata says it leads (R18).
 	Confirmed func() bool
 	Logger    *slog.Logger

@@ -45,6 +45,9 @@ func (f *fetch) acquire(ctx context.Context, e *entry) error {
 	if !ok {
 		return nil
 	}
+	if p.inStore(from) {
+		return f.acquireStored(ctx, e, from, from+min(end-from, int64(f.records)), limit)
+	}
 	log := p.replica.Log().Snapshot()
 	defer log.Release()
 	extent, err := f.measure(&log, from, from+min(end-from, int64(f.records)), limit)
@@ -59,23 +62,30 @@ func (f *fetch) acquire(ctx context.Context, e *entry) error {
 		f.bytes, f.urgent = 0, true
 		return nil
 	}
-	var d Delivery
-	defer func() { keep(len(d.Records)) }()
+	sent := 0
+	defer func() { keep(sent) }()
 	read, err := readBatches(&log, b, from, extent, f.group.ReadCommitted)
 	if err != nil {
 		return p.readFailed(from, err)
 	}
+	sent, err = f.deliver(ctx, e, &read)
+	return err
+}
+
+// deliver locks records in batches and adds them to the response. It returns the number of bytes added.
+func (f *fetch) deliver(ctx context.Context, e *entry, read *batches) (int, error) {
+	p := e.p
 	grant, err := f.lock(ctx, p, read.Read)
 	if err != nil || grant.Records == 0 {
-		return err
+		return 0, err
 	}
-	d = Delivery{TopicPartition: e.id, Records: read.only(grant.Batches), Acquired: grant.Ranges}
+	d := Delivery{TopicPartition: e.id, Records: read.only(grant.Batches), Acquired: grant.Ranges}
 	f.Deliveries = append(f.Deliveries, d)
 	f.records, f.bytes, f.acquired, e.waits = f.records-int(grant.Records), f.bytes-len(d.Records), true, false
 	e.holds, f.s.acquired = true, time.Now()
 	f.q.counts.acquired.Add(grant.Records)
 	p.replica.Traffic().Out.Add(int64(len(d.Records)), grant.Records)
-	return nil
+	return len(d.Records), nil
 }
 
 // measure returns the batches that hold the offsets from from to end, as far as they fit into the
@@ -98,7 +108,7 @@ func (f *fetch) measure(log *partition.Snapshot, from, end, limit int64) (partit
 // skipGap handles a partition from which nothing was read. If compaction has left nothing below the
 // limit, the offsets are archived (Q11). Otherwise the next batch is left to a later fetch.
 func (f *fetch) skipGap(ctx context.Context, e *entry, from, limit int64) error {
-	if e.p.replica.Log().SizeUpTo(from, limit, 1) > 0 {
+	if e.p.replica.Log().SizeUpTo(from, limit, 1) > 0 || e.p.inStore(from) { // they may just have left the disk
 		e.waits = false
 		return nil
 	}

@@ -172,7 +172,7 @@ func (p *sharePartition) load() error {
 		return err
 	}
 	if stored.Start == state.NoOffset {
-		offset, err := firstOffset(p.replica, group.Reset)
+		offset, err := p.firstOffset(group.Reset)
 		if err != nil {
 			return err
 		}
@@ -198,9 +198,10 @@ func (p *sharePartition) warnIfAhead(end int64) {
 }
 
 // firstOffset applies share.auto.offset.reset.
-func firstOffset(r *replica.Replica, reset config.OffsetReset) (int64, error) {
+func (p *sharePartition) firstOffset(reset config.OffsetReset) (int64, error) {
+	r := p.replica
 	if reset.Kind == config.ResetEarliest {
-		return r.Start(), nil
+		return r.LogStart(), nil
 	}
 	if err := r.CheckHighWatermark(); err != nil {
 		return 0, err
@@ -209,7 +210,7 @@ func firstOffset(r *replica.Replica, reset config.OffsetReset) (int64, error) {
 	if reset.Kind != config.ResetByDuration {
 		return end, nil
 	}
-	found, err := r.Log().OffsetForTime(max(time.Now().Add(-reset.Ago).UnixMilli(), 0))
+	found, err := p.offsetForTime(max(time.Now().Add(-reset.Ago).UnixMilli(), 0))
 	if err != nil || found.Offset < 0 {
 		return end, err
 	}

@@ -55,6 +55,7 @@ type fetchPart struct {
 	unknown bool                // no such partition, or the client may not read it; does not end a wait
 	held    bool                // the response waits for the confirmation that this node leads; err is returned if there is none
 	unsure  bool                // there are no records to serve, and the end is not known (H11); does not end a wait
+	stored  bool                // the offset is only in the store; an error does not end a wait, or clients would spin during an outage
 
 	err                  error
 	code                 int16
@@ -82,11 +83,12 @@ type fetcher struct {
 	waiter    *replica.FetchWaiter
 	timer     *time.Timer
 	streaming bool
-	since     time.Time          // when the request arrived, or the last time that it was woken while it waited for records
-	sent      int                // bytes of records in the response
-	reserved  float64            // those that reserveFetch has counted
-	named     map[partKey]int    // for dropRepeated; empty between fetches
-	held      bool               // the response of a partition is held, see fetchPart
+	since     time.Time       // when the request arrived, or the last time that it was woken while it waited for records
+	sent      int             // bytes of records in the response
+	reserved  float64         // those that reserveFetch has counted
+	named     map[partKey]int // for dropRepeated; empty between fetches
+	held      bool            // the response of a partition is held, see fetchPart
+	store     storedReads
 	unwatch   context.CancelFunc // stops watching the metadata log; nil if it is not watched
 }
 
@@ -275,7 +277,7 @@ func (s *Server) awaitFetch(r *request, f *fetcher) {
 	deadline := began.Add(time.Duration(q.maxWaitMs) * time.Millisecond)
 	watching := false
 	for {
-		if f.look(s, q) || q.maxWaitMs <= 0 || r.ctx.Err() != nil {
+		if f.look(s, q) || q.maxWaitMs <= 0 && !f.store.awaits || r.ctx.Err() != nil {
 			break
 		}
 		if !watching {
@@ -283,9 +285,13 @@ func (s *Server) awaitFetch(r *request, f *fetcher) {
 			f.watch(s, r.ctx)
 			continue // check again: data may have arrived before the watch started
 		}
+		until := deadline
+		if least := began.Add(storeWait); f.store.awaits && least.After(until) {
+			until = least
+		}
 		if f.held && time.Until(deadline) > confirmPoll && time.Since(began) < confirmWait {
 			f.sleep(r.ctx, confirmPoll)
-		} else if f.held || !f.sleepForRecords(r.ctx, deadline) {
+		} else if f.held || !f.sleepForRecords(r.ctx, until) {
 			f.look(s, q)
 			break
 		}
@@ -314,7 +320,7 @@ func (s *Server) resolveFetch(im *metadata.Image, r *request, f *fetcher) {
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.lookedEpoch = -1
-		p.replica, p.state, p.meta, p.unknown, p.unsure, p.err = nil, nil, false, false, false, nil
+		p.replica, p.state, p.meta, p.unknown, p.unsure, p.stored, p.err = nil, nil, false, false, false, false, nil
 		if x != nil {
 			x.im = im
 			if p.err = x.refuseFetch(p); p.err != nil {
@@ -354,10 +360,10 @@ func (s *Server) resolveFetch(im *metadata.Image, r *request, f *fetcher) {
 // look updates the state of all partitions and reports whether the response is due: there are enough bytes, the client must be notified
 // immediately, or there is nothing to wait for.
 func (f *fetcher) look(s *Server, q *fetchQuery) bool {
-	f.held = false
+	f.held, f.store.ready = false, false
 	var total int64
 	due := true // there is nothing to wait for without partitions, or if all are unknown
-	failed := false
+	failed, stored := false, false
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.unknown {
@@ -365,19 +371,26 @@ func (f *fetcher) look(s *Server, q *fetchQuery) bool {
 			continue
 		}
 		due = false
-		p.look(s, q)
+		if p.look(s, q); p.stored {
+			stored = true
+			f.poll(s, p)
+		}
 		f.held = f.held || p.held
-		if p.err != nil && !p.held && !p.unsure || p.divergingEnd >= 0 || p.preferred != noReplica {
+		if p.err != nil && !p.held && !p.unsure && !p.stored || p.divergingEnd >= 0 || p.preferred != noReplica {
 			failed = true
 		}
 		total += min(p.available, int64(max(p.maxBytes, 0)))
 	}
-	return due || failed || total >= int64(q.minBytes)
+	if stored {
+		f.store.start()
+	}
+	f.store.awaits = stored && total == 0
+	return due || failed || f.store.ready || total >= int64(q.minBytes) && !f.store.awaits
 }
 
 // look updates the state of one partition.
 func (p *fetchPart) look(s *Server, q *fetchQuery) {
-	p.held, p.unsure = false, false
+	p.held, p.unsure, p.stored = false, false, false
 	if p.meta {
 		s.lookMetadataLog(p)
 		return
@@ -397,7 +410,11 @@ func (p *fetchPart) look(s *Server, q *fetchQuery) {
 	}
 	log := p.replica.Log()
 	knowsEnd := p.knowsEnd() // before the high watermark is read, which may advance meanwhile
-	hw, start, leaderEpoch := log.HighWatermark(), log.Start(), p.replica.LeaderEpoch()
+	hw, local, leaderEpoch := log.HighWatermark(), log.Start(), p.replica.LeaderEpoch()
+	start := p.replica.LogStart() // after the local start: the head that lets records leave the disk is visible first
+	if p.offset < local && p.belowDisk(s, hw, start) {
+		return
+	}
 	if p.lookedEpoch >= 0 && p.lookedEpoch == leaderEpoch && p.hw == hw && p.logStart == start {
 		return // unchanged: keeps a wake-up for another partition cheap
 	}

@@ -34,8 +34,12 @@ func (s *Server) answerFetch(r *request, f *fetcher, session *fetchSession) erro
 	if most, limited := r.quotas(s).Burst(quota.Fetch); limited {
 		budget = min(budget, int64(most)) // else the client would have to wait too long for its next request
 	}
+	if f.store.ready {
+		budget = min(budget, mixedMax)
+		f.limitStored()
+	}
 	planned, memory := f.plan(q, budget, session != nil && q.sessionEpoch != fetchEpochFull)
-	f.streaming = s.streams(f, planned)
+	f.streaming = !f.store.ready && s.streams(f, planned)
 	if f.streaming {
 		memory = streamBuffer
 	}
@@ -192,11 +196,23 @@ func (f *fetcher) appendTopic(b []byte, i int, flex bool) []byte {
 
 // appendFetchPart encodes one partition, and reads its records into the response or, if it is streamed, measures them.
 func (s *Server) appendFetchPart(b []byte, f *fetcher, p *fetchPart, left int, first bool, leaders map[int32]bool) []byte {
+	p.sent = 0
+	if maxBytes := min(left, int(max(p.maxBytes, 0))); p.stored && p.available > 0 {
+		b = f.appendStored(b, p, maxBytes, first)
+	} else {
+		b = s.appendLocal(b, f, p, maxBytes, first)
+	}
+	if f.query.version >= fetchFlexible {
+		b = s.appendFetchPartTags(b, p, f.query.version, leaders)
+	}
+	return b
+}
+
+// appendLocal encodes the head of a partition and the records that are on disk.
+func (s *Server) appendLocal(b []byte, f *fetcher, p *fetchPart, maxBytes int, first bool) []byte {
 	q := &f.query
 	flex := q.version >= fetchFlexible
 	begin := len(b)
-	p.sent = 0
-	maxBytes := min(left, int(max(p.maxBytes, 0)))
 	if p.available > 0 && p.replica != nil {
 		p.records = p.replica.Log().Snapshot()
 		if q.committed {
@@ -214,16 +230,10 @@ func (s *Server) appendFetchPart(b []byte, f *fetcher, p *fetchPart, left int, f
 			b, err = s.appendRecords(b, p, q, maxBytes, first)
 		}
 		if err != nil {
-			if p.replica != nil {
-				err = s.refusal(p.replica, p.lookedEpoch, err)
-			}
-			p.settle(-1, -1, err)
+			p.failRead(s, err)
 			b = p.appendHead(b[:begin], q)
 			b = appendBytesLength(b, 0, flex)
 		}
-	}
-	if flex {
-		b = s.appendFetchPartTags(b, p, q.version, leaders)
 	}
 	return b
 }
@@ -237,7 +247,7 @@ func (p *fetchPart) findAborted(s *Server, maxBytes int, first bool) {
 	}
 	if err != nil {
 		s.logReadError(p, err)
-		p.settle(-1, -1, err)
+		p.failRead(s, err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -42,34 +43,51 @@ func (s *Server) handleListOffsets(r *request, req *kmsg.ListOffsetsRequest) kms
 		},
 		func(p *kmsg.ListOffsetsRequestTopicPartition) int32 { return p.Partition })
 	deadline := time.Now().Add(confirmWait) // for all partitions together
+	var searches []func(context.Context) bool
 	for i := range topics {
 		t := &topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
-		rt.Topic = t.name
+		rt.Topic, rt.Partitions = t.name, make([]kmsg.ListOffsetsResponseTopicPartition, len(t.partitions))
 		for k := range t.partitions {
-			q := &t.partitions[k].item
-			rp := kmsg.NewListOffsetsResponseTopicPartition()
+			q, rp := &t.partitions[k].item, &rt.Partitions[k]
+			rp.Default()
 			rp.Partition, rp.Timestamp, rp.Offset, rp.LeaderEpoch = q.Partition, -1, -1, -1
-			if t.partitions[k].times > 1 {
+			switch {
+			case t.partitions[k].times > 1:
 				rp.ErrorCode = kerr.InvalidRequest.Code
-			} else if found, err := s.offsetFor(r, deadline, t.name, q, req); err != nil {
-				rp.ErrorCode = s.partitionError(err, "list offsets", t.name, q.Partition)
-			} else {
-				rp.Offset, rp.Timestamp, rp.LeaderEpoch = found.Offset, found.TimestampMs, found.LeaderEpoch
+			case s.searchesStore(t.name, q):
+				searches = append(searches, func(ctx context.Context) bool {
+					s.listOffset(ctx, deadline, t.name, q, req, rp)
+					return rp.ErrorCode == kerr.KafkaStorageError.Code
+				})
+			default:
+				s.listOffset(r.ctx, deadline, t.name, q, req, rp)
 			}
-			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
+	}
+	if len(searches) > 0 {
+		runSearches(r.ctx, searchTimeout(req), searches)
 	}
 	return resp
 }
 
+// listOffset sets the answer for one partition.
+func (s *Server) listOffset(ctx context.Context, deadline time.Time, topic string, q *kmsg.ListOffsetsRequestTopicPartition,
+	req *kmsg.ListOffsetsRequest, rp *kmsg.ListOffsetsResponseTopicPartition) {
+	if found, err := s.offsetFor(ctx, deadline, topic, q, req); err != nil {
+		rp.ErrorCode = s.partitionError(err, "list offsets", topic, q.Partition)
+	} else {
+		rp.Offset, rp.Timestamp, rp.LeaderEpoch = found.Offset, found.TimestampMs, found.LeaderEpoch
+	}
+}
+
 // offsetFor finds the offset for one partition. All replica IDs except anyReplica are treated as consumers: brokers do not use this request
 // for replication, and some clients (kafka-python 3.0) send 0.
-func (s *Server) offsetFor(r *request, deadline time.Time, topic string, q *kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest,
+func (s *Server) offsetFor(ctx context.Context, deadline time.Time, topic string, q *kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest,
 ) (found partition.TimeOffset, err error) {
 	if topic == metadata.MetadataTopic && q.Partition == 0 {
-		return s.metadataOffsetFor(r.version, q.Timestamp)
+		return s.metadataOffsetFor(req.Version, q.Timestamp)
 	}
 	committed := req.IsolationLevel == isolationCommited
 	if req.ReplicaID == anyReplica {
@@ -78,25 +96,25 @@ func (s *Server) offsetFor(r *request, deadline time.Time, topic string, q *kmsg
 			if q.Timestamp == latestOffset {
 				return partition.TimeOffset{Offset: rep.End(), TimestampMs: -1, LeaderEpoch: rep.LeaderEpoch()}, nil
 			}
-			return offsetIn(rep, r.version, q, committed)
+			return s.offsetIn(ctx, rep, req.Version, q, committed)
 		}
 	}
-	err = s.asLeader(r.ctx, deadline, topic, q.Partition, q.CurrentLeaderEpoch, func(rep *replica.Replica) error {
-		found, err = offsetIn(rep, r.version, q, committed)
+	err = s.asLeader(ctx, deadline, topic, q.Partition, q.CurrentLeaderEpoch, func(rep *replica.Replica) error {
+		found, err = s.offsetIn(ctx, rep, req.Version, q, committed)
 		return err
 	})
 	return found, err
 }
 
 // offsetIn finds the offset in one replica's log. With committed, records above the last stable offset do not count.
-func offsetIn(rep *replica.Replica, version int16, q *kmsg.ListOffsetsRequestTopicPartition, committed bool) (partition.TimeOffset, error) {
+func (s *Server) offsetIn(ctx context.Context, rep *replica.Replica, version int16, q *kmsg.ListOffsetsRequestTopicPartition, committed bool,
+) (partition.TimeOffset, error) {
 	none := partition.TimeOffset{Offset: -1, TimestampMs: -1, LeaderEpoch: -1}
 	if q.Timestamp < 0 {
 		if since, ok := specialTimesSince[q.Timestamp]; !ok || version < since {
 			return none, kerr.UnsupportedVersion
 		}
 	}
-	log := rep.Log()
 	end := rep.HighWatermark
 	if committed {
 		end = rep.LastStableOffset
@@ -108,20 +126,10 @@ func offsetIn(rep *replica.Replica, version int16, q *kmsg.ListOffsetsRequestTop
 		}
 		none.Offset, none.LeaderEpoch = end(), rep.LeaderEpoch()
 		return none, nil
-	case earliestOffset, earliestLocalOffset:
-		none.Offset = log.Start()
-		none.LeaderEpoch = epochAt(log, none.Offset)
-		return none, nil
-	case latestTieredOffset, earliestPendingOffset:
-		return none, nil // there is no tiered storage
+	case earliestOffset, earliestLocalOffset, latestTieredOffset, earliestPendingOffset:
+		return tierBound(rep, q.Timestamp), nil
 	}
-	var found partition.TimeOffset
-	var err error
-	if q.Timestamp == maxTimestampOffset {
-		found, err = log.MaxTimestamp()
-	} else {
-		found, err = log.OffsetForTime(q.Timestamp)
-	}
+	found, err := s.search(ctx, rep, q.Timestamp)
 	switch {
 	case err != nil:
 		return none, err

@@ -18,6 +18,7 @@ func init() {
 		errorMapping{share.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
 		errorMapping{share.ErrPartitionLimit, kerr.ReplicaNotAvailable},
 		errorMapping{share.ErrLoad, kerr.UnknownServerError},
+		errorMapping{share.ErrStore, kerr.KafkaStorageError},
 		errorMapping{share.ErrTimeout, kerr.RequestTimedOut},
 
 		errorMapping{queue.ErrInvalidAck, kerr.InvalidRequest},

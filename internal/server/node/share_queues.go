@@ -21,6 +21,7 @@ const (
 func (n *Node) startShareQueues() {
 	n.shares = share.New(share.Options{
 		Replicas: n.replicas, Image: n.meta.Image, State: n.shareState, Confirmed: n.broker.Confirmed, Logger: n.logger,
+		Stored:        n.storedForShares(),
 		Settings:      n.shareSettings(),
 		MaxSessions:   int(n.setting(config.ShareMaxSessions)),
 		MaxPartitions: int(sharePartitions * n.memory.Share),

@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,8 +50,28 @@ func (c *Client) FetchBatches(ctx context.Context, t kadm.TopicDetail, partition
 	return part, kerr.ErrorForCode(part.ErrorCode)
 }
 
-// fetchPartition sends req for one partition to its leader. The response has up to req.MaxBytes, but at least one batch.
+// earliestLocal asks ListOffsets for the first offset on the leader's disk.
+const earliestLocal = -4
+
+// fetchPartition sends req for one partition to its leader. The response has up to req.MaxBytes, but at least one batch. It asks again
+// while the leader downloads the records from its store.
 func (c *Client) fetchPartition(ctx context.Context, req *kmsg.FetchRequest, t kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	for {
+		began := time.Now()
+		part, err := c.fetchOnce(ctx, req, t, partition, offset)
+		if err != nil || part.ErrorCode != 0 || len(part.RecordBatches) > 0 || offset >= part.HighWatermark {
+			return part, err
+		}
+		// A broker that does not know this request has no tiers.
+		local, _ := c.listOffsets(ctx, t.Partitions[partition].Leader, map[string][]int32{t.Topic: {partition}}, -1, earliestLocal)
+		if offset >= local[t.Topic][partition] {
+			return part, ctx.Err()
+		}
+		time.Sleep(100*time.Millisecond - time.Since(began))
+	}
+}
+
+func (c *Client) fetchOnce(ctx context.Context, req *kmsg.FetchRequest, t kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
 	detail, known := t.Partitions[partition]
 	if t.Err != nil || !known || detail.Leader < 0 {
 		return nil, kerr.LeaderNotAvailable

@@ -216,7 +216,7 @@ func (p *part) progress(now time.Time) (pr Progress, ok bool) {
 		return max(nowMs-ms, 0)
 	}
 	pr = Progress{TopicID: p.id.Topic, Partition: p.id.Partition, LeaderEpoch: epoch,
-		Start: p.r.Start(), StableOffset: p.r.LastStableOffset(), HighWatermark: p.r.HighWatermark(), End: p.r.End(),
+		Start: p.r.LogStart(), StableOffset: p.r.LastStableOffset(), HighWatermark: p.r.HighWatermark(), End: p.r.End(),
 		OpenTransactions: int64(len(p.r.OpenTransactions())),
 		SourceStart:      s.SourceStart, SourceEnd: s.SourceEnd, SourceAgeMs: age(s.SourceMs), BehindMs: age(s.CaughtUpMs), SinceMs: s.SinceMs,
 		FirstCopy: s.FirstCopy, Unverified: s.Unverified, Blocked: s.Blocked,
