@@ -27,7 +27,7 @@
 // access.go (what a client may do), access_table.go (what
 // each API requires) with the other access_*.go, visibility.go (what lists leave out), dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go, limits*.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go,
-// fetch_shared.go (records that consumers share), metadata_topic.go (the metadata log as a topic),
+// fetch_shared.go (records that consumers share), fetch_stored.go (records of tiered topics), metadata_topic.go (the metadata log as a topic),
 // share_response.go (what ShareFetch and ShareAcknowledge have in common), share_coordinator.go (the topic of share state),
 // mirror_requests.go (what the requests about mirrors have in common), topics.go (lookups), read_only.go (partitions of mirrors), admin_call.go and forward*.go (requests to the controller),
 // quota.go and quota_mutations.go (quotas), stats*.go, latency.go, mentions.go (repeated names), outline.go (a part of NodeInfo), survey.go (the same facts for other nodes),

@@ -24,6 +24,7 @@ type remote struct {
 func (n *Node) buildRemote() {
 	n.buildHeads()
 	n.buildOwner()
+	n.buildReads()
 }
 
 // startRemote starts their background work, when the Kafka server exists.
