@@ -161,10 +161,10 @@ func conformReplace(t *testing.T, open opener) {
 func conformRace(t *testing.T, open opener) {
 	s, ctx := open(t), t.Context()
 	var version objstore.Version
-	for round := range 10 {
+	for round := range 3 { // few, because SeaweedFS lets each loser wait for a second
 		var wins atomic.Int32
 		var wg sync.WaitGroup
-		for i := range 6 {
+		for i := range 4 {
 			wg.Go(func() {
 				if err := replaceErr(ctx, s, "owner", fmt.Sprint(round, i), version); err == nil {
 					wins.Add(1)

@@ -3,6 +3,8 @@
 // It listens on free ports of loopback, sends no telemetry, and has static keys.
 //
 // Concurrency: the methods of a Server must not be called at the same time.
+//
+// Files: reals3.go (the server), parent_*.go (ending it with the test).
 package reals3
 
 import (
@@ -61,7 +63,11 @@ func Start(t testing.TB) *Server {
 		"-volume.max=64", "-volume.preStopSeconds=0", "-s3", "-s3.ip.bind=127.0.0.1", "-s3.port.iceberg=0", "-s3.port=" + portOf(address),
 		"-filer.localSocket=" + filepath.Join(dir, "filer.sock"), "-s3.localSocket=" + filepath.Join(dir, "s3.sock")}
 	for _, flag := range []string{"master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc"} {
-		s.args = append(s.args, "-"+flag+"="+portOf(testcluster.FreeAddress(t)))
+		port := portOf(testcluster.FreeAddress(t))
+		s.args = append(s.args, "-"+flag+"="+port)
+		if service, ok := strings.CutSuffix(flag, ".port.grpc"); ok { // it also gets a socket, whose place is fixed
+			t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + service + "-grpc-" + port + ".sock") })
+		}
 	}
 	t.Cleanup(func() {
 		s.Kill()
@@ -108,7 +114,7 @@ func (s *Server) Restart() {
 	}
 	defer func() { _ = log.Close() }() // the process has its own descriptor
 	cmd := exec.Command("weed", s.args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = s.dir, log, log, endWithTest()
 	cmd.Env = []string{"HOME=" + s.dir, "TMPDIR=" + s.dir, "AWS_ACCESS_KEY_ID=" + teststore.AccessKey, "AWS_SECRET_ACCESS_KEY=" + teststore.SecretKey}
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
