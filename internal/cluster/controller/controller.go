@@ -144,6 +144,9 @@ func (c *Controller) proposeAt(ctx context.Context, what string, build func(d *d
 		if err := build(d); err != nil {
 			return nil, err
 		}
+		if err := checkBesideRestore(working, d); err != nil {
+			return nil, err
+		}
 		return d.events, d.err
 	})
 	if err != nil {
@@ -159,6 +162,8 @@ type draft struct {
 	next    int64 // the expected offset of the next event; the log determines the actual one
 	events  []metadata.Event
 	err     error // the first refusal of an event by the image, which is a bug in this package
+
+	restores bool // the events are a restore's own
 }
 
 // image returns the working image with all events of the draft applied. It applies them only on demand: the

@@ -58,6 +58,7 @@
 //	abandon.go        partitions that only a removed node has; lost_disks.go is for several nodes at once
 //	estimate.go       how long an operation takes
 //	voters.go         which nodes vote on the metadata log
+//	restore.go        the phases of the restore of a backup; restore_topics.go, restore_access.go: what it creates
 //	mirrors.go        mirrors that are created and deleted; mirror_guards.go: what users may not do to their topics and names
 //	mirror_topics.go  the topics and partitions that a mirror creates; mirror_settings.go, mirror_acls.go: what else it copies
 //	mirror_halts.go   halts, pause and resume; mirror_progress.go: the hourly record

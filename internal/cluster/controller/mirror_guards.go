@@ -47,6 +47,9 @@ func checkUnreserved(im *metadata.Image, name string, mirror uuid.UUID) error {
 // topic of the source before the mirror has seen it would otherwise take the name, and read an empty topic forever. Clients retry after
 // ErrUnknownTopic. The guard ends with the mirror's first cut-over, from which on applications run here.
 func checkAutoCreation(im *metadata.Image, name string) error {
+	if im.Restore() != nil && !isCoordinatorTopic(im, name) && im.ClientTopic(name) == nil { // S17
+		return refuse(ErrUnknownTopic, "Topic %s is not created automatically while the cluster is being restored from a backup.", name)
+	}
 	for _, m := range im.Mirrors() {
 		if m.CutOverMs == 0 && m.SelectsTopic(name) && !im.MirrorExcludes(m.ID, name) && im.ClientTopic(name) == nil {
 			return refuse(ErrUnknownTopic, "Topic %s is not created automatically, because mirror %s selects this name. Create it on the source, "+

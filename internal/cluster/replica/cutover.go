@@ -21,6 +21,13 @@ const cutOverGrace = time.Hour
 
 // mirrorOf returns the part of a view that concerns the mirror; nil for an ordinary partition.
 func mirrorOf(t *metadata.Topic, p *metadata.Partition) *core.Mirror {
+	if r := p.Restore; r != nil { // the end of the restore is the cut-over (S17)
+		m := &core.Mirror{FirstEpoch: r.FirstEpoch, Restored: true}
+		if r.WritableEpoch != 0 {
+			m.CutOver = &core.CutOver{Offset: r.End, Epoch: r.WritableEpoch}
+		}
+		return m
+	}
 	if t == nil || t.Mirror == nil || p.Mirror == nil {
 		return nil
 	}

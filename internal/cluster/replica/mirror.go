@@ -16,13 +16,25 @@ func (r *Replica) Phase() core.MirrorPhase { return core.MirrorPhase(r.phase.Loa
 // ReadOnly reports whether the partition belongs to a mirror and has not been cut over (X3).
 func (r *Replica) ReadOnly() bool { return r.Phase() != core.Writable }
 
-// CheckWritable returns nil if clients may change the partition, ErrClosing during its cut-over, and else partition.ErrReadOnly. The log
-// checks this again under its lock.
+// ErrRestoring refuses clients' changes until the restore of a backup has ended (S17).
+var ErrRestoring = errors.New("the cluster is being restored from a backup")
+
+// restored reports whether the restore of a backup has created the partition.
+func (r *Replica) restored() bool {
+	m := r.mirror.Load()
+	return m != nil && m.Restored
+}
+
+// CheckWritable returns nil if clients may change the partition, ErrClosing during its cut-over, ErrRestoring, and else
+// partition.ErrReadOnly. The log checks this again under its lock.
 func (r *Replica) CheckWritable() error {
 	switch r.Phase() {
 	case core.Writable:
 		return nil
 	case core.Copying:
+		if r.restored() {
+			return ErrRestoring
+		}
 		return partition.ErrReadOnly
 	}
 	return ErrClosing
@@ -44,7 +56,7 @@ func (r *Replica) MirrorLead() (epoch int32, phase core.MirrorPhase, ok bool) {
 func (s *Set) LedMirrors() []*Replica {
 	var led []*Replica
 	for _, r := range s.All() {
-		if r.ReadOnly() && r.Leads() {
+		if r.ReadOnly() && r.Leads() && !r.restored() {
 			led = append(led, r)
 		}
 	}

@@ -12,7 +12,7 @@ func NewView(im *metadata.Image, topic string, p *metadata.Partition) *core.View
 	v := &core.View{Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, UncleanEpoch: p.UncleanEpoch, ISR: p.ISR, ELR: p.ELR,
 		Members: make([]core.Member, 0, len(p.Replicas)), MinISR: im.MinISR(topic, len(p.OriginalReplicas())),
 		HandsProducers: im.Cluster().MetadataVersion >= metadata.CompactionVersion, Yields: im.Cluster().MetadataVersion >= metadata.ProgressVersion}
-	if p.Mirror != nil {
+	if p.Mirror != nil || p.Restore != nil {
 		v.Mirror = mirrorOf(im.Topic(topic), p)
 	}
 	for _, id := range p.Replicas {

@@ -36,6 +36,9 @@ func (c *Coordinator) Join(ctx context.Context, r JoinRequest) (JoinResult, erro
 	if err := c.checkJoin(&r); err != nil {
 		return JoinResult{MemberID: r.MemberID}, err
 	}
+	if err := c.checkRestored(); err != nil {
+		return JoinResult{MemberID: r.MemberID}, err
+	}
 	var waiting *statelog.Reply[JoinResult]
 	res, err := change(ctx, c, r.Group, 0, func(m *machine, rep *statelog.Reply[JoinResult]) {
 		waiting = rep
@@ -143,6 +146,9 @@ func (c *Coordinator) Commit(ctx context.Context, r CommitRequest) ([]error, err
 	if err := checkGroupID(r.Group, true); err != nil {
 		return nil, err
 	}
+	if err := c.checkRestored(); err != nil {
+		return nil, err
+	}
 	return change(ctx, c, r.Group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[]error]) {
 		m.commit(&r, rep)
 		if r.Placed != nil {
@@ -160,6 +166,9 @@ func (c *Coordinator) FetchOffsets(ctx context.Context, group string, topics []T
 // FetchOffsetsAs is FetchOffsets for a sender that may claim to be a member of a consumer group, which checks its epoch.
 func (c *Coordinator) FetchOffsetsAs(ctx context.Context, group string, by Fetcher, topics []TopicPartitions) ([]TopicOffsets, error) {
 	if err := checkGroupID(group, true); err != nil {
+		return nil, err
+	}
+	if err := c.checkRestored(); err != nil {
 		return nil, err
 	}
 	return read(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[]TopicOffsets]) { m.fetch(group, by, topics, rep) })

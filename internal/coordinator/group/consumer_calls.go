@@ -45,6 +45,9 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r *ConsumerHeartbea
 	if err := c.checkConsumerHeartbeat(r); err != nil {
 		return none, err
 	}
+	if err := c.checkRestored(); err != nil {
+		return none, err
+	}
 	b, in, err := statelog.Call(ctx, c.host, c.PartitionOf(r.Group), c.cfg.CommitTimeout,
 		func(m *machine, rep *statelog.Reply[beat]) { m.consumerHeartbeat(r, rep) })
 	if err != nil {

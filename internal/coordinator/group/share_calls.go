@@ -65,6 +65,9 @@ func (c *Coordinator) ShareHeartbeat(ctx context.Context, group string, r *share
 	if err := r.Check(); err != nil {
 		return share.HeartbeatResult{}, err
 	}
+	if err := c.checkRestored(); err != nil {
+		return share.HeartbeatResult{}, err
+	}
 	result, in, err := statelog.Call(ctx, c.host, c.PartitionOf(group), c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[share.HeartbeatResult]) {
 		withShare(m, group, r.Epoch == share.JoinEpoch, rep, func(s *shareMembers) error {
 			result, err := s.state.Heartbeat(r)
@@ -96,6 +99,9 @@ func (c *Coordinator) DescribeShareGroup(ctx context.Context, group string) (sha
 // ResetShareOffsets sets start offsets of a share group without members, and creates the group if necessary. The topics must be distinct.
 func (c *Coordinator) ResetShareOffsets(ctx context.Context, group string, resets []share.Reset) error {
 	if err := checkGroupID(group, false); err != nil {
+		return err
+	}
+	if err := c.checkRestored(); err != nil {
 		return err
 	}
 	_, err := read(ctx, c, group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[struct{}]) {

@@ -24,6 +24,9 @@ func (c *Coordinator) CommitInTransaction(ctx context.Context, t Transaction, r 
 	if err := checkGroupID(r.Group, true); err != nil {
 		return nil, err
 	}
+	if err := c.checkRestored(); err != nil {
+		return nil, err
+	}
 	return change(ctx, c, r.Group, c.cfg.CommitTimeout, func(m *machine, rep *statelog.Reply[[]error]) {
 		if !c.connections.advance(t.ProducerID, t.Connection) {
 			rep.Answer(nil, ErrStaleConnection)

@@ -108,6 +108,8 @@ type Partition struct {
 	Planned bool `json:"planned,omitempty"`
 	// Mirror is nil unless a mirror created the partition.
 	Mirror *PartitionMirror `json:"mirror,omitempty"`
+	// Restore is nil unless the restore of a backup created the partition.
+	Restore *PartitionRestore `json:"restore,omitempty"`
 
 	hash Hash
 }
@@ -239,6 +241,8 @@ type Cluster struct {
 	Founders []Voter `json:"founders"`
 	// HiddenBefore is the offset of DigestsReplaced, or 0. The digests and hashes of earlier entries and images are not for clients.
 	HiddenBefore int64 `json:"hiddenBefore,omitempty"`
+	// Restore is the last restore of a backup, or nil.
+	Restore *Restore `json:"restore,omitempty"`
 
 	hash Hash
 }

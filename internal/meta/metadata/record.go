@@ -35,6 +35,9 @@ func (c *Cluster) entity() record {
 		if c.HiddenBefore != 0 {
 			w.int("hiddenBefore", c.HiddenBefore)
 		}
+		if c.Restore != nil {
+			w.object("restore", func(w *jsonWriter) { w.tagged(c.Restore) })
+		}
 	})
 }
 
@@ -129,6 +132,9 @@ func (p *Partition) entity(topic string, n int32) record {
 	}
 	if p.Mirror != nil {
 		w.buf = p.Mirror.appendTo(w.buf)
+	}
+	if p.Restore != nil {
+		w.buf = p.Restore.appendTo(w.buf)
 	}
 	key := make([]byte, 0, 32)
 	key = append(append(append(key, "partition/"...), topic...), '/')

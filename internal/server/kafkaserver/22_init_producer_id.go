@@ -46,6 +46,9 @@ func (s *Server) handleInitProducerID(r *request, req *kmsg.InitProducerIDReques
 	case r.version >= initKnown && (req.ProducerID < 0) != (req.ProducerEpoch < 0):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
+	case s.image().Restore() != nil: // S17
+		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+		return resp
 	case req.TransactionalID != nil:
 		init := txn.InitRequest{ID: *req.TransactionalID, Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond, ProducerID: -1, Epoch: -1}
 		if r.version >= initKnown {
@@ -90,6 +93,9 @@ func (s *Server) NextProducerID(ctx context.Context) (int64, error) {
 		defer func() { <-p.turn }()
 	case <-ctx.Done():
 		return 0, fmt.Errorf("wait for a block of producer ids: %w", ctx.Err())
+	}
+	if r := s.image().LastRestore(); r != nil && p.next < r.FirstProducerID { // the old cluster has used this block too (S17)
+		p.next = p.end
 	}
 	if p.next == p.end {
 		self := s.image().Broker(s.deps.NodeID)

@@ -26,6 +26,8 @@ func init() {
 		errorMapping{controller.ErrUnknownMirror, kerr.ResourceNotFound},
 		errorMapping{controller.ErrMirrorState, kerr.InvalidRequest},
 		errorMapping{controller.ErrMirrorReadOnly, kerr.PolicyViolation},
+		errorMapping{controller.ErrRestoring, kerr.PolicyViolation},
+		errorMapping{controller.ErrRestoreRefused, kerr.InvalidRequest},
 		errorMapping{controller.ErrInvalidPartitions, kerr.InvalidPartitions},
 		errorMapping{controller.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		errorMapping{controller.ErrInvalidReplicaAssignment, kerr.InvalidReplicaAssignment},

@@ -17,7 +17,8 @@ import (
 func init() {
 	mapErrors(
 		errorMapping{replica.ErrClosing, kerr.NotLeaderForPartition},
-		errorMapping{replica.ErrBusy, kerr.UnknownServerError}, // only mirrors get this
+		errorMapping{replica.ErrRestoring, kerr.NotLeaderForPartition}, // S17; clients retry it
+		errorMapping{replica.ErrBusy, kerr.UnknownServerError},         // only mirrors get this
 	)
 }
 
@@ -36,7 +37,7 @@ func refuseInTransaction(t *metadata.Topic, n int32) *kerr.Error {
 	switch {
 	case t == nil || t.Partition(n) == nil:
 		return kerr.UnknownTopicOrPartition
-	case t.Closes(n):
+	case t.Closes(n), t.Partition(n).Restoring():
 		return kerr.ConcurrentTransactions
 	case t.Partition(n).ReadOnly():
 		return kerr.PolicyViolation

@@ -12,6 +12,8 @@ type Mirror struct {
 	Closing bool
 	// CutOver is nil until step 3 of X14.
 	CutOver *CutOver
+	// Restored: the records come from a backup instead (S17). Its cut-over is never repeated.
+	Restored bool
 }
 
 // CutOver is where the copied records of a partition end.
@@ -58,7 +60,7 @@ func (m *Mirror) Recorded() MirrorPhase {
 // or -1. Only an unclean election leads to Reopening: the log is too short, ends its copy with other batches than those that aborted the
 // transactions, or has stale batches that it had taken for committed.
 func (m *Mirror) Phase(log Lineage, firstOpen int64) MirrorPhase {
-	if m == nil || m.CutOver == nil {
+	if m == nil || m.CutOver == nil || m.Restored {
 		return m.Recorded()
 	}
 	if c := m.CutOver; log.End() < c.Offset || firstOpen >= 0 && firstOpen < c.Offset || c.Stale(log) {

@@ -213,6 +213,9 @@ func Describe(e Entry) string {
 	case *metadata.OperationEnded:
 		return fmt.Sprintf("operation %d ended: %s", ev.ID, ev.State)
 	}
+	if text := describeRestore(e.Event); text != "" {
+		return text
+	}
 	if text := describeMirror(e.Event); text != "" {
 		return text
 	}

@@ -1,0 +1,139 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// BackupTopic is a topic in a backup.
+type BackupTopic struct {
+	// Topic is from the image of the backup, and Own are the settings that it has there.
+	Topic          *metadata.Topic
+	Own, Effective map[string]string
+	// Heads are in the order of their partitions.
+	Heads []metadata.HeadChange
+}
+
+// RestoredTopicPlan is how a topic of a backup returns.
+type RestoredTopicPlan struct {
+	Replicas int
+	// Skipped are the settings that this release refuses.
+	Skipped []SkippedSetting
+}
+
+// PlanRestoredTopic returns how a topic would be created in an image, or why it cannot be.
+func (c *Controller) PlanRestoredTopic(im *metadata.Image, t *BackupTopic) (RestoredTopicPlan, error) {
+	ev, skipped, err := c.topicFromBackup(im, t)
+	if err != nil {
+		return RestoredTopicPlan{}, err
+	}
+	return RestoredTopicPlan{len(ev.Topic.Partitions[0].Replicas), skipped}, nil
+}
+
+// RestoreTopics creates those topics of a restore that do not exist yet, in several proposals if there are many.
+func (c *Controller) RestoreTopics(ctx context.Context, id int64, topics []BackupTopic) error {
+	for len(topics) > 0 {
+		n, partitions := 1, len(topics[0].Topic.Partitions)
+		for ; n < min(len(topics), mirrorBatch); n++ {
+			if partitions += len(topics[n].Topic.Partitions); partitions > mirrorBatchPartitions {
+				break
+			}
+		}
+		if err := c.proposeRestore(ctx, "restore topics", func(d *draft) error { return c.restoreTopics(d, id, topics[:n]) }); err != nil {
+			return err
+		}
+		topics = topics[n:]
+	}
+	return nil
+}
+
+func (c *Controller) restoreTopics(d *draft, id int64, topics []BackupTopic) error {
+	r := d.image().Restore()
+	if r == nil || r.ID != id || r.Phase != metadata.RestoreTopics {
+		return refuse(ErrInvalidRequest, "This restore creates no more topics.")
+	}
+	for i := range topics {
+		t := &topics[i]
+		if d.image().ClientTopic(t.Topic.Name) != nil {
+			continue
+		}
+		ev, _, err := c.topicFromBackup(d.image(), t)
+		if err != nil {
+			return refuse(ErrRestoreRefused, "Topic %s cannot be created: %s", t.Topic.Name, err)
+		}
+		ev.PausedMs = max(t.Topic.PausedMs, 0) + max(ev.Topic.TimestampMs-r.TakenMs, 0)
+		if err := addChecked(d, ev, ErrRestoreRefused); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// topicFromBackup places a topic anew, on as many of its replicas as there are brokers for.
+func (c *Controller) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metadata.TopicFromBackup, []SkippedSetting, error) {
+	old := t.Topic
+	replicas := len(old.Partitions[0].TargetReplicas())
+	configs, skipped := c.restoredSettings(im, t)
+	n := NewTopic{Name: old.Name, Partitions: int32(len(old.Partitions)), ReplicationFactor: int32(max(min(replicas, len(brokersFor(im, replicas))), 1))}
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		n.Configs = append(n.Configs, ConfigValue{name, new(configs[name])})
+	}
+	created, err := c.planTopic(im, &n, false, &TopicResult{})
+	if err != nil {
+		return nil, nil, err
+	}
+	ev := &metadata.TopicFromBackup{Topic: *created}
+	for _, p := range old.Partitions {
+		ev.FirstEpochs = append(ev.FirstEpochs, p.LeaderEpoch)
+	}
+	for _, h := range t.Heads {
+		if h.Tiered || max(h.End, h.LogStart) > 0 {
+			ev.Heads = append(ev.Heads, h)
+			ev.FirstEpochs[h.Partition] = max(ev.FirstEpochs[h.Partition], h.EndEpoch)
+		}
+	}
+	if err := checkSourceEpochs(ev.FirstEpochs); err != nil {
+		return nil, nil, err
+	}
+	for i := range ev.FirstEpochs {
+		ev.FirstEpochs[i] = max(ev.FirstEpochs[i], 0) + metadata.MirrorEpochGap
+	}
+	if ev.Mirror = old.Mirror; old.ReadOnly() {
+		ev.Mirror = &metadata.TopicMirror{MirrorOrigin: old.Mirror.MirrorOrigin, State: metadata.MirrorCutOver, Kind: metadata.CutOverFailover}
+	}
+	return ev, skipped, nil
+}
+
+// restoredSettings returns the settings of a restored topic: its own, the effective ones that differ from this cluster's defaults, and those
+// that decide which records are deleted, whose defaults may differ between nodes. Throttles name nodes of the old cluster, and are dropped.
+func (c *Controller) restoredSettings(im *metadata.Image, t *BackupTopic) (own map[string]string, skipped []SkippedSetting) {
+	own, values, defaults := maps.Clone(keepEverything), map[string]string{}, c.layers(im, "")
+	maps.Copy(values, t.Effective)
+	maps.Copy(values, t.Own)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		_, set := t.Own[name]
+		_, protects := keepEverything[name]
+		if name == config.LeaderThrottledReplicas || name == config.FollowerThrottledReplicas || !set && !protects && isDefault(name, values[name], defaults) {
+			continue
+		}
+		if value, err := config.NormalizeTopic(name, values[name]); err != nil {
+			skipped = append(skipped, SkippedSetting{printableText(name), printableText(values[name]), printableText(complain(err).Error())})
+		} else {
+			own[name] = value
+		}
+	}
+	return own, skipped
+}
+
+func isDefault(name, value string, defaults config.Layers) bool {
+	s := config.TopicSetting(name)
+	if s == nil {
+		return false
+	}
+	v, _ := config.Topic(s, defaults)
+	return v == nil && value == "" || v != nil && *v == value
+}

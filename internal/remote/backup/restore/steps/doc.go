@@ -1,0 +1,14 @@
+// Package steps holds the decisions of a restore (S17) as sequential functions, which the nodes and the simulation run.
+//
+// Invariants:
+//
+//  1. The old cluster's objects are only read.
+//  2. The metadata says what is left to do. Any step may be interrupted, and repeated by another controller or leader.
+//  3. No topic exists before every node in service refuses groups, and no client is served before all offsets are durable.
+//  4. A log that skips a lost object says so in the metadata first, so that no later leader takes the hole for a gap.
+//
+// Concurrency: none. Time, random numbers and parallel work are passed in.
+//
+// Files: choose.go (which backup), saved.go (reading it), plan.go (what will differ), direct.go (the controller's steps), offsets.go,
+// fill.go (a leader's steps for one partition), copy.go (into the own prefix), download.go (into the log).
+package steps
