@@ -6,6 +6,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/heads"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
 )
 
 // remote is this node's part in backups and tiered storage. Each part is wired in a file store_NAME.go.
@@ -13,6 +14,8 @@ type remote struct {
 	objects objstore.Store // nil without [store]
 	opener  storeOpener
 	speedup int // divides the intervals that are not settings; 1 except in tests
+
+	uploads *runner.Runner // nil without [store]
 
 	heads *heads.Client
 	reads *read.Cache   // nil without [store]
@@ -24,10 +27,12 @@ type remote struct {
 func (n *Node) buildRemote() {
 	n.buildHeads()
 	n.buildOwner()
+	n.buildUploads()
 	n.buildReads()
 }
 
 // startRemote starts their background work, when the Kafka server exists.
 func (n *Node) startRemote() {
 	n.startOwner()
+	n.startUploads()
 }
