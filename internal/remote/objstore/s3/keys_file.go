@@ -30,7 +30,7 @@ var (
 	keyValue    = regexp.MustCompile(`^(?:"([ !#-~]+)"|'([ -&(-~]+)'|([!#-&(-~][!-~]*))(?:\s+[#;].*)?$`)
 )
 
-// readKeys reads a file in the format of the AWS tools (A8).
+// readKeys reads a file in the format of the AWS tools.
 func readKeys(path string, anyMode bool) (credentials.Value, error) {
 	info, err := os.Stat(path)
 	switch {
