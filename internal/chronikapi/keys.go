@@ -28,7 +28,9 @@ const (
 	DescribeMirrors    int16 = 20016
 	ChangeMirror       int16 = 20017
 	CutOverMirror      int16 = 20018
-	LastKey            int16 = CutOverMirror
+	DescribeBackups    int16 = 20019
+	ManageBackup       int16 = 20020
+	LastKey            int16 = ManageBackup
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -81,6 +83,10 @@ func RequestForKey(key int16) kmsg.Request {
 		return &ChangeMirrorRequest{}
 	case CutOverMirror:
 		return &CutOverMirrorRequest{}
+	case DescribeBackups:
+		return &DescribeBackupsRequest{}
+	case ManageBackup:
+		return &ManageBackupRequest{}
 	}
 	return nil
 }
@@ -126,6 +132,10 @@ func Name(key int16) string {
 		return "ChangeMirror"
 	case CutOverMirror:
 		return "CutOverMirror"
+	case DescribeBackups:
+		return "DescribeBackups"
+	case ManageBackup:
+		return "ManageBackup"
 	}
 	return kmsg.NameForKey(key)
 }

@@ -1,0 +1,148 @@
+package chronikapi
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// DescribeBackupsRequest asks the controller for the backups of this cluster, or for those below a URL.
+type DescribeBackupsRequest struct {
+	versioned
+	// From is the URL of a store, or empty for the backups that the metadata lists. Cluster selects one of the clusters below From.
+	From, Cluster string
+	// Number selects one backup, whose gaps are then listed; 0 selects all.
+	Number int64
+}
+
+func (r *DescribeBackupsRequest) fields(w *wire) {
+	w.string(&r.From)
+	w.string(&r.Cluster)
+	w.i64(&r.Number)
+}
+
+// DescribeBackupsResponse lists backups, oldest first.
+type DescribeBackupsResponse struct {
+	versioned
+	ErrorCode    int16
+	ErrorMessage string
+	URL          string
+	NowMs        int64
+	Backups      []BackupInfo
+	// Omitted counts the older backups below From that Backups leaves out.
+	Omitted int32
+	// The other fields are about this cluster, and empty if From is set. LastError says why the last attempt has failed, if it has.
+	IntervalMs, RetentionMs int64
+	Running                 BackupProgress
+	LastError               string
+}
+
+func (r *DescribeBackupsResponse) fields(w *wire) {
+	w.i16(&r.ErrorCode)
+	w.string(&r.ErrorMessage)
+	w.string(&r.URL)
+	w.i64(&r.NowMs)
+	list(w, &r.Backups, func(w *wire, b *BackupInfo) { b.fields(w) })
+	w.i32(&r.Omitted)
+	w.i64(&r.IntervalMs)
+	w.i64(&r.RetentionMs)
+	r.Running.fields(w)
+	w.tags()
+	w.string(&r.LastError)
+}
+
+// KeptUntilReleased is the KeptUntilMs of a backup that is kept without a limit.
+const KeptUntilReleased int64 = 1<<63 - 1
+
+// BackupInfo describes a backup.
+type BackupInfo struct {
+	Cluster string
+	Number  int64
+	// TimeMs is when it began, and 0 if that is unknown. KeptUntilMs is 0 unless `backup keep` has set it.
+	TimeMs, KeptUntilMs int64
+	Complete            bool
+	// Error says why its descriptor cannot be read. The fields below are then unknown.
+	Error                                            string
+	DurationMs, Offsets, Bytes                       int64
+	Topics, Partitions, FrozenTopics, ExcludedTopics int32
+	Groups                                           int32
+	// Gaps are some of the GapCount partitions that make it incomplete.
+	GapCount int32
+	Gaps     []BackupGap
+}
+
+func (b *BackupInfo) fields(w *wire) {
+	w.string(&b.Cluster)
+	w.i64(&b.Number)
+	w.i64(&b.TimeMs)
+	w.i64(&b.KeptUntilMs)
+	w.bool(&b.Complete)
+	w.string(&b.Error)
+	w.i64(&b.DurationMs)
+	w.i64(&b.Offsets)
+	w.i64(&b.Bytes)
+	w.i32(&b.Topics)
+	w.i32(&b.Partitions)
+	w.i32(&b.FrozenTopics)
+	w.i32(&b.ExcludedTopics)
+	w.i32(&b.Groups)
+	w.i32(&b.GapCount)
+	list(w, &b.Gaps, backupGapFields)
+}
+
+// BackupGap is a partition that a backup waits for, or has waited for in vain.
+type BackupGap struct {
+	Topic     string
+	Partition int32
+	Reason    string
+}
+
+func backupGapFields(w *wire, g *BackupGap) {
+	w.string(&g.Topic)
+	w.i32(&g.Partition)
+	w.string(&g.Reason)
+}
+
+// BackupProgress is the state of a backup that is being taken.
+type BackupProgress struct {
+	Number int64
+	// Step is that of S16, or 0 if no backup is being taken. Done of Total partitions have ended step 2 or 3; Waiting has some of the others.
+	Step, Done, Total int32
+	Waiting           []BackupGap
+}
+
+func (p *BackupProgress) fields(w *wire) {
+	w.i64(&p.Number)
+	w.i32(&p.Step)
+	w.i32(&p.Done)
+	w.i32(&p.Total)
+	list(w, &p.Waiting, backupGapFields)
+}
+
+// Key returns DescribeBackups.
+func (*DescribeBackupsRequest) Key() int16 { return DescribeBackups }
+
+// ResponseKind returns an empty response.
+func (r *DescribeBackupsRequest) ResponseKind() kmsg.Response {
+	return &DescribeBackupsResponse{versioned: r.versioned}
+}
+
+// AppendTo appends the encoded request to b.
+func (r *DescribeBackupsRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a request.
+func (r *DescribeBackupsRequest) ReadFrom(b []byte) error {
+	return readMessage("DescribeBackups request", b, r.Version, r)
+}
+
+// Key returns DescribeBackups.
+func (*DescribeBackupsResponse) Key() int16 { return DescribeBackups }
+
+// RequestKind returns an empty request.
+func (r *DescribeBackupsResponse) RequestKind() kmsg.Request {
+	return &DescribeBackupsRequest{versioned: r.versioned}
+}
+
+// AppendTo appends the encoded response to b.
+func (r *DescribeBackupsResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a response.
+func (r *DescribeBackupsResponse) ReadFrom(b []byte) error {
+	return readMessage("DescribeBackups response", b, r.Version, r)
+}
