@@ -154,7 +154,7 @@ func (a *attempt) accept(h *heads, c *call) {
 // held reports whether one process has led the partition since step 1, and let no DeleteRecords pass.
 func (a *attempt) held(asked Partition, r *Report) bool {
 	_, p := a.start.Partition(asked.Topic, asked.Index)
-	return r.Held && p != nil && p.LeaderEpoch == asked.Epoch
+	return r.Held && p != nil && p.LeaderEpoch == asked.Epoch && slices.Contains(a.holding, p.Leader)
 }
 
 func logStart(h *metadata.Head) int64 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -91,10 +92,16 @@ type Options struct {
 	// Progress may be nil.
 	Progress func(Progress)
 
-	Limit     time.Duration // how long step 3 may take [10 minutes]
-	Patience  time.Duration // how long a partition may be without a leader or coordinator that answers [30 s]
+	Limit     time.Duration // how long step 3 may take [Limit]
+	Patience  time.Duration // how long a partition may be without a leader or coordinator that answers [Patience]
 	PartBytes int           // [catalog.MaxPartBytes]
 }
+
+// The defaults of Options.
+const (
+	Limit    = 10 * time.Minute
+	Patience = 30 * time.Second
+)
 
 // The pause between two rounds of a step doubles.
 const (
@@ -105,15 +112,19 @@ const (
 // attempt is one run of the steps.
 type attempt struct {
 	Options
-	id     catalog.ID
-	start  *metadata.Image // before step 1
-	writer *catalog.Writer
+	id      catalog.ID
+	start   *metadata.Image // before step 1
+	holding []int32         // the nodes that have confirmed step 1; at others it may arrive too late
+	writer  *catalog.Writer
 }
 
 // Take takes a backup and commits it. Publish must follow. No sweep may take its image while Take runs (S9).
 func Take(ctx context.Context, o Options) (*catalog.Descriptor, error) {
-	o.Limit, o.Patience = cmp.Or(o.Limit, 10*time.Minute), cmp.Or(o.Patience, 30*time.Second)
+	o.Limit, o.Patience = cmp.Or(o.Limit, Limit), cmp.Or(o.Patience, Patience)
 	a := &attempt{Options: o, start: o.Controller.Image()}
+	if a.start.Restore() != nil {
+		return nil, ErrRestoring
+	}
 	if _, err := o.Owner.Advance(ctx, a.start.Offset()); err != nil {
 		return nil, err
 	}
@@ -121,7 +132,7 @@ func Take(ctx context.Context, o Options) (*catalog.Descriptor, error) {
 	a.writer = catalog.NewWriter(ctx, o.Store, a.start.Cluster().ID, a.id, o.Now(), o.PartBytes)
 
 	a.report(Progress{Step: 1})
-	a.tell(ctx, o.Nodes.Hold)
+	a.holding = a.tell(ctx, o.Nodes.Hold)
 	heads, err := a.gather(ctx)
 	a.tell(ctx, o.Nodes.End)
 	if err != nil {
@@ -147,15 +158,20 @@ func (a *attempt) gather(ctx context.Context) (*heads, error) {
 	return a.collectHeads(ctx)
 }
 
-// tell calls every node that is in service. One that misses Hold does not report Held, and a delay ends by itself.
-func (a *attempt) tell(ctx context.Context, call func(context.Context, int32, uint64) error) {
+// tell calls every node that is in service. It returns those that have answered. A delay that End misses ends by itself.
+func (a *attempt) tell(ctx context.Context, call func(context.Context, int32, uint64) error) []int32 {
 	var nodes []int32
 	for b := range a.Controller.Image().Brokers() {
 		if !b.Fenced {
 			nodes = append(nodes, b.ID)
 		}
 	}
-	a.Parallel(len(nodes), func(i int) { _ = call(ctx, nodes[i], a.id.Random) })
+	a.Parallel(len(nodes), func(i int) {
+		if call(ctx, nodes[i], a.id.Random) != nil {
+			nodes[i] = metadata.NoLeader
+		}
+	})
+	return slices.DeleteFunc(nodes, func(id int32) bool { return id == metadata.NoLeader })
 }
 
 func (a *attempt) report(p Progress) {

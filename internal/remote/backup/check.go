@@ -1,0 +1,177 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/steps"
+	"github.com/chronik-io/chronik/internal/remote/backup/verify"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
+	"github.com/chronik-io/chronik/internal/uuid"
+)
+
+const (
+	// maxChecks bounds the verifications that run at once.
+	maxChecks = 2
+	// abandonAfter is how long a verification continues while no client asks for it.
+	abandonAfter = 15 * time.Second
+)
+
+var errAbandoned = errors.New("the client has not asked for it in time")
+
+// check is a verification that a client waits for.
+type check struct {
+	verify.Check
+	abandon *time.Timer
+	done    chan struct{} // closed when err is set
+	err     error
+	backup  chronikapi.BackupInfo // guarded by Director.mu
+}
+
+func (t *term) verify(ctx context.Context, req *chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
+	c, err := t.checkFor(req)
+	if err != nil {
+		return nil, err
+	}
+	done, err := t.await(ctx, c.done)
+	if err != nil || t.ctx.Err() != nil {
+		return nil, metalog.ErrNotController
+	} else if done && c.err != nil {
+		return nil, c.err
+	}
+	r := c.Result()
+	resp := &chronikapi.ManageBackupResponse{Done: done, Partitions: r.Partitions, Objects: r.Objects, Bytes: r.Bytes, Damaged: r.Damaged}
+	for i := 0; done && i < len(r.Damage); i++ {
+		resp.Damage = append(resp.Damage, chronikapi.BackupDamage(r.Damage[i]))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	resp.Backup = c.backup
+	return resp, nil
+}
+
+// checkFor returns the verification of a job, which it starts if it is new.
+func (t *term) checkFor(req *chronikapi.ManageBackupRequest) (*check, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch c := t.checks.find(req.Job); {
+	case t.term != t:
+		return nil, metalog.ErrNotController
+	case c != nil:
+		c.abandon.Reset(abandonAfter)
+		return c, nil
+	case t.checking == maxChecks:
+		return nil, refuse("%d verifications are running. Try again when one has ended.", maxChecks)
+	}
+	ctx, cancel := context.WithCancelCause(t.ctx)
+	c := &check{Check: verify.Check{ReadAll: req.ReadAll}, done: make(chan struct{}), abandon: time.AfterFunc(abandonAfter, func() { cancel(errAbandoned) })}
+	t.checks.add(req.Job, c)
+	t.checking++
+	t.running.Go(func() {
+		defer close(c.done)
+		defer cancel(nil)
+		if req.From == "" {
+			c.err = t.checkOwn(ctx, c, req.Number)
+		} else {
+			c.err = t.checkStored(ctx, c, req)
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.checking--
+	})
+	return c, nil
+}
+
+func (t *term) checkOwn(ctx context.Context, c *check, number int64) error {
+	b, err := findBackup(t.Image(), number)
+	if err != nil {
+		return err
+	}
+	_ = t.publish(ctx) // a descriptor that is still missing afterwards is reported as damage
+	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head) string {
+		return t.repair(ctx, topic, partition, damaged, c.ReadAll)
+	}
+	d, err := catalog.ReadCommitted(ctx, c.Store, t.Image().Cluster().ID, catalog.IDOf(b))
+	if err := t.runCheck(ctx, c, d, err, b.Number, b.KeptUntilMs); err != nil {
+		return err
+	}
+	switch r := c.Result(); {
+	case r.Damaged == 0:
+	case t.Image().Backup(b.Number) == nil:
+		return refuse("Backup %d has expired during its verification. To prevent that, see: chronikctl backup keep --help", b.Number)
+	default:
+		t.o.Logger.Error("backup is damaged", "backup", b.Number, "objects", r.Damaged, "object", r.Damage[0].Object, "reason", r.Damage[0].Problem)
+	}
+	return nil
+}
+
+func (t *term) checkStored(ctx context.Context, c *check, req *chronikapi.ManageBackupRequest) error {
+	s, found, _, err := t.findStored(ctx, req.From, req.Cluster, req.Number)
+	if err != nil {
+		return err
+	}
+	b, err := newestStored(s, found)
+	if err != nil {
+		return failed("verify a backup", err)
+	}
+	c.Store = s
+	d, err := catalog.Read(ctx, s, b.cluster, b.ID)
+	return t.runCheck(ctx, c, d, err, b.ID.Number, b.KeptUntilMs)
+}
+
+// runCheck takes the outcome of reading the descriptor.
+func (t *term) runCheck(ctx context.Context, c *check, d *catalog.Descriptor, err error, number, keptUntilMs int64) error {
+	info := chronikapi.BackupInfo{}
+	if err == nil {
+		info = infoOf(d, true)
+	} else {
+		info.Error = err.Error()
+	}
+	info.Number, info.KeptUntilMs = number, keptUntilMs
+	t.mu.Lock()
+	c.backup = info
+	t.mu.Unlock()
+	if err == nil {
+		err = c.Run(ctx, d)
+	}
+	if err = c.Note(err); err != nil {
+		return failed(fmt.Sprintf("verify backup %d", number), err)
+	}
+	return nil
+}
+
+// repair keeps the damage of a partition out of later backups, if it can, and says how.
+func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, readAll bool) string {
+	const unaffected = "later backups do not need it"
+	im := t.Image()
+	_, p := im.Partition(topic, partition)
+	head := im.Head(topic, partition)
+	if p == nil || head == nil {
+		return unaffected
+	}
+	if *head != *damaged {
+		folder := object.Folder{Cluster: im.Cluster().ID, Topic: topic, Partition: partition}
+		if intact, err := verify.Intact(ctx, t.o.Store, folder, head, readAll); err != nil {
+			return fmt.Sprintf("cannot tell whether later backups need it: %v", err)
+		} else if intact {
+			return unaffected
+		}
+	}
+	err := errors.New("the partition has no leader")
+	if im.StorePolicy(im.TopicByID(topic), config.Layers{}).Frozen {
+		err = errors.New("its topic has remote.log.copy.disable=true")
+	} else if p.Leader != metadata.NoLeader {
+		err = t.o.Nodes.Again(ctx, p.Leader, steps.Partition{Topic: topic, Index: partition, Epoch: p.LeaderEpoch}, head.Sequence)
+	}
+	if err != nil {
+		return fmt.Sprintf("cannot upload the partition again: %v", err)
+	}
+	return chronikapi.RepairedByNextBackup
+}

@@ -1,0 +1,155 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/steps"
+)
+
+// Time limits of calls. A node that hangs must not use up the delay of DeleteRecords.
+const (
+	tellWithin = 2 * time.Second
+	askWithin  = 8 * time.Second
+)
+
+// The kinds of call.
+const (
+	callHold    = "hold"
+	callOffsets = "offsets"
+	callUpload  = "upload"
+	callEnd     = "end"
+	callAgain   = "again"
+)
+
+var errMalformedCall = errors.New("malformed message about a backup")
+
+// request and answer are the payloads of peer.MethodBackup, in JSON. Group ids are bytes, because they need not be UTF-8.
+type request struct {
+	Kind       string            `json:"kind"`
+	Attempt    uint64            `json:"attempt,omitempty"`
+	Partitions []steps.Partition `json:"partitions,omitempty"`
+	Partition  int32             `json:"partition,omitempty"` // of __consumer_offsets
+	From       []byte            `json:"from,omitempty"`
+	Sequence   int64             `json:"sequence,omitempty"`
+}
+
+type answer struct {
+	Error   string         `json:"error,omitempty"`
+	Groups  [][]byte       `json:"groups,omitempty"`
+	Next    []byte         `json:"next,omitempty"`
+	Reports []steps.Report `json:"reports,omitempty"`
+}
+
+// Mesh connects the nodes; see peer.Mesh.
+type Mesh interface {
+	Handle(method peer.Method, fn peer.CallHandler)
+	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
+}
+
+// Client carries the calls of a director to the members on this node and on others. It implements Nodes.
+type Client struct {
+	NodeID int32
+	Member *Member
+	Mesh   Mesh
+}
+
+// Serve answers the calls of other nodes.
+func (c *Client) Serve() {
+	c.Mesh.Handle(peer.MethodBackup, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
+		var req request
+		if json.Unmarshal(payload, &req) != nil {
+			return nil, errMalformedCall
+		}
+		a, err := c.Member.answer(ctx, &req)
+		if err != nil {
+			a = answer{Error: err.Error()}
+		}
+		return json.Marshal(a)
+	})
+}
+
+func (m *Member) answer(ctx context.Context, req *request) (a answer, err error) {
+	switch {
+	case req.Kind == callHold:
+		m.hold(req.Attempt)
+	case req.Kind == callOffsets:
+		var next string
+		a.Groups, next, err = m.offsets(ctx, req.Partition, string(req.From))
+		a.Next = []byte(next)
+	case req.Kind == callUpload:
+		a.Reports, err = m.upload(ctx, req.Attempt, req.Partitions)
+	case req.Kind == callEnd:
+		m.end(req.Attempt)
+	case req.Kind == callAgain && len(req.Partitions) == 1:
+		err = m.again(req.Partitions[0], req.Sequence)
+	default:
+		err = errMalformedCall
+	}
+	return a, err
+}
+
+func (c *Client) call(ctx context.Context, node int32, limit time.Duration, req request) (a answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if node == c.NodeID {
+		return c.Member.answer(ctx, &req)
+	}
+	payload, err := json.Marshal(req)
+	if err == nil {
+		payload, err = c.Mesh.Call(ctx, node, peer.MethodBackup, payload)
+	}
+	switch {
+	case err != nil:
+		return a, err
+	case json.Unmarshal(payload, &a) != nil:
+		return answer{}, errMalformedCall
+	case a.Error != "":
+		return answer{}, errors.New(a.Error)
+	}
+	return a, nil
+}
+
+// Hold implements Nodes.
+func (c *Client) Hold(ctx context.Context, node int32, attempt uint64) error {
+	_, err := c.call(ctx, node, tellWithin, request{Kind: callHold, Attempt: attempt})
+	return err
+}
+
+// Offsets implements Nodes.
+func (c *Client) Offsets(ctx context.Context, node, partition int32, from string) ([]catalog.Group, string, error) {
+	a, err := c.call(ctx, node, askWithin, request{Kind: callOffsets, Partition: partition, From: []byte(from)})
+	if err != nil {
+		return nil, "", err
+	}
+	groups := make([]catalog.Group, len(a.Groups))
+	for i, data := range a.Groups {
+		if groups[i], err = catalog.DecodeGroup(data); err != nil {
+			return nil, "", fmt.Errorf("%w: %w", errMalformedCall, err)
+		}
+	}
+	return groups, string(a.Next), nil
+}
+
+// Upload implements Nodes.
+func (c *Client) Upload(ctx context.Context, node int32, attempt uint64, partitions []steps.Partition) ([]steps.Report, error) {
+	a, err := c.call(ctx, node, askWithin, request{Kind: callUpload, Attempt: attempt, Partitions: partitions})
+	return a.Reports, err
+}
+
+// End implements Nodes. It also tries after ctx has ended, so that an abandoned backup delays nothing.
+func (c *Client) End(ctx context.Context, node int32, attempt uint64) error {
+	_, err := c.call(context.WithoutCancel(ctx), node, tellWithin, request{Kind: callEnd, Attempt: attempt})
+	return err
+}
+
+// Again implements Nodes.
+func (c *Client) Again(ctx context.Context, node int32, p steps.Partition, sequence int64) error {
+	_, err := c.call(ctx, node, askWithin, request{Kind: callAgain, Partitions: []steps.Partition{p}, Sequence: sequence})
+	return err
+}

@@ -1,0 +1,206 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/steps"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
+)
+
+const (
+	// maxListed bounds the backups below a URL that a response has. The clusters share it equally.
+	maxListed = 1000
+	// readers is how many descriptors are read at once.
+	readers = 16
+)
+
+// Describe lists backups.
+func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackupsRequest) (resp *chronikapi.DescribeBackupsResponse, err error) {
+	t, err := d.current()
+	switch {
+	case err != nil:
+		return nil, err
+	case req.From != "":
+		resp, err = t.listStored(ctx, req)
+	case req.Cluster != "":
+		return nil, refuse("A cluster needs a URL.")
+	default:
+		resp, err = t.listOwn(ctx, req.Number)
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp.NowMs = time.Now().UnixMilli()
+	return resp, nil
+}
+
+// listOwn lists what the metadata has, also while the store fails.
+func (t *term) listOwn(ctx context.Context, number int64) (*chronikapi.DescribeBackupsResponse, error) {
+	if err := t.checkStore(); err != nil {
+		return nil, err
+	}
+	im, stats := t.Image(), t.Stats()
+	all := im.Backups()
+	if number != 0 {
+		b, err := findBackup(im, number)
+		if err != nil {
+			return nil, err
+		}
+		all = []*metadata.Backup{b}
+	}
+	resp := &chronikapi.DescribeBackupsResponse{URL: im.Store().URL, Backups: make([]chronikapi.BackupInfo, len(all)), Running: progressOf(stats.Running),
+		IntervalMs: t.o.Interval.Milliseconds(), RetentionMs: t.o.Retention.Milliseconds()}
+	if err := cmp.Or(stats.Err, stats.PublishErr); err != nil {
+		resp.LastError = err.Error()
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeWithin)
+	defer cancel()
+	newestFirst(len(all), func(i int) { resp.Backups[i] = t.describeOwn(ctx, all[i], number != 0) })
+	t.forgetExpired(im)
+	return resp, nil
+}
+
+// newestFirst calls fn with n-1 down to 0, on several goroutines.
+func newestFirst(n int, fn func(int)) {
+	var taken atomic.Int64
+	parallel(min(n, readers), func(int) {
+		for i := n - int(taken.Add(1)); i >= 0; i = n - int(taken.Add(1)) {
+			fn(i)
+		}
+	})
+}
+
+func (t *term) describeOwn(ctx context.Context, b *metadata.Backup, withGaps bool) (info chronikapi.BackupInfo) {
+	id, cluster := catalog.IDOf(b), t.Image().Cluster().ID
+	t.mu.Lock()
+	info, known := t.described[id]
+	t.mu.Unlock()
+	if !known || withGaps {
+		d, err := catalog.ReadCommitted(ctx, t.o.Store, cluster, id)
+		if err != nil {
+			info = chronikapi.BackupInfo{Cluster: object.ClusterName(cluster), Error: err.Error()}
+		} else {
+			info = infoOf(d, withGaps)
+			t.mu.Lock()
+			t.described[id] = infoOf(d, false)
+			t.mu.Unlock()
+		}
+	}
+	info.Number, info.TimeMs, info.Complete, info.KeptUntilMs = b.Number, b.TimestampMs, b.Complete, b.KeptUntilMs
+	return info
+}
+
+func (t *term) forgetExpired(im *metadata.Image) {
+	live := make(map[catalog.ID]bool, len(im.Backups()))
+	for _, b := range im.Backups() {
+		live[catalog.IDOf(b)] = true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.described, func(id catalog.ID, _ chronikapi.BackupInfo) bool { return !live[id] })
+}
+
+// stored is a backup below a URL.
+type stored struct {
+	cluster string
+	catalog.Entry
+}
+
+// findStored returns the store at a URL and its newest backups, by cluster and number. An empty cluster and the number 0 select all.
+func (t *term) findStored(ctx context.Context, url, cluster string, number int64) (s objstore.Store, found []stored, omitted int, err error) {
+	if s, err = t.o.Open(url); err != nil {
+		return nil, nil, 0, failed("open the store", err)
+	}
+	clusters := []string{object.ClusterName(cluster)}
+	if cluster == "" {
+		if clusters, err = catalog.Clusters(ctx, s); err != nil {
+			return nil, nil, 0, failed("list the backups", err)
+		}
+	}
+	for _, name := range clusters {
+		entries, err := catalog.List(ctx, s, name)
+		if err != nil {
+			return nil, nil, 0, failed("list the backups", err)
+		}
+		entries = slices.DeleteFunc(entries, func(e catalog.Entry) bool { return number != 0 && e.ID.Number != number })
+		older := max(len(entries)-maxListed/len(clusters), 0)
+		for _, e := range entries[older:] {
+			found = append(found, stored{name, e})
+		}
+		omitted += older
+	}
+	if number != 0 && len(found) == 0 {
+		return nil, nil, 0, refuse("There is no backup %d in %s.", number, s)
+	}
+	return s, found, omitted, nil
+}
+
+func (t *term) listStored(ctx context.Context, req *chronikapi.DescribeBackupsRequest) (*chronikapi.DescribeBackupsResponse, error) {
+	s, found, omitted, err := t.findStored(ctx, req.From, req.Cluster, req.Number)
+	if err != nil {
+		return nil, err
+	}
+	resp := &chronikapi.DescribeBackupsResponse{URL: s.String(), Backups: make([]chronikapi.BackupInfo, len(found)), Omitted: int32(omitted)}
+	ctx, cancel := context.WithTimeout(ctx, 2*storeWithin)
+	defer cancel()
+	newestFirst(len(found), func(i int) {
+		b, info := found[i], &resp.Backups[i]
+		if d, err := catalog.Read(ctx, s, b.cluster, b.ID); err != nil {
+			*info = chronikapi.BackupInfo{Cluster: b.cluster, Number: b.ID.Number, Error: err.Error()}
+		} else {
+			*info = infoOf(d, req.Number != 0)
+		}
+		info.KeptUntilMs = b.KeptUntilMs
+	})
+	return resp, nil
+}
+
+// newestStored returns the newest of the backups below a URL, which must all be of one cluster.
+func newestStored(s objstore.Store, found []stored) (stored, error) {
+	var clusters []string
+	for _, b := range found {
+		clusters = append(clusters, b.cluster)
+	}
+	switch clusters = slices.Compact(clusters); len(clusters) {
+	case 0:
+		return stored{}, errors.New("there is no backup in " + s.String())
+	case 1:
+		return found[len(found)-1], nil
+	}
+	return stored{}, errors.New("several clusters have backups there; choose one with --cluster: " + strings.Join(clusters[:min(len(clusters), 10)], ", "))
+}
+
+func infoOf(d *catalog.Descriptor, withGaps bool) chronikapi.BackupInfo {
+	info := chronikapi.BackupInfo{Cluster: d.Cluster, Number: d.ID.Number, TimeMs: d.Time.UnixMilli(), Complete: d.Complete,
+		DurationMs: d.Finished.Sub(d.Time).Milliseconds(), Offsets: d.Offsets, Bytes: d.Bytes, Topics: int32(d.Topics), Partitions: int32(d.Partitions),
+		FrozenTopics: int32(d.FrozenTopics), ExcludedTopics: int32(d.ExcludedTopics), Groups: int32(d.Groups), GapCount: int32(d.GapCount)}
+	if withGaps {
+		info.Gaps = gapsOf(d.Gaps)
+	}
+	return info
+}
+
+func gapsOf(gaps []catalog.Gap) (all []chronikapi.BackupGap) {
+	for _, g := range gaps {
+		all = append(all, chronikapi.BackupGap(g))
+	}
+	return all
+}
+
+func progressOf(p *steps.Progress) chronikapi.BackupProgress {
+	if p == nil {
+		return chronikapi.BackupProgress{}
+	}
+	return chronikapi.BackupProgress{Number: p.Number, Step: int32(p.Step), Done: int32(p.Done), Total: int32(p.Total), Waiting: gapsOf(p.Waiting)}
+}

@@ -1,0 +1,203 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/steps"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
+)
+
+// Controller is the controller on this node; see controller.Controller.
+type Controller interface {
+	Image() *metadata.Image
+	CommitBackup(ctx context.Context, b metadata.Backup, check func(*metadata.Image) error) error
+	KeepBackup(ctx context.Context, number, untilMs int64) error
+	ExpireBackups(ctx context.Context, retentionMs int64) error
+}
+
+// Nodes reaches the members; see Client.
+type Nodes interface {
+	steps.Nodes
+	// Again makes the leader of a partition upload its log again, unless its head no longer has this sequence number.
+	Again(ctx context.Context, node int32, p steps.Partition, sequence int64) error
+}
+
+// Options are the parts and settings of a Director.
+type Options struct {
+	NodeID     int32
+	Controller Controller
+	Nodes      Nodes
+	// Store and Owner are nil on a node without a [store] section. Open opens the store at another URL.
+	Store objstore.Store
+	Owner steps.Owner
+	Open  func(url string) (objstore.Store, error)
+	// SetupError says why the metadata has no store yet, or returns nil.
+	SetupError func() error
+	// Layers returns the sources of a topic's settings.
+	Layers func(im *metadata.Image, topic string) config.Layers
+	// Interval is 0 for no scheduled backups.
+	Interval, Retention time.Duration
+	Logger              *slog.Logger
+	// Speedup shortens the fixed intervals. It is for tests; 0 means 1.
+	Speedup int
+}
+
+const (
+	// The pause after a failure doubles.
+	firstRetry   = 2 * time.Second
+	longestRetry = time.Minute
+	// publishInterval is how often the index of the store is compared with the metadata, and backups expire, between backups.
+	publishInterval = 15 * time.Minute
+)
+
+// Stats is the state of the backups while this node is the controller. The metadata lists the committed ones.
+type Stats struct {
+	// Running is nil unless a backup is being taken, which began at Began.
+	Running *steps.Progress
+	Began   time.Time
+	// Complete, Incomplete and Failed count the attempts since the node started.
+	Complete, Incomplete, Failed int64
+	// Last is the last backup of this term, or nil.
+	Last *catalog.Descriptor
+	// Err is why the last attempt has failed, and PublishErr why the store may not show all backups; both are nil after a success.
+	Err, PublishErr error
+}
+
+// Director takes the backups of a cluster while this node is its controller.
+type Director struct {
+	o          Options
+	ctx        context.Context // ends with Run
+	stop       context.CancelFunc
+	changed    chan struct{} // capacity 1: something may be due
+	taking     chan struct{} // capacity 1: held during a backup, and by Exclusively
+	publishing chan struct{} // capacity 1: held during steps.Publish
+	running    sync.WaitGroup
+
+	mu    sync.Mutex // guards the fields below, and those of the term
+	term  *term      // nil unless this node is the controller
+	stats Stats
+}
+
+// New returns a director. Subscribe Apply and Lead to the metadata log, and call Run.
+func New(o Options) *Director {
+	o.Speedup, o.Logger = max(o.Speedup, 1), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	d := &Director{o: o, changed: make(chan struct{}, 1), taking: make(chan struct{}, 1), publishing: make(chan struct{}, 1)}
+	d.ctx, d.stop = context.WithCancel(context.Background())
+	return d
+}
+
+// Apply takes a change of the metadata.
+func (d *Director) Apply(_, im *metadata.Image, _ *metadata.Delta) {
+	if im.Store() != nil {
+		d.wake()
+	}
+}
+
+func (d *Director) wake() {
+	select {
+	case d.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Lead takes a change of this node's role. The end of a term abandons its backup.
+func (d *Director) Lead(leads bool, _ uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.term != nil {
+		d.term.end()
+	}
+	d.term, d.stats = nil, Stats{Complete: d.stats.Complete, Incomplete: d.stats.Incomplete, Failed: d.stats.Failed}
+	if leads && d.ctx.Err() == nil {
+		d.term = newTerm(d)
+		d.wake()
+	}
+}
+
+func (d *Director) current() (*term, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.term == nil {
+		return nil, metalog.ErrNotController
+	}
+	return d.term, nil
+}
+
+// Run takes, publishes and expires backups until ctx ends.
+func (d *Director) Run(ctx context.Context) error {
+	defer context.AfterFunc(ctx, d.stop)()
+	for d.ctx.Err() == nil {
+		var due <-chan time.Time
+		if t, err := d.current(); err == nil && d.o.Store != nil && d.o.Controller.Image().Store() != nil {
+			due = time.After(time.Until(t.work()))
+		}
+		select {
+		case <-d.changed:
+		case <-due:
+		case <-d.ctx.Done():
+		}
+	}
+	d.Lead(false, 0)
+	d.running.Wait()
+	return nil
+}
+
+// Exclusively runs fn while no backup is being taken (S9). It waits for one that is.
+func (d *Director) Exclusively(ctx context.Context, fn func() error) error {
+	return holding(ctx, d.taking, fn)
+}
+
+func holding(ctx context.Context, lock chan struct{}, fn func() error) error {
+	select {
+	case lock <- struct{}{}:
+		defer func() { <-lock }()
+		return fn()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Stats returns the state of the backups. It makes no request.
+func (d *Director) Stats() Stats {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.stats
+}
+
+// shortened applies Speedup to an interval, down to least.
+func (d *Director) shortened(usual, least time.Duration) time.Duration {
+	return max(usual/time.Duration(d.o.Speedup), least)
+}
+
+// scheduled returns when the next backup is due; ok is false if none is.
+func scheduled(im *metadata.Image, interval time.Duration, now time.Time) (at time.Time, ok bool) {
+	all := im.Backups()
+	switch {
+	case interval <= 0 || im.Restore() != nil:
+		return at, false
+	case len(all) == 0: // a new cluster may be waiting for a restore, which should not be offered empty backups
+		return now, hasTopics(im)
+	}
+	last := time.UnixMilli(all[len(all)-1].TimestampMs)
+	if last.After(now.Add(interval)) { // the clock has gone back, or another controller's was ahead
+		return now, true
+	}
+	return last.Add(interval), true
+}
+
+func hasTopics(im *metadata.Image) bool {
+	for t := range im.ClientTopics() {
+		if !t.Internal {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,16 @@
+// Package backup takes, lists, keeps and verifies the backups of a cluster (S16). The decisions are in package steps, the formats in package
+// catalog. This package has the goroutines, the timers and the calls between nodes.
+//
+// Invariants:
+//
+//  1. One backup is taken at a time, and none while Director.Exclusively runs.
+//  2. A backup is committed only in the term of the controller in which it began.
+//  3. `backup now` is answered by a backup that began after the request.
+//  4. A cluster without a store has no timer.
+//
+// Concurrency: Director.Run takes the backups, and each verification has a goroutine. Director.mu guards all state, including the term's. A
+// Member has one mutex.
+//
+// Files: director.go (terms and the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
+// check.go (verifications), member.go (a node's part in steps 1 to 3), client.go (calls to members).
+package backup
