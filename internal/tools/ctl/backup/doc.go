@@ -1,5 +1,6 @@
 // Package backup implements `chronikctl backup`. The nodes do the work and reach the store; the commands ask and show progress. The rules
 // S16 and S17 are in internal/remote/tier/README.md.
 //
-// Files: backup.go (the command and what its subcommands share).
+// Files: backup.go (the command), job.go (waiting for the controller), info.go (how a backup is printed), now.go, list.go, keep.go,
+// verify.go, restore.go and restore_text.go.
 package backup

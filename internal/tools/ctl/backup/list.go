@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+)
+
+// listing is `backup list`.
+type listing struct {
+	app *cli.App
+	out cli.Output
+	req chronikapi.DescribeBackupsRequest
+}
+
+func listCommand(app *cli.App) *cobra.Command {
+	l := &listing{app: app}
+	cmd := &cobra.Command{
+		Use: "list [BACKUP]", Aliases: []string{"ls"}, Short: "List backups, or show what one lacks", Args: cobra.MaximumNArgs(1),
+		Long: `List backups, oldest first. With a number, show that backup and the partitions that make it incomplete.
+
+SIZE is what a restore copies. Backups share their records, so the store holds much less than the sum.`,
+		Example: "  chronikctl backup list\n  chronikctl backup list 1\n  chronikctl backup list --from s3://acme/chronik",
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if l.req.Number, err = backupNumber(args); err != nil {
+				return err
+			}
+			return l.run(cmd.Context())
+		},
+	}
+	l.out.Register(cmd)
+	registerSource(cmd, &l.req.From, &l.req.Cluster)
+	return cmd
+}
+
+func (l *listing) run(ctx context.Context) error {
+	c, err := command.Connect(ctx, l.app)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := l.app.WithTimeout(ctx)
+	defer cancel()
+	r, err := c.DescribeBackups(ctx, l.req)
+	if err != nil {
+		return err
+	}
+	docs, names, text := []*backupDoc{}, []string{}, []string{}
+	for i := range r.Backups {
+		d := newBackupDoc(&r.Backups[i])
+		docs, names, text = append(docs, d), append(names, d.name()), append(text, d.summary()...)
+	}
+	v := cli.View{Kind: "BackupList", Doc: docs, Table: backupTable(docs, l.req.From != ""), Names: names}
+	v.Table.Empty = cli.Printable("no backups in " + r.URL)
+	if l.req.Number != 0 && len(docs) == 1 {
+		v.Text = sentences(text)
+	}
+	if err := l.app.Print(&l.out, v); err != nil {
+		return err
+	}
+	l.hint(r, docs)
+	if i := slices.IndexFunc(docs, func(d *backupDoc) bool { return d.Error != "" }); i >= 0 {
+		return &cli.Error{Code: cli.ExitPartial, What: "cannot read all backups: " + docs[i].Error}
+	}
+	return nil
+}
+
+// hint says what the table does not.
+func (l *listing) hint(r *chronikapi.DescribeBackupsResponse, docs []*backupDoc) {
+	if r.Omitted > 0 {
+		l.app.Hintf("%s not shown; select one by its number", cli.Plural(int(r.Omitted), "older backup"))
+	}
+	if l.req.From != "" || l.req.Number != 0 {
+		return
+	}
+	if r.Running.Step > 0 {
+		l.app.Hintf("%s", describeStep(&r.Running))
+	}
+	if r.LastError != "" {
+		l.app.Hintf("▲ the last attempt has failed: %s", r.LastError)
+	}
+	switch last := len(docs) - 1; {
+	case last >= 0 && docs[last].State == stateIncomplete:
+		l.app.Hintf("▲ the newest backup is incomplete   (%s)", cli.Ctl("backup list", docs[last].Number))
+	case r.IntervalMs == 0:
+		l.app.Hintf("store.backup_interval is 0, so backups are taken only on request   (chronikctl backup now)")
+	case last < 0 && r.Running.Step == 0 && r.LastError == "":
+		l.app.Hintf("backups begin with the first topic, and follow every %s", time.Duration(r.IntervalMs)*time.Millisecond)
+	}
+}
