@@ -110,6 +110,7 @@ func init() {
 	}
 	maps.Copy(checks, shareGroupChecks())
 	maps.Copy(checks, mirrorChecks())
+	maps.Copy(checks, backupChecks())
 }
 
 func shareGroupChecks() map[kmsg.Key]check {

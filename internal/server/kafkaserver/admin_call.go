@@ -106,7 +106,8 @@ func readOnly(req kmsg.Request) bool {
 		return r.ValidateOnly
 	case *chronikapi.CutOverMirrorRequest:
 		return r.ValidateOnly
-	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest, *chronikapi.DescribeMirrorsRequest:
+	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest, *chronikapi.DescribeMirrorsRequest,
+		*chronikapi.DescribeBackupsRequest:
 		return true
 	}
 	return false

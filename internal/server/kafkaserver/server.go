@@ -58,6 +58,8 @@ type Deps struct {
 	Stored *read.Cache
 	// Mirrors answers the requests about mirrors; nil refuses them.
 	Mirrors Mirrors
+	// Backups answers the requests about backups; nil refuses them.
+	Backups Backups
 	// Client reaches the controller, which may be this node.
 	Client *controllerclient.Client
 	// Cluster reports the state of the other nodes; nil on a single node.

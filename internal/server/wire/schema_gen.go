@@ -849,4 +849,18 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 		{name: "Abandon", kind: walkSkip, size: 1},
 	},
+	20019: { // DescribeBackupsRequest
+		{name: "From", kind: walkString},
+		{name: "Cluster", kind: walkString},
+		{name: "Number", kind: walkSkip, size: 8},
+	},
+	20020: { // ManageBackupRequest
+		{name: "Action", kind: walkString},
+		{name: "Job", kind: walkSkip, size: 16},
+		{name: "Number", kind: walkSkip, size: 8},
+		{name: "KeepMs", kind: walkSkip, size: 8},
+		{name: "From", kind: walkString},
+		{name: "Cluster", kind: walkString},
+		{name: "ReadAll", kind: walkSkip, size: 1},
+	},
 }

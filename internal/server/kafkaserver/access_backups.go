@@ -1,0 +1,66 @@
+package kafkaserver
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// backupChecks are part of checks.
+func backupChecks() map[kmsg.Key]check {
+	return map[kmsg.Key]check{
+		kmsg.Key(chronikapi.DescribeBackups): all(onCluster(metadata.OpDescribe), on(checkDescribeBackups)),
+		kmsg.Key(chronikapi.ManageBackup):    all(onCluster(metadata.OpAlter), on(checkManageBackup)),
+	}
+}
+
+// refuseURL requires a super user for a URL: a node reads it with its own credentials, and no ACL here covers another cluster's topics.
+func (x *access) refuseURL(url string) error {
+	if url == "" {
+		return nil
+	}
+	err := checkCreateMirror(x, nil).err
+	if denied := (*noSuperUser)(nil); errors.As(err, &denied) {
+		return &noURLs{denied.principal}
+	}
+	return err
+}
+
+// noURLs is the error of refuseURL.
+type noURLs struct{ principal string }
+
+func (e *noURLs) Error() string {
+	return fmt.Sprintf("only a super user may name the URL of a store, and %s is not one", e.principal)
+}
+
+// Unwrap returns Kafka's error.
+func (e *noURLs) Unwrap() error { return kerr.ClusterAuthorizationFailed }
+
+// checkDescribeBackups leaves out the topics that the client may not describe. The counts stay.
+func checkDescribeBackups(x *access, req *chronikapi.DescribeBackupsRequest) verdict {
+	return verdict{err: x.refuseURL(req.From), amend: func(r kmsg.Response) {
+		resp := r.(*chronikapi.DescribeBackupsResponse)
+		x.hideGaps(&resp.Running.Waiting)
+		for i := range resp.Backups {
+			x.hideGaps(&resp.Backups[i].Gaps)
+		}
+	}}
+}
+
+func checkManageBackup(x *access, req *chronikapi.ManageBackupRequest) verdict {
+	return verdict{err: x.refuseURL(req.From), amend: func(r kmsg.Response) {
+		resp := r.(*chronikapi.ManageBackupResponse)
+		x.hideGaps(&resp.Running.Waiting)
+		x.hideGaps(&resp.Backup.Gaps)
+		resp.Damage = slices.DeleteFunc(resp.Damage, func(d chronikapi.BackupDamage) bool { return d.Topic != "" && x.hides(metadata.ACLTopic, d.Topic) })
+	}}
+}
+
+func (x *access) hideGaps(gaps *[]chronikapi.BackupGap) {
+	*gaps = slices.DeleteFunc(*gaps, func(g chronikapi.BackupGap) bool { return x.hides(metadata.ACLTopic, g.Topic) })
+}
