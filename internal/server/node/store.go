@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/chronik-io/chronik/internal/remote/backup"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/heads"
@@ -16,6 +17,7 @@ type remote struct {
 	speedup int // divides the intervals that are not settings; 1 except in tests
 
 	uploads *runner.Runner // nil without [store]
+	backups *backup.Director
 
 	heads *heads.Client
 	reads *read.Cache   // nil without [store]
@@ -28,6 +30,7 @@ func (n *Node) buildRemote() {
 	n.buildHeads()
 	n.buildOwner()
 	n.buildUploads()
+	n.buildBackups()
 	n.buildReads()
 }
 
@@ -35,4 +38,5 @@ func (n *Node) buildRemote() {
 func (n *Node) startRemote() {
 	n.startOwner()
 	n.startUploads()
+	n.startBackups()
 }

@@ -1,0 +1,63 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/backup"
+	"github.com/chronik-io/chronik/internal/remote/backup/steps"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+)
+
+// buildBackups creates this node's part in each backup, and what takes them while it is the controller (S16). It needs the owner and the
+// uploads. A node without [store] still delays deletions and answers for its groups.
+func (n *Node) buildBackups() {
+	member := &backup.Member{Groups: n.groups, HoldDeletes: func(longest time.Duration) backup.Hold { return n.replicas.HoldDeletes(longest) }}
+	nodes := &backup.Client{NodeID: n.id.NodeID, Member: member, Mesh: n.mesh}
+	o := backup.Options{NodeID: n.id.NodeID, Controller: n.controller, Nodes: nodes, Open: n.openObjectsAt, Interval: n.c.Store.BackupInterval,
+		Retention: n.c.Store.BackupRetention, Speedup: n.remote.speedup, Logger: n.logger,
+		Layers: func(im *metadata.Image, topic string) config.Layers {
+			return controller.Layers(im, n.static, n.id.NodeID, topic)
+		}}
+	if keeper := n.remote.owner; keeper != nil {
+		member.Uploads = backupUploads{n.remote.uploads, n.replicas}
+		o.Store, o.Owner, o.SetupError = n.remote.objects, keeper, func() error { return keeper.Stats().Err }
+	}
+	nodes.Serve()
+	n.remote.backups = backup.New(o)
+	n.meta.Subscribe(n.remote.backups.Apply)
+	n.meta.SubscribeRole(n.remote.backups.Lead)
+}
+
+func (n *Node) startBackups() { n.run("backups", n.remote.backups.Run) }
+
+// backupUploads implements backup.Uploads.
+type backupUploads struct {
+	*runner.Runner
+	replicas *replica.Set
+}
+
+func (u backupUploads) Backup(attempt uint64, partitions []steps.Partition, done func(partition.ID, *metadata.Head)) {
+	led := make([]runner.Led, len(partitions))
+	for i, p := range partitions {
+		led[i] = runner.Led{ID: partition.ID{Topic: p.Topic, Partition: p.Index}, Epoch: p.Epoch}
+	}
+	u.Runner.Backup(attempt, led, done)
+}
+
+func (u backupUploads) Again(id partition.ID, sequence int64) error {
+	r := u.replicas.Get(id.Topic, id.Partition)
+	if r == nil {
+		return replica.ErrNotLeader
+	}
+	if start := r.Start(); start > r.LogStart() {
+		return fmt.Errorf("its records below offset %d are no longer on disk", start)
+	}
+	u.Runner.Again(id, sequence)
+	return nil
+}
