@@ -189,7 +189,7 @@ func (r *Runner) list() {
 		r.mu.Lock()
 		if isNotLeader(err) {
 			r.remove(e)
-		} else if err == nil && e.timer == nil && v.Unsettled() && e.state == upload.Idle {
+		} else if err == nil && v.Unsettled() && e.timer == nil && e.state == upload.Idle {
 			r.expect(e)
 		}
 		r.mu.Unlock()

@@ -221,3 +221,22 @@ func TestRetentionChecksReleaseLocalData(t *testing.T) {
 		}
 	})
 }
+
+func TestTieringEndsAlthoughTheRetentionCheckFails(t *testing.T) {
+	run(t, 1, map[string]string{"remote.storage.enable": "true"}, func(f *fixture) {
+		r := f.Replicas[0]
+		f.after(2*time.Second, 0, 1)
+		r.Produce(3)
+		f.backup()
+		f.after(time.Second, 1, 2)
+		r.Elect() // the next leader has to read the manifest
+		f.Node.Store.Always(objstore.Fault{Err: objstore.ErrInjected})
+		if f.after(5*time.Minute, 1, 2); f.r.Stats().Topics[0].Failing != 1 {
+			f.Fatalf("%+v", f.r.Stats())
+		}
+		f.Set("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		if f.after(time.Minute, 1, 3); r.Head().Tiered || f.r.Stats().Topics[0].Failing != 0 {
+			f.Fatalf("%+v, %+v", r.Head(), f.r.Stats())
+		}
+	})
+}

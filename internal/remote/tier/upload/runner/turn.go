@@ -95,16 +95,18 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 		return out
 	}
 	r.noteOldest(e)
+	var checkErr error // it stops no step, since one may end tiering
 	if e.checking {
-		if out.err = e.p.Check(ctx); out.err != nil {
-			return out
-		}
-		e.checking, e.releasing = false, true
+		checkErr = e.p.Check(ctx)
+		e.checking, e.releasing = checkErr != nil, checkErr == nil
 	}
 	for range turnSteps {
 		if r.step(ctx, e, &out); out.err != nil || out.State != upload.More || out.uploaded.Bytes > int64(r.upload.ChunkBytes/4) {
 			break
 		}
+	}
+	if out.err == nil && out.State == upload.Idle {
+		out.err = checkErr
 	}
 	if e.releasing && out.State != upload.Proposed && !isNotLeader(out.err) {
 		offset, ok, err := e.p.Removable(ctx)
