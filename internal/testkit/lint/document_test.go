@@ -9,7 +9,7 @@ import (
 )
 
 // packageRow finds the first cell of a row in the table of packages.
-var packageRow = regexp.MustCompile("(?m)^\\| (`[a-z/]+`(?:, `[a-z/]+`)*) \\|")
+var packageRow = regexp.MustCompile("(?m)^\\| (`[a-z0-9/]+`(?:, `[a-z0-9/]+`)*) \\|")
 
 // TestArchitectureListsEveryPackage checks the table in which a newcomer looks for the right package.
 func TestArchitectureListsEveryPackage(t *testing.T) {
