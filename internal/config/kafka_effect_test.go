@@ -70,6 +70,10 @@ func TestSettingsWithAnEffectAreUsed(t *testing.T) {
 			switch {
 			case err != nil:
 				t.Fatal(err)
+			case f == "kafka_tiering.go": // names settings and acts on them
+				tables.Write(text)
+				_, functions, _ := strings.Cut(string(text), "\nfunc ")
+				code.WriteString(functions)
 			case strings.HasPrefix(f, "kafka_"):
 				tables.Write(text)
 			case !strings.HasSuffix(f, "_test.go"):

@@ -75,7 +75,7 @@ func TestTopicDefaultsAreKafkas(t *testing.T) {
 			t.Errorf("%s comes from %q, in Kafka from %q", m[1], got, m[3])
 		}
 	}
-	if seen != len(topicSettings) {
+	if seen != len(topicSettings)-1 { // Kafka lacks backup.enable
 		t.Errorf("Kafka has %d topic settings, the table %d", seen, len(topicSettings))
 	}
 }
@@ -147,7 +147,7 @@ func TestNormalize(t *testing.T) {
 		{"min.cleanable.dirty.ratio", "1.5", refused}, {"min.cleanable.dirty.ratio", "NaN", refused}, {"compression.gzip.level", "0", refused},
 		{"compression.gzip.level", "-1", "-1"}, {"compression.gzip.level", "10", refused}, {"compression.zstd.level", "23", refused},
 		{"leader.replication.throttled.replicas", "*", "*"}, {"leader.replication.throttled.replicas", "0:1, 1:2", "0:1,1:2"},
-		{"leader.replication.throttled.replicas", "0", refused}, {"remote.storage.enable", "true", refused}, {"remote.storage.enable", "false", "false"},
+		{"leader.replication.throttled.replicas", "0", refused}, {"remote.storage.enable", "TRUE", "true"}, {"remote.storage.enable", "false", "false"},
 		{"message.format.version", "2.0", refused}, {"no.such", "1", refused}, {CompressionType, "gz\xffip", refused},
 	}
 	for _, tt := range tests {

@@ -22,7 +22,7 @@ var ignoredGroups = []unsupportedGroup{
 			group.streams.min.assignment.interval.ms group.streams.min.heartbeat.interval.ms group.streams.min.session.timeout.ms
 			group.streams.num.standby.replicas group.streams.session.timeout.ms`,
 		dynamic: `group.streams.assignment.interval.ms`},
-	{why: "tiered storage is not supported",
+	{why: "the section [store] sets up tiered storage, which has no plug-ins and fixed budgets",
 		static: `remote.log.manager.copy.quota.window.num remote.log.manager.copy.quota.window.size.seconds remote.log.manager.fetch.quota.window.num
 			remote.log.manager.fetch.quota.window.size.seconds remote.log.manager.task.interval.ms remote.log.manager.thread.pool.size
 			remote.log.metadata.custom.metadata.max.bytes remote.log.metadata.manager.class.name remote.log.metadata.manager.class.path

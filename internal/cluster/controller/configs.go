@@ -101,6 +101,9 @@ func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChan
 		if err := checkTopicConfigs(after); err != nil {
 			return err
 		}
+		if err := c.checkTiering(im, im.Topic(r.Resource.Name), after); err != nil {
+			return err
+		}
 	}
 	if r.Resource.Type == metadata.ResourceGroup {
 		if err := c.checkGroupConfigs(im, r.Resource.Name, after); err != nil {

@@ -188,6 +188,9 @@ func (c *Controller) planTopic(im *metadata.Image, t *NewTopic, internal bool, r
 	if err := checkFinalized(im, metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, configs); err != nil {
 		return nil, err
 	}
+	if err := c.checkTiering(im, nil, configs); err != nil {
+		return nil, err
+	}
 	var parts []metadata.PartitionState
 	if len(t.Assignment) > 0 {
 		parts, err = manualPartitions(im, t)

@@ -106,27 +106,22 @@ const maxPurge = 10_000
 
 // PurgeTombstones removes tombstones of topics that were deleted before a time, at most 10,000 per call, and
 // returns how many. The caller must know that their data is deleted on every broker, and that no rollback
-// will need them.
+// will need them. Those that wait for a sweep stay; see purgeable.
 func (c *Controller) PurgeTombstones(ctx context.Context, beforeMs int64) (int, error) {
-	n := 0
+	var purged []*metadata.Tombstone
 	err := c.propose(ctx, "purge tombstones", func(d *draft) error {
-		var ids []uuid.UUID
-		for t := range d.image().Tombstones() {
-			if t.DeletedMs < beforeMs {
-				ids = append(ids, t.ID)
-			}
-			if len(ids) == maxPurge {
-				break
-			}
-		}
-		n = len(ids)
-		if n == 0 {
+		if purged = c.purgeable(d.image(), beforeMs); len(purged) == 0 {
 			return nil
+		}
+		ids := make([]uuid.UUID, len(purged))
+		for i, t := range purged {
+			ids[i] = t.ID
 		}
 		return d.add(&metadata.TombstonesPurged{TopicIDs: ids})
 	})
 	if err != nil {
 		return 0, err
 	}
-	return n, nil
+	c.warnOfOrphans(purged)
+	return len(purged), nil
 }

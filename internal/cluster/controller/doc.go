@@ -63,5 +63,6 @@
 //	mirror_topics.go  the topics and partitions that a mirror creates; mirror_settings.go, mirror_acls.go: what else it copies
 //	mirror_halts.go   halts, pause and resume; mirror_progress.go: the hourly record
 //	mirror_cut_over.go  steps 1 and 3 of a cut-over
+//	store.go          heads, backups and sweeps; store_settings.go: what tiering requires; store_tombstones.go: tombstones that wait for a sweep
 //	brokers.go        registration, fencing, producer id blocks
 package controller

@@ -77,6 +77,9 @@ func (c *Controller) ChangeMirrorSettings(ctx context.Context, topic uuid.UUID, 
 		var after map[string]string
 		before := d.image().Config(metadata.ResourceTopic, t.Name)
 		after, skipped = CopiedSettings(effective, before)
+		if before[config.RemoteStorageEnable] == "true" || hasTieredLog(d.image(), t) {
+			skipped = keepTiered(after, skipped)
+		}
 		if ev := difference(metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, before, after); ev != nil {
 			return d.add(ev)
 		}

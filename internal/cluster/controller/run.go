@@ -73,10 +73,8 @@ func (c *Controller) purgeOld(ctx context.Context) (int, error) {
 		}
 	}
 	before := c.nowMs() - age.Milliseconds()
-	for t := range im.Tombstones() {
-		if t.DeletedMs < before {
-			return c.PurgeTombstones(ctx, before)
-		}
+	if len(c.purgeable(im, before)) == 0 {
+		return 0, nil
 	}
-	return 0, nil
+	return c.PurgeTombstones(ctx, before)
 }

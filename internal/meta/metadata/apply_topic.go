@@ -124,7 +124,7 @@ func (e *TopicDeleted) apply(b *Batch) error {
 		return err
 	}
 	b.exclude(t)
-	b.removeHeads(t)
+	stored := b.removeHeads(t)
 	b.setConfig(Resource{ResourceTopic, t.Name}, nil)
 	b.topics.remove([]byte(t.Name))
 	b.topicIDs.remove(idIndex(t.ID))
@@ -142,7 +142,10 @@ func (e *TopicDeleted) apply(b *Batch) error {
 		b.next.trash.Topics--
 		b.next.trash.Partitions -= len(t.Partitions)
 	}
-	tomb := &Tombstone{ID: t.ID, Name: t.Label(), DeletedMs: e.TimestampMs, Stored: b.next.store != nil} // uploads may precede the first head
+	tomb := &Tombstone{ID: t.ID, Name: t.Label(), DeletedMs: e.TimestampMs}
+	if b.next.store != nil { // also without heads, because uploads precede them
+		tomb.Stored, tomb.StoredBytes = true, stored
+	}
 	tomb.hash = tomb.entity().hash()
 	b.exchange(Hash{}, tomb.hash)
 	b.tombstones.put(idIndex(t.ID), tomb)

@@ -18,7 +18,7 @@ var (
 func samples() []Event {
 	voters := []Voter{{1, idA}, {2, idB}}
 	states := []PartitionState{{Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1}}
-	return []Event{
+	return append(storeSamples(),
 		&ClusterFounded{ClusterID: "c", MetadataVersion: 1, Features: map[string]int16{"f": 2, "a": 1}, Founders: voters, TimestampMs: 5},
 		&VotersChanged{Voters: voters},
 		&BrokerRegistered{BrokerID: 1, BrokerEpoch: 2, Incarnation: idA, DiskID: idB, Endpoints: []Endpoint{{"kafka", "h", 1}}, Rack: "r", Fenced: true},
@@ -54,7 +54,7 @@ func samples() []Event {
 		&FillReported{"t", FillReport{idA, 1, 2, FillComplete, 3, "f", &HeadChange{TopicID: idA, Sequence: 1}}},
 		anna("x"), &DigestsReplaced{[]byte("n")},
 		&UserChanged{"u", []Credential{{ScramSHA512, 4096, []byte("d"), DigestRandom}}, anna("x").Secrets, []byte("n")},
-	}
+	)
 }
 
 func TestEventRoundTrip(t *testing.T) {

@@ -200,6 +200,8 @@ type Tombstone struct {
 	DeletedMs int64     `json:"deletedMs"`
 	// Stored is set while the store may have objects of the topic. The sweep needs the tombstone to delete them (S10).
 	Stored bool `json:"stored,omitempty"`
+	// StoredBytes is the size of the chunks that its last heads had, while Stored is set.
+	StoredBytes int64 `json:"storedBytes,omitempty"`
 
 	hash Hash
 }

@@ -176,8 +176,8 @@ func (b *Batch) setHead(topic uuid.UUID, partition int32, h Head) {
 	}
 }
 
-// removeHeads removes the heads of a topic that is deleted permanently.
-func (b *Batch) removeHeads(t *Topic) {
+// removeHeads removes the heads of a topic that is deleted permanently, and returns the sum of their bytes.
+func (b *Batch) removeHeads(t *Topic) (bytes int64) {
 	var gone []*headEntity
 	b.heads.root().WalkPrefix(idIndex(t.ID), func(_ []byte, e *headEntity) bool {
 		gone = append(gone, e)
@@ -186,5 +186,7 @@ func (b *Batch) removeHeads(t *Topic) {
 	for _, e := range gone {
 		b.exchange(e.hash, Hash{})
 		b.heads.remove(headIndex(e.TopicID, e.Partition))
+		bytes += e.Bytes
 	}
+	return bytes
 }

@@ -169,8 +169,8 @@ func (c *HeadChange) after(old *Head, tiering bool, offset int64) (Head, error) 
 	if (old.Tiered || moved) && old.LogStart >= c.LogStart {
 		next.LogStart, next.StartMoved = old.LogStart, moved
 	}
-	if err := next.check(); err != nil || c.LogStart < 0 {
-		return Head{}, fmt.Errorf("%w: with log start %d: %v", ErrHeadInvalid, c.LogStart, err)
+	if err := next.check(); err != nil {
+		return Head{}, fmt.Errorf("%w: %w", ErrHeadInvalid, err)
 	}
 	return next, nil
 }

@@ -169,10 +169,10 @@ func (t *Topic) Closes(n int32) bool {
 	return p != nil && t.MirrorState() == MirrorClosing && p.ReadOnly()
 }
 
-// IsCopiedSetting reports whether a mirror copies a topic setting. Those of replication and tiering stay local (X11).
+// IsCopiedSetting reports whether a mirror copies a topic setting. Those of replication, backups and tiering stay local (X11).
 func IsCopiedSetting(name string) bool {
 	switch name {
-	case config.MinInsyncReplicas, config.UncleanLeaderElection, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas:
+	case config.MinInsyncReplicas, config.UncleanLeaderElection, config.LeaderThrottledReplicas, config.FollowerThrottledReplicas, config.BackupEnable:
 		return false
 	}
 	return !strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.retention.")

@@ -321,6 +321,16 @@ func checkDelta(t *testing.T, old, cur *Image, d *Delta) {
 		named[set.key()] = d.ACLs
 	}
 	cur.mirrorRecords(func(r record) bool { named[r.key] = d.Mirrors; return true })
+	for _, h := range d.Heads {
+		named[headKey(h.Topic.ID, h.Partition)] = true
+	}
+	for _, b := range cur.Backups() {
+		named[backupKey(b.Number)] = d.Backups
+	}
+	for tomb := range old.Tombstones() { // a sweep changes them
+		named[tombstoneKey(tomb.ID)] = d.Store
+	}
+	named[keyStore], named[keySweep] = d.Store, d.Store
 	named[keyCluster], named[keyVoters], named[keyProducerIDs] = d.Cluster, d.Voters, d.ProducerIDs
 	for _, c := range Diff(old, cur) {
 		if !named[c.Key] && c.After != nil {

@@ -92,6 +92,7 @@ func (t *Tombstone) entity() record {
 		w.int("deletedMs", t.DeletedMs)
 		if t.Stored {
 			w.bool("stored", true)
+			w.int("storedBytes", t.StoredBytes)
 		}
 	})
 }

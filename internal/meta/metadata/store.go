@@ -115,7 +115,7 @@ func (e *StoreSwept) apply(b *Batch) error {
 	for _, id := range e.Cleared {
 		if old, ok := b.tombstones.get(idIndex(id)); ok && old.Stored {
 			tomb := *old
-			tomb.Stored = false
+			tomb.Stored, tomb.StoredBytes = false, 0
 			tomb.hash = tomb.entity().hash()
 			b.exchange(old.hash, tomb.hash)
 			b.tombstones.put(idIndex(id), &tomb)

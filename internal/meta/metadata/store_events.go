@@ -1,7 +1,5 @@
 package metadata
 
-import "strings"
-
 func init() {
 	register[StoreCreated]()
 	register[StoreSwept]()
@@ -45,16 +43,36 @@ func (e *BackupCommitted) appendFields(w *jsonWriter) { w.tagged(e) }
 func (e *BackupKept) appendFields(w *jsonWriter)      { w.tagged(e) }
 func (e *BackupsExpired) appendFields(w *jsonWriter)  { w.tagged(e) }
 
-// IsRoutine reports whether an event is routine work of the store: heads, backups and sweeps. Tools hide these by default (S1).
-func IsRoutine(ev Event) bool {
-	switch ev.(type) {
-	case *HeadsCommitted, *BackupCommitted, *BackupsExpired, *StoreSwept:
+// IsRoutineType reports whether events of a type are routine work of the store: heads, backups and sweeps. Tools hide these by default (S1).
+func IsRoutineType(name string) bool {
+	switch name {
+	case "HeadsCommitted", "BackupCommitted", "BackupsExpired", "StoreSwept":
 		return true
 	}
 	return false
 }
 
-// IsRoutineKey reports whether routine events change the entity with the key.
-func IsRoutineKey(key string) bool {
-	return key == keyStore || key == keySweep || strings.HasPrefix(key, headPrefix) || strings.HasPrefix(key, backupPrefix)
+// EventType returns the type of an encoded event, or "". Like EventAuthor, it does not decode the event.
+func EventType(b []byte) string {
+	h, err := cutHeader(b)
+	if err != nil {
+		return ""
+	}
+	return string(h.name)
+}
+
+// ListedKeys returns the keys of the heads or backups that an event lists, for which its own key stands.
+func ListedKeys(ev Event) []string {
+	var keys []string
+	switch ev := ev.(type) {
+	case *HeadsCommitted:
+		for i := range ev.Heads {
+			keys = append(keys, headKey(ev.Heads[i].TopicID, ev.Heads[i].Partition))
+		}
+	case *BackupsExpired:
+		for _, n := range ev.Numbers {
+			keys = append(keys, backupKey(n))
+		}
+	}
+	return keys
 }

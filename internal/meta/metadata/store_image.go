@@ -16,9 +16,7 @@ func (b *Batch) storeDelta(im *Image, d *Delta) {
 			d.Heads = append(d.Heads, HeadDelta{Topic: t, Partition: id.partition, Old: old, New: im.Head(id.topic, id.partition)})
 		}
 	}
-	slices.SortFunc(d.Heads, func(x, y HeadDelta) int {
-		return cmp.Or(cmp.Compare(x.Topic.Name, y.Topic.Name), cmp.Compare(x.Partition, y.Partition))
-	})
+	slices.SortFunc(d.Heads, compareHeadDeltas)
 }
 
 // storeRecords yields the entities of the store. It returns false if yield does.
@@ -82,11 +80,44 @@ func (l *loader) finishStored() error {
 
 func compareBackups(x, y *Backup) int { return cmp.Compare(x.Number, y.Number) }
 
+// DiffWithoutRoutine is Diff without what routine events change: heads, backups and the last sweep.
+func DiffWithoutRoutine(a, b *Image) []Change {
+	plain := func(im Image) *Image {
+		im.heads, im.backups, im.sweep = emptyImage.heads, nil, nil
+		if im.store != nil {
+			s := *im.store
+			s.LastBackup, im.store = 0, &s
+		}
+		return &im
+	}
+	return Diff(plain(*a), plain(*b))
+}
+
+// HeadsBetween returns Delta.Heads for two images that are any number of events apart.
+func HeadsBetween(old, cur *Image) []HeadDelta {
+	var all []HeadDelta
+	for h := range cur.Heads() {
+		t, p := cur.Partition(h.TopicID, h.Partition)
+		if was := old.Head(h.TopicID, h.Partition); p != nil && (was == nil || *was != h.Head) {
+			all = append(all, HeadDelta{Topic: t, Partition: h.Partition, Old: was, New: &h.Head})
+		}
+	}
+	slices.SortFunc(all, compareHeadDeltas)
+	return all
+}
+
+func compareHeadDeltas(x, y HeadDelta) int {
+	return cmp.Or(cmp.Compare(x.Topic.Name, y.Topic.Name), cmp.Compare(x.Partition, y.Partition))
+}
+
 // stored compares the entities of the store.
 func (d *differ) stored(a, b *Image) {
 	d.pair(entityOf(a.store), entityOf(b.store))
 	d.pair(entityOf(a.sweep), entityOf(b.sweep))
 	merge(a.backups, b.backups, compareBackups, func(x, y *Backup) { d.pair(entityOf(x), entityOf(y)) })
+	if a.heads == b.heads {
+		return
+	}
 	merge(slices.Collect(walk(a.heads)), slices.Collect(walk(b.heads)),
 		func(x, y *headEntity) int {
 			return cmp.Or(slices.Compare(x.TopicID[:], y.TopicID[:]), cmp.Compare(x.Partition, y.Partition))

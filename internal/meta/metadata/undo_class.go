@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-io/chronik/internal/config"
 )
 
 // Words of a selector. Other terms are patterns of keys or settings.
@@ -65,7 +67,7 @@ func matches(pattern, s string) bool {
 	return ok && err == nil
 }
 
-// lossySetting is a setting whose change can lose records. loses compares two values, which are numbers for all but the cleanup policy.
+// lossySetting is a setting whose change can lose records. loses compares two values, which are normalized.
 type lossySetting struct {
 	loses  func(from, to string) bool
 	reason string
@@ -78,18 +80,26 @@ var (
 	uncleanElection  = lossySetting{func(from, to string) bool { return from != to && to != "false" }, "a replica without the latest records can become leader"}
 )
 
-// lossySettings are the settings of topics and brokers whose change can lose records.
+// lossySettings are the settings of topics and brokers whose change can lose records. A shorter local retention loses none (S10).
 var lossySettings = map[string]lossySetting{
 	"retention.ms": shorterRetention, "retention.bytes": shorterRetention,
 	"log.retention.ms": shorterRetention, "log.retention.minutes": shorterRetention, "log.retention.hours": shorterRetention, "log.retention.bytes": shorterRetention,
 	"cleanup.policy": otherCleanup, "log.cleanup.policy": otherCleanup,
 	minISRConfig:                     fewerReplicas,
 	"unclean.leader.election.enable": uncleanElection,
+	config.RemoteStorageEnable:       {becomes("false"), "the records that only the store has are deleted"},
+	config.BackupEnable:              {becomes("false"), "new backups lack the topic's records"},
+	config.RemoteCopyDisable:         {becomes("true"), "no further records are uploaded, so backups lack them"},
 	"topic.delete.delay.ms":          {lower, "deleted topics leave the trash earlier"},
 }
 
 // securitySettings are the settings of the cluster that decide who needs permissions.
 var securitySettings = []string{"authorizer.class.name", "authorizer.audit", "super.users"}
+
+// becomes returns a test for a change to the value.
+func becomes(value string) func(from, to string) bool {
+	return func(from, to string) bool { return from != to && to == value }
+}
 
 // lower reports whether a number is lower than another one. Negative numbers stand for no limit.
 func lower(from, to string) bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -50,9 +51,10 @@ func (s *Server) createTopicsResponse(req *kmsg.CreateTopicsRequest, created mut
 		}
 		return resp
 	}
-	layers := s.layers(s.image(), "")
+	im := s.image()
+	layers := s.layers(im, "")
 	for i := range created.results {
-		resp.Topics = append(resp.Topics, createdTopic(req.Version, layers, &created.results[i]))
+		resp.Topics = append(resp.Topics, createdTopic(req.Version, im, layers, &created.results[i]))
 	}
 	return resp
 }
@@ -75,7 +77,7 @@ func createTopicsError(name string, err error) kmsg.CreateTopicsResponseTopic {
 }
 
 // createdTopic describes a created topic. From version 5 on it includes all settings, with their defaults.
-func createdTopic(version int16, layers config.Layers, res *controller.TopicResult) kmsg.CreateTopicsResponseTopic {
+func createdTopic(version int16, im *metadata.Image, layers config.Layers, res *controller.TopicResult) kmsg.CreateTopicsResponseTopic {
 	if res.Err != nil {
 		return createTopicsError(res.Name, res.Err)
 	}
@@ -91,6 +93,9 @@ func createdTopic(version int16, layers config.Layers, res *controller.TopicResu
 	for i := range settings {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		value, source := config.Topic(&settings[i], layers)
+		if !listsTopicSetting(im, &settings[i], source) {
+			continue
+		}
 		c.Name, c.Value, c.Source = settings[i].Name, value, int8(source)
 		t.Configs = append(t.Configs, c)
 	}

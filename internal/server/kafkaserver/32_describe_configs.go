@@ -55,7 +55,7 @@ func (s *Server) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestR
 		if im.ClientTopic(want.ResourceName) == nil && want.ResourceName != metadata.MetadataTopic {
 			return nil, kerr.UnknownTopicOrPartition
 		}
-		all = describeTopic(s.layers(im, want.ResourceName))
+		all = describeTopic(im, s.layers(im, want.ResourceName))
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if err := controller.CheckGroupResource(im, want.ResourceName); err != nil {
 			return nil, err
@@ -84,14 +84,20 @@ func (s *Server) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestR
 	return slices.DeleteFunc(all, func(d described) bool { return !slices.Contains(want.ConfigNames, d.setting.Name) }), nil
 }
 
-func describeTopic(layers config.Layers) []described {
+func describeTopic(im *metadata.Image, layers config.Layers) []described {
 	table := config.TopicSettings()
-	all := make([]described, len(table))
+	all := make([]described, 0, len(table))
 	for i := range table {
-		value, source := config.Topic(&table[i], layers)
-		all[i] = described{setting: &table[i], value: value, source: source, values: config.TopicValues(&table[i], layers)}
+		if value, source := config.Topic(&table[i], layers); listsTopicSetting(im, &table[i], source) {
+			all = append(all, described{setting: &table[i], value: value, source: source, values: config.TopicValues(&table[i], layers)})
+		}
 	}
 	return all
+}
+
+// listsTopicSetting reports whether responses contain a setting. Kafka lacks backup.enable, so it is listed only where it can matter.
+func listsTopicSetting(im *metadata.Image, s *config.Setting, source config.ValueSource) bool {
+	return s.Name != config.BackupEnable || source == config.SourceTopic || im.Store() != nil
 }
 
 func describeGroupSettings(layers config.Layers) []described {

@@ -144,7 +144,7 @@ func TestCreateAndDeleteTopics(t *testing.T) {
 		for _, c := range got.Configs {
 			sources[c.Name] = c.Source
 		}
-		if v >= 5 && (len(sources) != len(config.TopicSettings()) || sources["retention.ms"] != 1 || sources["min.insync.replicas"] != 3 || sources["segment.ms"] != 5) {
+		if v >= 5 && (len(sources) != len(config.TopicSettings())-1 || sources[config.BackupEnable] != 0 || sources["retention.ms"] != 1 || sources["min.insync.replicas"] != 3 || sources["segment.ms"] != 5) {
 			t.Errorf("v%d: sources %v", v, sources)
 		}
 		if again := askCreate(t, s, v, name, 2); again.ErrorCode != kerr.TopicAlreadyExists.Code || again.ErrorMessage == nil {
