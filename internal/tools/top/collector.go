@@ -59,6 +59,7 @@ type collector struct {
 	recent  int // index of the first event in the last minute
 	timed   int // events from there on that have a time
 	dropped int64
+	routine routineEvents
 	fold    *logreader.Fold
 	hashed  int64
 	now     time.Time
@@ -262,6 +263,7 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 	c.logErr, c.noLog = "", false
 	if b.Cluster != c.cluster && c.cluster != "" { // the cluster was replaced: nothing of the old log is left
 		c.fold, c.events, c.recent, c.timed, c.dropped, c.hashed = nil, nil, 0, 0, 0, -1
+		c.routine = routineEvents{}
 	}
 	c.cluster = b.Cluster
 	if c.fold == nil {
@@ -287,13 +289,18 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 			ev.before, c.shared = new(before), 0
 		}
 		c.events = append(c.events, ev)
+		c.routine.add(&ev, 1)
 		if !e.Time.IsZero() {
 			c.timed++
 		}
 	}
-	if over := len(c.events) - maxEvents; over > 0 {
+	c.events = c.routine.strip(c.events)
+	if over := len(c.events) - maxEvents - min(c.routine.count, maxEvents); over > 0 {
 		for c.events[over].before == nil {
 			over++
+		}
+		for i := range over {
+			c.routine.add(&c.events[i], -1)
 		}
 		c.dropped += int64(over)
 		c.forgetUntil(func(i int) bool { return i >= over })

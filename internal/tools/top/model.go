@@ -109,7 +109,7 @@ type model struct {
 	connection *cli.Connection
 	command    bool // show the chronikctl command for the selection
 
-	bookkeeping bool // the overview shows all events
+	bookkeeping bool // the overview and the list of events show all events
 	findingsTop int  // the first line on the screen of findings
 	records     recordPane
 
@@ -233,7 +233,7 @@ func (m *model) View() tea.View {
 	return v
 }
 
-// events returns the events that the filter selects, as indexes into the snapshot.
+// events returns the events that the filter selects, as indexes into the snapshot. Without a filter, routine events need bookkeeping.
 func (m *model) events() []int {
 	if m.shown.snap == m.snap && m.shown.filter == m.filter.text {
 		return m.shown.list
@@ -249,12 +249,20 @@ func (m *model) events() []int {
 		from = max(0, len(old.Events)-dropped)
 	}
 	for i := from; i < len(m.snap.Events); i++ {
-		if m.filter.empty() || m.filter.match(m.snap.Events[i]) {
+		if e := &m.snap.Events[i]; m.filter.empty() && (m.bookkeeping || !e.Routine()) || !m.filter.empty() && m.filter.match(*e) {
 			list = append(list, i)
 		}
 	}
 	m.shown = shownEvents{m.snap, m.filter.text, list}
 	return list
+}
+
+// toggleBookkeeping shows or hides bookkeeping in the overview, and routine events everywhere.
+func (m *model) toggleBookkeeping() {
+	m.bookkeeping, m.shown = !m.bookkeeping, shownEvents{}
+	if m.follow {
+		m.toNewest()
+	}
 }
 
 // at returns the cursor's index in events(), or -1 if there are no events.

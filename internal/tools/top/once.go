@@ -105,7 +105,7 @@ func newOnceDoc(s *Snapshot) onceDoc {
 		return d
 	}
 	d.Metadata = &onceMetadata{Offset: s.Image.Offset(), ImageHash: s.Image.Hash().String(), Complete: s.Whole, FoldError: s.FoldErr, Newest: []onceEvent{}}
-	for _, e := range s.Events[max(0, len(s.Events)-onceEvents):] {
+	for _, e := range newestNotRoutine(s.Events, onceEvents) {
 		d.Metadata.Newest = append(d.Metadata.Newest, onceEvent{e.Offset, e.Epoch, e.Type, e.Key, e.What})
 	}
 	return d

@@ -129,6 +129,9 @@ func (m *model) diffView(t theme, width, height int) []string {
 		if e.Event != nil {
 			lines = []string{" " + t.dim.Render("no change")}
 		}
+		if e.stripped() {
+			lines = []string{" " + t.dim.Render("no longer kept: see chronikctl metadata tail --routine")}
+		}
 	}
 	room := max(1, height-1)
 	scroll := min(m.scroll, max(0, len(lines)-room))

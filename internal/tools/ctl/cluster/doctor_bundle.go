@@ -117,17 +117,22 @@ func changedSettings(ctx context.Context, x *examination) []metaclient.ResourceC
 	return found
 }
 
-// latestEntries returns the latest entries of the metadata log without their values.
+// latestEntries returns the latest entries of the metadata log that are not routine, without their values.
 func latestEntries(ctx context.Context, c *metaclient.Client) []history.EntryDoc {
 	start, end, err := c.LogBounds(ctx)
 	if err != nil || start >= end {
 		return nil
 	}
-	tail, err := logreader.OpenTail(ctx, c, max(start, end-bundledEntries))
+	from, err := logreader.LatestFrom(ctx, c, start, end, bundledEntries, context.WithCancel)
+	if err != nil {
+		return nil
+	}
+	tail, err := logreader.OpenTail(ctx, c, from)
 	if err != nil {
 		return nil
 	}
 	defer tail.Close()
+	tail.SkipHeads = true
 	var all []history.EntryDoc
 	for {
 		entries, err := tail.Next(ctx)
@@ -135,9 +140,12 @@ func latestEntries(ctx context.Context, c *metaclient.Client) []history.EntryDoc
 			return all
 		}
 		for _, e := range entries {
-			d := history.NewEntryDoc(e, nil)
-			d.Event = nil
-			if all = append(all, d); e.Offset >= end-1 {
+			if !e.Routine() {
+				d := history.NewEntryDoc(e, nil)
+				d.Event = nil
+				all = append(all, d)
+			}
+			if e.Offset >= end-1 {
 				return all
 			}
 		}

@@ -120,7 +120,7 @@ func CompleteEntities(app *cli.App) cobra.CompletionFunc {
 			return nil, err
 		}
 		var keys, partitions []string
-		for _, e := range metadata.Diff(metadata.Empty(), r.Image) {
+		for _, e := range metadata.DiffWithoutRoutine(metadata.Empty(), r.Image) {
 			if strings.HasPrefix(e.Key, "partition/") {
 				partitions = append(partitions, e.Key)
 			} else {
@@ -148,12 +148,16 @@ func CompleteAuthors(app *cli.App) cobra.CompletionFunc {
 		if err != nil {
 			return nil, err
 		}
-		at := max(start, end-authorsWithin)
+		at, err := logreader.LatestFrom(ctx, c, start, end, authorsWithin, context.WithCancel)
+		if err != nil {
+			return nil, err
+		}
 		tail, err := logreader.OpenTail(ctx, c, at)
 		if err != nil {
 			return nil, err
 		}
 		defer tail.Close()
+		tail.SkipHeads = true
 		names := map[string]bool{}
 		for at < end {
 			entries, err := tail.Next(ctx)

@@ -29,14 +29,34 @@ func NewMetadataCommand(app *cli.App) *cobra.Command {
 }
 
 type tailOptions struct {
-	output cli.Output
-	last   int64
-	follow bool
-	from   string
-	types  []string
-	entity string
-	diff   bool
-	sum    bool
+	output  cli.Output
+	last    int64
+	follow  bool
+	from    string
+	types   []string
+	entity  string
+	diff    bool
+	sum     bool
+	routine bool
+}
+
+// routineUsage describes the flag --routine.
+const routineUsage = "also show heads, backups and sweeps of the store"
+
+// namesRoutine reports whether a pattern names entities that routine events change, which shows them without --routine.
+func namesRoutine(pattern string) bool {
+	kind, _, _ := strings.Cut(pattern, "/")
+	return slices.Contains([]string{"head", "heads", "backup", "backups", "sweep"}, kind)
+}
+
+// hidesRoutine reports whether no routine event can be shown.
+func (o *tailOptions) hidesRoutine() bool {
+	return !o.routine && !slices.ContainsFunc(logreader.EntryTypes(), func(name string) bool { return metadata.IsRoutineType(name) && o.hasType(name) }) &&
+		!namesRoutine(o.entity)
+}
+
+func (o *tailOptions) hasType(name string) bool {
+	return slices.ContainsFunc(o.types, func(s string) bool { return strings.EqualFold(s, name) })
 }
 
 func metadataTailCommand(app *cli.App) *cobra.Command {
@@ -46,7 +66,8 @@ func metadataTailCommand(app *cli.App) *cobra.Command {
 		Long: `Show the latest entries of the metadata log.
 
 Every change to the cluster is one entry: topics, partitions, leaders, in-sync replicas, settings, brokers, producer ids.
---diff applies the log with the server's own code and shows what each entry changed. --summary combines equal changes by the same author.`,
+--diff applies the log with the server's own code and shows what each entry changed. --summary combines equal changes by the same author.
+The routine work of the store is hidden, and -n does not count it, unless --routine, --type or --entity asks for it.`,
 		Example: "  chronikctl metadata tail\n  chronikctl metadata tail --from @-10m --summary\n  chronikctl metadata tail --from 0 --entity topic/orders --diff\n  chronikctl metadata tail -n 100 --type TopicCreated,TopicDeleted -o jsonl",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runTail(cmd.Context(), app, &o) },
@@ -63,6 +84,7 @@ Every change to the cluster is one entry: topics, partitions, leaders, in-sync r
 	f.StringVar(&o.entity, "entity", "", "only this entity and its parts: topic/orders, broker/2, 'partition/orders/*'")
 	f.BoolVar(&o.diff, "diff", false, "show what each entry changed")
 	f.BoolVar(&o.sum, "summary", false, "show one line for equal changes by the same author")
+	f.BoolVar(&o.routine, "routine", false, routineUsage)
 	cmd.MarkFlagsMutuallyExclusive("summary", "diff")
 	cmd.MarkFlagsMutuallyExclusive("summary", "follow")
 	return cmd
@@ -92,15 +114,17 @@ func runTail(ctx context.Context, app *cli.App, o *tailOptions) error {
 	if err != nil {
 		return command.TailError(err)
 	}
-	from, err := tailStart(tctx, app, c, o, start, end)
+	from, err := tailStart(ctx, app, c, o, start, end)
 	if err != nil {
 		return err
 	}
 	if !o.follow && from >= end {
 		from = end
 	}
-	t := &tailing{app: app, o: o, end: end, from: from, fold: logreader.NewFold(from), now: app.Now()}
+	t := &tailing{app: app, o: o, end: end, from: from, fold: logreader.NewFold(from), now: app.Now(), hides: o.hidesRoutine()}
 	if (o.diff || o.sum) && from > 0 {
+		tctx, cancel := app.WithTimeout(ctx)
+		defer cancel()
 		if fold, err := logreader.FoldAt(tctx, c, from-1); err == nil {
 			t.fold = fold
 		} else {
@@ -124,9 +148,18 @@ func runTail(ctx context.Context, app *cli.App, o *tailOptions) error {
 
 // tailStart converts --from or -n to an offset.
 func tailStart(ctx context.Context, app *cli.App, c *metaclient.Client, o *tailOptions, start, end int64) (int64, error) {
+	if o.from == "" && o.hidesRoutine() {
+		from, err := logreader.LatestFrom(ctx, c, start, end, o.last, app.WithTimeout)
+		if err != nil {
+			return 0, command.TailError(err)
+		}
+		return from, nil
+	}
 	if o.from == "" {
 		return max(start, end-o.last), nil
 	}
+	ctx, cancel := app.WithTimeout(ctx)
+	defer cancel()
 	r, err := metaclient.ParseRange(o.from, app.Now())
 	if err != nil {
 		return 0, err
@@ -151,6 +184,7 @@ type tailing struct {
 	stream    command.ListStream
 	now       time.Time
 	headed    bool
+	hides     bool // routine events
 }
 
 func (t *tailing) run(ctx context.Context, c *metaclient.Client, begin int64) error {
@@ -162,6 +196,7 @@ func (t *tailing) run(ctx context.Context, c *metaclient.Client, begin int64) er
 		return command.TailError(err)
 	}
 	defer tail.Close()
+	tail.SkipHeads = t.hides && !t.o.diff && !t.o.sum
 	lastErr, waits := "", &command.Waiting{App: t.app, Contact: tail.Contact}
 	for {
 		entries, err := t.next(ctx, tail)
@@ -244,10 +279,15 @@ func (t *tailing) take(e logreader.Entry) error {
 }
 
 func (t *tailing) wanted(e logreader.Entry) bool {
-	if len(t.o.types) > 0 && !slices.ContainsFunc(t.o.types, func(s string) bool { return strings.EqualFold(s, e.Type) }) {
+	if len(t.o.types) > 0 && !t.o.hasType(e.Type) || t.hides && e.Routine() {
 		return false
 	}
-	return t.o.entity == "" || selectsEntity(t.o.entity, e.Key)
+	return t.o.entity == "" || selectsEntity(t.o.entity, e.Key) || selectsListed(t.o.entity, e.Event)
+}
+
+// selectsListed reports whether a pattern selects one of the heads or backups that an event lists.
+func selectsListed(pattern string, ev metadata.Event) bool {
+	return slices.ContainsFunc(metadata.ListedKeys(ev), func(key string) bool { return matchesPart(pattern, key) })
 }
 
 // selectsEntity reports whether a pattern selects an entity or its parent: config/* selects all settings, and topic/orders also the

@@ -31,6 +31,7 @@ type historyItem struct {
 func metadataHistoryCommand(app *cli.App) *cobra.Command {
 	p := past{app: app}
 	var from string
+	var routine bool
 	cmd := &cobra.Command{
 		Use: "history ENTITY", Short: "Show who changed an entity, when and how",
 		Long: `Show who changed an entity, when and how.
@@ -39,14 +40,17 @@ Entities are named as in the log. topic/orders shows the topic and its settings;
 'partition/orders/*'. A topic can also be named by the beginning of its id, such as topic/BFLYxD, as topic list --trash shows it.`,
 		Example: "  chronikctl metadata history topic/orders\n  chronikctl metadata history 'config/*' --from 0 -o json",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: command.CompleteEntities(app),
-		RunE: func(cmd *cobra.Command, args []string) error { return showHistory(cmd.Context(), &p, args[0], from) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return showHistory(cmd.Context(), &p, args[0], from, routine || namesRoutine(args[0]))
+		},
 	}
 	p.register(cmd)
 	cmd.Flags().StringVar(&from, "from", "", "begin at this `offset`, or at @TIME such as @-2h (default: the oldest entry)")
+	cmd.Flags().BoolVar(&routine, "routine", false, routineUsage)
 	return cmd
 }
 
-func showHistory(ctx context.Context, p *past, pattern, from string) error {
+func showHistory(ctx context.Context, p *past, pattern, from string, routine bool) error {
 	if _, err := path.Match(pattern, ""); err != nil {
 		return cli.Usagef("%s: %v", pattern, err)
 	}
@@ -65,7 +69,7 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 	known := map[string]bool{}
 	each := func(s logreader.Step) {
 		e := s.Entry
-		if e.Event == nil || e.Offset < first {
+		if e.Event == nil || e.Offset < first || e.Routine() && !routine {
 			return
 		}
 		former, names := s.Former(), []string{e.Key}
@@ -76,11 +80,18 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 			known[n] = true
 		}
 		named := slices.ContainsFunc(names, func(n string) bool { return selectsEntity(pattern, n) })
-		if !named && !hasTopicID(pattern, s, former) || strings.HasPrefix(pattern, "topic/") && strings.HasPrefix(e.Key, "partition/") {
+		listed := !named && selectsListed(pattern, e.Event)
+		if !named && !listed && !hasTopicID(pattern, s, former) || strings.HasPrefix(pattern, "topic/") && strings.HasPrefix(e.Key, "partition/") {
 			return
 		}
 		item := newHistoryItem(s, former)
-		if named {
+		if !routine { // which heads a deletion removes is unknown without them
+			item.Change = slices.DeleteFunc(item.Change, func(c logreader.EntityChange) bool { return strings.HasPrefix(c.Key, "head/") })
+		}
+		if listed {
+			item.Change = slices.DeleteFunc(item.Change, func(c logreader.EntityChange) bool { return !selectsEntity(pattern, c.Key) })
+		}
+		if named || listed {
 			items = append(items, item)
 		} else {
 			byID = append(byID, item)
@@ -89,7 +100,7 @@ func showHistory(ctx context.Context, p *past, pattern, from string) error {
 	var r *logreader.Replay
 	var err error
 	if p.c != nil {
-		r, err = logreader.History(ctx, p.c, first, each)
+		r, err = logreader.History(ctx, p.c, first, routine, each)
 	} else {
 		r, err = readDirectoryHistory(p.dir, -1, each)
 	}

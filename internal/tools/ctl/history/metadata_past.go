@@ -226,6 +226,7 @@ type diffDoc struct {
 func metadataDiffCommand(app *cli.App) *cobra.Command {
 	p := past{app: app, out: cli.Output{Formats: []cli.Format{cli.Table, cli.JSON, cli.YAML, cli.Name}}}
 	var entity string
+	var routine bool
 	cmd := &cobra.Command{
 		Use: "diff FROM [TO]", Short: "Show how the metadata differs between two offsets or times",
 		Long: `Show how the metadata differs between two offsets or times. Without TO, FROM is compared with the current metadata.
@@ -234,15 +235,16 @@ The exit code is 0 if there is no difference, and 10 if there is one.`,
 		Example: "  chronikctl metadata diff 12\n  chronikctl metadata diff 12 --entity 'config/*' -o json",
 		Args:    cobra.RangeArgs(1, 2), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return diffMetadata(cmd.Context(), &p, append(args, "")[:2], entity)
+			return diffMetadata(cmd.Context(), &p, append(args, "")[:2], entity, routine || namesRoutine(entity))
 		},
 	}
 	p.register(cmd)
 	cmd.Flags().StringVar(&entity, "entity", "", "only this entity and its parts: topic/orders, broker/2, 'partition/orders/*'")
+	cmd.Flags().BoolVar(&routine, "routine", false, routineUsage)
 	return cmd
 }
 
-func diffMetadata(ctx context.Context, p *past, points []string, entity string) error {
+func diffMetadata(ctx context.Context, p *past, points []string, entity string, routine bool) error {
 	if _, err := path.Match(entity, ""); err != nil {
 		return cli.Usagef("--entity %s: %v", entity, err)
 	}
@@ -258,7 +260,11 @@ func diffMetadata(ctx context.Context, p *past, points []string, entity string) 
 		}
 		images[i] = r.Image
 	}
-	d := diffDoc{From: images[0].Offset(), To: images[1].Offset(), Changes: logreader.DiffImages(images[0], images[1])}
+	diff := metadata.DiffWithoutRoutine
+	if routine {
+		diff = metadata.Diff
+	}
+	d := diffDoc{From: images[0].Offset(), To: images[1].Offset(), Changes: logreader.ByField(diff(images[0], images[1]))}
 	if entity != "" {
 		d.Changes = slices.DeleteFunc(d.Changes, func(c logreader.EntityChange) bool { return !selectsEntity(entity, c.Key) })
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -195,6 +196,9 @@ func confirmConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, cha
 	}) {
 		app.Hintf("▲ partitions without an in-sync replica, also those that are offline now, will lose the records that their next leader lacks")
 	}
+	if slices.ContainsFunc(rows, func(r ConfigChange) bool { return r.Name == config.RemoteCopyDisable && r.turns(true) }) {
+		app.Hintf("▲ uploads stop: backups will lack all later records, and a tiered topic keeps them on the disks")
+	}
 	if !change.DryRun && loses == "" && resources == 1 {
 		return true, nil
 	}
@@ -227,6 +231,10 @@ func lossOf(setting string) string {
 	switch {
 	case setting == deleteDelay:
 		return "topics in the trash may be deleted permanently"
+	case setting == config.RemoteStorageEnable:
+		return "the records that only the store has will be deleted"
+	case setting == config.BackupEnable:
+		return "new backups will lack the records, and the earlier ones expire"
 	case strings.HasSuffix(setting, "cleanup.policy"):
 		return "a different cleanup policy deletes different records"
 	}
@@ -247,6 +255,8 @@ func (r *ConfigChange) deletesWith(file *string) bool {
 	switch {
 	case strings.HasSuffix(r.Name, "cleanup.policy"):
 		return from != to && to != "" // an empty policy deletes nothing
+	case r.Name == config.RemoteStorageEnable || r.Name == config.BackupEnable:
+		return r.turns(false)
 	case strings.Contains(r.Name, "local.retention."): // for tiered storage, which keeps the records
 		return false
 	case r.Name != deleteDelay && !strings.Contains(r.Name, "retention.") || strings.HasPrefix(r.Name, "delete.") || strings.HasPrefix(r.Name, "offsets."):
@@ -262,6 +272,12 @@ func (r *ConfigChange) deletesWith(file *string) bool {
 	return limit(to) < limit(from)
 }
 
+// turns reports whether a boolean setting changes to the value.
+func (r *ConfigChange) turns(to bool) bool {
+	is := func(v *string) bool { return strings.EqualFold(strings.TrimSpace(r.effective(v)), "true") }
+	return is(r.From) != to && is(r.To) == to
+}
+
 // effective returns a value, or Kafka's default if the cluster does not report the effective value.
 func (r *ConfigChange) effective(v *string) string {
 	switch {
@@ -269,6 +285,8 @@ func (r *ConfigChange) effective(v *string) string {
 		return *v
 	case strings.HasSuffix(r.Name, "cleanup.policy"):
 		return "delete"
+	case r.Name == config.BackupEnable:
+		return "true"
 	case r.Name == deleteDelay:
 		return "86400000"
 	case strings.HasSuffix(r.Name, ".ms"):

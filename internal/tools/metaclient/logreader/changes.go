@@ -2,6 +2,7 @@ package logreader
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -40,7 +41,11 @@ type EntityChange struct {
 
 // DiffImages returns the differences between two images by field. Added and removed entities contain all their fields.
 func DiffImages(before, after *metadata.Image) []EntityChange {
-	changes := metadata.Diff(before, after)
+	return ByField(metadata.Diff(before, after))
+}
+
+// ByField returns the fields in which the entities differ.
+func ByField(changes []metadata.Change) []EntityChange {
 	out := make([]EntityChange, 0, len(changes))
 	for _, c := range changes {
 		op := "~"
@@ -213,10 +218,7 @@ func Describe(e Entry) string {
 	case *metadata.OperationEnded:
 		return fmt.Sprintf("operation %d ended: %s", ev.ID, ev.State)
 	}
-	if text := describeRestore(e.Event); text != "" {
-		return text
-	}
-	if text := describeMirror(e.Event); text != "" {
+	if text := cmp.Or(describeRestore(e.Event), describeMirror(e.Event), describeStore(e.Event)); text != "" {
 		return text
 	}
 	if e.Err != nil {

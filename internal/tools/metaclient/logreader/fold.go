@@ -10,7 +10,7 @@ import (
 type Fold struct {
 	// Image is the state after the last applied entry.
 	Image *metadata.Image
-	// Complete is false if the log does not start at offset 0, so that the image lacks earlier changes.
+	// Complete is false if the log does not start at offset 0, or routine events were left out, so that the image lacks earlier changes.
 	Complete bool
 	// Err is the reason why the fold stopped: an entry that Apply rejected, or an image whose hash differs from that in the log.
 	Err error
@@ -38,6 +38,9 @@ func (f *Fold) Apply(e Entry) Step {
 		f.fail(e.Err)
 		return step
 	case e.Event == nil:
+		if e.Routine() { // the reader has left it out
+			f.Complete = false
+		}
 		if e.Offset > f.Image.Offset() {
 			f.Image = f.Image.WithOffset(e.Offset)
 		}

@@ -60,8 +60,8 @@ func pointBefore(first, start int64, t time.Time) (int64, error) {
 }
 
 // History calls each for the committed entries from an offset on, with the images before and after them. Entries before the oldest image
-// that a broker has are applied to an incomplete one: Replay.Notes says so.
-func History(ctx context.Context, c *metaclient.Client, from int64, each func(Step)) (*Replay, error) {
+// that a broker has are applied to an incomplete one: Replay.Notes says so. Without heads it is much faster, and the heads in the images are outdated.
+func History(ctx context.Context, c *metaclient.Client, from int64, heads bool, each func(Step)) (*Replay, error) {
 	start, end, err := c.LogBounds(ctx)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func History(ctx context.Context, c *metaclient.Client, from int64, each func(St
 		r.setBase(metadata.Empty().WithOffset(from-1), false)
 		r.note("the metadata before offset %d is no longer kept, so some previous values are unknown", from)
 	}
-	r.Start, r.Commit = start, end
+	r.Start, r.Commit, r.skipHeads = start, end, !heads
 	r.each = func(s Step) {
 		if s.Entry.Offset >= from {
 			each(s)

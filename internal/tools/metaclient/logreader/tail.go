@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -34,6 +35,8 @@ type Tail struct {
 	Cluster string
 	// Start is the log start offset and End the high watermark, both when the tail was opened.
 	Start, End int64
+	// SkipHeads leaves only offset and type of the entries with heads, which are most of the log of a cluster with a store.
+	SkipHeads bool
 
 	checked int64   // number of connections in Contact that are known to lead to Cluster
 	entries []Entry // entries read but not returned yet
@@ -67,7 +70,7 @@ func (t *Tail) Poll(ctx context.Context) ([]Entry, error) {
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			fetches.EachRecord(func(r *kgo.Record) { t.entries = append(t.entries, decodeEntry(r)) })
+			fetches.EachRecord(func(r *kgo.Record) { t.entries = append(t.entries, t.decode(r)) })
 			for _, fe := range fetches.Errors() {
 				failed = fe.Err
 			}
@@ -83,6 +86,13 @@ func (t *Tail) Poll(ctx context.Context) ([]Entry, error) {
 			return nil, metaclient.Explain("read the metadata log", failed)
 		}
 	}
+}
+
+func (t *Tail) decode(r *kgo.Record) Entry {
+	if t.SkipHeads && metadata.EventType(r.Value) == typeHeads {
+		return Entry{Offset: r.Offset, Type: typeHeads}
+	}
+	return decodeEntry(r)
 }
 
 // Next is like Poll, but retries temporary errors until ctx is done, and then returns the last one.

@@ -24,9 +24,10 @@ type Replay struct {
 	Problems []string `json:"problems"`
 	Notes    []string `json:"notes"`
 
-	Image *metadata.Image `json:"-"`
-	fold  *Fold
-	each  func(Step) // called for each applied entry; may be nil
+	Image     *metadata.Image `json:"-"`
+	fold      *Fold
+	each      func(Step) // called for each applied entry; may be nil
+	skipHeads bool       // see Tail
 	// wanted contains the offsets at which to record the image's hash, and the hashes.
 	wanted map[int64]string
 }
@@ -97,6 +98,7 @@ func read(ctx context.Context, c *metaclient.Client, r *Replay, last int64) erro
 		return err
 	}
 	defer tail.Close()
+	tail.SkipHeads = r.skipHeads
 	for {
 		entries, err := tail.Next(ctx)
 		if err != nil {
