@@ -82,7 +82,7 @@ func (r *Replica) endSpanning(ctx context.Context) (done bool) {
 	case err == nil:
 		r.stored = storedState{settledAt: r.log.End()}
 	default:
-		r.stored.err = fmt.Errorf("end the transactions that span the stored end: %w", err)
+		r.stored.err = fmt.Errorf("append the markers: %w", err)
 	}
 	r.mu.Unlock()
 	if appended > 0 {

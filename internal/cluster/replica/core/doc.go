@@ -25,5 +25,7 @@
 //	repair.go    damaged logs, and the log start
 //	clean.go     log compaction, and the producer table of a follower that joins the ISR
 //	mirror.go    partitions of a mirror: who may append, the cut-over, and the source's epochs
+//	stored.go    partitions with a head in the store: conflicts, and lost markers
+//	delays.go    which deletions wait for a backup
 //	window.go    unacknowledged frames at both ends of a stream
 package core
