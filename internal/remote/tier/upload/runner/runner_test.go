@@ -240,3 +240,15 @@ func TestTieringEndsAlthoughTheRetentionCheckFails(t *testing.T) {
 		}
 	})
 }
+
+func TestAProposedHeadDoesNotWaitForItself(t *testing.T) {
+	run(t, 2, nil, func(f *fixture) {
+		f.Replicas[0].Produce(1)
+		f.Replicas[1].Write(7)
+		f.backup()
+		f.after(time.Second, 0, 0)
+		f.r.checkAll()
+		f.Replicas[1].Mark(7, true)
+		f.after(2*time.Second, 2, 1)
+	})
+}

@@ -180,7 +180,7 @@ func (r *Runner) after(e *entry, out *outcome) {
 	if out.fresh {
 		r.proposals = append(r.proposals, proposal{e: e, change: out.Change, alone: out.ends, since: time.Now()})
 	}
-	if out.fresh || !asked && !e.p.HasGoal() && !e.checking {
+	if out.State == upload.Proposed || !asked && !e.p.HasGoal() && !e.checking {
 		r.settle(e)
 	}
 	pause := r.nextPause(e, out)
