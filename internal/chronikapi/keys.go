@@ -30,7 +30,8 @@ const (
 	CutOverMirror      int16 = 20018
 	DescribeBackups    int16 = 20019
 	ManageBackup       int16 = 20020
-	LastKey            int16 = ManageBackup
+	RestoreBackup      int16 = 20021
+	LastKey            int16 = RestoreBackup
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -87,6 +88,8 @@ func RequestForKey(key int16) kmsg.Request {
 		return &DescribeBackupsRequest{}
 	case ManageBackup:
 		return &ManageBackupRequest{}
+	case RestoreBackup:
+		return &RestoreBackupRequest{}
 	}
 	return nil
 }
@@ -136,6 +139,8 @@ func Name(key int16) string {
 		return "DescribeBackups"
 	case ManageBackup:
 		return "ManageBackup"
+	case RestoreBackup:
+		return "RestoreBackup"
 	}
 	return kmsg.NameForKey(key)
 }

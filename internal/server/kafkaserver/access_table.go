@@ -110,6 +110,7 @@ func init() {
 	}
 	maps.Copy(checks, shareGroupChecks())
 	maps.Copy(checks, mirrorChecks())
+	checks[kmsg.Key(chronikapi.RestoreBackup)] = checkRestoreBackup
 	maps.Copy(checks, backupChecks())
 }
 

@@ -58,6 +58,8 @@ type Deps struct {
 	Stored *read.Cache
 	// Mirrors answers the requests about mirrors; nil refuses them.
 	Mirrors Mirrors
+	// Restores answers the requests about the restore of a backup; nil refuses them.
+	Restores Restores
 	// Backups answers the requests about backups; nil refuses them.
 	Backups Backups
 	// Client reaches the controller, which may be this node.

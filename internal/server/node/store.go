@@ -23,6 +23,8 @@ type remote struct {
 	reads *read.Cache   // nil without [store]
 	owner *owner.Keeper // nil without [store]
 	logs  *claim.Peers
+
+	restores restores
 }
 
 // buildRemote creates the parts. It runs on every node, also without [store], when the broker exists and the metadata is not yet applied.
@@ -32,11 +34,13 @@ func (n *Node) buildRemote() {
 	n.buildUploads()
 	n.buildBackups()
 	n.buildReads()
+	n.buildRestores()
 }
 
 // startRemote starts their background work, when the Kafka server exists.
 func (n *Node) startRemote() {
 	n.startOwner()
 	n.startUploads()
+	n.startRestores()
 	n.startBackups()
 }

@@ -863,4 +863,11 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "Cluster", kind: walkString},
 		{name: "ReadAll", kind: walkSkip, size: 1},
 	},
+	20021: { // RestoreBackupRequest
+		{name: "Action", kind: walkString},
+		{name: "From", kind: walkString},
+		{name: "Cluster", kind: walkString},
+		{name: "Backup", kind: walkSkip, size: 8},
+		{name: "SkipMissing", kind: walkSkip, size: 1},
+	},
 }

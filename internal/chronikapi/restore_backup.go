@@ -1,0 +1,164 @@
+package chronikapi
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The actions of a RestoreBackupRequest.
+const (
+	// RestoreDescribe returns the state of the restore that runs, or else of the last one.
+	RestoreDescribe = "describe"
+	// RestorePlan chooses a backup, and returns what a restore would do.
+	RestorePlan = "plan"
+	// RestoreStart begins the restore of the backup that a plan has named. It succeeds if that restore runs already.
+	RestoreStart = "start"
+	// RestoreResume tries again what has failed.
+	RestoreResume = "resume"
+	// RestoreCancel deletes the restored topics and ends the restore.
+	RestoreCancel = "cancel"
+)
+
+// The states in a RestoreBackupResponse.
+const (
+	RestoreNone    = "none"
+	RestorePlanned = "planned"
+	RestoreRunning = "running"
+	// RestoreFailed means that nothing more happens until the restore is resumed or cancelled.
+	RestoreFailed     = "failed"
+	RestoreCancelling = "cancelling"
+	RestoreDone       = "done"
+)
+
+// RestoreBackupRequest asks the controller to fill an empty cluster from a backup (S17). The work continues without the client, which
+// follows it with RestoreDescribe.
+type RestoreBackupRequest struct {
+	versioned
+	Action string
+	// From is the URL of the store, empty for the node's own. The nodes reach it with their own endpoint and credentials.
+	From string
+	// Cluster is the id of the cluster that took the backup, and Backup its number. A plan chooses them if they are empty and 0.
+	Cluster string
+	Backup  int64
+	// SkipMissing starts a log after an object that is missing or damaged, and leaves out offsets that cannot be restored.
+	SkipMissing bool
+}
+
+func (r *RestoreBackupRequest) fields(w *wire) {
+	w.string(&r.Action)
+	w.string(&r.From)
+	w.string(&r.Cluster)
+	w.i64(&r.Backup)
+	w.bool(&r.SkipMissing)
+}
+
+// RestoreBackupResponse is a plan, or the state of a restore. Its texts can come from the store.
+type RestoreBackupResponse struct {
+	versioned
+	ErrorCode    int16
+	ErrorMessage string
+	State        string
+	// From, Cluster, Backup and TakenMs identify the backup. Backup is 0 if a plan has not found one.
+	From, Cluster   string
+	Backup, TakenMs int64
+	SkipMissing     bool
+	// Topics, Partitions, Groups and Bytes are the size of the backup. Bytes are copied within the store.
+	Topics, Partitions, Groups int32
+	Bytes                      int64
+	// Phase, PartitionsDone and BytesDone are the progress. Waiting says why the restore is held up, if it is.
+	Phase          string
+	PartitionsDone int32
+	BytesDone      int64
+	Waiting        string
+	// Obstacles say why a restore cannot begin or continue, and Warnings what will differ. Both are sentences.
+	Obstacles, Warnings []string
+	// Choices are the newest backups of the clusters that a plan has found.
+	Choices []RestoreChoice
+	// Problems are the first MaxRestoreProblems of the Failed and Skipped partitions, the failed ones first.
+	Problems        []RestoreProblem
+	Failed, Skipped int32
+}
+
+// MaxRestoreProblems is the most partitions that a response names.
+const MaxRestoreProblems = 1000
+
+// RestoreChoice is the newest backup of a cluster.
+type RestoreChoice struct {
+	Cluster         string
+	Backup, TakenMs int64
+	Topics          int32
+}
+
+// RestoreProblem is a partition that has failed, or that begins after a missing object.
+type RestoreProblem struct {
+	Topic     string
+	Partition int32
+	// Failure is empty unless the partition has failed.
+	Failure string
+	// SkippedTo is where the log begins because of missing objects, or 0.
+	SkippedTo int64
+}
+
+func (r *RestoreBackupResponse) fields(w *wire) {
+	w.i16(&r.ErrorCode)
+	w.string(&r.ErrorMessage)
+	w.string(&r.State)
+	w.string(&r.From)
+	w.string(&r.Cluster)
+	w.i64(&r.Backup)
+	w.i64(&r.TakenMs)
+	w.bool(&r.SkipMissing)
+	w.i32(&r.Topics)
+	w.i32(&r.Partitions)
+	w.i32(&r.Groups)
+	w.i64(&r.Bytes)
+	w.string(&r.Phase)
+	w.i32(&r.PartitionsDone)
+	w.i64(&r.BytesDone)
+	w.string(&r.Waiting)
+	list(w, &r.Obstacles, (*wire).string)
+	list(w, &r.Warnings, (*wire).string)
+	list(w, &r.Choices, func(w *wire, c *RestoreChoice) {
+		w.string(&c.Cluster)
+		w.i64(&c.Backup)
+		w.i64(&c.TakenMs)
+		w.i32(&c.Topics)
+	})
+	list(w, &r.Problems, func(w *wire, p *RestoreProblem) {
+		w.string(&p.Topic)
+		w.i32(&p.Partition)
+		w.string(&p.Failure)
+		w.i64(&p.SkippedTo)
+	})
+	w.i32(&r.Failed)
+	w.i32(&r.Skipped)
+}
+
+// Key returns RestoreBackup.
+func (*RestoreBackupRequest) Key() int16 { return RestoreBackup }
+
+// ResponseKind returns an empty response.
+func (r *RestoreBackupRequest) ResponseKind() kmsg.Response {
+	return &RestoreBackupResponse{versioned: r.versioned}
+}
+
+// AppendTo appends the encoded request to b.
+func (r *RestoreBackupRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a request.
+func (r *RestoreBackupRequest) ReadFrom(b []byte) error {
+	return readMessage("RestoreBackup request", b, r.Version, r)
+}
+
+// Key returns RestoreBackup.
+func (*RestoreBackupResponse) Key() int16 { return RestoreBackup }
+
+// RequestKind returns an empty request.
+func (r *RestoreBackupResponse) RequestKind() kmsg.Request {
+	return &RestoreBackupRequest{versioned: r.versioned}
+}
+
+// AppendTo appends the encoded response to b.
+func (r *RestoreBackupResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+
+// ReadFrom decodes a response.
+func (r *RestoreBackupResponse) ReadFrom(b []byte) error {
+	return readMessage("RestoreBackup response", b, r.Version, r)
+}

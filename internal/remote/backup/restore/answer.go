@@ -1,0 +1,165 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/restore/steps"
+)
+
+func refuse(format string, args ...any) error {
+	return &controller.Refusal{Reason: controller.ErrRestoreRefused, Message: fmt.Sprintf(format, args...)}
+}
+
+// Answer handles the request of a tool.
+func (d *Director) Answer(ctx context.Context, req *chronikapi.RestoreBackupRequest) (*chronikapi.RestoreBackupResponse, error) {
+	d.mu.Lock()
+	leads := d.leads
+	d.mu.Unlock()
+	if !leads {
+		return nil, metalog.ErrNotController
+	}
+	var err error
+	switch req.Action {
+	case chronikapi.RestoreDescribe:
+	case chronikapi.RestorePlan:
+		p, err := d.plan(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		return describePlan(p), nil
+	case chronikapi.RestoreStart:
+		err = d.start(ctx, req)
+	case chronikapi.RestoreResume:
+		err = d.o.Controller.ResumeRestore(ctx, req.Cluster, req.Backup, req.SkipMissing)
+	case chronikapi.RestoreCancel:
+		err = d.o.Controller.CancelRestore(ctx, req.Cluster, req.Backup)
+	default:
+		err = refuse("%.64q is not an action of a restore.", req.Action)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d.describe(ctx, req), nil
+}
+
+func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupRequest) (*steps.Plan, error) {
+	im := d.o.Controller.Image()
+	if err := controller.CheckRestorable(im); err != nil {
+		return nil, err
+	}
+	s, err := d.o.Open(cmp.Or(req.From, im.Store().URL))
+	if err != nil {
+		return nil, refuse("Cannot open the store: %v.", err)
+	}
+	select {
+	case d.planning <- struct{}{}:
+		defer func() { <-d.planning }()
+	case <-ctx.Done():
+		return nil, refuse("Another restore is being planned. Try again.")
+	}
+	here := steps.Here{Controller: d.o.Controller, FreeBytes: d.o.Controller.FreeBytes(ctx), EnforcesACLs: d.o.EnforcesACLs()}
+	p, err := steps.MakePlan(ctx, s, here, req.Cluster, req.Backup)
+	if err != nil {
+		return nil, refuse("Node %d cannot read the backups in %s: %v.", d.o.Controller.NodeID(), s, err)
+	}
+	return p, nil
+}
+
+func (d *Director) start(ctx context.Context, req *chronikapi.RestoreBackupRequest) error {
+	if req.Cluster == "" || req.Backup == 0 {
+		return refuse("A restore begins only with the cluster and the backup that its plan has named.")
+	}
+	if r := d.o.Controller.Image().Restore(); r != nil && r.Cluster == req.Cluster && r.Backup == req.Backup {
+		return nil // the answer to an earlier request was lost
+	}
+	p, err := d.plan(ctx, req)
+	if err != nil {
+		return err
+	}
+	if len(p.Obstacles) > 0 {
+		return refuse("%s", strings.Join(p.Obstacles, " "))
+	}
+	p.Restore.SkipMissing = req.SkipMissing
+	return d.o.Controller.StartRestore(ctx, p.Restore)
+}
+
+func describeBackup(state string, r *metadata.Restore) *chronikapi.RestoreBackupResponse {
+	return &chronikapi.RestoreBackupResponse{State: state, From: r.From, Cluster: r.Cluster, Backup: r.Backup, TakenMs: r.TakenMs,
+		SkipMissing: r.SkipMissing, Topics: r.Topics, Partitions: r.Partitions, Groups: r.Groups, Bytes: r.Bytes, Phase: string(r.Phase), Warnings: r.Notes}
+}
+
+func describePlan(p *steps.Plan) *chronikapi.RestoreBackupResponse {
+	resp := describeBackup(chronikapi.RestorePlanned, &p.Restore)
+	if resp.Obstacles = p.Obstacles; len(p.Obstacles) == 0 {
+		resp.Warnings = p.Warnings
+	}
+	for _, b := range p.Newest {
+		resp.Choices = append(resp.Choices, chronikapi.RestoreChoice{Cluster: b.Cluster, Backup: b.ID.Number, TakenMs: b.Time.UnixMilli(), Topics: int32(b.Topics)})
+	}
+	return resp
+}
+
+// describe returns the state of the restore that runs, or of the last one.
+func (d *Director) describe(ctx context.Context, req *chronikapi.RestoreBackupRequest) *chronikapi.RestoreBackupResponse {
+	im := d.o.Controller.Image()
+	r := im.LastRestore()
+	if r == nil || r.Phase == metadata.RestoreCancelled {
+		return &chronikapi.RestoreBackupResponse{State: chronikapi.RestoreNone}
+	}
+	resp, progress := describeBackup(chronikapi.RestoreRunning, r), im.RestoreProgress()
+	if s, err := d.o.Open(cmp.Or(req.From, r.From)); err == nil && s.String() == r.From {
+		resp.From = cmp.Or(req.From, r.From) // as the client spells it
+	}
+	resp.PartitionsDone, resp.BytesDone, resp.Failed, resp.Skipped = int32(progress.Filled), progress.FilledBytes, int32(progress.Failed), int32(progress.Skipped)
+	resp.Problems = problems(im, progress)
+	switch {
+	case r.Phase == metadata.RestoreEnded:
+		resp.State, resp.BytesDone = chronikapi.RestoreDone, r.Bytes
+	case r.Phase == metadata.RestoreCancelling:
+		resp.State = chronikapi.RestoreCancelling
+	case r.Failure != "":
+		resp.State, resp.Obstacles = chronikapi.RestoreFailed, []string{r.Failure}
+	case r.Phase != metadata.RestoreTopics && progress.Failed > 0 && progress.Filling == 0:
+		resp.State = chronikapi.RestoreFailed
+	default:
+		leaders := d.o.Calls.activity(ctx, im)
+		d.mu.Lock()
+		resp.BytesDone, resp.Waiting = min(resp.BytesDone+leaders.Bytes, r.Bytes), cmp.Or(d.waiting, leaders.Waiting)
+		d.mu.Unlock()
+		if resp.Waiting == "" && progress.Leaderless > 0 {
+			resp.Waiting = fmt.Sprintf("%d partitions have no leader", progress.Leaderless)
+		}
+	}
+	return resp
+}
+
+// problems returns the first partitions that have failed or skipped.
+func problems(im *metadata.Image, progress metadata.RestoreProgress) []chronikapi.RestoreProblem {
+	if progress.Failed+progress.Skipped == 0 {
+		return nil
+	}
+	var failed, skipped []chronikapi.RestoreProblem
+	for t := range im.ClientTopics() {
+		for n, p := range t.Partitions {
+			if p.Restore == nil {
+				continue
+			}
+			problem := chronikapi.RestoreProblem{Topic: t.Name, Partition: int32(n), Failure: p.Restore.Failure, SkippedTo: p.Restore.SkippedTo}
+			if problem.Failure != "" && len(failed) < chronikapi.MaxRestoreProblems {
+				failed = append(failed, problem)
+			} else if problem.SkippedTo > 0 && len(skipped) < chronikapi.MaxRestoreProblems {
+				skipped = append(skipped, problem)
+			}
+		}
+	}
+	all := slices.Concat(failed, skipped)
+	return all[:min(len(all), chronikapi.MaxRestoreProblems)]
+}

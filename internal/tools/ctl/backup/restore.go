@@ -1,0 +1,251 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+)
+
+const (
+	restoreAskInterval = 250 * time.Millisecond
+	// restoreLineInterval is the least time between two lines of progress where there is no terminal.
+	restoreLineInterval = 10 * time.Second
+	// restorePlanWait is added to --timeout for requests that read the store.
+	restorePlanWait = 45 * time.Second
+)
+
+// restoring is one run of `backup restore`.
+type restoring struct {
+	app    *cli.App
+	out    cli.Output
+	change cli.Change
+	cancel bool
+	req    chronikapi.RestoreBackupRequest
+	send   func(context.Context, *chronikapi.RestoreBackupRequest) (*chronikapi.RestoreBackupResponse, error)
+
+	warnings []string // of the plan
+}
+
+func restoreCommand(app *cli.App) *cobra.Command {
+	w := &restoring{app: app}
+	var reason string
+	cmd := &cobra.Command{
+		Use: "restore [BACKUP]", Short: "Fill an empty cluster from the backup of another one", Args: cobra.MaximumNArgs(1),
+		Long: `Fill an empty cluster from the backup of another one: records, settings, users, ACLs, quotas and the offsets of groups.
+
+It shows the newest backup, or the one with the number BACKUP, and what will differ, and asks. The old cluster's objects are only read.
+Producers and groups wait until the restore has ended. It continues if the command is interrupted: run the command again to follow it, or
+to try again what has failed. Only a super user may restore.`,
+		Example: "  chronikctl backup restore --from s3://acme/chronik --dry-run\n  chronikctl backup restore --skip-missing",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := w.parse(args); err != nil {
+				return err
+			}
+			c, err := command.Connect(cmd.Context(), app)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			c.SetReason(reason)
+			w.send = c.RestoreBackup
+			return w.run(cmd.Context())
+		},
+	}
+	w.out.Register(cmd)
+	w.change.Register(cmd)
+	f := cmd.Flags()
+	f.StringVar(&w.req.From, "from", "", "`URL` of the store with the backup (default: the store of the nodes)")
+	f.StringVar(&w.req.Cluster, "cluster", "", "`ID` of the cluster that took the backup, if the store has several")
+	f.BoolVar(&w.req.SkipMissing, "skip-missing", false, "start a log after an object that is missing or damaged, losing the records before")
+	f.BoolVar(&w.cancel, "cancel", false, "end the restore that runs, and delete the topics that it has created")
+	f.StringVar(&reason, "reason", "", "reason to record in the metadata history")
+	return cmd
+}
+
+func (w *restoring) parse(args []string) error {
+	if w.cancel && w.req.SkipMissing {
+		return cli.Usagef("--cancel and --skip-missing cannot be combined")
+	}
+	if len(args) == 0 {
+		return nil
+	}
+	n, err := strconv.ParseInt(args[0], 10, 64)
+	if err != nil || n <= 0 {
+		return cli.Usagef("%q is not the number of a backup", args[0]).WithNext("chronikctl backup restore --dry-run")
+	}
+	w.req.Backup = n
+	return nil
+}
+
+// ask sends one request.
+func (w *restoring) ask(ctx context.Context, action string) (*chronikapi.RestoreBackupResponse, error) {
+	limit := w.app.Timeout
+	if action == chronikapi.RestorePlan || action == chronikapi.RestoreStart {
+		limit += restorePlanWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	req := w.req
+	req.Action = action
+	r, err := w.send(ctx, &req)
+	if e, ok := err.(*cli.Error); ok && e.Next == "" && errors.Is(e, kerr.ClusterAuthorizationFailed) {
+		return nil, e.WithNext("run the command as a super user")
+	}
+	return r, err
+}
+
+func (w *restoring) run(ctx context.Context) error {
+	r, err := w.ask(ctx, chronikapi.RestoreDescribe)
+	if err != nil {
+		return err
+	}
+	runs := r.State != chronikapi.RestoreNone && r.State != chronikapi.RestoreDone
+	switch {
+	case runs && !w.selects(r):
+		return cli.Failf("cannot restore: the restore of %s has not ended", restoreSource(r)).
+			WithNext("chronikctl backup restore   (follows it)\nchronikctl backup restore --cancel")
+	case runs:
+		return w.carryOn(ctx, r)
+	case w.cancel:
+		return cli.Failf("cannot cancel: no restore runs")
+	}
+	return w.begin(ctx, r)
+}
+
+// selects reports whether the arguments allow the backup of a response.
+func (w *restoring) selects(r *chronikapi.RestoreBackupResponse) bool {
+	return (w.req.From == "" || strings.TrimRight(w.req.From, "/") == strings.TrimRight(r.From, "/")) &&
+		(w.req.Cluster == "" || w.req.Cluster == r.Cluster) && (w.req.Backup == 0 || w.req.Backup == r.Backup)
+}
+
+// begin plans a restore, asks, and follows it. last is the state of the previous one.
+func (w *restoring) begin(ctx context.Context, last *chronikapi.RestoreBackupResponse) error {
+	if last.State == chronikapi.RestoreDone && last.PartitionsDone > 0 && w.selects(last) { // it has ended while nobody was watching
+		return w.print(last)
+	}
+	r, err := w.ask(ctx, chronikapi.RestorePlan)
+	if err != nil {
+		return err
+	}
+	w.warnings = r.Warnings
+	for _, line := range choiceLines(r) {
+		w.app.Hintf("%s", line)
+	}
+	for _, text := range r.Warnings {
+		w.app.Hintf("▲ %s", text)
+	}
+	if len(r.Obstacles) > 0 {
+		return w.fail(r, cli.Failf("cannot restore: %s", strings.Join(r.Obstacles, " ")))
+	}
+	if w.change.DryRun {
+		defer w.app.Hintf("dry run: nothing was changed")
+		return w.print(r)
+	}
+	w.app.Hintf("From %s.", restoreSource(r))
+	if w.change.Yes {
+		w.app.Hintf("%s", restorePlanLine(r))
+	}
+	if _, err := w.app.Confirm(w.change, restorePlanLine(r)+" Continue?", ""); err != nil {
+		return err
+	}
+	w.req.From, w.req.Cluster, w.req.Backup = r.From, r.Cluster, r.Backup // a newer backup may appear meanwhile
+	return w.follow(ctx, chronikapi.RestoreStart)
+}
+
+// carryOn follows, resumes or cancels the restore that runs.
+func (w *restoring) carryOn(ctx context.Context, r *chronikapi.RestoreBackupResponse) error {
+	if w.change.DryRun {
+		defer w.app.Hintf("dry run: nothing was changed")
+		return w.print(r)
+	}
+	action, question := chronikapi.RestoreResume, ""
+	switch {
+	case r.State == chronikapi.RestoreCancelling:
+		action = chronikapi.RestoreDescribe
+	case w.cancel:
+		action, question = chronikapi.RestoreCancel, "The restored topics are deleted; users, ACLs and quotas stay. Cancel the restore?"
+	case w.req.SkipMissing && !r.SkipMissing:
+		question = "Each log will begin after its last missing or damaged object, without the records before. Continue?"
+	case r.Failed == 0 && r.State != chronikapi.RestoreFailed:
+		action = chronikapi.RestoreDescribe
+	}
+	if question != "" {
+		if _, err := w.app.Confirm(w.change, question, ""); err != nil {
+			return err
+		}
+	}
+	w.req.From, w.req.Cluster, w.req.Backup = r.From, r.Cluster, r.Backup
+	return w.follow(ctx, action)
+}
+
+// follow sends an action, and then asks until the restore has ended or failed. It outlasts a change of the controller.
+func (w *restoring) follow(ctx context.Context, action string) error {
+	progress := w.app.NewProgress()
+	defer progress.Clear()
+	answered, shown := time.Now(), time.Now()
+	for {
+		r, err := w.ask(ctx, action)
+		switch {
+		case err == nil && r.State != chronikapi.RestoreRunning && r.State != chronikapi.RestoreCancelling:
+			progress.Clear()
+			return w.end(r)
+		case err == nil:
+			answered, action = time.Now(), chronikapi.RestoreDescribe
+			if w.app.ErrTTY {
+				progress.Set("%s", restoreProgressLine(r))
+			} else if time.Since(shown) >= restoreLineInterval {
+				w.app.Hintf("%s", restoreProgressLine(r))
+				shown = answered
+			}
+		case ctx.Err() != nil:
+		case cli.ExitCode(err) != cli.ExitUnreachable:
+			return err
+		case time.Since(answered) > 3*w.app.Timeout:
+			return &cli.Error{Code: cli.ExitUnreachable, What: "cannot follow the restore", Err: err, Next: "chronikctl status\nchronikctl backup restore"}
+		}
+		if err := cli.Sleep(ctx, restoreAskInterval); err != nil {
+			progress.Clear()
+			w.app.Hintf("interrupted: the restore continues\n%s", cli.Lines("chronikctl backup restore   (follows it)\nchronikctl backup restore --cancel"))
+			return err
+		}
+	}
+}
+
+// end reports the state in which a restore has stopped.
+func (w *restoring) end(r *chronikapi.RestoreBackupResponse) error {
+	switch {
+	case r.State == chronikapi.RestoreFailed:
+		for _, line := range problemLines(r) {
+			w.app.Hintf("%s", line)
+		}
+		return w.fail(r, cli.Failf("the restore cannot end, and clients still wait: %s", failureSummary(r)).WithNext(
+			"chronikctl backup restore   (tries again)\nchronikctl backup restore --skip-missing   (goes on without what is missing)\n"+
+				"chronikctl backup restore --cancel   (empties the cluster again)"))
+	case r.State == chronikapi.RestoreNone && !w.cancel:
+		return w.fail(r, cli.Failf("the restore was cancelled"))
+	}
+	return w.print(r)
+}
+
+// fail returns err, after the document for formats that programs read.
+func (w *restoring) fail(r *chronikapi.RestoreBackupResponse, err error) error {
+	if !w.out.Human() {
+		if err := w.print(r); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func (w *restoring) print(r *chronikapi.RestoreBackupResponse) error {
+	return w.app.Print(&w.out, restoreView(r, w.warnings))
+}
