@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -30,7 +31,12 @@ type ObjectError struct {
 	Err  error
 }
 
-func (e *ObjectError) Error() string { return fmt.Sprintf("read %s: %v", e.Name, e.Err) }
+func (e *ObjectError) Error() string {
+	if text := e.Err.Error(); strings.Contains(text, e.Name) { // the store has named it
+		return text
+	}
+	return fmt.Sprintf("read %s: %v", e.Name, e.Err)
+}
 
 func (e *ObjectError) Unwrap() error { return e.Err }
 
