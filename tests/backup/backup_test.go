@@ -1,0 +1,172 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/testkit/teststore"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+func TestTakeKeepVerifyAndRepair(t *testing.T) {
+	t.Parallel()
+	r := startWithDir(t, 3, 0)
+	cl := r.client()
+	r.want(0, "topic create orders -p 3")
+	r.want(0, "topic create scratch -c backup.enable=false")
+	r.produce(cl, "orders", 0, 10)
+	r.produce(cl, "orders", 2, 5)
+	r.produce(cl, "scratch", 0, 5)
+	r.want(0, "group seek billing orders --to end --yes")
+	r.want(0, "backup now --reason rehearsal", "Backup 1 of", "is complete: 1 topic, 1 group", "1 topic with backup.enable=false")
+	if got, want := r.newest(), map[string]int64{"orders/0": 10, "orders/2": 5, "billing orders/0": 10, "billing orders/2": 5}; !maps.Equal(got, want) {
+		t.Fatalf("the backup has %v, want %v", got, want)
+	}
+	r.want(0, "metadata history backup/1", "rehearsal")
+
+	for _, step := range []struct {
+		flags string
+		until func(int64) bool
+	}{
+		{"", func(ms int64) bool { return ms == catalog.Forever }},
+		{"--for 2d", func(ms int64) bool { return time.Until(time.UnixMilli(ms)).Round(time.Hour) == 48*time.Hour }},
+		{"--release", func(ms int64) bool { return ms == 0 }},
+	} {
+		r.want(0, "backup keep 1 "+step.flags, "Backup 1 of")
+		if _, entries := r.listed(); !step.until(entries[0].KeptUntilMs) {
+			t.Errorf("after keep %s, the store shows %d", step.flags, entries[0].KeptUntilMs)
+		}
+	}
+	r.want(cli.ExitFailed, "backup keep 7", "There is no backup 7")
+	r.want(0, "backup list", "complete")
+	r.want(0, "backup list -o csv --from "+r.store.String(), "complete")
+	r.want(0, "backup verify --read-all --from "+r.store.String(), "Intact")
+
+	flipped := r.files("topics/*/0/*.chunk")[0]
+	data, err := os.ReadFile(flipped)
+	r.must(err)
+	data[70] ^= 1
+	r.must(os.WriteFile(flipped, data, 0o600))
+	r.want(0, "backup verify", "Intact")
+	r.must(os.Remove(r.files("topics/*/2/*.chunk")[0]))
+	r.want(cli.ExitNo, "backup verify --read-all", "Damaged: 2 objects", "orders/0, offsets 0 to 9: object is damaged", "orders/2, offsets 0 to 4: missing",
+		"the next backup uploads the partition again")
+	r.want(0, "backup now", "Backup 2 of")
+	r.want(0, "backup verify --read-all", "Intact")
+	r.want(cli.ExitNo, "backup verify 1 -o json", "later backups do not need it")
+
+	r.must(os.Remove(r.files("*owner")[0]))
+	r.want(cli.ExitFailed, "backup now", "owner is missing", "chronikctl store claim")
+	r.want(0, "backup list", "the last attempt has failed")
+}
+
+func TestScheduleAndExpiry(t *testing.T) {
+	t.Parallel()
+	r := startWithDir(t, 1, time.Second, "CHRONIK_STORE_BACKUP_RETENTION=1s")
+	r.await("backup list", "backups begin with the first topic")
+	r.want(0, "topic create orders")
+	var kept int
+	r.until(func() bool {
+		out, _ := r.try("backup keep --for 1h -o name")
+		_, err := fmt.Sscanf(out, "backup/%d", &kept)
+		return err == nil
+	}, func() string { return "no backup was taken" })
+	r.until(func() bool { _, all := r.listed(); return len(all) >= kept+2 }, func() string { return "no further backups were taken" })
+	r.await(fmt.Sprint("backup list ", kept+1), "it may have expired")
+	r.want(0, fmt.Sprint("backup list ", kept), "is complete")
+}
+
+// The producer's transaction keeps the first attempt in step 3 until its controller is gone.
+func TestBackupWaitsForTransactionsAndOutlastsItsController(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it kills nodes")
+	}
+	t.Parallel()
+	r := startWithDir(t, 3, 0, "CHRONIK_TEST_STORE_SPEEDUP=5") // step 3 may take 2 minutes
+	r.want(0, "topic create orders -r 3")
+	txn := r.client(kgo.TransactionalID("t"), kgo.TransactionTimeout(time.Minute))
+	r.must(txn.BeginTransaction())
+	r.produce(txn, "orders", 0, 1)
+	r.produce(r.client(), "orders", 0, 3)
+	result := make(chan string, 1)
+	go func() {
+		out, _ := r.try("backup now")
+		result <- out
+	}()
+	r.await("backup list", "orders/0: the transaction of producer")
+	admin := kadm.NewClient(r.client())
+	for _, s := range r.Nodes { // one of them is the controller
+		s.Kill()
+		s.Restart()
+		r.until(func() bool {
+			m, err := admin.Metadata(r.ctx, "orders")
+			return err == nil && len(m.Topics["orders"].Partitions[0].ISR) == 3
+		}, func() string { return "the node has not caught up" })
+	}
+	r.must(txn.EndTransaction(r.ctx, kgo.TryCommit))
+	if out := <-result; !strings.Contains(out, "is complete") {
+		t.Fatal(out)
+	}
+	if end := r.newest()["orders/0"]; end < 4 {
+		t.Errorf("the backup ends at %d", end)
+	}
+}
+
+func TestPartitionWithoutLeaderMakesBackupIncomplete(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits 5 s for a leader")
+	}
+	t.Parallel()
+	r := startWithDir(t, 3, 0)
+	cl := r.client()
+	r.want(0, "topic create single -r 1")
+	r.produce(cl, "single", 0, 3)
+	r.want(0, "backup now")
+	r.produce(cl, "single", 0, 3)
+	topics, err := kadm.NewClient(cl).ListTopics(r.ctx, "single")
+	r.must(err)
+	r.Nodes[topics["single"].Partitions[0].Leader-1].Kill()
+	r.want(cli.ExitPartial, "backup now", "is incomplete", "single/0: it has no leader")
+	if got := r.newest()["single/0"]; got != 3 {
+		t.Errorf("the partition has contributed the end %d", got)
+	}
+	r.want(0, "backup list", "the newest backup is incomplete")
+	r.want(0, "backup list 2", "single/0: it has no leader")
+}
+
+func TestMessagesWithoutAStore(t *testing.T) {
+	t.Parallel()
+	r := start(t, 1, nil, nil)
+	for _, line := range []string{"backup now", "backup list", "backup keep", "backup verify"} {
+		r.want(cli.ExitFailed, line, "The cluster has no store")
+	}
+	r.want(cli.ExitFailed, "backup list --from /nowhere", "no [store] section")
+	for _, line := range []string{"backup list x", "backup keep --release", "backup keep --for soon", "backup verify --cluster c", "backup verify 0"} {
+		r.want(cli.ExitUsage, line)
+	}
+}
+
+func TestWrongCredentials(t *testing.T) {
+	t.Parallel()
+	server := teststore.Serve(t, objstore.NewMem())
+	r := start(t, 1, nil, append(server.Env(""), teststore.Intervals(0, time.Hour, 50)...))
+	r.want(0, "topic create orders")
+	r.want(0, "backup now")
+	server.Intercept(func(w http.ResponseWriter, _ *http.Request, _ http.HandlerFunc) {
+		teststore.Refuse(w, http.StatusForbidden, "InvalidAccessKeyId", "unknown key")
+	})
+	r.want(cli.ExitFailed, "backup now", "denied")
+	r.want(cli.ExitFailed, "backup verify", "denied")
+	r.want(cli.ExitPartial, "backup list", "unreadable", "denied")
+	r.want(0, "backup keep", "other clusters do not see the change yet")
+}
