@@ -96,7 +96,7 @@ func TestExamples(t *testing.T) {
 	if len(all) < 60 {
 		t.Fatalf("found only %d examples", len(all))
 	}
-	all = slices.DeleteFunc(all, ofMirror)
+	all = slices.DeleteFunc(slices.DeleteFunc(all, ofMirror), ofBackup)
 	slices.SortStableFunc(all, func(a, b example) int { return place(a) - place(b) })
 	r := newRig(t)
 	r.runAll(all, func(e example) bool { return !directories.MatchString(e.line) && place(e) < 0 })

@@ -65,6 +65,14 @@ var commandRows = []commandRow{
 	{want: "DDCC", args: "mirror failover --all --yes", whole: `has no mirror`, code: cli.ExitFailed},
 	{want: "DDCC", args: "mirror delete kafka1 --yes", whole: `does not exist`, code: cli.ExitFailed},
 
+	// Backups, for which the cluster has no store.
+	{want: "DDCC", args: "backup now", whole: `has no store`, code: cli.ExitFailed},
+	{want: "DDCC", args: "backup list", whole: `has no store`, code: cli.ExitFailed},
+	{want: "DDCC", args: "backup keep", whole: `has no store`, code: cli.ExitFailed},
+	{want: "DDCC", args: "backup verify", whole: `has no store`, code: cli.ExitFailed},
+	{want: "DDDC", args: "backup list --from /backups", whole: `no \[store\] section`, code: cli.ExitFailed},
+	{want: "DDDC", args: "backup verify --from /backups", whole: `no \[store\] section`, code: cli.ExitFailed},
+
 	// The metadata log.
 	{want: "DDCC", args: "metadata tail -n 20", whole: `hr-pay`},
 	{want: "DDCC", args: "metadata dump", whole: `hr-pay`},
