@@ -77,24 +77,12 @@ func (c *Client) Commit(ctx context.Context, changes []metadata.HeadChange) []er
 	return results
 }
 
-// prepare does what a change of the tiered flag needs first. thaw is set if tiering begins.
+// prepare is Prepare for this node's replica.
 func (c *Client) prepare(ctx context.Context, change *metadata.HeadChange) (thaw func(), err error) {
-	r := c.node.replicas.Get(change.TopicID, change.Partition)
-	if r == nil || change.StartOnly || change.Tiered == r.Tiered() {
-		return nil, nil
+	if r := c.node.replicas.Get(change.TopicID, change.Partition); r != nil {
+		return Prepare(ctx, r, change)
 	}
-	if !change.Tiered {
-		if err := r.SpreadLogStart(ctx, change.LeaderEpoch); err != nil {
-			return nil, fmt.Errorf("end tiering: %w", err)
-		}
-		return nil, nil
-	}
-	start, thaw, err := r.FreezeStart(change.LeaderEpoch)
-	if err != nil {
-		return nil, fmt.Errorf("begin tiering: %w", err)
-	}
-	change.LogStart = max(change.LogStart, start)
-	return thaw, nil
+	return nil, nil
 }
 
 // proposeFrozen is Propose that continues after ctx has ended, because only the outcomes can end the freezes.

@@ -38,6 +38,32 @@ func Outcome(c *metadata.HeadChange, h *metadata.Head, epoch int32) (known bool,
 	return false, nil
 }
 
+// Replica is what Prepare needs of replica.Replica.
+type Replica interface {
+	Tiered() bool
+	FreezeStart(epoch int32) (start int64, thaw func(), err error)
+	SpreadLogStart(ctx context.Context, epoch int32) error
+}
+
+// Prepare does what a change of the tiered flag needs before Propose (S8). thaw is set if tiering begins; call it once the outcome is known.
+func Prepare(ctx context.Context, r Replica, change *metadata.HeadChange) (thaw func(), err error) {
+	if change.StartOnly || change.Tiered == r.Tiered() {
+		return nil, nil
+	}
+	if !change.Tiered {
+		if err := r.SpreadLogStart(ctx, change.LeaderEpoch); err != nil {
+			return nil, fmt.Errorf("end tiering: %w", err)
+		}
+		return nil, nil
+	}
+	start, thaw, err := r.FreezeStart(change.LeaderEpoch)
+	if err != nil {
+		return nil, fmt.Errorf("begin tiering: %w", err)
+	}
+	change.LogStart = max(change.LogStart, start)
+	return thaw, nil
+}
+
 // Propose commits changes, in one event per metadata.MaxHeadChanges, and returns the outcome of each: nil, one of the ErrHead errors of
 // package metadata, or ErrUnknown if ctx ends first.
 func Propose(ctx context.Context, cl Cluster, changes []metadata.HeadChange) []error {
