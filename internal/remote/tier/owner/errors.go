@@ -12,6 +12,8 @@ var (
 	ErrForgotten = errors.New("the object owner names an entry that the metadata log no longer keeps")
 	// ErrForeign is returned if another copy of the cluster has written the object.
 	ErrForeign = errors.New("another copy of this cluster owns the store")
+	// ErrEarlier is returned if the cluster has claimed another store at this URL since, such as an empty mount point. The heads describe that one.
+	ErrEarlier = errors.New("the object owner is older than the cluster's last claim")
 	// ErrMissing is returned if the object does not exist.
 	ErrMissing = errors.New("the object owner is missing: the directory is not mounted, or the store was emptied")
 	// ErrDamaged is returned if the object cannot be decoded.
@@ -26,7 +28,7 @@ var (
 
 // NeedsClaim reports whether err is one that a claim ends.
 func NeedsClaim(err error) bool {
-	for _, e := range []error{ErrForgotten, ErrForeign, ErrMissing, ErrDamaged, ErrOtherURL, ErrClaiming} {
+	for _, e := range []error{ErrForgotten, ErrForeign, ErrEarlier, ErrMissing, ErrDamaged, ErrOtherURL, ErrClaiming} {
 		if errors.Is(err, e) {
 			return true
 		}

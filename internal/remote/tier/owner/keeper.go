@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
 // Options configure a Keeper.
@@ -16,8 +18,6 @@ type Options struct {
 	Probe func(ctx context.Context) error
 	// Record commits that the object was created at this URL.
 	Record func(ctx context.Context, url string) error
-	// Ready reports whether the cluster's metadata.version allows a store.
-	Ready func() bool
 	// Spacing is the least time between two writes that Wake causes [200 ms]. Every is the time between the controller's checks [5 min].
 	Spacing, Every time.Duration
 	Logger         *slog.Logger
@@ -130,7 +130,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		case <-k.wake:
 		case <-due:
 		}
-		if due = nil; !k.leads.Load() || !k.o.Ready() {
+		if due = nil; !k.leads.Load() || k.o.Prefix.Log.Image().Cluster().MetadataVersion < metadata.StoreVersion {
 			continue
 		}
 		if k.keep(ctx) == nil {
@@ -143,9 +143,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 }
 
 func (k *Keeper) keep(ctx context.Context) error {
-	offset, url := k.o.Prefix.Log.Applied()
+	created := k.o.Prefix.Log.Image().Store() != nil
 	if !k.probed {
-		if url != "" { // the probe must not write to an empty mount point, or for an old copy
+		if created { // the probe must not write to an empty mount point, or for an old copy
 			if _, err := k.Check(ctx); err != nil {
 				return err
 			}
@@ -155,13 +155,12 @@ func (k *Keeper) keep(ctx context.Context) error {
 		}
 		k.probed = true
 	}
-	if url == "" {
+	if !created {
 		if err := k.create(ctx); err != nil {
 			return k.note(ctx, -1, err)
 		}
-		offset, _ = k.o.Prefix.Log.Applied()
 	}
-	_, err := k.Advance(ctx, offset)
+	_, err := k.Advance(ctx, k.o.Prefix.Log.Image().Offset())
 	return err
 }
 

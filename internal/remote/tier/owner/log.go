@@ -20,14 +20,8 @@ type NodeLog struct {
 // askWait bounds a call of Ask, and the wait for a majority in Confirm.
 const askWait = 5 * time.Second
 
-// Applied implements Log.
-func (l NodeLog) Applied() (offset int64, url string) {
-	im := l.Meta.Image()
-	if s := im.Store(); s != nil {
-		url = s.URL
-	}
-	return im.Offset(), url
-}
+// Image implements Log.
+func (l NodeLog) Image() *metadata.Image { return l.Meta.Image() }
 
 // Hash implements Log. A node that began with an image, or has recycled its history, asks the others: committed entries are the same on all.
 func (l NodeLog) Hash(ctx context.Context, offset int64) (Hash, error) {

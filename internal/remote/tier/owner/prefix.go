@@ -7,14 +7,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
 // Log is the metadata log on one node.
 type Log interface {
-	// Applied returns the offset of the last entry that is committed and applied here, and the store's URL as of that entry: "" for none.
-	Applied() (offset int64, url string)
+	// Image returns the image of all entries that are committed and applied here.
+	Image() *metadata.Image
 	// Hash returns the hash of an applied entry, or ErrForgotten.
 	Hash(ctx context.Context, offset int64) (Hash, error)
 	// Confirm returns nil if this node is the controller, and has applied all that was committed before the call.
@@ -61,6 +62,15 @@ func (p Prefix) Advance(ctx context.Context, offset int64) (reached int64, err e
 			return -1, err
 		}
 	}
+}
+
+// Inspect is Check whatever URL the metadata has.
+func (p Prefix) Inspect(ctx context.Context) error {
+	h, err := p.read(ctx)
+	if err != nil {
+		return err
+	}
+	return p.judge(ctx, h.Mark)
 }
 
 // Create writes the first object, or accepts the one that an interrupted call has written. The controller then records the URL in the
@@ -112,6 +122,15 @@ func (p Prefix) Seize(ctx context.Context) (Held, error) {
 	}
 }
 
+// Holds fails unless the object is still the one that Seize has written.
+func (p Prefix) Holds(ctx context.Context, seized Held) error {
+	h, err := p.read(ctx)
+	if err == nil && h.Mark != seized.Mark {
+		return foreign(h.Mark)
+	}
+	return err
+}
+
 // Settle is the last step of a claim. It fails if another claim has begun since Seize.
 func (p Prefix) Settle(ctx context.Context, seized Held) error {
 	_, err := p.replace(ctx, seized, false)
@@ -122,12 +141,11 @@ func (p Prefix) Settle(ctx context.Context, seized Held) error {
 }
 
 func (p Prefix) owned(ctx context.Context) (Held, error) {
-	switch _, url := p.Log.Applied(); url {
-	case "":
+	switch s := p.Log.Image().Store(); {
+	case s == nil:
 		return Held{}, ErrNotCreated
-	case p.Store.String():
-	default:
-		return Held{}, fmt.Errorf("%w: this node has %q, the cluster %q", ErrOtherURL, p.Store, url)
+	case s.URL != p.Store.String():
+		return Held{}, fmt.Errorf("%w: this node has %q, the cluster %q", ErrOtherURL, p.Store, s.URL)
 	}
 	h, err := p.read(ctx)
 	if err != nil {
@@ -156,13 +174,16 @@ func (p Prefix) judge(ctx context.Context, m Mark) error {
 	if m.Claiming {
 		return ErrClaiming
 	}
-	if applied, _ := p.Log.Applied(); applied < m.Offset {
+	if applied := p.Log.Image().Offset(); applied < m.Offset {
 		if p.Log.Confirm(ctx) != nil {
 			return fmt.Errorf("%w: %d, not %d", ErrBehind, m.Offset, applied)
 		}
-		if applied, _ = p.Log.Applied(); applied < m.Offset {
+		if p.Log.Image().Offset() < m.Offset {
 			return foreign(m)
 		}
+	}
+	if s := p.Log.Image().Store(); s != nil && m.Offset < s.ClaimedOffset {
+		return ErrEarlier
 	}
 	hash, err := p.Log.Hash(ctx, m.Offset)
 	if err == nil && hash != m.Hash {
@@ -177,7 +198,7 @@ func foreign(m Mark) error {
 
 // replace makes the object name the last applied entry, if it is still old.
 func (p Prefix) replace(ctx context.Context, old Held, claiming bool) (Held, error) {
-	offset, _ := p.Log.Applied()
+	offset := p.Log.Image().Offset()
 	hash, err := p.Log.Hash(ctx, offset)
 	if err != nil {
 		return Held{}, err

@@ -1,0 +1,151 @@
+package sweep
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// Lease is the time for which a check of the owner allows deleting, and Grace the time in which every upload to a deleted topic has ended.
+const (
+	Lease = 15 * time.Second
+	Grace = time.Hour
+)
+
+const (
+	firstRetry = time.Minute
+	lastRetry  = time.Hour
+	// longestSleep makes the runner notice a step of the clock.
+	longestSleep = 10 * time.Minute
+)
+
+// Stats describes the sweeps of this process. The metadata has the last one of the cluster that was completed.
+type Stats struct {
+	Running bool
+	// Sweeps and Failures count attempts. Objects and Bytes count what they have deleted.
+	Sweeps, Failures, Objects, Bytes int64
+	// Last is the result of the last attempt, Ended its end, and Err why it failed.
+	Last  Result
+	Ended time.Time
+	Err   error
+}
+
+// Runner sweeps while its node is the controller.
+type Runner struct {
+	sweeper  *Sweeper
+	interval time.Duration
+	logger   *slog.Logger
+	wake     chan struct{} // bound 1: a signal
+
+	mu    sync.Mutex // guards the fields below
+	leads bool
+	stop  context.CancelFunc // ends the running sweep
+	stats Stats
+}
+
+// NewRunner returns a Runner. Call Run.
+func NewRunner(s *Sweeper, interval time.Duration, logger *slog.Logger) *Runner {
+	return &Runner{sweeper: s, interval: interval, logger: logger, wake: make(chan struct{}, 1), stop: func() {}}
+}
+
+// Due returns when the next sweep is due. The interval counts from the last sweep in the metadata, so restarts neither skip nor repeat one. A
+// claim begins a whole interval. Times far in the future come from a wrong clock, and do not count.
+func Due(im *metadata.Image, interval time.Duration, now time.Time) time.Time {
+	var last int64
+	for _, ms := range []int64{im.Store().CreatedMs, im.Store().ClaimedMs, im.LastSweep().TimestampMs} {
+		if ms <= now.Add(max(interval, time.Hour)).UnixMilli() {
+			last = max(last, ms)
+		}
+	}
+	return time.UnixMilli(last).Add(interval)
+}
+
+// Lead is a subscriber of the metadata log's role.
+func (r *Runner) Lead(leads bool, _ uint64) {
+	r.mu.Lock()
+	r.leads = leads
+	r.stop()
+	r.mu.Unlock()
+	r.signal()
+}
+
+// Apply is a subscriber of the metadata log.
+func (r *Runner) Apply(old, cur *metadata.Image, _ *metadata.Delta) {
+	if old.Store() == nil && cur.Store() != nil {
+		r.signal()
+	}
+}
+
+func (r *Runner) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Stats returns the counts so far.
+func (r *Runner) Stats() Stats {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stats
+}
+
+// Run returns when ctx ends.
+func (r *Runner) Run(ctx context.Context) error {
+	var due <-chan time.Time
+	for retry := firstRetry; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.wake:
+		case <-due:
+		}
+		r.mu.Lock()
+		leads := r.leads
+		r.mu.Unlock()
+		im := r.sweeper.Cluster.Image()
+		if due = nil; !leads || im.Store() == nil {
+			continue
+		}
+		if wait := time.Until(Due(im, r.interval, time.Now())); wait > 0 {
+			due = time.After(min(wait, longestSleep))
+		} else if r.sweep(ctx) == nil {
+			due, retry = time.After(0), firstRetry
+		} else {
+			due, retry = time.After(min(retry, r.interval)), min(2*retry, lastRetry)
+		}
+	}
+}
+
+func (r *Runner) sweep(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r.mu.Lock()
+	r.stop, r.stats.Running = cancel, true
+	r.mu.Unlock()
+
+	result, err := r.sweeper.Sweep(ctx)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := &r.stats
+	s.Running, s.Objects, s.Bytes = false, s.Objects+result.Objects, s.Bytes+result.Bytes
+	if err != nil && (ctx.Err() != nil || errors.Is(err, ErrNotNow)) {
+		return err
+	}
+	s.Sweeps, s.Last, s.Ended, s.Err = s.Sweeps+1, result, time.Now(), err
+	if err != nil {
+		s.Failures++
+		r.logger.Warn("cannot sweep the store", "objects", result.Objects, "error", err)
+		return err
+	}
+	r.logger.Info("swept the store", "objects", result.Objects, "bytes", result.Bytes, "topics", result.Cleared)
+	if result.Skipped > 0 {
+		r.logger.Warn("the sweep has skipped topics or partitions", "count", result.Skipped, "reasons", result.Reasons)
+	}
+	return nil
+}
