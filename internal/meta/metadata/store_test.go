@@ -21,7 +21,8 @@ func storeSamples() []Event {
 	return []Event{&StoreCreated{"s3://b/p", 1}, &StoreSwept{Sweep{1, 2, 3, 4}, []uuid.UUID{idA}},
 		&HeadsCommitted{1, []HeadChange{head(1, 0, 5), kept, move(3), {TopicID: idB, Sequence: 1, EndEpoch: -1}}},
 		&BackupCommitted{Backup{Number: 1, TimestampMs: 2, Complete: true, KeptUntilMs: 3, Random: math.MaxUint64, StoredAs: 4}},
-		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}}}
+		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}},
+		&StoreClaimed{"/store", 1}, &BackupsClaimed{[]Backup{{Number: 1}}, 2}, &HeadsClaimed{[]PartitionHead{{idA, 1, Head{Sequence: 2}}}}}
 }
 
 // stored is fixture with a store.
@@ -265,6 +266,11 @@ func (s *source) stores(im *Image) Event {
 	}
 	if t == nil || im.Store() == nil {
 		return &StoreCreated{"/store", 1}
+	}
+	if s.pick(4) == 0 {
+		n := int32(s.pick(len(t.Partitions) + 1))
+		return []Event{&StoreClaimed{"/other", 2}, &BackupsClaimed{[]Backup{{Number: 2}}, 3},
+			&HeadsClaimed{[]PartitionHead{{t.ID, n, Head{Sequence: im.Head(t.ID, n).NextSequence() + 9}}}}}[s.pick(3)]
 	}
 	var changes []HeadChange
 	for n, p := range t.Partitions {

@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/heads"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
+	"github.com/chronik-io/chronik/internal/remote/tier/sweep"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
 )
 
@@ -25,6 +26,8 @@ type remote struct {
 	logs  *claim.Peers
 
 	restores restores
+	sweeps   *sweep.Runner // nil without [store]
+	claims   *claim.Runner // nil without [store]
 }
 
 // buildRemote creates the parts. It runs on every node, also without [store], when the broker exists and the metadata is not yet applied.
@@ -33,6 +36,7 @@ func (n *Node) buildRemote() {
 	n.buildOwner()
 	n.buildUploads()
 	n.buildBackups()
+	n.buildSweeps()
 	n.buildReads()
 	n.buildRestores()
 }
@@ -43,4 +47,5 @@ func (n *Node) startRemote() {
 	n.startUploads()
 	n.startRestores()
 	n.startBackups()
+	n.startSweeps()
 }

@@ -64,6 +64,12 @@ func describeStore(event metadata.Event) string {
 	switch ev := event.(type) {
 	case *metadata.StoreCreated:
 		return "store " + ev.URL + " is in use"
+	case *metadata.StoreClaimed:
+		return "claim of store " + ev.URL + " begun"
+	case *metadata.BackupsClaimed:
+		return "claim found " + cli.Plural(len(ev.Backups), "backup")
+	case *metadata.HeadsClaimed:
+		return "claim recorded what the store has of " + cli.Plural(len(ev.Heads), "partition")
 	case *metadata.StoreSwept:
 		return fmt.Sprintf("store swept: %s deleted, %s", cli.Plural(int(ev.Sweep.Objects), "object"), cli.Bytes(ev.Sweep.Bytes))
 	case *metadata.HeadsCommitted:

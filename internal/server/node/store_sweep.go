@@ -1,0 +1,87 @@
+package node
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/backup"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/tier/claim"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+	"github.com/chronik-io/chronik/internal/remote/tier/sweep"
+)
+
+// storeWorkers is how many partitions a sweep or a claim works on at once, and how many deletes a sweep sends for each.
+const storeWorkers = 4
+
+// buildSweeps creates what sweeps (S9) and claims (S6) the store while this node is the controller. It needs the owner and the backups.
+func (n *Node) buildSweeps() {
+	r := &n.remote
+	if r.objects == nil {
+		return
+	}
+	speedup := time.Duration(r.speedup)
+	lease, inventory := max(sweep.Lease/speedup, time.Second), catalog.Inventory{Store: r.objects, Cluster: n.id.ClusterID}
+	r.sweeps = sweep.NewRunner(&sweep.Sweeper{Store: r.objects, ClusterID: n.id.ClusterID, Owner: r.owner, Catalog: inventory,
+		Cluster: sweptCluster{n.controller, r.backups, r.owner.Prefix().Log}, NowMs: wallClockMs, Parallel: inParallel,
+		GraceMs: (sweep.Grace / speedup / speedup).Milliseconds(),
+		Lease: func(ctx context.Context) (context.Context, context.CancelFunc) {
+			return context.WithTimeout(ctx, lease)
+		}},
+		n.c.Store.SweepInterval, n.logger)
+	n.meta.Subscribe(r.sweeps.Apply)
+	n.meta.SubscribeRole(r.sweeps.Lead)
+
+	drain := func(ctx context.Context) error { // the second lease is for a request that was sent at the end of the first
+		select {
+		case <-time.After(2 * lease):
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	r.claims = claim.NewRunner(claim.Options{Exclusively: r.backups.Exclusively, Claimed: r.owner.Wake, Logger: n.logger,
+		Claimer: claim.Claimer{Prefix: r.owner.Prefix(), Controller: n.controller, Catalog: inventory, Logs: r.logs, Probe: n.probeStore,
+			Drain: drain, Parallel: inParallel, Random: rand.Uint64}})
+}
+
+func (n *Node) startSweeps() {
+	if n.remote.objects != nil {
+		n.run("sweeps", n.remote.sweeps.Run)
+		n.run("claims", n.remote.claims.Run)
+	}
+}
+
+// sweptCluster implements sweep.Cluster.
+type sweptCluster struct {
+	*controller.Controller
+	backups *backup.Director
+	log     owner.Log
+}
+
+// Still confirms the leadership after it has the image. Otherwise that could be of a moment in a backup of another controller.
+func (c sweptCluster) Still(ctx context.Context) (im *metadata.Image, err error) {
+	err = c.backups.Exclusively(ctx, func() error {
+		if err := c.log.Confirm(ctx); err != nil { // the commit of an abandoned backup may be on its way
+			return err
+		}
+		im = c.Image()
+		return c.log.Confirm(ctx)
+	})
+	return im, err
+}
+
+// inParallel calls do for 0 to n-1, and begins no call after an error.
+func inParallel(n int, do func(int) error) error {
+	g, failed := errgroup.WithContext(context.Background())
+	g.SetLimit(storeWorkers)
+	for i := 0; i < n && failed.Err() == nil; i++ {
+		g.Go(func() error { return do(i) })
+	}
+	return g.Wait()
+}
