@@ -68,6 +68,9 @@ func (c *Controller) RecordSweep(ctx context.Context, sweep metadata.Sweep, clea
 		if im.Store() == nil {
 			return nil, errNoStore
 		}
+		if im.Restore() != nil {
+			return nil, errRestoring
+		}
 		ev := &metadata.StoreSwept{Sweep: sweep}
 		for _, id := range cleared {
 			if t := im.Tombstone(id); t != nil && t.Stored && len(ev.Cleared) < metadata.MaxSweptTopics {
@@ -79,7 +82,10 @@ func (c *Controller) RecordSweep(ctx context.Context, sweep metadata.Sweep, clea
 	return err
 }
 
-var errNoStore = refuse(ErrInvalidRequest, "The cluster has no store. Set store.url on every node.")
+var (
+	errNoStore   = refuse(ErrInvalidRequest, "The cluster has no store. Set store.url on every node.")
+	errRestoring = refuse(ErrInvalidRequest, "Backups and sweeps wait until the restore has ended.")
+)
 
 // CommitBackup commits a backup (S16), and succeeds if it is already committed. check, which may be nil, can refuse it for the working image.
 func (c *Controller) CommitBackup(ctx context.Context, b metadata.Backup, check func(im *metadata.Image) error) error {
@@ -87,6 +93,9 @@ func (c *Controller) CommitBackup(ctx context.Context, b metadata.Backup, check 
 		events, err := metadata.DecideBackup(im, b, c.nowMs())
 		if err != nil {
 			return nil, refuse(ErrInvalidRequest, "Cannot commit backup %d: %s.", b.Number, err)
+		}
+		if len(events) > 0 && im.Restore() != nil {
+			return nil, errRestoring
 		}
 		if len(events) > 0 && check != nil {
 			return events, check(im)

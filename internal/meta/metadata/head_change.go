@@ -16,7 +16,7 @@ var (
 	ErrHeadEpoch = errors.New("stale leader epoch")
 	// ErrHeadSequence means that the sequence number is not the next one.
 	ErrHeadSequence = errors.New("stale sequence number")
-	// ErrHeadPolicy means that the topic's settings or the lack of a store do not allow the change now.
+	// ErrHeadPolicy means that the topic's settings, a restore or the lack of a store do not allow the change now.
 	ErrHeadPolicy = errors.New("head not allowed")
 	// ErrHeadInvalid means that the change contradicts itself or the head.
 	ErrHeadInvalid = errors.New("invalid head")
@@ -121,6 +121,8 @@ func (x *headDraft) add(c *HeadChange) (changed bool, err error) {
 		return false, fmt.Errorf("%w: node %d leads in epoch %d, not node %d in epoch %d", ErrHeadEpoch, p.Leader, p.LeaderEpoch, x.leader, c.LeaderEpoch)
 	case x.b.next.store == nil || t.Internal:
 		return false, fmt.Errorf("%w: the cluster has no store, or the topic is internal", ErrHeadPolicy)
+	case x.b.next.Restore() != nil: // its own events set the heads (S17)
+		return false, fmt.Errorf("%w: a restore is running", ErrHeadPolicy)
 	case old == nil:
 		old = &Head{EndEpoch: -1}
 	}

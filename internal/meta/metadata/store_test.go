@@ -142,6 +142,11 @@ func TestStaleHeadDoesNotFailTheOthers(t *testing.T) {
 	if _, errs := DecideHeads(fixture(t), 1, ev.Heads[:1]); !errors.Is(errs[0], ErrHeadPolicy) {
 		t.Errorf("without a store: %v", errs)
 	}
+	restoring := *im
+	restoring.cluster = &Cluster{Restore: &Restore{}}
+	if _, errs := DecideHeads(&restoring, 1, ev.Heads[:1]); !errors.Is(errs[0], ErrHeadPolicy) {
+		t.Errorf("during a restore: %v", errs)
+	}
 }
 
 // TestSizeOfHeads uses the numbers of a large old cluster, with a topic for each partition.

@@ -23,6 +23,7 @@ func init() {
 		errorMapping{controller.ErrUnknownTopicID, kerr.UnknownTopicID},
 		errorMapping{controller.ErrTopicDeletionDisabled, kerr.TopicDeletionDisabled},
 		errorMapping{controller.ErrMirrorExists, kerr.DuplicateResource},
+		errorMapping{controller.ErrUnknownBackup, kerr.ResourceNotFound},
 		errorMapping{controller.ErrUnknownMirror, kerr.ResourceNotFound},
 		errorMapping{controller.ErrMirrorState, kerr.InvalidRequest},
 		errorMapping{controller.ErrMirrorReadOnly, kerr.PolicyViolation},
@@ -69,6 +70,11 @@ func init() {
 		errorMapping{metadata.ErrUnknownEvent, kerr.UnknownServerError},
 		errorMapping{metadata.ErrMalformed, kerr.UnknownServerError},
 		errorMapping{metadata.ErrISRChangeRefused, kerr.IneligibleReplica},
+		errorMapping{metadata.ErrHeadUnknown, kerr.UnknownTopicOrPartition},
+		errorMapping{metadata.ErrHeadEpoch, kerr.NotLeaderForPartition},
+		errorMapping{metadata.ErrHeadSequence, kerr.KafkaStorageError},
+		errorMapping{metadata.ErrHeadPolicy, kerr.KafkaStorageError},
+		errorMapping{metadata.ErrHeadInvalid, kerr.UnknownServerError},
 		errorMapping{metadata.ErrSnapshot, kerr.UnknownServerError},
 
 		// NOT_CONTROLLER: nothing was done, and the client retries.
