@@ -2,9 +2,6 @@ package chronikapi
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ClaimStore is the key of the request.
-const ClaimStore int16 = 20022
-
 // The states in a ClaimStoreResponse.
 const (
 	// ClaimRunning means that the client must ask again.

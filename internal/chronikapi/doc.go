@@ -24,5 +24,6 @@
 // partition_checksum.go, add_node.go, cordon_node.go, start_operation.go, describe_operations.go, cancel_operation.go,
 // describe_trash.go, restore_topic.go, purge_topics.go, rollback.go, change_security.go, elect_unclean.go, create_mirror.go,
 // describe_mirrors.go, mirror_status.go (its parts), change_mirror.go, cut_over_mirror.go, describe_backups.go, manage_backup.go,
-// restore_backup.go.
+// restore_backup.go,
+// claim_store.go.
 package chronikapi

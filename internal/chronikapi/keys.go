@@ -31,7 +31,8 @@ const (
 	DescribeBackups    int16 = 20019
 	ManageBackup       int16 = 20020
 	RestoreBackup      int16 = 20021
-	LastKey            int16 = RestoreBackup
+	ClaimStore         int16 = 20022
+	LastKey            int16 = ClaimStore
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -90,6 +91,8 @@ func RequestForKey(key int16) kmsg.Request {
 		return &ManageBackupRequest{}
 	case RestoreBackup:
 		return &RestoreBackupRequest{}
+	case ClaimStore:
+		return &ClaimStoreRequest{}
 	}
 	return nil
 }
@@ -141,6 +144,8 @@ func Name(key int16) string {
 		return "ManageBackup"
 	case RestoreBackup:
 		return "RestoreBackup"
+	case ClaimStore:
+		return "ClaimStore"
 	}
 	return kmsg.NameForKey(key)
 }

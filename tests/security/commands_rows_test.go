@@ -66,6 +66,7 @@ var commandRows = []commandRow{
 	{want: "DDCC", args: "mirror delete kafka1 --yes", whole: `does not exist`, code: cli.ExitFailed},
 
 	// Backups, for which the cluster has no store.
+	{want: "DDCC", args: "store claim --yes", whole: `no \[store\] section`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup now", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup list", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup keep", whole: `has no store`, code: cli.ExitFailed},

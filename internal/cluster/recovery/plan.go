@@ -38,6 +38,8 @@ type Plan struct {
 	Offline []string
 	// Lost are those of them that have no replica on any other disk.
 	Lost []string
+	// HasStore is set if the cluster has an object store, which it may have to claim (S6).
+	HasStore bool
 }
 
 // Read returns what Run would do to a directory, without changing it. keep are voters that have their disks and stay as observers. It returns
@@ -64,6 +66,7 @@ func Read(dir string, keep []int32) (*Plan, error) {
 	if log.Fault != nil {
 		p.FaultFrom = log.Fault.From
 	}
+	p.HasStore = log.Image.Store() != nil
 	p.Offline, p.Lost = affected(log.Image, ids(barred))
 	return p, nil
 }

@@ -104,6 +104,8 @@ func readOnly(req kmsg.Request) bool {
 		return r.ValidateOnly
 	case *chronikapi.ChangeMirrorRequest:
 		return r.ValidateOnly
+	case *chronikapi.ClaimStoreRequest:
+		return r.ValidateOnly
 	case *chronikapi.CutOverMirrorRequest:
 		return r.ValidateOnly
 	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest, *chronikapi.DescribeMirrorsRequest,

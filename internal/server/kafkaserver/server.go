@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
@@ -62,6 +63,8 @@ type Deps struct {
 	Restores Restores
 	// Backups answers the requests about backups; nil refuses them.
 	Backups Backups
+	// Claims plans and runs claims of the store; nil refuses them.
+	Claims *claim.Runner
 	// Client reaches the controller, which may be this node.
 	Client *controllerclient.Client
 	// Cluster reports the state of the other nodes; nil on a single node.

@@ -870,4 +870,10 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "Backup", kind: walkSkip, size: 8},
 		{name: "SkipMissing", kind: walkSkip, size: 1},
 	},
+	20022: { // ClaimStoreRequest
+		{name: "Attempt", kind: walkSkip, size: 16},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+		{name: "KeepLogs", kind: walkSkip, size: 1},
+		{name: "Losses", kind: walkSkip, size: 4},
+	},
 }

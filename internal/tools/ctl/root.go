@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/security"
 	"github.com/chronik-io/chronik/internal/tools/ctl/servertool"
 	"github.com/chronik-io/chronik/internal/tools/ctl/settings"
+	"github.com/chronik-io/chronik/internal/tools/ctl/store"
 	"github.com/chronik-io/chronik/internal/tools/ctl/topic"
 	"github.com/chronik-io/chronik/internal/tools/ctl/txn"
 )
@@ -39,5 +40,5 @@ func build(app *cli.App, root *cobra.Command) {
 		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
 		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
 		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app),
-		mirror.NewCommand(app), backup.NewCommand(app))
+		mirror.NewCommand(app), backup.NewCommand(app), store.NewCommand(app))
 }

@@ -138,6 +138,10 @@ func recoveryView(p *recovery.Plan, done bool) cli.View {
 			}
 			text += fmt.Sprintf("\n    chronikctl cluster replace-disk %d   (or: remove-node %d --force)", v.NodeID, v.NodeID)
 		}
+		if p.HasStore {
+			text += "\nUploads and backups stay stopped if the lost nodes have used the store since this node's last change. Check with:" +
+				"\n    chronikctl store claim --dry-run"
+		}
 		_, err := fmt.Fprintln(w, text)
 		return err
 	}}
