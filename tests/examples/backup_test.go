@@ -14,7 +14,9 @@ import (
 )
 
 // ofBackup reports whether an example needs a store with a backup.
-func ofBackup(e example) bool { return strings.HasPrefix(e.command, "chronikctl backup ") }
+func ofBackup(e example) bool {
+	return strings.HasPrefix(e.command, "chronikctl backup ") || e.command == "chronikctl store claim"
+}
 
 func TestBackupExamples(t *testing.T) {
 	if testing.Short() {
