@@ -135,7 +135,7 @@ func (d *Director) describe(ctx context.Context, req *chronikapi.RestoreBackupRe
 		resp.BytesDone, resp.Waiting = min(resp.BytesDone+leaders.Bytes, r.Bytes), cmp.Or(d.waiting, leaders.Waiting)
 		d.mu.Unlock()
 		if resp.Waiting == "" && progress.Leaderless > 0 {
-			resp.Waiting = fmt.Sprintf("%d partitions have no leader", progress.Leaderless)
+			resp.Waiting = fmt.Sprintf("partitions without a leader: %d", progress.Leaderless)
 		}
 	}
 	return resp

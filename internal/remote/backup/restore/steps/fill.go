@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
@@ -66,10 +67,13 @@ func (e *lostError) Error() string { return e.err.Error() }
 
 // asLost returns a lostError if err says that an object with offsets below end is missing or damaged, and otherwise err.
 func asLost(err error, name string, end int64) error {
-	if err != nil && object.Lost(err) {
-		return &lostError{end, fmt.Errorf("%s, which has offsets below %d, is lost: %w", name, end, err)}
+	if err == nil || !object.Lost(err) {
+		return err
 	}
-	return err
+	if !strings.Contains(err.Error(), name) { // it names the copy
+		err = fmt.Errorf("%s: %w", name, err)
+	}
+	return &lostError{end, fmt.Errorf("records below offset %d are lost: %w", end, err)}
 }
 
 // worse returns the error to act on. One that may pass comes first, because it may hide a later loss.
