@@ -273,7 +273,7 @@ func (s *source) stores(im *Image) Event {
 		return &StoreCreated{"/store", 1}
 	}
 	if s.pick(4) == 0 {
-		n := int32(s.pick(len(t.Partitions) + 1))
+		n := int32(s.pick(len(t.Partitions)))
 		return []Event{&StoreClaimed{"/other", 2}, &BackupsClaimed{[]Backup{{Number: 2}}, 3},
 			&HeadsClaimed{[]PartitionHead{{t.ID, n, Head{Sequence: im.Head(t.ID, n).NextSequence() + 9}}}}}[s.pick(3)]
 	}
