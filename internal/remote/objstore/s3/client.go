@@ -65,7 +65,7 @@ func NewClient(o Options) (*Client, error) {
 		return nil, fmt.Errorf("store.ca: %w", err)
 	}
 	c.api.Client, err = minio.New(endpoint.Host, &minio.Options{Creds: credentials.New(c.keys), Secure: endpoint.Scheme == "https", Region: o.Region,
-		Transport: guard{c.transport, cmp.Or(o.Stall, defaultStall)}, MaxRetries: 1})
+		Transport: guard{regional{c.transport, o.Region, c.keys}, cmp.Or(o.Stall, defaultStall)}, MaxRetries: 1})
 	if err != nil {
 		return nil, fmt.Errorf("store.endpoint: %w", err)
 	}

@@ -10,5 +10,5 @@
 // Concurrency: a Client and its stores are safe for concurrent use. Nothing runs while no call does, except one reload of the keys.
 //
 // Files: client.go (options, retries), store.go (writes), read.go, list.go, errors.go (causes and advice), transport.go (connections,
-// stalls), keys.go (current keys), keys_file.go (the file's format).
+// stalls), region.go (regions that the library does not know), keys.go (current keys), keys_file.go (the file's format).
 package s3
