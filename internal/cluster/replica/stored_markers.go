@@ -71,6 +71,10 @@ func (r *Replica) endSpanning(ctx context.Context) (done bool) {
 	}
 	h, appended := r.head.Load(), 0
 	spanning, err := r.set.store.readSpanning(ctx, r.id, h)
+	if err != nil && ctx.Err() == nil && !r.log.Config().Tiered { // the head that ends tiering waits for this, and must not need the store
+		r.set.log.Warn("tiering is turned off: giving up the markers of stored transactions", "partition", r.id.String(), "topic", r.Topic(), "error", err)
+		spanning, err = nil, nil
+	}
 	if err == nil {
 		appended, err = r.log.EndSpanning(ctx, epoch, StoredOf(h).End, spanning)
 		r.markLinks()

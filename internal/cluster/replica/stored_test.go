@@ -356,6 +356,25 @@ func TestSpanningMarkersSurviveFailovers(t *testing.T) {
 	})
 }
 
+func TestTurningTieringOffEndsTheWaitForMarkers(t *testing.T) {
+	withStore(t, nil, func(t *testing.T, s *stored) {
+		s.leaveBehind()
+		s.mustBegin(1, 5)
+		s.fill(1, 1)
+		s.abort(1, 5)
+		s.upload(1, 2, func(c *metadata.HeadChange) { c.Spanning = 1 })
+		s.stop(1)
+		s.stop(2)
+		s.start(3) // without a store
+		s.electUnclean(3)
+		s.start(2)
+		s.until("the failure is reported", func() bool { return s.state(3).Err != nil })
+		s.apply(&metadata.ConfigChanged{Resource: metadata.ResourceTopic, Name: "m", Set: map[string]string{"remote.storage.enable": "false"}})
+		s.until("the uploader may end tiering", func() bool { return s.state(3).Settled })
+		s.mustBegin(3, 6)
+	})
+}
+
 func TestDeleteRecordsOfATieredLog(t *testing.T) {
 	withStore(t, nil, func(t *testing.T, s *stored) {
 		s.fill(1, 9)

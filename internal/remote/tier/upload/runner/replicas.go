@@ -121,6 +121,9 @@ func Spanning(s objstore.Store, cluster string) replica.SpanningFunc {
 			return nil, nil
 		}
 		m, err := upload.ReadManifest(ctx, s, object.Folder{Cluster: cluster, Topic: id.Topic, Partition: id.Partition}, h)
+		if object.Lost(err) && h.LogStart >= h.End { // the records are given up, and the head that drops the manifest waits for this
+			return nil, nil
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -252,3 +252,39 @@ func TestAProposedHeadDoesNotWaitForItself(t *testing.T) {
 		f.after(2*time.Second, 2, 1)
 	})
 }
+
+func TestRecordsOfALostObjectStayOnDisk(t *testing.T) {
+	run(t, 1, map[string]string{"remote.storage.enable": "true"}, func(f *fixture) {
+		r := f.Replicas[0]
+		f.after(2*time.Second, 0, 1)
+		r.Produce(3)
+		f.backup()
+		if f.after(5*time.Second, 1, 2); r.Released.Load() != 3 {
+			f.Fatalf("released up to %d", r.Released.Load())
+		}
+		f.r.Again(r.Local.ID(), r.Head().Sequence)
+		if f.after(time.Second, 1, 2); r.Released.Load() != 0 {
+			f.Fatal("local retention may delete the only copy")
+		}
+		if f.after(6*time.Minute, 1, 3); r.Released.Load() != 3 {
+			f.Fatalf("released up to %d after the upload", r.Released.Load())
+		}
+	})
+}
+
+func TestTrimGivesUpTheTransactionsOfALostManifest(t *testing.T) {
+	store := objstore.NewFaulty(objstore.NewMem())
+	read := Spanning(store, uploadtest.Cluster)
+	h := metadata.Head{Sequence: 1, Manifest: metadata.ManifestRef{Sequence: 1, Size: 1}, LogStart: 8, End: 9, Tiered: true, Spanning: 1}
+	if _, err := read(t.Context(), partition.ID{}, &h); !errors.Is(err, objstore.ErrNotFound) {
+		t.Errorf("with a stored record left: %v", err)
+	}
+	h.LogStart = h.End
+	if list, err := read(t.Context(), partition.ID{}, &h); err != nil || len(list) > 0 {
+		t.Errorf("after the trim: %v, %v", list, err)
+	}
+	store.Always(objstore.Fault{Err: objstore.ErrInjected})
+	if _, err := read(t.Context(), partition.ID{}, &h); !errors.Is(err, objstore.ErrInjected) {
+		t.Errorf("during an outage: %v", err)
+	}
+}

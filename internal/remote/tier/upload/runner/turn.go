@@ -110,7 +110,7 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 	}
 	if e.releasing && out.State != upload.Proposed && !isNotLeader(out.err) {
 		offset, ok, err := e.p.Removable(ctx)
-		if ok && offset > 0 {
+		if ok { // 0 takes an earlier release back
 			err = e.leader.ReleaseLocal(offset)
 			ok = err == nil
 		}
@@ -130,6 +130,7 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 func (e *entry) receive(in inbox) error {
 	if in.again > 0 {
 		e.p.Again(in.again)
+		e.releasing = true // the disks may have the only copy
 	}
 	if in.backup != nil {
 		e.done = in.backup
