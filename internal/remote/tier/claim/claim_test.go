@@ -177,3 +177,17 @@ func TestBackupsOfBothCopiesSurvive(t *testing.T) {
 		}
 	}
 }
+
+// The other copy's sweep has sent the delete of a manifest that is still the head of the old disks, and would look intact.
+func TestClaimWaitsForDeletesInFlight(t *testing.T) {
+	d := found(newWorld(1), false)
+	d.store(2)
+	old, name := d.copy().elect(), folder.Name(idOf(d.head().Manifest), object.KindManifest)
+	d.store(2)
+	d.lateSweep = append(d.lateSweep, func() { must(0, d.Delete(ctx, name)) })
+	must(old.claimer().Claim(ctx, Choices{}))
+	deliver(&d.lateSweep)
+	if _, err := old.stored(); err != nil {
+		t.Error(err)
+	}
+}

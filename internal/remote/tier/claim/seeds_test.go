@@ -1,7 +1,6 @@
 package claim
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,7 +22,6 @@ type history struct {
 	freed map[int64]uint32
 	// shadow is the highest sequence number of a copy whose successor needed no claim; see the limits in README.md.
 	shadow int64
-	change func(*Claimer)
 	// checked describes the state that has passed the last check.
 	checked string
 }
@@ -76,7 +74,6 @@ func (h *history) step() error {
 // claim may be interrupted. Otherwise S11 must reset the log exactly if the claim says so.
 func (h *history) claim() error {
 	c, resets := h.claimer(), h.resets
-	h.change(c)
 	plan, err := c.Claim(ctx, Choices{Losses: math.MaxInt32})
 	if errors.Is(err, ErrOwned) || errors.Is(err, objstore.ErrInjected) {
 		return nil
@@ -119,8 +116,8 @@ func (h *history) check() error {
 	return nil
 }
 
-func runSeed(seed uint64, change func(*Claimer)) error {
-	h := &history{disks: found(newWorld(seed), true), freed: map[int64]uint32{}, change: change}
+func runSeed(seed uint64) error {
+	h := &history{disks: found(newWorld(seed), true), freed: map[int64]uint32{}}
 	h.copies, h.faults = []*disks{h.copy()}, 0.1
 	for step := range 120 {
 		if err := errors.Join(h.step(), h.check()); err != nil {
@@ -136,19 +133,8 @@ func TestClaimsOfOldCopiesLoseNothingThatWasStored(t *testing.T) {
 		seeds = 25
 	}
 	for seed := range seeds {
-		if err := runSeed(seed, func(*Claimer) {}); err != nil {
+		if err := runSeed(seed); err != nil {
 			t.Error(err)
 		}
 	}
-}
-
-// The other copy's sweep has sent a delete for a manifest that was never committed, which the claim then takes for intact.
-func TestSeedsFindAClaimThatDoesNotWaitForDeletes(t *testing.T) {
-	for seed := range uint64(20_000) {
-		if err := runSeed(seed, func(c *Claimer) { c.Drain = func(context.Context) error { return nil } }); err != nil {
-			t.Log(err)
-			return
-		}
-	}
-	t.Error("no seed has failed")
 }
