@@ -14,6 +14,7 @@ import (
 // backupChecks are part of checks.
 func backupChecks() map[kmsg.Key]check {
 	return map[kmsg.Key]check{
+		kmsg.Key(chronikapi.ClaimStore):      onCluster(metadata.OpAlter),
 		kmsg.Key(chronikapi.DescribeBackups): all(onCluster(metadata.OpDescribe), on(checkDescribeBackups)),
 		kmsg.Key(chronikapi.ManageBackup):    all(onCluster(metadata.OpAlter), on(checkManageBackup)),
 	}

@@ -106,7 +106,6 @@ func init() {
 		kmsg.Key(chronikapi.ElectUnclean):       onCluster(alter),
 		kmsg.Key(chronikapi.DescribeTrash):      on(checkDescribeTrash),
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
-		kmsg.Key(chronikapi.ClaimStore):         onCluster(metadata.OpAlter),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
 	}
 	maps.Copy(checks, shareGroupChecks())
