@@ -43,9 +43,13 @@ func Apply(dir string) (map[string]string, error) {
 }
 
 // ApplyOwn is Apply for the mutations that the calling test's package keeps for the package in dir: those in testdata/mutations/NAME, where NAME
-// is the last element of dir.
+// is the last element of dir. Where two packages have that name, it is the last two with a hyphen between them.
 func ApplyOwn(dir string) (map[string]string, error) {
-	return apply(dir, filepath.Join("testdata", "mutations", filepath.Base(dir)))
+	own := filepath.Join("testdata", "mutations", filepath.Base(filepath.Dir(dir))+"-"+filepath.Base(dir))
+	if _, err := os.Stat(own); err != nil {
+		own = filepath.Join("testdata", "mutations", filepath.Base(dir))
+	}
+	return apply(dir, own)
 }
 
 func apply(dir, patchDir string) (map[string]string, error) {
