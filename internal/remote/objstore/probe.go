@@ -6,12 +6,19 @@ import (
 	"fmt"
 )
 
-const maxProbeBytes = 1 << 10
+const (
+	maxProbeBytes = 1 << 10
+	// probeRounds is how often a store must fail the probe. A late request of an interrupted call can make a sound one fail it.
+	probeRounds = 3
+)
 
 // Probe returns ErrNoConditions if a store refuses or ignores the conditions of Replace, which S6 depends on. It writes and deletes the
 // object name, which nobody else may use meanwhile. An interrupted call leaves it behind, until the next call with that name.
 func Probe(ctx context.Context, s Store, name string) error {
 	err := probe(ctx, s, name)
+	for round := 1; round < probeRounds && errors.Is(err, ErrNoConditions); round++ {
+		err = probe(ctx, s, name)
+	}
 	if err != nil && !errors.Is(err, ErrNoConditions) {
 		return err
 	}
