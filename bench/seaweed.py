@@ -84,6 +84,7 @@ class Server(clusters.Cluster):
             if time.monotonic() > deadline:
                 sys.exit(f"SeaweedFS accepts no writes: {wrote.stderr.decode()}")
             time.sleep(0.2)
+        clusters.output(self.command(f"{name}/lock", "-X", "PUT", "-H", "If-None-Match: *", "--data", "x"))  # hangs for 20 s after the server's start
         yield name
         clusters.output(self.command(name, "-X", "DELETE"))
 

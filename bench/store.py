@@ -107,6 +107,8 @@ class Nodes(clusters.Chronik):
         super().wait(seconds)
         status = self.tools.ctl_command("cluster", "status")
         wait_for("the cluster is healthy", lambda: subprocess.run(status, capture_output=True, check=False).returncode == 0)
+        if self.store:
+            wait_for("the store is set up", lambda: self.logged("the cluster owns its store"))
 
     def restart(self, **store: str) -> None:
         """Restarts the nodes, so that they have no memory that earlier work has used."""
@@ -229,7 +231,7 @@ class Part:
         self.timed("upload", self.nodes, piece * RECORD_BYTES, self.nodes.backup)
         objects = self.server.objects(self.bucket)
         self.chunks = {name: size for name, size in objects.items() if name.endswith(".chunk")}
-        self.note("objects", len(objects))
+        self.note("objects", sum("/" in name for name in objects))
 
     def verify_and_sweep(self) -> None:
         self.nodes.restart()
@@ -253,11 +255,8 @@ class Part:
     def restored(self, key: str) -> Iterator[Nodes]:
         """Yields new nodes that have restored the newest backup."""
         with self.server.bucket(f"{self.bucket}-restored") as bucket, Nodes(self.a, self.server, bucket, second=True) as target:
-            restore = ["backup", "restore", "--from", f"s3://{self.bucket}", "--yes"]
-            plan = target.tools.ctl_command(*restore, "--dry-run")
-            wait_for("the new cluster can restore", lambda: subprocess.run(plan, capture_output=True, check=False).returncode == 0)
             target.note_idle()
-            self.timed(key, target, self.stored(), lambda: target.tools.ctl(*restore))
+            self.timed(key, target, self.stored(), lambda: target.tools.ctl("backup", "restore", "--from", f"s3://{self.bucket}", "--yes"))
             yield target
 
     def tiered_round(self, partitions: int) -> None:
