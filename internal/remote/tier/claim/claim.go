@@ -153,6 +153,9 @@ func (c *Claimer) adopt(ctx context.Context, p *plan, seized owner.Held) error {
 			if im.Store().ClaimedOffset != p.im.Store().ClaimedOffset {
 				return nil, fmt.Errorf("%w: another claim has begun", ErrRefused)
 			}
+			if err := sameTiering(p.im, im, some); err != nil {
+				return nil, err
+			}
 			return metadata.DecideClaim(im, heads)
 		})
 		if err != nil {
@@ -166,4 +169,15 @@ func (c *Claimer) adopt(ctx context.Context, p *plan, seized owner.Held) error {
 func (c *Claimer) commit(ctx context.Context, events ...metadata.Event) error {
 	_, err := c.Controller.ProposeStore(ctx, "claim the store", func(*metadata.Image) ([]metadata.Event, error) { return events, nil })
 	return err
+}
+
+// sameTiering refuses a plan if tiering has begun or ended since, which needs no store. The planned head would undo that, and bring back
+// the records that were deleted meanwhile (S8).
+func sameTiering(planned, now *metadata.Image, partitions []*partition) error {
+	for _, p := range partitions {
+		if f := p.folder; planned.Head(f.Topic, f.Partition).IsTiered() != now.Head(f.Topic, f.Partition).IsTiered() {
+			return fmt.Errorf("%w: tiering of topic %s has begun or ended during the claim; repeat it", ErrRefused, p.topic.Label())
+		}
+	}
+	return nil
 }

@@ -191,3 +191,27 @@ func TestClaimWaitsForDeletesInFlight(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The leader ends tiering between the plan and its commit. The planned head is tiered, and has a lower log start than the log.
+func TestAClaimDoesNotUndoTheEndOfTiering(t *testing.T) {
+	d := found(newWorld(1), true)
+	d.store(3)
+	must(0, d.Delete(ctx, owner.Name("c")))
+	c := d.claimer()
+	c.Parallel = func(n int, do func(int) error) error {
+		err := inOrder(n, do)
+		if h := d.head(); h.Tiered {
+			d.start = h.End
+			d.apply(&metadata.ConfigChanged{Resource: metadata.ResourceTopic, Name: "t", Remove: []string{"remote.storage.enable"}},
+				&metadata.HeadsCommitted{Leader: 1, Heads: []metadata.HeadChange{{TopicID: topicID, LeaderEpoch: d.state().LeaderEpoch,
+					Sequence: h.Sequence + 1, LogStart: h.End, End: h.End, EndEpoch: -1}}})
+		}
+		return err
+	}
+	if _, err := c.Claim(ctx, Choices{}); !errors.Is(err, ErrRefused) || d.head().Tiered {
+		t.Fatalf("the claim returns %v, and leaves the head %+v", err, d.head())
+	}
+	if _, err := c.Claim(ctx, Choices{}); err != nil || d.head().Tiered {
+		t.Fatalf("the repeated claim returns %v, and leaves the head %+v", err, d.head())
+	}
+}
