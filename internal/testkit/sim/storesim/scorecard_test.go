@@ -1,0 +1,174 @@
+package storesim
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/testkit/mutation"
+)
+
+// The gate compiles the mutations of the packages that few others import, and looks for the mistakes with small budgets. The soak does all.
+var (
+	mutatedInGate = []string{"../../../remote/tier/upload", "../../../remote/tier/heads", "../../../remote/tier/owner", "../../../remote/tier/sweep",
+		"../../../remote/tier/claim", "../../../remote/tier/read", "../../../remote/backup/steps", "../../../remote/backup/restore/steps"}
+	mutated = slices.Concat(mutatedInGate, []string{"../../../remote/backup/catalog", "../../../cluster/replica/core", "../../../cluster/controller",
+		"../../../meta/metadata"})
+)
+
+// The budgets, in seeds.
+const (
+	few  = 300
+	many = 5000
+)
+
+// scorecard has the rule that each seeded mistake breaks, and the theme and number of the seeds in which it must be found.
+var scorecard = []struct {
+	rule, name string
+	theme      theme
+	budget     uint64
+}{
+	{"S1", "sequence-not-compared", mixed, many},
+	{"S1", "epoch-not-compared", elections, many},
+	{"S1", "failed-chunk-is-listed", mixed, few},
+	{"S1", "goal-reached-before-commit", backups, few},
+	{"S2", "no-random-part", copies, few},
+	{"S2", "chunk-of-an-earlier-sequence", sweeps, few},
+	{"S2", "chunk-of-an-earlier-epoch", mixed, many},
+	{"S3", "chunk-up-to-the-high-watermark", elections, few},
+	{"S3", "checksums-unchecked", mixed, many},
+	{"S4", "later-markers-not-listed", elections, few},
+	{"S4", "earlier-transactions-forgotten", elections, many},
+	{"S4", "spanning-is-committed", elections, few},
+	{"S4", "aborted-not-filtered", elections, few},
+	{"S5", "compacted-log-appended", compaction, few},
+	{"S5", "several-snapshots", compaction, few},
+	{"S5", "ends-below-the-verbatim-point", compaction, many},
+	{"S6", "hash-not-compared", copies, few},
+	{"S6", "later-entry-accepted", copies, few},
+	{"S6", "upload-without-check", copies, few},
+	{"S6", "claim-keeps-its-own-head", copies, many},
+	{"S6", "claim-compares-epochs", copies, many},
+	{"S6", "claim-keeps-its-own-backups", copies, few},
+	{"S7", "release-before-owner", copies, few},
+	{"S7", "local-retention-needs-no-release", copies, many},
+	{"S8", "head-lowers-the-log-start", switches, few},
+	{"S8", "start-not-frozen", switches, few},
+	{"S8", "tiering-begins-at-an-old-start", switches, few},
+	{"S8", "size-counts-twice", switches, many},
+	{"S8", "log-start-not-committed", switches, few},
+	{"S9", "sweep-during-a-backup", sweeps, few},
+	{"S9", "sweep-does-not-advance", copies, many},
+	{"S9", "several-images", sweeps, many},
+	{"S9", "next-sequence-swept", sweeps, few},
+	{"S9", "old-epochs-stay", sweeps, few},
+	{"S9", "backups-not-read", sweeps, few},
+	{"S9", "unreadable-backup-skipped", sweeps, many},
+	{"S9", "unreadable-manifest-is-empty", sweeps, many},
+	{"S9", "descriptors-go-last", sweeps, few},
+	{"S9", "running-backup-swept", sweeps, many},
+	{"S10", "trash-is-swept", sweeps, few},
+	{"S10", "trash-gives-up-its-chunks", sweeps, few},
+	{"S10", "tombstone-expires", sweeps, few},
+	{"S11", "shorter-log-leads", elections, few},
+	{"S11", "epochs-not-compared", elections, few},
+	{"S11", "deleted-end-conflicts", elections, few},
+	{"S11", "resumes-below-the-log-start", elections, few},
+	{"S11", "markers-stay-lost", elections, few},
+	{"S11", "only-the-first-leader-looks", elections, many},
+	{"S11", "backup-continues-another-log", elections, many},
+	{"S13", "failure-is-out-of-range", sweeps, few},
+	{"S13", "missing-is-out-of-range", copies, few},
+	{"S13", "head-not-read-again", sweeps, few},
+	{"S16", "heads-before-offsets", backups, few},
+	{"S16", "commit-before-heads", backups, few},
+	{"S16", "descriptor-before-commit", sweeps, many},
+	{"S16", "deletions-not-delayed", backups, many},
+	{"S16", "deletion-that-went-ahead", backups, many},
+	{"S16", "goal-is-the-stable-offset", backups, many},
+	{"S16", "latest-head-saved", backups, many},
+	{"S17", "markers-not-appended", restores, few},
+	{"S17", "start-not-moved", restores, few},
+	{"S17", "filled-before-commit", restores, many},
+	{"S17", "failed-copy-counts", restores, many},
+	{"S17", "ends-without-offsets", restores, many},
+	{"S17", "writes-the-old-prefix", restores, few},
+	{"S17", "unclean-election-ignored", restores, many},
+	{"S17", "default-retention-applies", restores, few},
+	{"S17", "downtime-counts", restores, few},
+	{"S17", "epochs-do-not-jump", restores, few},
+}
+
+// TestMutationsApply checks that each mutation still fits the source, and that the scorecard lists exactly the mistakes that exist.
+func TestMutationsApply(t *testing.T) {
+	for _, dir := range mutated {
+		if _, err := mutation.ApplyOwn(dir); err != nil {
+			t.Error(err)
+		}
+	}
+	var exist, listed []string
+	for _, path := range must(filepath.Glob("testdata/mutations/*/*.patch")) {
+		exist = append(exist, strings.TrimSuffix(filepath.Base(path), ".patch"))
+	}
+	for _, m := range modelMistakes {
+		exist = append(exist, string(m))
+	}
+	for _, m := range scorecard {
+		listed = append(listed, m.name)
+	}
+	slices.Sort(exist)
+	if slices.Sort(listed); !slices.Equal(exist, listed) {
+		t.Errorf("these mistakes exist:\n%v\nbut the scorecard lists:\n%v", exist, listed)
+	}
+}
+
+// TestScorecard verifies that the simulator finds each seeded mistake. CHRONIK_BUG=NAME looks for one, and with CHRONIK_SEED traces it.
+func TestScorecard(t *testing.T) {
+	only := os.Getenv("CHRONIK_BUG")
+	all := only != "" || os.Getenv("CHRONIK_SLOW_BUGS") != ""
+	if !mutation.Compiled() {
+		if all {
+			mutation.RunOwn(t, mutated...)
+		} else {
+			mutation.RunOwn(t, mutatedInGate...)
+		}
+		return
+	}
+	for _, m := range scorecard {
+		o, patch := options{seed: uint64(m.theme)}, m.name
+		if slices.Contains(modelMistakes, mistake(m.name)) {
+			o.mistake, patch = mistake(m.name), ""
+		}
+		if only != "" && !slices.Contains(strings.Split(only, ","), m.name) {
+			continue
+		}
+		if !all && (m.budget > few || patch != "" && !slices.Contains(mutation.Names(), patch)) {
+			t.Logf("%-3s %-36s needs CHRONIK_SLOW_BUGS=1", m.rule, m.name)
+			continue
+		}
+		if err := mutation.Select(patch); err != nil {
+			t.Fatal(err)
+		}
+		if seed, failure := hunt(t, o, m.budget); failure != "" {
+			t.Logf("%-3s %-36s seed %5d %.130s", m.rule, m.name, seed, failure)
+		} else {
+			t.Errorf("%-3s %-36s NOT FOUND in %d seeds", m.rule, m.name, m.budget)
+		}
+	}
+}
+
+// hunt returns the first seed that fails. A panic does not count: the checker has to find the mistake.
+func hunt(t *testing.T, o options, budget uint64) (seed uint64, failure string) {
+	if os.Getenv("CHRONIK_SEED") != "" {
+		o.seed, o.trace, budget = fromEnv(t, "CHRONIK_SEED", 0), t.Logf, 1
+	}
+	for range budget {
+		if failure, _ := run(o); failure != "" && !strings.HasPrefix(failure, "panic") {
+			return o.seed, failure
+		}
+		o.seed += uint64(themes)
+	}
+	return 0, ""
+}

@@ -1,0 +1,77 @@
+package storesim
+
+import (
+	"maps"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
+)
+
+// situations must all occur in a few thousand seeds.
+var situations = []string{
+	"DeleteRecords delayed", "answer lost", "backup abandoned", "backup is incomplete", "backup kept", "backup restored", "claim interrupted",
+	"claim keeps released records", "claim reports: discard", "claim reports: lost", "claim reports: newer", "claim reports: reset",
+	"compacted log uploaded", "complete backup has the application's work", "controller changes", "copy owns the store without a claim",
+	"damage found", "deposed controller sweeps", "download continues on a new leader", "follower begins at the local start",
+	"follower discards its log", "head of a deposed leader refused", "leader resets its log", "local records released",
+	"log differs from its backup", "lost marker appended", "manifest has pages", "node crashes", "object deleted", "outage",
+	"owner is foreign", "read finds an object missing", "read follows a new head", "read from the store", "reader drops an aborted batch",
+	"request late", "request lost", "request repeated", "request repeated late", "restore appends a marker", "restore changes its controller",
+	"restore rehearsed", "restore skips a lost chunk", "restored cluster serves", "rolled back", "store claimed", "stored records expire",
+	"tiered records deleted", "tiering begins", "tiering ends", "tombstone released", "topic leaves the trash", "transaction spans E",
+	"two copies run", "unclean election",
+}
+
+func fromEnv(t *testing.T, name string, otherwise uint64) uint64 {
+	t.Helper()
+	text := os.Getenv(name)
+	if text == "" {
+		return otherwise
+	}
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	return n
+}
+
+func TestSeeds(t *testing.T) {
+	if os.Getenv("CHRONIK_SEED") != "" {
+		if failure, _ := run(options{seed: fromEnv(t, "CHRONIK_SEED", 0), trace: t.Logf}); failure != "" {
+			t.Fatal(failure)
+		}
+		return
+	}
+	from, seeds := fromEnv(t, "CHRONIK_FROM", 0), fromEnv(t, "CHRONIK_SEEDS", rounds.Of[uint64](400))
+	began, all, failures := time.Now(), map[string]int{}, 0
+	for seed := from; seed < from+seeds; seed++ {
+		failure, seen := run(options{seed: seed})
+		if failure != "" {
+			t.Errorf("%s\nreplay: CHRONIK_SEED=%d go test ./internal/testkit/sim/storesim -run '^TestSeeds$' -v", failure, seed)
+			if failures++; failures == 20 {
+				t.FailNow()
+			}
+		}
+		for situation, n := range seen {
+			all[situation] += n
+		}
+	}
+	for _, situation := range situations {
+		if seeds >= 3000 && all[situation] == 0 {
+			t.Errorf("%s: never", situation)
+		}
+	}
+	t.Logf("%d seeds, %d violations, %v; %v", seeds, failures, time.Since(began).Round(time.Millisecond), all)
+}
+
+func TestASeedRepeatsItself(t *testing.T) {
+	for seed := range 2 * uint64(themes) {
+		_, first := run(options{seed: seed})
+		if _, second := run(options{seed: seed}); !maps.Equal(first, second) {
+			t.Errorf("seed %d: %v, then %v", seed, first, second)
+		}
+	}
+}
