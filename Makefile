@@ -7,7 +7,7 @@ BINARIES := chronik-server chronikctl chronik-bench chronik-top
 # tests/promises builds earlier releases from git, so it has a target of its own.
 PACKAGES  = $(filter-out %/tests/promises,$(shell $(GO) list ./tests/... ./internal/cluster/replica ./internal/server/... ./...))
 # The race detector checks every internal package but these, which compute a lot and start no goroutine in a node or tool.
-NO_RACE  := %/sim %/txnsim %/consumersim %/sharesim %/mirrorsim %/lint %/mutation %/schemagen %/core %/placement
+NO_RACE  := %/sim %/txnsim %/consumersim %/sharesim %/mirrorsim %/storesim %/lint %/mutation %/schemagen %/core %/placement
 RACE_IN  ?= ./internal/...
 RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list $(RACE_IN)))
 # The tests that build seeded mistakes into a package; internal/testkit/mutation refuses other names.
@@ -29,7 +29,7 @@ FAULTS   ?= 100
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -112,7 +112,7 @@ conformance: ## every answer compared with those recorded from Apache Kafka
 conformance-cluster: ## the same with a cluster of three, as Kafka's was
 	tests/conformance/run.sh 3
 
-sim: sim-consumers sim-shares sim-mirrors sim-transactions ## the simulators: SEEDS=n
+sim: sim-consumers sim-shares sim-mirrors sim-store sim-transactions ## the simulators: SEEDS=n
 	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/testkit/sim -count=1 -timeout 0 -v -run 'TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 
 sim-consumers: ## the simulator of consumer groups alone: SEEDS=n
@@ -123,6 +123,9 @@ sim-shares: ## the simulators of share partitions and share groups alone: SEEDS=
 
 sim-mirrors: ## the simulator of mirrors alone: SEEDS=n
 	CHRONIK_SEEDS=$(SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/mirrorsim -count=1 -timeout 0 -v -run 'TestSeeds'
+
+sim-store: ## the simulator of tiered storage and backups alone: SEEDS=n
+	CHRONIK_SEEDS=$(SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/storesim -count=1 -timeout 0 -v -run 'TestSeeds'
 
 sim-transactions: ## the simulator of transactions alone: TXN_SEEDS=n
 	CHRONIK_SEEDS=$(TXN_SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/txnsim -count=1 -timeout 0 -v -run 'TestSeeds'
