@@ -114,6 +114,7 @@ const (
 	Blocked               // the goal lies behind an open transaction; call Step again later
 	Proposed              // send Result.Change until its outcome is known, and pass that to Resolve
 	Reached               // Result.Head meets the goal; call Step again
+	Early                 // the object owner has not reached the present head; call Step again later
 )
 
 // Result describes a Step.

@@ -2,6 +2,7 @@ package upload
 
 import (
 	"context"
+	"errors"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
@@ -10,6 +11,9 @@ import (
 // finish proposes the draft as the next head, unless that would change nothing. The head then meets a goal, which may be nil.
 func (p *Partition) finish(ctx context.Context, v View, meets *goal) (Result, error) {
 	c, err := p.change(ctx, v, p.draft)
+	if errors.Is(err, errEarly) {
+		return Result{State: Early}, nil
+	}
 	if err != nil {
 		return Result{}, err
 	}
@@ -69,7 +73,7 @@ func (p *Partition) change(ctx context.Context, v View, d *draft) (metadata.Head
 
 // write stores a manifest with the chunks of old and of the draft that end after the log start (S8).
 func (p *Partition) write(ctx context.Context, v View, d *draft, old *object.Manifest, read object.PageReader, s object.State) (c metadata.HeadChange, err error) {
-	if _, err := p.o.Owner.Check(ctx); err != nil { // S6
+	if err := p.checkOwner(ctx, v.head()); err != nil {
 		return c, err
 	}
 	b := object.Builder{Store: p.o.Store, Folder: p.folder, PageEntries: p.o.PageEntries, NewID: func() object.ID { return p.newID(v.Head) }}
@@ -89,6 +93,24 @@ func (p *Partition) write(ctx context.Context, v View, d *draft, old *object.Man
 	c = p.empty(v, s.LogStart, s.Tiered)
 	c.Manifest, c.End, c.EndEpoch, c.Bytes, c.Spanning = p.stored.ref, m.End, m.EndEpoch, m.ChunkBytes(), int32(len(m.Transactions))
 	return c, nil
+}
+
+var errEarly = errors.New("the object owner has not reached the head")
+
+// checkOwner returns nil if the manifest after h may be written (S6). Otherwise a copy of the cluster that lacks h could still take over,
+// and sweep the chunks of a manifest that a later claim adopts as the newest.
+func (p *Partition) checkOwner(ctx context.Context, h metadata.Head) error {
+	reached, err := p.o.Owner.Check(ctx)
+	if err != nil {
+		return err
+	}
+	if p.awaited.sequence != h.Sequence { // each move of the log start raises the head's offset, and must not prolong the wait
+		p.awaited.sequence, p.awaited.offset = h.Sequence, h.Offset
+	}
+	if reached < p.awaited.offset {
+		return errEarly
+	}
+	return nil
 }
 
 // empty returns a head without chunks.

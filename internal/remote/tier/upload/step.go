@@ -22,6 +22,8 @@ type Partition struct {
 	lost     bool // the head refers to a lost or wrong object
 	// replacedIn is the sequence number of the last head of this epoch that kept no earlier chunk, which ends a conflict; 0 for none.
 	replacedIn int64
+	// awaited is an offset of the metadata log at which the head had a sequence number.
+	awaited struct{ sequence, offset int64 }
 }
 
 // goal asks for a head that has everything below an offset.
@@ -199,7 +201,7 @@ func (p *Partition) upload(ctx context.Context, v View) (Result, error) {
 	case d.scanned >= max(g.offset, d.atLeast):
 		r, err = p.finish(ctx, v, g)
 	case overdue && d.scanned >= d.atLeast:
-		if r, err = p.finish(ctx, v, nil); err == nil {
+		if r, err = p.finish(ctx, v, nil); err == nil && r.State != Early {
 			g.sinceMs = p.o.NowMs()
 		}
 	case bytes == 0:

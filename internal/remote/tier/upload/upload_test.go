@@ -78,7 +78,7 @@ func (f *fixture) try() (upload.State, error) {
 			err = f.commit(r.Change)
 			f.p.Resolve(err)
 		}
-		if err != nil || r.State == upload.Idle || r.State == upload.Blocked {
+		if err != nil || r.State == upload.Idle || r.State == upload.Blocked || r.State == upload.Early {
 			return r.State, err
 		}
 	}
@@ -535,6 +535,23 @@ func TestEveryRequestMayFail(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNoManifestFollowsAHeadThatTheOwnerLacks(t *testing.T) {
+	run(t, tiered, func(f *fixture) {
+		f.Produce(6)
+		f.backup()
+		before := f.Head().Sequence
+		f.n.OwnerLag.Store(1)
+		f.Produce(1)
+		if f.p.Backup(); f.settle() != upload.Early || f.Head().Sequence != before {
+			f.Fatal("the head did not wait for the owner:", f.Head())
+		}
+		f.moveStart(1) // the owner is behind again, but has the manifest
+		if f.settle() != upload.Idle || f.Head().End != 7 {
+			f.Fatal("a new log start has prolonged the wait:", f.Head())
+		}
+	})
 }
 
 func TestNothingIsWrittenWithoutTheOwner(t *testing.T) {

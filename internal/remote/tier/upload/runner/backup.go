@@ -45,6 +45,8 @@ func (r *Runner) Waiting(id partition.ID) string {
 		return err.Error()
 	case state == upload.Proposed:
 		return "its head is being committed"
+	case state == upload.Early:
+		return "the controller has not yet advanced the object owner"
 	case state == upload.Blocked:
 		if t, ok := blocker(e); ok {
 			return fmt.Sprintf("the transaction of producer %d is open since offset %d", t.ProducerID, t.FirstOffset)

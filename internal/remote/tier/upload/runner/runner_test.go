@@ -204,16 +204,18 @@ func TestRetentionChecksReleaseLocalData(t *testing.T) {
 		if f.after(6*time.Minute, 0, 1); f.r.Stats().Chunks != 8 {
 			f.Fatalf("%d full chunks were uploaded", f.r.Stats().Chunks)
 		}
+		// Another event, so that the owner has the present heads but not the next ones.
+		f.Commit(f.Context(), []metadata.HeadChange{{TopicID: f.Replicas[3].Folder.Topic, Partition: 3, LeaderEpoch: f.Replicas[3].Epoch(), LogStart: 1, StartOnly: true}})
 		f.OwnerLag.Store(1)
 		f.Replicas[3].Deposed.Store(true)
 		for _, r := range f.Replicas {
 			r.Policy.Store(&upload.Retention{ExpiredBeforeMs: math.MinInt64, Bytes: -1, Wanted: 90})
 		}
-		if f.after(5*time.Minute, 0, 2); f.Replicas[0].Released.Load() != 0 {
+		if f.after(5*time.Minute, 0, 3); f.Replicas[0].Released.Load() != 0 {
 			f.Fatal("released before the owner had the head")
 		}
 		f.OwnerLag.Store(0)
-		f.after(40*time.Second, 0, 2)
+		f.after(40*time.Second, 0, 3)
 		for i, want := range []int64{100, 100, 100, 0} {
 			if got := f.Replicas[i].Released.Load(); got != want {
 				f.Fatalf("partition %d is released up to %d", i, got)

@@ -163,7 +163,7 @@ func (r *Runner) step(ctx context.Context, e *entry, out *outcome) {
 		if v, err := e.leader.View(); err == nil {
 			out.ends = v.Head.IsTiered() && !out.Change.Tiered
 		}
-	case upload.Blocked:
+	case upload.Blocked, upload.Early:
 		out.waits = true
 	}
 }
