@@ -45,6 +45,8 @@ ROWS = {  # key: title, format
     "download1": ("plain download, 1 stream", RATE),
     "download": (f"plain download, {STREAMS} streams", RATE),
     "copy": (f"plain copy within the server, {STREAMS} streams", RATE),
+    "localRead": ("one consumer reads from the nodes' page cache", RATE),
+    "localReadCpu": ("↳ processor time per GiB", CPU),
     "read": ("one consumer reads from the store", RATE),
     "readShare": ("↳ share of the faster plain download", SHARE),
     "readCpu": ("↳ processor time per GiB", CPU),
@@ -209,7 +211,7 @@ class Part:
             for _ in range(self.a.local_rounds):
                 self.plain_downloads()
                 with self.restored("local") as target:
-                    target.consume(self.records)
+                    self.timed("localRead", target, self.stored(), lambda: target.consume(self.records))
         if "tiered" in self.a.steps:
             self.nodes.set("remote.storage.enable=true")
             self.nodes.backup()
@@ -313,10 +315,10 @@ class Part:
         """Measures a producer of a tiered topic while its uploads, a backup and a consumer wait for the store."""
         with concurrent.futures.ThreadPoolExecutor() as pool:
             with self.server.paused():
-                waiting = [pool.submit(self.nodes.backup), pool.submit(self.nodes.consume, records)]
+                backup, consumer = pool.submit(self.nodes.backup), pool.submit(self.nodes.consume, records)
                 self.note("outage", self.nodes.p99_ms("tiered-probe", self.a.rate, lambda: time.sleep(self.a.seconds)))
-            for work in waiting:
-                work.result()
+            backup.result()
+            consumer.result()
 
     def metadata(self) -> None:
         nodes = self.nodes
@@ -374,19 +376,25 @@ def parse() -> argparse.Namespace:
     p.add_argument("--local-rounds", type=int, default=1, help="restores of the topic while it is not tiered")
     p.add_argument("--rate", type=int, default=1000, help="records per second of the producer whose latency is measured")
     p.add_argument("--seconds", type=int, default=5, help="measured time of that producer at rest and during an outage")
+    p.add_argument("--network", type=int, metavar="MBIT", help="limit what the store sends to so many Mbit/s, in a new network namespace; needs root")
     p.add_argument("--results", default="dist/store", metavar="DIR", help="where the tables and the figures of all runs are kept")
     p.add_argument("--append", action="store_true", help="keep the other parts in --results")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--work", help="folder for the data, with a short path (default: the system's temporary folder)")
     p.add_argument("--base", type=int, default=23800, help="ports: +1 to +24 and +101 to +124 for two clusters, +201 to +209 for SeaweedFS")
     a = p.parse_args()
-    if min(a.mib, a.rounds, a.local_rounds, a.rate, a.seconds) <= 0:
+    if min(a.mib, a.rounds, a.local_rounds, a.rate, a.seconds, 1 if a.network is None else a.network) <= 0:
         p.error("numbers must be above 0")
     return a
 
 
 def main() -> None:
     a = parse()
+    if a.network and not os.environ.get("IN_NAMESPACE"):
+        setup = " && ".join(["ip link set lo up", "tc qdisc add dev lo root handle 1: htb",
+                             f"tc class add dev lo parent 1: classid 1:1 htb rate {a.network}mbit burst 1mb cburst 1mb quantum 65536",
+                             f"tc filter add dev lo parent 1: protocol ip u32 match ip sport {a.base + 201} 0xffff flowid 1:1", 'exec "$@"'])
+        os.execvpe("unshare", ["unshare", "--net", "sh", "-c", setup, "sh", sys.executable, *sys.argv], {**os.environ, "IN_NAMESPACE": "1"})
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     os.makedirs(a.results, exist_ok=True)
     results: dict[str, Figures] = {}
