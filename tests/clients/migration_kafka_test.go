@@ -70,6 +70,7 @@ func listen(t *testing.T) net.Listener {
 type alias struct {
 	address string
 	target  atomic.Pointer[string]
+	used    atomic.Bool // a client has connected
 }
 
 func newAlias(t *testing.T, target string) *alias {
@@ -85,6 +86,7 @@ func newAlias(t *testing.T, target string) *alias {
 			if err != nil {
 				return
 			}
+			a.used.Store(true)
 			forwarding.Go(func() { forward(ctx, client, *a.target.Load()) })
 		}
 	})

@@ -22,6 +22,7 @@ import (
 )
 
 // This file has what the tests of run.sh's suite "migration" share: one application's topics on both clusters, their mirror, and the checker.
+// The suite "store" uses the topics and the checker without a mirror.
 
 const (
 	migrationPartitions = 3
@@ -47,26 +48,32 @@ type migration struct {
 	mayRepeat            bool // set where only "at least once" is promised
 	// results returns the output so far. The default reads the committed records of the output topic.
 	results func(*cluster) ([]string, error)
+	// explain describes the state of the cluster when a wait fails.
+	explain func() string
 }
 
 // newMigration creates the topics on Kafka. The library writes the input on both clusters.
 func newMigration(t *testing.T, source *kafkaNode, l library) *migration {
+	m := newApplication(t)
+	m.kafka, m.chronik = connectTo(t, source.address, l), connectTo(t, os.Getenv("CHRONIK_BOOTSTRAP"), l)
+	m.explain = func() string { status, _ := m.ctl("status", "--partitions"); return string(status) }
+	m.create(m.kafka, m.input, nil)
+	m.create(m.kafka, m.output, nil)
+	return m
+}
+
+// newApplication chooses the names. The caller sets the clusters and explain.
+func newApplication(t *testing.T) *migration {
 	name := "m" + rand.Text()[:8]
 	m := &migration{t: t, name: name, input: name + "-in", output: name + "-out", group: name + "-group"}
-	m.kafka, m.chronik = connectTo(t, source.address, l), connectTo(t, os.Getenv("CHRONIK_BOOTSTRAP"), l)
-	m.results = func(c *cluster) (values []string, err error) {
-		records, err := committedRecords(t, c, m.output)
-		for _, r := range records {
-			values = append(values, string(r.Value))
-		}
-		return values, err
-	}
-	for _, topic := range []string{m.input, m.output} {
-		_, err := m.kafka.admin.CreateTopic(within(t, patience), migrationPartitions, -1, nil, topic)
-		m.must(err)
-		m.await("the leaders of "+topic, func() error { _, err := offsetsOf(t, m.kafka.admin.ListEndOffsets, topic); return err })
-	}
+	m.results = func(c *cluster) ([]string, error) { return committedValues(t, c, m.output) }
 	return m
+}
+
+func (m *migration) create(c *cluster, topic string, settings map[string]*string) {
+	_, err := c.admin.CreateTopic(within(m.t, patience), migrationPartitions, -1, settings, topic)
+	m.must(err)
+	m.await("the leaders of "+topic, func() error { _, err := offsetsOf(m.t, c.admin.ListEndOffsets, topic); return err })
 }
 
 func connectTo(t *testing.T, servers string, l library) *cluster {
@@ -96,8 +103,7 @@ func (m *migration) await(what string, try func() error) {
 			return
 		}
 		if m.t.Failed() || time.Now().After(deadline) {
-			status, _ := m.ctl("status", "--partitions")
-			m.t.Fatalf("waiting for %s: %v\n%s", what, err, status)
+			m.t.Fatalf("waiting for %s: %v\n%s", what, err, m.explain())
 		}
 	}
 }
@@ -318,6 +324,14 @@ func offsetsOf(t *testing.T, list func(context.Context, ...string) (kadm.ListedO
 	offsets := make([]int64, migrationPartitions)
 	listed.Each(func(o kadm.ListedOffset) { offsets[o.Partition] = o.Offset })
 	return offsets, nil
+}
+
+func committedValues(t *testing.T, c *cluster, topic string) (values []string, err error) {
+	records, err := committedRecords(t, c, topic)
+	for _, r := range records {
+		values = append(values, string(r.Value))
+	}
+	return values, err
 }
 
 // committedRecords reads a topic up to its last stable offsets.

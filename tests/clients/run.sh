@@ -5,8 +5,9 @@
 # The suite "changes" adds and removes nodes and moves replicas with topicctl and with Kafka's tools.
 # The suite "groups" has consumer groups (KIP-848) and share groups: Java, librdkafka, franz-go and Kafka's tools. GROUPS_KAFKA chooses the Java release.
 # The suite "migration" moves clients and frameworks from Kafka to three nodes with a mirror. MIGRATION is a pattern for go test -run.
+# The suite "store" has clients of backups and tiered topics, on three nodes of its own. STORE is a pattern for go test -run.
 # The suite "registry" decodes the records of Confluent's serializers with chronikctl and a schema registry.
-# Usage: run.sh [1|3] [go|python|java|transactions|groups|console|kcat|sasl|registry|apps|frameworks|changes|migration]...   (one node, and all suites without an argument)
+# Usage: run.sh [1|3] [go|python|java|transactions|groups|console|kcat|sasl|registry|apps|frameworks|changes|migration|store]...   (one node, and all suites without an argument)
 # On three nodes each client also works on while nodes are killed (kills.sh); KILLS=only runs nothing but that.
 # It installs what it needs: Go modules, Python virtual environments, jars by their Maven coordinates, npm packages, kcat from Debian.
 # CHRONIK_BOOTSTRAP=host:port uses a server that runs already, without kills. CHRONIK_CLIENTS_DIR keeps the downloads (default
@@ -35,7 +36,7 @@ nodes=1
 case "${1:-}" in 1|3) nodes=$1; shift ;; esac
 suites=("$@")
 [ $# -gt 0 ] || suites=(go python java transactions groups console kcat sasl registry)
-[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes migration)
+[ $# -gt 0 ] || [ "$nodes" = 1 ] || suites+=(apps frameworks changes migration store)
 failed=()
 
 end() {
@@ -314,6 +315,32 @@ END
   # Without CHRONIK_NODES no node is killed, so a copier must not end.
   CHRONIK_NODES='' CHRONIK_MEMBERS=$classes/members CHRONIK_COPIERS=$classes/copiers CHRONIK_APPLICATIONS=$classes/applications \
     go test -count=1 -parallel 12 -timeout 20m -v -run "${MIGRATION:-TestMigration}" .
+}
+
+# Each test starts three nodes with a directory as their store (store/nodes.sh), on the nine ports from PORT + 40 on.
+suite_store() {
+  [ -z "$kills" ] || return 0
+  local classes=$work/store client java='java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+  jars
+  apps_jars
+  environment newest
+  CHRONIK_SITES=$(mktemp -d)
+  export CHRONIK_SITES
+  trap 'end_processes "$CHRONIK_SITES"/*/nodes/*.pid; rm -rf "$CHRONIK_SITES"' EXIT # of the suite's subshell
+  javac -J-XX:TieredStopAtLevel=1 -proc:none -d "$classes" -cp "$CHRONIK_LIBS/*" java/{Member,Copier}.java migration/StreamsCounter.java store/*.java
+  java+=" -Djava.io.tmpdir=$CHRONIK_SITES -Dlog4j2.configurationFile=$CHRONIK_LIBS/log4j2.properties -cp $classes"
+  client=$java:$(printf %s: "$CHRONIK_LIBS"/{kafka-clients,lz4-java,slf4j-api}-*.jar)
+  printf '%s\n' "java $client Member" "librdkafka $work/python-newest/bin/python python/member.py" >"$classes/members"
+  echo "java $client Copier" >"$classes/copiers"
+  cat >"$classes/applications" <<END
+streams $java:$CHRONIK_LIBS/* StreamsCounter
+writer $client NumberWriter
+java $client StoredReader
+kafka-python $work/python-newest/bin/python python/stored_reader.py
+tools $java:$libs/*
+END
+  CHRONIK_NODES='' BASE_PORT=$((${PORT:-29600} + 40)) CHRONIK_MEMBERS=$classes/members CHRONIK_COPIERS=$classes/copiers \
+    CHRONIK_APPLICATIONS=$classes/applications go test -count=1 -timeout 30m -v -run "${STORE:-TestStore}" .
 }
 
 if [ -z "${CHRONIK_BOOTSTRAP:-}" ]; then
