@@ -68,7 +68,7 @@ func TestComparisonFindsEachDifference(t *testing.T) {
 		{"too short", values("a", "b"), false},
 		{"no log", nil, false},
 	} {
-		compared, differ := compareLog(id, 3, replicas(good, good, tc.third))
+		compared, differ := compareLog(id, 0, 3, replicas(good, good, tc.third))
 		if tc.ok != (len(differ) == 0) || compared < 6 {
 			t.Errorf("%s: %d batches compared, %q", tc.name, compared, differ)
 		}

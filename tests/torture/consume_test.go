@@ -62,7 +62,7 @@ func (l *load) consume(ctx context.Context, next [partitions]int64, o ...kgo.Opt
 	for ctx.Err() == nil {
 		fetches := c.PollFetches(ctx)
 		for _, e := range fetches.Errors() {
-			if lost := (*kgo.ErrDataLoss)(nil); errors.As(e.Err, &lost) || errors.Is(e.Err, kerr.OffsetOutOfRange) || errors.Is(e.Err, kerr.KafkaStorageError) {
+			if lost := (*kgo.ErrDataLoss)(nil); errors.As(e.Err, &lost) || errors.Is(e.Err, kerr.OffsetOutOfRange) || l.diskFailed(e.Err) {
 				l.t.Errorf("consumer of %s-%d at %d: %v", e.Topic, e.Partition, next[max(e.Partition, 0)], e.Err)
 			}
 		}
@@ -78,6 +78,11 @@ func (l *load) consume(ctx context.Context, next [partitions]int64, o ...kgo.Opt
 		})
 	}
 	return next
+}
+
+// diskFailed reports whether a fetch has met a storage error that no fault of a store explains (S13).
+func (l *load) diskFailed(err error) bool {
+	return l.store == nil && errors.Is(err, kerr.KafkaStorageError)
 }
 
 // commit repeatedly commits increasing offsets of a group and reads them back. A commit with an unknown outcome may still be applied after

@@ -33,6 +33,17 @@
 // During each other fault the cluster is also changed: a fourth node joins and leaves, founders are removed and added again, any node gets
 // another disk, replicas and leaderships move, and operations are cancelled.
 //
+// TestTortureWithStore gives the cluster an S3 server that has outages, hangs, delays, loses and repeats requests, and loses answers, at times
+// of its own. The main topic and the output of the transactions are tiered and keep about two seconds on disk. Backups and sweeps run every few
+// seconds. It adds these checks:
+//
+//  12. Consumers that start again at the beginning get the same records from the store, and are never reset. No node reports a lost object or
+//     another owner.
+//  13. Every backup that was kept is intact at the end.
+//  14. At rest a sweep leaves only the objects that a backup or a head refers to.
+//  15. A complete backup from the time of the faults restores, from a faulty store, into a new cluster. That has a prefix of each log with all
+//     records that were acknowledged before the backup, and the output for all input below the offsets of the transactions.
+//
 // TestIsolatedLeaders examines one fault in detail: the node that leads most partitions is isolated from the other nodes, but not from
 // clients. All nodes are continuously asked for the offsets and epochs that clients use to move their positions. No answer may be older
 // than what was acknowledged before the request.
@@ -49,5 +60,6 @@
 // (their checks), member_test.go (check 10), queue_test.go (share consumers), delivery_test.go (check 11),
 // change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
 // alone_test.go (check 9), move_test.go (new addresses), outage_test.go (the tables), isolate_test.go,
+// store_test.go (the store and its faults), backup_test.go (checks 13 and 14), restore_test.go (check 15),
 // settle_test.go (checks at rest), torture_test.go (the run).
 package torture

@@ -63,7 +63,7 @@ func TestIsolatedLeaders(t *testing.T) {
 		}
 		want = n
 	}
-	r, _ := newRun(t, rounds.Seed(t))
+	r, _ := newRun(t, rounds.Seed(t), nil)
 	x := &isolation{run: r}
 	l := r.load
 	created, err := kadm.NewClient(l.client()).CreateTopic(l.ctx, isolatedPartitions, 3, nil, isolatedTopic)

@@ -39,6 +39,7 @@ type load struct {
 	acks    [partitions]*nemesis.Progress // of the main topic
 	topicID [16]byte
 	seed    uint64
+	store   *store // nil if the cluster has none
 
 	ctx        context.Context
 	stop       context.CancelFunc
@@ -66,20 +67,30 @@ type load struct {
 	waiting     map[string]int // unanswered records, by partition
 }
 
-func newLoad(t *testing.T, c *testcluster.Cluster, seed uint64) *load {
-	l := &load{t: t, cluster: c, ledger: testcluster.NewLedger(), seed: seed, waiting: map[string]int{}, transfers: newTransfers()}
+func newLoad(t *testing.T, c *testcluster.Cluster, seed uint64, s *store) *load {
+	l := &load{t: t, cluster: c, ledger: testcluster.NewLedger(), seed: seed, store: s, waiting: map[string]int{}, transfers: newTransfers()}
 	l.ledger.MayRepeat = func(writer string) bool { return strings.HasPrefix(writer, "repeater") }
 	for p := range l.acks {
 		l.acks[p] = nemesis.NewProgress()
 	}
 	l.ctx, l.stop = context.WithCancel(context.Background())
-	admin := kadm.NewClient(l.client())
-	created, err := admin.CreateTopic(l.ctx, partitions, 3, nil, topic)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.topicID = created.ID
+	l.topicID = l.create(topic, partitions)
 	return l
+}
+
+// create creates a topic, and returns its id.
+func (l *load) create(name string, partitions int32) [16]byte {
+	l.t.Helper()
+	admin := kadm.NewClient(l.client())
+	for deadline := time.Now().Add(answerWithin); ; sleep(l.ctx, 100*time.Millisecond) {
+		created, err := admin.CreateTopic(l.ctx, partitions, 3, l.store.settings(name), name)
+		if err == nil {
+			return created.ID
+		}
+		if l.store == nil || time.Now().After(deadline) { // tiering is refused until the cluster has set up its store
+			l.t.Fatal(err)
+		}
+	}
 }
 
 // options returns the options of all clients, and the given ones.
@@ -121,6 +132,10 @@ func (l *load) start() {
 	l.commit()
 	l.joinGroup()
 	l.share()
+	if l.store != nil {
+		l.done.Go(l.harassStore)
+		l.done.Go(l.reread)
+	}
 }
 
 // producer returns a client for the given options.
@@ -139,6 +154,7 @@ func (l *load) produce(c *kgo.Client, ledger *testcluster.Ledger, r *kgo.Record,
 		l.wait(r.Topic, r.Partition, -1)
 		then()
 		if err == nil {
+			l.store.ack(r)
 			if ledger != nil {
 				ledger.Ack(r)
 			}

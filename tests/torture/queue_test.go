@@ -2,7 +2,6 @@ package torture
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -162,7 +161,7 @@ func (f *fetcher) fetch() {
 					f.load.deliveries.confirm(p.Partition, a.FirstOffset, time.Now())
 				}
 			}
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil && !kerr.IsRetriable(err) || errors.Is(err, kerr.KafkaStorageError) {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil && !kerr.IsRetriable(err) || f.load.diskFailed(err) {
 				f.load.t.Errorf("share fetch of %s-%d from node %d: %v", topic, p.Partition, f.node, err)
 			}
 			f.receive(&p, asked)

@@ -72,7 +72,7 @@ func (r *run) settle() {
 	r.checkQueue(ctx, all)
 	t.Logf("the consumer group and the share group came to rest %v after the transactions", time.Since(copied).Round(time.Millisecond))
 	r.settled++
-	r.verdict = l.ledger.Check(all)
+	r.verdict, r.records = l.ledger.Check(all), all
 	t.Logf("at rest after %d faults: %v", r.faults, r.verdict)
 	for _, e := range r.verdict.Examples {
 		t.Error(e)
@@ -92,14 +92,15 @@ func (r *run) settle() {
 	}
 	r.removed = removed
 	r.notePlaced()
-	r.compare(ends)
+	r.compare(ends, l.store.tiered(ids))
+	r.checkAlarms(r.cluster.Proxied())
 	if old != nil {
 		l.remove(old.topic)
 	}
 }
 
-// compare stops all nodes, compares the contents of their directories, and restarts them.
-func (r *run) compare(ends map[partition.ID]int64) {
+// compare stops all nodes, compares the contents of their directories, and restarts them. The ends of tiered topics must be known.
+func (r *run) compare(ends map[partition.ID]int64, tiered map[uuid.UUID]bool) {
 	t := r.t
 	t.Helper()
 	var wg sync.WaitGroup
@@ -120,7 +121,11 @@ func (r *run) compare(ends map[partition.ID]int64) {
 		stores = append(stores, store)
 	}
 	for id, end := range ends {
-		r.note(compareLog(id, end, stores))
+		start := int64(0)
+		if tiered[id.Topic] {
+			start = localStart(id, stores)
+		}
+		r.note(compareLog(id, start, max(start, end), stores))
 	}
 	r.compareRest(ends, stores)
 	for i, s := range stores {
@@ -146,9 +151,19 @@ func (r *run) note(batches int, differences []string) {
 	}
 }
 
-// compareLog compares the replicas of one partition below end, where everything is committed. It returns the number of compared batches
-// and the differences.
-func compareLog(id partition.ID, end int64, stores []*partition.Store) (compared int, differences []string) {
+// localStart returns the offset from which on all replicas have a partition on disk.
+func localStart(id partition.ID, stores []*partition.Store) (start int64) {
+	for _, s := range stores {
+		if log := s.Get(id); log != nil {
+			start = max(start, log.Start())
+		}
+	}
+	return start
+}
+
+// compareLog compares the replicas of one partition from start to end, where everything is committed. It returns the number of compared
+// batches and the differences.
+func compareLog(id partition.ID, start, end int64, stores []*partition.Store) (compared int, differences []string) {
 	differ := func(format string, args ...any) { differences = append(differences, fmt.Sprintf(format, args...)) }
 	first, sum, batches := -1, uint32(0), 0
 	from, clean := verbatim(id, end, stores)
@@ -159,7 +174,7 @@ func compareLog(id partition.ID, end int64, stores []*partition.Store) (compared
 			differ("node %d has no log of %s", i+1, id)
 			continue
 		}
-		if log.Start() != 0 || log.End() < end {
+		if log.Start() > start || log.End() < end {
 			differ("node %d: log of %s is %d to %d, committed to %d", i+1, id, log.Start(), log.End(), end)
 			continue
 		}
@@ -169,7 +184,7 @@ func compareLog(id partition.ID, end int64, stores []*partition.Store) (compared
 				differ("node %d: the records of %s that compaction has left below %d have another digest: %v", i+1, id, from, err)
 			}
 		}
-		crc, n, err := log.Checksum(from, end)
+		crc, n, err := log.Checksum(max(start, from), end)
 		switch {
 		case err != nil:
 			differ("node %d: %v", i+1, err)
@@ -210,7 +225,7 @@ func (r *run) compareRest(ends map[partition.ID]int64, stores []*partition.Store
 				end = min(end, other.End())
 			}
 		}
-		r.note(compareLog(log.ID(), end, stores))
+		r.note(compareLog(log.ID(), 0, end, stores))
 	}
 }
 

@@ -164,21 +164,22 @@ func (x *tally) check(sent int, outcomes map[string]outcome) (wrong []string) {
 	return wrong
 }
 
-// watch reads committed records until the load ends.
-func (l *load) watch(x *tally, o ...kgo.Opt) {
+// watch reads committed records until ctx ends.
+func (l *load) watch(ctx context.Context, x *tally, o ...kgo.Opt) {
 	starts := map[int32]kgo.Offset{}
 	for p := range int32(transferPartitions) {
 		starts[p] = kgo.NewOffset().AtStart()
 	}
 	c := l.client(append(o, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{transferOutput: starts}), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepRetryableFetchErrors(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
-	for l.ctx.Err() == nil {
-		fetches := c.PollFetches(l.ctx)
+	defer c.Close()
+	for ctx.Err() == nil {
+		fetches := c.PollFetches(ctx)
 		for _, e := range fetches.Errors() {
 			// The library does not note the leader epoch of aborted records. When it asks the next leader about the last epoch that it knows, it
 			// may take these records for lost, and read them again.
 			lost := (*kgo.ErrDataLoss)(nil)
-			if errors.As(e.Err, &lost) && lost.ResetTo < x.received(e.Partition) || errors.Is(e.Err, kerr.OffsetOutOfRange) || errors.Is(e.Err, kerr.KafkaStorageError) {
+			if errors.As(e.Err, &lost) && lost.ResetTo < x.received(e.Partition) || errors.Is(e.Err, kerr.OffsetOutOfRange) || l.diskFailed(e.Err) {
 				l.t.Errorf("consumer of committed records of %s-%d: %v", e.Topic, e.Partition, e.Err)
 			}
 		}

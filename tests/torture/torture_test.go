@@ -81,6 +81,7 @@ type run struct {
 	turn     int // counts the founders that were replaced
 	settled  int
 	verdict  testcluster.Verdict // result of the last rest
+	records  []*kgo.Record       // of the topics in the ledger, at the last rest
 	bursts   testcluster.Verdict // sum over all bursts
 	compared int64
 	diverged int
@@ -88,10 +89,11 @@ type run struct {
 	placed   int64 // the most bytes that one process was seen to have placed
 }
 
-func newRun(t *testing.T, seed uint64) (*run, needs) {
+// newRun starts a cluster. s is its store, or nil.
+func newRun(t *testing.T, seed uint64, s *store) (*run, needs) {
 	dir := t.TempDir()
 	have := needs{disks: mountDisks(t, dir, 3), strace: testcluster.CanTrace() == nil}
-	c := testcluster.StartCluster(t, 3, testcluster.Options{Dir: dir, Proxied: true, Config: config, NodeConfig: rack})
+	c := testcluster.StartCluster(t, 3, testcluster.Options{Dir: dir, Proxied: true, Config: config + s.config(), NodeConfig: rack, Env: s.env()})
 	o, err := nemesis.NewObserver(c.Addresses())
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +101,7 @@ func newRun(t *testing.T, seed uint64) (*run, needs) {
 	t.Cleanup(o.Close)
 	r := &run{t: t, cluster: c, observer: o, byKind: map[string]int{}, gaps: map[string][]time.Duration{}, returns: map[string][]time.Duration{},
 		fulls: map[string][]time.Duration{}}
-	r.load = newLoad(t, c, seed)
+	r.load = newLoad(t, c, seed, s)
 	r.operator = newOperator(t, c, seed)
 	r.asks = r.load.client(kgo.RequestRetries(0))
 	r.tormentor = &Tormentor{cluster: c, controller: o.Controller, leader: r.leader}
@@ -237,7 +239,24 @@ func budget(t *testing.T) (faults int, until time.Time) {
 // and all replicas are identical.
 func TestTorture(t *testing.T) {
 	seed := rounds.Seed(t)
-	r, have := newRun(t, seed)
+	torture(t, seed, nil)
+}
+
+// TestTortureWithStore adds a store with faults of its own, tiered topics, backups and sweeps.
+func TestTortureWithStore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for each fault of the store, and restores a backup")
+	}
+	seed := rounds.Seed(t)
+	r := torture(t, seed, newStore(t, seed))
+	if !t.Failed() {
+		r.checkStore()
+	}
+}
+
+// torture injects the faults. When it returns, the load has ended and the cluster is at rest.
+func torture(t *testing.T, seed uint64, s *store) *run {
+	r, have := newRun(t, seed, s)
 	faults, until := budget(t) // after the server is built, which can take longer than the whole run
 	var match *regexp.Regexp
 	if v := os.Getenv("CHRONIK_TORTURE_KINDS"); v != "" {
@@ -261,6 +280,7 @@ func TestTorture(t *testing.T) {
 	}()
 	for r.faults < faults && time.Now().Before(until) && !t.Failed() {
 		r.round(r.load.ctx, schedule.Next())
+		r.keepBackup()
 		if r.faults%settleEvery == 0 {
 			r.settle()
 		}
@@ -270,11 +290,13 @@ func TestTorture(t *testing.T) {
 		time.Sleep(50 * time.Millisecond)
 		r.notePlaced()
 	}
+	r.awaitStoreFaults()
 	if r.faults%settleEvery != 0 || t.Failed() {
 		r.settle()
 	}
 	r.load.end()
 	r.report(time.Since(began))
+	return r
 }
 
 // enoughDone reports whether the load, with that many acknowledged records, has done enough for the run to show something.

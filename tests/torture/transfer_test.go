@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 )
@@ -41,15 +40,11 @@ const (
 )
 
 func (l *load) transfer() {
-	admin := kadm.NewClient(l.client())
-	for _, name := range []string{transferInput, transferOutput} {
-		if _, err := admin.CreateTopic(l.ctx, transferPartitions, 3, nil, name); err != nil {
-			l.t.Fatal(err)
-		}
-	}
+	l.create(transferInput, transferPartitions)
+	l.create(transferOutput, transferPartitions)
 	l.writeInput()
-	l.done.Go(func() { l.watch(l.transfers.watchers[0]) })
-	l.done.Go(func() { l.watch(l.transfers.watchers[1], kgo.Rack(rackOf(1))) })
+	l.done.Go(func() { l.watch(l.ctx, l.transfers.watchers[0]) })
+	l.done.Go(func() { l.watch(l.ctx, l.transfers.watchers[1], kgo.Rack(rackOf(1))) })
 	for i := range transferInstances {
 		l.done.Go(func() { l.succeed(i) })
 	}
