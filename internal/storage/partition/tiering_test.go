@@ -194,3 +194,33 @@ func TestEndSpanning(t *testing.T) {
 		t.Errorf("%d markers after the deletion: %v", n, err)
 	}
 }
+
+// A reader asks for the aborted transactions after it has found its batches. A list without those of deleted segments would deliver their records.
+func TestAbortedAfterRetention(t *testing.T) {
+	for _, limit := range []int64{8, 14} { // some segments, and all
+		f := newFixture(t, vfs.NewMem(), nil)
+		c := tieredConfig(0, -1)
+		c.SegmentBytes = 5000
+		l := f.leadMirror(f.tiered(c))
+		f.mirror(l, sourceBatch(0, 1, ofProducer(1, 3, 0, true)), sourceMarker(1, 1, 3, false))
+		l.SetReadOnly(false)
+		for range 12 {
+			if _, err := appendBatch(l, makeBatch(1, 1000, testTime, nil), l.LeaderEpoch()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		segmented(f, l, 0)
+		s := l.Snapshot()
+		if found, err := s.Aborted(0, 2); err != nil || len(found) != 1 {
+			t.Fatalf("before retention: %v, %v", found, err)
+		}
+		l.SetLocalLimit(limit, nil)
+		if err := f.s.applyRetention(); err != nil || l.Start() < 2 || limit == l.End() && f.files(l) > 0 {
+			t.Fatalf("the log starts at %d, in %d segments: %v", l.Start(), f.files(l), err)
+		}
+		if found, err := s.Aborted(0, 2); !errors.Is(err, ErrOutOfRange) {
+			t.Errorf("with the start at %d: %v, %v", l.Start(), found, err)
+		}
+		s.Release()
+	}
+}

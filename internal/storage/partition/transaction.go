@@ -223,11 +223,20 @@ type AbortedTransaction struct {
 func (l *Log) Aborted(from, end int64) ([]AbortedTransaction, error) {
 	s := l.Snapshot()
 	defer s.Release()
-	return s.Aborted(from, end)
+	return s.aborted(from, end)
 }
 
-// Aborted is Log.Aborted for the batches that this snapshot reads: compaction removes the markers together with the entries.
+// Aborted is Log.Aborted for the batches that this snapshot reads: compaction removes the markers together with the entries. So does
+// retention, which no snapshot holds back: it returns ErrOutOfRange if the start has passed from.
 func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
+	found, err := s.aborted(from, end)
+	if l := s.log; from < l.Start() {
+		return nil, fmt.Errorf("list aborted transactions of %s at %d, log is %d to %d: %w", l.id, from, l.Start(), l.End(), ErrOutOfRange)
+	}
+	return found, err
+}
+
+func (s *Snapshot) aborted(from, end int64) ([]AbortedTransaction, error) {
 	l := s.log
 	l.mu.Lock()
 	var out []AbortedTransaction
@@ -243,6 +252,9 @@ func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
 		segs, err := l.segmentsAt(s.v, at)
 		if err != nil {
 			return nil, err
+		}
+		if len(segs) == 0 { // retention has deleted them all
+			break
 		}
 		seg := segs[max(segment.Find(segs, at), 0)]
 		more, done, err := l.abortedIn(seg, from, end)
