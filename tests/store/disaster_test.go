@@ -1,0 +1,159 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+)
+
+// background runs a command until the returned function is called.
+func (r *rig) background(line string) (end func()) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.Ctl(ctx, line) // the nodes are killed meanwhile
+	}()
+	return func() { cancel(); <-done }
+}
+
+// allIsLost kills all nodes during uploads, loses all disks, and kills all nodes of the new cluster during the restore.
+func allIsLost(r *rig, nodes int) {
+	r.found(nodes, 2*time.Second)
+	r.create("events", 4, tiered)
+	r.create("orders", 4, "")
+	for range 3 {
+		r.write("events", 200)
+		r.write("orders", 200)
+		r.want(0, "backup now")
+	}
+	r.write("orders", 1000)
+	var end func()
+	r.killAtChunk(2, func() { end = r.background("backup now") })
+	end()
+	r.startAll()
+	r.write("events", 1000)
+	r.offload("events")
+	r.read("events", 0)
+	r.await(0, "group seek billing orders --to end --yes")
+	r.await(0, "backup now", "is complete")
+	r.want(0, "backup verify --read-all", "Intact")
+
+	saved := map[string][]int64{"events": slices.Clone(r.ends["events"]), "orders": slices.Clone(r.ends["orders"])}
+	r.write("events", 10) // the head moves on, and the backup must not
+	r.write("orders", 10)
+	r.offload("events")
+	r.eachNode(func(s *testcluster.Server) error { s.Kill(); return os.RemoveAll(s.Dir) })
+	old := r.folder()
+
+	r.found(nodes, 2*time.Second)
+	r.ends = saved
+	r.await(0, "backup restore --dry-run", "2 topics")
+	defer r.unchanged(old)()
+	r.killAtChunk(5, func() { end = r.background("backup restore --yes") })
+	end()
+	r.startAll()
+	r.want(0, "backup restore --timeout 1m", "Restored backup")
+	offsets, err := r.admin.FetchOffsets(r.ctx, "billing")
+	if r.must(err); len(offsets["orders"]) != len(saved["orders"]) {
+		r.Errorf("the group has the offsets %v", offsets)
+	}
+	offsets.Each(func(o kadm.OffsetResponse) {
+		if o.At != saved["orders"][o.Partition] {
+			r.Errorf("the group is at offset %d of partition %d, want %d", o.At, o.Partition, saved["orders"][o.Partition])
+		}
+	})
+	for _, topic := range slices.Sorted(maps.Keys(saved)) {
+		r.write(topic, 100)
+		r.read(topic, 0)
+	}
+	r.offload("events")
+	r.await(0, "backup now", "is complete")
+	r.logged("swept the store")
+	r.want(0, "backup verify --read-all", "Intact")
+}
+
+// manyPartitions reads more partitions from the store than a node downloads at once (S12).
+func manyPartitions(r *rig, nodes int) {
+	const partitions = 200
+	r.found(nodes, time.Hour)
+	r.create("wide", partitions, tiered)
+	for range 2 {
+		r.write("wide", 30)
+		r.offload("wide")
+	}
+	var downloads atomic.Int64
+	r.proxy.set(func(_ http.ResponseWriter, req *http.Request) bool {
+		if req.Method == http.MethodGet && strings.HasSuffix(req.URL.Path, ".chunk") {
+			downloads.Add(1)
+		}
+		return true
+	})
+	r.read("wide", 0)
+	chunks, n := int64(len(r.list("", ".chunk"))), downloads.Load()
+	if r.Logf("%d requests for %d chunks", n, chunks); n < 2*partitions || n > 3*chunks {
+		r.Error("each chunk should be read once, with a request for its footer and one for its block")
+	}
+}
+
+// oldCopy starts a cluster from earlier copies of its disks, which lack the newest heads and backups (S6).
+func oldCopy(r *rig, nodes int) {
+	r.found(nodes, time.Second)
+	r.create("events", 2, tiered)
+	r.write("events", 10)
+	r.offload("events")
+	r.want(0, "backup now")
+	r.killAll()
+	r.eachNode(func(s *testcluster.Server) error { return exec.Command("cp", "-Rp", s.Dir, s.Dir+".copy").Run() })
+	r.startAll()
+	r.write("events", 10)
+	r.offload("events")
+	r.await(0, "backup now")
+	r.killAll()
+	swap := func(aside, from string) {
+		r.eachNode(func(s *testcluster.Server) error {
+			if err := os.Rename(s.Dir, s.Dir+aside); err != nil {
+				return err
+			}
+			return os.Rename(s.Dir+from, s.Dir)
+		})
+		r.startAll()
+		r.client = r.connect() // the former one knows later epochs
+		r.admin = kadm.NewClient(r.client)
+	}
+
+	r.proxy.set(func(_ http.ResponseWriter, req *http.Request) bool {
+		if req.Method != http.MethodGet {
+			r.Errorf("the copy has sent %s %s", req.Method, req.URL.Path)
+		}
+		return true
+	})
+	swap(".newest", ".copy")
+	r.ends["events"] = []int64{10, 10}
+	r.logged("uploads and sweeps are stopped", "another copy", "store claim")
+	r.write("events", 30)
+	r.want(cli.ExitFailed, "backup now", "another copy", "store claim")
+	r.logged("cannot sweep the store", "another copy")
+	r.logged("cannot upload to the store")
+	r.onDisk("events", 10)
+	r.read("events", 0)
+	r.killAll()
+	r.proxy.set(nil)
+
+	swap(".copy", ".newest")
+	r.ends["events"] = []int64{20, 20}
+	r.read("events", 0)
+	r.await(0, "backup now")
+	r.want(0, "backup verify --read-all", "Intact")
+}
