@@ -256,6 +256,71 @@ groups:
           summary: '{{ $labels.chronik_cluster }} forgets active producers, whose retries may be stored twice.'
           runbook_url: docs/reference/alerts.md#chronikproducersevicted
 
+      # The object store
+      - alert: ChronikStoredRecordsLost
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="store-object-lost"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Consumers of {{ $labels.chronik_cluster }} cannot read stored records, because objects are missing or damaged.'
+          runbook_url: docs/reference/alerts.md#chronikstoredrecordslost
+      - alert: ChronikStoreOutageFillsDisk
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="store-disk-filling"}) > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Tiered topics fill the disks of {{ $labels.chronik_cluster }}, because uploads fail.'
+          runbook_url: docs/reference/alerts.md#chronikstoreoutagefillsdisk
+      - alert: ChronikRestoreFailed
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="restore-failed"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The restore of a backup into {{ $labels.chronik_cluster }} has failed.'
+          runbook_url: docs/reference/alerts.md#chronikrestorefailed
+      - alert: ChronikStoreUnusable
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"store-unreachable|store-denied|store-missing|store-unsupported|store-not-owned|store-upload-failing"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Nodes of {{ $labels.chronik_cluster }} cannot use the object store.'
+          runbook_url: docs/reference/alerts.md#chronikstoreunusable
+      - alert: ChronikStoreMisconfigured
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"store-misconfigured|store-needs-upgrade"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The store of {{ $labels.chronik_cluster }} is not in use on all nodes.'
+          runbook_url: docs/reference/alerts.md#chronikstoremisconfigured
+      - alert: ChronikBackupStale
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="backup-stale"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.chronik_cluster }} has no recent complete backup.'
+          runbook_url: docs/reference/alerts.md#chronikbackupstale
+      - alert: ChronikBackupTroubled
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"backup-incomplete|backup-failed|store-upload-blocked"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Backups of {{ $labels.chronik_cluster }} fail, are incomplete, or wait for a transaction.'
+          runbook_url: docs/reference/alerts.md#chronikbackuptroubled
+      - alert: ChronikStoreNotSwept
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"store-sweep-stopped|store-sweep-skipped"}) > 0
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The sweep of {{ $labels.chronik_cluster }} leaves objects that should be deleted.'
+          runbook_url: docs/reference/alerts.md#chronikstorenotswept
+      - alert: ChronikRestoreRunning
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="restore-running"}) > 0
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: 'Producers and groups of {{ $labels.chronik_cluster }} wait for a restore.'
+          runbook_url: docs/reference/alerts.md#chronikrestorerunning
+
       # Mirrors
       - alert: ChronikMirrorSourceGrew
         expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-source-grew"}) > 0

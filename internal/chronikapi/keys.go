@@ -32,7 +32,8 @@ const (
 	ManageBackup       int16 = 20020
 	RestoreBackup      int16 = 20021
 	ClaimStore         int16 = 20022
-	LastKey            int16 = ClaimStore
+	DescribeStore      int16 = 20023
+	LastKey            int16 = DescribeStore
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -93,6 +94,8 @@ func RequestForKey(key int16) kmsg.Request {
 		return &RestoreBackupRequest{}
 	case ClaimStore:
 		return &ClaimStoreRequest{}
+	case DescribeStore:
+		return &DescribeStoreRequest{}
 	}
 	return nil
 }
@@ -146,6 +149,8 @@ func Name(key int16) string {
 		return "RestoreBackup"
 	case ClaimStore:
 		return "ClaimStore"
+	case DescribeStore:
+		return "DescribeStore"
 	}
 	return kmsg.NameForKey(key)
 }

@@ -154,6 +154,8 @@ type NodeInfoResponse struct {
 	// Outline and Troubles are tagged fields too.
 	Outline  Outline
 	Troubles []Trouble // at most MaxTroubles
+	// Store is set if the node has a [store] section, or its cluster a store. It is a tagged field.
+	Store bool
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -219,7 +221,8 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		})
 	}
 	w.tagged(func(w *wire) { w.i64(&r.CertificateEndsMs) }, func(w *wire) { list(w, &r.CertificateHosts, (*wire).string) },
-		r.Certificates.fields, r.Outline.fields, func(w *wire) { list(w, &r.Troubles, func(w *wire, t *Trouble) { t.fields(w) }) })
+		r.Certificates.fields, r.Outline.fields, func(w *wire) { list(w, &r.Troubles, func(w *wire, t *Trouble) { t.fields(w) }) },
+		func(w *wire) { w.bool(&r.Store) })
 }
 
 // AppendTo appends the encoded response to b.

@@ -15,7 +15,7 @@ import (
 
 // ofBackup reports whether an example needs a store with a backup.
 func ofBackup(e example) bool {
-	return strings.HasPrefix(e.command, "chronikctl backup ") || e.command == "chronikctl store claim"
+	return strings.HasPrefix(e.command, "chronikctl backup ") || strings.HasPrefix(e.command, "chronikctl store ")
 }
 
 func TestBackupExamples(t *testing.T) {

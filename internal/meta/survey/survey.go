@@ -33,6 +33,7 @@ const (
 	Operations Subject = "operations" // Operations; only the controller answers
 	Trash      Subject = "trash"      // TrashBytes; only the controller answers
 	Mirrors    Subject = "mirrors"    // Mirrors; only the controller answers
+	Store      Subject = "store"      // Store
 )
 
 // Question asks a node about one subject.
@@ -68,6 +69,8 @@ type Answer struct {
 	TrashBytes int64 `json:"trashBytes,omitempty"`
 	// Mirrors is an encoded chronikapi.DescribeMirrorsResponse of version 0.
 	Mirrors []byte `json:"mirrors,omitempty"`
+	// Store is an encoded chronikapi.DescribeStoreResponse of version 0, without topics.
+	Store []byte `json:"store,omitempty"`
 }
 
 // Member is a node of the metadata log.

@@ -36,7 +36,7 @@ type Cluster struct {
 // Serve answers the other nodes until Close.
 func Serve(self int32, image func() *metadata.Image, mesh Mesh, witness Witness) *Cluster {
 	c := &Cluster{self: self, image: image, mesh: mesh, witness: witness, answering: map[survey.Subject]chan struct{}{}}
-	for _, subject := range []survey.Subject{survey.State, survey.Entry, survey.Operations, survey.Trash, survey.Mirrors} {
+	for _, subject := range []survey.Subject{survey.State, survey.Entry, survey.Operations, survey.Trash, survey.Mirrors, survey.Store} {
 		c.answering[subject] = make(chan struct{}, maxAnswering)
 	}
 	mesh.Handle(peer.MethodSurvey, c.handle)

@@ -38,7 +38,7 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	if s.deps.Peers != nil {
 		resp.Peers = s.deps.Peers()
 	}
-	resp.Troubles = s.Troubles()
+	resp.Troubles, resp.Store = s.Troubles(), s.storeConfigured()
 	for _, d := range s.deps.Replicas.Damaged(chronikapi.MaxDamaged) {
 		resp.Damaged = append(resp.Damaged, chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error()})
 	}

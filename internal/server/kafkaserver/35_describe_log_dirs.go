@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"slices"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,6 +37,9 @@ func (s *Server) handleDescribeLogDirs(_ *request, req *kmsg.DescribeLogDirsRequ
 			}
 			dir.Topics = s.addLogSizes(dir.Topics, t, wanted)
 		}
+	}
+	if chronikapi.HasStoreTag(&req.UnknownTags) && im.Store() != nil {
+		chronikapi.SetStoreTag(&dir.UnknownTags)
 	}
 	resp.Dirs = append(resp.Dirs, dir)
 	return resp

@@ -112,6 +112,7 @@ func init() {
 	maps.Copy(checks, mirrorChecks())
 	checks[kmsg.Key(chronikapi.RestoreBackup)] = checkRestoreBackup
 	maps.Copy(checks, backupChecks())
+	checks[kmsg.Key(chronikapi.DescribeStore)] = all(onCluster(metadata.OpDescribe), on(checkDescribeStore))
 }
 
 func shareGroupChecks() map[kmsg.Key]check {

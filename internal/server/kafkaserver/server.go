@@ -65,6 +65,8 @@ type Deps struct {
 	Backups Backups
 	// Claims plans and runs claims of the store; nil refuses them.
 	Claims *claim.Runner
+	// StoreStatus describes the object store; nil stands for none.
+	StoreStatus StoreStatus
 	// Client reaches the controller, which may be this node.
 	Client *controllerclient.Client
 	// Cluster reports the state of the other nodes; nil on a single node.

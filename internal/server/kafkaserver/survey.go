@@ -47,6 +47,7 @@ type Witness struct {
 	s                 *Server
 	transactions      kept[[]survey.Transaction] // reads every transactional id
 	operations, trash kept[*survey.Answer]       // read the size of every replica
+	store             kept[*survey.Answer]       // asks every node
 }
 
 // NewWitness returns the witness of a server.
@@ -66,6 +67,12 @@ func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer
 		return w.operations.get(func() (*survey.Answer, error) { return w.readOperations(ctx) })
 	case survey.Trash:
 		return w.trash.get(func() (*survey.Answer, error) { return w.readTrash(ctx) })
+	case survey.Store:
+		return w.store.get(func() (*survey.Answer, error) {
+			resp := w.s.describeStore(ctx, &chronikapi.DescribeStoreRequest{})
+			resp.Store.Topics = nil // no finding needs them
+			return &survey.Answer{Store: resp.AppendTo(nil)}, ctx.Err()
+		})
 	case survey.Mirrors:
 		resp, err := w.s.describeMirrors(ctx, &chronikapi.DescribeMirrorsRequest{})
 		if err != nil {

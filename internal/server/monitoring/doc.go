@@ -10,5 +10,5 @@
 //
 // Files: http.go (the port), sync.go (the probe for rolling restarts), metrics.go (the list of metrics), descriptions.go,
 // partitions.go (unhealthy partitions), certificates.go (expiry), failures.go (errors and logins), topics.go (traffic), lag.go and lag_share.go (measuring the lag
-// of groups), shares.go (share consumers), mirrors.go, groups.go (reporting it), names.go (labels and their limits), disk.go (duration of syncs).
+// of groups), shares.go (share consumers), mirrors.go, store.go, groups.go (reporting it), names.go (labels and their limits), disk.go (duration of syncs).
 package monitoring

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/share"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/tier/status"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -32,6 +33,7 @@ type Sources struct {
 	Groups   Groups
 	Shares   *share.Queues
 	Mirrors  Mirrors
+	Remote   *status.Report // nil without [store]
 	Leaders  Leaders
 	ReadyMs  int64 // from start to ready
 }
@@ -154,6 +156,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.topics.collect(ch, s.Metadata.Image, s.NodeID, s.Replicas.Traffic)
 	measuring.wait().collect(ch, c.limits)
 	collectMirrors(ch)
+	collectStore(ch, s.Remote, s.Metadata.Image(), time.Now())
 }
 
 // collect reports the metrics that name no topic or group.

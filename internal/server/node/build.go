@@ -297,7 +297,7 @@ func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
 		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Meta: n.meta, Controller: n.controller,
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Offsets: n.broker.Offsets, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
-		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.replicas.Troubles},
+		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.replicas.Troubles},
 	}, n.limits())
 	if err != nil {
 		return err
@@ -335,7 +335,7 @@ func (n *Node) startHTTP() {
 			return nil
 		}
 		return &monitoring.Sources{NodeID: n.c.NodeID, Certs: n.certs, Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store,
-			Groups: n.groups, Shares: n.shares, Mirrors: n.mirrors.metrics(), Leaders: n.broker, ReadyMs: n.readyMs}
+			Groups: n.groups, Shares: n.shares, Mirrors: n.mirrors.metrics(), Remote: n.remote.status.Last(), Leaders: n.broker, ReadyMs: n.readyMs}
 	}
 	inSync := monitoring.InSync(n.c.NodeID, func() *metadata.Image { return n.meta.Image() })
 	metrics := monitoring.Metrics(n.disk, sources, n.space.Free, limits)

@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/heads"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
+	"github.com/chronik-io/chronik/internal/remote/tier/status"
 	"github.com/chronik-io/chronik/internal/remote/tier/sweep"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
 )
@@ -26,6 +27,7 @@ type remote struct {
 	logs  *claim.Peers
 
 	restores restores
+	status   *status.Monitor
 	sweeps   *sweep.Runner // nil without [store]
 	claims   *claim.Runner // nil without [store]
 }
@@ -39,6 +41,7 @@ func (n *Node) buildRemote() {
 	n.buildSweeps()
 	n.buildReads()
 	n.buildRestores()
+	n.buildStoreStatus()
 }
 
 // startRemote starts their background work, when the Kafka server exists.
@@ -48,4 +51,5 @@ func (n *Node) startRemote() {
 	n.startRestores()
 	n.startBackups()
 	n.startSweeps()
+	n.startStoreStatus()
 }

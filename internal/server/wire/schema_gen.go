@@ -876,4 +876,8 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "KeepLogs", kind: walkSkip, size: 1},
 		{name: "Losses", kind: walkSkip, size: 4},
 	},
+	20023: { // DescribeStoreRequest
+		{name: "AllTopics", kind: walkSkip, size: 1},
+		{name: "Probe", kind: walkSkip, size: 1},
+	},
 }

@@ -17,6 +17,9 @@ func advise(s *Status) {
 
 // nextStep is the command, or the action, that resolves a finding or explains it further. It is empty if there is none.
 func nextStep(s *Status, f *Finding) string {
+	if f.Store {
+		return f.Next // see store_findings.go
+	}
 	switch f.Code {
 	case NodeUnreachable, NodeFenced, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])

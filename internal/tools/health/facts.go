@@ -32,6 +32,8 @@ type Facts struct {
 	Transactions []OpenTransaction
 	// Mirrors is nil if the cluster has none, or does not report them.
 	Mirrors []Mirror
+	// Store is nil if no node has one, or the cluster does not report it.
+	Store *Store
 	// Trash is the size of the deleted topics that can be restored, of all replicas together. It is read only if a disk is nearly full.
 	Trash struct {
 		Topics int

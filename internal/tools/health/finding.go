@@ -65,6 +65,25 @@ const (
 	MirrorSettingsStale     Code = "mirror-settings-stale"
 	MirrorCutOverStuck      Code = "mirror-cut-over-stuck"
 	MirrorSourceGrew        Code = "mirror-source-grew" // after a promotion
+
+	StoreUnreachable   Code = "store-unreachable"
+	StoreDenied        Code = "store-denied"
+	StoreMissing       Code = "store-missing"
+	StoreUnsupported   Code = "store-unsupported"
+	StoreNotOwned      Code = "store-not-owned"
+	StoreMisconfigured Code = "store-misconfigured"
+	StoreNeedsUpgrade  Code = "store-needs-upgrade"
+	StoreUploadFailing Code = "store-upload-failing"
+	StoreUploadBlocked Code = "store-upload-blocked"
+	StoreDiskFilling   Code = "store-disk-filling"
+	StoreObjectLost    Code = "store-object-lost"
+	StoreSweepStopped  Code = "store-sweep-stopped"
+	StoreSweepSkipped  Code = "store-sweep-skipped"
+	BackupStale        Code = "backup-stale"
+	BackupIncomplete   Code = "backup-incomplete"
+	BackupFailed       Code = "backup-failed"
+	RestoreRunning     Code = "restore-running"
+	RestoreFailed      Code = "restore-failed"
 )
 
 // Finding is one reason for a verdict. A finding of severity Healthy is a note, such as why the cluster tolerates no failure.
@@ -90,6 +109,9 @@ type Finding struct {
 	// Mirror is the name of the mirror that the finding is about.
 	Mirror string `json:"mirror,omitempty"`
 
+	// Store is set if the finding is about the object store, backups or a restore.
+	Store bool `json:"store,omitempty"`
+
 	// Missing is how many of Nodes have to return for a quorum (NoQuorum).
 	Missing int `json:"-"`
 	// Unconfirmed is set if the cluster may be fine or recover by itself, so that nothing must be given up (NoQuorum, PartitionOffline).
@@ -103,6 +125,11 @@ type StrictTopic struct {
 	Topic    string // hiddenName if the user may not describe it
 	MinISR   int    // as configured: it may exceed Replicas
 	Replicas int
+}
+
+// NeedsAction reports whether the finding is more than a note. Those about mirrors and the store are, although the cluster is healthy.
+func (f *Finding) NeedsAction() bool {
+	return f.Severity != Healthy || f.Mirror != "" || f.Store && f.Code != RestoreRunning
 }
 
 func (s *Status) add(f Finding) { s.Findings = append(s.Findings, f) }

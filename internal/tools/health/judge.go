@@ -36,6 +36,7 @@ func Judge(f *Facts) *Status {
 	s.judgeMoves(f)
 	s.judgeTransactions(f)
 	s.judgeMirrors(f)
+	s.judgeStore(f)
 	s.judgeUnlisted(f)
 	s.judgeUpgrade(f)
 	s.judgeView(f)

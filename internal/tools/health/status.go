@@ -23,6 +23,8 @@ type Status struct {
 	HashesDiffer bool  `json:"hashesDiffer"`
 	// Mirrors is nil if the cluster has none, or does not report them.
 	Mirrors []MirrorSummary `json:"mirrors,omitempty"`
+	// Store is nil if the cluster has none, or does not report it.
+	Store *StoreSummary `json:"store,omitempty"`
 
 	// Partitions are those that the user may describe, without the metadata log's, by topic and number. Hidden are the others.
 	Partitions []Partition `json:"-"`

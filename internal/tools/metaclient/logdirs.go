@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
 // LogDirs returns the log directories of each node, with the given partitions; a nil set stands for all. Each node is asked on a connection of
@@ -33,7 +35,9 @@ func (c *Client) LogDirs(ctx context.Context, set kadm.TopicsSet) map[int32][]km
 	dirs := map[int32][]kmsg.DescribeLogDirsResponseDir{}
 	for _, b := range m.Brokers {
 		wg.Go(func() {
-			if resp, err := c.broker(b.NodeID).Request(ctx, &kmsg.DescribeLogDirsRequest{Topics: topics}); err == nil {
+			req := &kmsg.DescribeLogDirsRequest{Topics: topics}
+			chronikapi.SetStoreTag(&req.UnknownTags)
+			if resp, err := c.broker(b.NodeID).Request(ctx, req); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				dirs[b.NodeID] = resp.(*kmsg.DescribeLogDirsResponse).Dirs

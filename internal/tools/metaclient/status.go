@@ -70,6 +70,7 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 	c.fillGaps(ctx, f)
 	rest, cancel := context.WithTimeout(spare, NodeProbeTimeout/2)
 	wg.Go(func() { c.confirmLinks(spare, f) })
+	wg.Go(func() { c.readStore(spare, f) })
 	wg.Go(func() { c.readTrash(rest, f) })
 	wg.Go(func() { c.compareHashes(rest, f) })
 	wg.Wait()

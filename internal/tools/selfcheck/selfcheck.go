@@ -51,6 +51,7 @@ func Judge(ctx context.Context, cluster survey.Cluster) survey.Verdict {
 	c.compareHashes(ctx)
 	c.readOperations(ctx)
 	c.readMirrors(ctx)
+	c.readStore(ctx)
 	c.readTrash(ctx)
 	if ctx.Err() != nil { // nodes have not had their time to answer
 		return survey.NoVerdict()
@@ -184,6 +185,19 @@ func (c *check) readOperations(ctx context.Context) {
 	for i := range resp.Operations {
 		c.facts.Operations = append(c.facts.Operations, health.NewOperation(&resp.Operations[i], resp.NowMs))
 	}
+}
+
+// readStore reads the state of the store, if a node has one. All nodes ask the controller, which keeps its answer for a while.
+func (c *check) readStore(ctx context.Context) {
+	if !slices.ContainsFunc(c.reports, func(r report) bool { return r.info.Store }) {
+		return
+	}
+	var resp chronikapi.DescribeStoreResponse
+	if a := c.askController(ctx, survey.Store); a == nil || resp.ReadFrom(a.Store) != nil {
+		c.unread = append(c.unread, storeCodes...)
+		return
+	}
+	c.facts.Store = &health.Store{StoreStatus: resp.Store}
 }
 
 // readMirrors reads the state of the mirrors, if there is one.

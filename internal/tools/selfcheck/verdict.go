@@ -21,9 +21,17 @@ var mirrorCodes = []health.Code{
 	health.MirrorCutOverStuck, health.MirrorSourceGrew,
 }
 
+// storeCodes need it too.
+var storeCodes = []health.Code{
+	health.StoreUnreachable, health.StoreDenied, health.StoreMissing, health.StoreUnsupported, health.StoreNotOwned,
+	health.StoreMisconfigured, health.StoreNeedsUpgrade, health.StoreUploadFailing, health.StoreUploadBlocked, health.StoreDiskFilling,
+	health.StoreObjectLost, health.StoreSweepStopped, health.StoreSweepSkipped, health.BackupStale, health.BackupIncomplete,
+	health.BackupFailed, health.RestoreRunning, health.RestoreFailed,
+}
+
 // Codes are those that a node judges. The others are about a client: whether it reaches the cluster and each advertised address, and what
 // its listener and its ACLs hide.
-var Codes = slices.Concat(nodeCodes, mirrorCodes, []health.Code{
+var Codes = slices.Concat(nodeCodes, mirrorCodes, storeCodes, []health.Code{
 	health.ViewPartial, health.UpgradeUnfinalized, health.TrashOnFullDisk, health.MetadataDiverged, health.NoController, health.NoQuorum,
 	health.PartitionOffline, health.PartitionUnderMinISR, health.PartitionUnreadable, health.PartitionRepairing, health.PartitionUnderReplicated,
 	health.MinISRNeedsAll, health.SingleReplica, health.TransactionOpen, health.OperationBlocked, health.OperationStalled,

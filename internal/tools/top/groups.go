@@ -131,9 +131,9 @@ func before(a, b *metaclient.GroupPartition) bool {
 	return a.Topic < b.Topic || a.Topic == b.Topic && a.Partition < b.Partition
 }
 
-// logSize returns the bytes and records of a partition's log, 0 if they are not known.
+// logSize returns the bytes and records of a partition's log, 0 if they are not known, as for a tiered log.
 func logSize(t *TopicRate, partition int32) (bytes, records int64) {
-	if i := int(partition); t != nil && i < len(t.Sizes) && i < len(t.Extents) {
+	if i := int(partition); t != nil && !t.Tiered && i < len(t.Sizes) && i < len(t.Extents) {
 		return t.Sizes[i], t.Extents[i].End - t.Extents[i].Start
 	}
 	return 0, 0

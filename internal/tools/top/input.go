@@ -62,6 +62,9 @@ type TopicGauge struct {
 	// Offsets and sizes are -1 if they are not known.
 	Extents []metaclient.Extent `json:"extents,omitempty"`
 	Sizes   []int64             `json:"sizes,omitempty"`
+	// Tiered is set if Bytes and Sizes lack records that only the store has. StoredBytes is then the topic's size there.
+	Tiered      bool  `json:"tiered,omitempty"`
+	StoredBytes int64 `json:"storedBytes,omitempty"`
 }
 
 // recordsText returns the number of records, which is a lower bound if some partitions were never read.

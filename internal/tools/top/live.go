@@ -180,6 +180,7 @@ func (l *live) readTopics(ctx context.Context, st *health.Status, last metaclien
 	read, err := l.client.Extents(ctx, asked)
 	out := gaugesOf(st.Partitions, read, last)
 	addSizes(out, st)
+	markTiered(out, st)
 	return out, err
 }
 

@@ -32,7 +32,7 @@ func (t theme) finding(f health.Finding, width int) []string {
 	case health.Unavailable:
 		glyph, st = t.glyphs.bad, t.bad
 	case health.Healthy:
-		if f.Mirror == "" { // a mirror's findings need action, although the cluster is healthy
+		if !f.NeedsAction() {
 			glyph, st = t.glyphs.dot, t.dim
 		}
 	}

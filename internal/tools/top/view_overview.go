@@ -39,6 +39,9 @@ func (m *model) overview(t theme, width, height int) []string {
 	if room := height - len(out) - len(gap) - 2; len(s.Status.Mirrors) > 0 && room > 0 {
 		out = slices.Concat(out, gap, m.mirrors(t, width, min(room, max(1, height/8))))
 	}
+	if room := height - len(out) - len(gap); s.Status.Store != nil && room >= 2 {
+		out = slices.Concat(out, gap, m.store(t, width, min(room, max(3, height/6))))
+	}
 	if height-len(out) < len(gap)+3 {
 		return out
 	}

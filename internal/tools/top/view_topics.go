@@ -33,13 +33,17 @@ func (m *model) topicsView(t theme, width, height int) []string {
 		return append(out, " "+t.dim.Render(m.nothing("no topics")))
 	}
 	topics, at := m.topicList.window(height - len(out) - 1)
+	columns, stored := m.topicColumns()
 	var rows [][]cell
 	for i := range topics {
 		r := &topics[i]
 		rows = append(rows, []cell{{printable(r.Name), t.plain}, t.rate(r.Rate, r.Unread == r.Partitions), t.health(r.worst, r.troubled), {r.bytesText(), t.plain},
 			{t.spark(r.Series, 20), t.accent}, {count(r.Partitions), t.plain}, {count(r.replicas), t.plain}, {r.recordsText(), t.plain}})
+		if stored {
+			rows[i] = append(rows[i], cell{r.storedText(), t.plain})
+		}
 	}
-	return append(out, t.table(topicTable, rows, width, at)...)
+	return append(out, t.table(columns, rows, width, at)...)
 }
 
 // rate renders a rate in records per second, which is negative or unread if it is not known.
@@ -71,6 +75,10 @@ func (m *model) topicView(t theme, width, height int) []string {
 	if r.Bytes >= 0 {
 		note = append(note, right(r.bytesText(), 8)) // a fixed width, so that the rest of the line does not move
 	}
+	columns := partitionTable
+	if r.Tiered {
+		columns, note = localSizes(columns), append(note, "tiered, "+r.storedText()+" stored")
+	}
 	if r.Rate >= 0 {
 		note = append(note, right(cli.Count(int64(r.Rate)), 7)+" records/s")
 	}
@@ -101,7 +109,7 @@ func (m *model) topicView(t theme, width, height int) []string {
 		rows = append(rows, []cell{{fmt.Sprint(p.Partition.Partition), t.title}, t.health(troubleOf(&p.Partition), 0), leader, t.rate(p.rate, false), {cli.Bytes(p.bytes), t.plain},
 			{dash(p.records), t.plain}, {fmt.Sprintf("%d of %d: %s", len(p.ISR), len(p.Replicas), health.IDs(p.ISR)), t.plain}, {dash(p.end), t.dim}})
 	}
-	return append(append(out, t.table(partitionTable, rows, width, at)...), below...)
+	return append(append(out, t.table(columns, rows, width, at)...), below...)
 }
 
 // settings lists the settings of the open topic, as far as the metadata log is known.

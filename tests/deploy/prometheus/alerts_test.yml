@@ -359,6 +359,114 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikProducersEvicted",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikStoredRecordsLost
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="store-object-lost"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ChronikStoredRecordsLost",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikStoreOutageFillsDisk
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="store-disk-filling"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 39m, exp_samples: []}
+      - expr: *firing
+        eval_time: 41m
+        exp_samples:
+          - {labels: '{alertname="ChronikStoreOutageFillsDisk",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikRestoreFailed
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="restore-failed"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ChronikRestoreFailed",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikStoreUnusable
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="store-upload-failing"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="ChronikStoreUnusable",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikStoreMisconfigured
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="store-needs-upgrade"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 39m, exp_samples: []}
+      - expr: *firing
+        eval_time: 41m
+        exp_samples:
+          - {labels: '{alertname="ChronikStoreMisconfigured",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikBackupStale
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="backup-stale"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="ChronikBackupStale",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikBackupTroubled
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="store-upload-blocked"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 39m, exp_samples: []}
+      - expr: *firing
+        eval_time: 41m
+        exp_samples:
+          - {labels: '{alertname="ChronikBackupTroubled",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikStoreNotSwept
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="store-sweep-skipped"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 69m, exp_samples: []}
+      - expr: *firing
+        eval_time: 71m
+        exp_samples:
+          - {labels: '{alertname="ChronikStoreNotSwept",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikRestoreRunning
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="restore-running"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 19m, exp_samples: []}
+      - expr: *firing
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="ChronikRestoreRunning",chronik_cluster="a"}', value: 1}
+
   - name: ChronikMirrorSourceGrew
     interval: 1m
     input_series:

@@ -21,6 +21,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/teststore"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
@@ -83,7 +84,8 @@ func startSecureCluster(t *testing.T) (*testcluster.Cluster, string) {
 	for id := range int32(3) {
 		must(certs.CreateNode(dir, id+1, []string{"127.0.0.1"}, 365, time.Now()))
 	}
-	return testcluster.StartCluster(t, 3, testcluster.Options{
+	_, store := teststore.Dir(t) // so that its panels have data
+	return testcluster.StartCluster(t, 3, testcluster.Options{Env: store,
 		Config: `kafka = { "ssl.client.auth" = "required", "super.users" = "User:CN=admin", "num.partitions" = 6 }` + "\n",
 		NodeConfig: func(i int) string {
 			node := filepath.Join(dir, fmt.Sprint("node", i+1))

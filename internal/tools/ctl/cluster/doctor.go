@@ -176,7 +176,7 @@ func (x *examination) findings() []diagnosis {
 	var all []diagnosis
 	for _, f := range x.status.Findings {
 		d := diagnosis{Check: string(f.Code), Result: checkProblem, Evidence: []string{f.Text}, Next: f.Next}
-		if f.Severity == health.Healthy && f.Mirror == "" { // a mirror's findings need action, although the cluster is healthy
+		if !f.NeedsAction() {
 			d.Result = checkNote
 		}
 		all = append(all, d)

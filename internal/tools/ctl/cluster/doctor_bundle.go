@@ -39,6 +39,11 @@ func writeBundle(parent context.Context, app *cli.App, x *examination, doc docto
 		if rows, err := topic.ListTopics(ctx, x.cluster, nil, true); err == nil {
 			files["topics.json"] = rows
 		}
+		if x.status.Store != nil {
+			if store, err := x.cluster.Store(ctx, chronikapi.DescribeStoreRequest{AllTopics: true}); err == nil {
+				files["store.json"] = store
+			}
+		}
 		if len(x.status.Mirrors) > 0 {
 			if mirrors, err := x.cluster.Mirrors(ctx, chronikapi.DescribeMirrorsRequest{Partitions: true, Groups: true}); err == nil {
 				files["mirrors.json"] = mirrors

@@ -201,6 +201,9 @@ func writeStatus(w io.Writer, st cli.Style, s *health.Status, wide bool) error {
 	}
 	writeOperations(&b, st, s.Operations)
 	writeMirrors(&b, st, s.Mirrors)
+	if s.Store != nil {
+		fmt.Fprintf(&b, "\n%s   %s\n", st.Bold("store"), cli.Printable(s.Store.Line()))
+	}
 	command.WriteFindings(&b, st, s.Findings)
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -296,8 +297,12 @@ func addsTo(rows []moveRow, node int32) bool {
 
 // partitionSizes returns the size of the largest replica of each partition, among the nodes that respond. A nil set stands for all.
 func partitionSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[command.PartitionID]int64 {
+	return largestSizes(replicaSizes(ctx, c, set))
+}
+
+func largestSizes(replicas map[command.PartitionID]map[int32]int64) map[command.PartitionID]int64 {
 	sizes := map[command.PartitionID]int64{}
-	for id, byNode := range replicaSizes(ctx, c, set) {
+	for id, byNode := range replicas {
 		sizes[id] = largest(byNode)
 	}
 	return sizes
@@ -305,8 +310,12 @@ func partitionSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSe
 
 // replicaSizes returns the sizes of the replicas of each partition, by node. Nodes that do not respond are missing.
 func replicaSizes(ctx context.Context, c *metaclient.Client, set kadm.TopicsSet) map[command.PartitionID]map[int32]int64 {
+	return sizesIn(c.LogDirs(ctx, set))
+}
+
+func sizesIn(logDirs map[int32][]kmsg.DescribeLogDirsResponseDir) map[command.PartitionID]map[int32]int64 {
 	sizes := map[command.PartitionID]map[int32]int64{}
-	for node, dirs := range c.LogDirs(ctx, set) {
+	for node, dirs := range logDirs {
 		for _, d := range dirs {
 			for _, t := range d.Topics {
 				for _, p := range t.Partitions {

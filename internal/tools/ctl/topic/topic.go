@@ -43,6 +43,7 @@ type topicRow struct {
 	// BytesIncomplete is set if Bytes is a lower bound, because the size of some partitions is unknown.
 	BytesIncomplete bool       `json:"bytesIncomplete,omitempty"`
 	Mirror          *mirrorDoc `json:"mirror,omitempty"`
+	Tiered          *tieredDoc `json:"tiered,omitempty"`
 }
 
 func topicListCommand(app *cli.App) *cobra.Command {
@@ -87,7 +88,7 @@ func ListTopics(ctx context.Context, c *metaclient.Client, patterns []string, in
 	if err != nil {
 		return nil, metaclient.Explain("list topics", err)
 	}
-	sizes := partitionSizes(ctx, c, nil)
+	sizes, tiered := topicSizes(ctx, c)
 	mirrors := readMirrors(ctx, c, all)
 	rows := []topicRow{}
 	for _, t := range all.Sorted() {
@@ -95,7 +96,7 @@ func ListTopics(ctx context.Context, c *metaclient.Client, patterns []string, in
 			continue
 		}
 		row := newTopicRow(t, sizes)
-		row.Mirror = mirrors[t.Topic]
+		row.Mirror, row.Tiered = mirrors[t.Topic], tiered[t.Topic]
 		rows = append(rows, row)
 	}
 	return rows, nil
@@ -141,14 +142,22 @@ func (r topicRow) state() cli.Cell {
 func topicListView(rows []topicRow) cli.View {
 	g := &cli.Grid{Empty: "no topics", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "PARTITIONS", Right: true}, {Title: "REPLICAS", Right: true},
 		{Title: "SIZE", Plain: "size_bytes,size_incomplete", Right: true}, {Title: "STATE"}, {Title: "ID", Wide: true}, {Title: "INTERNAL", Wide: true}}}
-	if slices.ContainsFunc(rows, func(r topicRow) bool { return r.Mirror != nil }) {
+	mirrored := slices.ContainsFunc(rows, func(r topicRow) bool { return r.Mirror != nil })
+	if mirrored {
 		g.Columns = append(g.Columns, cli.Column{Title: "MIRROR"})
+	}
+	if slices.ContainsFunc(rows, func(r topicRow) bool { return r.Tiered != nil }) { // SIZE is only the part on the disks
+		g.Columns = append(g.Columns, cli.Column{Title: "TIERED", Plain: "tiered_bytes", Right: true})
 	}
 	v := cli.View{Kind: "TopicList", Doc: rows, Table: g}
 	for _, r := range rows {
 		size := cli.Amount(command.AtLeast(cli.Bytes(r.Bytes), r.BytesIncomplete), r.Bytes)
 		size.Plain = append(size.Plain, strconv.FormatBool(r.BytesIncomplete))
-		g.Add(r.Name, r.Partitions, r.ReplicationFactor, size, r.state(), r.ID, r.Internal, r.Mirror.String())
+		row := []any{r.Name, r.Partitions, r.ReplicationFactor, size, r.state(), r.ID, r.Internal}
+		if mirrored {
+			row = append(row, r.Mirror.String())
+		}
+		g.Add(append(row, r.Tiered.storedCell())...)
 		v.Names = append(v.Names, "topic/"+r.Name)
 	}
 	return v

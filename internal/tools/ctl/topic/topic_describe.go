@@ -29,6 +29,7 @@ type topicDoc struct {
 	// ConfigsError says why Configs is empty although the topic may have settings.
 	ConfigsError string     `json:"configsError,omitempty"`
 	Mirror       *mirrorDoc `json:"mirror,omitempty"`
+	Tiered       *tieredDoc `json:"tiered,omitempty"`
 }
 
 type partitionDoc struct {
@@ -40,6 +41,8 @@ type partitionDoc struct {
 	StartOffset int64   `json:"startOffset"`
 	EndOffset   int64   `json:"endOffset"`
 	Error       string  `json:"error,omitempty"`
+	// LocalStartOffset is where the leader's disk begins, -1 if that is unknown. Only tiered topics have it.
+	LocalStartOffset *int64 `json:"localStartOffset,omitempty"`
 }
 
 type configDoc struct {
@@ -119,6 +122,7 @@ func describeTopics(ctx context.Context, c *metaclient.Client, names []string, a
 		}
 		docs = append(docs, d)
 	}
+	addTiered(ctx, c, docs, configs)
 	return docs, nil
 }
 
@@ -157,6 +161,7 @@ func topicConfigs(rc *kadm.ResourceConfig, all bool) []configDoc {
 
 func describeView(docs []topicDoc, wide bool) cli.View {
 	flat := partitionGrid(true)
+	addLocalStart(flat, docs...)
 	v := cli.View{Kind: "TopicDescription", Doc: docs, Table: flat}
 	for _, d := range docs {
 		v.Names = append(v.Names, "topic/"+d.Name)
@@ -195,7 +200,11 @@ func writeTopic(w io.Writer, st cli.Style, d topicDoc, wide bool) error {
 	if d.Mirror != nil {
 		fmt.Fprintf(w, "%s   %s\n", cli.Printable(d.Mirror.String()), st.Dim("("+cli.Ctl("mirror status", d.Name).String()+")"))
 	}
+	if d.Tiered != nil {
+		fmt.Fprintf(w, "%s   %s\n", d.Tiered, st.Dim("("+cli.Ctl("store status", d.Name).String()+")"))
+	}
 	g := partitionGrid(false)
+	addLocalStart(g, d)
 	addPartitions(g, d, false)
 	if err := g.Write(w, st, wide); err != nil {
 		return err
@@ -245,7 +254,7 @@ func addPartitions(g *cli.Grid, d topicDoc, withTopic bool) {
 		case len(p.ISR) < len(p.Replicas):
 			state = cli.Cell{Text: "under-replicated", Level: cli.LevelWarn}
 		}
-		row := []any{p.Partition, leader, p.LeaderEpoch, idList(p.Replicas), idList(p.ISR), start, end, records, state}
+		row := []any{p.Partition, leader, p.LeaderEpoch, idList(p.Replicas), idList(p.ISR), start, end, records, state, p.localStart()}
 		if withTopic {
 			row = append([]any{d.Name}, row...)
 		}
