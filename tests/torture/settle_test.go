@@ -178,7 +178,7 @@ func compareLog(id partition.ID, start, end int64, stores []*partition.Store) (c
 			differ("node %d: log of %s is %d to %d, committed to %d", i+1, id, log.Start(), log.End(), end)
 			continue
 		}
-		if clean {
+		if clean && start == 0 { // the clean point of a tiered log follows its start
 			digest, _, _, err := log.DigestSome(0, from, math.MaxInt64)
 			if digests[digest] = true; err != nil || len(digests) > 1 {
 				differ("node %d: the records of %s that compaction has left below %d have another digest: %v", i+1, id, from, err)
