@@ -83,7 +83,8 @@ func (c *cluster) checkDelete(name string, sweepBeganMs int64) {
 	}
 }
 
-// checkBackup checks that a backup has its objects. A complete one has the output for all input that a restored application would not read.
+// checkBackup checks that a backup has its objects. A complete one has the input from the application's offset on, and the output for
+// all before.
 func (c *cluster) checkBackup(b *metadata.Backup) {
 	w := c.w
 	s, err := w.loadBackup(c.id, catalog.IDOf(b))
@@ -95,12 +96,11 @@ func (c *cluster) checkBackup(b *metadata.Backup) {
 		return
 	}
 	in, out := s.contents[s.topics[inTopic].ID], s.contents[s.topics[outTopic].ID]
-	resumes := max(s.offset, in.start)
-	if c.part(inTopic).untiered { // turning tiering off deletes records by design
-		resumes = s.offset
+	if in.start > s.offset && !c.part(inTopic).untiered { // turning tiering off deletes records by design
+		w.failf("backup %d has the offset %d, but input only from %d on", b.Number, s.offset, in.start)
 	}
 	for _, o := range c.outputs {
-		if o.input >= resumes {
+		if o.input >= s.offset {
 			break
 		}
 		i := slices.IndexFunc(out.batches, func(b batch) bool { return b.record == o.record })

@@ -219,7 +219,7 @@ func (w *world) claim(c, other *cluster) *cluster {
 			c.checkLosses(other, plan)
 			return nil
 		}
-		if c.owns() {
+		if c.owns() && c.image.Store().ClaimedOffset > 0 {
 			w.note("store claimed")
 			c.claimed = true
 			c.checkClaim(other)
