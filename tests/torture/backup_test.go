@@ -25,17 +25,17 @@ const (
 // keepBackup keeps a backup after the faults 1, 2, 4, 8 and so on.
 func (r *run) keepBackup() {
 	if r.load.store != nil && bits.OnesCount(uint(r.faults)) == 1 {
-		r.keepNewest()
+		r.keepNewest(time.Time{})
 	}
 }
 
-// keepNewest keeps the newest complete backup, and reports whether that has succeeded.
-func (r *run) keepNewest() bool {
+// keepNewest keeps the newest complete backup if it began after a time, and reports whether that has succeeded.
+func (r *run) keepNewest(after time.Time) bool {
 	s := r.load.store
 	ctx, cancel := context.WithTimeout(r.load.ctx, 2*askWithin)
 	defer cancel()
 	all, err := s.backups(ctx)
-	if all = slices.DeleteFunc(all, func(d *catalog.Descriptor) bool { return !d.Complete }); err != nil || len(all) == 0 {
+	if all = slices.DeleteFunc(all, func(d *catalog.Descriptor) bool { return !d.Complete || d.Time.Before(after) }); err != nil || len(all) == 0 {
 		return false
 	}
 	number := all[len(all)-1].ID.Number

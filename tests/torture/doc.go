@@ -41,7 +41,7 @@
 //     another owner.
 //  13. Every backup that was kept is intact at the end.
 //  14. At rest a sweep leaves only the objects that a backup or a head refers to.
-//  15. A complete backup from the time of the faults restores, from a faulty store, into a new cluster. That has a prefix of each log with all
+//  15. A complete backup from the time of the load restores, from a faulty store, into a new cluster. That has a prefix of each log with all
 //     records that were acknowledged before the backup, and the output for all input below the offsets of the transactions.
 //
 // TestIsolatedLeaders examines one fault in detail: the node that leads most partitions is isolated from the other nodes, but not from

@@ -204,15 +204,17 @@ func (x *transfers) checkPrefix(got *tally) []string {
 	return wrong[:min(len(wrong), 10)]
 }
 
-// awaitStoreFaults lets the load run until each fault of the store has occurred, and a backup is kept.
+// awaitStoreFaults lets the load run until each fault of the store has occurred, and a backup from now on is kept. That has offsets of
+// the transactions, since some are committed.
 func (r *run) awaitStoreFaults() {
 	s := r.load.store
 	if s == nil {
 		return
 	}
-	for deadline := time.Now().Add(spellsWithin); !r.t.Failed(); time.Sleep(200 * time.Millisecond) {
+	now := time.Now()
+	for deadline := now.Add(spellsWithin); !r.t.Failed(); time.Sleep(200 * time.Millisecond) {
 		unseen := s.unseen()
-		if len(unseen) == 0 && r.keepNewest() {
+		if len(unseen) == 0 && r.keepNewest(now) {
 			return
 		}
 		if time.Now().After(deadline) {
