@@ -120,6 +120,16 @@ func TestRestoredSettings(t *testing.T) {
 	}
 }
 
+func TestLocalRetentionAboveRetentionIsRestored(t *testing.T) {
+	r := newRestoreRig(t, func(b *BackupTopic) {
+		b.Own = map[string]string{"remote.storage.enable": "true", "local.retention.ms": "5000", "local.retention.bytes": "70"}
+		b.Effective = map[string]string{"cleanup.policy": "delete", "retention.ms": "1000", "retention.bytes": "-1"}
+	})
+	if got := r.c.Image().Config(metadata.ResourceTopic, "t"); got["local.retention.ms"] != "-2" || got["local.retention.bytes"] != "70" || got["retention.ms"] != "1000" {
+		t.Errorf("settings: %v", got)
+	}
+}
+
 func TestTopicsWaitForARestore(t *testing.T) {
 	r := newRestoreRig(t, func(*BackupTopic) {})
 	c, ctx := r.c, t.Context()

@@ -126,7 +126,22 @@ func (c *Controller) restoredSettings(im *metadata.Image, t *BackupTopic) (own m
 			own[name] = value
 		}
 	}
+	if own[config.RemoteStorageEnable] == "true" {
+		defaults.Topic = own
+		dropIdleLocalRetention(defaults)
+	}
 	return own, skipped
+}
+
+// dropIdleLocalRetention sets a local retention that has no effect to -2 in l.Topic. A default of the old cluster or the source of a mirror
+// may have made it exceed the retention, for which a new topic is refused.
+func dropIdleLocalRetention(l config.Layers) {
+	ms, bytes := config.LocalRetention(l)
+	for name, effective := range map[string]int64{config.LocalRetentionMs: ms, config.LocalRetentionBytes: bytes} {
+		if value := config.TopicInt(name, l); value != -2 && value != effective {
+			l.Topic[name] = "-2"
+		}
+	}
 }
 
 func isDefault(name, value string, defaults config.Layers) bool {
