@@ -53,19 +53,22 @@ type rig struct {
 
 // newRig starts a cluster. With a store of another one it shares that directory.
 func newRig(t *testing.T, nodes int, beside *rig, settings string) *rig {
+	store := t.TempDir()
+	if beside != nil {
+		store = beside.store
+	}
+	return startRig(t, nodes, store, testcluster.Options{Config: config + settings, Env: []string{"CHRONIK_STORE_URL=" + store}})
+}
+
+// startRig starts a cluster whose options name the store.
+func startRig(t *testing.T, nodes int, store string, o testcluster.Options) *rig {
 	testcluster.Tool(t, "chronikctl")
 	testcluster.Binary(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	dir, env := teststore.Dir(t)
-	r := &rig{T: t, ctx: ctx, store: dir.String()}
-	if beside != nil {
-		for i := range env {
-			env[i] = strings.ReplaceAll(env[i], r.store, beside.store)
-		}
-		r.store = beside.store
-	}
-	r.Cluster = testcluster.StartCluster(t, nodes, testcluster.Options{Config: config + settings, Env: append(env, teststore.Intervals(time.Hour, time.Hour, 50)...)})
+	r := &rig{T: t, ctx: ctx, store: store}
+	o.Env = append(o.Env, teststore.Intervals(time.Hour, time.Hour, 50)...)
+	r.Cluster = testcluster.StartCluster(t, nodes, o)
 	r.client = r.connect()
 	r.admin = kadm.NewClient(r.client)
 	r.until("the cluster has a store", func() error {

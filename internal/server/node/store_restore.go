@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/remote/backup/restore"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 )
 
 // restores is this node's part in the restore of a backup (S17).
@@ -23,7 +25,7 @@ func (n *Node) buildRestores() {
 	x.filler = restore.NewFiller(restore.FillerOptions{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Open: n.openObjectsAt,
 		Own: n.ownedStore, Report: calls.Report, Logger: n.logger})
 	x.director = restore.NewDirector(restore.DirectorOptions{Controller: n.controller, Calls: calls, Open: n.openObjectsAt,
-		EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }, Logger: n.logger})
+		EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }, SetupError: n.storeSetupError, Logger: n.logger})
 	calls.Activity = x.filler.Activity
 	calls.Serve()
 	n.meta.Subscribe(x.filler.Apply)
@@ -43,4 +45,15 @@ func (n *Node) ownedStore(ctx context.Context) (objstore.Store, error) {
 	}
 	_, err := n.remote.owner.Check(ctx)
 	return n.remote.objects, err
+}
+
+// storeSetupError returns the cause of the last failure to create or check the object owner, or nil.
+func (n *Node) storeSetupError() error {
+	if n.remote.owner == nil {
+		return nil
+	}
+	if err := n.remote.owner.Stats().Err; !errors.Is(err, owner.ErrNotCreated) {
+		return err
+	}
+	return nil
 }

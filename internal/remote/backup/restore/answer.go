@@ -52,6 +52,9 @@ func (d *Director) Answer(ctx context.Context, req *chronikapi.RestoreBackupRequ
 
 func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupRequest) (*steps.Plan, error) {
 	im := d.o.Controller.Image()
+	if err := d.o.SetupError(); err != nil && im.Store() == nil {
+		return nil, refuse("Cannot set up this cluster's store: %v.", err)
+	}
 	if err := controller.CheckRestorable(im); err != nil {
 		return nil, err
 	}

@@ -25,7 +25,9 @@ type DirectorOptions struct {
 	// Open returns the store at a URL, reached with this node's endpoint and credentials.
 	Open         func(url string) (objstore.Store, error)
 	EnforcesACLs func() bool
-	Logger       *slog.Logger
+	// SetupError says why the metadata has no store yet, or returns nil.
+	SetupError func() error
+	Logger     *slog.Logger
 }
 
 // Director takes a restore through its phases while this node is the controller.

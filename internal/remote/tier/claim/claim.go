@@ -8,7 +8,9 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // Errors of a claim, besides those of the store and of package owner; match with errors.Is.
@@ -126,7 +128,29 @@ func (c *Claimer) begin(ctx context.Context) (chronikapi.ClaimPlan, error) {
 		return report, fmt.Errorf("%w while a restore runs (%v); bring the store back, or restore into a new cluster", ErrRefused, err)
 	}
 	report.Reason, report.Missing = err.Error(), errors.Is(err, owner.ErrMissing)
+	if im.Store() == nil {
+		return report, c.checkRelated(ctx, im)
+	}
 	return report, nil
+}
+
+// checkRelated refuses a new cluster that was given the id of a lost one. A claim would restore nothing, and let that one's backups expire.
+// Disks that were copied before the store was set up know one of its topics.
+func (c *Claimer) checkRelated(ctx context.Context, im *metadata.Image) error {
+	names, err := c.Prefix.Store.Folders(ctx, object.TopicsFolder(c.Prefix.ClusterID), mostFolders)
+	if err != nil {
+		return fmt.Errorf("list the stored topics: %w", err)
+	}
+	for _, name := range names {
+		if id, err := uuid.Parse(name); err == nil && (im.TopicByID(id) != nil || im.Tombstone(id) != nil) {
+			return nil
+		}
+	}
+	backups, unreadable, _, err := c.Catalog.Stored(ctx)
+	if err == nil && len(backups)+unreadable > 0 {
+		return fmt.Errorf("%w, because that would delete the backups in it: %v", ErrRefused, owner.ErrUsed)
+	}
+	return err
 }
 
 // adopt commits the backups and heads of a plan.

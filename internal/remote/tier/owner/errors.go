@@ -22,12 +22,19 @@ var (
 	ErrVersion = errors.New("the object owner was written by a later release")
 	// ErrOtherURL is returned if this node's store.url is not the one in the metadata.
 	ErrOtherURL = errors.New("store.url is not the cluster's store")
+	// ErrUsed is returned, with its cause, if a cluster that has never had a store finds objects under its id. It is probably a new cluster
+	// with the id of a lost one, whose backups would expire after a claim.
+	ErrUsed = errors.New("another cluster with this id has used the store; give this one another store.url, and to restore the other's backups, " +
+		"pass the present one to --from")
 	// ErrClaiming is returned while a claim runs, and after one that was interrupted.
 	ErrClaiming = errors.New("a claim of the store has not finished")
 )
 
-// NeedsClaim reports whether err is one that a claim ends.
+// NeedsClaim reports whether err is one for which a claim is the remedy.
 func NeedsClaim(err error) bool {
+	if errors.Is(err, ErrUsed) {
+		return false
+	}
 	for _, e := range []error{ErrForgotten, ErrForeign, ErrEarlier, ErrMissing, ErrDamaged, ErrOtherURL, ErrClaiming} {
 		if errors.Is(err, e) {
 			return true

@@ -189,6 +189,8 @@ func (k *Keeper) note(ctx context.Context, reached int64, err error) error {
 		k.o.Logger.Info("the cluster owns its store", "url", k.o.Prefix.Store.String())
 	case NeedsClaim(err):
 		k.o.Logger.Error("uploads and sweeps are stopped", "error", err, "next", "chronikctl store claim --dry-run")
+	case errors.Is(err, ErrUsed):
+		k.o.Logger.Error("cannot set up the store", "error", err)
 	default:
 		k.o.Logger.Warn("cannot check who owns the store", "error", err)
 	}
@@ -204,8 +206,10 @@ func kind(err error) int {
 		return 1
 	case NeedsClaim(err):
 		return 2
+	case errors.Is(err, ErrUsed):
+		return 3
 	}
-	return 3
+	return 4
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {

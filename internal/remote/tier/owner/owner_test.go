@@ -115,11 +115,11 @@ func TestWhoOwns(t *testing.T) {
 
 func TestACopyFromBeforeTheStoreCreatesNothing(t *testing.T) {
 	s, _ := created(t)
-	if err := prefix(s, newLog()).Create(t.Context()); !errors.Is(err, ErrForeign) {
+	if err := prefix(s, newLog()).Create(t.Context()); !errors.Is(err, ErrForeign) || NeedsClaim(err) {
 		t.Errorf("with the object: %v", err)
 	}
 	_ = errors.Join(s.Delete(t.Context(), Name("c")), s.Put(t.Context(), "c/topics/x", nil))
-	if err := prefix(s, newLog()).Create(t.Context()); !errors.Is(err, ErrMissing) {
+	if err := prefix(s, newLog()).Create(t.Context()); !errors.Is(err, ErrMissing) || NeedsClaim(err) {
 		t.Errorf("with topics: %v", err)
 	}
 }

@@ -76,6 +76,14 @@ func (p Prefix) Inspect(ctx context.Context) error {
 // Create writes the first object, or accepts the one that an interrupted call has written. The controller then records the URL in the
 // metadata, and never calls Create again.
 func (p Prefix) Create(ctx context.Context) error {
+	err := p.create(ctx)
+	if NeedsClaim(err) {
+		return fmt.Errorf("%w (%w)", ErrUsed, err)
+	}
+	return err
+}
+
+func (p Prefix) create(ctx context.Context) error {
 	h, err := p.read(ctx)
 	if errors.Is(err, ErrMissing) {
 		if err := p.unused(ctx); err != nil {

@@ -33,7 +33,7 @@ func (c *Choice) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Choose finds a backup of a cluster other than self. cluster and number may be empty and 0. It never guesses: with several clusters, or
+// Choose finds a backup of a cluster other than self. self, cluster and number may be empty or 0. It never guesses: with several clusters, or
 // if the newest backup is unreadable, the user has to name one. An error means that the store could not be read.
 func Choose(ctx context.Context, s objstore.Store, self, cluster string, number int64) (*Choice, error) {
 	c := &Choice{}
@@ -44,7 +44,7 @@ func Choose(ctx context.Context, s objstore.Store, self, cluster string, number 
 			return c, err
 		}
 	} else if folder == object.ClusterName(self) {
-		c.refuse("%s is this cluster. A backup is restored into a new cluster with another id.", cluster)
+		c.refuse("%s is this cluster. A backup is restored into a new cluster with another id or another store.url.", cluster)
 		return c, nil
 	}
 	entries, err := catalog.List(ctx, s, folder)
@@ -100,7 +100,7 @@ func (c *Choice) findCluster(ctx context.Context, s objstore.Store, self string)
 	}
 	switch len(others) {
 	case 0:
-		c.refuse("%s has no backup of another cluster. Check --from, and that this cluster has a new id.", s)
+		c.refuse("%s has no backup of another cluster. Check --from.", s)
 	case 1:
 		return others[0], nil
 	default:

@@ -33,7 +33,11 @@ type Plan struct {
 // MakePlan chooses a backup as Choose does, and says what stands in the way and what will differ. It changes nothing.
 func MakePlan(ctx context.Context, s objstore.Store, here Here, cluster string, number int64) (*Plan, error) {
 	im := here.Controller.Image()
-	c, err := Choose(ctx, s, im.Cluster().ID, cluster, number)
+	self := im.Cluster().ID
+	if own := im.Store(); own != nil && own.URL != s.String() { // in another store, this id is that of a lost cluster
+		self = ""
+	}
+	c, err := Choose(ctx, s, self, cluster, number)
 	if err != nil {
 		return nil, err
 	}
