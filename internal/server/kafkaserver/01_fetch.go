@@ -408,6 +408,11 @@ func (p *fetchPart) look(s *Server, q *fetchQuery) {
 		p.settle(-1, -1, err)
 		return
 	}
+	if p.state.Restoring() { // S17: its start may still move, and a cancelled restore takes its records back
+		p.settle(-1, -1, endUnknown(q.version))
+		p.unsure, p.lookedEpoch = true, -1
+		return
+	}
 	log := p.replica.Log()
 	knowsEnd := p.knowsEnd() // before the high watermark is read, which may advance meanwhile
 	hw, local, leaderEpoch := log.HighWatermark(), log.Start(), p.replica.LeaderEpoch()

@@ -100,6 +100,9 @@ func (s *Server) offsetFor(ctx context.Context, deadline time.Time, topic string
 		}
 	}
 	err = s.asLeader(ctx, deadline, topic, q.Partition, q.CurrentLeaderEpoch, func(rep *replica.Replica) error {
+		if req.ReplicaID != anyReplica && errors.Is(rep.CheckWritable(), replica.ErrRestoring) { // S17: a client would take a part for the whole
+			return offsetNotAvailable(replica.ErrHighWatermarkUnknown, req.Version)
+		}
 		found, err = s.offsetIn(ctx, rep, req.Version, q, committed)
 		return err
 	})
@@ -145,7 +148,11 @@ const listOffsetsNotAvailable = 5
 // checkHighWatermark returns nil if the high watermark is up to date. A new leader does not know it at first (R17); the error makes the
 // client retry.
 func checkHighWatermark(rep *replica.Replica, version int16) error {
-	err := rep.CheckHighWatermark()
+	return offsetNotAvailable(rep.CheckHighWatermark(), version)
+}
+
+// offsetNotAvailable returns an error of CheckHighWatermark, which may be nil, as the clients of a version understand it.
+func offsetNotAvailable(err error, version int16) error {
 	if err != nil && version < listOffsetsNotAvailable {
 		return fmt.Errorf("%w: %w", kerr.LeaderNotAvailable, err)
 	}

@@ -27,7 +27,7 @@ func init() {
 		errorMapping{controller.ErrUnknownMirror, kerr.ResourceNotFound},
 		errorMapping{controller.ErrMirrorState, kerr.InvalidRequest},
 		errorMapping{controller.ErrMirrorReadOnly, kerr.PolicyViolation},
-		errorMapping{controller.ErrRestoring, kerr.PolicyViolation},
+		errorMapping{controller.ErrRestoring, kerr.RequestTimedOut}, // the only error after which Connect and Streams both create their topics again
 		errorMapping{controller.ErrRestoreRefused, kerr.InvalidRequest},
 		errorMapping{controller.ErrInvalidPartitions, kerr.InvalidPartitions},
 		errorMapping{controller.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
