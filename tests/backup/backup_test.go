@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -169,4 +170,51 @@ func TestWrongCredentials(t *testing.T) {
 	r.want(cli.ExitFailed, "backup verify", "denied")
 	r.want(cli.ExitPartial, "backup list", "unreadable", "denied")
 	r.want(0, "backup keep", "other clusters do not see the change yet")
+}
+
+// An open transaction keeps the backup in step 3 (S16).
+func TestDeleteRecordsWaitsForTheBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for a deletion that must not happen")
+	}
+	t.Parallel()
+	r := startWithDir(t, 1, 0, "CHRONIK_TEST_STORE_SPEEDUP=5")
+	cl, txn := r.client(), r.client(kgo.TransactionalID("t"), kgo.TransactionTimeout(time.Minute))
+	r.want(0, "topic create orders")
+	r.produce(cl, "orders", 0, 3)
+	r.must(txn.BeginTransaction())
+	r.produce(txn, "orders", 0, 1)
+	taken, deleted := make(chan string, 1), make(chan error, 1)
+	go func() {
+		out, _ := r.try("backup now")
+		taken <- out
+	}()
+	r.await("backup list", "orders/0: the transaction of producer")
+	go func() {
+		var start kadm.Offsets
+		start.AddOffset("orders", 0, 2, -1)
+		results, err := kadm.NewClient(cl).DeleteRecords(r.ctx, start)
+		deleted <- errors.Join(err, results.Error())
+	}()
+	select {
+	case err := <-deleted:
+		t.Fatalf("the deletion has not waited: %v", err)
+	case <-time.After(time.Second):
+	}
+	r.must(txn.EndTransaction(r.ctx, kgo.TryCommit))
+	r.must(<-deleted)
+	if out := <-taken; !strings.Contains(out, "is complete") {
+		t.Fatal(out)
+	}
+	cluster, entries := r.listed()
+	d, err := catalog.Read(r.ctx, r.store, cluster, entries[0].ID)
+	r.must(err)
+	var starts []int64
+	for h, err := range d.ReadHeads(r.ctx, r.store) {
+		r.must(err)
+		starts = append(starts, h.Head.LogStart)
+	}
+	if len(starts) != 1 || starts[0] != 0 {
+		t.Errorf("the backup has the log starts %v", starts)
+	}
 }

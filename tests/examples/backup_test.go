@@ -3,6 +3,7 @@ package examples
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,19 +23,36 @@ func TestBackupExamples(t *testing.T) {
 	if testing.Short() {
 		t.Skip("tests/backup runs the commands")
 	}
-	store, env := teststore.Dir(t)
-	r := &rig{t: t, dir: t.TempDir(), Cluster: testcluster.StartCluster(t, 1, testcluster.Options{Config: settings, Env: append(env, teststore.Intervals(0, time.Hour, 20)...)})}
+	old, store := startWithStore(t)
+	old.must("chronikctl topic create orders; seq 100 | chronikctl produce orders; chronikctl backup now")
+	ran := 0
+	var fresh *rig
+	for _, e := range collect(cli.NewRoot(&cli.App{Env: cli.OSEnv()}, ctl.Tool)) {
+		if !ofBackup(e) {
+			continue
+		}
+		r := old
+		if e.command == "chronikctl backup restore" {
+			if fresh == nil {
+				fresh, _ = startWithStore(t, "CHRONIK_STORE_URL="+store)
+				fresh.must("for i in $(seq 300); do chronikctl backup list && break; sleep 0.1; done")
+			}
+			r = fresh
+		}
+		r.run(example{e.command, strings.ReplaceAll(e.line, "s3://acme/chronik", store)})
+		ran++
+	}
+	if ran < 12 || fresh == nil {
+		t.Fatalf("found only %d examples", ran)
+	}
+}
+
+// startWithStore starts a node whose store is a new directory, unless more names another.
+func startWithStore(t *testing.T, more ...string) (r *rig, store string) {
+	dir, env := teststore.Dir(t)
+	env = slices.Concat(env, teststore.Intervals(0, time.Hour, 20), more)
+	r = &rig{t: t, dir: t.TempDir(), Cluster: testcluster.StartCluster(t, 1, testcluster.Options{Config: settings, Env: env})}
 	r.env = append(os.Environ(), "PATH="+filepath.Dir(testcluster.Tool(t, "chronikctl"))+":"+os.Getenv("PATH"), "CHRONIK_BOOTSTRAP="+r.Nodes[0].Kafka,
 		"HOME="+r.dir, "XDG_CONFIG_HOME="+r.dir, "XDG_CACHE_HOME="+r.dir)
-	r.must("chronikctl topic create orders; seq 100 | chronikctl produce orders; chronikctl backup now")
-	ran := 0
-	for _, e := range collect(cli.NewRoot(&cli.App{Env: cli.OSEnv()}, ctl.Tool)) {
-		if ofBackup(e) && e.command != "chronikctl backup restore" { // that needs a second cluster
-			r.run(example{e.command, strings.ReplaceAll(e.line, "s3://acme/chronik", store.String())})
-			ran++
-		}
-	}
-	if ran < 10 {
-		t.Errorf("found only %d examples", ran)
-	}
+	return r, dir.String()
 }

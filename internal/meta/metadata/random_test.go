@@ -295,7 +295,8 @@ func checkDelta(t *testing.T, old, cur *Image, d *Delta) {
 	}
 	for _, x := range d.Partitions {
 		named[partitionKey(x.Topic.Name, x.Partition)] = true
-		if x.Topic.Mirror != nil && x.Partition == 0 { // a change of Topic.Mirror lists all partitions
+		// A change of Topic.Mirror lists all partitions. The end of a restore changes the cluster, for which replicas read all topics again.
+		if x.Topic.Mirror != nil && x.Partition == 0 || x.New.Restore != nil && d.Cluster {
 			named[topicKey(x.Topic.Name)] = true
 		}
 		if _, p := old.Partition(x.Topic.ID, x.Partition); p != x.Old {
