@@ -42,7 +42,8 @@ func TestNewClusterWithTheIDOfTheLostOne(t *testing.T) {
 	for _, command := range []string{"backup restore --yes", "backup now", "store claim --yes"} {
 		r.refused(command, "another cluster with this id", "another store.url", "--from")
 	}
-	if out, _ := r.try("backup", "now"); strings.Contains(out+r.Nodes[0].Log(), "store claim") {
+	r.refused("store status", "set another store.url")
+	if out, _ := r.try("store", "status"); strings.Contains(out+r.Nodes[0].Log(), "store claim") {
 		t.Errorf("the command or the log advises a claim:\n%s", out)
 	}
 	r.killAll()

@@ -44,6 +44,9 @@ func TestStoreFindings(t *testing.T) {
 		{"store-missing store-disk-filling", "mount", refuse(chronikapi.AccessNoBucket)},
 		{"store-unsupported store-disk-filling", "If-Match", refuse(chronikapi.AccessNoConditions)},
 		{"store-not-owned store-disk-filling", "store claim --dry-run", refuse(chronikapi.AccessNotOwned)},
+		{"store-not-owned", "another store.url", func(s *Store) {
+			s.State, s.Nodes = chronikapi.StoreSettingUp, []chronikapi.StoreNode{{ID: 1, Access: chronikapi.AccessNotOwned, URL: s.URL}}
+		}},
 		{"store-misconfigured", "store.url is /b on node 2", func(s *Store) { s.Nodes[1].URL = "/b" }},
 		{"store-misconfigured", "store claim", func(s *Store) { s.URL = "/old" }},
 		{"store-misconfigured store-disk-filling", "no [store] section on node 2", func(s *Store) { s.Nodes[1] = chronikapi.StoreNode{ID: 2, Access: chronikapi.AccessNoSection} }},
