@@ -51,6 +51,10 @@ func (s *Store) Findings() []Finding {
 // refusals has one finding for each reason for which nodes cannot use the store.
 func (s *Store) refusals() (all []Finding) {
 	claim := cli.Ctl("store claim").With("--dry-run").String()
+	foreign := "stop every other copy of this cluster, then: " + claim
+	if s.State == chronikapi.StoreSettingUp { // a new cluster with the id of a lost one
+		foreign = "set another store.url on every node, and restart them one by one"
+	}
 	for _, kind := range []struct {
 		access string
 		code   Code
@@ -61,7 +65,7 @@ func (s *Store) refusals() (all []Finding) {
 		{chronikapi.AccessNoBucket, StoreMissing, "mount the directory, create the bucket, or correct store.url"},
 		{chronikapi.AccessNoConditions, StoreUnsupported, "use a server that supports If-Match on PUT, or a directory"},
 		{chronikapi.AccessNoOwner, StoreNotOwned, "mount the directory, if it is one\nif the store was emptied or these disks were restored: " + claim},
-		{chronikapi.AccessNotOwned, StoreNotOwned, "stop every other copy of this cluster, then: " + claim},
+		{chronikapi.AccessNotOwned, StoreNotOwned, foreign},
 	} {
 		ids := s.NodesWith(kind.access)
 		if len(ids) > 0 {

@@ -94,6 +94,8 @@ func judgeAccess(checked, kept error, created bool) (access string, cause error)
 		return chronikapi.AccessNoBucket, cause
 	case errors.Is(cause, objstore.ErrNoConditions):
 		return chronikapi.AccessNoConditions, cause
+	case errors.Is(cause, owner.ErrUsed):
+		return chronikapi.AccessNotOwned, cause
 	case errors.Is(cause, owner.ErrMissing):
 		return chronikapi.AccessNoOwner, cause
 	case owner.NeedsClaim(cause), errors.Is(cause, owner.ErrVersion):
