@@ -52,7 +52,7 @@ step_releases() {
 
 # Without the tests that are parts of their own.
 step_tests() {
-  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture|TestHosts.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestHosts.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 }
 
 step_cluster() {
