@@ -27,7 +27,7 @@ var (
 	// ErrNotSent is returned when a request did not reach the controller. Nothing was done.
 	ErrNotSent = errors.New("request not sent to the controller")
 	// ErrNotServed is returned when the controller does not know the request, because it runs another version. Nothing was done.
-	ErrNotServed = errors.New("the controller does not serve this request")
+	ErrNotServed = errors.New("the controller does not serve this request: it runs another release; finish the upgrade of all nodes")
 	// ErrNotRegistered is returned when this process is not the registered incarnation of the broker. Nothing was done.
 	ErrNotRegistered = errors.New("this process is not the registered incarnation of the broker")
 	// ErrSender is returned to a node that sends a request on behalf of another one.
