@@ -50,3 +50,43 @@ func TestTopicsOfATransaction(t *testing.T) {
 		t.Errorf("markers of a later transaction go to %d topics", len(got))
 	}
 }
+
+// The restore of a backup is no return from the trash. Otherwise each transaction of its first minute would put markers into every topic.
+func TestTopicsOfATransactionAfterTheRestoreOfABackup(t *testing.T) {
+	im := metadata.Empty()
+	apply := func(events ...metadata.Event) {
+		t.Helper()
+		for _, ev := range events {
+			next, _, err := metadata.Apply(im, metadata.Entry{Offset: im.Offset() + 1, Event: ev})
+			if err != nil {
+				t.Fatal(err)
+			}
+			im = next
+		}
+	}
+	const began = 1_000_000
+	orders, others := uuid.UUID{1}, uuid.UUID{2}
+	fromBackup := func(name string, id uuid.UUID) metadata.Event {
+		return &metadata.TopicFromBackup{FirstEpochs: []int32{metadata.MirrorEpochGap}, Topic: metadata.TopicCreated{Name: name, TopicID: id,
+			TimestampMs: began - 2, Partitions: []metadata.PartitionState{{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}}}}
+	}
+	expect := func(when, name string, want uuid.UUID) {
+		t.Helper()
+		if got := topicsOf(im, name, began); len(got) != 1 || got[0].ID != want {
+			t.Errorf("%s: markers go to %d topics, want only to %s", when, len(got), name)
+		}
+	}
+	apply(&metadata.BrokerRegistered{BrokerID: 1, Incarnation: orders, DiskID: orders},
+		&metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.StoreVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: orders}}},
+		&metadata.StoreCreated{URL: "/store", TimestampMs: 1},
+		&metadata.BackupRestoreStarted{Restore: metadata.Restore{From: "/store", Cluster: "old", FirstProducerID: metadata.RestoreProducerGap}},
+		fromBackup("orders", orders), fromBackup("others", others))
+	expect("during the restore", "orders", orders)
+	id := im.Restore().ID
+	apply(&metadata.BackupRestoreChanged{ID: id, Phase: metadata.RestoreRecords}, &metadata.BackupRestoreChanged{ID: id, Phase: metadata.RestoreOffsets},
+		&metadata.BackupRestoreEnded{ID: id, TimestampMs: began - 1})
+	expect("after the restore", "orders", orders)
+	apply(&metadata.TopicTrashed{Name: "orders", TopicID: orders, TrashName: metadata.TrashName(orders), TimestampMs: began + 1},
+		&metadata.TopicRestored{TopicID: orders, Name: "orders-old", TimestampMs: began + 2})
+	expect("back from the trash under another name", "orders", orders)
+}

@@ -61,6 +61,13 @@ func (im *Image) Restore() *Restore {
 // LastRestore returns the restore that runs, or else the last one, or nil.
 func (im *Image) LastRestore() *Restore { return im.cluster.Restore }
 
+// RestoredFromBackup reports whether the topic's RestoredMs is that of a backup's restore, and not of a later return from the trash. After
+// a change of the controller's clock, or another restore, it may wrongly report false.
+func (im *Image) RestoredFromBackup(t *Topic) bool {
+	p, r := t.Partition(0), im.LastRestore()
+	return p != nil && p.Restore != nil && r != nil && (p.Restoring() || t.RestoredMs == r.EndedMs)
+}
+
 // PartitionRestore is the part of a partition that concerns the restore that created it. It stays after its end.
 type PartitionRestore struct {
 	// FirstEpoch is the partition's first leader epoch. Lower ones are the old cluster's.
