@@ -51,6 +51,7 @@ func TestStoreLetsClientsWaitForRestore(t *testing.T) {
 	r.offload()
 	r.write(r.chronik)
 	r.addMembers()
+	members := r.waiters
 	r.addCopiers()
 	saved := r.written
 	r.addProducers()
@@ -60,11 +61,9 @@ func TestStoreLetsClientsWaitForRestore(t *testing.T) {
 	stop := r.startWaiters()
 	r.expectImpatience()
 	time.Sleep(3 * idle)
-	for _, w := range r.waiters {
-		if w.results != nil {
-			if got, _ := w.results(); len(got) > 0 { // a topic that is being restored need not be readable
-				t.Errorf("%s has worked during the restore: %q", w.name, got)
-			}
+	for _, w := range members {
+		if got, _ := w.results(); len(got) > 0 { // a member's results have no error
+			t.Errorf("%s has worked during the restore: %q", w.name, got)
 		}
 	}
 	if n := r.acked.Load(); n > 0 {
