@@ -29,7 +29,7 @@ FAULTS   ?= 100
 export CGO_ENABLED := 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-clients-store test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -96,6 +96,9 @@ test-clients: build ## real client libraries against a real node
 
 test-clients-cluster: build ## the same on three nodes, also while each of them is killed
 	tests/clients/run.sh 3
+
+test-clients-store: build ## real clients against restores and tiered topics; needs Java 17
+	tests/clients/run.sh store
 
 test-cluster: build ## shell scripts against real processes, TAP output
 	tests/cluster/run.sh

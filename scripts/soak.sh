@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
-waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes mirrors store migration packages container chart prometheus race)
+waiting=(vulnerabilities crash nemesis torture conformance releases clients clients-killed frameworks changes mirrors store store-clients migration packages container chart prometheus race)
 alone=(counts hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
@@ -38,6 +38,7 @@ step_changes() { tests/clients/run.sh 3 changes; }
 step_migration() { tests/clients/run.sh 3 migration; }
 step_mirrors() { make test-mirrors; }
 step_store() { make test-store; }
+step_store_clients() { make test-clients-store; }
 step_packages() { tests/deploy/packages/run.sh; }
 step_container() { tests/deploy/container/run.sh; }
 step_chart() { tests/deploy/chart/run.sh; }
