@@ -16,6 +16,7 @@ var incidental = regexp.MustCompile(strings.Join([]string{
 	`^chronik-bench .*\.(errors|firstError|brokerConfigs\.)`,
 	`\.lostPartitions\[\]`,
 	`^chronikctl mirror .*\.(error|sourceError|offsetsError|settingsError|findings\[\]|warnings\[\]|notes\[\])`,
+	`^chronikctl (backup|store) .*\.(error|findings\[\]|warnings\[\]|notes\[\])`,
 }, "|"))
 
 // addCSV records the position of each column.

@@ -3,13 +3,17 @@ package promises
 import (
 	"fmt"
 	"os"
+	"strings"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/teststore"
 )
 
 // scenarios run in parallel, each on nodes of its own. Their names and command lines are part of the lists: add lines, and edit none.
 var scenarios = map[string]func(*script){
 	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership, "mirrors": mirrors,
+	"backups": backups,
 }
 
 func topics(s *script) {
@@ -264,4 +268,29 @@ func mirrors(s *script) {
 		chronikctl mirror promote a-$O -o $O
 		chronikctl mirror failover b-$O --yes -o $O
 		chronikctl mirror delete m --yes -o $O`)
+}
+
+func backups(s *script) {
+	for _, format := range []string{"json", "jsonl", "csv"} {
+		store := s.t.TempDir()
+		s.setenv("STORE", store)
+		s.nodeEnv = append(teststore.Intervals(0, time.Hour, 50), "CHRONIK_STORE_URL="+store)
+		s.start(1, 3)
+		s.run(strings.ReplaceAll(`
+			! chronikctl topic create clicks -p 1 -c remote.storage.enable=true
+			! seq 5 | chronikctl produce clicks && chronikctl consume clicks -g g -n 2
+			chronikctl backup now -o $O
+			chronikctl backup keep --for 7d -o $O
+			chronikctl backup list -o $O
+			chronikctl backup verify -o $O
+			! chronikctl store status
+			? chronikctl store status -o $O
+			! rm "$STORE"/*/owner
+			chronikctl store claim --yes -o $O`, "$O", format))
+		s.start(1, 3)
+		s.run(strings.ReplaceAll(`
+			! chronikctl backup restore --dry-run
+			chronikctl backup restore --dry-run -o $O
+			chronikctl backup restore --yes -o $O`, "$O", format))
+	}
 }

@@ -23,6 +23,11 @@ var forms = []struct{ command, works, fails string }{
 	{"acl create", "anna read,describe-configs orders-* group/billing", "anna fly orders"},
 	{"acl delete", "ben write --dry-run", "carl"},
 	{"acl list", "", "a b"},
+	{"backup keep", "", "x"},
+	{"backup list", "", "x"},
+	{"backup now", "", "now"},
+	{"backup restore", "", "x"},
+	{"backup verify", "", "x"},
 	{"cert create-ca", "", "now"},
 	{"cert create-client", "", "node1"},
 	{"cert create-node", "", "--id 1 --host h:1"},
@@ -93,6 +98,8 @@ var forms = []struct{ command, works, fails string }{
 	{"quota unset", "user/ben", "user/ben retention.ms"},
 	{"rollback", "", ""},
 	{"status", "", "--interval 1ms"},
+	{"store claim", "", "now"},
+	{"store status", "", ""},
 	{"topic add-partitions", "orders -n 1 --dry-run", "orders"},
 	{"topic alter", "orders -p 4 --dry-run", "orders -p 1"},
 	{"topic create", "users -p 2", "orders"},
@@ -115,7 +122,7 @@ var forms = []struct{ command, works, fails string }{
 }
 
 // elsewhere finds the commands whose output other tests check, or that have none.
-var elsewhere = regexp.MustCompile(`^(cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
+var elsewhere = regexp.MustCompile(`^(backup|store|cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
 
 // TestEveryCommandHasGoldens compares the table, the JSON document and an error of every command.
 func TestEveryCommandHasGoldens(t *testing.T) {
