@@ -51,7 +51,8 @@ func TestStoreLetsClientsWaitForRestore(t *testing.T) {
 	r.offload()
 	r.write(r.chronik)
 	r.addMembers()
-	members := r.waiters
+	r.addReaders()
+	consumers := r.waiters
 	r.addCopiers()
 	saved := r.written
 	r.addProducers()
@@ -61,8 +62,8 @@ func TestStoreLetsClientsWaitForRestore(t *testing.T) {
 	stop := r.startWaiters()
 	r.expectImpatience()
 	time.Sleep(3 * idle)
-	for _, w := range members {
-		if got, _ := w.results(); len(got) > 0 { // a member's results have no error
+	for _, w := range consumers {
+		if got, _ := w.results(); len(got) > 0 { // their results have no error
 			t.Errorf("%s has worked during the restore: %q", w.name, got)
 		}
 	}
@@ -195,6 +196,16 @@ func (r *restoring) addMember(library, kind string, m member) {
 	r.waiters = append(r.waiters, waiter{group, func(ctx context.Context, servers string) error {
 		return m(ctx, joining{servers, kind, group, r.input}, got.report)
 	}, got.numbers(counts)})
+}
+
+// addReaders adds consumers without a group.
+func (r *restoring) addReaders() {
+	for _, library := range []string{"java", "librdkafka", "franz-go"} {
+		read, got := readers(r.t)[library], &collector{}
+		r.waiters = append(r.waiters, waiter{library + "-reader", func(ctx context.Context, servers string) error {
+			return read(ctx, position{servers, r.input, fromOffset, r.offsets}, got.report)
+		}, got.numbers(delivered)})
+	}
 }
 
 func (r *restoring) addCopiers() {
