@@ -173,6 +173,9 @@ func configCommand() *cobra.Command {
 			for _, w := range slices.Concat(c.Notes, c.Warnings(true)) { // only a running node knows whether its cluster is finalized
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}
+			if err := node.CheckStoreFiles(c); err != nil { // not an error: the node may run as another user, or on another machine
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: a node would not start:", err)
+			}
 			return nil
 		},
 	}

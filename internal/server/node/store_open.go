@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/config"
@@ -27,8 +28,7 @@ func (n *Node) openObjects() (err error) {
 		return nil
 	}
 	if s.Credentials != "" {
-		buckets, err := s3.NewClient(s3.Options{Endpoint: s.Endpoint, Region: s.Region, CA: s.CA, KeysFile: s.Credentials,
-			Instance: s.Credentials == config.InstanceCredentials, AnyMode: slices.Contains(n.c.Insecure, "key"), Logger: n.logger})
+		buckets, err := newBuckets(n.c, n.logger)
 		if err != nil {
 			return err
 		}
@@ -40,6 +40,25 @@ func (n *Node) openObjects() (err error) {
 	}
 	n.remote.opener.others = objstore.NewSlots()
 	n.remote.objects, err = n.remote.opener.open(s.URL, objstore.DirOptions{Create: n.mayCreateStore})
+	return err
+}
+
+// newBuckets reads the files that [store] names. It sends no request.
+func newBuckets(c *config.Config, logger *slog.Logger) (*s3.Client, error) {
+	s := &c.Store
+	return s3.NewClient(s3.Options{Endpoint: s.Endpoint, Region: s.Region, CA: s.CA, KeysFile: s.Credentials,
+		Instance: s.Credentials == config.InstanceCredentials, AnyMode: slices.Contains(c.Insecure, "key"), Logger: logger})
+}
+
+// CheckStoreFiles returns the error with which the files of [store] would prevent a start. It does not touch the store.
+func CheckStoreFiles(c *config.Config) error {
+	if !c.Store.Enabled() || c.Store.Credentials == "" {
+		return nil
+	}
+	buckets, err := newBuckets(c, nil)
+	if err == nil {
+		buckets.Close()
+	}
 	return err
 }
 
