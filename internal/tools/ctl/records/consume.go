@@ -419,7 +419,7 @@ func (r *consuming) fetchErrors(ctx context.Context, errs []kgo.FetchError) erro
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(fe.Err, kerr.KafkaStorageError) && r.stays(ctx, fe.Topic, fe.Partition):
-			return r.storageError(fe)
+			return r.storageError(ctx, fe)
 		case metaclient.Missing(fe.Err):
 			return &cli.Error{Code: cli.ExitFailed, What: what, Err: fmt.Errorf("%w (%s)", errTopicGone, metaclient.Cause(fe.Err))}
 		case fatalFetch(fe.Err):

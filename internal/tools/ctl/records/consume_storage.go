@@ -29,10 +29,33 @@ func (r *consuming) stays(ctx context.Context, topic string, partition int32) bo
 	return err == nil && len(topics[topic].Partitions[partition].Replicas) == 1
 }
 
-func (r *consuming) storageError(fe kgo.FetchError) error {
+// mayBeStored reports whether the next record of a partition may be one that only the store has. It is false if the leader does not say.
+func (r *consuming) mayBeStored(ctx context.Context, id command.PartitionID) bool {
+	ctx, cancel := r.app.WithTimeout(ctx)
+	defer cancel()
+	at, known := r.next[id]
+	if !known {
+		starts, _ := r.cluster.Admin().ListStartOffsets(ctx, id.Topic) // an error leaves the partition out, or is its Err
+		start, ok := starts.Lookup(id.Topic, id.Partition)
+		if !ok || start.Err != nil {
+			return false
+		}
+		at = start.Offset
+	}
+	locals, _ := r.cluster.Admin().ListLocalLogStartOffsets(ctx, id.Topic) // likewise
+	local, ok := locals.Lookup(id.Topic, id.Partition)
+	return ok && local.Err == nil && at < local.Offset
+}
+
+func (r *consuming) storageError(ctx context.Context, fe kgo.FetchError) error {
+	id := command.PartitionID{Topic: fe.Topic, Partition: fe.Partition}
 	what := fmt.Sprintf("read %s-%d", fe.Topic, fe.Partition)
-	if at, ok := r.next[command.PartitionID{Topic: fe.Topic, Partition: fe.Partition}]; ok {
+	if at, ok := r.next[id]; ok {
 		what += fmt.Sprintf(" from offset %d on", at)
+	}
+	if r.mayBeStored(ctx, id) {
+		return &cli.Error{Code: cli.ExitFailed, What: what, Err: fmt.Errorf("%s: the leader cannot read these records; older ones of this topic are only in the store", kerr.KafkaStorageError.Message),
+			Next: cli.Ctl("store status", fe.Topic).String() + "   (shows why the store fails)\n" + cli.Ctl("partition verify", fe.Topic).String() + "   (checks the disks)"}
 	}
 	return &cli.Error{Code: cli.ExitFailed, What: what, Err: fmt.Errorf("%s: the leader cannot read its log, and no other replica has taken over", kerr.KafkaStorageError.Message),
 		Next: cli.Ctl("partition verify", fe.Topic).String() + "   (shows where; to read past it, see docs/operations.md, Damage)"}
