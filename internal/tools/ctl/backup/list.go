@@ -3,13 +3,13 @@ package backup
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
 // listing is `backup list`.
@@ -91,6 +91,6 @@ func (l *listing) hint(r *chronikapi.DescribeBackupsResponse, docs []*backupDoc)
 	case r.IntervalMs == 0:
 		l.app.Hintf("store.backup_interval is 0, so backups are taken only on request   (chronikctl backup now)")
 	case last < 0 && r.Running.Step == 0 && r.LastError == "":
-		l.app.Hintf("backups begin with the first topic, and follow every %s", time.Duration(r.IntervalMs)*time.Millisecond)
+		l.app.Hintf("backups begin with the first topic, and follow every %s", health.RoughSpan(r.IntervalMs))
 	}
 }
