@@ -2,8 +2,6 @@ package mirror
 
 import (
 	"errors"
-	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,49 +10,11 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/testkit/guide"
 )
-
-// guideCommand is a command of docs/mirroring.md. Only one in a block has an output.
-type guideCommand struct{ line, output string }
-
-var inlineCommand = regexp.MustCompile("`(chronikctl [^`]+)`")
-
-// readGuide returns all commands of the chapter, in its order.
-func readGuide(t *testing.T) (all []guideCommand) {
-	text, err := os.ReadFile("../../docs/mirroring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, part := range strings.Split(string(text), "```") {
-		if i%2 == 0 {
-			for _, found := range inlineCommand.FindAllStringSubmatch(part, -1) {
-				all = append(all, guideCommand{line: found[1]})
-			}
-			continue
-		}
-		commands := regexp.MustCompile(`\n *\$ `).Split(part, -1)
-		if commands[0] != "" {
-			t.Fatalf("a block does not begin with a prompt:\n%s", part)
-		}
-		for _, command := range commands[1:] {
-			line, output, _ := strings.Cut(command, "\n")
-			all = append(all, guideCommand{line, output})
-		}
-	}
-	return all
-}
 
 // varying matches sizes, times and the fill of disks.
 var varying = regexp.MustCompile(`\b[0-9.]+( (B|KiB|%)|m?s\b)`)
-
-// steady returns the lines of an output without varying numbers, and without the padding that depends on them.
-func steady(output string) string {
-	var lines []string
-	for line := range strings.Lines(varying.ReplaceAllString(strings.TrimSpace(output), "N")) {
-		lines = append(lines, strings.Join(strings.Fields(line), " "))
-	}
-	return strings.Join(lines, "\n")
-}
 
 // guideReader types the commands of the chapter. Only the hosts and ports, and TOPIC, are replaced.
 type guideReader struct {
@@ -64,32 +24,25 @@ type guideReader struct {
 	// missTombstone halts a paused topic. If it is nil, the reader does not wait for the halts that take long.
 	missTombstone func(topic string)
 
-	left []guideCommand
+	chapter *guide.Chapter
 }
 
 // guideMirror is the name that a mirror of a cluster on loopback gets.
 const guideMirror = "127.0.0.1"
 
 // take returns the next command, which must contain some words.
-func (g *guideReader) take(words, topic string) guideCommand {
+func (g *guideReader) take(words, topic string) guide.Command {
 	g.next.t.Helper()
-	if len(g.left) == 0 || !strings.Contains(g.left[0].line, words) {
-		g.next.t.Fatalf("the chapter does not continue with %q, but with %q", words, g.left)
-	}
-	c := g.left[0]
-	g.left = g.left[1:]
+	c := g.chapter.Take(words)
 	hosts := strings.NewReplacer("kafka1:9092", g.old.seeds[0], "chronik1:9092", g.old.seeds[0], "kafka1", guideMirror)
-	return guideCommand{strings.ReplaceAll(hosts.Replace(c.line), "TOPIC", topic), hosts.Replace(c.output)}
+	return guide.Command{Line: strings.ReplaceAll(hosts.Replace(c.Line), "TOPIC", topic), Output: hosts.Replace(c.Output)}
 }
 
 // try types a command, and compares the terminal with the chapter.
-func (g *guideReader) try(c guideCommand, answer string) (string, error) {
-	out, code := g.next.screen(c.line, answer)
+func (g *guideReader) try(c guide.Command, answer string) (string, error) {
+	out, code := g.next.screen(c.Line, answer)
 	out = strings.ReplaceAll(out, " -b "+strings.Join(g.next.seeds, ","), "") // the chapter's cluster has the default address
-	if code != 0 || c.output != "" && steady(out) != steady(c.output) {
-		return out, fmt.Errorf("%s exits with %d, and shows\n%s\nThe chapter has\n%s", c.line, code, out, c.output)
-	}
-	return out, nil
+	return out, c.Check(out, code, varying)
 }
 
 // do types the next command once.
@@ -101,12 +54,12 @@ func (g *guideReader) do(words, topic, answer string) string {
 }
 
 func (g *guideReader) follow() {
-	g.left = readGuide(g.next.t)
+	g.chapter = guide.Read(g.next.t, "../../docs/mirroring.md")
 	g.fillSource()
 	g.move()
 	g.endHalts()
 	g.failOver()
-	g.next.check("commands that were not typed", differ(g.left, nil))
+	g.chapter.End()
 }
 
 // create creates a topic on the source with the values 1 to n.
@@ -142,7 +95,7 @@ func (g *guideReader) move() {
 	status := g.take("mirror status", "")
 	g.next.eventually("the copy", func() error { _, err := g.try(status, ""); return err })
 	g.do("mirror verify", "", "")
-	g.next.check("the groups", differ(strings.Contains(steady(g.do("status --groups", "", "")), "billing ● equal"), true))
+	g.next.check("the groups", differ(strings.Contains(guide.Steady(g.do("status --groups", "", ""), varying), "billing ● equal"), true))
 	g.lockOut(g.do("mirror promote", "", ""))
 	g.old.eventually("the lockout", func() error {
 		return differ(strings.Count(g.old.types("chronikctl acl list -o csv", 0), "deny"), 2)
