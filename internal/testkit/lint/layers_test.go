@@ -69,6 +69,7 @@ var siblings = map[string][]string{
 
 	"realkafka": {"testcluster"},
 	"reals3":    {"prerequisite", "testcluster", "teststore"},
+	"guide":     {"prerequisite", "testcluster"},
 }
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
