@@ -17,6 +17,8 @@ func backupChecks() map[kmsg.Key]check {
 		kmsg.Key(chronikapi.ClaimStore):      onCluster(metadata.OpAlter),
 		kmsg.Key(chronikapi.DescribeBackups): all(onCluster(metadata.OpDescribe), on(checkDescribeBackups)),
 		kmsg.Key(chronikapi.ManageBackup):    all(onCluster(metadata.OpAlter), on(checkManageBackup)),
+		kmsg.Key(chronikapi.RestoreBackup):   checkRestoreBackup,
+		kmsg.Key(chronikapi.DescribeStore):   all(onCluster(metadata.OpDescribe), on(checkDescribeStore)),
 	}
 }
 

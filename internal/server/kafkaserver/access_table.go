@@ -110,9 +110,7 @@ func init() {
 	}
 	maps.Copy(checks, shareGroupChecks())
 	maps.Copy(checks, mirrorChecks())
-	checks[kmsg.Key(chronikapi.RestoreBackup)] = checkRestoreBackup
 	maps.Copy(checks, backupChecks())
-	checks[kmsg.Key(chronikapi.DescribeStore)] = all(onCluster(metadata.OpDescribe), on(checkDescribeStore))
 }
 
 func shareGroupChecks() map[kmsg.Key]check {

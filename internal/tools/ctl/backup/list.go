@@ -23,7 +23,7 @@ func listCommand(app *cli.App) *cobra.Command {
 	l := &listing{app: app}
 	cmd := &cobra.Command{
 		Use: "list [BACKUP]", Aliases: []string{"ls"}, Short: "List backups, or show what one lacks", Args: cobra.MaximumNArgs(1),
-		Long: `List backups, oldest first. With a number, show that backup and the partitions that make it incomplete.
+		Long: `List backups, oldest first. With a number, show that backup and the partitions in which it is incomplete.
 
 SIZE is what a restore copies. Backups share their records, so the store holds much less than the sum.`,
 		Example: "  chronikctl backup list\n  chronikctl backup list 1\n  chronikctl backup list --from s3://acme/chronik",
