@@ -326,15 +326,41 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 	case failed > 0 && failed == len(resources) && code == cli.ExitFailed:
 		app.Hintf("next: %s", cli.Ctl("config explain", alter[0].Name))
 	case failed == 0 && !validateOnly && len(resources) == 1:
-		if undo := undoText(rows); undo != "" {
-			app.Hintf("%s", undo)
+		for _, line := range undoLines(rows, undoText(rows)) {
+			app.Hintf("%s", line)
 		}
 	case failed == 0 && !validateOnly:
+		undo := ""
 		if _, _, err := c.LogBounds(ctx); err == nil { // other products have no history
-			app.Hintf("undo: chronikctl rollback --undo FIRST..LAST   (chronikctl metadata history 'config/*' shows the offsets)")
+			undo = "chronikctl rollback --undo FIRST..LAST   (chronikctl metadata history 'config/*' shows the offsets)"
+		}
+		for _, line := range undoLines(rows, undo) {
+			app.Hintf("%s", line)
 		}
 	}
 	return command.PartlyFailed(failed, len(resources), code)
+}
+
+// undoLines says how to undo a change, and what cannot be undone. undo is the command that restores the settings, if there is one.
+func undoLines(rows []ConfigChange, undo string) (lines []string) {
+	label := "undo: "
+	for _, r := range rows {
+		line := ""
+		switch {
+		case r.Result != "changed":
+		case r.Name == config.RemoteStorageEnable && r.turns(true): // the command would be refused
+			line, undo = "no undo: turning tiering off needs remote.log.delete.on.disable=true, and deletes the records that only the store has", ""
+		case r.Name != config.BackupEnable && r.DeletesRecords(): // a later backup uploads the records again
+			line, label = "cannot be undone: "+lossOf(r.Name), "to restore only the settings: "
+		}
+		if line != "" && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	if undo != "" {
+		lines = append(lines, label+undo)
+	}
+	return lines
 }
 
 // undoText returns the commands that undo a change of one resource.
@@ -361,7 +387,7 @@ func undoText(rows []ConfigChange) string {
 	if len(unset) > 0 {
 		commands = append(commands, cli.Ctl("config unset", resource, unset).String())
 	}
-	return "undo: " + strings.Join(commands, " && ")
+	return strings.Join(commands, " && ")
 }
 
 func configChangeView(rows []ConfigChange) cli.View {
