@@ -300,11 +300,11 @@ groups:
           summary: '{{ $labels.chronik_cluster }} has no recent complete backup.'
           runbook_url: docs/reference/alerts.md#chronikbackupstale
       - alert: ChronikBackupTroubled
-        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"backup-incomplete|backup-failed|store-upload-blocked"}) > 0
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"backup-incomplete|backup-failed|backup-damaged|store-upload-blocked"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: 'Backups of {{ $labels.chronik_cluster }} fail, are incomplete, or wait for a transaction.'
+          summary: 'Backups of {{ $labels.chronik_cluster }} fail, are incomplete or damaged, or wait for a transaction.'
           runbook_url: docs/reference/alerts.md#chronikbackuptroubled
       - alert: ChronikStoreNotSwept
         expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"store-sweep-stopped|store-sweep-skipped"}) > 0

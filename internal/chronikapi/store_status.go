@@ -94,6 +94,11 @@ type StoreBackups struct {
 	Total   int32 `json:"total"`
 	// Error says why the last attempt has failed.
 	Error string `json:"error,omitempty"`
+	// Damaged is the backup in which a verification has found damage that cannot be repaired, or 0. Damage describes it.
+	// DamageNeedsReadAll is set if only a verification that reads every byte can tell that it is gone.
+	Damaged            int64  `json:"damaged,omitempty"`
+	Damage             string `json:"damage,omitempty"`
+	DamageNeedsReadAll bool   `json:"damageNeedsReadAll,omitempty"`
 }
 
 func (b *StoreBackups) fields(w *wire) {
@@ -108,6 +113,9 @@ func (b *StoreBackups) fields(w *wire) {
 	w.i32(&b.Done)
 	w.i32(&b.Total)
 	w.string(&b.Error)
+	w.i64(&b.Damaged)
+	w.string(&b.Damage)
+	w.bool(&b.DamageNeedsReadAll)
 }
 
 // StoreSweep is the state of the sweeps (S9).

@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 }
 
 const config = `[kafka]
+"log.retention.check.interval.ms" = "200"
 "offsets.topic.num.partitions" = "3"
 "transaction.state.log.num.partitions" = "1"
 "share.coordinator.state.topic.num.partitions" = "1"

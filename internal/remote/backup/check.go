@@ -7,13 +7,10 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
-	"github.com/chronik-io/chronik/internal/remote/backup/steps"
 	"github.com/chronik-io/chronik/internal/remote/backup/verify"
-	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -95,20 +92,22 @@ func (t *term) checkOwn(ctx context.Context, c *check, number int64) error {
 		return err
 	}
 	_ = t.publish(ctx) // a descriptor that is still missing afterwards is reported as damage
-	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head) string {
-		return t.repair(ctx, topic, partition, damaged, c.ReadAll)
+	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []verify.Damage) {
+		t.repair(ctx, topic, partition, damaged, found, c.ReadAll)
 	}
 	d, err := catalog.ReadCommitted(ctx, c.Store, t.Image().Cluster().ID, catalog.IDOf(b))
 	if err := t.runCheck(ctx, c, d, err, b.Number, b.KeptUntilMs); err != nil {
 		return err
 	}
-	switch r := c.Result(); {
+	r := c.Result()
+	switch {
 	case r.Damaged == 0:
 	case t.Image().Backup(b.Number) == nil:
 		return refuse("Backup %d has expired during its verification. To prevent that, see: chronikctl backup keep --help", b.Number)
 	default:
 		t.o.Logger.Error("backup is damaged", "backup", b.Number, "objects", r.Damaged, "object", r.Damage[0].Object, "reason", r.Damage[0].Problem)
 	}
+	t.update(func(s *Stats) { s.Unrepaired = s.Unrepaired.after(b.Number, c.ReadAll, r) })
 	return nil
 }
 
@@ -145,33 +144,4 @@ func (t *term) runCheck(ctx context.Context, c *check, d *catalog.Descriptor, er
 		return failed(fmt.Sprintf("verify backup %d", number), err)
 	}
 	return nil
-}
-
-// repair keeps the damage of a partition out of later backups, if it can, and says how.
-func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, readAll bool) string {
-	const unaffected = "later backups do not need it"
-	im := t.Image()
-	_, p := im.Partition(topic, partition)
-	head := im.Head(topic, partition)
-	if p == nil || head == nil {
-		return unaffected
-	}
-	if *head != *damaged {
-		folder := object.Folder{Cluster: im.Cluster().ID, Topic: topic, Partition: partition}
-		if intact, err := verify.Intact(ctx, t.o.Store, folder, head, readAll); err != nil {
-			return fmt.Sprintf("cannot tell whether later backups need it: %v", err)
-		} else if intact {
-			return unaffected
-		}
-	}
-	err := errors.New("the partition has no leader")
-	if im.StorePolicy(im.TopicByID(topic), config.Layers{}).Frozen {
-		err = errors.New("its topic has remote.log.copy.disable=true")
-	} else if p.Leader != metadata.NoLeader {
-		err = t.o.Nodes.Again(ctx, p.Leader, steps.Partition{Topic: topic, Index: partition, Epoch: p.LeaderEpoch}, head.Sequence)
-	}
-	if err != nil {
-		return fmt.Sprintf("cannot upload the partition again: %v", err)
-	}
-	return chronikapi.RepairedByNextBackup
 }

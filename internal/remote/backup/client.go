@@ -37,6 +37,7 @@ type request struct {
 	Partition  int32             `json:"partition,omitempty"` // of __consumer_offsets
 	From       []byte            `json:"from,omitempty"`
 	Sequence   int64             `json:"sequence,omitempty"`
+	Last       int64             `json:"last,omitempty"`
 }
 
 type answer struct {
@@ -44,6 +45,7 @@ type answer struct {
 	Groups  [][]byte       `json:"groups,omitempty"`
 	Next    []byte         `json:"next,omitempty"`
 	Reports []steps.Report `json:"reports,omitempty"`
+	OnDisk  int64          `json:"onDisk,omitempty"`
 }
 
 // Mesh connects the nodes; see peer.Mesh.
@@ -87,7 +89,7 @@ func (m *Member) answer(ctx context.Context, req *request) (a answer, err error)
 	case req.Kind == callEnd:
 		m.end(req.Attempt)
 	case req.Kind == callAgain && len(req.Partitions) == 1:
-		err = m.again(req.Partitions[0], req.Sequence)
+		a.OnDisk, err = m.again(req.Partitions[0], req.Sequence, req.Last)
 	default:
 		err = errMalformedCall
 	}
@@ -149,7 +151,7 @@ func (c *Client) End(ctx context.Context, node int32, attempt uint64) error {
 }
 
 // Again implements Nodes.
-func (c *Client) Again(ctx context.Context, node int32, p steps.Partition, sequence int64) error {
-	_, err := c.call(ctx, node, askWithin, request{Kind: callAgain, Partitions: []steps.Partition{p}, Sequence: sequence})
-	return err
+func (c *Client) Again(ctx context.Context, node int32, p steps.Partition, sequence, last int64) (onDisk int64, err error) {
+	a, err := c.call(ctx, node, askWithin, request{Kind: callAgain, Partitions: []steps.Partition{p}, Sequence: sequence, Last: last})
+	return a.OnDisk, err
 }

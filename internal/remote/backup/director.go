@@ -26,8 +26,8 @@ type Controller interface {
 // Nodes reaches the members; see Client.
 type Nodes interface {
 	steps.Nodes
-	// Again makes the leader of a partition upload its log again, unless its head no longer has this sequence number.
-	Again(ctx context.Context, node int32, p steps.Partition, sequence int64) error
+	// Again calls Uploads.Again on the leader of a partition.
+	Again(ctx context.Context, node int32, p steps.Partition, sequence, last int64) (onDisk int64, err error)
 }
 
 // Options are the parts and settings of a Director.
@@ -69,6 +69,8 @@ type Stats struct {
 	Last *catalog.Descriptor
 	// Err is why the last attempt has failed, and PublishErr why the store may not show all backups; both are nil after a success.
 	Err, PublishErr error
+	// Unrepaired comes from the verifications of this term.
+	Unrepaired Unrepaired
 }
 
 // Director takes the backups of a cluster while this node is its controller.

@@ -103,11 +103,11 @@ func (r *rig) Backup(_ uint64, partitions []steps.Partition, done func(partition
 	}
 }
 
-func (r *rig) Waiting(partition.ID) string     { return "blocked" }
-func (r *rig) Again(partition.ID, int64) error { return nil }
-func (r *rig) Release(partition.ID) bool       { return false }
-func (r *rig) Close()                          { r.locked(func() { r.holds-- }) }
-func (r *rig) block(blocked bool)              { r.locked(func() { r.blocked = blocked }) }
+func (r *rig) Waiting(partition.ID) string                     { return "blocked" }
+func (r *rig) Again(partition.ID, int64, int64) (int64, error) { return 0, nil }
+func (r *rig) Release(partition.ID) bool                       { return false }
+func (r *rig) Close()                                          { r.locked(func() { r.holds-- }) }
+func (r *rig) block(blocked bool)                              { r.locked(func() { r.blocked = blocked }) }
 
 // after lets time pass, and checks the number of the last backup in the metadata and in the store.
 func (r *rig) after(d time.Duration, committed, published int64) {

@@ -38,8 +38,9 @@ type Uploads interface {
 	Backup(attempt uint64, partitions []steps.Partition, done func(partition.ID, *metadata.Head))
 	// Waiting says why a partition is not done.
 	Waiting(id partition.ID) string
-	// Again makes the next backup upload a log again, unless its head no longer has this sequence number.
-	Again(id partition.ID, sequence int64) error
+	// Again reports lost objects of the head with a sequence number, of which the last begins at the offset last. Those that begin at onDisk
+	// or later are uploaded again, by the next backup at the latest. onDisk is 0 if the disk has the whole log.
+	Again(id partition.ID, sequence, last int64) (onDisk int64, err error)
 }
 
 // Groups is the coordinator of groups on this node.
@@ -184,9 +185,9 @@ func (m *Member) await(ctx context.Context, s *session, open []steps.Partition) 
 	}
 }
 
-func (m *Member) again(p steps.Partition, sequence int64) error {
+func (m *Member) again(p steps.Partition, sequence, last int64) (onDisk int64, err error) {
 	if m.Uploads == nil {
-		return errNoSection
+		return 0, errNoSection
 	}
-	return m.Uploads.Again(idOf(p), sequence)
+	return m.Uploads.Again(idOf(p), sequence, last)
 }

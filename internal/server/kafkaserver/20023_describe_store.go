@@ -65,7 +65,7 @@ func (x *access) hideInStore(s *chronikapi.StoreStatus) {
 	if x.seesEveryName(metadata.ACLTopic) && x.seesEveryName(metadata.ACLGroup) {
 		return
 	}
-	for _, text := range []*string{&s.Backups.Error, &s.Sweep.Error, &s.Sweep.Reason, &s.Restore.Error} { // they can name any topic or group
+	for _, text := range []*string{&s.Backups.Error, &s.Backups.Damage, &s.Sweep.Error, &s.Sweep.Reason, &s.Restore.Error} { // they can name any topic or group
 		if *text != "" {
 			*text = hiddenText
 		}

@@ -23,7 +23,7 @@ func TestStoreStatusNamesOnlyTopicsThatMayBeDescribed(t *testing.T) {
 		Topics:  []chronikapi.StoreTopic{{Topic: "secret"}, {Topic: "orders"}},
 		Blocked: []chronikapi.StoreBlocked{{Topic: "secret"}, {Topic: "orders"}},
 		Lost:    []chronikapi.StoreLoss{{Topic: "secret", Object: "secret"}, {Topic: "orders"}},
-		Failing: failures(), Backups: chronikapi.StoreBackups{Gaps: failures(), Error: "secret"},
+		Failing: failures(), Backups: chronikapi.StoreBackups{Gaps: failures(), Error: "secret", Damage: "secret"},
 		Sweep: chronikapi.StoreSweep{Reason: "secret", Error: "secret"}, Restore: chronikapi.StoreRestore{Error: "secret", Failures: failures()}}}
 	s.mirrorVerdict("User:ben", req).amend(resp)
 	if text := fmt.Sprint(resp); strings.Contains(text, "secret") || strings.Count(text, "orders") != 6 || resp.Store.HiddenTopics != 1 || len(resp.Store.Lost) != 2 {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -50,14 +49,16 @@ func (u backupUploads) Backup(attempt uint64, partitions []steps.Partition, done
 	u.Runner.Backup(attempt, led, done)
 }
 
-func (u backupUploads) Again(id partition.ID, sequence int64) error {
+func (u backupUploads) Again(id partition.ID, sequence, last int64) (onDisk int64, err error) {
 	r := u.replicas.Get(id.Topic, id.Partition)
-	if r == nil {
-		return replica.ErrNotLeader
+	if r == nil || !r.Leads() {
+		return 0, replica.ErrNotLeader
 	}
-	if start := r.Start(); start > r.LogStart() {
-		return fmt.Errorf("its records below offset %d are no longer on disk", start)
+	if r.Start() <= max(last, r.LogStart()) {
+		u.Runner.Again(id, sequence)
 	}
-	u.Runner.Again(id, sequence)
-	return nil
+	if start := r.Start(); start > r.LogStart() { // local retention may have moved it until Again
+		return start, nil
+	}
+	return 0, nil
 }

@@ -71,6 +71,7 @@ func (n *Node) storeDuties() status.Duties {
 	if err := cmp.Or(backups.Err, backups.PublishErr); err != nil {
 		b.Error = err.Error()
 	}
+	b.Damaged, b.Damage, b.DamageNeedsReadAll = backups.Unrepaired.Backup, backups.Unrepaired.Text, backups.Unrepaired.ReadAll
 	d.Sweep.Running = sweeps.Running
 	if sweeps.Err != nil && sweeps.Ended.UnixMilli() > n.meta.Image().LastSweep().TimestampMs { // otherwise another controller has succeeded
 		d.Sweep.Error = sweeps.Err.Error()

@@ -82,6 +82,7 @@ const (
 	BackupStale        Code = "backup-stale"
 	BackupIncomplete   Code = "backup-incomplete"
 	BackupFailed       Code = "backup-failed"
+	BackupDamaged      Code = "backup-damaged"
 	RestoreRunning     Code = "restore-running"
 	RestoreFailed      Code = "restore-failed"
 )

@@ -34,7 +34,7 @@ func (s *Store) Findings() []Finding {
 	}
 	all := s.refusals()
 	usable := len(all) == 0
-	all = append(all, s.misconfigured(), s.needsUpgrade(), s.lost(), s.filling(), s.restoring())
+	all = append(all, s.misconfigured(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.filling(), s.restoring())
 	if s.State == chronikapi.StoreReady && s.Restore.Phase == "" { // a restore suspends uploads, backups and sweeps
 		all = append(all, s.staleBackup(), s.incompleteBackup(), s.blocked(), s.skippedSweep())
 		if usable { // otherwise the cause is reported
@@ -203,6 +203,19 @@ func (s *Store) incompleteBackup() Finding {
 		text += fmt.Sprintf(" (%s: %s)", PartitionName(b.Gaps[0].Topic, b.Gaps[0].Partition), b.Gaps[0].Error)
 	}
 	return Finding{Code: BackupIncomplete, Text: text, Next: "remove the cause, then: chronikctl backup now"}
+}
+
+func (s *Store) damagedBackup() Finding {
+	b := &s.Backups
+	if b.Damaged == 0 {
+		return Finding{}
+	}
+	verify := "chronikctl backup verify"
+	if b.DamageNeedsReadAll {
+		verify = "chronikctl backup verify --read-all"
+	}
+	return Finding{Code: BackupDamaged, Text: fmt.Sprintf("backup %d has damage that was not repaired, and later backups may share it: %s", b.Damaged, b.Damage),
+		Next: "put the objects back, or give up their records with topic trim and take a new backup\nthen: " + verify}
 }
 
 func (s *Store) failedBackup() Finding {

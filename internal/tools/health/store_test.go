@@ -58,6 +58,7 @@ func TestStoreFindings(t *testing.T) {
 			s.Backups = chronikapi.StoreBackups{IntervalMs: minuteMs, ExpectedSinceMs: 1, Running: 1}
 		}},
 		{"backup-incomplete", "orders-2: no space", func(s *Store) { s.Backups.Newest, s.Backups.Gaps = 8, failure }},
+		{"backup-damaged", "verify --read-all", func(s *Store) { s.Backups.Damaged, s.Backups.DamageNeedsReadAll = 7, true }},
 		{"backup-failed", "because", func(s *Store) { s.Backups.Error = "because" }},
 		{"store-disk-filling store-upload-failing", "orders-2 has been failing for 2 min", func(s *Store) { s.Failing = failure }},
 		{"", "", func(s *Store) { s.Blocked = []chronikapi.StoreBlocked{{Topic: "orders", ForMs: 1000}} }},

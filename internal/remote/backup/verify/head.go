@@ -69,7 +69,7 @@ func (p *partition) note(name string, first, end int64, err error) error {
 
 func problem(err error) string {
 	if errors.Is(err, objstore.ErrNotFound) {
-		return "missing"
+		return Missing
 	}
 	return err.Error()
 }

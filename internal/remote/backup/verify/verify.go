@@ -18,6 +18,8 @@ import (
 const (
 	// MaxDamage bounds Result.Damage.
 	MaxDamage = 1000
+	// Missing is the Problem of an object that does not exist.
+	Missing = "missing"
 	// workers is how many partitions are checked at once.
 	workers = 8
 )
@@ -30,7 +32,7 @@ type Damage struct {
 	Partition  int32
 	First, End int64
 	Problem    string
-	// Repair is what Check.Repair has returned for the partition.
+	// Repair is set by Check.Repair.
 	Repair string
 }
 
@@ -47,8 +49,8 @@ type Check struct {
 	Store objstore.Store
 	// ReadAll reads every chunk. Otherwise a chunk must only exist, with the right size.
 	ReadAll bool
-	// Repair, which may be nil, is called once for each partition with damage, from any goroutine.
-	Repair func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head) string
+	// Repair, which may be nil, is called once for each partition with damage, from any goroutine. It sets Repair in each of found.
+	Repair func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []Damage)
 
 	mu     sync.Mutex // guards result
 	result Result
@@ -151,19 +153,16 @@ func (c *Check) checkHead(ctx context.Context, p *partition, h *metadata.Head) e
 		return err
 	}
 	if p.found.Damaged > 0 && c.Repair != nil {
-		repair := c.Repair(ctx, p.folder.Topic, p.folder.Partition, h)
-		for i := range p.found.Damage {
-			p.found.Damage[i].Repair = repair
-		}
+		c.Repair(ctx, p.folder.Topic, p.folder.Partition, h, p.found.Damage)
 	}
 	p.found.Partitions = 1
 	c.add(p.found)
 	return nil
 }
 
-// Intact reports whether a head has no damage that Run would find.
-func Intact(ctx context.Context, s objstore.Store, f object.Folder, h *metadata.Head, readAll bool) (bool, error) {
+// DamageOf returns the damage that Run would find in a head, up to MaxDamage.
+func DamageOf(ctx context.Context, s objstore.Store, f object.Folder, h *metadata.Head, readAll bool) ([]Damage, error) {
 	p := partition{store: s, readAll: readAll, folder: f, count: func(Result) {}}
 	err := p.check(ctx, h)
-	return p.found.Damaged == 0, err
+	return p.found.Damage, err
 }

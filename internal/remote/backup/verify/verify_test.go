@@ -57,7 +57,11 @@ func newSample(t *testing.T) *sample {
 
 func (s *sample) want(want ...string) {
 	s.Helper()
-	c := Check{Store: s.mem, Repair: func(context.Context, uuid.UUID, int32, *metadata.Head) string { return "repaired" }}
+	c := Check{Store: s.mem, Repair: func(_ context.Context, _ uuid.UUID, _ int32, _ *metadata.Head, found []Damage) {
+		for i := range found {
+			found[i].Repair = "repaired"
+		}
+	}}
 	s.must(c.Run(s.Context(), s.d))
 	var got []string
 	for _, d := range c.Result().Damage {

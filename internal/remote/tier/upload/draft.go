@@ -15,6 +15,7 @@ type draft struct {
 	compact, delete bool  // the cleanup policy
 	start           int64 // the log start is at least this
 	chunks          []object.Entry
+	replacesFrom    int64 // if it is set, the draft keeps only the chunks below it
 
 	end          int64 // of the last chunk
 	endEpoch     int32
@@ -84,6 +85,8 @@ func (p *Partition) planTiered(ctx context.Context, v View) (*draft, error) {
 	if p.lost && p.log.Start() <= h.LogStart {
 		d, err = p.anew(v, h.LogStart), nil
 		d.atLeast = h.End
+	} else if err == nil && p.reported {
+		return p.repairing(ctx, v, d)
 	}
 	return d, err
 }

@@ -24,7 +24,7 @@ func (p *Partition) finish(ctx context.Context, v View, meets *goal) (Result, er
 			d.snapshot.Release()
 			d.snapshot = nil
 		}
-		return p.propose(proposal{change: c, meets: meets, replaces: !p.draft.keeps || c.Manifest.IsZero()}), nil
+		return p.propose(proposal{change: c, meets: meets, replaces: !p.draft.keeps || p.draft.replacesFrom > 0 || c.Manifest.IsZero()}), nil
 	}
 	p.lost = p.lost && !h.Manifest.IsZero()
 	p.dropDraft()
@@ -57,6 +57,9 @@ func (p *Partition) change(ctx context.Context, v View, d *draft) (metadata.Head
 	if d.keeps && start < h.End {
 		if old, err = p.manifest(ctx, v); err != nil {
 			return metadata.HeadChange{}, err
+		}
+		if old, err = d.keptOf(old, read); err != nil {
+			return metadata.HeadChange{}, p.storeFailed(v, err)
 		}
 	}
 	if h.Tiered {

@@ -33,7 +33,7 @@ func (p *Partition) Check(ctx context.Context) error {
 		p.setGoal(r.Wanted)
 		return nil
 	}
-	if p.lost && p.log.Start() <= h.LogStart && !v.Policy.Frozen {
+	if p.repairs(h) && !v.Policy.Frozen {
 		p.setGoal(0)
 		return nil
 	}
@@ -94,7 +94,7 @@ func (p *Partition) Removable(ctx context.Context) (offset int64, ok bool, err e
 	if !h.Tiered || h.End <= max(p.log.Start(), h.LogStart) {
 		return 0, true, nil
 	}
-	if p.lost && p.log.Start() <= h.LogStart { // it can be uploaded again
+	if p.repairs(h) { // the disks may have the only copy
 		return 0, true, nil
 	}
 	reached, err := p.o.Owner.Check(ctx)

@@ -20,7 +20,8 @@ type Partition struct {
 	proposal *proposal
 	stored   stored
 	lost     bool // the head refers to a lost or wrong object
-	// replacedIn is the sequence number of the last head of this epoch that kept no earlier chunk, which ends a conflict; 0 for none.
+	reported bool // Again has set lost, and the chunks that the disk has whole are still to be replaced
+	// replacedIn is the sequence number of the last head of this epoch that replaced all the chunks it could, which ends a conflict; 0 for none.
 	replacedIn int64
 	// awaited is an offset of the metadata log at which the head had a sequence number.
 	awaited struct{ sequence, offset int64 }
@@ -37,7 +38,7 @@ type goal struct {
 type proposal struct {
 	change    metadata.HeadChange
 	meets     *goal
-	replaces  bool // it keeps no earlier chunk
+	replaces  bool // it keeps no earlier chunk that the disk has whole
 	committed bool
 }
 
@@ -62,11 +63,12 @@ func (p *Partition) Backup() { p.goal = &goal{} }
 // HasGoal reports whether the partition is working towards a head.
 func (p *Partition) HasGoal() bool { return p.goal != nil }
 
-// Again records that the head with a sequence number refers to a lost object. The next head replaces all chunks, if the local log still
-// has their records.
+// Again records that the head with a sequence number refers to a lost object. The next head replaces the chunks whose records are all
+// in the local log (S3).
 func (p *Partition) Again(sequence int64) {
 	if sequence >= p.replacedIn {
 		p.lose()
+		p.reported = true
 	}
 }
 
@@ -109,6 +111,7 @@ func (p *Partition) Step(ctx context.Context) (Result, error) {
 		}
 		if p.proposal = nil; sent.replaces {
 			p.lost, p.replacedIn = false, sent.change.Sequence
+			p.reported = false
 		}
 		p.dropDraft()
 		if p.goal != nil && sent.meets == p.goal {

@@ -66,16 +66,23 @@ func blocker(e *entry) (first partition.OpenTransaction, ok bool) {
 	return first, ok
 }
 
-// Again reports that the head with a sequence number refers to a lost object. If the node leads the partition and has its records, the next
-// head replaces all chunks.
+// Again reports that the head with a sequence number refers to a lost object. If the node leads the partition, the next head replaces the
+// chunks that the disk has whole. Local retention stops until then, and a tiered log does not wait for a backup.
 func (r *Runner) Again(id partition.ID, sequence int64) {
 	if r.changed.Swap(false) {
 		r.list()
 	}
 	r.mu.Lock()
+	e := r.entries[id]
+	r.mu.Unlock()
+	if e == nil {
+		return
+	}
+	_ = e.leader.ReleaseLocal(0) // the turn may be long in coming; it repeats this, and reports a failure
+	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.entries[id]; e != nil {
-		e.inbox.again = max(e.inbox.again, sequence)
-		r.enqueue(e)
+	if !e.gone {
+		e.inbox.again, e.inbox.check = max(e.inbox.again, sequence), true
+		r.expect(e)
 	}
 }

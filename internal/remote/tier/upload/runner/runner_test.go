@@ -265,8 +265,11 @@ func TestRecordsOfALostObjectStayOnDisk(t *testing.T) {
 			f.Fatalf("released up to %d", r.Released.Load())
 		}
 		f.r.Again(r.Local.ID(), r.Head().Sequence)
-		if f.after(time.Second, 1, 2); r.Released.Load() != 0 {
+		if r.Released.Load() != 0 {
 			f.Fatal("local retention may delete the only copy")
+		}
+		if time.Sleep(20 * time.Second); r.Head().Sequence != 3 {
+			f.Fatalf("the repair waits for a retention check: %+v", r.Head())
 		}
 		if f.after(6*time.Minute, 1, 3); r.Released.Load() != 3 {
 			f.Fatalf("released up to %d after the upload", r.Released.Load())

@@ -130,7 +130,9 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 func (e *entry) receive(in inbox) error {
 	if in.again > 0 {
 		e.p.Again(in.again)
-		e.releasing = true // the disks may have the only copy
+		// The disks may have the only copy, and the last turn may have released it. Removable follows the steps, and reports a failure.
+		_ = e.leader.ReleaseLocal(0)
+		e.releasing = true
 	}
 	if in.backup != nil {
 		e.done = in.backup

@@ -1,0 +1,93 @@
+package upload_test
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload"
+)
+
+func (f *fixture) removable() int64 {
+	f.Helper()
+	offset, _, err := f.p.Removable(f.Context())
+	f.must(err)
+	return offset
+}
+
+func TestChunksThatTheDiskHasWholeAreReplaced(t *testing.T) {
+	for start := int64(1); start <= 41; start++ { // at and within chunks and pages
+		run(t, tiered, func(f *fixture) {
+			f.Produce(42)
+			f.backup()
+			old := f.Stored()
+			f.must(f.Local.AdvanceStart(start))
+			kept := slices.DeleteFunc(slices.Clone(old.Chunks), func(e object.Entry) bool { return e.Base >= start })
+			for _, e := range old.Chunks[len(kept):] {
+				f.must(f.n.Objects.Delete(f.Context(), f.Folder.Name(e.ID, object.KindChunk)))
+			}
+			for _, p := range old.Pages {
+				if p.Base >= start {
+					f.must(f.n.Objects.Delete(f.Context(), f.Folder.Name(p.ID, object.KindPage)))
+				}
+			}
+			if f.p.Again(f.Head().Sequence); f.removable() != 0 {
+				f.Fatalf("start %d: local retention may delete the only copy", start)
+			}
+			f.must(f.p.Check(f.Context()))
+			f.settle()
+			if s := f.Stored(); !bytes.Equal(s.Batches, old.Batches) || !slices.Equal(s.Chunks[:len(kept)], kept) || f.removable() != 42 {
+				f.Fatalf("start %d: chunks %+v", start, s.Chunks)
+			}
+			head := f.Head()
+			if f.backup(); f.Head() != head {
+				f.Fatalf("start %d: the repair is repeated", start)
+			}
+		})
+	}
+}
+
+func TestARepairKeepsTransactionsAndWaitsForTheOwner(t *testing.T) {
+	run(t, tiered, func(f *fixture) {
+		f.Write(1) // has no record after the cut, and spans E
+		f.Write(2) // is aborted in the replaced chunks
+		f.Write(3) // has records on both sides of the cut, and spans E
+		f.Produce(5)
+		f.Write(2)
+		f.Write(3)
+		f.Mark(2, false)
+		f.Write(4) // begins after the cut, and spans E
+		f.Produce(1)
+		f.Write(5) // holds the last stable offset
+		f.Mark(1, true)
+		f.Mark(3, false)
+		f.Mark(4, true)
+		f.p.Backup()
+		f.settle()
+		f.nowMs += 5 * 60_000
+		f.settle()
+		old := f.Matches(13)
+		f.restart()
+		f.must(f.Local.AdvanceStart(6))
+		f.p.Again(f.Head().Sequence)
+		f.must(f.p.Check(f.Context()))
+		r, err := f.until()
+		if f.must(err); r.State != upload.Proposed || f.removable() != 0 {
+			f.Fatalf("%+v", r)
+		}
+		f.must(f.commit(r.Change))
+		f.p.Resolve(nil)
+		f.n.OwnerLag.Store(1)
+		if f.settle(); f.removable() != 0 {
+			f.Fatal("released before the owner has the head")
+		}
+		f.n.OwnerLag.Store(0)
+		s := f.Stored()
+		if f.removable() != 13 || s.Chunks[2].ID == old.Chunks[2].ID || len(s.Transactions) != 3 || !slices.Equal(s.Transactions, old.Transactions) ||
+			!reflect.DeepEqual(s.Footers, old.Footers) {
+			f.Fatalf("%+v after %+v", s.Manifest, old.Manifest)
+		}
+	})
+}
