@@ -236,10 +236,10 @@ class Part:
         self.note("objects", sum("/" in name for name in objects))
 
     def verify_and_sweep(self) -> None:
-        self.nodes.restart()
+        self.nodes.restart(backup_retention="1s")  # all but the newest backup expire
         self.nodes.note_idle()
         self.timed("verify", self.nodes, self.stored(), lambda: self.nodes.tools.ctl("backup", "verify", "--read-all"))
-        self.nodes.restart(sweep_interval="1s", backup_retention="1s")  # it begins at once, so the idle memory is that of the last start
+        self.nodes.restart(sweep_interval="1s")  # it begins at once, so the idle memory is that of the last start
         swept = r"swept the store\W+objects\W+(\d+)"
         wait_for("the store is swept", lambda: self.nodes.logged(swept))
         self.note("sweepMemory", self.nodes.peak_mib())
