@@ -45,7 +45,8 @@ func (s *stack) offload(t *testing.T, r *replica.Replica) {
 
 func lookAt(s *stack, r *replica.Replica, q fetchQuery, offset int64) *fetcher {
 	q.replicaID = -1
-	f := &fetcher{query: q, parts: []fetchPart{{replica: r, lookedEpoch: -1,
+	_, state := s.deps.Controller.Image().Partition(r.ID().Topic, r.ID().Partition)
+	f := &fetcher{query: q, parts: []fetchPart{{replica: r, state: state, lookedEpoch: -1,
 		fetchWant: fetchWant{currentEpoch: -1, lastEpoch: -1, offset: offset, maxBytes: 1 << 20}}}}
 	f.look(s.Server, &f.query)
 	return f
