@@ -381,11 +381,16 @@ def parse() -> argparse.Namespace:
     p.add_argument("--append", action="store_true", help="keep the other parts in --results")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--work", help="folder for the data, with a short path (default: the system's temporary folder)")
+    p.add_argument("--store-work", metavar="DIR", help="the same for SeaweedFS (default: --work)")
     p.add_argument("--base", type=int, default=23800, help="ports: +1 to +24 and +101 to +124 for two clusters, +201 to +209 for SeaweedFS")
     a = p.parse_args()
     if min(a.mib, a.rounds, a.local_rounds, a.rate, a.seconds, 1 if a.network is None else a.network) <= 0:
         p.error("numbers must be above 0")
     return a
+
+
+def folder(parent: str | None) -> tempfile.TemporaryDirectory[str]:
+    return tempfile.TemporaryDirectory(prefix="store-", dir=parent and os.path.abspath(parent))
 
 
 def main() -> None:
@@ -401,7 +406,7 @@ def main() -> None:
     if a.append:
         with contextlib.suppress(FileNotFoundError):
             results = json.loads(pathlib.Path(a.results, "runs.json").read_text())
-    with tempfile.TemporaryDirectory(prefix="store-", dir=a.work and os.path.abspath(a.work)) as a.work, seaweed.Server(a.work, a.base + 200) as server:
+    with folder(a.store_work or a.work) as objects, folder(a.work) as a.work, seaweed.Server(objects, a.base + 200) as server:
         for name in a.only:
             measure(a, server, name, results)
     print("\n".join(tables(results)), end="")
