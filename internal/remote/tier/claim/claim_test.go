@@ -56,6 +56,18 @@ func TestClaim(t *testing.T) {
 		{name: "old copy", happens: func(d *disks) *disks { return fork(d, 0) }, changes: "reset 8 12", end: 12},
 		{name: "old copy with a few records", happens: func(d *disks) *disks { return fork(d, 2) }, changes: "discard 5 10", end: 12},
 		{name: "old copy with a reused epoch", happens: func(d *disks) *disks { return fork(d, 9) }, changes: "discard 5 17", end: 12},
+		{name: "old copy whose last batches are the stored ones", happens: func(d *disks) *disks {
+			old := fork(d, 9)
+			copy(old.log[9:], d.log[9:])
+			return old
+		}, changes: "discard 5 17", end: 12},
+		{name: "old copy that has mirrored the same batches in another epoch", happens: func(d *disks) *disks {
+			old := fork(d, 0).elect()
+			for _, r := range d.log[8:] {
+				old.log = append(old.log, record{old.state().LeaderEpoch, r.value})
+			}
+			return old
+		}, end: 12},
 		{name: "old copy that keeps its logs", keepLogs: true, happens: func(d *disks) *disks { return fork(d, 9) }, end: 5},
 		{name: "old copy, not tiered", plain: true, happens: func(d *disks) *disks { return fork(d, 9) }, changes: "newer 0 12"},
 		{name: "lost metadata", happens: func(d *disks) *disks {

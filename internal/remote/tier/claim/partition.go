@@ -14,6 +14,10 @@ import (
 // the sweep deletes them, and no later claim takes them for the newest.
 const sequenceJump = 1024
 
+// comparedBatches is how many batches a log must share with the store. One would not do: two copies can append the same batch at the same offset
+// after different ones, such as a marker in the same millisecond, or a batch that a client has sent to both.
+const comparedBatches = 8
+
 type outcome int
 
 const (
@@ -244,7 +248,7 @@ type verdict struct {
 	differs bool
 }
 
-// compare compares the last batch of the log below end with the stored one. Epochs would not do: two copies use the same ones.
+// compare compares the last batches of the log below end with the stored ones. Epochs would not do: two copies use the same ones.
 func (d *decision) compare(ctx context.Context, m *candidate, end int64) (v verdict, err error) {
 	if v.Local, err = d.inspect(ctx, end); err != nil {
 		return v, err
@@ -261,9 +265,33 @@ func (d *decision) compare(ctx context.Context, m *candidate, end int64) (v verd
 	case v.Batch == nil: // a gap up to the log end
 		v.differs = stored.Base < v.End
 	default:
-		v.differs = stored.Base != v.Batch.Base || stored.Last != v.Batch.Last || stored.CRC != v.Batch.CRC
+		if v.differs = !stored.same(v.Batch); !v.differs && !m.own {
+			v.differs, err = d.differsBelow(ctx, m, stored.Base, v.Start)
+		}
 	}
 	return v, err
+}
+
+// differsBelow compares the batches before the one at base. It stops where the log or the store has none, which shows nothing.
+func (d *decision) differsBelow(ctx context.Context, m *candidate, base, localStart int64) (_ bool, err error) {
+	var block []*Batch
+	for n := 1; n < comparedBatches && base > max(localStart, m.LogStart, m.Base()); n++ {
+		if len(block) == 0 || block[0].Base >= base {
+			if block, err = d.survey.batchesAt(ctx, m.Manifest, base-1); err != nil {
+				return false, err
+			}
+		}
+		stored := firstFrom(block, base-1)
+		local, err := d.inspect(ctx, base)
+		if err != nil || stored == nil || local.Batch == nil || max(stored.Base, local.Batch.Base) >= base {
+			return false, err
+		}
+		if !stored.same(local.Batch) {
+			return true, nil
+		}
+		base = stored.Base
+	}
+	return false, nil
 }
 
 func (d *decision) inspect(ctx context.Context, before int64) (Local, error) {

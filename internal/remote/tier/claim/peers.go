@@ -44,6 +44,11 @@ func BatchOf(h recordbatch.Header) *Batch {
 	return &Batch{Base: h.BaseOffset, Last: h.LastOffset(), CRC: h.CRC, Epoch: h.LeaderEpoch}
 }
 
+// same reports whether two batches have the same records at the same offsets. Two copies of a mirror give them different epochs (X2).
+func (b *Batch) same(other *Batch) bool {
+	return b.Base == other.Base && b.Last == other.Last && b.CRC == other.CRC
+}
+
 // Peers is both ends of peer.MethodClaim.
 type Peers struct {
 	NodeID   int32

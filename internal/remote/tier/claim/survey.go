@@ -142,6 +142,20 @@ func (s *survey) newest(ctx context.Context, head metadata.Head, own *candidate)
 
 // batchAt returns the first stored batch that ends after offset, or nil if it is lost.
 func (s *survey) batchAt(ctx context.Context, m *object.Manifest, offset int64) (*Batch, error) {
+	block, err := s.batchesAt(ctx, m, offset)
+	return firstFrom(block, offset), err
+}
+
+// firstFrom returns the first batch that ends after offset, or nil.
+func firstFrom(block []*Batch, offset int64) *Batch {
+	if i := slices.IndexFunc(block, func(b *Batch) bool { return b.Last >= offset }); i >= 0 {
+		return block[i]
+	}
+	return nil
+}
+
+// batchesAt returns the batches of the first block that ends after offset, or none if it is lost.
+func (s *survey) batchesAt(ctx context.Context, m *object.Manifest, offset int64) (block []*Batch, err error) {
 	data, err := s.blockAt(ctx, m, offset)
 	if object.Lost(err) {
 		return nil, nil
@@ -149,11 +163,11 @@ func (s *survey) batchAt(ctx context.Context, m *object.Manifest, offset int64) 
 		return nil, err
 	}
 	for b, err := range recordbatch.Batches(data) {
-		if err == nil && b.LastOffset() >= offset {
-			return BatchOf(b.Header), nil
+		if err == nil {
+			block = append(block, BatchOf(b.Header))
 		}
 	}
-	return nil, nil
+	return block, nil
 }
 
 func (s *survey) blockAt(ctx context.Context, m *object.Manifest, offset int64) ([]byte, error) {
