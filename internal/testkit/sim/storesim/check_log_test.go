@@ -17,6 +17,8 @@ type partLedger struct {
 	uncleans        int
 	uncleanUntiered bool  // one of these elections was while the log was not tiered
 	deletedTo       int64 // no leader may show clients a lower log start
+	// droppedTo is the highest start to which DeleteRecords or retention have moved a leader's log while it was not tiered.
+	droppedTo int64
 	// freed are the batches that have left a disk because they were stored.
 	freed []batch
 	// untiered is set once tiering has ended, and uploads counts the manifests that this copy has sent before a claim.
@@ -86,7 +88,17 @@ func (p *part) checkHead(old, h *metadata.Head, fromLeader bool) {
 		w.note("manifest continues after a gap")
 		return
 	}
-	p.compare(span(now.batches, max(old.End, h.LogStart), h.End), span(r.batches, max(old.End, h.LogStart), h.End), "its leader")
+	added := max(old.End, h.LogStart)
+	expected := span(r.batches, added, h.End)
+	if r.start > added && r.start <= p.droppedTo { // S3: the leader that began tiering had not learned of that deletion
+		w.note("manifest continues after a deletion")
+		kept := r.start
+		if stored := from(now.batches, added); len(stored) > 0 { // a chunk may be older than the last move of the start
+			kept = min(kept, stored[0].base)
+		}
+		expected = span(r.batches, kept, h.End)
+	}
+	p.compare(span(now.batches, added, h.End), expected, "its leader")
 	p.checkOutcomes(now, r)
 	if h.Tiered && before != nil {
 		p.checkRetention(r, before, h)

@@ -173,9 +173,16 @@ func (d *leadership) retain() {
 			d.start = start
 		}
 	case d.freezes == 0:
-		d.start = d.expired(s.expiredBefore(s.retentionMs, d.w.now), s.retentionBytes, d.hw)
+		d.drop(d.expired(s.expiredBefore(s.retentionMs, d.w.now), s.retentionBytes, d.hw))
 	}
 	d.checkLogStart()
+}
+
+// drop deletes the records below an offset from a log that is not tiered. Followers learn of it later, or never if the leader is deposed.
+func (d *leadership) drop(offset int64) {
+	if offset > d.start {
+		d.start, d.part.droppedTo = offset, max(d.part.droppedTo, offset)
+	}
 }
 
 // upload stands for runner.Runner.
@@ -291,6 +298,6 @@ func (d *leadership) deleteRecords(offset int64) error {
 	if !d.alive() || d.freezes > 0 {
 		return errNotLeader
 	}
-	d.start = max(d.start, offset)
+	d.drop(offset)
 	return d.awaitStart(offset)
 }
