@@ -33,6 +33,11 @@ func (p *Partition) Check(ctx context.Context) error {
 		p.setGoal(r.Wanted)
 		return nil
 	}
+	// Readers between E and the local start fail until a manifest continues after that gap (S3), which takes a record behind it.
+	if start := p.log.Start(); start > max(h.End, h.LogStart) && p.log.StableOffset() > start && !v.Policy.Frozen {
+		p.setGoal(start + 1)
+		return nil
+	}
 	if p.repairs(h) && !v.Policy.Frozen {
 		p.setGoal(0)
 		return nil

@@ -463,6 +463,24 @@ func TestATieredLogKeepsItsChunksAcrossAHole(t *testing.T) {
 	})
 }
 
+// Readers between E and the local start get an error, and no backup may be due for a long time.
+func TestTheRetentionCheckClosesAHole(t *testing.T) {
+	run(t, tiered, func(f *fixture) {
+		none := upload.Retention{ExpiredBeforeMs: math.MinInt64, Bytes: -1}
+		f.Produce(4)
+		f.backup()
+		f.Produce(4)
+		f.must(f.Local.AdvanceStart(8))
+		if f.check(none); f.p.HasGoal() || f.Head().End != 4 {
+			f.Fatalf("without a record after the hole: %+v", f.Head())
+		}
+		f.Produce(2)
+		if f.check(none); f.Head().LogStart != 0 || f.Head().End != 10 {
+			f.Fatalf("%+v", f.Head())
+		}
+	})
+}
+
 func (f *fixture) loseManifest() {
 	f.must(f.n.Objects.Delete(f.Context(), f.Folder.Name(f.Stored().ID, object.KindManifest)))
 	f.restart()
