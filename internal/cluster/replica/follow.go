@@ -209,7 +209,12 @@ func (r *Replica) accept(p *core.Push, batches []byte) (rest []byte, end int64, 
 // reset.
 func (r *Replica) truncate(to int64, place core.Placement) error {
 	if place == core.PlaceTruncate {
-		return r.log.Truncate(to)
+		err := r.log.Truncate(to)
+		if errors.Is(err, partition.ErrTruncateBelowSegments) && to == r.log.Start() {
+			// The start, which is the leader's, lies within a batch that the leader never had. All records go, and none is committed.
+			return r.log.Reset(to)
+		}
+		return err
 	}
 	err := r.log.TruncateUnclean(to)
 	if errors.Is(err, partition.ErrTruncateBelowSegments) {

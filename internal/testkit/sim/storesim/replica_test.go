@@ -212,7 +212,17 @@ func (r *replica) accept(h *core.Push, batches []batch, d *leadership) (*core.Re
 			continue
 		}
 		if place != core.PlaceAppend {
-			r.truncate(b.base)
+			switch to := from(r.batches, b.base)[0].base; { // a batch is removed as a whole
+			case to >= r.start:
+				r.truncate(to)
+			case place == core.PlaceUnclean || b.base == r.start:
+				r.reset(r.start)
+			default:
+				return nil, fmt.Errorf("truncate to %d, below the start %d", to, r.start)
+			}
+			if r.end != b.base {
+				return new(f.Ready()), nil
+			}
 		}
 		if b.removedIn != 0 {
 			b.removedIn, r.points.Purge = copied, max(r.points.Purge, d.points.Purge)
