@@ -36,6 +36,17 @@ func fork(d *disks, n int) *disks {
 	return old
 }
 
+// partAtMarker returns a copy that has all 12 records that the cluster has stored, and its own marker for the transaction at offset 10.
+func partAtMarker(d *disks, storedAborts, copyAborts bool) *disks {
+	aborted := map[bool][]object.Aborted{true: {{ProducerID: 7, First: 10, Marker: 12}}}
+	d.produce(4)
+	old := d.copy().elect()
+	d.aborted, old.aborted = aborted[storedAborts], aborted[copyAborts]
+	d.elect().store(0)
+	old.produce(1)
+	return old
+}
+
 func TestClaim(t *testing.T) {
 	// The cluster has stored offsets 0 to 7, and its disks have them from 5 on, or all if the topic is not tiered.
 	for _, c := range []struct {
@@ -70,6 +81,15 @@ func TestClaim(t *testing.T) {
 		}, end: 12},
 		{name: "old copy that keeps its logs", keepLogs: true, happens: func(d *disks) *disks { return fork(d, 9) }, end: 5},
 		{name: "old copy, not tiered", plain: true, happens: func(d *disks) *disks { return fork(d, 9) }, changes: "newer 0 12"},
+		{name: "both copies abort", happens: func(d *disks) *disks { return partAtMarker(d, true, true) }, end: 12},
+		{name: "only the store aborts", happens: func(d *disks) *disks { return partAtMarker(d, true, false) }, changes: "discard 5 13", end: 12},
+		{name: "only the log aborts", happens: func(d *disks) *disks { return partAtMarker(d, false, true) }, changes: "discard 5 13", end: 12},
+		{name: "only the log aborts, and is kept", keepLogs: true, happens: func(d *disks) *disks { return partAtMarker(d, false, true) }, end: 8},
+		{name: "the log has no marker yet", happens: func(d *disks) *disks {
+			old := partAtMarker(d, false, false)
+			old.open = true
+			return old
+		}, changes: "discard 5 13", end: 12},
 		{name: "lost metadata", happens: func(d *disks) *disks {
 			old := d.copy()
 			d.store(4)

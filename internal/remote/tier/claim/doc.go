@@ -17,6 +17,7 @@
 //	plan.go       what a claim would change, and what it reports
 //	survey.go     which objects a partition has, and which manifest counts
 //	partition.go  the next head of a partition
+//	outcomes.go   whether a log ends its transactions as the store does
 //	peers.go      what nodes ask each other
 //	runner.go     the requests of the tool
 package claim

@@ -160,6 +160,9 @@ func (d *decision) fromStore(ctx context.Context, own, m *candidate, choices Cho
 		return d.withoutChunks(ctx, own)
 	}
 	v, err := d.compare(ctx, m, present)
+	if err == nil && !v.differs && v.End >= present {
+		v.differs, err = d.endsOtherwise(ctx, m, present, v.Local)
+	}
 	if err != nil {
 		return err
 	}

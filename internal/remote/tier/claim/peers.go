@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+	logs "github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -29,6 +31,10 @@ type Local struct {
 	End   int64 `json:"end"`
 	// Batch is nil if the log has none there. In a gap it is the next one (K1).
 	Batch *Batch `json:"batch"`
+	// Of the transactions that begin below Before and do not end there, Open tells whether one has no marker, and Aborted lists the
+	// producers of the aborted ones.
+	Open    bool    `json:"open,omitempty"`
+	Aborted []int64 `json:"aborted,omitempty"`
 }
 
 // Batch identifies a record batch. The CRC covers its records, timestamps and producer, but not its epoch.
@@ -139,6 +145,21 @@ func (p *Peers) inspect(probe Probe) (Local, error) {
 		return l, err
 	}
 	h, err := recordbatch.ParseHeader(data)
+	if err != nil {
+		return l, err
+	}
 	l.Batch = BatchOf(h)
-	return l, err
+	return l, l.findSpanning(r.Log(), offset+1)
+}
+
+// findSpanning sets Open and Aborted, in this order, so that a transaction that ends meanwhile is not taken for committed.
+func (l *Local) findSpanning(log *logs.Log, end int64) error {
+	l.Open = slices.ContainsFunc(log.OpenTransactions(), func(t logs.OpenTransaction) bool { return t.FirstOffset < end })
+	aborted, err := log.Aborted(end-1, end)
+	for _, a := range aborted {
+		if a.Marker() >= end {
+			l.Aborted = append(l.Aborted, a.ProducerID)
+		}
+	}
+	return err
 }

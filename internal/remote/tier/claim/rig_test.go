@@ -123,6 +123,9 @@ type disks struct {
 	log    []record // by offset; those below start are deleted
 	start  int64
 	resets int
+	// aborted and open are the transactions that span the offset 12.
+	aborted []object.Aborted
+	open    bool
 }
 
 func found(w *world, tiered bool) *disks {
@@ -195,7 +198,7 @@ func (d *disks) upload(end int64, commit bool) error {
 	}
 	for base := max(h.End, h.LogStart); base < end; {
 		offset := max(base, d.start)
-		data, e, err := object.Seal(d.log[offset].batch(offset), base, nil, 1)
+		data, e, err := object.Seal(d.log[offset].batch(offset), base, (&object.Footer{Aborted: d.aborted}).AbortedIn(base, offset+1), 1)
 		e.ID, base = must(b.NewID(), err), offset+1
 		if err := d.Put(ctx, folder.Name(e.ID, object.KindChunk), data); err != nil {
 			return err
@@ -266,7 +269,10 @@ func (d *disks) ProposeStore(_ context.Context, _ string, decide func(*metadata.
 }
 
 func (d *disks) Inspect(_ context.Context, _ int32, p Probe) (Local, error) {
-	l := Local{Start: d.start, End: d.end()}
+	l := Local{Start: d.start, End: d.end(), Open: d.open}
+	for _, a := range d.aborted {
+		l.Aborted = append(l.Aborted, a.ProducerID)
+	}
 	if offset := min(p.Before, l.End) - 1; offset >= d.start {
 		l.Batch = BatchOf(must(recordbatch.ParseHeader(d.log[offset].batch(offset))))
 	}

@@ -67,6 +67,19 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds, %d violations, %v; %v", seeds, failures, time.Since(began).Round(time.Millisecond), all)
 }
 
+// TestPastSeeds replays seeds that have found a mistake.
+func TestPastSeeds(t *testing.T) {
+	for _, seed := range []uint64{
+		731007844, 731011397, // the leader's log starts within a batch that only its follower has
+		731006795, 731012851, // two copies end a transaction differently
+		731001900, 731002035, 731011404, // the store and a leader have different batches
+	} {
+		if failure, _ := run(options{seed: seed}); failure != "" {
+			t.Errorf("seed %d: %s", seed, failure)
+		}
+	}
+}
+
 func TestASeedRepeatsItself(t *testing.T) {
 	for seed := range 2 * uint64(themes) {
 		_, first := run(options{seed: seed})

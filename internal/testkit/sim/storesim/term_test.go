@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -210,6 +211,12 @@ func (t *term) Inspect(_ context.Context, id int32, probe claim.Probe) (claim.Lo
 		_ = snapshot{r, r.generation}.each(min(probe.Before, r.end)-1, r.end, 0, true, func(b *batch) {
 			l.Batch = claim.BatchOf(must(recordbatch.ParseHeader(b.appendTo(nil))))
 		}) // below the start there is no batch
+		if end := min(probe.Before, r.end); l.Batch != nil {
+			l.Open = slices.ContainsFunc(r.transactions, func(t transaction) bool { return t.marker < 0 && t.first < end })
+			for _, a := range must(snapshot{r, r.generation}.Aborted(end, end)) {
+				l.Aborted = append(l.Aborted, a.ProducerID)
+			}
+		}
 		return l, nil
 	})
 }
