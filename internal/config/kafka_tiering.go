@@ -46,7 +46,7 @@ func CheckTiering(before map[string]string, l Layers) error {
 	if !TopicBool(RemoteStorageEnable, l) {
 		if was && !TopicBool(RemoteDeleteOnDisable, l) {
 			return fmt.Errorf("%w: Turning tiering off deletes the records that only the store has. To do that, also set %s=true. "+
-				"To keep them readable and stop uploading, keep %s=true and set %s=true.", ErrInvalidValue, RemoteDeleteOnDisable, RemoteStorageEnable, RemoteCopyDisable)
+				"To keep them readable and stop uploading, keep %s=true and set %s=true", ErrInvalidValue, RemoteDeleteOnDisable, RemoteStorageEnable, RemoteCopyDisable)
 		}
 		return nil
 	}
@@ -57,7 +57,7 @@ func CheckTiering(before map[string]string, l Layers) error {
 		policy = TopicString(CleanupPolicy, inherits)
 	}
 	if policy != "delete" {
-		return fmt.Errorf("%w: A tiered topic needs %s=delete, not %q.", ErrInvalidValue, CleanupPolicy, policy)
+		return fmt.Errorf("%w: A tiered topic needs %s=delete, not %q", ErrInvalidValue, CleanupPolicy, policy)
 	}
 	for _, pair := range [...][2]string{{LocalRetentionBytes, RetentionBytes}, {LocalRetentionMs, RetentionMs}} {
 		// A conflict that a default of the brokers or the source of a mirror has caused does not block other changes.
@@ -78,7 +78,7 @@ func checkLocalRetention(localName, totalName string, l Layers) error {
 	case total >= 0 && (local < 0 || local > total):
 		return fmt.Errorf("%w: Invalid value %d for configuration %s: it must not keep more than %s, which is %d", ErrInvalidValue, local, localName, totalName, total)
 	case TopicBool(RemoteCopyDisable, l):
-		return fmt.Errorf("%w: With %s=true no records leave the disks for the store, so %s must be -2 or equal %s.", ErrInvalidValue, RemoteCopyDisable, localName, totalName)
+		return fmt.Errorf("%w: With %s=true no records leave the disks for the store, so %s must be -2 or equal %s", ErrInvalidValue, RemoteCopyDisable, localName, totalName)
 	}
 	return nil
 }
