@@ -144,6 +144,8 @@ func TestEveryAPIChecks(t *testing.T) {
 	for _, r := range []metadata.ACLResource{metadata.ACLTopic, metadata.ACLGroup, metadata.ACLCluster, metadata.ACLTransactionalID} {
 		s.allow(t, "User:anna", metadata.OpAll, r, metadata.Wildcard)
 	}
+	// No ACL allows these. For those about backups, that is because the filled request has a URL.
+	superUserOnly := []int16{chronikapi.CreateMirror, chronikapi.DescribeBackups, chronikapi.ManageBackup, chronikapi.RestoreBackup}
 	for _, a := range apis {
 		if a == nil {
 			continue
@@ -160,8 +162,8 @@ func TestEveryAPIChecks(t *testing.T) {
 				req := wire.RequestForKey(int16(a.key))
 				fill(reflect.ValueOf(req).Elem(), s.image().Topic("orders").ID)
 				codes, allowed := checked(t, s, a, v, who, req)
-				may := who == "User:anna" && a.key != kmsg.Key(chronikapi.CreateMirror) || who == "User:root" // no ACL allows that one
-				if a.key == kmsg.DescribeLogDirs && v < 3 && !may {                                           // has no field for an error: the response is empty, as in Kafka
+				may := who == "User:anna" && !slices.Contains(superUserOnly, int16(a.key)) || who == "User:root"
+				if a.key == kmsg.DescribeLogDirs && v < 3 && !may { // has no field for an error: the response is empty, as in Kafka
 					codes = append(codes, kerr.ClusterAuthorizationFailed.Code)
 				}
 				if may && (!allowed || len(codes) > 0) || !may && len(codes) == 0 {
