@@ -152,7 +152,13 @@ func TestServersThatIgnoreHeaders(t *testing.T) {
 			fails(t, objstore.Probe(t.Context(), s, "probe"), objstore.ErrNoConditions, "ignores "+header)
 		}
 	}
-	first(server, http.MethodPut, refuse(501, "NotImplemented"))
+	server.Intercept(func(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+		if r.Method == http.MethodPut {
+			refuse(501, "NotImplemented")(w, r, next)
+		} else {
+			next(w, r)
+		}
+	})
 	fails(t, objstore.Probe(t.Context(), s, "probe"), objstore.ErrNoConditions, "")
 }
 
