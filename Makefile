@@ -107,7 +107,7 @@ test-mirrors: test-tools ## mirrors from Apache Kafka, with kills on both sides;
 	$(GOTEST) -tags kafka -parallel 2 -run '^TestKafka' ./tests/mirror
 
 test-store: test-tools ## the store against SeaweedFS, which it installs from conda-forge
-	weed=$$(scripts/need-conda.sh weed seaweedfs=4.18) && export PATH="$$weed:$$PATH" && $(GOTEST) -tags seaweed -p 1 -run '^TestSeaweed' ./internal/remote/... ./tests/...
+	weed=$$(scripts/need-conda.sh weed seaweedfs=4.18) && export PATH="$$weed:$$PATH" && $(GOTEST) -tags seaweed -p 1 -run '^TestSeaweed' ./internal/remote/objstore/... ./tests/store
 
 conformance: ## every answer compared with those recorded from Apache Kafka
 	tests/conformance/run.sh
