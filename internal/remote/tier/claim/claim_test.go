@@ -1,6 +1,7 @@
 package claim
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -245,5 +246,62 @@ func TestAClaimDoesNotUndoTheEndOfTiering(t *testing.T) {
 	}
 	if _, err := c.Claim(ctx, Choices{}); err != nil || d.head().Tiered {
 		t.Fatalf("the repeated claim returns %v, and leaves the head %+v", err, d.head())
+	}
+}
+
+// busyLogs calls a function before and after each answer.
+type busyLogs struct {
+	Logs
+	before, after func()
+}
+
+func (l busyLogs) Inspect(ctx context.Context, node int32, p Probe) (Local, error) {
+	l.before()
+	defer l.after()
+	return l.Logs.Inspect(ctx, node, p)
+}
+
+// The log has the offsets 0 to 11, and the head ends at 3. DeleteRecords runs while the claim asks the leader.
+func TestRecordsDeletedDuringAClaimAreNoLoss(t *testing.T) {
+	uncommitted := func(d *disks) { must(0, d.upload(6, false)); d.lose() }
+	emptied := func(d *disks) { d.Mem = objstore.NewMem() }
+	for _, c := range []struct {
+		name                      string
+		happens                   func(*disks)
+		before, after, localStart int64
+		changes                   string
+	}{
+		{name: "beyond the newest manifest", happens: uncommitted, before: 9},
+		{name: "beyond the log end in the answer", happens: uncommitted, before: 9, after: 14},
+		{name: "lost chunks", happens: func(d *disks) { d.lose(0, 1) }, before: 2},
+		{name: "empty bucket", happens: emptied, before: 9},
+		{name: "empty bucket, and released records", happens: emptied, before: 1, localStart: 3, changes: "lost 1 3"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := found(newWorld(1), true)
+			d.store(3)
+			d.produce(9)
+			c.happens(d)
+			d.start = c.localStart
+			deleteBelow := func(offset int64) func() {
+				return func() {
+					if offset > d.head().LogStart {
+						d.produce(int(max(offset+1-d.end(), 0)))
+						d.apply(&metadata.HeadsCommitted{Leader: 1, Heads: []metadata.HeadChange{{TopicID: topicID, LeaderEpoch: d.state().LeaderEpoch,
+							LogStart: offset, StartOnly: true}}})
+						d.start = max(d.start, offset)
+					}
+				}
+			}
+			claimer := d.claimer()
+			claimer.Logs = busyLogs{d, deleteBelow(c.before), deleteBelow(c.after)}
+			var changes []string
+			for _, c := range must(claimer.Claim(ctx, Choices{Losses: 1})).Changes {
+				changes = append(changes, fmt.Sprint(c.Kind, " ", c.From, " ", c.To))
+			}
+			if got := strings.Join(changes, ", "); got != c.changes || d.resets > 0 || d.head().LogStart != max(c.before, c.after, c.localStart) {
+				t.Errorf("changes %q, %d resets, head %+v", got, d.resets, d.head())
+			}
+		})
 	}
 }

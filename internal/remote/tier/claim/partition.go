@@ -52,10 +52,12 @@ type decision struct {
 	logs   Logs
 	leader int32
 	old    metadata.Head
+	latest func() *metadata.Image
 }
 
 func (c *Claimer) decide(ctx context.Context, im *metadata.Image, p *partition, choices Choices) (err error) {
-	d := &decision{partition: p, survey: survey{store: c.Prefix.Store, folder: p.folder}, logs: c.Logs, old: metadata.Head{EndEpoch: -1}}
+	d := &decision{partition: p, survey: survey{store: c.Prefix.Store, folder: p.folder}, logs: c.Logs, old: metadata.Head{EndEpoch: -1},
+		latest: c.Prefix.Log.Image}
 	if h := im.Head(p.folder.Topic, p.folder.Partition); h != nil {
 		d.old = *h
 	}
@@ -137,7 +139,7 @@ func (d *decision) withoutChunks(ctx context.Context, own *candidate) error {
 		d.empty(d.old.LogStart, true)
 		return nil
 	}
-	local, err := d.inspect(ctx, 0)
+	local, err := d.bounds(ctx, 0)
 	if err != nil {
 		return err
 	}
@@ -253,7 +255,7 @@ type verdict struct {
 
 // compare compares the last batches of the log below end with the stored ones. Epochs would not do: two copies use the same ones.
 func (d *decision) compare(ctx context.Context, m *candidate, end int64) (v verdict, err error) {
-	if v.Local, err = d.inspect(ctx, end); err != nil {
+	if v.Local, err = d.bounds(ctx, end); err != nil {
 		return v, err
 	}
 	offset := min(end, v.End) - 1
@@ -295,6 +297,17 @@ func (d *decision) differsBelow(ctx context.Context, m *candidate, base, localSt
 		base = stored.Base
 	}
 	return false, nil
+}
+
+// bounds is inspect for the answer that gives the start and end of the log. DeleteRecords and retention go on during a claim, and commit the
+// log start before they remove anything (S8), so what they have removed since the plan began is no loss. The log start rises no further than
+// the answer shows, or it could pass the log end in it, which would look like a conflict.
+func (d *decision) bounds(ctx context.Context, before int64) (Local, error) {
+	local, err := d.inspect(ctx, before)
+	if h := d.latest().Head(d.folder.Topic, d.folder.Partition); err == nil && d.old.Tiered && h.IsTiered() {
+		d.old.LogStart = max(d.old.LogStart, min(h.LogStart, local.Start))
+	}
+	return local, err
 }
 
 func (d *decision) inspect(ctx context.Context, before int64) (Local, error) {
