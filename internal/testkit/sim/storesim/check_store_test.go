@@ -127,9 +127,6 @@ func (c *cluster) checkClaim(other *cluster) {
 			w.failf("after the claim, the head of %s refers to a lost object: %v", p, err)
 			return
 		}
-		if _, s := p.in(c.image); s != nil && slices.ContainsFunc(now.batches, func(b batch) bool { return b.epoch >= s.LeaderEpoch }) {
-			w.failf("after the claim, %s has the leader epoch %d, which stored batches have reached", p, s.LeaderEpoch)
-		}
 		if other == nil || other.name != other.id || !h.IsTiered() || p.uploads > 0 || p.untiered {
 			continue
 		}
@@ -143,6 +140,20 @@ func (c *cluster) checkClaim(other *cluster) {
 				w.failf("%s has left the disks of %s, and is lost after the claim", b, q)
 			}
 			w.note("claim keeps released records")
+		}
+	}
+}
+
+// checkClaimedEpochs checks the leader epochs when a claim commits its heads. By the time that it returns, leaders may have stored
+// batches of the new epochs: they upload as soon as the store has the last write of the claim, whose answer can be slow.
+func (c *cluster) checkClaimedEpochs() {
+	for _, p := range c.parts {
+		now, err := c.w.load(p.folder, p.headIn(c.image))
+		if err != nil { // checkClaim or checkLosses judges that
+			continue
+		}
+		if _, s := p.in(c.image); s != nil && slices.ContainsFunc(now.batches, func(b batch) bool { return b.epoch >= s.LeaderEpoch }) {
+			c.w.failf("after the claim, %s has the leader epoch %d, which stored batches have reached", p, s.LeaderEpoch)
 		}
 	}
 }

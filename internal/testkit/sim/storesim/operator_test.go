@@ -127,13 +127,22 @@ func (w *world) rehearse(c *cluster) *cluster {
 	w.later(20, 60)
 	c.rehearsed = true
 	var b *metadata.Backup
-	w.await("a backup to keep", func() bool {
+	c.awaitBackup("a backup to keep", func() bool {
 		b = c.newestPublished()
 		return b != nil && c.term.controller.KeepBackup(background, b.Number, catalog.Forever) == nil
 	})
 	w.restore(&restoreOf{from: c, backup: w.savedBackup(c.id, catalog.IDOf(b))}).stop()
 	w.note("restore rehearsed")
 	return c
+}
+
+// awaitBackup waits for a backup under load, and stops the clients if none stays long after the faults. Some seeds delay DeleteRecords for less
+// time than a backup takes, so that most are incomplete (S16), and let those expire at once.
+func (c *cluster) awaitBackup(what string, found func() bool) {
+	c.w.await(what, func() bool {
+		c.loaded = c.loaded && c.w.now < c.w.calmMs+patienceMs/4
+		return found()
+	})
 }
 
 // newestPublished returns the newest backup that has a descriptor, or nil.
@@ -149,7 +158,7 @@ func (c *cluster) newestPublished() *metadata.Backup {
 // loseDisks restores the newest backup into a new cluster, which then serves the clients. The store may have lost a chunk too.
 func (w *world) loseDisks(c *cluster) *cluster {
 	w.later(40, 90)
-	w.await("a backup", func() bool { return c.newestPublished() != nil && c.hasAllTopics(c.newestPublished()) })
+	c.awaitBackup("a backup", func() bool { return c.newestPublished() != nil && c.hasAllTopics(c.newestPublished()) })
 	c.stop()
 	r := &restoreOf{from: c, backup: w.savedBackup(c.id, catalog.IDOf(c.newestPublished()))}
 	w.sleep(slowMs + lateMs + w.between(0, 3000))

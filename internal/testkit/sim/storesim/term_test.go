@@ -79,6 +79,9 @@ func (t *term) Propose(_ context.Context, p metalog.Proposal) (int64, error) {
 	events, err := p(t.c.image)
 	if err == nil && len(events) > 0 {
 		err = t.c.commit(events)
+		if _, claimed := events[0].(*metadata.HeadsClaimed); claimed && err == nil {
+			t.c.checkClaimedEpochs()
+		}
 	}
 	offset := t.c.image.Offset()
 	if t.pause(); t.deposed != nil {
