@@ -73,6 +73,9 @@ func TestPastSeeds(t *testing.T) {
 		731007844, 731011397, // the leader's log starts within a batch that only its follower has
 		731006795, 731012851, // two copies end a transaction differently
 		731001900, 731002035, 731011404, // the store and a leader have different batches
+		842006689, // DeleteRecords during a claim
+		842005987, // a leader uploads before the claim has its last answer
+		842017388, // backups under load are incomplete, and expire at once
 	} {
 		if failure, _ := run(options{seed: seed}); failure != "" {
 			t.Errorf("seed %d: %s", seed, failure)
