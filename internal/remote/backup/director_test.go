@@ -34,7 +34,8 @@ type rig struct {
 func withRig(t *testing.T, interval time.Duration, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, im: metadata.Empty(), store: objstore.NewFaulty(objstore.NewMem())}
-		member := &Member{Uploads: r, HoldDeletes: func(time.Duration) Hold { r.locked(func() { r.holds++ }); return r }}
+		member := &Member{Uploads: r, Led: func() []steps.Partition { return nil },
+			HoldDeletes: func(time.Duration) Hold { r.locked(func() { r.holds++ }); return r }}
 		r.d = New(Options{NodeID: 1, Controller: r, Nodes: &Client{NodeID: 1, Member: member}, Store: r.store, Owner: r, Interval: interval, Retention: time.Hour,
 			Layers: func(*metadata.Image, string) config.Layers { return config.Layers{} }})
 		r.apply(&metadata.BrokerRegistered{BrokerID: 1, Incarnation: uuid.UUID{1}, DiskID: uuid.UUID{1}},

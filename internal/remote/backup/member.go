@@ -52,6 +52,8 @@ type Groups interface {
 type Member struct {
 	Groups      Groups
 	HoldDeletes func(longest time.Duration) Hold
+	// Led returns the partitions whose replicas on this node lead now.
+	Led func() []steps.Partition
 	// Uploads is nil on a node without a [store] section.
 	Uploads Uploads
 
@@ -62,7 +64,8 @@ type Member struct {
 // session is what a member knows about an attempt.
 type session struct {
 	attempt  uint64
-	hold     Hold // nil if this process has missed step 1
+	hold     Hold                     // nil if this process has missed step 1
+	led      map[steps.Partition]bool // at step 1
 	forget   *time.Timer
 	reports  map[steps.Partition]steps.Report // of those that are done
 	finished chan struct{}                    // capacity 1: a partition is done
@@ -94,7 +97,11 @@ func (m *Member) hold(attempt uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.session == nil || m.session.attempt != attempt {
-		m.join(attempt).hold = m.HoldDeletes(longestDelay)
+		s := m.join(attempt)
+		s.hold, s.led = m.HoldDeletes(longestDelay), map[steps.Partition]bool{}
+		for _, p := range m.Led() {
+			s.led[p] = true
+		}
 	}
 }
 
@@ -155,7 +162,8 @@ func (m *Member) finish(s *session, p steps.Partition, head *metadata.Head) {
 	if m.session != s || s.reports[p].Done {
 		return
 	}
-	s.reports[p] = steps.Report{Done: true, Head: head, Held: s.hold != nil && !s.hold.Release(idOf(p))}
+	delayed := s.hold != nil && !s.hold.Release(idOf(p))
+	s.reports[p] = steps.Report{Done: true, Head: head, Held: delayed && s.led[p]}
 	select {
 	case s.finished <- struct{}{}:
 	default:

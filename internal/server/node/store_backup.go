@@ -16,7 +16,8 @@ import (
 // buildBackups creates this node's part in each backup, and what takes them while it is the controller (S16). It needs the owner and the
 // uploads. A node without [store] still delays deletions and answers for its groups.
 func (n *Node) buildBackups() {
-	member := &backup.Member{Groups: n.groups, HoldDeletes: func(longest time.Duration) backup.Hold { return n.replicas.HoldDeletes(longest) }}
+	member := &backup.Member{Groups: n.groups, Led: n.ledPartitions,
+		HoldDeletes: func(longest time.Duration) backup.Hold { return n.replicas.HoldDeletes(longest) }}
 	nodes := &backup.Client{NodeID: n.id.NodeID, Member: member, Mesh: n.mesh}
 	o := backup.Options{NodeID: n.id.NodeID, Controller: n.controller, Nodes: nodes, Open: n.openObjectsAt, Interval: n.c.Store.BackupInterval,
 		Retention: n.c.Store.BackupRetention, Speedup: n.remote.speedup, Logger: n.logger,
@@ -31,6 +32,16 @@ func (n *Node) buildBackups() {
 	n.remote.backups = backup.New(o)
 	n.meta.Subscribe(n.remote.backups.Apply)
 	n.meta.SubscribeRole(n.remote.backups.Lead)
+}
+
+// ledPartitions asks the replicas, because they take their roles only after the image is published.
+func (n *Node) ledPartitions() (led []steps.Partition) {
+	for _, r := range n.replicas.All() {
+		if id, epoch := r.ID(), r.LeaderEpoch(); r.Leads() {
+			led = append(led, steps.Partition{Topic: id.Topic, Index: id.Partition, Epoch: epoch})
+		}
+	}
+	return led
 }
 
 func (n *Node) startBackups() { n.run("backups", n.remote.backups.Run) }

@@ -59,7 +59,8 @@ type Report struct {
 	// be nil for an empty log.
 	Done bool           `json:"done,omitempty"`
 	Head *metadata.Head `json:"head,omitempty"`
-	// Held is set if the node has delayed every DeleteRecords from step 1 until it was done.
+	// Held is set if the node led in the expected epoch at step 1, and has delayed every DeleteRecords from then until it was done. A node
+	// that learns late of its election still follows, and takes the log start of a deposed leader whose delay has run out.
 	Held bool `json:"held,omitempty"`
 	// Waiting says why it is not done.
 	Waiting string `json:"waiting,omitempty"`

@@ -12,7 +12,8 @@ import (
 // session stands for what a backup.Member knows about an attempt.
 type session struct {
 	attempt uint64
-	delays  *core.Delays[*part] // nil if the node has missed step 1
+	delays  *core.Delays[*part]  // nil if the node has missed step 1
+	led     map[*leadership]bool // at step 1
 	reports map[steps.Partition]steps.Report
 }
 
@@ -49,6 +50,12 @@ func (b backupNodes) Hold(_ context.Context, id int32, attempt uint64) error {
 	_, err := call(b.c, id, func(n *node) bool {
 		if old := n.session; n.join(attempt) != old {
 			n.session.delays = core.NewDelays[*part](n.w.holdMs)
+			n.session.led = map[*leadership]bool{}
+			for _, p := range b.c.parts {
+				if d := p.replicas[id-1].leader; d != nil {
+					n.session.led[d] = true
+				}
+			}
 		}
 		return true
 	})
@@ -81,9 +88,10 @@ func (b backupNodes) Upload(_ context.Context, id int32, attempt uint64, partiti
 		for _, asked := range partitions {
 			p := b.c.partOf(asked.Topic)
 			if r := p.replicas[id-1]; r.leads(asked.Epoch) && r.leader.attempt != attempt {
+				led := s.led[r.leader]
 				r.leader.attempt, r.leader.backup = attempt, func(h *metadata.Head) {
 					if n.session == s && !s.reports[asked].Done {
-						s.reports[asked] = steps.Report{Done: true, Head: h, Held: s.delays != nil && !s.delays.Release(p)}
+						s.reports[asked] = steps.Report{Done: true, Head: h, Held: s.delays != nil && !s.delays.Release(p) && led}
 					}
 				}
 				r.leader.uploader.wake(1)

@@ -71,6 +71,7 @@ func TestSeeds(t *testing.T) {
 func TestPastSeeds(t *testing.T) {
 	for _, seed := range []uint64{
 		731007844, 731011397, // the leader's log starts within a batch that only its follower has
+		842008813, 842010373, // a new leader still follows at step 1 of a backup
 		731006795, 731012851, // two copies end a transaction differently
 		731001900, 731002035, 731011404, // the store and a leader have different batches
 		842006689, // DeleteRecords during a claim
