@@ -51,9 +51,27 @@ func (c *Claimer) plan(ctx context.Context, report chronikapi.ClaimPlan, choices
 		return nil
 	})
 	if err == nil {
+		err = c.confirmLosses(ctx, p)
+	}
+	if err == nil {
 		p.summarize()
 	}
 	return p, err
+}
+
+// confirmLosses fails if a plan has losses that outdated metadata may explain. A deposed controller does not see the log start rise, and
+// after the end of tiering no head records it, so records that were deleted since would look lost.
+func (c *Claimer) confirmLosses(ctx context.Context, p *plan) error {
+	losing := slices.DeleteFunc(slices.Clone(p.partitions), func(part *partition) bool {
+		return !slices.ContainsFunc(part.changes, func(c chronikapi.ClaimChange) bool { return c.Loses() })
+	})
+	if len(losing) == 0 {
+		return nil
+	}
+	_, err := c.Controller.ProposeStore(ctx, "claim the store", func(im *metadata.Image) ([]metadata.Event, error) {
+		return nil, sameTiering(p.im, im, losing)
+	})
+	return err
 }
 
 // adoptBackups replaces the backups by the stored ones. One that the index lacks may have lost objects to a sweep of another copy.

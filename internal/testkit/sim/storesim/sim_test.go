@@ -75,6 +75,7 @@ func TestPastSeeds(t *testing.T) {
 		731006795, 731012851, // two copies end a transaction differently
 		731001900, 731002035, 731011404, // the store and a leader have different batches
 		842006689, // DeleteRecords during a claim
+		953007496, // a deposed controller plans a claim with an old log start
 		842005987, // a leader uploads before the claim has its last answer
 		842017388, // backups under load are incomplete, and expire at once
 	} {
