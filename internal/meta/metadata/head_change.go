@@ -161,6 +161,8 @@ func (c *HeadChange) after(old *Head, tiering bool, offset int64) (Head, error) 
 		return Head{}, fmt.Errorf("%w: %s is %t", ErrHeadPolicy, config.RemoteStorageEnable, tiering)
 	case !m.IsZero() && !own && !kept:
 		return Head{}, fmt.Errorf("%w: the manifest has sequence number %d and epoch %d", ErrHeadInvalid, m.Sequence, m.Epoch)
+	case old.Tiered && !c.Tiered && c.LogStart < old.LogStart: // the replicas may not have applied the new start, and would serve from their own (S8)
+		return Head{}, fmt.Errorf("%w: the log start has moved to %d since the end of tiering was prepared", ErrHeadSequence, old.LogStart)
 	case old.Tiered && c.Tiered && c.End < old.End:
 		return Head{}, fmt.Errorf("%w: the stored end of a tiered log cannot go from %d to %d", ErrHeadInvalid, old.End, c.End)
 	}

@@ -182,7 +182,12 @@ func TestDeletedRecordsDoNotReturnWhenTieringBegins(t *testing.T) {
 		}
 
 		n.setTiering("false")
-		if err := n.client.Commit(n.t.Context(), []metadata.HeadChange{head(0, 2, false)})[0]; err != nil || r.Tiered() || r.LogStart() != 3 {
+		end := head(0, 2, false)
+		if err := n.client.Commit(n.t.Context(), []metadata.HeadChange{end})[0]; err == nil || !r.Tiered() {
+			n.t.Error("tiering has ended with an older log start")
+		}
+		end.LogStart = 3
+		if err := n.client.Commit(n.t.Context(), []metadata.HeadChange{end})[0]; err != nil || r.Tiered() || r.LogStart() != 3 {
 			n.t.Errorf("log start %d after tiering: %v", r.LogStart(), err)
 		}
 		if d := n.delete(4, 0)[0]; d.Err != nil || r.Start() != 4 {

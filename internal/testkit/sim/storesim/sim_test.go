@@ -78,6 +78,7 @@ func TestPastSeeds(t *testing.T) {
 		953007496, // a deposed controller plans a claim with an old log start
 		842005987, // a leader uploads before the claim has its last answer
 		842017388, // backups under load are incomplete, and expire at once
+		953009604, // DeleteRecords overtakes the head that ends tiering
 	} {
 		if failure, _ := run(options{seed: seed}); failure != "" {
 			t.Errorf("seed %d: %s", seed, failure)
