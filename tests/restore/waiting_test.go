@@ -89,7 +89,7 @@ func TestClientsWaitForADownloadThatIsKilled(t *testing.T) {
 		return nil
 	})
 	if end, err := r.end("orders", -1); !errors.Is(err, kerr.OffsetNotAvailable) {
-		t.Errorf("a consumer is told the end %d, %v", end, err)
+		t.Errorf("ListOffsets returned the end %d, %v", end, err)
 	}
 	if _, err := r.admin.CreateTopic(r.ctx, 1, 1, nil, "other"); !kerr.IsRetriable(err) {
 		t.Errorf("a new topic: %v", err)

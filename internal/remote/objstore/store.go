@@ -53,7 +53,7 @@ type Store interface {
 	Folders(ctx context.Context, folder string, limit int) ([]string, error)
 	// Copy is Put with the size bytes of an object of the store from, which may be this one. Within one server they do not pass this node.
 	Copy(ctx context.Context, name string, from Store, source string, size int64) error
-	// Delete removes an object. One that does not exist is no error.
+	// Delete removes an object. It returns nil if the object does not exist.
 	Delete(ctx context.Context, name string) error
 	// String returns the URL, without secrets.
 	String() string

@@ -79,7 +79,7 @@ func (r *Result) add(more Result) {
 	r.Damage = append(r.Damage, more.Damage[:min(len(more.Damage), MaxDamage-len(r.Damage))]...)
 }
 
-// Run checks a backup. Damage is no error; an error means that not everything was checked. A damaged part hides the rest of its section.
+// Run checks a backup. It returns an error only if the check is incomplete, not for damage. A damaged part hides the rest of its section.
 func (c *Check) Run(ctx context.Context, d *catalog.Descriptor) error {
 	parts := slices.Concat(d.Parts.Image, d.Parts.Topics, d.Parts.Heads, d.Parts.Groups)
 	for _, p := range parts {

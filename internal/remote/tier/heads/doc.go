@@ -4,7 +4,7 @@
 //
 //  1. A change is sent unchanged until its outcome is known: the controller has refused it, or this node's replica shows it, a later head or
 //     a later leader epoch. Success is reported only when the replica shows the head.
-//  2. The local start stands still from before the change that begins tiering is sent until its outcome is known, even if the caller stops
+//  2. The local start is frozen from before the change that begins tiering is sent until its outcome is known, even if the caller stops
 //     waiting. The change contains that start (S8).
 //  3. The change that ends tiering is sent only when all replicas that may be elected have the head's log start.
 //
