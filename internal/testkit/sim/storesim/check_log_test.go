@@ -1,7 +1,6 @@
 package storesim
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -163,8 +162,11 @@ func (p *part) checkOutcomes(c *content, r *replica) {
 		if b.kind != transactional {
 			continue
 		}
-		m := cmp.Or(markerOf(c.batches[i:], b.producer), markerOf(from(r.batches, c.end), b.producer))
-		if (m == nil || b.aborted != (m.kind == abort)) && !p.outcomesMayChange() {
+		m, known := c.markerOf(i)
+		if known && m == nil {
+			m, known = markerOf(from(r.batches, c.end), b.producer), r.start <= c.end
+		}
+		if known && (m == nil || b.aborted != (m.kind == abort)) && !p.outcomesMayChange() {
 			p.c.w.failf("the store says aborted=%t about %s of %s, but its marker is %v", b.aborted, b, p, m)
 			return
 		}
@@ -204,8 +206,7 @@ func (d *leadership) checkNewLeader() {
 		start := max(d.start, c.start)
 		d.part.compare(span(c.batches, start, c.end), span(d.batches, start, c.end), "its new leader")
 		for i := range c.batches {
-			if b := &c.batches[i]; b.kind == transactional && d.start <= c.end &&
-				markerOf(c.batches[i:], b.producer) == nil && markerOf(from(d.batches, c.end), b.producer) == nil {
+			if b := &c.batches[i]; c.unended(i) && d.start <= c.end && markerOf(from(d.batches, c.end), b.producer) == nil {
 				d.owed[b.producer] = b
 			}
 		}

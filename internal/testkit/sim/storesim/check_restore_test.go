@@ -71,7 +71,7 @@ func (p *part) checkRestoredLog(saved *content) {
 		}
 		for i := range saved.batches {
 			b := &saved.batches[i]
-			if b.kind != transactional || markerOf(saved.batches[i:], b.producer) != nil || p.c.source.mayContradict(p) {
+			if !saved.unended(i) || p.c.source.mayContradict(p) {
 				continue
 			}
 			w.note("restore appends a marker")

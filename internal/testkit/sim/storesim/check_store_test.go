@@ -20,6 +20,7 @@ type clusterLedger struct {
 	backupWasOff bool
 	disownedMs   int64 // since when it does not own its prefix; 0 while it does
 	claimed      bool
+	lostChunk    bool // the store has lost one together with owner
 	rehearsed    bool // a backup must stay kept
 	source       *restoreOf
 }
@@ -116,7 +117,7 @@ func (c *cluster) checkBackup(b *metadata.Backup) {
 func (c *cluster) checkClaim(other *cluster) {
 	w := c.w
 	for _, b := range c.image.Backups() {
-		if _, err := w.loadBackup(c.id, catalog.IDOf(b)); err != nil {
+		if _, err := w.loadBackup(c.id, catalog.IDOf(b)); err != nil && !c.lostChunk {
 			w.failf("after the claim, backup %d refers to a lost object: %v", b.Number, err)
 		}
 	}
@@ -158,9 +159,9 @@ func (c *cluster) checkClaimedEpochs() {
 	}
 }
 
-// checkLosses checks a claim that reports lost records. Only the sweep of another copy can have deleted them.
+// checkLosses checks a claim that reports lost records. Unless the store has lost them, the sweep of another copy has deleted them.
 func (c *cluster) checkLosses(other *cluster, plan chronikapi.ClaimPlan) {
-	if other == nil {
+	if other == nil && !c.lostChunk {
 		c.w.failf("the claim reports lost records: %+v", plan.Changes)
 	}
 }

@@ -49,6 +49,29 @@ func (c *content) chunks() []storedObject {
 	return slices.DeleteFunc(slices.Clone(c.objects), func(o storedObject) bool { return o.end == 0 })
 }
 
+// markerOf returns the stored marker of the batch with an index, or nil. It is not known if a gap comes first (S3), which may hold it.
+func (c *content) markerOf(i int) (m *batch, known bool) {
+	for j := i + 1; j < len(c.batches); j++ {
+		b := &c.batches[j]
+		if b.base > c.batches[j-1].end() {
+			return nil, false
+		}
+		if b.isMarker() && b.producer == c.batches[i].producer {
+			return b, true
+		}
+	}
+	return nil, true
+}
+
+// unended reports whether the batch with an index belongs to a transaction that spans E.
+func (c *content) unended(i int) bool {
+	if c.batches[i].kind != transactional {
+		return false
+	}
+	m, known := c.markerOf(i)
+	return known && m == nil
+}
+
 func (c *content) needs(name string) bool {
 	return c != nil && slices.ContainsFunc(c.objects, func(o storedObject) bool { return o.name == name })
 }

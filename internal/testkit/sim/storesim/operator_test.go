@@ -180,13 +180,33 @@ func (c *cluster) hasAllTopics(b *metadata.Backup) bool {
 	return s != nil && s.topics[inTopic] != nil && s.topics[outTopic] != nil
 }
 
-// loseOwner deletes the object owner.
+// loseOwner deletes the object owner. Some seeds also lose a chunk whose records have left the disks.
 func (w *world) loseOwner(c *cluster) *cluster {
 	w.later(10, 80)
 	_ = w.bucket.remove(owner.Name(c.id))
 	w.noteOwners()
 	w.sleep(w.between(1, 600))
+	if w.seed/uint64(themes)%4 == 1 {
+		c.loseReleasedChunk()
+	}
 	return w.claim(c, nil)
+}
+
+// loseReleasedChunk deletes the last chunk of a tiered log that no replica has any part of, if there is one.
+func (c *cluster) loseReleasedChunk() {
+	for _, p := range c.parts {
+		h := p.headIn(c.image)
+		if c.owns() || !h.IsTiered() {
+			continue
+		}
+		for _, chunk := range slices.Backward(c.w.known(h).chunks()) {
+			if !slices.ContainsFunc(p.replicas, func(r *replica) bool { return r.start < chunk.end }) {
+				c.lostChunk = true
+				_ = c.w.bucket.remove(chunk.name)
+				return
+			}
+		}
+	}
 }
 
 // fork starts a copy of the disks, beside the original or in its place. Then one of them is stopped, and the other claims the store.
@@ -231,7 +251,9 @@ func (w *world) claim(c, other *cluster) *cluster {
 		if c.owns() && c.image.Store().ClaimedOffset > 0 {
 			w.note("store claimed")
 			c.claimed = true
-			c.checkClaim(other)
+			if c.checkClaim(other); c.lostChunk { // no head needs it any more, but backups may
+				return nil
+			}
 		}
 	}
 	w.noteIf(other != nil && !c.claimed && c.name != c.id, "copy owns the store without a claim")

@@ -79,6 +79,7 @@ func TestPastSeeds(t *testing.T) {
 		842005987, // a leader uploads before the claim has its last answer
 		842017388, // backups under load are incomplete, and expire at once
 		953009604, // DeleteRecords overtakes the head that ends tiering
+		117001780, // a gap holds the marker of a stored transaction
 	} {
 		if failure, _ := run(options{seed: seed}); failure != "" {
 			t.Errorf("seed %d: %s", seed, failure)
