@@ -1,7 +1,6 @@
 package objstore
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -78,18 +77,6 @@ func TooManyFolders(limit int) error { return fmt.Errorf("there are more than %d
 // TimeLimit returns how long a call may take that moves size bytes: a minute, and a second for each 128 KiB.
 func TimeLimit(size int64) time.Duration {
 	return baseTimeLimit + time.Duration(min(max(size, 0), 1<<32))*slowestPerByte
-}
-
-// CopyThrough implements Copy between different servers. It holds the object in memory.
-func CopyThrough(ctx context.Context, to Store, name string, from Store, source string, size int64) error {
-	data, _, err := from.Read(ctx, source, size)
-	if err != nil {
-		return err
-	}
-	if err := CheckSize(int64(len(data)), size); err != nil {
-		return fmt.Errorf("copy %s from %s: %w", source, from, err)
-	}
-	return to.Put(ctx, name, data)
 }
 
 // VersionOf returns the version that Dir and Mem give to an object.

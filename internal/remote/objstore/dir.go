@@ -46,6 +46,7 @@ type DirOptions struct {
 type Dir struct {
 	root    string
 	o       DirOptions
+	relay   Relay
 	cleaned atomic.Int64 // when old temporary files were last removed, in Unix seconds
 }
 
@@ -55,7 +56,7 @@ func NewDir(root string, o DirOptions) *Dir {
 	if o.Slots == nil {
 		o.Slots = NewSlots()
 	}
-	return &Dir{root: filepath.Clean(root), o: o}
+	return &Dir{root: filepath.Clean(root), o: o, relay: NewRelay()}
 }
 
 // String implements Store.

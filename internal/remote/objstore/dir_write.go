@@ -37,7 +37,7 @@ func (d *Dir) Put(ctx context.Context, name string, data []byte) error {
 func (d *Dir) Copy(ctx context.Context, name string, from Store, source string, size int64) error {
 	other, ok := from.(*Dir)
 	if !ok {
-		return CopyThrough(ctx, d, name, from, source, size)
+		return d.relay.Copy(ctx, d, name, from, source, size)
 	}
 	if err := CheckName(name); err != nil {
 		return err

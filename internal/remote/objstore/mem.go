@@ -160,7 +160,7 @@ func (m *Mem) Folders(ctx context.Context, folder string, limit int) (names []st
 
 // Copy implements Store.
 func (m *Mem) Copy(ctx context.Context, name string, from Store, source string, size int64) error {
-	return CopyThrough(ctx, m, name, from, source, size)
+	return copyThrough(ctx, m, name, from, source, size)
 }
 
 // Delete implements Store.

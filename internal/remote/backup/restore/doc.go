@@ -13,5 +13,5 @@
 // at most maxJobs partitions.
 //
 // Files: director.go (the controller's loop), answer.go (requests of tools), filler.go (the leaders' loop), log.go (a replica as a
-// steps.Log), calls.go (between nodes), groups.go (offsets on their way to coordinators).
+// steps.Log), window.go (how much the store copies at once), calls.go (between nodes), groups.go (offsets on their way to coordinators).
 package restore

@@ -38,6 +38,7 @@ type Filler struct {
 	o       FillerOptions
 	changed chan struct{} // capacity 1: a restore has changed, or a job has ended
 	running sync.WaitGroup
+	copies  *window
 	queue   []partition.ID // owned by Run: what needed filling at the last look
 	lookAt  time.Time      // owned by Run: the earliest time of the next look
 
@@ -68,7 +69,7 @@ type Activity struct {
 
 // NewFiller returns a filler. Subscribe Apply to the metadata log, and call Run.
 func NewFiller(o FillerOptions) *Filler {
-	return &Filler{o: o, changed: make(chan struct{}, 1), jobs: map[partition.ID]*job{}, retries: map[partition.ID]retry{}}
+	return &Filler{o: o, changed: make(chan struct{}, 1), copies: newWindow(), jobs: map[partition.ID]*job{}, retries: map[partition.ID]retry{}}
 }
 
 // Apply takes a change of the metadata.
@@ -203,8 +204,9 @@ func (f *Filler) fill(ctx context.Context, id partition.ID, j *job) (string, err
 	if err != nil {
 		return r.Topic(), err
 	}
-	x := steps.Filling{Image: im, TopicID: id.Topic, Partition: id.Partition, Log: &ledLog{r, j.epoch}, From: from, To: own, Report: f.o.Report,
-		Parallel: parallel, NowMs: func() int64 { return time.Now().UnixMilli() }, Random: rand.Uint64, Progress: func(n int64) { j.bytes.Add(n) }}
+	x := steps.Filling{Image: im, TopicID: id.Topic, Partition: id.Partition, Log: &ledLog{r, j.epoch}, From: from, To: paced{own, f.copies},
+		Report: f.o.Report, Parallel: parallel, NowMs: func() int64 { return time.Now().UnixMilli() }, Random: rand.Uint64,
+		Progress: func(n int64) { j.bytes.Add(n) }}
 	return r.Topic(), x.Run(ctx)
 }
 

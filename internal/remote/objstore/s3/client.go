@@ -48,6 +48,7 @@ type Client struct {
 	api       minio.Core
 	keys      *keys
 	transport *http.Transport
+	relay     objstore.Relay
 }
 
 // NewClient reads the files of o. It sends no request.
@@ -57,7 +58,7 @@ func NewClient(o Options) (*Client, error) {
 	if err != nil || o.Region == "" {
 		return nil, errors.New("store.endpoint or store.region is invalid")
 	}
-	c := &Client{o: o}
+	c := &Client{o: o, relay: objstore.NewRelay()}
 	if c.keys, err = newKeys(o); err != nil {
 		return nil, fmt.Errorf("store.credentials: %w", err)
 	}

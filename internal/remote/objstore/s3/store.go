@@ -90,7 +90,7 @@ func (s *Store) Replace(ctx context.Context, name string, data []byte, old objst
 func (s *Store) Copy(ctx context.Context, name string, from objstore.Store, source string, size int64) error {
 	other, ok := from.(*Store)
 	if !ok || other.c != s.c {
-		return objstore.CopyThrough(ctx, s, name, from, source, size)
+		return s.c.relay.Copy(ctx, s, name, from, source, size)
 	}
 	if err := other.checkSize(ctx, source, size); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *Store) Copy(ctx context.Context, name string, from objstore.Store, sour
 		return err
 	})
 	if errors.Is(err, errNotImplemented) {
-		return objstore.CopyThrough(ctx, s, name, from, source, size)
+		return s.c.relay.Copy(ctx, s, name, from, source, size)
 	}
 	return err
 }
