@@ -55,13 +55,17 @@ func (s *Store) refusals() (all []Finding) {
 	if s.State == chronikapi.StoreSettingUp { // a new cluster with the id of a lost one
 		foreign = "set another store.url on every node, and restart them one by one"
 	}
+	denied := "correct the credentials or their rights; nodes read a changed store.credentials file by themselves"
+	if !strings.HasPrefix(s.URL, "s3://") {
+		denied = "let the nodes' user read and write the directory and all that is in it; uploads continue by themselves"
+	}
 	for _, kind := range []struct {
 		access string
 		code   Code
 		next   string
 	}{
 		{chronikapi.AccessUnreachable, StoreUnreachable, "check the store and the network or mount; uploads continue by themselves"},
-		{chronikapi.AccessDenied, StoreDenied, "correct the credentials or their rights; nodes read a changed store.credentials file by themselves"},
+		{chronikapi.AccessDenied, StoreDenied, denied},
 		{chronikapi.AccessNoBucket, StoreMissing, "mount the directory, create the bucket, or correct store.url"},
 		{chronikapi.AccessNoConditions, StoreUnsupported, "use a server that supports If-Match on PUT, or a directory"},
 		{chronikapi.AccessNoOwner, StoreNotOwned, "mount the directory, if it is one\nif the store was emptied or these disks were restored: " + claim},

@@ -41,6 +41,10 @@ func TestStoreFindings(t *testing.T) {
 		{"", "", func(s *Store) { s.Nodes[1] = chronikapi.StoreNode{ID: 2, Access: chronikapi.AccessSilent} }},
 		{"store-unreachable store-disk-filling", "on node 2: in about 10 min", refuse(chronikapi.AccessUnreachable)},
 		{"store-denied store-disk-filling", "node 1 cannot use the store: because", refuse(chronikapi.AccessDenied)},
+		{"store-denied store-disk-filling", "correct the credentials", refuse(chronikapi.AccessDenied)},
+		{"store-denied", "read and write the directory", func(s *Store) {
+			s.URL, s.Nodes = "/mnt/backup", []chronikapi.StoreNode{{ID: 1, Access: chronikapi.AccessDenied, URL: "/mnt/backup"}}
+		}},
 		{"store-missing store-disk-filling", "mount", refuse(chronikapi.AccessNoBucket)},
 		{"store-unsupported store-disk-filling", "If-Match", refuse(chronikapi.AccessNoConditions)},
 		{"store-not-owned store-disk-filling", "store claim --dry-run", refuse(chronikapi.AccessNotOwned)},
