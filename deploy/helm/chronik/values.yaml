@@ -66,6 +66,8 @@ spreadOver: topology.kubernetes.io/zone
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# An existing ServiceAccount, whose role applies if settings.store.credentials is "instance".
+serviceAccountName: ""
 
 # The pause of a rollout after each pod, in which cached DNS records of its old address expire.
 minReadySeconds: 30

@@ -56,6 +56,30 @@ func TestStoreSecret(t *testing.T) {
 	refused(t, helm("template", "insecure=true,store.secretName=keys", ""), "needs settings.store.url")
 }
 
+func TestStoreWithoutSecret(t *testing.T) {
+	for file, wanted := range map[string][]string{
+		`
+settings: {store.url: /mnt/backup, store.backup_interval: 0}
+extraVolumes: [{name: backup, persistentVolumeClaim: {claimName: shared}}]
+extraVolumeMounts: [{name: backup, mountPath: /mnt/backup}]
+`: {`CHRONIK_STORE_URL\s+value: "/mnt/backup"`, `CHRONIK_STORE_BACKUP_INTERVAL\s+value: "0"`, `mountPath: /mnt/backup\s+name: backup`, "claimName: shared"},
+		`
+settings: {store: {url: s3://acme/a, credentials: instance}}
+serviceAccountName: backups
+`: {`CHRONIK_STORE_URL\s+value: "s3://acme/a"`, `CHRONIK_STORE_CREDENTIALS\s+value: "instance"`, "\n      serviceAccountName: backups\n"},
+	} {
+		manifest := run(t, helm("template", "insecure=true", file))
+		for _, want := range wanted {
+			if !regexp.MustCompile(want).MatchString(manifest) {
+				t.Errorf("the manifest for %s lacks %s", file, want)
+			}
+		}
+		if strings.Contains(manifest, "/etc/chronik/store") {
+			t.Errorf("the manifest for %s refers to a Secret", file)
+		}
+	}
+}
+
 func TestNumberAsImageTag(t *testing.T) {
 	for _, tag := range []string{"0", "2", "007", "1.10", "20260102"} {
 		if !strings.Contains(run(t, helm("template", "insecure=true,image.tag="+tag, "")), `"registry.example.com/chronik:`+tag+`"`) {
