@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -118,9 +119,11 @@ func (r *rig) objects(text string) (paths []string) {
 
 // stopped calls fn for each node's directory while no node runs.
 func (r *rig) stopped(fn func(node int, dir string)) {
+	var killed sync.WaitGroup
 	for _, s := range r.cluster.Nodes {
-		s.Kill()
+		killed.Go(s.Kill)
 	}
+	killed.Wait()
 	started := make(chan error)
 	for i, s := range r.cluster.Nodes {
 		fn(i, s.Dir)
@@ -132,6 +135,8 @@ func (r *rig) stopped(fn func(node int, dir string)) {
 		r.must(<-started)
 	}
 }
+
+func (r *rig) killAndRestart() { r.stopped(func(int, string) {}) }
 
 func (r *rig) awaitLog(text string) {
 	r.Helper()
@@ -145,13 +150,13 @@ func (r *rig) awaitLog(text string) {
 
 func TestOldDisksChangeNothingUntilTheyClaim(t *testing.T) {
 	if testing.Short() {
-		t.Skip("restarts three nodes twice, and waits for sweeps")
+		t.Skip("restarts three nodes four times, and waits for sweeps")
 	}
 	testcluster.Tool(t, "chronikctl")
 	dir, env := teststore.Dir(t)
 	r := &rig{T: t, store: dir.String(), cluster: testcluster.StartCluster(t, 3, testcluster.Options{
 		Config: "[kafka]\n\"log.retention.check.interval.ms\" = \"200\"\n", Env: append(env, teststore.Intervals(0, time.Second, 100)...)})}
-	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	r.ctx = ctx
 	r.ctl("", "topic", "create", "t", "-c", "remote.storage.enable=true", "-c", "local.retention.ms=1")
@@ -178,6 +183,8 @@ func TestOldDisksChangeNothingUntilTheyClaim(t *testing.T) {
 	}
 	cluster := filepath.Base(filepath.Dir(r.objects("/owner")[0]))
 	r.ctl("The cluster owns", "store", "claim", "--accept-data-loss", cluster)
+	r.killAndRestart()
+	r.ctl("nothing to claim", "store", "claim", "--dry-run")
 	r.ctl("nothing to claim", "store", "claim", "--yes")
 	r.offload("e")
 	r.expect("a", "b", "c", "d", "e")
@@ -194,6 +201,6 @@ func TestOldDisksChangeNothingUntilTheyClaim(t *testing.T) {
 	})
 	r.ctl("", "backup", "verify", "1")
 	r.ctl("", "backup", "verify", "2")
-	r.stopped(func(int, string) {})
+	r.killAndRestart()
 	r.expect("a", "b", "c", "d", "e")
 }

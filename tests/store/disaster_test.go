@@ -2,10 +2,12 @@ package store
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/testkit/teststore"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -82,6 +85,56 @@ func allIsLost(r *rig, nodes int) {
 	r.await(0, "backup now", "is complete")
 	r.logged("swept the store")
 	r.want(0, "backup verify --read-all", "Intact")
+}
+
+// killedAfterAnswers kills all nodes as soon as they have acknowledged DeleteRecords on a tiered topic, or `backup keep`. The store refuses
+// all requests meanwhile, so only the disks can remember.
+func killedAfterAnswers(r *rig, nodes int) {
+	r.found(nodes, time.Hour)
+	r.create("events", 1, tiered)
+	r.write("events", 20)
+	r.offload("events")
+	r.want(0, "backup now")
+	r.want(0, "config set events local.retention.ms=-2 --yes")
+	killAfter := func(request func()) {
+		r.proxy.set(func(w http.ResponseWriter, _ *http.Request) bool {
+			teststore.Refuse(w, http.StatusForbidden, "AccessDenied", "Access Denied")
+			return false
+		})
+		request()
+		r.killAll()
+		r.proxy.set(nil)
+		r.startAll()
+	}
+
+	for _, start := range []int64{5, 25} { // among the records that only the store has, and among those that only the disks have
+		killAfter(func() {
+			r.write("events", 10)
+			r.until("delete records", func() error {
+				deleted, err := r.admin.DeleteRecords(r.ctx, kadm.Offsets{"events": {0: {Topic: "events", At: start}}})
+				return errors.Join(err, deleted.Error())
+			})
+		})
+		var starts kadm.ListedOffsets
+		r.until("list the log start", func() (err error) {
+			if starts, err = r.admin.ListStartOffsets(r.ctx, "events"); err == nil && len(starts["events"]) == 0 {
+				return errors.New("the partition is not listed")
+			}
+			return errors.Join(err, starts.Error())
+		})
+		if got := starts["events"][0].Offset; got != start {
+			r.Fatalf("the log starts at %d, want %d", got, start)
+		}
+		r.read("events", start)
+	}
+
+	killAfter(func() { r.await(0, "backup keep 1", "is kept until") })
+	for _, from := range []string{"", " --from s3://" + r.bucket + "/" + path.Base(r.Name())} {
+		r.await(0, "backup list 1 -o json"+from, `"keptUntilReleased": true`)
+	}
+	r.await(0, "backup now", "is complete")
+	r.want(0, "backup verify --read-all", "Intact")
+	r.want(0, "backup verify 1 --read-all", "Intact")
 }
 
 // manyPartitions reads more partitions from the store than a node downloads at once (S12).

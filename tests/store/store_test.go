@@ -22,6 +22,7 @@ var scenarios = []struct {
 	quick bool
 }{
 	{"all-is-lost", allIsLost, false},
+	{"killed-after-answers", killedAfterAnswers, false},
 	{"many-partitions", manyPartitions, false},
 	{"old-copy", oldCopy, false},
 	{"long-listing", longListing, false},
