@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -217,4 +218,23 @@ func TestDeleteRecordsWaitsForTheBackup(t *testing.T) {
 	if len(starts) != 1 || starts[0] != 0 {
 		t.Errorf("the backup has the log starts %v", starts)
 	}
+}
+
+func TestVerifyDoesNotTakeAnEmptyMountPointForDamage(t *testing.T) {
+	t.Parallel()
+	r := startWithDir(t, 1, 0)
+	r.await("store status", "No complete backup yet") // the store is set up
+	r.want(0, "topic create orders -p 1")
+	r.produce(r.client(), "orders", 0, 10)
+	r.want(0, "backup now")
+	folder, aside := filepath.Dir(r.files("owner")[0]), filepath.Join(t.TempDir(), "aside")
+	r.must(os.Rename(folder, aside))
+	r.want(cli.ExitFailed, "backup verify", "the directory is not mounted")
+	if out, _ := r.try("store status"); strings.Contains(out, "damage") {
+		t.Errorf("the status reports damage:\n%s", out)
+	}
+	r.must(os.Rename(aside, folder))
+
+	r.must(os.Remove(r.files("owner")[0]))
+	r.want(0, "backup verify --read-all", "Intact")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/verify"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -93,7 +94,9 @@ func (t *term) checkOwn(ctx context.Context, c *check, number int64) error {
 	}
 	_ = t.publish(ctx) // a descriptor that is still missing afterwards is reported as damage
 	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []verify.Damage) {
-		t.repair(ctx, topic, partition, damaged, found, c.ReadAll)
+		if t.wrongStore(ctx) == nil {
+			t.repair(ctx, topic, partition, damaged, found, c.ReadAll)
+		}
 	}
 	d, err := catalog.ReadCommitted(ctx, c.Store, t.Image().Cluster().ID, catalog.IDOf(b))
 	if err := t.runCheck(ctx, c, d, err, b.Number, b.KeptUntilMs); err != nil {
@@ -105,9 +108,22 @@ func (t *term) checkOwn(ctx context.Context, c *check, number int64) error {
 	case t.Image().Backup(b.Number) == nil:
 		return refuse("Backup %d has expired during its verification. To prevent that, see: chronikctl backup keep --help", b.Number)
 	default:
+		if err := t.wrongStore(ctx); err != nil {
+			return failed(fmt.Sprintf("verify backup %d", b.Number), err)
+		}
 		t.o.Logger.Error("backup is damaged", "backup", b.Number, "objects", r.Damaged, "object", r.Damage[0].Object, "reason", r.Damage[0].Problem)
 	}
 	t.update(func(s *Stats) { s.Unrepaired = s.Unrepaired.after(b.Number, c.ReadAll, r) })
+	return nil
+}
+
+// wrongStore returns an error if this node sees another store than the one with the backups, such as an empty mount point. What is missing
+// there is no damage.
+func (t *term) wrongStore(ctx context.Context) error {
+	_, err := t.o.Owner.Advance(ctx, 0) // only reads
+	if errors.Is(err, owner.ErrMissing) || errors.Is(err, owner.ErrOtherURL) || errors.Is(err, owner.ErrEarlier) {
+		return err
+	}
 	return nil
 }
 
