@@ -9,12 +9,15 @@ type DescribeBackupsRequest struct {
 	From, Cluster string
 	// Number selects one backup, whose gaps are then listed; 0 selects all.
 	Number int64
+	// ID is empty, or the BackupInfo.ID that tells the backup from another with this number.
+	ID string
 }
 
 func (r *DescribeBackupsRequest) fields(w *wire) {
 	w.string(&r.From)
 	w.string(&r.Cluster)
 	w.i64(&r.Number)
+	w.string(&r.ID)
 }
 
 // DescribeBackupsResponse lists backups, oldest first.
@@ -54,6 +57,8 @@ const KeptUntilReleased int64 = 1<<63 - 1
 type BackupInfo struct {
 	Cluster string
 	Number  int64
+	// ID names its objects. It is unique, whereas two copies of a cluster may have used one number, which a claim changes only in the metadata.
+	ID string
 	// TimeMs is when it began, and 0 if that is unknown. KeptUntilMs is 0 unless `backup keep` has set it.
 	TimeMs, KeptUntilMs int64
 	Complete            bool
@@ -70,6 +75,7 @@ type BackupInfo struct {
 func (b *BackupInfo) fields(w *wire) {
 	w.string(&b.Cluster)
 	w.i64(&b.Number)
+	w.string(&b.ID)
 	w.i64(&b.TimeMs)
 	w.i64(&b.KeptUntilMs)
 	w.bool(&b.Complete)

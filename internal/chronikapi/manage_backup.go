@@ -15,8 +15,9 @@ type ManageBackupRequest struct {
 	Action string
 	// Job is chosen by the client, and tells a repetition from a new request. A new controller begins the job again.
 	Job [16]byte
-	// Number selects the backup to keep or verify; 0 is the newest.
+	// Number selects the backup to keep or verify; 0 is the newest. ID is as in DescribeBackupsRequest.
 	Number int64
+	ID     string
 	// KeepMs is for how long from now the backup is kept: 0 releases it, and KeptUntilReleased sets no limit.
 	KeepMs int64
 	// From and Cluster make BackupVerify use the backups below a URL, as in DescribeBackupsRequest.
@@ -29,6 +30,7 @@ func (r *ManageBackupRequest) fields(w *wire) {
 	w.string(&r.Action)
 	w.id(&r.Job)
 	w.i64(&r.Number)
+	w.string(&r.ID)
 	w.i64(&r.KeepMs)
 	w.string(&r.From)
 	w.string(&r.Cluster)

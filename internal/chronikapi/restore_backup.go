@@ -37,6 +37,8 @@ type RestoreBackupRequest struct {
 	// Cluster is the id of the cluster that took the backup, and Backup its number. A plan chooses them if they are empty and 0.
 	Cluster string
 	Backup  int64
+	// BackupID is empty, or the BackupInfo.ID that tells the backup from another with this number.
+	BackupID string
 	// SkipMissing starts a log after an object that is missing or damaged, and leaves out offsets that cannot be restored.
 	SkipMissing bool
 }
@@ -46,6 +48,7 @@ func (r *RestoreBackupRequest) fields(w *wire) {
 	w.string(&r.From)
 	w.string(&r.Cluster)
 	w.i64(&r.Backup)
+	w.string(&r.BackupID)
 	w.bool(&r.SkipMissing)
 }
 
@@ -55,10 +58,10 @@ type RestoreBackupResponse struct {
 	ErrorCode    int16
 	ErrorMessage string
 	State        string
-	// From, Cluster, Backup and TakenMs identify the backup. Backup is 0 if a plan has not found one.
-	From, Cluster   string
-	Backup, TakenMs int64
-	SkipMissing     bool
+	// From, Cluster, Backup, BackupID and TakenMs identify the backup. Backup is 0 if a plan has not found one.
+	From, Cluster, BackupID string
+	Backup, TakenMs         int64
+	SkipMissing             bool
 	// Topics, Partitions, Groups and Bytes are the size of the backup. Bytes are copied within the store.
 	Topics, Partitions, Groups int32
 	Bytes                      int64
@@ -103,6 +106,7 @@ func (r *RestoreBackupResponse) fields(w *wire) {
 	w.string(&r.From)
 	w.string(&r.Cluster)
 	w.i64(&r.Backup)
+	w.string(&r.BackupID)
 	w.i64(&r.TakenMs)
 	w.bool(&r.SkipMissing)
 	w.i32(&r.Topics)

@@ -76,7 +76,7 @@ func (t *term) checkFor(req *chronikapi.ManageBackupRequest) (*check, error) {
 		defer close(c.done)
 		defer cancel(nil)
 		if req.From == "" {
-			c.err = t.checkOwn(ctx, c, req.Number)
+			c.err = t.checkOwn(ctx, c, catalog.Selector{Number: req.Number, ID: req.ID})
 		} else {
 			c.err = t.checkStored(ctx, c, req)
 		}
@@ -87,8 +87,8 @@ func (t *term) checkFor(req *chronikapi.ManageBackupRequest) (*check, error) {
 	return c, nil
 }
 
-func (t *term) checkOwn(ctx context.Context, c *check, number int64) error {
-	b, err := findBackup(t.Image(), number)
+func (t *term) checkOwn(ctx context.Context, c *check, named catalog.Selector) error {
+	b, err := findBackup(t.Image(), named)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (t *term) checkOwn(ctx context.Context, c *check, number int64) error {
 		}
 	}
 	d, err := catalog.ReadCommitted(ctx, c.Store, t.Image().Cluster().ID, catalog.IDOf(b))
-	if err := t.runCheck(ctx, c, d, err, b.Number, b.KeptUntilMs); err != nil {
+	if err := t.runCheck(ctx, c, d, err, chronikapi.BackupInfo{Number: b.Number, ID: catalog.IDOf(b).String(), KeptUntilMs: b.KeptUntilMs}); err != nil {
 		return err
 	}
 	r := c.Result()
@@ -128,7 +128,7 @@ func (t *term) wrongStore(ctx context.Context) error {
 }
 
 func (t *term) checkStored(ctx context.Context, c *check, req *chronikapi.ManageBackupRequest) error {
-	s, found, _, err := t.findStored(ctx, req.From, req.Cluster, req.Number)
+	s, found, _, err := t.findStored(ctx, req.From, req.Cluster, catalog.Selector{Number: req.Number, ID: req.ID})
 	if err != nil {
 		return err
 	}
@@ -136,20 +136,27 @@ func (t *term) checkStored(ctx context.Context, c *check, req *chronikapi.Manage
 	if err != nil {
 		return failed("verify a backup", err)
 	}
+	entries := make([]catalog.Entry, len(found))
+	for i := range found {
+		entries[i] = found[i].Entry
+	}
+	if question := catalog.Ambiguous(ctx, s, b.cluster, entries, b.ID.Number); question != "" {
+		return refuse("%s", question)
+	}
 	c.Store = s
 	d, err := catalog.Read(ctx, s, b.cluster, b.ID)
-	return t.runCheck(ctx, c, d, err, b.ID.Number, b.KeptUntilMs)
+	return t.runCheck(ctx, c, d, err, chronikapi.BackupInfo{Number: b.ID.Number, ID: b.ID.String(), KeptUntilMs: b.KeptUntilMs})
 }
 
-// runCheck takes the outcome of reading the descriptor.
-func (t *term) runCheck(ctx context.Context, c *check, d *catalog.Descriptor, err error, number, keptUntilMs int64) error {
+// runCheck takes the outcome of reading the descriptor, and what is known without it.
+func (t *term) runCheck(ctx context.Context, c *check, d *catalog.Descriptor, err error, listed chronikapi.BackupInfo) error {
 	info := chronikapi.BackupInfo{}
 	if err == nil {
 		info = infoOf(d, true)
 	} else {
 		info.Error = err.Error()
 	}
-	info.Number, info.KeptUntilMs = number, keptUntilMs
+	info.Number, info.ID, info.KeptUntilMs = listed.Number, listed.ID, listed.KeptUntilMs
 	t.mu.Lock()
 	c.backup = info
 	t.mu.Unlock()
@@ -157,7 +164,7 @@ func (t *term) runCheck(ctx context.Context, c *check, d *catalog.Descriptor, er
 		err = c.Run(ctx, d)
 	}
 	if err = c.Note(err); err != nil {
-		return failed(fmt.Sprintf("verify backup %d", number), err)
+		return failed(fmt.Sprintf("verify backup %d", listed.Number), err)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackups
 	case req.Cluster != "":
 		return nil, refuse("A cluster needs a URL.")
 	default:
-		resp, err = t.listOwn(ctx, req.Number)
+		resp, err = t.listOwn(ctx, catalog.Selector{Number: req.Number, ID: req.ID})
 	}
 	if err != nil {
 		return nil, err
@@ -46,14 +46,14 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackups
 }
 
 // listOwn lists what the metadata has, also while the store fails.
-func (t *term) listOwn(ctx context.Context, number int64) (*chronikapi.DescribeBackupsResponse, error) {
+func (t *term) listOwn(ctx context.Context, named catalog.Selector) (*chronikapi.DescribeBackupsResponse, error) {
 	if err := t.checkStore(); err != nil {
 		return nil, err
 	}
 	im, stats := t.Image(), t.Stats()
 	all := im.Backups()
-	if number != 0 {
-		b, err := findBackup(im, number)
+	if !named.IsZero() {
+		b, err := findBackup(im, named)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +66,7 @@ func (t *term) listOwn(ctx context.Context, number int64) (*chronikapi.DescribeB
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeWithin)
 	defer cancel()
-	newestFirst(len(all), func(i int) { resp.Backups[i] = t.describeOwn(ctx, all[i], number != 0) })
+	newestFirst(len(all), func(i int) { resp.Backups[i] = t.describeOwn(ctx, all[i], !named.IsZero()) })
 	t.forgetExpired(im)
 	return resp, nil
 }
@@ -89,7 +89,7 @@ func (t *term) describeOwn(ctx context.Context, b *metadata.Backup, withGaps boo
 	if !known || withGaps {
 		d, err := catalog.ReadCommitted(ctx, t.o.Store, cluster, id)
 		if err != nil {
-			info = chronikapi.BackupInfo{Cluster: object.ClusterName(cluster), Error: err.Error()}
+			info = chronikapi.BackupInfo{Cluster: object.ClusterName(cluster), ID: id.String(), Error: err.Error()}
 		} else {
 			info = infoOf(d, withGaps)
 			t.mu.Lock()
@@ -117,8 +117,8 @@ type stored struct {
 	catalog.Entry
 }
 
-// findStored returns the store at a URL and its newest backups, by cluster and number. An empty cluster and the number 0 select all.
-func (t *term) findStored(ctx context.Context, url, cluster string, number int64) (s objstore.Store, found []stored, omitted int, err error) {
+// findStored returns the store at a URL and its newest backups, by cluster and number. An empty cluster selects all.
+func (t *term) findStored(ctx context.Context, url, cluster string, named catalog.Selector) (s objstore.Store, found []stored, omitted int, err error) {
 	if s, err = t.o.Open(url); err != nil {
 		return nil, nil, 0, failed("open the store", err)
 	}
@@ -133,21 +133,22 @@ func (t *term) findStored(ctx context.Context, url, cluster string, number int64
 		if err != nil {
 			return nil, nil, 0, failed("list the backups", err)
 		}
-		entries = slices.DeleteFunc(entries, func(e catalog.Entry) bool { return number != 0 && e.ID.Number != number })
+		entries = slices.DeleteFunc(entries, func(e catalog.Entry) bool { return !named.Selects(e.ID) })
 		older := max(len(entries)-maxListed/len(clusters), 0)
 		for _, e := range entries[older:] {
 			found = append(found, stored{name, e})
 		}
 		omitted += older
 	}
-	if number != 0 && len(found) == 0 {
-		return nil, nil, 0, refuse("There is no backup %d in %s.", number, s)
+	if !named.IsZero() && len(found) == 0 {
+		return nil, nil, 0, refuse("There is no backup %s in %s.", named, s)
 	}
 	return s, found, omitted, nil
 }
 
 func (t *term) listStored(ctx context.Context, req *chronikapi.DescribeBackupsRequest) (*chronikapi.DescribeBackupsResponse, error) {
-	s, found, omitted, err := t.findStored(ctx, req.From, req.Cluster, req.Number)
+	named := catalog.Selector{Number: req.Number, ID: req.ID}
+	s, found, omitted, err := t.findStored(ctx, req.From, req.Cluster, named)
 	if err != nil {
 		return nil, err
 	}
@@ -157,9 +158,9 @@ func (t *term) listStored(ctx context.Context, req *chronikapi.DescribeBackupsRe
 	newestFirst(len(found), func(i int) {
 		b, info := found[i], &resp.Backups[i]
 		if d, err := catalog.Read(ctx, s, b.cluster, b.ID); err != nil {
-			*info = chronikapi.BackupInfo{Cluster: b.cluster, Number: b.ID.Number, Error: err.Error()}
+			*info = chronikapi.BackupInfo{Cluster: b.cluster, Number: b.ID.Number, ID: b.ID.String(), Error: err.Error()}
 		} else {
-			*info = infoOf(d, req.Number != 0)
+			*info = infoOf(d, !named.IsZero())
 		}
 		info.KeptUntilMs = b.KeptUntilMs
 	})
@@ -182,7 +183,7 @@ func newestStored(s objstore.Store, found []stored) (stored, error) {
 }
 
 func infoOf(d *catalog.Descriptor, withGaps bool) chronikapi.BackupInfo {
-	info := chronikapi.BackupInfo{Cluster: d.Cluster, Number: d.ID.Number, TimeMs: d.Time.UnixMilli(), Complete: d.Complete,
+	info := chronikapi.BackupInfo{Cluster: d.Cluster, Number: d.ID.Number, ID: d.ID.String(), TimeMs: d.Time.UnixMilli(), Complete: d.Complete,
 		DurationMs: d.Finished.Sub(d.Time).Milliseconds(), Offsets: d.Offsets, Bytes: d.Bytes, Topics: int32(d.Topics), Partitions: int32(d.Partitions),
 		FrozenTopics: int32(d.FrozenTopics), ExcludedTopics: int32(d.ExcludedTopics), Groups: int32(d.Groups), GapCount: int32(d.GapCount)}
 	if withGaps {

@@ -12,5 +12,6 @@
 // Member has one mutex.
 //
 // Files: director.go (terms and the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
-// check.go (verifications), repair.go (what becomes of damage), member.go (a node's part in steps 1 to 3), client.go (calls to members).
+// find.go (which backup a user means), check.go (verifications), repair.go (what becomes of damage),
+// member.go (a node's part in steps 1 to 3), client.go (calls to members).
 package backup

@@ -96,7 +96,7 @@ func (d *Director) Manage(ctx context.Context, req *chronikapi.ManageBackupReque
 	case chronikapi.BackupNow:
 		return t.now(ctx, req.Job)
 	case chronikapi.BackupKeep:
-		return t.keep(ctx, req.Number, req.KeepMs)
+		return t.keep(ctx, catalog.Selector{Number: req.Number, ID: req.ID}, req.KeepMs)
 	case chronikapi.BackupVerify:
 		return t.verify(ctx, req)
 	}
@@ -149,8 +149,8 @@ func (t *term) now(ctx context.Context, id [16]byte) (*chronikapi.ManageBackupRe
 	return resp, nil
 }
 
-func (t *term) keep(ctx context.Context, number, keepMs int64) (*chronikapi.ManageBackupResponse, error) {
-	b, err := findBackup(t.Image(), number)
+func (t *term) keep(ctx context.Context, named catalog.Selector, keepMs int64) (*chronikapi.ManageBackupResponse, error) {
+	b, err := findBackup(t.Image(), named)
 	if err != nil {
 		return nil, err
 	}
@@ -174,18 +174,4 @@ func (t *term) keep(ctx context.Context, number, keepMs int64) (*chronikapi.Mana
 		resp.Warning = fmt.Sprintf("other clusters do not see the change yet: %v", err)
 	}
 	return resp, nil
-}
-
-// findBackup returns the newest backup for the number 0.
-func findBackup(im *metadata.Image, number int64) (*metadata.Backup, error) {
-	all := im.Backups()
-	switch b := im.Backup(number); {
-	case b != nil:
-		return b, nil
-	case len(all) == 0:
-		return nil, refuse("The cluster has no backup yet. To take one, run: chronikctl backup now")
-	case number == 0:
-		return all[len(all)-1], nil
-	}
-	return nil, refuse("There is no backup %d; it may have expired. See: chronikctl backup list", number)
 }

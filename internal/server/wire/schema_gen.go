@@ -853,11 +853,13 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "From", kind: walkString},
 		{name: "Cluster", kind: walkString},
 		{name: "Number", kind: walkSkip, size: 8},
+		{name: "ID", kind: walkString},
 	},
 	20020: { // ManageBackupRequest
 		{name: "Action", kind: walkString},
 		{name: "Job", kind: walkSkip, size: 16},
 		{name: "Number", kind: walkSkip, size: 8},
+		{name: "ID", kind: walkString},
 		{name: "KeepMs", kind: walkSkip, size: 8},
 		{name: "From", kind: walkString},
 		{name: "Cluster", kind: walkString},
@@ -868,6 +870,7 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "From", kind: walkString},
 		{name: "Cluster", kind: walkString},
 		{name: "Backup", kind: walkSkip, size: 8},
+		{name: "BackupID", kind: walkString},
 		{name: "SkipMissing", kind: walkSkip, size: 1},
 	},
 	20022: { // ClaimStoreRequest

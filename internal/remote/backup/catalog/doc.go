@@ -9,5 +9,5 @@
 // Concurrency: all functions are sequential. They read no clock and start no goroutine.
 //
 // Files: names.go, descriptor.go, section.go (records in parts), topics.go (settings and heads), groups.go (offsets), writer.go, index.go
-// (listing, publishing and keeping), inventory.go (what the sweep and a claim need).
+// (listing, publishing and keeping), inventory.go (what the sweep and a claim need), selector.go (which backup a user means).
 package catalog

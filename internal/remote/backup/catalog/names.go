@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
-// ID names one attempt at a backup. An attempt takes the number after the last committed one, so attempts may share a number, but at most one
-// of them is committed.
+// ID names one attempt at a backup. An attempt takes the number after the last committed one, so attempts may share a number, but each copy of
+// a cluster commits at most one of them.
 type ID struct {
 	Number int64
 	Random uint64

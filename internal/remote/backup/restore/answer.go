@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/restore/steps"
 )
 
@@ -69,7 +70,7 @@ func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupReques
 		return nil, refuse("Another restore is being planned. Try again.")
 	}
 	here := steps.Here{Controller: d.o.Controller, FreeBytes: d.o.Controller.FreeBytes(ctx), EnforcesACLs: d.o.EnforcesACLs()}
-	p, err := steps.MakePlan(ctx, s, here, req.Cluster, req.Backup)
+	p, err := steps.MakePlan(ctx, s, here, req.Cluster, selectorOf(req))
 	if err != nil {
 		return nil, refuse("Node %d cannot read the backups in %s: %v.", d.o.Controller.NodeID(), s, err)
 	}
@@ -80,7 +81,7 @@ func (d *Director) start(ctx context.Context, req *chronikapi.RestoreBackupReque
 	if req.Cluster == "" || req.Backup == 0 {
 		return refuse("A restore begins only with the cluster and the backup that its plan has named.")
 	}
-	if r := d.o.Controller.Image().Restore(); r != nil && r.Cluster == req.Cluster && r.Backup == req.Backup {
+	if r := d.o.Controller.Image().Restore(); r != nil && r.Cluster == req.Cluster && selectorOf(req).Selects(backupOf(r)) {
 		return nil // the answer to an earlier request was lost
 	}
 	p, err := d.plan(ctx, req)
@@ -94,9 +95,19 @@ func (d *Director) start(ctx context.Context, req *chronikapi.RestoreBackupReque
 	return d.o.Controller.StartRestore(ctx, p.Restore)
 }
 
+func selectorOf(req *chronikapi.RestoreBackupRequest) catalog.Selector {
+	return catalog.Selector{Number: req.Backup, ID: req.BackupID}
+}
+
+func backupOf(r *metadata.Restore) catalog.ID { return catalog.ID{Number: r.Backup, Random: r.Random} }
+
 func describeBackup(state string, r *metadata.Restore) *chronikapi.RestoreBackupResponse {
-	return &chronikapi.RestoreBackupResponse{State: state, From: r.From, Cluster: r.Cluster, Backup: r.Backup, TakenMs: r.TakenMs,
+	resp := &chronikapi.RestoreBackupResponse{State: state, From: r.From, Cluster: r.Cluster, Backup: r.Backup, TakenMs: r.TakenMs,
 		SkipMissing: r.SkipMissing, Topics: r.Topics, Partitions: r.Partitions, Groups: r.Groups, Bytes: r.Bytes, Phase: string(r.Phase), Warnings: r.Notes}
+	if r.Backup != 0 {
+		resp.BackupID = backupOf(r).String()
+	}
+	return resp
 }
 
 func describePlan(p *steps.Plan) *chronikapi.RestoreBackupResponse {

@@ -44,13 +44,14 @@ func (w *world) restore(r *restoreOf) *cluster {
 
 func (c *cluster) beginRestore() {
 	here, r := restore.Here{Controller: c.term.controller}, c.source
-	plan, err := restore.MakePlan(background, c.store(), here, r.from.id, r.backup.id.Number)
+	plan, err := restore.MakePlan(background, c.store(), here, r.from.id, catalog.Selector{ID: r.backup.id.String()})
 	switch {
 	case err != nil || c.image.LastRestore() != nil:
 	case len(plan.Obstacles) > 0:
 		c.w.failf("backup %s of %s cannot be restored: %s", r.backup.id, r.from, plan.Obstacles)
+	case plan.Backup.ID != r.backup.id:
+		c.w.failf("the restore of backup %s of %s has chosen %s", r.backup.id, r.from, plan.Backup.ID)
 	default:
-		r.backup = c.w.savedBackup(r.from.id, plan.Backup.ID)      // two copies may have used the number
 		_ = here.Controller.StartRestore(background, plan.Restore) // it is repeated
 	}
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -38,6 +39,7 @@ type backupDoc struct {
 	GapCount          int32    `json:"gapCount"`
 	Gaps              []gapDoc `json:"gaps"`
 	Error             string   `json:"error,omitempty"`
+	ID                string   `json:"id"`
 }
 
 type gapDoc struct {
@@ -49,7 +51,7 @@ type gapDoc struct {
 func newBackupDoc(b *chronikapi.BackupInfo) *backupDoc {
 	d := &backupDoc{Number: b.Number, Cluster: b.Cluster, State: stateIncomplete, TimeMs: b.TimeMs, DurationMs: b.DurationMs, KeptUntilMs: b.KeptUntilMs,
 		Topics: b.Topics, Partitions: b.Partitions, FrozenTopics: b.FrozenTopics, ExcludedTopics: b.ExcludedTopics, Groups: b.Groups, Offsets: b.Offsets,
-		Bytes: b.Bytes, GapCount: b.GapCount, Gaps: []gapDoc{}, Error: b.Error}
+		Bytes: b.Bytes, GapCount: b.GapCount, Gaps: []gapDoc{}, Error: b.Error, ID: b.ID}
 	if b.Error != "" {
 		d.State, d.DurationMs, d.Offsets, d.Bytes = stateUnreadable, -1, -1, -1
 		d.Topics, d.Partitions, d.FrozenTopics, d.ExcludedTopics, d.Groups, d.GapCount = -1, -1, -1, -1, -1, -1
@@ -66,6 +68,21 @@ func newBackupDoc(b *chronikapi.BackupInfo) *backupDoc {
 }
 
 func (d *backupDoc) name() string { return "backup/" + strconv.FormatInt(d.Number, 10) }
+
+// renumbered reports whether the store knows the backup by another number.
+func (d *backupDoc) renumbered() bool {
+	return !strings.HasPrefix(d.ID, fmt.Sprintf("%010d-", d.Number))
+}
+
+// needIDs reports whether the numbers of a sorted list do not tell which stored backups are meant.
+func needIDs(all []*backupDoc) bool {
+	for i, d := range all {
+		if d.renumbered() || i > 0 && d.Number == all[i-1].Number && d.Cluster == all[i-1].Cluster {
+			return true
+		}
+	}
+	return false
+}
 
 func moment(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") }
 
@@ -87,7 +104,8 @@ func countCell[N int32 | int64](n N) cli.Cell {
 func backupTable(all []*backupDoc, withCluster bool) *cli.Grid {
 	g := &cli.Grid{Columns: []cli.Column{{Title: "BACKUP", Right: true}, {Title: "TIME", Plain: "time_ms"}, {Title: "STATE"}, {Title: "TOPICS", Right: true},
 		{Title: "PARTITIONS", Right: true, Wide: true}, {Title: "GROUPS", Right: true}, {Title: "SIZE", Plain: "size_bytes", Right: true},
-		{Title: "KEPT UNTIL", Plain: "kept_until_ms"}, {Title: "GAPS", Right: true, Wide: true}, {Title: "CLUSTER", Wide: !withCluster}}}
+		{Title: "KEPT UNTIL", Plain: "kept_until_ms"}, {Title: "GAPS", Right: true, Wide: true}, {Title: "CLUSTER", Wide: !withCluster},
+		{Title: "ID", Wide: !needIDs(all)}}}
 	for _, d := range all {
 		state, kept := cli.Cell{Text: d.State}, momentCell(d.KeptUntilMs)
 		if d.State != stateComplete {
@@ -97,7 +115,7 @@ func backupTable(all []*backupDoc, withCluster bool) *cli.Grid {
 			kept = cli.Amount("it is released", chronikapi.KeptUntilReleased)
 		}
 		g.Add(d.Number, momentCell(d.TimeMs), state, countCell(d.Topics), countCell(d.Partitions), countCell(d.Groups), cli.BytesCell(d.Bytes), kept,
-			countCell(d.GapCount), d.Cluster)
+			countCell(d.GapCount), d.Cluster, d.ID)
 	}
 	return g
 }
@@ -114,6 +132,9 @@ func (d *backupDoc) summary() []string {
 	}
 	text := []string{fmt.Sprintf("Backup %d of %s is %s: %s, %s, %s.", d.Number, moment(d.TimeMs), d.State, cli.Plural(int(d.Topics), "topic"),
 		cli.Plural(int(d.Groups), "group"), cli.Bytes(d.Bytes))}
+	if d.renumbered() {
+		text = append(text, fmt.Sprintf("A claim has renumbered it. A restore needs its id, %s.", d.ID))
+	}
 	if d.FrozenTopics > 0 {
 		text = append(text, fmt.Sprintf("It has no new records of %s with remote.log.copy.disable=true.", cli.Plural(int(d.FrozenTopics), "topic")))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -72,16 +73,22 @@ func (j *job) run(ctx context.Context, describe func(*chronikapi.ManageBackupRes
 	}
 }
 
-// backupNumber parses the optional argument BACKUP, and returns 0 without it.
-func backupNumber(args []string) (int64, error) {
+// idPattern matches the id of a backup, which begins with its number in the store.
+var idPattern = regexp.MustCompile(`^([0-9]{10})-[0-9a-f]{16}$`)
+
+// parseBackup returns the number in the optional argument, and the argument itself if it is an id. next is the command that shows the choices.
+func parseBackup(args []string, next string) (number int64, id string, err error) {
 	if len(args) == 0 {
-		return 0, nil
+		return 0, "", nil
 	}
-	n, err := strconv.ParseInt(args[0], 10, 64)
-	if err != nil || n < 1 {
-		return 0, cli.Usagef("%q is not the number of a backup", args[0]).WithNext("chronikctl backup list")
+	digits := args[0]
+	if m := idPattern.FindStringSubmatch(digits); m != nil {
+		id, digits = m[0], m[1]
 	}
-	return n, nil
+	if number, err = strconv.ParseInt(digits, 10, 64); err != nil || number < 1 {
+		return 0, "", cli.Usagef("%q is not the number of a backup, or its id", args[0]).WithNext("%s", next)
+	}
+	return number, id, nil
 }
 
 // registerSource adds the flags that select the backups below a URL.

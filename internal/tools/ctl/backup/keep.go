@@ -48,7 +48,7 @@ func (k *keeping) parse(cmd *cobra.Command, args []string) (err error) {
 	case !k.release:
 		k.req.KeepMs = chronikapi.KeptUntilReleased
 	}
-	k.req.Number, err = backupNumber(args)
+	k.req.Number, k.req.ID, err = parseBackup(args, "chronikctl backup list")
 	return err
 }
 

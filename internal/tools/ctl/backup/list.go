@@ -25,10 +25,11 @@ func listCommand(app *cli.App) *cobra.Command {
 		Use: "list [BACKUP]", Aliases: []string{"ls"}, Short: "List backups, or show what one lacks", Args: cobra.MaximumNArgs(1),
 		Long: `List backups, oldest first. With a number, show that backup and the partitions in which it is incomplete.
 
-SIZE is what a restore copies. Backups share their records, so the store holds much less than the sum.`,
+SIZE is what a restore copies. Backups share their records, so the store holds much less than the sum.
+If two copies of a cluster have used one number, the table also shows ids. Every command takes an id in place of a number.`,
 		Example: "  chronikctl backup list\n  chronikctl backup list 1\n  chronikctl backup list --from s3://acme/chronik",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if l.req.Number, err = backupNumber(args); err != nil {
+			if l.req.Number, l.req.ID, err = parseBackup(args, "chronikctl backup list"); err != nil {
 				return err
 			}
 			return l.run(cmd.Context())
@@ -75,6 +76,9 @@ func (l *listing) run(ctx context.Context) error {
 func (l *listing) hint(r *chronikapi.DescribeBackupsResponse, docs []*backupDoc) {
 	if r.Omitted > 0 {
 		l.app.Hintf("%s not shown; select one by its number", cli.Plural(int(r.Omitted), "older backup"))
+	}
+	if slices.ContainsFunc(docs, (*backupDoc).renumbered) {
+		l.app.Hintf("a claim has renumbered backups; a restore and --from find these only by their ids")
 	}
 	if l.req.From != "" || l.req.Number != 0 {
 		return

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"strconv"
 	"strings"
 	"time"
 
@@ -42,7 +41,7 @@ func restoreCommand(app *cli.App) *cobra.Command {
 		Use: "restore [BACKUP]", Short: "Fill an empty cluster from the backup of another one", Args: cobra.MaximumNArgs(1),
 		Long: `Fill an empty cluster from the backup of another one: records, settings, users, ACLs, quotas and the offsets of groups.
 
-It shows the newest backup, or the one with the number BACKUP, and what will differ, and asks. The old cluster's objects are only read.
+It shows the newest backup, or the one with the number or id BACKUP, and what will differ, and asks. The old cluster's objects are only read.
 Producers and groups wait until the restore has ended. It continues if the command is interrupted: run the command again to follow it, or
 to try again what has failed. Only a super user may restore.`,
 		Example: "  chronikctl backup restore --from s3://acme/chronik --dry-run\n  chronikctl backup restore --skip-missing",
@@ -71,19 +70,12 @@ to try again what has failed. Only a super user may restore.`,
 	return cmd
 }
 
-func (w *restoring) parse(args []string) error {
+func (w *restoring) parse(args []string) (err error) {
 	if w.cancel && w.req.SkipMissing {
 		return cli.Usagef("--cancel and --skip-missing cannot be combined")
 	}
-	if len(args) == 0 {
-		return nil
-	}
-	n, err := strconv.ParseInt(args[0], 10, 64)
-	if err != nil || n <= 0 {
-		return cli.Usagef("%q is not the number of a backup", args[0]).WithNext("chronikctl backup restore --dry-run")
-	}
-	w.req.Backup = n
-	return nil
+	w.req.Backup, w.req.BackupID, err = parseBackup(args, "chronikctl backup restore --dry-run")
+	return err
 }
 
 // ask sends one request.
@@ -124,7 +116,8 @@ func (w *restoring) run(ctx context.Context) error {
 // selects reports whether the arguments allow the backup of a response.
 func (w *restoring) selects(r *chronikapi.RestoreBackupResponse) bool {
 	return (w.req.From == "" || strings.TrimRight(w.req.From, "/") == strings.TrimRight(r.From, "/")) &&
-		(w.req.Cluster == "" || w.req.Cluster == r.Cluster) && (w.req.Backup == 0 || w.req.Backup == r.Backup)
+		(w.req.Cluster == "" || w.req.Cluster == r.Cluster) && (w.req.Backup == 0 || w.req.Backup == r.Backup) &&
+		(w.req.BackupID == "" || w.req.BackupID == r.BackupID)
 }
 
 // begin plans a restore, asks, and follows it. last is the state of the previous one.
@@ -157,7 +150,7 @@ func (w *restoring) begin(ctx context.Context, last *chronikapi.RestoreBackupRes
 	if _, err := w.app.Confirm(w.change, restorePlanLine(r)+" Continue?", ""); err != nil {
 		return err
 	}
-	w.req.From, w.req.Cluster, w.req.Backup = r.From, r.Cluster, r.Backup // a newer backup may appear meanwhile
+	w.req.From, w.req.Cluster, w.req.Backup, w.req.BackupID = r.From, r.Cluster, r.Backup, r.BackupID // a newer backup may appear meanwhile
 	return w.follow(ctx, chronikapi.RestoreStart)
 }
 
@@ -183,7 +176,7 @@ func (w *restoring) carryOn(ctx context.Context, r *chronikapi.RestoreBackupResp
 			return err
 		}
 	}
-	w.req.From, w.req.Cluster, w.req.Backup = r.From, r.Cluster, r.Backup
+	w.req.From, w.req.Cluster, w.req.Backup, w.req.BackupID = r.From, r.Cluster, r.Backup, r.BackupID
 	return w.follow(ctx, action)
 }
 

@@ -34,6 +34,7 @@ type restoreResult struct {
 	Choices        []restoreChoice  `json:"choices"`
 	Obstacles      []string         `json:"obstacles"`
 	Warnings       []string         `json:"warnings"`
+	BackupID       string           `json:"backupId"`
 }
 
 type restoreProblem struct {
@@ -54,7 +55,8 @@ type restoreChoice struct {
 func restoreView(r *chronikapi.RestoreBackupResponse, planned []string) cli.View {
 	doc := &restoreResult{State: r.State, From: r.From, Cluster: r.Cluster, Backup: r.Backup, TakenMs: r.TakenMs, Topics: r.Topics, Partitions: r.Partitions,
 		Groups: r.Groups, Bytes: r.Bytes, Phase: r.Phase, PartitionsDone: r.PartitionsDone, BytesDone: r.BytesDone, Failed: r.Failed, Skipped: r.Skipped,
-		Problems: []restoreProblem{}, Choices: []restoreChoice{}, Obstacles: health.NotNil(r.Obstacles), Warnings: health.NotNil(planned)}
+		Problems: []restoreProblem{}, Choices: []restoreChoice{}, Obstacles: health.NotNil(r.Obstacles), Warnings: health.NotNil(planned),
+		BackupID: r.BackupID}
 	if r.State != chronikapi.RestorePlanned {
 		doc.Warnings = append(doc.Warnings, r.Warnings...)
 	}

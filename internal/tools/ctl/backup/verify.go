@@ -22,7 +22,7 @@ If the cluster's later backups would need a damaged object, the next one uploads
 Exits with 10 if an object is missing or damaged, and with 1 if the store could not be read.`,
 		Example: "  chronikctl backup verify\n  chronikctl backup verify 1 --read-all\n  chronikctl backup verify --from s3://acme/chronik",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if j.req.Number, err = backupNumber(args); err != nil {
+			if j.req.Number, j.req.ID, err = parseBackup(args, "chronikctl backup list"); err != nil {
 				return err
 			}
 			r, err := j.run(cmd.Context(), func(r *chronikapi.ManageBackupResponse) string {

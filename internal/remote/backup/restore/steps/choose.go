@@ -33,9 +33,9 @@ func (c *Choice) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Choose finds a backup of a cluster other than self. self, cluster and number may be empty or 0. It never guesses: with several clusters, or
-// if the newest backup is unreadable, the user has to name one. An error means that the store could not be read.
-func Choose(ctx context.Context, s objstore.Store, self, cluster string, number int64) (*Choice, error) {
+// Choose finds a backup of a cluster other than self. self, cluster and named may be empty. It never guesses: with several clusters, if the
+// newest backup is unreadable, or if two have its number, the user has to name one. An error means that the store could not be read.
+func Choose(ctx context.Context, s objstore.Store, self, cluster string, named catalog.Selector) (*Choice, error) {
 	c := &Choice{}
 	folder := object.ClusterName(cluster)
 	if cluster == "" {
@@ -52,14 +52,17 @@ func Choose(ctx context.Context, s objstore.Store, self, cluster string, number 
 		return nil, err
 	}
 	at := len(entries) - 1
-	for number != 0 && at >= 0 && entries[at].ID.Number != number {
+	for at >= 0 && !named.Selects(entries[at].ID) {
 		at--
 	}
 	switch {
 	case len(entries) == 0:
 		c.refuse("%s has no backup of cluster %s.", s, folder)
 	case at < 0:
-		c.refuse("Cluster %s has no backup %d; its backups are between %d and %d.", folder, number, entries[0].ID.Number, entries[len(entries)-1].ID.Number)
+		c.refuse("Cluster %s has no backup %s; its backups are between %d and %d. One that a claim has renumbered needs its id.", folder, named,
+			entries[0].ID.Number, entries[len(entries)-1].ID.Number)
+	case named.ID == "" && at > 0 && entries[at-1].ID.Number == entries[at].ID.Number:
+		c.refuse("%s", catalog.Ambiguous(ctx, s, folder, entries, entries[at].ID.Number))
 	default:
 		err = c.take(ctx, s, folder, entries[:at+1])
 	}

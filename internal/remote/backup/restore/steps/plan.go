@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 )
 
@@ -31,13 +32,13 @@ type Plan struct {
 }
 
 // MakePlan chooses a backup as Choose does, and says what stands in the way and what will differ. It changes nothing.
-func MakePlan(ctx context.Context, s objstore.Store, here Here, cluster string, number int64) (*Plan, error) {
+func MakePlan(ctx context.Context, s objstore.Store, here Here, cluster string, named catalog.Selector) (*Plan, error) {
 	im := here.Controller.Image()
 	self := im.Cluster().ID
 	if own := im.Store(); own != nil && own.URL != s.String() { // in another store, this id is that of a lost cluster
 		self = ""
 	}
-	c, err := Choose(ctx, s, self, cluster, number)
+	c, err := Choose(ctx, s, self, cluster, named)
 	if err != nil {
 		return nil, err
 	}
