@@ -50,3 +50,32 @@ func TestVerifyRepairsWhatTheDiskHasAndReportsTheRest(t *testing.T) {
 	var out string
 	r.until(func() bool { out, _ = r.try("store status"); return !strings.Contains(out, "damage") }, func() string { return "the finding stays: " + out })
 }
+
+// Uploads are off, so the leader that learns of the damage cannot repair it.
+func TestARestartedLeaderRepairsWhatAVerificationHasFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it restarts a node")
+	}
+	t.Parallel()
+	r := startWithDir(t, 1, 0)
+	r.await("store status", "No complete backup yet")
+	r.want(0, "topic create clicks -p 1 -c remote.storage.enable=true")
+	r.produce(r.client(), "clicks", 0, 500)
+	r.want(0, "backup now")
+	r.want(0, "config set clicks remote.log.copy.disable=true --yes")
+	chunk := r.files("topics/*/0/*.chunk")[0]
+	data, err := os.ReadFile(chunk)
+	r.must(err)
+	data[70] ^= 1
+	r.must(os.WriteFile(chunk, data, 0o600))
+	r.want(cli.ExitNo, "backup verify --read-all", "Damaged: 1 object")
+	r.Nodes[0].Kill()
+	r.Nodes[0].Restart()
+	r.await("config set clicks remote.log.copy.disable=false local.retention.ms=1 --yes", "local.retention.ms")
+	r.until(func() bool {
+		listed, _ := kadm.NewClient(r.client()).ListLocalLogStartOffsets(r.ctx, "clicks") // an error leaves the offset at 0 or below
+		return listed["clicks"][0].Offset == 500
+	}, func() string { return "the records have not left the disk" })
+	r.want(0, "backup now")
+	r.want(0, "backup verify --read-all", "Intact")
+}

@@ -29,9 +29,12 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 		current, err = verify.DamageOf(ctx, t.o.Store, object.Folder{Cluster: im.Cluster().ID, Topic: topic, Partition: partition}, head, readAll)
 	}
 	var onDisk int64
-	var refusal error
+	var refusal, unmarked error
 	if len(current) > 0 {
-		onDisk, refusal = t.again(ctx, im, topic, partition, current)
+		if head.Tiered {
+			unmarked = t.mark(ctx, im, current)
+		}
+		onDisk, refusal = t.again(ctx, t.Image(), topic, partition, head, current) // any later leader sees the mark
 	}
 	for i := range found {
 		d := &found[i]
@@ -47,17 +50,38 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 			d.Repair = fmt.Sprintf("cannot upload the partition again: %v", refusal)
 		case d.First < onDisk:
 			d.Repair = fmt.Sprintf("cannot upload it again: the records below offset %d are no longer on disk", onDisk)
+		case unmarked != nil:
+			d.Repair = fmt.Sprintf("it is being uploaded again, but another leader would not know; verify again: %v", unmarked)
 		default:
 			d.Repair = chronikapi.RepairedByNextBackup
 		}
 	}
 }
 
+// mark tells later leaders of a tiered partition about damage that no listing shows, so that they keep its records on disk (S3). The last
+// chunk is enough, because a repair replaces all that the disk has.
+func (t *term) mark(ctx context.Context, im *metadata.Image, damage []verify.Damage) error {
+	name, first := "", int64(-1)
+	for _, d := range damage {
+		if f, id, kind, _ := object.ParseName(d.Object); kind == object.KindChunk && d.Problem != verify.Missing && d.First > first {
+			name, first = f.Name(id, object.KindDamaged), d.First
+		}
+	}
+	if name == "" {
+		return nil
+	}
+	if _, err := t.o.Owner.Advance(ctx, im.Offset()); err != nil { // S6
+		return err
+	}
+	return t.o.Store.Put(ctx, name, []byte("A verification has found the chunk with this name damaged.\n"))
+}
+
 // again asks the leader of a partition to replace the damage of its head; see Uploads.Again.
-func (t *term) again(ctx context.Context, im *metadata.Image, id uuid.UUID, partition int32, damage []verify.Damage) (onDisk int64, err error) {
+func (t *term) again(ctx context.Context, im *metadata.Image, id uuid.UUID, partition int32, head *metadata.Head, damage []verify.Damage) (onDisk int64, err error) {
 	topic, p := im.Partition(id, partition)
-	head := im.Head(id, partition)
 	switch {
+	case p == nil:
+		return 0, errors.New("its topic is deleted")
 	case im.StorePolicy(topic, config.Layers{}).Frozen:
 		return 0, errors.New("its topic has remote.log.copy.disable=true")
 	case p.Leader == metadata.NoLeader:

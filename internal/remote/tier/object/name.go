@@ -17,6 +17,8 @@ const (
 	KindChunk    Kind = "chunk"
 	KindManifest Kind = "manifest"
 	KindPage     Kind = "page"
+	// KindDamaged marks the chunk with the same id as damaged (S3). Its content means nothing.
+	KindDamaged Kind = "damaged"
 )
 
 // ID identifies an object among those of its partition (S2). Sequence and Epoch are not negative.
@@ -84,7 +86,7 @@ func ParseName(name string) (f Folder, id ID, kind Kind, ok bool) {
 	}
 	base, suffix, _ := strings.Cut(parts[4], ".")
 	fields := strings.SplitN(base, "-", 3)
-	if kind = Kind(suffix); len(fields) != 3 || kind != KindChunk && kind != KindManifest && kind != KindPage {
+	if kind = Kind(suffix); len(fields) != 3 || kind != KindChunk && kind != KindManifest && kind != KindPage && kind != KindDamaged {
 		return Folder{}, ID{}, "", false
 	}
 	// A part that cannot be parsed does not give the same name again.

@@ -52,6 +52,9 @@ func (r *run) partition(ctx context.Context, p *partition) error {
 		others := false
 		err := r.deleteIn(ctx, p.folder.String(), func(name string) bool {
 			f, id, kind, ok := object.ParseName(name)
+			if kind == object.KindDamaged { // a mark stays as long as its chunk
+				kind = object.KindChunk
+			}
 			garbage := ok && f == p.folder && p.passed(id) && !used[key{id, kind}]
 			if (kind == object.KindManifest) == manifests {
 				return garbage

@@ -300,3 +300,17 @@ func TestRestartsNeitherSkipNorRepeatASweep(t *testing.T) {
 		}
 	})
 }
+
+func TestAMarkStaysAsLongAsItsChunk(t *testing.T) {
+	r := newRig(t)
+	r.upload(0, 0, 2)
+	for _, name := range r.mem.Names() {
+		if base, ok := strings.CutSuffix(name, ".chunk"); ok {
+			r.put(base + ".damaged")
+		}
+	}
+	r.upload(0, 1, 3)
+	if r.sweep(); r.count(".damaged") != 1 || r.count(".chunk") != 2 {
+		t.Errorf("the store has %q", r.mem.Names())
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
 )
@@ -90,4 +91,39 @@ func TestARepairKeepsTransactionsAndWaitsForTheOwner(t *testing.T) {
 			f.Fatalf("%+v after %+v", s.Manifest, old.Manifest)
 		}
 	})
+}
+
+func TestANewLeaderKeepsTheOnlyCopyOfALostChunk(t *testing.T) {
+	harms := map[string]func(*fixture, object.ID) error{
+		"missing": func(f *fixture, id object.ID) error {
+			return f.n.Objects.Delete(f.Context(), f.Folder.Name(id, object.KindChunk))
+		},
+		"marked": func(f *fixture, id object.ID) error {
+			return f.n.Objects.Put(f.Context(), f.Folder.Name(id, object.KindDamaged), []byte("x"))
+		},
+	}
+	for name, harm := range harms {
+		for _, c := range []struct{ start, chunk, removable int64 }{{0, 0, 0}, {6, 2, 0}, {6, 10, 0}, {8, 2, 0}, {6, 1, 42}, {6, 0, 42}} {
+			run(t, tiered, func(f *fixture) {
+				f.Produce(42)
+				f.backup()
+				old := f.Stored()
+				f.must(f.Local.AdvanceStart(c.start))
+				f.must(harm(f, old.Chunks[c.chunk].ID))
+				f.p.Again(f.Head().Sequence)
+				if f.restart(); f.removable() != c.removable {
+					f.Fatalf("%s, %+v: local retention may delete below %d", name, c, f.removable())
+				}
+				f.must(f.p.Check(f.Context()))
+				f.settle()
+				lists := f.n.Store.Counts().Calls[objstore.OpList]
+				if f.removable() != 42 || f.n.Store.Counts().Calls[objstore.OpList] != lists {
+					f.Fatalf("%s, %+v: the leader holds its records, or lists the store again", name, c)
+				}
+				if f.restart(); f.removable() != 42 || c.removable == 0 && !bytes.Equal(f.Stored().Batches, old.Batches) {
+					f.Fatalf("%s, %+v: the chunk was not replaced", name, c)
+				}
+			})
+		}
+	}
 }

@@ -109,5 +109,8 @@ func (p *Partition) Removable(ctx context.Context) (offset int64, ok bool, err e
 	if err := p.recall(ctx, v); err != nil {
 		return 0, false, err
 	}
+	if err := p.inspect(ctx, v); err != nil || p.reported {
+		return 0, err == nil, err
+	}
 	return h.End, true, nil
 }

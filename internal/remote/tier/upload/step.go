@@ -15,12 +15,13 @@ type Partition struct {
 	epoch  int32
 	log    Replica
 
-	goal     *goal
-	draft    *draft
-	proposal *proposal
-	stored   stored
-	lost     bool // the head refers to a lost or wrong object
-	reported bool // Again has set lost, and the chunks that the disk has whole are still to be replaced
+	goal      *goal
+	draft     *draft
+	proposal  *proposal
+	stored    stored
+	lost      bool // the head refers to a lost or wrong object
+	reported  bool // Again has set lost, and the chunks that the disk has whole are still to be replaced
+	inspected bool // the chunks that the disk has whole were looked for in this epoch
 	// replacedIn is the sequence number of the last head of this epoch that replaced all the chunks it could, which ends a conflict; 0 for none.
 	replacedIn int64
 	// awaited is an offset of the metadata log at which the head had a sequence number.
