@@ -44,6 +44,8 @@ type TrashedTopic struct {
 	SuccessorID         [16]byte
 	SuccessorMs         int64
 	SuccessorPartitions int32
+	// StoredBytes is the size of the records of its tiered partitions in the store, or None.
+	StoredBytes int64
 }
 
 func (t *TrashedTopic) fields(w *wire) {
@@ -58,6 +60,7 @@ func (t *TrashedTopic) fields(w *wire) {
 	w.id(&t.SuccessorID)
 	w.i64(&t.SuccessorMs)
 	w.i32(&t.SuccessorPartitions)
+	w.tagged(func(w *wire) { w.i64(&t.StoredBytes) })
 }
 
 // DescribeTrashResponse contains the deleted topics, the oldest first.

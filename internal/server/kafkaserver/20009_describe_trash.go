@@ -27,13 +27,23 @@ func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, top
 		t := &topics[i]
 		out := chronikapi.TrashedTopic{TopicID: t.ID, Name: t.FormerName, DeletedMs: t.TrashedMs, DeletedOffset: t.TrashedOffset,
 			DeletedBy: s.authorOf(t.TrashedOffset), GoneMs: t.GoneMs,
-			Partitions: int32(len(t.Partitions)), Bytes: t.Bytes}
+			Partitions: int32(len(t.Partitions)), Bytes: t.Bytes, StoredBytes: tieredBytes(s.deps.Controller.Image(), t.Topic)}
 		if now := t.Successor; now != nil {
 			out.SuccessorID, out.SuccessorMs, out.SuccessorPartitions = now.ID, now.CreatedMs, int32(len(now.Partitions))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
+}
+
+// tieredBytes returns the size of a topic's tiered records in the store. Those of other topics are only a backup of the replicas.
+func tieredBytes(im *metadata.Image, t *metadata.Topic) (total int64) {
+	for n := range t.Partitions {
+		if h := im.Head(t.ID, int32(n)); h.IsTiered() {
+			total += h.Bytes
+		}
+	}
+	return total
 }
 
 // authorOf returns the author of a metadata change, or "" if the log no longer contains it or the cluster itself made the change.

@@ -91,7 +91,7 @@ func checkDescribeTrash(x *access, _ *chronikapi.DescribeTrashRequest) verdict {
 				continue
 			}
 			if !details {
-				t.Bytes = chronikapi.None
+				t.Bytes, t.StoredBytes = chronikapi.None, chronikapi.None
 				if !strings.HasPrefix(t.DeletedBy, x.client.Principal+" from ") {
 					t.DeletedBy = ""
 				}

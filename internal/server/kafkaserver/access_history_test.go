@@ -111,7 +111,7 @@ func TestTrashShowsWhatTheClientMayDescribe(t *testing.T) {
 			{Name: "a", Bytes: 5, DeletedBy: "User:root from ::1"}, {Name: "b", Bytes: 5, DeletedBy: principal + " from ::1"}, {Name: "c"}},
 		}).(*chronikapi.DescribeTrashResponse).Topics
 	}
-	if got := list(s.grant(t, "describe a; describe b")); len(got) != 2 || got[0].Bytes != -1 || got[0].DeletedBy != "" || got[1].DeletedBy == "" {
+	if got := list(s.grant(t, "describe a; describe b")); len(got) != 2 || got[0].Bytes != -1 || got[0].StoredBytes != -1 || got[0].DeletedBy != "" || got[1].DeletedBy == "" {
 		t.Errorf("with rights on topics: %+v", got)
 	}
 	if got := list(s.grant(t, "describe a; describe cluster")); len(got) != 1 || got[0].Bytes != 5 || got[0].DeletedBy == "" {

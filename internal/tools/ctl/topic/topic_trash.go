@@ -23,7 +23,8 @@ type trashRow struct {
 	Bytes      int64  `json:"bytes"` // of all replicas, -1 if unknown
 	GoneMs     int64  `json:"goneMs"`
 	// Successor is the topic that has the name now.
-	Successor *successor `json:"successor,omitempty"`
+	Successor   *successor `json:"successor,omitempty"`
+	StoredBytes int64      `json:"storedBytes"` // of a tiered topic in the store, -1 if unknown
 }
 
 type successor struct {
@@ -50,7 +51,8 @@ func listTrash(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli
 func trashView(trash *chronikapi.DescribeTrashResponse, patterns []string) cli.View {
 	now := time.UnixMilli(trash.NowMs)
 	g := &cli.Grid{Empty: "the trash is empty", Columns: []cli.Column{{Title: "TOPIC"}, {Title: "ID"}, {Title: "DELETED", Plain: "deleted_ms_ago", Right: true}, {Title: "BY"}, {Title: "SIZE", Plain: "size_bytes", Right: true},
-		{Title: "GONE IN", Plain: "gone_in_ms", Right: true}, {Title: "NAME IN USE"}, {Title: "PARTITIONS", Right: true, Wide: true}, {Title: "FULL ID", Wide: true}}}
+		{Title: "GONE IN", Plain: "gone_in_ms", Right: true}, {Title: "NAME IN USE"}, {Title: "PARTITIONS", Right: true, Wide: true}, {Title: "FULL ID", Wide: true},
+		{Title: "STORED", Plain: "stored_bytes", Right: true, Wide: storedBytes(trash.Topics) == 0}}}
 	rows := []trashRow{}
 	v := cli.View{Kind: "TrashList", Table: g}
 	for i := len(trash.Topics) - 1; i >= 0; i-- { // the newest first
@@ -59,7 +61,8 @@ func trashView(trash *chronikapi.DescribeTrashResponse, patterns []string) cli.V
 			continue
 		}
 		id := uuid.UUID(t.TopicID)
-		r := trashRow{Name: t.Name, ID: id.String(), DeletedMs: t.DeletedMs, DeletedBy: t.DeletedBy, Partitions: t.Partitions, Bytes: t.Bytes, GoneMs: t.GoneMs}
+		r := trashRow{Name: t.Name, ID: id.String(), DeletedMs: t.DeletedMs, DeletedBy: t.DeletedBy, Partitions: t.Partitions, Bytes: t.Bytes, GoneMs: t.GoneMs,
+			StoredBytes: t.StoredBytes}
 		inUse := cli.Cell{Text: "no"}
 		if next := uuid.UUID(t.SuccessorID); !next.IsZero() {
 			r.Successor = &successor{ID: next.String(), CreatedMs: t.SuccessorMs, Partitions: t.SuccessorPartitions}
@@ -67,7 +70,7 @@ func trashView(trash *chronikapi.DescribeTrashResponse, patterns []string) cli.V
 				cli.Age(now.Sub(time.UnixMilli(t.SuccessorMs))))}
 		}
 		g.Add(t.Name, shortID(id), cli.AgeCell(now.Sub(time.UnixMilli(t.DeletedMs)), " ago"), command.OrDash(t.DeletedBy), cli.BytesCell(t.Bytes),
-			cli.AgeCell(time.UnixMilli(t.GoneMs).Sub(now), ""), inUse, t.Partitions, id.String())
+			cli.AgeCell(time.UnixMilli(t.GoneMs).Sub(now), ""), inUse, t.Partitions, id.String(), cli.BytesCell(t.StoredBytes))
 		v.Names = append(v.Names, "topic/"+id.String())
 		rows = append(rows, r)
 	}
@@ -132,7 +135,7 @@ func purgeTrash(parent context.Context, app *cli.App, c *metaclient.Client, out 
 	add := func(t *chronikapi.TrashedTopic) {
 		ids, names = append(ids, t.TopicID), append(names, t.Name)
 		if !change.Yes {
-			app.Hintf("  - topic %s (%s), %s%s", t.Name, shortID(t.TopicID), cli.Plural(int(t.Partitions), "partition"), sizeText(t.Bytes))
+			app.Hintf("  - topic %s (%s), %s%s%s", t.Name, shortID(t.TopicID), cli.Plural(int(t.Partitions), "partition"), sizeText(t.Bytes), storedText(t.StoredBytes))
 		}
 	}
 	if all {
@@ -188,6 +191,21 @@ func sizeText(bytes int64) string {
 	return ", " + cli.Bytes(bytes)
 }
 
+func storedText(bytes int64) string {
+	if bytes <= 0 {
+		return ""
+	}
+	return ", and " + cli.Bytes(bytes) + " in the store"
+}
+
+// storedBytes returns the known size of the topics' tiered records.
+func storedBytes(topics []chronikapi.TrashedTopic) (total int64) {
+	for i := range topics {
+		total += max(topics[i].StoredBytes, 0)
+	}
+	return total
+}
+
 // purge deletes topics permanently and prints the results.
 func purge(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, ids []uuid.UUID) error {
 	ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
@@ -223,6 +241,9 @@ func EmptyTrash(parent context.Context, app *cli.App, c *metaclient.Client, chan
 		return err
 	}
 	count := cli.Plural(len(ids), "deleted topic")
+	if stored := storedBytes(trash.Topics); stored > 0 {
+		app.Hintf("▲ the trash has tiered topics with %s in the store", cli.Bytes(stored))
+	}
 	proceed, err := app.Confirm(change, fmt.Sprintf("Delete %s permanently?", count), name)
 	if err != nil || !proceed {
 		return err
