@@ -1,5 +1,7 @@
 package read
 
+import "slices"
+
 // This file decides who gets space (S12). It runs under Cache.mu.
 
 // joinLine makes a cursor wait for its first block.
@@ -80,6 +82,14 @@ func (c *Cache) readAhead() {
 			c.ahead = append(c.ahead, k)
 		}
 	}
+}
+
+// dropStaleAhead bounds Cache.ahead, which readAhead does not reach while consumers wait or all downloads are in use.
+func (c *Cache) dropStaleAhead() {
+	c.ahead = slices.DeleteFunc(c.ahead, func(k *cursor) bool {
+		k.early = !k.stale
+		return k.stale
+	})
 }
 
 // The reasons for which a pin ends early, from the weakest to the strongest.

@@ -196,6 +196,7 @@ func (c *Cache) tick() {
 			}
 		}
 	}
+	c.dropStaleAhead()
 	c.freeUnused(func(b *block) bool { return c.now-b.used > idleTicks })
 	c.admit()
 	c.checkAlarms()
