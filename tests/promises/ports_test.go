@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -21,11 +22,21 @@ func (s *script) recordRoutes() {
 	}
 }
 
-func (s *script) recordMetrics() {
-	_, body, err := s.Nodes[0].Get("/metrics")
-	s.check(err)
+// recordMetrics waits for the awaited metrics, and records those whose names match a pattern.
+func (s *script) recordMetrics(pattern string, awaited ...string) {
+	var body string
+	s.eventually(func() (err error) {
+		_, body, err = s.Nodes[0].Get("/metrics")
+		for _, name := range awaited {
+			if err == nil && !strings.Contains(body, "# TYPE "+name+" ") {
+				err = fmt.Errorf("there is no metric %s", name)
+			}
+		}
+		return err
+	})
+	wanted := regexp.MustCompile(`^(# TYPE )?` + pattern)
 	for _, line := range lines(body) {
-		if strings.Contains(line, "process_network_") { // not every kernel has these
+		if !wanted.MatchString(line) || strings.Contains(line, "process_network_") { // not every kernel has these
 			continue
 		}
 		if f := strings.Fields(line); strings.HasPrefix(line, "# TYPE ") {

@@ -13,7 +13,7 @@ import (
 // scenarios run in parallel, each on nodes of its own. Their names and command lines are part of the lists: add lines, and edit none.
 var scenarios = map[string]func(*script){
 	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership, "mirrors": mirrors,
-	"backups": backups,
+	"backups": backups, "damaged-backup": damagedBackup,
 }
 
 func topics(s *script) {
@@ -134,7 +134,7 @@ func server(s *script) {
 	s.start(1, 3)
 	s.setenv("CLOSED", testcluster.FreeAddress(s.t))
 	s.recordRoutes()
-	s.recordMetrics()
+	s.recordMetrics("")
 	s.recordAPIs()
 	s.recordSettings()
 	s.inEachFormat(`
@@ -293,4 +293,34 @@ func backups(s *script) {
 			chronikctl backup restore --dry-run -o $O
 			chronikctl backup restore --yes -o $O`, "$O", format))
 	}
+}
+
+// damagedBackup has the fields that only damage brings, and the metrics of the store.
+func damagedBackup(s *script) {
+	store := s.t.TempDir()
+	s.setenv("STORE", store)
+	s.nodeEnv = append(teststore.Intervals(0, time.Second, 50), "CHRONIK_STORE_URL="+store, "CHRONIK_KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS=200")
+	s.start(1, 3)
+	s.run(`
+		! chronikctl topic create clicks -p 1 -c remote.storage.enable=true -c local.retention.ms=1
+		! echo click | chronikctl produce clicks
+		! chronikctl store status -o json | tee status | grep '"localBytes": 0,' && ! grep '"storedBytes": 0,' status
+		! chronikctl backup now`)
+	s.recordMetrics("chronik_(store|backup)", "chronik_store_usable", "chronik_backup_age_seconds", "chronik_store_sweep_age_seconds")
+	s.run(`
+		! truncate -s 10 "$STORE"/*/topics/*/0/*.chunk
+		! timeout 1 chronikctl consume clicks -n 1; chronikctl store status -o json | grep -A 1 '"lost"' | grep '{'`)
+	s.inEachFormat(`
+		chronikctl backup verify --read-all -o $O
+		! chronikctl store status -o json | grep damageNeedsReadAll
+		chronikctl store status -o $O`)
+	s.start(1, 3)
+	s.run(`
+		! rm "$STORE"/*/topics/*/0/*.chunk
+		! chronikctl backup restore --dry-run
+		chronikctl backup restore --yes -o json
+		! chronikctl store status -o json | grep '"failures"'
+		chronikctl store status -o json`)
+	s.recordMetrics("chronik_restore", "chronik_restore_partitions")
+	s.run(`chronikctl backup restore --skip-missing --yes -o json`)
 }
