@@ -224,6 +224,9 @@ func (r *replica) accept(h *core.Push, batches []batch, d *leadership) (*core.Re
 				return new(f.Ready()), nil
 			}
 		}
+		if b.base < d.points.Verbatim { // the successors of records that the leader has removed are below it
+			r.points.Verbatim = max(r.points.Verbatim, d.points.Verbatim)
+		}
 		if b.removedIn != 0 {
 			b.removedIn, r.points.Purge = copied, max(r.points.Purge, d.points.Purge)
 		}

@@ -80,6 +80,7 @@ func TestPastSeeds(t *testing.T) {
 		842017388, // backups under load are incomplete, and expire at once
 		953009604, // DeleteRecords overtakes the head that ends tiering
 		117001780, // a gap holds the marker of a stored transaction
+		406003458, // the leader has copied a compacted log, and a head ends within it
 	} {
 		if failure, _ := run(options{seed: seed}); failure != "" {
 			t.Errorf("seed %d: %s", seed, failure)
