@@ -316,7 +316,6 @@ func damagedBackup(s *script) {
 		chronikctl store status -o $O`)
 	s.start(1, 3)
 	s.run(`
-		! rm "$STORE"/*/topics/*/0/*.chunk
 		! chronikctl backup restore --dry-run
 		chronikctl backup restore --yes -o json
 		! chronikctl store status -o json | grep '"failures"'

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
@@ -74,6 +75,8 @@ func (f *Filling) copyChunk(ctx context.Context, e object.Entry) error {
 	if err != nil && object.Lost(err) {
 		if err = f.To.Copy(ctx, f.own.Name(own.ID, object.KindChunk), f.From, source, e.Size()); err == nil {
 			_, err = object.ReadFooter(ctx, f.To, f.own, own)
+		} else if errors.Is(err, objstore.ErrSize) {
+			err = fmt.Errorf("%w: %w", object.ErrDamaged, err)
 		}
 	}
 	if err == nil && f.state.From.Tiered {
