@@ -61,14 +61,21 @@ func (im *Image) findBackup(number int64) (int, bool) {
 	return slices.BinarySearchFunc(im.backups, number, func(b *Backup, n int64) int { return cmp.Compare(b.Number, n) })
 }
 
-// NewestCompleteBackup returns the newest complete backup, or nil.
-func (im *Image) NewestCompleteBackup() *Backup {
+// NewestCompleteBackup returns the newest complete backup, or nil. Numbers decide, except those that a claim has given, which say nothing
+// about age.
+func (im *Image) NewestCompleteBackup() (newest *Backup) {
 	for _, b := range slices.Backward(im.backups) {
-		if b.Complete {
-			return b
+		if !b.Complete {
+			continue
+		}
+		if newest == nil || b.TimestampMs > newest.TimestampMs {
+			newest = b
+		}
+		if b.StoredAs == 0 {
+			break
 		}
 	}
-	return nil
+	return newest
 }
 
 // NextBackupNumber returns the lowest number that the next backup may have. It never goes down.

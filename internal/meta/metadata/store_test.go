@@ -241,6 +241,16 @@ func TestBackupsExpire(t *testing.T) {
 	}
 }
 
+func TestAnOlderAdoptedBackupDoesNotLetTheNewestExpire(t *testing.T) {
+	for adoptedMs, expires := range map[int64]int64{5: 2, 15: 1} {
+		im := mustApply(t, stored(t), &BackupCommitted{Backup{Number: 1, TimestampMs: 10, Complete: true}},
+			&BackupCommitted{Backup{Number: 2, StoredAs: 1, TimestampMs: adoptedMs, Complete: true}})
+		if got := DecideExpiry(im, 100, 10); !slices.Equal(got.Numbers, []int64{expires}) {
+			t.Errorf("with an adopted backup of %d: %v expire, want %d", adoptedMs, got.Numbers, expires)
+		}
+	}
+}
+
 func TestStoreNeedsItsVersionAndKeepsSecrets(t *testing.T) {
 	for _, ev := range storeSamples() {
 		if _, _, err := Apply(fixture(t), Entry{9, ev}); !errors.Is(err, ErrVersion) {
