@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash"
+	"runtime"
 	"strings"
 	"time"
 	"unicode"
@@ -81,8 +83,18 @@ func TimeLimit(size int64) time.Duration {
 
 // VersionOf returns the version that Dir and Mem give to an object.
 func VersionOf(data []byte) Version {
-	sum := sha256.Sum256(data)
-	return Version(hex.EncodeToString(sum[:16]))
+	return Version(hex.EncodeToString(Digest(sha256.New(), data)[:16]))
+}
+
+// Digest returns the hash of an object, and lets other goroutines run meanwhile. The runtime can hardly preempt the assembly code of a hash,
+// so a chunk in one piece would hold up a processor, and any garbage collection, for over 100 ms.
+func Digest(h hash.Hash, data []byte) []byte {
+	for ; len(data) > pieceBytes; data = data[pieceBytes:] {
+		h.Write(data[:pieceBytes])
+		runtime.Gosched()
+	}
+	h.Write(data)
+	return h.Sum(nil)
 }
 
 // Op names a method of Store.

@@ -35,8 +35,7 @@ type upload struct {
 }
 
 func newUpload(data []byte) upload {
-	sum := md5.Sum(data)
-	return upload{objstore.Lend(data), int64(len(data)), base64.StdEncoding.EncodeToString(sum[:])}
+	return upload{objstore.Lend(data), int64(len(data)), base64.StdEncoding.EncodeToString(objstore.Digest(md5.New(), data))}
 }
 
 func (s *Store) put(ctx context.Context, name string, u upload, o minio.PutObjectOptions) (objstore.Version, error) {
