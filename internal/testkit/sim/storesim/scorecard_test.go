@@ -49,6 +49,7 @@ var scorecard = []struct {
 	{"S6", "hash-not-compared", copies, few},
 	{"S6", "later-entry-accepted", copies, few},
 	{"S6", "upload-without-check", copies, few},
+	{"S6", "owner-replaced-unconditionally", copies, many},
 	{"S6", "claim-keeps-its-own-head", copies, many},
 	{"S6", "claim-compares-epochs", copies, many},
 	{"S6", "claim-keeps-its-own-backups", copies, few},
