@@ -251,6 +251,7 @@ func mirrors(s *script) {
 		s.must("chronikctl topic create a-$O b-$O -p 1", "O="+format)
 		s.await("seq 5 | chronikctl produce a-$O && chronikctl consume a-$O -g g-$O -n 2", "O="+format)
 	}
+	s.must("chronikctl topic create measured -p 1 && echo x | chronikctl produce measured")
 	s.nodeEnv = []string{"CHRONIK_TEST_MIRROR_SPEEDUP=20"}
 	s.start(1, 3)
 	s.inEachFormat(`
@@ -268,6 +269,9 @@ func mirrors(s *script) {
 		chronikctl mirror promote a-$O -o $O
 		chronikctl mirror failover b-$O --yes -o $O
 		chronikctl mirror delete m --yes -o $O`)
+	s.must("chronikctl mirror create --from $SOURCE --name m --topics measured")
+	s.recordMetrics("chronik_mirror", "chronik_mirror_copied_bytes_total", "chronik_mirror_lag_records", "chronik_mirror_behind_seconds",
+		"chronik_mirror_source_reachable", "chronik_mirror_round_age_seconds")
 }
 
 func backups(s *script) {
