@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -167,17 +168,24 @@ func TestOnlyTheLaterOfTwoClaimsEnds(t *testing.T) {
 
 func TestKeeper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, l, writes, reads := objstore.NewFaulty(objstore.NewMem()), newLog(), 0, 0
+		s, l := objstore.NewFaulty(objstore.NewMem()), newLog()
+		var writes, reads atomic.Int64
+		var hasConditions atomic.Bool
 		s.Inject(func(op objstore.Op, _ string) objstore.Fault {
 			if op == objstore.OpReplace {
-				writes++
+				writes.Add(1)
 			} else {
-				reads++
+				reads.Add(1)
 			}
 			return objstore.Fault{}
 		})
-		probe := objstore.ErrNoConditions
-		k := NewKeeper(Options{Prefix: prefix(s, l), Record: l.record, Probe: func(context.Context) error { return probe }, Logger: slog.New(slog.DiscardHandler)})
+		probe := func(context.Context) error {
+			if hasConditions.Load() {
+				return nil
+			}
+			return objstore.ErrNoConditions
+		}
+		k := NewKeeper(Options{Prefix: prefix(s, l), Record: l.record, Probe: probe, Logger: slog.New(slog.DiscardHandler)})
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go func() { _ = k.Run(ctx) }()
@@ -187,29 +195,30 @@ func TestKeeper(t *testing.T) {
 		}
 		k.Lead(true, 1)
 		pass(time.Minute)
-		if _, _ = k.Check(ctx); writes != 0 || !errors.Is(k.Stats().Err, objstore.ErrNoConditions) {
-			t.Fatalf("a store without conditions: %d writes, %v", writes, k.Stats().Err)
+		if _, _ = k.Check(ctx); writes.Load() != 0 || !errors.Is(k.Stats().Err, objstore.ErrNoConditions) {
+			t.Fatalf("a store without conditions: %d writes, %v", writes.Load(), k.Stats().Err)
 		}
-		probe = nil
+		hasConditions.Store(true)
 		pass(time.Minute)
-		writes = 0
+		writes.Store(0)
 		for offset := range int64(100) {
 			l.grow(offset + 2)
 			k.Wake()
 			pass(10 * time.Millisecond)
 		}
-		if reached, err := k.Await(ctx, 101); reached != 101 || writes > 7 {
-			t.Errorf("100 heads in a second: offset %d after %d writes: %v", reached, writes, err)
+		if reached, err := k.Await(ctx, 101); reached != 101 || writes.Load() > 7 {
+			t.Errorf("100 heads in a second: offset %d after %d writes: %v", reached, writes.Load(), err)
 		}
 		pass(time.Second)
-		writes, reads = 0, 0
-		if pass(time.Hour); writes != 0 || reads > 12 {
-			t.Errorf("an idle hour: %d writes, %d reads", writes, reads)
+		writes.Store(0)
+		reads.Store(0)
+		if pass(time.Hour); writes.Load() != 0 || reads.Load() > 12 {
+			t.Errorf("an idle hour: %d writes, %d reads", writes.Load(), reads.Load())
 		}
 		k.Lead(false, 1)
-		reads = 0
-		if pass(time.Hour); reads != 0 {
-			t.Errorf("%d reads of a node that is not the controller", reads)
+		reads.Store(0)
+		if pass(time.Hour); reads.Load() != 0 {
+			t.Errorf("%d reads of a node that is not the controller", reads.Load())
 		}
 	})
 }
