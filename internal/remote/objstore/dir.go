@@ -40,6 +40,9 @@ type DirOptions struct {
 	// Create reports whether a missing directory may be created now; nil for never. Even then it is only created in a parent that exists and
 	// is not empty, because a mount point without its file system is empty.
 	Create func() bool
+	// Witness returns an object that the directory must have, or "". Put and Copy fail without it, because they would write to the disk
+	// below an empty mount point. It may be nil.
+	Witness func() string
 }
 
 // Dir is a Store in a directory, which several machines may share. An object is a file that only its owner can read.

@@ -48,6 +48,47 @@ func TestDirIsCreatedOnlyWhenNewAndMounted(t *testing.T) {
 	wantErr(t, readErr(t.Context(), s, "a", 1), objstore.ErrNoBucket)
 }
 
+// unmounting calls a function before it creates a folder, and another before a rename.
+type unmounting struct {
+	vfs.FS
+	creates, renames func()
+}
+
+func (u unmounting) MkdirAll(dir string, perm os.FileMode) error {
+	u.creates()
+	return u.FS.MkdirAll(dir, perm)
+}
+
+func (u unmounting) Rename(from, to string) error {
+	u.renames()
+	return u.FS.Rename(from, to)
+}
+
+func TestDirThatGoesDuringAWriteIsNotCreatedAgain(t *testing.T) {
+	root := t.TempDir()
+	s := objstore.NewDir(root, objstore.DirOptions{FS: unmounting{vfs.OS, func() {}, func() { _ = os.RemoveAll(root) }}})
+	wantErr(t, s.Put(t.Context(), "a/b", nil), objstore.ErrNoBucket)
+	if _, err := os.Stat(root); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the directory is back (%v)", err)
+	}
+}
+
+func TestWriteToAnEmptyMountPointFails(t *testing.T) {
+	root, unmount := t.TempDir(), false
+	disk := unmounting{vfs.OS, func() {
+		if unmount {
+			_ = os.RemoveAll(filepath.Join(root, "owner"))
+		}
+	}, func() {}}
+	s := objstore.NewDir(root, objstore.DirOptions{FS: disk, Witness: func() string { return "owner" }})
+	wantErr(t, s.Put(t.Context(), "before", nil), objstore.ErrNoBucket)
+	wantErr(t, readErr(t.Context(), s, "before", 1), objstore.ErrNotFound)
+	must(t, replaceErr(t.Context(), s, "owner", "1", ""))
+	must(t, s.Put(t.Context(), "mounted", nil))
+	unmount = true
+	wantErr(t, s.Put(t.Context(), "during", nil), objstore.ErrNoBucket)
+}
+
 func TestDirLeavesNothingBehind(t *testing.T) {
 	root, ctx, disk := t.TempDir(), t.Context(), vfs.NewFaulty(vfs.OS)
 	left := filepath.Join(root, ".tmp", "left")

@@ -57,6 +57,9 @@ func (d *Dir) Copy(ctx context.Context, name string, from Store, source string, 
 }
 
 func (d *Dir) put(ctx context.Context, name string, from io.ReaderAt, size int64) error {
+	if err := d.checkWitness(); err != nil {
+		return err
+	}
 	temp := d.newTemp()
 	err := d.write(ctx, temp, from, size)
 	if err == nil {
@@ -66,7 +69,34 @@ func (d *Dir) put(ctx context.Context, name string, from io.ReaderAt, size int64
 		_ = d.o.FS.Remove(temp) // or else newTemp removes it later
 		return err
 	}
-	return d.syncFolders(name)
+	if err := d.syncFolders(name); err != nil {
+		return err
+	}
+	return d.checkWitness()
+}
+
+// checkWitness returns ErrNoBucket if the directory lacks DirOptions.Witness.
+func (d *Dir) checkWitness() error {
+	if d.o.Witness == nil {
+		return nil
+	}
+	name := d.o.Witness()
+	if name == "" {
+		return nil
+	}
+	_, err := d.o.FS.Stat(d.path(name))
+	if missing(err) {
+		return fmt.Errorf("%w: %s is missing on this node; is the directory mounted?", ErrNoBucket, d.path(name))
+	}
+	return err
+}
+
+// makeFolderOf creates the folders of a file. The root may have gone since the call began, and must not return empty.
+func (d *Dir) makeFolderOf(file string) error {
+	if err := d.checkRoot(); err != nil {
+		return err
+	}
+	return d.o.FS.MkdirAll(filepath.Dir(file), dirMode)
 }
 
 // newTemp returns an unused path in the folder of temporary files. Now and then it removes what ended processes have left there. If a
@@ -86,7 +116,7 @@ func (d *Dir) newTemp() string {
 
 // write creates a file and its folder, and syncs the file.
 func (d *Dir) write(ctx context.Context, file string, from io.ReaderAt, size int64) error {
-	if err := d.o.FS.MkdirAll(filepath.Dir(file), dirMode); err != nil {
+	if err := d.makeFolderOf(file); err != nil {
 		return err
 	}
 	f, err := d.o.FS.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
@@ -108,7 +138,7 @@ func (d *Dir) move(ctx context.Context, from, name string) (err error) {
 		if err = context.Cause(ctx); err != nil {
 			break
 		}
-		if err = d.o.FS.MkdirAll(filepath.Dir(d.path(name)), dirMode); errors.Is(err, fs.ErrExist) {
+		if err = d.makeFolderOf(d.path(name)); errors.Is(err, fs.ErrExist) {
 			continue // it was created and removed again by others
 		}
 		if err == nil {

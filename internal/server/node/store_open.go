@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/objstore/s3"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 )
 
 // storeSpeedupVariable shortens the intervals of uploads, backups and sweeps for tests with real processes.
@@ -39,7 +40,7 @@ func (n *Node) openObjects() (err error) {
 		})
 	}
 	n.remote.opener.others = objstore.NewSlots()
-	n.remote.objects, err = n.remote.opener.open(s.URL, objstore.DirOptions{Create: n.mayCreateStore})
+	n.remote.objects, err = n.remote.opener.open(s.URL, objstore.DirOptions{Create: n.mayCreateStore, Witness: n.storeWitness})
 	return err
 }
 
@@ -64,6 +65,14 @@ func CheckStoreFiles(c *config.Config) error {
 
 // mayCreateStore reports whether a missing directory is new rather than lost (S6).
 func (n *Node) mayCreateStore() bool { return n.meta.Image().Store() == nil }
+
+// storeWitness returns the object owner once it was created. Uploads share a check of it, which an unmount can overtake (S6).
+func (n *Node) storeWitness() string {
+	if n.mayCreateStore() {
+		return ""
+	}
+	return owner.Name(n.id.ClusterID)
+}
 
 // openObjectsAt opens the store at a URL that a request names, with this node's endpoint and credentials. It is cheap, does not touch
 // the store, and needs no closing. String of the result is the same for all spellings of the URL.
