@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,13 +36,13 @@ type rig struct {
 	admin  *kadm.Client
 }
 
-func newRig(t *testing.T, speedup int) *rig {
+func newRig(t *testing.T, speedup int, settings ...string) *rig {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	dir, env := teststore.Dir(t)
 	r := &rig{T: t, ctx: ctx, store: dir}
 	r.node = testcluster.Start(t, testcluster.Options{Config: "[kafka]\n\"log.retention.check.interval.ms\" = \"100\"\n",
-		Env: append(env, teststore.Intervals(0, time.Hour, speedup)...)})
+		Env: slices.Concat(env, teststore.Intervals(0, time.Hour, speedup), settings)})
 	var err error
 	r.client, err = kgo.NewClient(kgo.SeedBrokers(r.node.Kafka), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(20*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -170,5 +171,19 @@ func TestLifeOfATieredTopic(t *testing.T) {
 	r.write("t", 0)
 	if r.backup(); r.manifest(id).Base() != 60 || r.manifest(id).End != 70 || r.manifest(id).Tiered {
 		t.Fatalf("%+v", r.manifest(id))
+	}
+}
+
+func TestSmallNodeUploadsSmallChunks(t *testing.T) {
+	r := newRig(t, 100, "GOMEMLIMIT=256MiB")
+	id := r.create("t", 1)
+	r.set("t", "remote.storage.enable=true")
+	for range 20 {
+		r.must(r.client.ProduceSync(r.ctx, &kgo.Record{Topic: "t", Value: make([]byte, 900_000)}).FirstErr())
+	}
+	r.backup()
+	m := r.manifest(id)
+	if m.End != 20 || slices.ContainsFunc(m.Entries, func(e object.Entry) bool { return e.DataBytes > 8<<20 }) {
+		t.Fatalf("want 20 records in chunks of at most 8 MiB: %+v", m)
 	}
 }

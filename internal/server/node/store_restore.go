@@ -23,7 +23,7 @@ func (n *Node) buildRestores() {
 	calls := &restore.Calls{NodeID: n.id.NodeID, Mesh: n.mesh, Meta: n.meta, Controller: n.controller, Groups: n.groups,
 		CreateOffsetsTopic: func(ctx context.Context) error { return n.kafka.CreateOffsetsTopic(ctx) }}
 	x.filler = restore.NewFiller(restore.FillerOptions{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Open: n.openObjectsAt,
-		Own: n.ownedStore, Report: calls.Report, Logger: n.logger})
+		Own: n.ownedStore, Report: calls.Report, MemoryShare: n.memory.Share, Logger: n.logger})
 	x.director = restore.NewDirector(restore.DirectorOptions{Controller: n.controller, Calls: calls, Open: n.openObjectsAt,
 		EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }, SetupError: n.storeSetupError, Logger: n.logger})
 	calls.Activity = x.filler.Activity

@@ -5,6 +5,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
 )
@@ -15,9 +16,10 @@ func (n *Node) buildUploads() {
 		return
 	}
 	replicas, speedup := &runner.Replicas{Set: n.replicas, Image: n.meta.Image}, time.Duration(n.remote.speedup)
-	uploads := runner.New(runner.Options{
+	chunkBytes := n.memory.Scale(object.ChunkBytes)
+	uploads := runner.New(runner.Options{MemoryBytes: 2 * chunkBytes,
 		Upload: upload.Options{Store: n.remote.objects, Owner: n.remote.owner, Scheduled: n.c.Store.BackupInterval > 0,
-			ProgressMs: (upload.Progress / speedup).Milliseconds()},
+			ChunkBytes: int(chunkBytes), ProgressMs: (upload.Progress / speedup).Milliseconds()},
 		ClusterID: n.id.ClusterID, Node: replicas, Commit: n.remote.heads.Commit, CheckEvery: n.duration(config.RetentionCheckMs),
 		Tick: max(time.Second/speedup, 20*time.Millisecond), Linger: max(runner.Linger/speedup, 200*time.Millisecond), Logger: n.logger})
 	n.remote.uploads = uploads

@@ -17,8 +17,11 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
-// maxJobs is how many partitions a node fills at once. Each holds at most 8 blocks of 4 MiB.
-const maxJobs = 4
+// A node with its full memory fills maxJobs partitions at once. Each holds at most 8 blocks of 4 MiB, and copies maxRequests chunks at once.
+const (
+	maxJobs     = 4
+	maxRequests = 8
+)
 
 // FillerOptions are the parts of a Filler.
 type FillerOptions struct {
@@ -30,8 +33,13 @@ type FillerOptions struct {
 	Own  func(context.Context) (objstore.Store, error)
 	// Report returns when this node's image has the report.
 	Report func(context.Context, metadata.FillReport) error
-	Logger *slog.Logger
+	// MemoryShare is the fraction of their full sizes that this node's budgets have.
+	MemoryShare float64
+	Logger      *slog.Logger
 }
+
+// scale returns this node's share of a limit, but at least 1.
+func (o *FillerOptions) scale(full int) int { return max(int(float64(full)*o.MemoryShare), 1) }
 
 // Filler fills the partitions of a restore that this node leads.
 type Filler struct {
@@ -136,7 +144,7 @@ func (f *Filler) schedule(ctx context.Context, im *metadata.Image) {
 	if im.Restore() == nil {
 		clear(f.retries)
 	}
-	for ; len(f.queue) > 0 && len(f.jobs) < maxJobs; f.queue = f.queue[1:] {
+	for ; len(f.queue) > 0 && len(f.jobs) < f.o.scale(maxJobs); f.queue = f.queue[1:] {
 		id := f.queue[0]
 		if epoch, ok := f.wanted(im, id); ok && f.jobs[id] == nil && !time.Now().Before(f.retries[id].after) {
 			f.start(ctx, id, epoch)
@@ -206,7 +214,7 @@ func (f *Filler) fill(ctx context.Context, id partition.ID, j *job) (string, err
 	}
 	x := steps.Filling{Image: im, TopicID: id.Topic, Partition: id.Partition, Log: &ledLog{r, j.epoch}, From: from, To: paced{own, f.copies},
 		Report: f.o.Report, Parallel: parallel, NowMs: func() int64 { return time.Now().UnixMilli() }, Random: rand.Uint64,
-		Progress: func(n int64) { j.bytes.Add(n) }}
+		Requests: f.o.scale(maxRequests), Progress: func(n int64) { j.bytes.Add(n) }}
 	return r.Topic(), x.Run(ctx)
 }
 
