@@ -7,7 +7,7 @@ import (
 
 // LatestVersion is the highest metadata.version that this build supports. New clusters are founded with it. See *Versions* in the package
 // comment for what each version adds.
-const LatestVersion int32 = 4
+const LatestVersion int32 = 5
 
 // CompactionVersion is the first metadata.version with compacted topics. Replicas of earlier builds do not support gaps in their logs.
 const CompactionVersion int32 = 2
@@ -40,6 +40,14 @@ const MirrorVersion int32 = 4
 
 // StoreVersion is the first metadata.version with backups and tiered topics. Earlier builds would take a local start for the log start.
 const StoreVersion int32 = 4
+
+// RepairVersion is the first metadata.version in which a leader repairs a damaged range from another replica (F8), and an operator can
+// discard one (F9). Earlier builds neither serve such ranges nor expect gaps in topics that are not compacted.
+const RepairVersion int32 = 5
+
+// LossVersion is the first metadata.version in which a rollback that lowers a compaction lag or delete.retention.ms must allow data loss,
+// and restored topics remember their former names (F12). Scripts for earlier builds do not expect that refusal.
+const LossVersion int32 = 5
 
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"

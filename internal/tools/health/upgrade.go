@@ -16,6 +16,7 @@ var disabledBelow = []struct {
 	{3, "there are no users, ACLs or quotas"},
 	{4, "a leader that half works is not replaced"},
 	{4, "compression.type, unclean.leader.election.enable and replication throttles have no effect"},
+	{5, "damaged ranges cannot be repaired from other replicas or discarded"},
 }
 
 // judgeUpgrade reports a metadata.version that some node supports and that is not finalized. That is the normal state during a rolling
