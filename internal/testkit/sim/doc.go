@@ -63,6 +63,7 @@
 //	plane_trials.go   single faults of that kind, and the times of their remedies
 //	plane_moves.go    reassignments, and the logs of replicas that are added and removed
 //	plane_clean.go    log compaction, and consumers that build a table
+//	plane_space.go    followers whose disks are full
 //	plane_check.go    the invariants
 //	plane_live.go     the end of a run
 //	plane_bugs.go     the scorecard: mutations of replica/core, and bugs in the code around it

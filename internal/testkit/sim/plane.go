@@ -28,7 +28,7 @@ type PlaneSometimes struct {
 	StreamsBroken, Expanded, Shrunk, Proposed, ProposedAgain, Rejected, Ineligible, StalePartitionEpoch, HWBlocked, Resigned, MinChanged, MinRefused,
 	Crashes, Wipes, Losses, LossSeen, Materialised, StartsMoved, Isolated, AckedAlone, HandedOver, Held, NotHandedOver, NotEnough, NotEnoughAfter,
 	Yielded, Trials, Confirmed, Unconfirmed, EndUnknown, Lively, Excused, Moves, MovesCancelled, MovesEnded, Dropped,
-	Cleaned, Purged, TablesRead, ElectedAsPlanned, ElectedBySetting int
+	Cleaned, Purged, TablesRead, ElectedAsPlanned, ElectedBySetting, RefusedForSpace int
 }
 
 // machine is a node: a disk, and replicas while its process runs.
@@ -41,6 +41,9 @@ type machine struct {
 	reported map[int]int64
 	// replaced is set if the disk was ever wiped or has lost its last commit.
 	replaced bool
+	// limited is set while the disk takes only room more records from leaders.
+	limited bool
+	room    int
 
 	up         bool
 	nonce      uint64
@@ -96,6 +99,7 @@ const (
 	pvRead
 	pvOutage
 	pvHalfWork
+	pvSpace
 	pvCount
 )
 
@@ -367,6 +371,9 @@ func RunPlane(o PlaneOptions) (failure string, some PlaneSometimes) {
 	}
 	if w.failure == "" && w.Some.Lively > 0 && w.weights[pvHalfWork] > 0 && w.full == nil {
 		w.runTrial()
+	}
+	if w.failure == "" && w.Some.Lively > 0 && w.weights[pvSpace] > 0 && w.full == nil {
+		w.runSpaceTrial()
 	}
 	if w.excused {
 		return "", w.Some

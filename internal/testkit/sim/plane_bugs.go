@@ -1,7 +1,7 @@
 package sim
 
 // planeBugs are seeded bugs outside the core: in the controller, and in the code around the core.
-type planeBugs uint32
+type planeBugs uint64
 
 const (
 	bugUncleanElection       planeBugs = 1 << iota // R9: an ineligible replica is elected if no eligible one is left
@@ -27,6 +27,14 @@ const (
 	bugDigestTombstones                            // K13: digests cover tombstones
 	bugGapOverEpochs                               // K1: a gap covers records of two leader epochs
 	bugCleanPointEarly                             // K8: the clean point is restored although the files were not replaced
+	bugStartNotPushed                              // F1: a moved log start waits for the next record
+	bugAdoptsUnchecked                             // F1: a follower adopts from a push that does not fit
+	bugFullKeepsStart                              // F1: a full follower ignores the log start
+	bugFullKeepsPoints                             // F1: a full follower ignores the points of compaction
+	bugFullVerifiesAll                             // F1: records that found no space count as verified
+	bugFullAcks                                    // F1: a part that found no space is not refused
+	bugFullEndsStream                              // F1: a full follower ends the stream
+	bugFullNeverReady                              // F1: no readiness follows the refusal
 )
 
 // planeBug is one line of the scorecard: a mutation of the core with the same name (internal/cluster/replica/core/testdata/mutations), or bugs of
@@ -146,6 +154,14 @@ var planeProfiles = map[string]func(w *plane){
 		w.weights[pvWipe], w.weights[pvLose], w.weights[pvMin], w.weights[pvUnclean], w.weights[pvResign] = 0, 0, 0, 0, 0
 		w.weights[pvClean], w.weights[pvSync] = 200, 300
 	},
+	// Followers run out of space while log starts move and leaders change, in some seeds uncleanly.
+	"full-disks": func(w *plane) {
+		if w.rng.IntN(4) == 0 {
+			w.longOutages()
+			w.weights[pvUnclean] = 60
+		}
+		w.weights[pvSpace], w.weights[pvStartMoves], w.weights[pvMaterialise], w.weights[pvClean] = 120, 10, 20, 4*w.weights[pvClean]
+	},
 	// Replicas are wiped while cleaners run.
 	"compacted-wipes": func(w *plane) {
 		w.min, w.weights[pvWipe], w.weights[pvMin], w.weights[pvLose], w.weights[pvUnclean] = 2, 5, 0, 0, 0
@@ -165,7 +181,7 @@ func (w *plane) longOutages() {
 // planeProfileNames are the profiles that successive seeds use.
 var planeProfileNames = []string{"any", "crashes", "fences", "isr", "wipes", "losses", "unclean", "min", "deletes", "slow", "streams", "swaps", "measured",
 	"returns", "stale", "begins", "hand-overs", "late-hand-overs", "confirmed", "moves", "cut-offs", "resignations",
-	"compaction", "compacted-swaps", "slow-readers", "compacted-moves", "compacted-wipes", "unclean-command", "unclean-setting"}
+	"compaction", "compacted-swaps", "slow-readers", "compacted-moves", "compacted-wipes", "unclean-command", "unclean-setting", "full-disks"}
 
 // planeScorecard has one bug per rule of the data plane, which violates that rule.
 var planeScorecard = []planeBug{
@@ -236,4 +252,13 @@ var planeScorecard = []planeBug{
 	{"clean-point-early", bugCleanPointEarly, "compaction", 4000},
 	{"digest-covers-tombstones", bugDigestTombstones, "compaction", 4000},
 	{"gap-over-epochs", bugGapOverEpochs, "compaction", 8000},
+
+	{"start-not-pushed", bugStartNotPushed, "full-disks", 1000},
+	{"adopts-unchecked", bugAdoptsUnchecked, "full-disks", 1000},
+	{"full-keeps-start", bugFullKeepsStart, "full-disks", 1000},
+	{"full-keeps-points", bugFullKeepsPoints, "full-disks", 1000},
+	{"full-verifies-all", bugFullVerifiesAll, "full-disks", 1000},
+	{"full-acks", bugFullAcks, "full-disks", 1000},
+	{"full-ends-stream", bugFullEndsStream, "full-disks", 1000},
+	{"full-never-ready", bugFullNeverReady, "full-disks", 1000},
 }

@@ -169,6 +169,8 @@ func (w *plane) machineEvent(k int, m *machine) {
 		}
 	case pvCrash:
 		w.stopMachine(m)
+	case pvSpace:
+		w.spaceEvent(m)
 	case pvAskEnd:
 		w.askEnd(m)
 	case pvAway:

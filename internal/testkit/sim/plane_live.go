@@ -12,7 +12,7 @@ func (w *plane) liveness() {
 		clear(w.cut[i])
 	}
 	for _, m := range w.machines {
-		m.away = false
+		m.away, m.limited = false, false
 	}
 	if w.full != nil && !w.full.settle() {
 		w.Some.Excused++
@@ -164,6 +164,7 @@ func (w *plane) roundStreams() {
 		for len(x.down) > 0 && w.failure == "" {
 			w.take(x)
 		}
+		x.endPause()
 		w.answer(x)
 		for len(x.up) > 0 && w.failure == "" {
 			w.hear(x)

@@ -217,18 +217,30 @@ func (w *plane) receive(x *stream, pt *part) (*replicacore.Refusal, bool) {
 		return nil, false
 	}
 	if !fits {
+		if w.o.Bugs&bugAdoptsUnchecked != 0 {
+			w.adopt(r, p, min(p.Base, r.log.End()))
+		}
 		return &ref, true
 	}
 	if p.Reset {
 		w.trace("node %d partition %d is reset to %d", r.m.id, r.p, p.Base)
 		w.op(r, walOp{kind: opReset, off: p.Base})
 	}
-	refusal, ok := w.place(r, pt)
+	refusal, ok := w.place(x, r, pt)
 	if refusal != nil || !ok {
 		return refusal, ok
 	}
 	w.trace("node %d takes %d of partition %d at %d, epoch %d; log end %d", r.m.id, len(pt.recs), r.p, p.Base, p.LeaderEpoch, r.log.End())
-	if hw := r.following.Verify(p, p.Base+int64(len(pt.recs))); hw > r.log.hw {
+	w.adopt(r, p, p.Base+int64(len(pt.recs)))
+	if p.Producers != nil {
+		w.op(r, walOp{kind: opProducers, off: p.Base + int64(len(pt.recs)), producers: pt.producers})
+	}
+	return nil, true
+}
+
+// adopt takes the high watermark, the log start and the points of compaction from a push. The log equals the leader's up to end.
+func (w *plane) adopt(r *preplica, p *replicacore.Push, end int64) {
+	if hw := r.following.Verify(p, end); hw > r.log.hw {
 		r.log.hw = hw
 		w.checkFollowerMark(r)
 		w.fetchAtEnd(r)
@@ -239,14 +251,10 @@ func (w *plane) receive(x *stream, pt *part) (*replicacore.Refusal, bool) {
 	if p.Compacted {
 		r.following.Adopt(&p.Points, w.now)
 	}
-	if p.Producers != nil {
-		w.op(r, walOp{kind: opProducers, off: p.Base + int64(len(pt.recs)), producers: pt.producers})
-	}
-	return nil, true
 }
 
 // place writes the records of an accepted part to the log.
-func (w *plane) place(r *preplica, pt *part) (*replicacore.Refusal, bool) {
+func (w *plane) place(x *stream, r *preplica, pt *part) (*replicacore.Refusal, bool) {
 	for i, rc := range pt.recs {
 		base := pt.push.Base + int64(i)
 		place, err := r.following.Place(base, rc.epoch, r.log.hw)
@@ -274,6 +282,9 @@ func (w *plane) place(r *preplica, pt *part) (*replicacore.Refusal, bool) {
 		}
 		if v := pt.push.Points.Verbatim; pt.push.RaisesVerbatim(base) && r.log.verbatim < v {
 			w.op(r, walOp{kind: opVerbatim, off: v})
+		}
+		if !r.m.takeRoom() {
+			return w.refuseForSpace(x, r, pt)
 		}
 		w.op(r, walOp{kind: opAppend, off: base, rec: rc})
 	}

@@ -24,6 +24,7 @@ type stream struct {
 	queue     replicacore.AckQueue
 	refusals  []answer
 	readies   []answer
+	paused    []answer // readiness that is sent after a pause (F1)
 	pinged    bool
 	acked     uint64
 
@@ -217,6 +218,9 @@ func (w *plane) appendPush(f *pushFrame, x *stream, r *preplica, limit int) bool
 	if p.Compacted {
 		p.Points = c.Points(w.now)
 		p.Points.Verbatim = r.log.verbatim
+	}
+	if w.o.Bugs&bugStartNotPushed != 0 {
+		l.sentStart = p.LogStart
 	}
 	if from >= r.log.End() && !l.probe && !reset && p.HighWatermark <= l.sentHW && p.LogStart <= l.sentStart && p.Producers == nil && !p.Points.Differ(l.sent) {
 		return false
