@@ -23,6 +23,7 @@
 //	slow.go      slow followers and the ISR
 //	follower.go  a follower: which pushes fit, and what becomes of its log
 //	repair.go    damaged logs, and the log start
+//	donor.go     which replica supplies a damaged range of the leader, and when it may be discarded
 //	clean.go     log compaction, and the producer table of a follower that joins the ISR
 //	mirror.go    partitions of a mirror: who may append, the cut-over, and the source's epochs
 //	stored.go    partitions with a head in the store: conflicts, and lost markers
