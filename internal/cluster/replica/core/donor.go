@@ -1,9 +1,6 @@
 package core
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // This file decides what becomes of a damaged range of a leader that cannot resign: which replica supplies it (F8), and whether an
 // operator may discard it (F9).
@@ -122,7 +119,7 @@ func bestPiece(v *View, own *Copy, answers []Copy, r Range) Piece {
 			offers = append(offers, offer(v, own, &answers[i], r))
 		}
 	}
-	return slices.MaxFunc(offers, func(a, b Piece) int { return cmp.Compare(a.Prospect, b.Prospect) })
+	return slices.MaxFunc(offers, func(a, b Piece) int { return int(a.Prospect) - int(b.Prospect) })
 }
 
 // offer returns the prospect of a range with one donor.
