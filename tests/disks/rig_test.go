@@ -64,7 +64,8 @@ func start(t *testing.T, s setup) *rig {
 	}
 	c := testcluster.StartCluster(t, s.nodes, testcluster.Options{Dir: dir, Config: s.top + quickUpkeep + s.kafka + "\n"})
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(250_000), kgo.MetadataMinAge(100*time.Millisecond))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(250_000), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.MaxProduceRequestsInflightPerBroker(16)) // so that bulk is placed, and reaches segments at once
 	if err != nil {
 		t.Fatal(err)
 	}
