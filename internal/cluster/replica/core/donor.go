@@ -157,8 +157,8 @@ func sameOutcomes(v *View, own, donor *Copy) bool {
 }
 
 // ListsAborted reports whether a donor's index of aborted transactions can replace the leader's. A donor that copied a compacted log has
-// markers without entries, although the leader may still have the aborted batches.
-func ListsAborted(own, donor *Copy) bool { return donor.Verbatim <= own.Clean }
+// markers without entries, although the leader may still have the aborted batches. After a discard their markers differ.
+func ListsAborted(own, donor *Copy) bool { return max(own.Verbatim, donor.Verbatim) <= own.Clean }
 
 // MayDiscard reports whether an operator may give up the Lost ones of the pieces: there are some, and all others can be repaired now.
 func MayDiscard(pieces []Piece) bool {
@@ -172,14 +172,20 @@ func MayDiscard(pieces []Piece) bool {
 	return lost
 }
 
+// MustReset reports whether a follower must empty its log before the leader discards a range. It may have records of the range, or an
+// old value that the leader has dropped in favour of one of them.
+func MustReset(own, follower *Copy, lost Range) bool {
+	return follower.End > lost.From || lost.From < own.Verbatim
+}
+
 // Outcome is how a transaction that reaches into a discarded range has ended.
 type Outcome uint8
 
 // Outcomes of a transaction.
 const (
-	OutcomeOpen      Outcome = iota // its marker is still to be committed, so its batches stay as they are
-	OutcomeCommitted                // its batches before the range lose their transactional flag
-	OutcomeAborted                  // its batches before the range are dropped
+	OutcomeOpen      Outcome = iota // its marker is still to be committed
+	OutcomeCommitted                // no index of aborted transactions has it
+	OutcomeAborted                  // an index has it
 	OutcomeUnknown                  // counts as aborted
 )
 
@@ -196,4 +202,40 @@ func OutcomeOf(open, listed, allLists bool) Outcome {
 		return OutcomeCommitted
 	}
 	return OutcomeUnknown
+}
+
+// Cut is an ended transaction that gets a marker in a discarded range, because its own may have been there.
+type Cut struct {
+	// Before is the first offset of the producer's next transaction that is open or has an abort marker after the range, and at most the
+	// end of the range. A consumer would take a later marker for the end of that transaction, and deliver its aborted records.
+	Before int64
+	// Optional: the transaction was committed, and the producer's next marker after the range is a commit below the high watermark.
+	Optional bool
+}
+
+// PlaceMarkers returns the offset of each cut's marker, or -1 for an optional one that has no room. It fails if the others do not fit.
+func PlaceMarkers(lost Range, cuts []Cut) (offsets []int64, ok bool) {
+	order := make([]int, len(cuts))
+	for i := range order {
+		order[i] = i
+	}
+	due := func(i int) int64 {
+		if cuts[i].Optional {
+			return lost.To + 1
+		}
+		return cuts[i].Before
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return int(due(a) - due(b)) })
+	offsets = make([]int64, len(cuts))
+	for n, i := range order {
+		switch at := lost.From + int64(n); {
+		case at < cuts[i].Before:
+			offsets[i] = at
+		case cuts[i].Optional:
+			offsets[i] = -1
+		default:
+			return nil, false
+		}
+	}
+	return offsets, true
 }
