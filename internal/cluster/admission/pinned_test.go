@@ -1,0 +1,12 @@
+package admission
+
+import (
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/testkit/pinned"
+)
+
+func TestPinnedMessages(t *testing.T) {
+	s := pinned.Open(t)
+	pinned.JSON[reachRequest](s, "reach")
+}
