@@ -25,7 +25,8 @@ type Copy struct {
 	Stable        int64 // the last stable offset
 	// Clean must be read before, and Verbatim after, the batches that go with this description. Neither is below Start.
 	Clean, Verbatim int64
-	Compacts        bool // the topic's policy includes compact
+	Goal            int64 // the clean point that a leader pushes; a follower compacts up to there, or not at all
+	Compacts        bool  // the topic's policy includes compact
 	Epochs          []EpochStart
 	// Damaged are the ranges whose batches or aborted transactions the replica cannot read.
 	Damaged []Range
@@ -52,18 +53,17 @@ type Prospect uint8
 
 // Prospects of a range.
 const (
-	Lost        Prospect = iota // every replica has answered, and none qualifies
-	Unanswered                  // a replica has not answered in this leader epoch
-	Uncommitted                 // the range is above the leader's high watermark
-	Later                       // a replica qualifies once it has caught up and compacted its log
-	Repairable                  // a replica qualifies now
+	Lost       Prospect = iota // every replica has answered, and none qualifies
+	Unanswered                 // a replica has not answered in this leader epoch
+	Later                      // a replica qualifies once it has caught up and compacted its log
+	Repairable                 // a replica qualifies now
 )
 
 // Piece is a part of a damaged range with one prospect.
 type Piece struct {
 	Range
 	Prospect Prospect
-	// Node is the replica that the prospect refers to; the leader for Lost and Uncommitted.
+	// Node is the replica that the prospect refers to; the leader for Lost.
 	Node int32
 	// Verbatim is the lowest verbatim point that the leader may have when it stores the donor's batches, or the gap.
 	Verbatim int64
@@ -75,7 +75,7 @@ type Piece struct {
 // PlanRepair divides a damaged range of the leader's log own into pieces, in the order of their offsets. answers are from the other
 // replicas. Offsets below the log start need no piece. Batches that are fetched later must be judged again, with their own Copy.
 func PlanRepair(v *View, own *Copy, answers []Copy, damaged Range) []Piece {
-	edges := []int64{damaged.To, own.HighWatermark, own.Clean, own.Verbatim}
+	edges := []int64{damaged.To, own.Clean, own.Verbatim}
 	for _, c := range append([]Copy{*own}, answers...) {
 		edges = append(edges, c.Start, c.End, c.Stable)
 		for _, r := range c.Damaged {
@@ -105,9 +105,6 @@ func PlanRepair(v *View, own *Copy, answers []Copy, damaged Range) []Piece {
 
 // bestPiece returns the best prospect of a range within which no replica's state changes.
 func bestPiece(v *View, own *Copy, answers []Copy, r Range) Piece {
-	if r.To > own.HighWatermark {
-		return Piece{Range: r, Prospect: Uncommitted, Node: own.Node}
-	}
 	offers := []Piece{{Range: r, Prospect: Lost, Node: own.Node, Verbatim: r.To}}
 	for _, m := range v.Members {
 		i := slices.IndexFunc(answers, func(c Copy) bool { return c.Node == m.ID && c.LeaderEpoch == v.LeaderEpoch })
@@ -141,7 +138,7 @@ func offer(v *View, own, donor *Copy, r Range) Piece {
 	case !dirty && !undecided:
 		p.Prospect = Repairable
 	case len(donor.Damaged) > 0 || dirty && !own.Compacts: // it neither copies nor compacts
-	case !undecided && donor.Stable >= own.Clean || !slices.ContainsFunc(own.Damaged, Range{donor.End, own.End}.overlaps):
+	case !undecided && donor.Stable >= max(own.Clean, own.Goal) || !slices.ContainsFunc(own.Damaged, Range{donor.End, own.End}.overlaps):
 		p.Prospect = Later
 	}
 	return p
@@ -155,10 +152,6 @@ func sameOutcomes(v *View, own, donor *Copy) bool {
 	}
 	return own.agrees(donor, max(donor.Verbatim, donor.HighWatermark))
 }
-
-// ListsAborted reports whether a donor's index of aborted transactions can replace the leader's. A donor that copied a compacted log has
-// markers without entries, although the leader may still have the aborted batches. After a discard their markers differ.
-func ListsAborted(own, donor *Copy) bool { return max(own.Verbatim, donor.Verbatim) <= own.Clean }
 
 // MayDiscard reports whether an operator may give up the Lost ones of the pieces: there are some, and all others can be repaired now.
 func MayDiscard(pieces []Piece) bool {
