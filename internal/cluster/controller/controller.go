@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -61,6 +62,8 @@ type Options struct {
 	// Now and NewID return the time and new topic ids; nil for the defaults.
 	Now   func() time.Time
 	NewID func() uuid.UUID
+	// Clock guards stamps and expiry. If it is nil, Now is trusted.
+	Clock *clock.Clock
 }
 
 // Controller executes administrative operations through the metadata log.
@@ -73,6 +76,7 @@ type Controller struct {
 	limits  Limits
 	logger  *slog.Logger
 	now     func() time.Time
+	clock   *clock.Clock
 	newID   func() uuid.UUID
 
 	quorum   Quorum
@@ -93,7 +97,7 @@ type Controller struct {
 
 // New returns a controller. Run does its background work.
 func New(o Options) *Controller {
-	c := &Controller{log: o.Log, history: o.History, nodeID: o.NodeID, static: maps.Clone(o.Static), closed: o.Closed, limits: o.Limits, logger: o.Logger, now: o.Now, newID: o.NewID,
+	c := &Controller{log: o.Log, history: o.History, nodeID: o.NodeID, static: maps.Clone(o.Static), closed: o.Closed, limits: o.Limits, logger: o.Logger, now: o.Now, clock: o.Clock, newID: o.NewID,
 		askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect, stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
 	if c.stepDown == nil {
 		c.stepDown = func(context.Context) {}
@@ -189,4 +193,7 @@ func (d *draft) add(events ...metadata.Event) error {
 	return d.err
 }
 
-func (c *Controller) nowMs() int64 { return c.now().UnixMilli() }
+func (c *Controller) nowMs() int64 { return c.clock.StampMs(c.now()) }
+
+// expiryMs returns the time by which trash, tombstones and backups expire, or 0 while expiry waits (F13, F14).
+func (c *Controller) expiryMs() int64 { return c.clock.ExpiryMs(c.now()) }

@@ -72,7 +72,7 @@ func (c *Controller) purgeOld(ctx context.Context) (int, error) {
 			age = tombstoneAgeShort
 		}
 	}
-	before := c.nowMs() - age.Milliseconds()
+	before := c.expiryMs() - age.Milliseconds()
 	if len(c.purgeable(im, before)) == 0 {
 		return 0, nil
 	}

@@ -90,7 +90,7 @@ var (
 // CommitBackup commits a backup (S16), and succeeds if it is already committed. check, which may be nil, can refuse it for the working image.
 func (c *Controller) CommitBackup(ctx context.Context, b metadata.Backup, check func(im *metadata.Image) error) error {
 	_, err := c.ProposeStore(ctx, "commit backup", func(im *metadata.Image) ([]metadata.Event, error) {
-		events, err := metadata.DecideBackup(im, b, c.nowMs())
+		events, err := metadata.DecideBackup(im, b, c.expiryMs())
 		if err != nil {
 			return nil, refuse(ErrInvalidRequest, "Cannot commit backup %d: %s.", b.Number, err)
 		}
@@ -133,7 +133,7 @@ func (c *Controller) KeepBackup(ctx context.Context, number, untilMs int64) erro
 // nothing if there are none.
 func (c *Controller) ExpireBackups(ctx context.Context, retentionMs int64) error {
 	return c.proposeIfNeeded(ctx, "expire backups", func(d *draft) error {
-		if ev := metadata.DecideExpiry(d.image(), c.nowMs(), retentionMs); ev != nil {
+		if ev := metadata.DecideExpiry(d.image(), c.expiryMs(), retentionMs); ev != nil {
 			return d.add(ev)
 		}
 		return nil

@@ -110,7 +110,7 @@ func byDeletion(a, b *metadata.Topic) int {
 func expiredTrash(im *metadata.Image, delay time.Duration, nowMs int64) []*metadata.Topic {
 	var expired []*metadata.Topic
 	for t := range im.Trash() {
-		if nowMs-t.TrashedMs >= delay.Milliseconds() {
+		if delay == 0 || nowMs-t.TrashedMs >= delay.Milliseconds() {
 			expired = append(expired, t)
 		}
 	}
@@ -165,7 +165,7 @@ func (c *Controller) runTrash(ctx context.Context) {
 		if !c.leads.Load() || im.TrashSize().Topics == 0 {
 			continue
 		}
-		n, err := c.destroyTrash(ctx, expiredTrash(im, c.trashDelay(im), c.nowMs()))
+		n, err := c.destroyTrash(ctx, expiredTrash(im, c.trashDelay(im), c.expiryMs()))
 		c.report(n, err, "topics in the trash deleted permanently", "cannot delete topics in the trash permanently")
 		if time.Since(looked) >= trashDisksEvery {
 			looked = time.Now()

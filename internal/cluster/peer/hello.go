@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -257,7 +258,7 @@ func (m *Mesh) answer(conn net.Conn) (own, other *Hello, class Class, err error)
 		err = verifyNode(conn, &g.Hello)
 	}
 	self := m.o.Hello()
-	self.TimeMs = time.Now().UnixMilli()
+	self.TimeMs = cmp.Or(self.TimeMs, time.Now().UnixMilli())
 	reply := &greeting{Hello: self}
 	var refusal *Refusal
 	switch {

@@ -50,7 +50,8 @@ func (r *Replica) compact() {
 	c := r.log.Config()
 	clean := int64(0)
 	if r.leads.Load() {
-		clean, _ = r.log.NextClean(r.set.o.Now()) // without the lock: it may read from the disk
+		expiryMs, _ := r.set.o.Store.Expiry()
+		clean, _ = r.log.NextClean(time.UnixMilli(expiryMs)) // without the lock: it may read from the disk
 	}
 	reached, now := r.log.CleanPoints().Clean, r.set.nowMs()
 	r.mu.Lock()

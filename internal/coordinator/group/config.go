@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -48,6 +49,8 @@ type Config struct {
 	Settings func(im *metadata.Image, group string) config.Group
 
 	Logger *slog.Logger
+	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 }
 
 func (c Config) withDefaults() Config {

@@ -37,7 +37,7 @@ func New(cfg Config, log statelog.Log) *Coordinator {
 	c := &Coordinator{cfg: cfg.withDefaults(), changedWake: make(chan struct{}, 1), resolver: newResolver()}
 	c.topics.image = c.cfg.Image
 	c.host = statelog.NewHost(statelog.Options[*machine]{Log: log, New: c.newMachine, Stopped: ErrStopped, LoadWait: c.cfg.LoadWait,
-		MaxBatchBytes: c.cfg.MaxBatchBytes, CleanBytes: c.cfg.CleanBytes, CleanRecords: c.cfg.CleanRecords, Logger: c.cfg.Logger,
+		MaxBatchBytes: c.cfg.MaxBatchBytes, CleanBytes: c.cfg.CleanBytes, CleanRecords: c.cfg.CleanRecords, Logger: c.cfg.Logger, Clock: c.cfg.Clock,
 		Messages: statelog.MessagesAbout("group partition", "groups")})
 	return c
 }

@@ -63,7 +63,7 @@ func (m *machine) expireGroup(g *group) (records int, err error) {
 	if !ages {
 		return 0, nil
 	}
-	gone := g.offsets.Expired(retention, m.cfg.OffsetsRetention, g.members.subscribes)
+	gone := g.offsets.Expired(retention, m.cfg.OffsetsRetention, m.journal.ExpiryMs(), g.members.subscribes)
 	if g.members.status().empty && len(gone) == g.offsets.Len() && g.members.checkDelete() == nil {
 		m.log.Info("group expired", "group", g.id, "offsets", len(gone))
 		return len(gone) + 1, m.deleteEmpty(g)

@@ -34,8 +34,8 @@ func (g *group) settings() *config.Group {
 	return g.cached
 }
 
-// Now returns the time of the current input.
-func (g *group) Now() time.Time { return g.m.journal.Now }
+// Now returns the time to store with the current input.
+func (g *group) Now() time.Time { return time.UnixMilli(g.m.journal.NowMs()) }
 
 // Image returns the node's metadata.
 func (g *group) Image() *metadata.Image { return g.m.image() }

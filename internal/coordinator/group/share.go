@@ -129,7 +129,7 @@ func (s *shareMembers) deliver() {
 }
 
 // Now implements share.Host, as do the methods below.
-func (s *shareMembers) Now() time.Time { return s.g.Now() }
+func (s *shareMembers) Now() time.Time { return s.g.m.journal.Now }
 
 func (s *shareMembers) Full() bool { return s.g.Full() }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/clock"
 )
 
 // Sink takes the appends of a Journal. If a method returns an error, nothing was appended. Otherwise done is called once, later and under the
@@ -24,6 +26,7 @@ type Journal struct {
 	// Live is the size of the LiveRecords of all ids. The machine keeps it current, also while it is loaded.
 	Live Size
 
+	clock         *clock.Clock // may be nil
 	sink          Sink
 	maxBatchBytes int
 
@@ -50,8 +53,11 @@ func NewJournal(sink Sink, maxBatchBytes int, now time.Time) *Journal {
 	return &Journal{sink: sink, maxBatchBytes: maxBatchBytes, Now: now}
 }
 
-// NowMs returns Now in Unix milliseconds.
-func (j *Journal) NowMs() int64 { return j.Now.UnixMilli() }
+// NowMs returns the time to store with the current input, in Unix milliseconds (F13).
+func (j *Journal) NowMs() int64 { return j.clock.StampMs(j.Now) }
+
+// ExpiryMs returns the time by which state expires, or 0 while expiry waits (F13, F14).
+func (j *Journal) ExpiryMs() int64 { return j.clock.ExpiryMs(j.Now) }
 
 // minDelay prevents a timer from firing in the tick that sets it.
 const minDelay = time.Millisecond

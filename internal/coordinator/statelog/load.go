@@ -50,6 +50,7 @@ func (t *Term[M]) load() error {
 		return t.ctx.Err()
 	}
 	j := NewJournal(termSink[M]{t}, h.o.MaxBatchBytes, time.Now())
+	j.clock = h.o.Clock
 	m := h.o.New(t.s.partition, j)
 	err = Replay(t.ctx, h.o.Log, t.s.partition, t.epoch, start, end, func(b *recordbatch.Batch, from int64) error { return j.load(m, b, from) })
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"log/slog"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/clock"
 )
 
 // Options configure a Host. Zero means the default in brackets.
@@ -15,6 +17,8 @@ type Options[M Machine] struct {
 	Started func(*Term[M])
 	// Stopped is the error of requests that wait when Run ends. [ErrNotCoordinator]
 	Stopped error
+	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 
 	LoadWait      time.Duration // how long a request waits for a partition that is loading [1 s]
 	MaxBatchBytes int           // [4 MiB]

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
@@ -34,6 +35,8 @@ type Options struct {
 	SendMarkers func(ctx context.Context, node int32, m *Markers) ([]error, error)
 	// NewProducerID returns a producer id that was never used.
 	NewProducerID func(ctx context.Context) (int64, error)
+	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 }
 
 // Coordinator coordinates the transactional ids whose partition of __transaction_state this node leads.
@@ -56,7 +59,7 @@ func New(o Options) *Coordinator {
 	messages.Loaded, messages.CannotLoad = "transactions loaded", "cannot load transactions"
 	messages.Reloading = "reloading transactions: the outcome of a write is unknown"
 	c := &Coordinator{o: o}
-	c.host = statelog.NewHost(statelog.Options[*machine]{Log: o.Log, Logger: o.Logger, Messages: messages,
+	c.host = statelog.NewHost(statelog.Options[*machine]{Log: o.Log, Logger: o.Logger, Clock: o.Clock, Messages: messages,
 		New: func(_ int32, j *statelog.Journal) *machine {
 			return &machine{j: j, ids: &c.ids, maxIDs: int64(o.MaxIDs), txns: map[string]*transaction{}}
 		},

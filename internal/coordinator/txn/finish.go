@@ -80,7 +80,7 @@ func (s *shard) finish(id string, st *status) {
 				if now != st {
 					return now, nil
 				}
-				return now.completeOwing(left, nowMs()), nil
+				return now.completeOwing(left, s.c.nowMs()), nil
 			})
 			if err == nil || errors.Is(err, statelog.ErrNotCoordinator) {
 				return

@@ -127,9 +127,9 @@ func (m *machine) look(id string) *status {
 
 // chores is what the upkeep has to do.
 type chores struct {
-	nowMs        int64
-	late, unused []string
-	owing        []debt
+	nowMs, expiryMs int64
+	late, unused    []string
+	owing           []debt
 }
 
 // debt is the markers that a transactional id owes. Its paying is set.
@@ -139,13 +139,13 @@ type debt struct {
 }
 
 func (m *machine) chores(idExpiration time.Duration) chores {
-	c := chores{nowMs: m.j.NowMs()}
+	c := chores{nowMs: m.j.NowMs(), expiryMs: m.j.ExpiryMs()}
 	for id, t := range m.txns {
 		switch st := t.status; {
 		case t.busy || st == nil:
 		case st.expired(c.nowMs):
 			c.late = append(c.late, id)
-		case st.unused(c.nowMs, idExpiration):
+		case st.unused(c.expiryMs, idExpiration):
 			c.unused = append(c.unused, id)
 		}
 		if t.status != nil && len(t.status.owed) > 0 && !t.paying {

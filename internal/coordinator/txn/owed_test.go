@@ -26,7 +26,7 @@ func (r *rig) commitAfterDeletion(version int32, v2 bool) Producer {
 	p := r.init("x")
 	r.begin("x", p, "a", "b")
 	r.setAway("a", true)
-	r.publish(&metadata.TopicTrashed{Name: "a", TopicID: topics["a"], TrashName: metadata.TrashName(topics["a"]), TimestampMs: nowMs()})
+	r.publish(&metadata.TopicTrashed{Name: "a", TopicID: topics["a"], TrashName: metadata.TrashName(topics["a"]), TimestampMs: time.Now().UnixMilli()})
 	p, err := r.End(r.t.Context(), EndRequest{ID: "x", Producer: p, Commit: true, V2: v2})
 	if err != nil {
 		r.t.Fatal(err)
@@ -71,7 +71,7 @@ func TestOutcomeFollowsATopicThroughTheTrash(t *testing.T) {
 		r.expect("x", CompleteAbort)
 
 		r.start(nil)
-		r.publish(&metadata.TopicRestored{TopicID: topics["a"], Name: "old", TimestampMs: nowMs()})
+		r.publish(&metadata.TopicRestored{TopicID: topics["a"], Name: "old", TimestampMs: time.Now().UnixMilli()})
 		add := AddRequest{ID: "x", Producer: p, Partitions: []Partition{{"old", 0}}, TopicID: topics["a"]}
 		if _, err := r.Add(t.Context(), add); !errors.Is(err, ErrConcurrent) || r.owed(p) != 1 {
 			t.Errorf("write to the restored topic while %d markers are owed: %v", r.owed(p), err)

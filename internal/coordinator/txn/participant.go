@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
@@ -21,7 +21,8 @@ type Participant struct {
 	Replicas Replicas
 	Groups   *group.Coordinator
 	Image    func() *metadata.Image
-	Mesh     Mesh // nil if there are no other nodes
+	Mesh     Mesh         // nil if there are no other nodes
+	Clock    *clock.Clock // stamps the markers; may be nil
 }
 
 // Replicas are the partitions of a node. replica.Set implements it.
@@ -100,7 +101,7 @@ func (p *Participant) End(ctx context.Context, m *Markers) []error {
 
 // end appends the marker to one partition. done is called when the marker is committed or has failed, unless end returns an error.
 func (p *Participant) end(ctx context.Context, m *Markers, at *MarkerPartition, done func(error)) error {
-	batch, err := recordbatch.BuildMarker(m.Producer.ID, m.Producer.Epoch, m.Marker, time.Now().UnixMilli())
+	batch, err := recordbatch.BuildMarker(m.Producer.ID, m.Producer.Epoch, m.Marker, p.Clock.Now().UnixMilli())
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (c *Coordinator) Init(ctx context.Context, r InitRequest) (Producer, error)
 	}
 	known := producerRef{r.ProducerID, r.Epoch}
 	st, err := c.change(ctx, r.ID, true, func(_ *transaction, now *status, spare int64) (*status, error) {
-		return now.initialize(known, int32(r.Timeout.Milliseconds()), spare, nowMs())
+		return now.initialize(known, int32(r.Timeout.Milliseconds()), spare, c.nowMs())
 	})
 	if err != nil {
 		return Producer{}, err
@@ -80,7 +80,7 @@ func (c *Coordinator) Add(ctx context.Context, r AddRequest) (started int64, err
 
 func (c *Coordinator) add(ctx context.Context, r *AddRequest) (started int64, err error) {
 	st, err := c.change(ctx, r.ID, false, func(t *transaction, now *status, _ int64) (*status, error) {
-		next, err := now.add(r.Producer.ref(), r.Partitions, r.V2, nowMs())
+		next, err := now.add(r.Producer.ref(), r.Partitions, r.V2, c.nowMs())
 		if err == nil && len(r.Partitions) == 1 {
 			if err := now.admit(c.o.Image(), r.TopicID, r.Partitions[0].Partition); err != nil {
 				return now, err
@@ -139,12 +139,12 @@ func (c *Coordinator) End(ctx context.Context, r EndRequest) (Producer, error) {
 	}
 	st, err := c.change(ctx, r.ID, false, func(t *transaction, now *status, spare int64) (*status, error) {
 		if r.V2 {
-			return now.endV2(r.Producer.ref(), r.Commit, spare, nowMs())
+			return now.endV2(r.Producer.ref(), r.Commit, spare, c.nowMs())
 		}
 		if t != nil && now.check(r.Producer.ref()) == nil && r.Connection != 0 && r.Connection < t.connection {
 			return now, ErrStaleConnection
 		}
-		return now.end(r.Producer.ref(), r.Commit, nowMs())
+		return now.end(r.Producer.ref(), r.Commit, c.nowMs())
 	})
 	if err != nil {
 		return Producer{}, err
@@ -172,7 +172,7 @@ func (c *Coordinator) change(ctx context.Context, id string, create bool, decide
 	}
 }
 
-func nowMs() int64 { return time.Now().UnixMilli() }
+func (c *Coordinator) nowMs() int64 { return c.o.Clock.StampMs(time.Now()) }
 
 // Description describes a transactional id. StartedMs is the start time of its last transaction, -1 for none.
 type Description struct {

@@ -34,7 +34,7 @@ func (s *shard) upkeep() {
 	}
 	for _, id := range todo.unused {
 		_, _ = s.change(id, false, func(_ *transaction, st *status) (*status, error) { // a failure is repeated by the next round
-			if st != nil && st.unused(todo.nowMs, s.c.o.IDExpiration) {
+			if st != nil && st.unused(todo.expiryMs, s.c.o.IDExpiration) {
 				return nil, nil
 			}
 			return st, nil

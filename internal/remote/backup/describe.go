@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -41,7 +40,7 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackups
 	if err != nil {
 		return nil, err
 	}
-	resp.NowMs = time.Now().UnixMilli()
+	resp.NowMs = d.o.Clock.Now().UnixMilli()
 	return resp, nil
 }
 

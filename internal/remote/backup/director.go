@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -48,6 +49,8 @@ type Options struct {
 	Logger              *slog.Logger
 	// Speedup shortens the fixed intervals. It is for tests; 0 means 1.
 	Speedup int
+	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 }
 
 const (

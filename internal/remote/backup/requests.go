@@ -160,7 +160,7 @@ func (t *term) keep(ctx context.Context, named catalog.Selector, keepMs int64) (
 	case keepMs < 0, keepMs > maxKeep.Milliseconds():
 		return nil, refuse("A backup can be kept for up to 100 years, or until it is released.")
 	default:
-		untilMs += time.Now().UnixMilli()
+		untilMs += t.o.Clock.Now().UnixMilli()
 	}
 	if err := t.o.Controller.KeepBackup(ctx, b.Number, untilMs); err != nil {
 		return nil, err

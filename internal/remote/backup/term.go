@@ -53,7 +53,11 @@ func newTerm(d *Director) *term {
 // work does what is due, and returns when to call it again.
 func (t *term) work() time.Time {
 	now, im := time.Now(), t.Image()
-	at, ok := scheduled(im, t.o.Interval, now)
+	stamp := t.o.Clock.Now()
+	at, ok := scheduled(im, t.o.Interval, stamp)
+	if ok {
+		at = now.Add(at.Sub(stamp))
+	}
 	if t.restoring = t.restoring || im.Restore() != nil; t.restoring && ok {
 		at = now
 	}
@@ -164,7 +168,7 @@ func (t *term) publish(ctx context.Context) error {
 }
 
 func (t *term) options() steps.Options {
-	return steps.Options{Store: t.o.Store, Controller: t, Owner: t.o.Owner, Nodes: t.o.Nodes, Now: time.Now, Sleep: statelog.Sleep, Random: rand.Uint64,
+	return steps.Options{Store: t.o.Store, Controller: t, Owner: t.o.Owner, Nodes: t.o.Nodes, Now: t.o.Clock.Now, Sleep: statelog.Sleep, Random: rand.Uint64,
 		Parallel: parallel, Limit: t.shortened(steps.Limit, 20*time.Second), Patience: t.shortened(steps.Patience, 5*time.Second)}
 }
 

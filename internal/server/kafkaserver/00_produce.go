@@ -99,7 +99,7 @@ func (s *Server) produce(r *request, body []byte) error {
 		return wire.ErrBody
 	}
 	p.began = time.Now()
-	p.nowMs = p.began.UnixMilli()
+	p.nowMs = s.deps.Clock.StampMs(p.began)
 	p.pending.Store(1)
 	x := r.access(s)
 	if err := p.refuseAll(x); err != nil {

@@ -2,7 +2,6 @@ package kafkaserver
 
 import (
 	"context"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -27,7 +26,7 @@ func (s *Server) describeOperations(ctx context.Context, _ *chronikapi.DescribeO
 
 func (s *Server) describeOperationsResponse(req *chronikapi.DescribeOperationsRequest, o operations, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DescribeOperationsResponse)
-	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), time.Now().UnixMilli()
+	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), s.deps.Clock.Now().UnixMilli()
 	for _, op := range o.all {
 		if req.OperationID == 0 || req.OperationID == op.ID {
 			p := o.running[op.ID]

@@ -2,7 +2,6 @@ package kafkaserver
 
 import (
 	"context"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -21,7 +20,7 @@ func (s *Server) describeTrash(ctx context.Context, _ *chronikapi.DescribeTrashR
 
 func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, topics []controller.TrashedTopic, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DescribeTrashResponse)
-	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), time.Now().UnixMilli()
+	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), s.deps.Clock.Now().UnixMilli()
 	resp.DelayMs = s.deps.Controller.TrashDelay().Milliseconds()
 	for i := range topics {
 		t := &topics[i]

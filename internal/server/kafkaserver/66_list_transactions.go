@@ -3,7 +3,6 @@ package kafkaserver
 import (
 	"regexp"
 	"slices"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,7 +33,7 @@ func (s *Server) handleListTransactions(r *request, req *kmsg.ListTransactionsRe
 	if resp.ErrorCode = errorCode(err); err != nil {
 		return resp
 	}
-	nowMs := time.Now().UnixMilli()
+	nowMs := s.deps.Clock.Now().UnixMilli()
 	for i := range all {
 		d := &all[i]
 		switch {

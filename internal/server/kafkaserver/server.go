@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
@@ -79,6 +80,8 @@ type Deps struct {
 	Peers func() []chronikapi.Peer
 	// Troubles each return the nodes that one component sees half working.
 	Troubles []func() []chronikapi.Trouble
+	// Clock stamps records; Replicas must use the same one. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 	// Certs provides this node's certificate; nil without TLS.
 	Certs *certs.Source
 }

@@ -107,7 +107,7 @@ func (w *Witness) members() (all []survey.Member) {
 // readTransactions returns the oldest open transactions, and an error if some could not be read.
 func (w *Witness) readTransactions() (open []survey.Transaction, _ error) {
 	all, err := w.s.deps.Txns.List()
-	nowMs := time.Now().UnixMilli()
+	nowMs := w.s.deps.Clock.Now().UnixMilli()
 	for i := range all {
 		if t := &all[i]; t.State == txn.Ongoing || t.State == txn.PrepareCommit || t.State == txn.PrepareAbort {
 			open = append(open, survey.Transaction{ID: t.ID, OpenMs: nowMs - t.StartedMs})

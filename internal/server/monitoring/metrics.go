@@ -187,7 +187,7 @@ func troubledNodes(troubles []chronikapi.Trouble) map[string][]int32 {
 	by := map[string][]int32{chronikapi.TroubleDiskHangs: nil, chronikapi.TroubleNoMetadata: nil, chronikapi.TroubleCutOff: nil,
 		chronikapi.TroubleSlowFollower: nil, chronikapi.TroubleSlowLeader: nil}
 	for _, t := range troubles {
-		if !slices.Contains(by[t.Cause], t.NodeID) {
+		if nodes, halfWorks := by[t.Cause]; halfWorks && !slices.Contains(nodes, t.NodeID) {
 			by[t.Cause] = append(by[t.Cause], t.NodeID)
 		}
 	}

@@ -39,6 +39,8 @@ func (n *Node) openStore() error {
 		MinFreeBytes: uint64(n.c.MinFreeBytes),
 		Logger:       n.logger, MaxOpenSegments: n.fds.Segments,
 		RetentionInterval: n.duration(config.RetentionCheckMs),
+		Now:               n.clock.Now,
+		ExpiryMs:          n.expiryMs,
 		MaxIndexBytes:     n.memory.Index,
 		MaxProducerBytes:  cmp.Or(n.c.ProducerBytes, n.memory.Producers),
 	})
@@ -130,6 +132,7 @@ func (n *Node) build(context.Context) error {
 		},
 		StepDown: func(ctx context.Context) { n.detector.HandOver(ctx, "this node leaves the cluster") },
 		Usage:    func(ctx context.Context, broker int32) (controller.Usage, error) { return n.broker.Usage(ctx, broker) },
+		Clock:    n.clock,
 		Liveness: func() controller.Liveness { return n.sessions.Liveness() },
 		Logger:   n.logger})
 	n.incarnation = session.Incarnation(n.nonce)
@@ -146,6 +149,7 @@ func (n *Node) build(context.Context) error {
 		Compare: func(ctx context.Context, node int32, x *replica.Range) (replica.Comparison, error) {
 			return n.broker.Compare(ctx, node, x)
 		},
+		Now:     n.clock.Now,
 		Fatal:   n.fatal,
 		Retried: n.refreshCoordinators,
 		Logger:  n.logger,
@@ -183,11 +187,12 @@ func (n *Node) refreshCoordinators() {
 // buildTransactions creates the transaction coordinator and the components that partition leaders use for transactions.
 func (n *Node) buildTransactions() {
 	ms := n.duration
-	n.txnEnds = &txn.Participant{NodeID: n.id.NodeID, Replicas: n.replicas, Groups: n.groups, Image: n.meta.Image, Mesh: n.mesh}
+	n.txnEnds = &txn.Participant{NodeID: n.id.NodeID, Replicas: n.replicas, Groups: n.groups, Image: n.meta.Image, Mesh: n.mesh, Clock: n.clock}
 	n.txns = txn.New(txn.Options{
 		Config:        txn.Config{MaxTimeout: ms(config.TransactionMaxTimeoutMs), IDExpiration: ms(config.TransactionIDExpirationMs), Logger: n.logger},
 		Log:           storage.Log{Topic: txn.TopicName, Metadata: n.meta, Replicas: n.replicas, Store: n.store, Confirmed: func() bool { return n.broker.Confirmed() }},
 		Image:         n.meta.Image,
+		Clock:         n.clock,
 		SendMarkers:   n.txnEnds.Send,
 		NewProducerID: func(ctx context.Context) (int64, error) { return n.kafka.NextProducerID(ctx) },
 	})
@@ -244,6 +249,7 @@ func (n *Node) alignElection(ctx context.Context) error {
 
 // serve starts the background work and then accepts clients.
 func (n *Node) serve(ctx context.Context) error {
+	n.startClock(ctx)
 	n.run("store", n.store.Run)
 	n.run("replicas", n.replicas.Run)
 	n.run("share state", n.shareState.Coordinator.Run)
@@ -295,9 +301,9 @@ type cluster struct {
 
 func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
-		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Meta: n.meta, Controller: n.controller,
+		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Clock: n.clock, Meta: n.meta, Controller: n.controller,
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Offsets: n.broker.Offsets, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
-		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.replicas.Troubles},
+		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.clock.Troubles, n.replicas.Troubles},
 	}, n.limits())
 	if err != nil {
 		return err
@@ -377,6 +383,7 @@ func (n *Node) groupConfig() group.Config {
 		Settings: func(im *metadata.Image, id string) config.Group {
 			return controller.GroupSettings(im, n.static, n.id.NodeID, id)
 		},
+		Clock:      n.clock,
 		ShareState: n.shareState,
 		Image:      n.meta.Image,
 		Logger:     n.logger,

@@ -32,6 +32,7 @@ func (n *Node) newMesh() *peer.Mesh {
 // identity returns the identity that this process presents to other nodes.
 func (n *Node) identity() peer.Hello {
 	h := *n.hello.Load()
+	h.TimeMs = n.clock.OwnMs(time.Now())
 	if !h.Founding { // n.meta is set from then on
 		h.Offset = n.meta.Commit()
 		h.Marks = n.runs.Marks()
@@ -116,6 +117,9 @@ func (n *Node) onPeer(e peer.Event) {
 	if e.Kind == peer.Incompatible && errors.As(e.Err, &r) && r.Remote && r.Code == peer.RefusedRemoved {
 		go n.leave(r) // it writes to the disk
 		return
+	}
+	if e.Kind == peer.Connected && e.Out {
+		n.clock.Wake()
 	}
 	if e.Kind == peer.Refused || e.Kind == peer.OtherNonce {
 		select {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/cluster/admission"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -65,8 +66,9 @@ type Options struct {
 	// Judge provides the verdict and the findings in the metrics, which lack them if it is nil.
 	Judge survey.Judge
 
-	disk  vfs.FS // for tests: replaces the real file system
-	limit int    // for tests: replaces the process's limit on open files
+	disk  vfs.FS               // for tests: replaces the real file system
+	limit int                  // for tests: replaces the process's limit on open files
+	skew  func() time.Duration // for tests: added to the wall clock
 }
 
 // Node is a running server.
@@ -79,6 +81,7 @@ type Node struct {
 	fds      resources.Descriptors
 	memory   resources.Memory
 	space    *resources.DiskSpace
+	clock    *clock.Clock
 	nonce    uint64
 	id       datadir.Identity
 	genesis  *founding.Genesis
@@ -153,6 +156,7 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	}
 	n := &Node{o: o, c: o.Config, static: o.Config.StaticKafka(), logger: o.Logger, disk: monitoring.NewDisk(o.disk, o.Config.DataDir), suspected: make(chan struct{}, 1),
 		removed: make(chan struct{})}
+	n.clock = n.newClock()
 	if err := n.start(ctx); err != nil {
 		within, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()

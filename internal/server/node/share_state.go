@@ -13,6 +13,7 @@ func (n *Node) buildShareState() {
 		Image:              n.meta.Image,
 		UpdatesPerSnapshot: int(n.setting(config.ShareUpdatesPerSnapshot)),
 		MaxBytes:           n.memory.Scale(state.DefaultMaxBytes),
+		Clock:              n.clock,
 		Logger:             n.logger,
 	})
 	n.shareLeadership = storage.NewLeadership(state.TopicName, n.replicas, coordinator, nil)

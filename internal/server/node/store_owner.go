@@ -22,7 +22,7 @@ func (n *Node) buildOwner() {
 		return
 	}
 	keeper := owner.NewKeeper(owner.Options{
-		Prefix: owner.Prefix{Store: n.remote.objects, ClusterID: n.id.ClusterID, Log: log, NowMs: wallClockMs},
+		Prefix: owner.Prefix{Store: n.remote.objects, ClusterID: n.id.ClusterID, Log: log, NowMs: n.stampMs},
 		Probe:  n.probeStore, Record: n.controller.CreateStore, Every: 5 * time.Minute / time.Duration(n.remote.speedup), Logger: n.logger})
 	n.remote.owner = keeper
 	n.meta.SubscribeRole(keeper.Lead)
@@ -42,5 +42,3 @@ func (n *Node) startOwner() {
 func (n *Node) probeStore(ctx context.Context) error {
 	return objstore.Probe(ctx, n.remote.objects, fmt.Sprintf("%s/probe-%d", object.ClusterName(n.id.ClusterID), n.id.NodeID))
 }
-
-func wallClockMs() int64 { return time.Now().UnixMilli() }

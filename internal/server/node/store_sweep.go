@@ -28,7 +28,7 @@ func (n *Node) buildSweeps() {
 	speedup := time.Duration(r.speedup)
 	lease, inventory := max(sweep.Lease/speedup, time.Second), catalog.Inventory{Store: r.objects, Cluster: n.id.ClusterID}
 	r.sweeps = sweep.NewRunner(&sweep.Sweeper{Store: r.objects, ClusterID: n.id.ClusterID, Owner: r.owner, Catalog: inventory,
-		Cluster: sweptCluster{n.controller, r.backups, r.owner.Prefix().Log}, NowMs: wallClockMs, Parallel: inParallel,
+		Cluster: sweptCluster{n.controller, r.backups, r.owner.Prefix().Log}, NowMs: n.stampMs, ExpiryMs: n.expiryMs, Parallel: inParallel,
 		GraceMs: (sweep.Grace / speedup / speedup).Milliseconds(),
 		Lease: func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, lease)

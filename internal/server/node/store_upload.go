@@ -21,7 +21,7 @@ func (n *Node) buildUploads() {
 		Upload: upload.Options{Store: n.remote.objects, Owner: n.remote.owner, Scheduled: n.c.Store.BackupInterval > 0,
 			ChunkBytes: int(chunkBytes), ProgressMs: (upload.Progress / speedup).Milliseconds()},
 		ClusterID: n.id.ClusterID, Node: replicas, Commit: n.remote.heads.Commit, CheckEvery: n.duration(config.RetentionCheckMs),
-		Tick: max(time.Second/speedup, 20*time.Millisecond), Linger: max(runner.Linger/speedup, 200*time.Millisecond), Logger: n.logger})
+		Tick: max(time.Second/speedup, 20*time.Millisecond), Linger: max(runner.Linger/speedup, 200*time.Millisecond), Clock: n.clock, Logger: n.logger})
 	n.remote.uploads = uploads
 	n.replicas.OnSpanning(runner.Spanning(n.remote.objects, n.id.ClusterID))
 	n.meta.Subscribe(func(_, cur *metadata.Image, _ *metadata.Delta) { // after the replicas

@@ -135,8 +135,10 @@ type StoreOptions struct {
 
 	DefaultConfig LogConfig // for partitions found at startup, until SetConfig [DefaultLogConfig()]
 
-	Now    func() time.Time // wall clock, including a monotonic reading to detect clock jumps [time.Now]
-	Logger *slog.Logger     // [slog.Default()]
+	Now func() time.Time // the time to store with new data [time.Now]
+	// ExpiryMs returns the time by which data expires in Unix milliseconds, or 0 while expiry waits (F13, F14, R14) [Now].
+	ExpiryMs func() int64
+	Logger   *slog.Logger // [slog.Default()]
 }
 
 // AppendOptions are the options of one Append.

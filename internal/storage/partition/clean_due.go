@@ -10,7 +10,8 @@ import (
 
 // NextClean returns the offset to which the leader of a compacted log may move the clean point now: the end of a batch, as
 // far as min.compaction.lag.ms allows. It returns false if the log has too little to clean, if the last goal is not reached
-// yet, or if the clock jumped recently. It may read from the disk. After an error it returns false; reads report damage.
+// yet, or if a lag is set and expiry waits: now is the time of Store.Expiry.
+// It may read from the disk. After an error it returns false; reads report damage.
 func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
 	l.mu.Lock()
 	cfg, idle := *l.cfg, l.usable() != nil || l.damaged != nil || l.cleanWork()
@@ -18,7 +19,7 @@ func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
 	l.mu.Unlock()
 	stable := l.StableOffset()
 	timed := cfg.MinCompactionLagMs > 0 || cfg.MaxCompactionLagMs < math.MaxInt64
-	if !cfg.Compact || idle || from >= stable || timed && !l.store.clockSteady() {
+	if !cfg.Compact || idle || from >= stable || timed && now.UnixMilli() == 0 {
 		return 0, false
 	}
 	clean, err := l.newestBatch(stable) // this batch is kept, so that every reader finds a batch that reaches its end offset

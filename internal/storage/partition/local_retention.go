@@ -41,7 +41,7 @@ type Local struct {
 
 // LocalRetention returns what retention wants now, for a log whose stored end is given. It may read from the disk.
 func (l *Log) LocalRetention(storedEnd int64) (Local, error) {
-	nowMs, byTime := l.store.opts.Now().UnixMilli(), l.store.clockSteady()
+	nowMs, byTime := l.store.Expiry()
 	out := Local{BytesAbove: l.SizeFrom(max(storedEnd, l.Start()), math.MaxInt64)}
 	cfg := l.Config()
 	if !cfg.Delete {
@@ -59,10 +59,11 @@ func (l *Log) LocalRetention(storedEnd int64) (Local, error) {
 }
 
 // ExpiredBefore returns the timestamp below which records have exceeded retention.ms now. It returns false while nothing expires by time:
-// in the trash (B9), after a jump of the clock (R14), in a mirror and shortly after its cut-over (X5).
+// in the trash (B9), while expiry waits (F14, R14), in a mirror and shortly after its cut-over (X5).
 func (l *Log) ExpiredBefore() (ms int64, ok bool) {
-	nowMs, cfg := l.store.opts.Now().UnixMilli(), l.Config()
-	if !cfg.Delete || cfg.RetentionMs < 0 || l.readOnly.Load() || nowMs < l.keepUntilMs.Load() || !l.store.clockSteady() {
+	nowMs, byTime := l.store.Expiry()
+	cfg := l.Config()
+	if !cfg.Delete || cfg.RetentionMs < 0 || l.readOnly.Load() || nowMs < l.keepUntilMs.Load() || !byTime {
 		return 0, false
 	}
 	ms = cfg.timeOfAge(cfg.RetentionMs, nowMs)
@@ -74,7 +75,7 @@ func (l *Log) RetainLocal() error {
 	if !l.Tiered() {
 		return nil
 	}
-	return l.retainLocal(l.store.opts.Now().UnixMilli(), l.store.clockSteady())
+	return l.retainLocal(l.store.Expiry())
 }
 
 // retainLocal is retain for a tiered log.
@@ -134,7 +135,7 @@ func (l *Log) localStart(pieces []piece, cfg *LogConfig, limit, nowMs int64, byT
 	old := func(ms int64) bool { return cfg.age(ms, nowMs) > cfg.LocalRetentionMs }
 	var marks []writeMark
 	if byTime {
-		marks = l.markWritten(cfg, nowMs, old)
+		marks = l.markWritten(cfg, l.store.opts.Now().UnixMilli(), old)
 	}
 	var total int64
 	for i := range pieces {

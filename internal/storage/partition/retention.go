@@ -4,68 +4,33 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/segment"
 )
 
-const (
-	// clockJump is the drift between the wall and the monotonic clock, from one check to the next, that pauses
-	// retention by time.
-	clockJump = 30 * time.Second
-	// clockPause is the length of that pause, so that a wrong clock can be corrected before it causes deletions.
-	clockPause = time.Hour
-	// untimedStay is the time after which records without timestamps move from the WAL to a segment, unless segment.ms is shorter.
-	untimedStay = time.Hour
-)
+// untimedStay is the time after which records without timestamps move from the WAL to a segment, unless segment.ms is shorter.
+const untimedStay = time.Hour
 
-// clockWatch compares the wall clock with the monotonic one.
-type clockWatch struct {
-	mu     sync.Mutex // guards the following fields
-	last   time.Time
-	paused time.Time // retention by time is paused until then
-}
-
-func (c *clockWatch) start(now time.Time) { c.last = now }
-
-// look checks the clocks and returns by how much the wall clock has jumped since the last check, or 0. The caller holds mu.
-func (c *clockWatch) look(now time.Time) (jump time.Duration) {
-	jump = wallJump(now, c.last, now.Sub(c.last))
-	c.last = now
-	if jump.Abs() < clockJump {
-		return 0
+// Expiry returns the time by which data expires, in Unix milliseconds. It returns 0 and false while nothing expires by time.
+func (s *Store) Expiry() (nowMs int64, byTime bool) {
+	if s.opts.ExpiryMs == nil {
+		return s.opts.Now().UnixMilli(), true
 	}
-	c.paused = now.Add(clockPause)
-	return jump
-}
-
-// wallJump returns how much further the wall clock advanced between two readings than the monotonic one.
-func wallJump(now, last time.Time, monotonic time.Duration) time.Duration {
-	return now.Round(0).Sub(last.Round(0)) - monotonic
-}
-
-// clockSteady reports whether decisions by time may be taken now: the clock has not jumped recently (R14).
-func (s *Store) clockSteady() bool {
-	s.clock.mu.Lock()
-	defer s.clock.mu.Unlock()
-	now := s.opts.Now()
-	if jump := s.clock.look(now); jump != 0 {
-		s.logger.Warn("clock jumped: pausing time-based retention and compaction", "jump", jump, "until", s.clock.paused)
-	}
-	return !now.Before(s.clock.paused)
+	nowMs = s.opts.ExpiryMs()
+	return nowMs, nowMs > 0
 }
 
 // applyRetention deletes old pieces of all logs and expires producers.
 func (s *Store) applyRetention() error {
-	now, byTime := s.opts.Now(), s.clockSteady()
+	nowMs, byTime := s.Expiry()
 	for _, l := range s.All() {
 		if err := s.ending(); err != nil {
 			return err
 		}
-		err := s.retain(l, now.UnixMilli(), byTime)
+		err := s.retain(l, nowMs, byTime)
 		if err == nil && byTime {
-			err = s.expireProducers(l, now.UnixMilli())
+			err = s.expireProducers(l, nowMs)
 		}
 		if err != nil {
 			s.logger.Warn("retention failed", "partition", l.id.String(), "error", err)
@@ -127,7 +92,7 @@ func (s *Store) retain(l *Log, nowMs int64, byTime bool) error {
 		s.logger.Info("retention moved the log start", "partition", l.id.String(), "start", start)
 		s.needTrim(l)
 	}
-	return s.fileUntimed(l, nowMs)
+	return s.fileUntimed(l, s.opts.Now().UnixMilli())
 }
 
 // fileUntimed writes a tail of records without timestamps to a segment once it has been in the WAL for a while. Their age

@@ -223,21 +223,8 @@ func TestSegmentsWithoutTimestampsRoll(t *testing.T) {
 	}
 }
 
-// The wall clock jumps a year ahead, as with a broken time server. Nothing may be deleted because of it for an hour.
-func TestClockJumpPausesTimeRetention(t *testing.T) {
-	var c clockWatch
-	now := time.Now()
-	c.start(now)
-	if jump := c.look(now.Add(time.Minute)); jump != 0 {
-		t.Fatal(jump)
-	}
-	if jump := wallJump(now.Add(time.Hour), now, time.Minute); jump != 59*time.Minute {
-		t.Fatal(jump)
-	}
-	c.last = now.Add(-time.Hour).Round(0) // the wall clock advanced by an hour, the monotonic clock did not
-	if jump := c.look(now.Round(0)); jump != 0 || !c.paused.IsZero() {
-		t.Fatal("a clock without a monotonic reading cannot show a jump")
-	}
+// While expiry waits, only the size counts. Package clock tests when it waits.
+func TestPausedTimeRetention(t *testing.T) {
 	old := []piece{{end: 5, bytes: 10, maxTs: 1}, {end: 9, bytes: 10, maxTs: 1, open: true}}
 	cfg := DefaultLogConfig()
 	cfg.RetentionBytes = 10

@@ -53,7 +53,6 @@ type Store struct {
 	cleanRate   atomic.Int64
 
 	maint   sync.Mutex // held while segment files are written or removed; guards the next group
-	clock   clockWatch
 	buffers bufferList
 
 	mu      sync.Mutex // guards the following fields
@@ -141,7 +140,6 @@ func newStore(o StoreOptions) *Store {
 	}
 	s.files = segment.NewCache(s.fs, o.cachedSegments())
 	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
-	s.clock.start(o.Now())
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
 	return s
 }

@@ -49,6 +49,8 @@ func nextStep(s *Status, f *Finding) string {
 		return "chronikctl topic delete --trash --all"
 	case CertificateEnds, CertificateNotLoaded, CertificateUnfit, CertificateForeignList:
 		return f.Next // see judgeCertificates
+	case ClockWrong, ExpiryWaits:
+		return f.Next // see clock.go
 	case MetadataDiverged:
 		return "chronikctl metadata verify"
 	case NoQuorum:

@@ -33,6 +33,9 @@ const (
 	NodeDiskFull        Code = "node-disk-full"
 	TrashOnFullDisk     Code = "trash-on-full-disk" // deleted topics use space on a disk that is nearly full
 
+	ClockWrong  Code = "clock-wrong"  // it differs from those of other nodes
+	ExpiryWaits Code = "expiry-waits" // a node does not trust its clock, and deletes nothing by time
+
 	CertificateEnds        Code = "certificate-ends"         // its renewal is overdue, or it has ended
 	CertificateNotLoaded   Code = "certificate-not-loaded"   // a file, or a part of it, is not in use
 	CertificateUnfit       Code = "certificate-unfit"        // others refuse it

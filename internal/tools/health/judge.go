@@ -28,6 +28,7 @@ func Judge(f *Facts) *Status {
 	s.judgeDisks(f)
 	s.judgeTrash(f)
 	s.judgeCertificates(f)
+	s.judgeClocks(f)
 	s.judgeHashes(f)
 	s.judgeQuorum(f)
 	partitions.report(s, f)

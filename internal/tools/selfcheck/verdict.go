@@ -10,7 +10,7 @@ import (
 // nodeCodes are the codes of findings about one node, the first that they list.
 var nodeCodes = []health.Code{
 	health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused, health.NodeDiskLost,
-	health.NodeLagging, health.NodeMetadataDamaged, health.NodeStalled, health.NodeSlow, health.LinkBroken, health.NodeDiskFull,
+	health.NodeLagging, health.NodeMetadataDamaged, health.NodeStalled, health.NodeSlow, health.LinkBroken, health.ClockWrong, health.ExpiryWaits, health.NodeDiskFull,
 	health.CertificateEnds, health.CertificateNotLoaded, health.CertificateUnfit, health.CertificateForeignList,
 	health.ReplicaBehind, health.MoveStalled,
 }

@@ -71,7 +71,7 @@ func (t *Transactions) Has(r Ref) bool { return t.unstable[r] > 0 }
 
 // keptForMirror reports whether an offset is in a mirror's topic that is read-only, or was less than keep ago. That includes offsets that were
 // committed here: if they expired, the source's older ones would take their place.
-func (s *Set) keptForMirror(o *Offset, keep time.Duration) bool {
+func (s *Set) keptForMirror(o *Offset, keep time.Duration, nowMs int64) bool {
 	t := s.host.Image().TopicByID(o.Topic)
-	return t != nil && t.Mirror != nil && (t.ReadOnly() || o.ExpireMs < 0 && s.nowMs()-t.Mirror.CutOverMs < keep.Milliseconds())
+	return t != nil && t.Mirror != nil && (t.ReadOnly() || o.ExpireMs < 0 && nowMs-t.Mirror.CutOverMs < keep.Milliseconds())
 }

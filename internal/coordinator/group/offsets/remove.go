@@ -84,8 +84,7 @@ type Retention struct {
 
 // Expired returns the offsets that are older than keep, except in topics that are in use. An expiry time given with the commit takes
 // precedence.
-func (s *Set) Expired(r Retention, keep time.Duration, inUse func(topic string) bool) (gone []Place) {
-	nowMs := s.nowMs()
+func (s *Set) Expired(r Retention, keep time.Duration, nowMs int64, inUse func(topic string) bool) (gone []Place) {
 	for topic, partitions := range s.topics {
 		if inUse(topic) {
 			continue
@@ -95,7 +94,7 @@ func (s *Set) Expired(r Retention, keep time.Duration, inUse func(topic string) 
 			if o.ExpireMs >= 0 {
 				over = nowMs >= o.ExpireMs
 			}
-			if over && !s.inTrash(topic, &o) && !s.keptForMirror(&o, keep) {
+			if over && !s.inTrash(topic, &o) && !s.keptForMirror(&o, keep, nowMs) {
 				gone = append(gone, Place{topic, partition})
 			}
 		}

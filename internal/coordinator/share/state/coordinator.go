@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -28,6 +29,8 @@ type Options struct {
 	UpdatesPerSnapshot int
 	MaxBytes           int64
 	Logger             *slog.Logger // may be nil
+	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 }
 
 // Coordinator serves the share partitions whose partition of TopicName this node leads. Requests reach it through a Client.
@@ -43,7 +46,7 @@ func New(o Options) *Coordinator {
 	}
 	env := &Environment{UpdatesPerSnapshot: o.UpdatesPerSnapshot, MaxBytes: o.MaxBytes,
 		TopicExists: func(id uuid.UUID) bool { return o.Image().TopicByID(id) != nil }}
-	return &Coordinator{log: o.Logger, host: statelog.NewHost(statelog.Options[*Machine]{Log: o.Log, Logger: o.Logger, MaxBatchBytes: maxBatchBytes,
+	return &Coordinator{log: o.Logger, host: statelog.NewHost(statelog.Options[*Machine]{Log: o.Log, Logger: o.Logger, Clock: o.Clock, MaxBatchBytes: maxBatchBytes,
 		New:      func(_ int32, j *statelog.Journal) *Machine { return NewMachine(env, j) },
 		Messages: statelog.MessagesAbout("share state", "share_partitions")})}
 }

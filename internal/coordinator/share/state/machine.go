@@ -232,8 +232,8 @@ func (m *Machine) account(e *entry, sign int64) {
 func (m *Machine) Sweep() error {
 	var ids []string
 	for id, e := range m.entries {
-		if e.deleted && m.j.NowMs()-e.writtenMs >= markerLife.Milliseconds() ||
-			m.j.NowMs()-e.createdMs >= topicGrace.Milliseconds() && !m.env.exists(e.key.Topic) {
+		if e.deleted && m.j.ExpiryMs()-e.writtenMs >= markerLife.Milliseconds() ||
+			m.j.ExpiryMs()-e.createdMs >= topicGrace.Milliseconds() && !m.env.exists(e.key.Topic) {
 			ids = append(ids, id)
 		}
 	}

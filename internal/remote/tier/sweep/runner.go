@@ -111,7 +111,8 @@ func (r *Runner) Run(ctx context.Context) error {
 		if due = nil; !leads || im.Store() == nil {
 			continue
 		}
-		if wait := time.Until(Due(im, r.interval, time.Now())); wait > 0 {
+		now := time.UnixMilli(r.sweeper.NowMs())
+		if wait := Due(im, r.interval, now).Sub(now); wait > 0 {
 			due = time.After(min(wait, longestSleep))
 		} else if r.sweep(ctx) == nil {
 			due, retry = time.After(0), firstRetry

@@ -56,6 +56,8 @@ type Sweeper struct {
 	Owner     Owner
 	Catalog   Catalog
 	NowMs     func() int64
+	// ExpiryMs returns the time by which GraceMs ends (F13) [NowMs].
+	ExpiryMs func() int64
 	// Parallel calls do for 0 to n-1, some at a time, and returns the first error when all calls have returned. Calls are nested once.
 	Parallel func(n int, do func(i int) error) error
 	// Lease returns a context that ends after the time for which a check of the owner allows deleting.
@@ -86,6 +88,8 @@ type run struct {
 	*Sweeper
 	im     *metadata.Image
 	result Result
+	// expiryMs is ExpiryMs when the sweep began.
+	expiryMs int64
 	// left are the deleted topics that may still have objects.
 	left map[uuid.UUID]bool
 }
@@ -93,6 +97,10 @@ type run struct {
 // Sweep runs one sweep and records it. It may be interrupted at any point.
 func (s *Sweeper) Sweep(ctx context.Context) (Result, error) {
 	began := s.NowMs()
+	expiryMs := began
+	if s.ExpiryMs != nil {
+		expiryMs = s.ExpiryMs()
+	}
 	im, err := s.Cluster.Still(ctx)
 	if err != nil {
 		return Result{}, err
@@ -103,7 +111,7 @@ func (s *Sweeper) Sweep(ctx context.Context) (Result, error) {
 	if _, err := s.Owner.Advance(ctx, im.Offset()); err != nil {
 		return Result{}, err
 	}
-	r := &run{Sweeper: s, im: im, left: map[uuid.UUID]bool{}}
+	r := &run{Sweeper: s, im: im, expiryMs: expiryMs, left: map[uuid.UUID]bool{}}
 	r.result.TimestampMs = began
 	if err = r.backups(ctx); err == nil {
 		err = r.topics(ctx)
@@ -228,7 +236,7 @@ func (r *run) readBackups(ctx context.Context, group []*partition) error {
 func (r *run) record(ctx context.Context) error {
 	var cleared []uuid.UUID
 	for t := range r.im.Tombstones() {
-		if t.Stored && !r.left[t.ID] && t.DeletedMs+r.GraceMs <= r.result.TimestampMs && len(cleared) < metadata.MaxSweptTopics {
+		if t.Stored && !r.left[t.ID] && t.DeletedMs+r.GraceMs <= r.expiryMs && len(cleared) < metadata.MaxSweptTopics {
 			cleared = append(cleared, t.ID)
 		}
 	}

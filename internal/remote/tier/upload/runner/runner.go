@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
@@ -55,6 +56,8 @@ type Options struct {
 	MemoryBytes int64         // [128 MiB]
 	Workers     int           // partitions that upload at once [32]
 	Logger      *slog.Logger
+	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
+	Clock *clock.Clock
 }
 
 // Runner uploads the partitions that a node leads.
@@ -129,7 +132,7 @@ func New(o Options) *Runner {
 	o.MemoryBytes, o.Workers, o.Logger = cmp.Or(o.MemoryBytes, 128<<20), cmp.Or(o.Workers, 32), cmp.Or(o.Logger, slog.Default())
 	u := o.Upload
 	u.Owner, u.Memory = newSharedOwner(u.Owner, o.Tick), newMemory(o.MemoryBytes)
-	u.NowMs, u.Random = func() int64 { return time.Now().UnixMilli() }, rand.Uint64
+	u.NowMs, u.Random = func() int64 { return o.Clock.Now().UnixMilli() }, rand.Uint64
 	r := &Runner{o: o, upload: u.WithDefaults(), send: make(chan struct{}, 1), entries: map[partition.ID]*entry{}, working: map[*entry]time.Time{}}
 	r.changed.Store(true)
 	return r
