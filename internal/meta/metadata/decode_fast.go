@@ -116,6 +116,9 @@ func fastTopic(value []byte) (t Topic, ok bool) {
 	if r.has("restoredMs") {
 		t.RestoredMs, t.PausedMs = r.long("restoredMs"), r.long("pausedMs")
 	}
+	if r.has("earlierNames") {
+		t.EarlierNames, t.ForgottenMs = r.strings("earlierNames"), r.long("forgottenMs")
+	}
 	if r.has("mirror") {
 		t.Mirror = r.topicMirror()
 	}

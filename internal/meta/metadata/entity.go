@@ -178,6 +178,10 @@ type Topic struct {
 	// spent there in total, which does not count for the retention of records from before RestoredMs (B9).
 	RestoredMs int64
 	PausedMs   int64
+	// EarlierNames are the names under which the topic was deleted and then restored, at most maxEarlierNames. Those of restorations up to
+	// ForgottenMs may be missing. Both are empty before LossVersion.
+	EarlierNames []string
+	ForgottenMs  int64
 
 	// Mirror is nil unless a mirror created the topic.
 	Mirror *TopicMirror

@@ -79,6 +79,10 @@ func (t *Topic) entity() record {
 			w.int("restoredMs", t.RestoredMs)
 			w.int("pausedMs", t.PausedMs)
 		}
+		if len(t.EarlierNames) > 0 {
+			w.strings("earlierNames", t.EarlierNames)
+			w.int("forgottenMs", t.ForgottenMs)
+		}
 		if t.Mirror != nil {
 			w.object("mirror", t.Mirror.appendFields)
 		}

@@ -283,6 +283,8 @@ func (l *loader) addTopic(r record, h Hash) error {
 		TrashedOffset int64     `json:"trashedOffset"`
 		RestoredMs    int64     `json:"restoredMs"`
 		PausedMs      int64     `json:"pausedMs"`
+		EarlierNames  []string  `json:"earlierNames"`
+		ForgottenMs   int64     `json:"forgottenMs"`
 
 		Mirror *TopicMirror `json:"mirror"`
 	}
@@ -293,7 +295,8 @@ func (l *loader) addTopic(r record, h Hash) error {
 		return err
 	} else {
 		*t = Topic{Name: v.Name, ID: v.ID, Internal: v.Internal, CreatedMs: v.CreatedMs, FormerName: v.FormerName, TrashedMs: v.TrashedMs,
-			TrashedOffset: v.TrashedOffset, RestoredMs: v.RestoredMs, PausedMs: v.PausedMs, Mirror: v.Mirror}
+			TrashedOffset: v.TrashedOffset, RestoredMs: v.RestoredMs, PausedMs: v.PausedMs, EarlierNames: v.EarlierNames, ForgottenMs: v.ForgottenMs,
+			Mirror: v.Mirror}
 	}
 	t.hash = h
 	parts := l.partitions[t.Name]

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -97,12 +98,34 @@ func (e *TopicRestored) apply(b *Batch) error {
 	b.next.trash.Partitions -= len(t.Partitions)
 	b.next.renamedMs = max(b.next.renamedMs, e.TimestampMs)
 	b.rename(t, e.Name, func(t *Topic) {
+		if b.next.cluster.MetadataVersion >= LossVersion {
+			t.rememberName()
+		}
 		t.PausedMs += max(e.TimestampMs-t.TrashedMs, 0)
 		t.RestoredMs = e.TimestampMs
 		t.FormerName, t.TrashedMs, t.TrashedOffset = "", 0, 0
 		b.include(t)
 	})
 	return nil
+}
+
+// maxEarlierNames bounds Topic.EarlierNames.
+const maxEarlierNames = 8
+
+// rememberName records the former name of a topic that is about to be restored (F12).
+func (t *Topic) rememberName() {
+	if slices.Contains(t.EarlierNames, t.FormerName) {
+		return
+	}
+	if n := len(t.EarlierNames); n == 0 || n == maxEarlierNames {
+		t.EarlierNames, t.ForgottenMs = nil, max(t.ForgottenMs, t.RestoredMs)
+	}
+	t.EarlierNames = append(slices.Clip(t.EarlierNames), t.FormerName)
+}
+
+// MayHaveHad reports whether a topic that was restored since a time, in Unix milliseconds, may have had the name before that restoration.
+func (t *Topic) MayHaveHad(name string, sinceMs int64) bool {
+	return len(t.EarlierNames) == 0 || t.ForgottenMs > 0 && t.ForgottenMs >= sinceMs || slices.Contains(t.EarlierNames, name)
 }
 
 // checkFreeName returns an error unless the name is available for a topic.

@@ -105,3 +105,17 @@ func TestTrashRefuses(t *testing.T) {
 		t.Errorf("in a cluster of version 1: %v, want ErrVersion", err)
 	}
 }
+
+// Earlier names change the record of a topic, so they wait for their version. They survive snapshots, and are bounded.
+func TestEarlierNames(t *testing.T) {
+	im := mustApply(t, trashing(t), &TopicTrashed{"a.b", idB, TrashName(idB), 1}, &TopicRestored{idB, "x", 2}, &VersionFinalized{LossVersion})
+	if got := im.Topic("x").EarlierNames; got != nil {
+		t.Errorf("before the version: %v", got)
+	}
+	for name := "x"; len(name) < 3*maxEarlierNames; name += "x" {
+		im = reload(t, mustApply(t, im, &TopicTrashed{name, idB, TrashName(idB), 2}, &TopicRestored{idB, name + "x", 2}))
+		if got := im.TopicByID(idB); !slices.Contains(got.EarlierNames, name) || len(got.EarlierNames) > maxEarlierNames || got.ForgottenMs != 2 {
+			t.Fatalf("after %s: %+v", name, got)
+		}
+	}
+}
