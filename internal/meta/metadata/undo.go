@@ -147,8 +147,8 @@ func (u *undoing) field(f field, ch change) {
 			s.Kind, s.Class, s.Reason = UndoNothing, UndoNever, "security has its own commands: chronikctl cluster security --help"
 		} else if ch.copied {
 			s.Kind, s.Class, s.Reason = UndoNothing, UndoNever, reasonCopied
-		} else if s.Reason = u.o.loses(s.Resource, f.setting, cur, ch.before); s.Reason != "" {
-			s.Class = UndoLossy
+		} else {
+			u.classify(&s, cur, ch.before)
 		}
 	case fieldReplicas:
 		s.Kind, s.Class, s.Field, s.Replicas = UndoReplicas, UndoSafe, "replicas", ch.before.replicas()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/config"
@@ -54,7 +53,7 @@ func selects(only []string, s *UndoStep) bool {
 		case onlyTopics:
 			return s.Kind != UndoSetting && strings.HasPrefix(s.Key, "topic/")
 		case onlySafe:
-			return s.Class == UndoSafe
+			return s.Class == UndoSafe && (s.Kind != UndoSetting || s.Reason == "")
 		case onlyPlacement:
 			return false
 		}
@@ -67,61 +66,26 @@ func matches(pattern, s string) bool {
 	return ok && err == nil
 }
 
-// lossySetting is a setting whose change can lose records. loses compares two values, which are normalized.
-type lossySetting struct {
-	loses  func(from, to string) bool
-	reason string
-}
-
-var (
-	shorterRetention = lossySetting{lower, "records beyond the shorter retention are deleted"}
-	otherCleanup     = lossySetting{func(from, to string) bool { return from != to }, "a different cleanup policy deletes different records"}
-	fewerReplicas    = lossySetting{lower, "fewer replicas have a record when it is acknowledged"}
-	uncleanElection  = lossySetting{func(from, to string) bool { return from != to && to != "false" }, "a replica without the latest records can become leader"}
-)
-
-// lossySettings are the settings of topics and brokers whose change can lose records. A shorter local retention loses none (S10).
-var lossySettings = map[string]lossySetting{
-	"retention.ms": shorterRetention, "retention.bytes": shorterRetention,
-	"log.retention.ms": shorterRetention, "log.retention.minutes": shorterRetention, "log.retention.hours": shorterRetention, "log.retention.bytes": shorterRetention,
-	"cleanup.policy": otherCleanup, "log.cleanup.policy": otherCleanup,
-	minISRConfig:                     fewerReplicas,
-	"unclean.leader.election.enable": uncleanElection,
-	config.RemoteStorageEnable:       {becomes("false"), "the records that only the store has are deleted"},
-	config.BackupEnable:              {becomes("false"), "new backups lack the topic's records"},
-	config.RemoteCopyDisable:         {becomes("true"), "no further records are uploaded, so backups lack them"},
-	"topic.delete.delay.ms":          {lower, "deleted topics leave the trash earlier"},
-}
-
 // securitySettings are the settings of the cluster that decide who needs permissions.
 var securitySettings = []string{"authorizer.class.name", "authorizer.audit", "super.users"}
 
-// becomes returns a test for a change to the value.
-func becomes(value string) func(from, to string) bool {
-	return func(from, to string) bool { return from != to && to == value }
-}
-
-// lower reports whether a number is lower than another one. Negative numbers stand for no limit.
-func lower(from, to string) bool {
-	a, errA := strconv.ParseInt(from, 10, 64)
-	b, errB := strconv.ParseInt(to, 10, 64)
-	return errA != nil || errB != nil || uint64(b) < uint64(a)
-}
-
-// loses returns why changing a setting from one value to another can lose records, or "". A change counts as lossy if
-// the default that would apply is unknown.
-func (o *UndoOptions) loses(r Resource, setting string, from, to value) string {
-	l, ok := lossySettings[setting]
-	if !ok {
-		return ""
+// classify sets the class of a step that changes a setting, and why it can lose records. A change counts as lossy if the default that would
+// apply is unknown. Before LossVersion, a step that earlier releases took without consent keeps its class, and only gets the reason (F12).
+func (u *undoing) classify(s *UndoStep, from, to value) {
+	l, _ := config.LossOf(s.Field)
+	if l.Reason == "" {
+		return
 	}
 	for _, v := range [...]*value{&from, &to} {
-		if !v.set && o.Default != nil {
-			v.text, v.set = o.Default(r, setting)
+		if !v.set && u.o.Default != nil {
+			v.text, v.set = u.o.Default(s.Resource, s.Field)
 		}
 	}
-	if from.set && to.set && !l.loses(from.text, to.text) {
-		return ""
+	if from.set && to.set && !l.Applies(from.text, to.text) {
+		return
 	}
-	return l.reason
+	s.Reason = l.Reason
+	if l.Consent != config.ConsentAsk || u.now.cluster.MetadataVersion >= LossVersion {
+		s.Class = UndoLossy
+	}
 }

@@ -314,9 +314,13 @@ func TestUndoOfOneAuthor(t *testing.T) {
 }
 
 func TestShorterDelayOfTheTrashLosesTopics(t *testing.T) {
-	o := &UndoOptions{}
+	loses := func(from, to value) bool {
+		s := UndoStep{Field: "topic.delete.delay.ms"}
+		(&undoing{o: &UndoOptions{}}).classify(&s, from, to)
+		return s.Class == UndoLossy
+	}
 	day, none := value{text: "86400000", set: true}, value{text: "0", set: true}
-	if o.loses(Resource{}, "topic.delete.delay.ms", day, none) == "" || o.loses(Resource{}, "topic.delete.delay.ms", none, day) != "" {
+	if !loses(day, none) || loses(none, day) {
 		t.Error("only a shorter delay deletes topics")
 	}
 }
@@ -325,6 +329,24 @@ func TestCheckUndoSelector(t *testing.T) {
 	for term, ok := range map[string]bool{"settings": true, "placement": true, "topic/orders": true, "retention.ms": true, "setings": false, "": false, "topic/[": false} {
 		if err := CheckUndoSelector(term); (err == nil) != ok {
 			t.Errorf("%q: %v", term, err)
+		}
+	}
+}
+
+// An undo that lets compaction erase records always has a reason, and needs consent from LossVersion on (F12).
+func TestUndoOfACompactionLag(t *testing.T) {
+	for version, class := range map[int32]UndoClass{LossVersion - 1: UndoSafe, LossVersion: UndoLossy} {
+		before := mustApply(t, trashing(t), &VersionFinalized{version})
+		now := mustApply(t, before, &ConfigChanged{Resource: ResourceTopic, Name: "t", Set: map[string]string{"min.compaction.lag.ms": "9"}},
+			&ConfigChanged{Resource: ResourceBroker, Set: map[string]string{"log.cleaner.delete.retention.ms": "9"}})
+		o := UndoOptions{Default: func(Resource, string) (string, bool) { return "5", true }}
+		steps := PlanUndo(now, before, now, o).Steps
+		if len(steps) != 2 || slices.ContainsFunc(steps, func(s UndoStep) bool { return s.Class != class || s.Reason == "" }) {
+			t.Errorf("version %d: %+v", version, steps)
+		}
+		o.Only = []string{onlySafe}
+		if lowers, raises := PlanUndo(now, before, now, o).Steps, PlanUndo(before, now, before, o).Steps; len(lowers) != 0 || len(raises) != 2 {
+			t.Errorf("version %d: safe are %+v and %+v", version, lowers, raises)
 		}
 	}
 }

@@ -43,8 +43,8 @@ keep their values. The command shows the plan and asks. If somebody changes some
 All steps are one change, which can be undone in the same way.
 
 Deleted topics come back from the trash with their records. Steps that can lose records need --allow-data-loss: topics that were created go to the
-trash, or a retention becomes shorter. Partitions are never removed, replicas only move with --only placement, and permissions only change with
---only acls.
+trash, or a retention or compaction lag becomes shorter. Partitions are never removed, replicas only move with --only placement, and permissions
+only change with --only acls.
 
 --only takes settings, topics, placement, acls, safe, the name of a setting, or an entity such as topic/orders, config/broker/2 or
 acl/topic/literal/orders, which may contain wildcards.`,
@@ -128,6 +128,9 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		return outdated(err, o)
 	}
 	view = newRollbackView(newRollbackDoc(done))
+	if view.lossy > 0 {
+		app.Hintf("a redo does not bring back records that have been deleted by then")
+	}
 	text := fmt.Sprintf("● undone in one step, offset %d.     to redo it: %s", done.First, view.redo(done.First))
 	if err := view.print(app, &o.out, text); err != nil || view.leftOut == 0 {
 		return err
@@ -162,7 +165,7 @@ func explainNoSteps(ctx context.Context, app *cli.App, c *metaclient.Client, p *
 // confirmRollback asks for confirmation. If records can be lost, the user must type the cluster's name.
 func confirmRollback(ctx context.Context, app *cli.App, c *metaclient.Client, o *rollbackOptions, view *rollbackView) error {
 	word := ""
-	if view.lossy > 0 {
+	if view.guarded > 0 {
 		if !o.allow {
 			return cli.Failf("%s can lose records; nothing was changed", cli.Plural(view.lossy, "step")).WithNext("add --allow-data-loss, or --only safe to leave them out")
 		}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
@@ -54,11 +56,25 @@ func newRollbackItem(s *chronikapi.RollbackStep) rollbackItem {
 		By: metadata.Author{Principal: s.By, ClientID: s.ClientID, Address: s.Address}.String()}
 }
 
+// loses reports whether the step can lose records.
+func (s *rollbackItem) loses() bool {
+	return s.Class == string(metadata.UndoLossy) || s.Kind == string(metadata.UndoSetting) && s.Reason != ""
+}
+
+// undoesLoss reports whether the step undoes a setting under which records may have been deleted.
+func undoesLoss(s rollbackItem) bool {
+	l, _ := config.LossOf(s.Field)
+	unset := new(config.BuiltIn(s.Field))
+	return s.Kind == string(metadata.UndoSetting) && l.Final && (!s.loses() || l.Applies(*cmp.Or(s.Before, unset), *cmp.Or(s.Now, unset)))
+}
+
 // rollbackView shows a plan.
 type rollbackView struct {
 	doc *rollbackDoc
 	// steps counts the steps that are taken, lossy those that can lose records, and leftOut the impossible ones.
 	steps, lossy, leftOut int
+	// guarded counts the lossy steps that need --allow-data-loss: all of them from metadata.LossVersion on.
+	guarded int
 }
 
 func newRollbackDoc(r *chronikapi.RollbackResponse) *rollbackDoc {
@@ -75,9 +91,12 @@ func newRollbackDoc(r *chronikapi.RollbackResponse) *rollbackDoc {
 func newRollbackView(d *rollbackDoc) *rollbackView {
 	v := &rollbackView{doc: d}
 	for i := range d.Steps {
+		if d.Steps[i].loses() {
+			v.lossy++
+		}
 		switch metadata.UndoClass(d.Steps[i].Class) {
 		case metadata.UndoLossy:
-			v.steps, v.lossy = v.steps+1, v.lossy+1
+			v.steps, v.guarded = v.steps+1, v.guarded+1
 		case metadata.UndoSafe:
 			v.steps++
 		case metadata.UndoImpossible:
@@ -164,6 +183,8 @@ func (v *rollbackView) lines(wide bool) []string {
 	}
 	if v.raisesRetention() {
 		lines = append(lines, "records that the shorter retention has deleted do not come back")
+	} else if slices.ContainsFunc(v.doc.Steps, undoesLoss) {
+		lines = append(lines, "records that were deleted under the present settings do not come back")
 	}
 	for _, g := range collect(v.doc.Steps, notTaken) {
 		lines = append(lines, fmt.Sprintf("not possible: %s of %s (%s)", g.text, someNames(g.names, wide), g.reason))
@@ -206,7 +227,7 @@ func (v *rollbackView) redo(offset int64) cli.Command {
 
 // stepText describes a step that is taken, and its risk.
 func stepText(s *rollbackItem) (text, risk string) {
-	if s.Class == string(metadata.UndoLossy) {
+	if s.loses() {
 		risk = s.Reason
 	}
 	value := func(v *string, missing string) string {
@@ -245,7 +266,7 @@ func notTaken(s *rollbackItem) (text, reason string) {
 // raisesRetention reports whether a step sets a longer retention.
 func (v *rollbackView) raisesRetention() bool {
 	return slices.ContainsFunc(v.doc.Steps, func(s rollbackItem) bool {
-		if s.Kind != string(metadata.UndoSetting) || s.Class != string(metadata.UndoSafe) || !strings.Contains(s.Field, "retention.") || s.Now == nil {
+		if s.Kind != string(metadata.UndoSetting) || s.loses() || !strings.Contains(s.Field, "retention.") || s.Now == nil {
 			return false
 		}
 		now, err := strconv.ParseInt(*s.Now, 10, 64)

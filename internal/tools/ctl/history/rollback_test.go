@@ -76,3 +76,16 @@ func TestRollbackPlanFile(t *testing.T) {
 		t.Errorf("another document: %v", err)
 	}
 }
+
+// Before metadata.LossVersion a shorter compaction lag needs no flag, but the plan does not call it safe (F12).
+func TestPlanWarnsOfCompaction(t *testing.T) {
+	step := rollbackItem{Kind: "setting", Class: "safe", Entity: "config/topic/t", Field: "min.compaction.lag.ms", Now: new("9"), Reason: "why"}
+	v := newRollbackView(&rollbackDoc{Steps: []rollbackItem{step}})
+	if got := v.lines(false); v.guarded != 0 || len(got) != 2 || got[0] != "1 step, which can lose records:" || !strings.HasSuffix(got[1], "▲ why") {
+		t.Errorf("a shorter lag: %q, %d steps need the flag", got, v.guarded)
+	}
+	step.Now, step.Before, step.Reason = nil, step.Now, ""
+	if got := newRollbackView(&rollbackDoc{Steps: []rollbackItem{step}}).lines(false); !strings.HasSuffix(got[len(got)-1], "do not come back") {
+		t.Errorf("a longer lag: %q", got)
+	}
+}

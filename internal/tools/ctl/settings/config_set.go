@@ -1,12 +1,9 @@
 package settings
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,7 +16,8 @@ import (
 )
 
 // changeHelp explains when a change to settings asks for confirmation.
-const changeHelp = "A change that can delete records, or that affects several resources, asks for confirmation; without a terminal it needs --yes or --dry-run."
+const changeHelp = "A change that can delete records, or that affects several resources, asks for confirmation; without a terminal it needs --yes or --dry-run.\n" +
+	"A lower compaction lag or delete.retention.ms only warns there."
 
 func configSetCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
@@ -185,25 +183,15 @@ func nodesOf(ctx context.Context, c *metaclient.Client, r *metaclient.ResourceCo
 
 // confirmConfigs asks if the change can delete records or affects several resources. It returns false on a dry run.
 func confirmConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, change cli.Change, resources int, rows []ConfigChange) (bool, error) {
-	loses := ""
+	loses := WarnOfLosses(app, rows)
+	var deletions []string
 	for i := range rows {
-		if rows[i].DeletesRecords() {
-			loses = rows[i].Name
+		if r := &rows[i]; r.DeletesRecords() && !slices.Contains(deletions, r.lossText()) {
+			loses, deletions = r.Name, append(deletions, r.lossText())
 		}
-	}
-	if slices.ContainsFunc(rows, func(r ConfigChange) bool {
-		return r.Name == "unclean.leader.election.enable" && r.To != nil && strings.EqualFold(*r.To, "true")
-	}) {
-		app.Hintf("▲ partitions without an in-sync replica, also those that are offline now, will lose the records that their next leader lacks")
-	}
-	if slices.ContainsFunc(rows, func(r ConfigChange) bool { return r.Name == config.RemoteCopyDisable && r.turns(true) }) {
-		app.Hintf("▲ uploads stop: backups will lack all later records, and a tiered topic keeps them on the disks")
 	}
 	if !change.DryRun && loses == "" && resources == 1 {
 		return true, nil
-	}
-	if change.DryRun && loses != "" {
-		app.Hintf("%s", lossOf(loses))
 	}
 	word, question := "", fmt.Sprintf("Change the settings of %s?", cli.Plural(resources, "resource"))
 	if !change.DryRun && !change.Yes {
@@ -211,7 +199,6 @@ func confirmConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, cha
 			return false, err
 		}
 		if loses != "" {
-			app.Hintf("%s", lossOf(loses))
 			question = fmt.Sprintf("Change %s?", loses)
 			name, err := command.ClusterName(ctx, app, c)
 			if err != nil {
@@ -220,83 +207,10 @@ func confirmConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, cha
 			word = name
 		}
 	}
+	if len(deletions) > 0 && (change.DryRun || !change.Yes) {
+		app.Hintf("%s", strings.Join(deletions, "; "))
+	}
 	return app.Confirm(change, question, word)
-}
-
-// deleteDelay is how long deleted topics can be restored.
-const deleteDelay = "topic.delete.delay.ms"
-
-// lossOf describes what a change of a setting deletes.
-func lossOf(setting string) string {
-	switch {
-	case setting == deleteDelay:
-		return "topics in the trash may be deleted permanently"
-	case setting == config.RemoteStorageEnable:
-		return "the records that only the store has will be deleted"
-	case setting == config.BackupEnable:
-		return "new backups will lack the records, and the earlier ones expire"
-	case strings.HasSuffix(setting, "cleanup.policy"):
-		return "a different cleanup policy deletes different records"
-	}
-	return "records beyond the new " + setting + " will be deleted"
-}
-
-// DeletesRecords reports whether the change makes the cluster delete records that it would have kept.
-func (r *ConfigChange) DeletesRecords() bool {
-	if len(r.files) == 0 {
-		return r.deletesWith(nil)
-	}
-	return slices.ContainsFunc(r.files, r.deletesWith)
-}
-
-// deletesWith is deletesRecords for a node with the given value in its config file.
-func (r *ConfigChange) deletesWith(file *string) bool {
-	from, to := r.effective(cmp.Or(r.From, file)), r.effective(cmp.Or(r.To, file))
-	switch {
-	case strings.HasSuffix(r.Name, "cleanup.policy"):
-		return from != to && to != "" // an empty policy deletes nothing
-	case r.Name == config.RemoteStorageEnable || r.Name == config.BackupEnable:
-		return r.turns(false)
-	case strings.Contains(r.Name, "local.retention."): // for tiered storage, which keeps the records
-		return false
-	case r.Name != deleteDelay && !strings.Contains(r.Name, "retention.") || strings.HasPrefix(r.Name, "delete.") || strings.HasPrefix(r.Name, "offsets."):
-		return false
-	}
-	limit := func(s string) int64 {
-		n, err := strconv.ParseInt(s, 10, 64)
-		if err != nil || n < 0 {
-			return math.MaxInt64
-		}
-		return n
-	}
-	return limit(to) < limit(from)
-}
-
-// turns reports whether a boolean setting changes to the value.
-func (r *ConfigChange) turns(to bool) bool {
-	is := func(v *string) bool { return strings.EqualFold(strings.TrimSpace(r.effective(v)), "true") }
-	return is(r.From) != to && is(r.To) == to
-}
-
-// effective returns a value, or Kafka's default if the cluster does not report the effective value.
-func (r *ConfigChange) effective(v *string) string {
-	switch {
-	case v != nil:
-		return *v
-	case strings.HasSuffix(r.Name, "cleanup.policy"):
-		return "delete"
-	case r.Name == config.BackupEnable:
-		return "true"
-	case r.Name == deleteDelay:
-		return "86400000"
-	case strings.HasSuffix(r.Name, ".ms"):
-		return "604800000"
-	case strings.HasSuffix(r.Name, ".minutes"):
-		return "10080"
-	case strings.HasSuffix(r.Name, ".hours"):
-		return "168"
-	}
-	return "-1" // no limit
 }
 
 // applyConfigs changes the settings, or only validates them, and prints the results.
@@ -345,13 +259,15 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 func undoLines(rows []ConfigChange, undo string) (lines []string) {
 	label := "undo: "
 	for _, r := range rows {
-		line := ""
+		line, back := "", ConfigChange{Name: r.Name, From: r.To, To: r.From, files: r.files}
 		switch {
 		case r.Result != "changed":
 		case r.Name == config.RemoteStorageEnable && r.turns(true): // the command would be refused
 			line, undo = "no undo: turning tiering off needs remote.log.delete.on.disable=true, and deletes the records that only the store has", ""
-		case r.Name != config.BackupEnable && r.DeletesRecords(): // a later backup uploads the records again
-			line, label = "cannot be undone: "+lossOf(r.Name), "to restore only the settings: "
+		case r.loss().Final:
+			line, label = "cannot be undone: "+r.lossText(), "to restore only the settings: "
+		case back.loss().Consent == config.ConsentAsk: // nothing would stop a script
+			line = "the undo can lose records: " + back.lossText()
 		}
 		if line != "" && !slices.Contains(lines, line) {
 			lines = append(lines, line)
@@ -366,6 +282,9 @@ func undoLines(rows []ConfigChange, undo string) (lines []string) {
 // undoText returns the commands that undo a change of one resource.
 func undoText(rows []ConfigChange) string {
 	resource := strings.TrimPrefix(rows[0].Resource, "topic/")
+	if resource == "cluster" { // a topic with that name keeps its prefix
+		resource = rows[0].Resource
+	}
 	var set, unset []string
 	for _, r := range rows {
 		if r.Result != "changed" {

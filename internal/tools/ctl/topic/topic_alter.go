@@ -148,6 +148,7 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 	}
 	results := make([]command.ItemResult, len(plan))
 	word, changed := "", 0
+	var configs []settings.ConfigChange
 	for i := range plan {
 		ch := &plan[i]
 		results[i] = command.ItemResult{Name: ch.topic.Topic, Result: "would be changed", Detail: ch.text()}
@@ -156,6 +157,7 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 			continue
 		}
 		changed++
+		configs = append(configs, ch.configs...)
 		if !o.change.Yes && !o.change.DryRun {
 			app.Hintf("  - topic %s: %s", ch.topic.Topic, ch.text())
 		}
@@ -169,6 +171,7 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 	if changed == 0 {
 		return finishItems(app, &o.out, "TopicAlterResult", results)
 	}
+	settings.WarnOfLosses(app, configs)
 	proceed, err := app.Confirm(o.change, fmt.Sprintf("Change %s?", cli.Plural(changed, "topic")), word)
 	if err != nil {
 		return err
