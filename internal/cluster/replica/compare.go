@@ -125,6 +125,7 @@ func (r *Replica) holds(x *Range) bool {
 // differs logs and counts a difference between a follower and its leader.
 func (s *Set) differs(r *Replica, x *Range, follower int32, c Comparison) {
 	s.stats.differ.Add(1)
+	r.Survey()
 	s.log.Error("REPLICAS DIFFER below the high watermark: not repaired, because the correct copy is unknown", "partition", r.id.String(), "topic", r.Topic(),
 		"from", x.From, "to", x.To, "epoch", x.LeaderEpoch, "leader", r.Leader(), "follower", follower, "leader_crc", x.CRC, "leader_batches", x.Batches,
 		"follower_crc", c.CRC, "follower_batches", c.Batches,

@@ -43,7 +43,7 @@ type report struct {
 // damage and a second read finds it too, the replica is marked as damaged. Other errors are ignored. It does
 // not block.
 func (r *Replica) ReportCorrupt(at int64, err error) {
-	if !errors.Is(err, partition.ErrCorrupt) || r.log == nil || r.corruptAt.Load() != 0 || !r.reported.CompareAndSwap(false, true) {
+	if !errors.Is(err, partition.ErrCorrupt) || r.log == nil || r.knows(at, err) || !r.reported.CompareAndSwap(false, true) {
 		return
 	}
 	select {
@@ -91,20 +91,6 @@ func (s *Set) Damaged(limit int) []Damage {
 	return all
 }
 
-// reread reads again what was reported as damaged.
-func (r *Replica) reread(at int64) {
-	defer r.reported.Store(false)
-	time.Sleep(rereadAfter)
-	generation := r.renewals.Load()
-	to := r.log.End() // not the high watermark: records above it are pushed to followers too
-	if at = max(at, r.log.Start()); at >= to {
-		return
-	}
-	if _, _, _, err := r.log.ChecksumSome(0, at, to, reportBytes); errors.Is(err, partition.ErrCorrupt) {
-		r.damaged(err, generation)
-	}
-}
-
 // damaged marks the log as damaged, unless it was reset since renewals had the value generation.
 func (r *Replica) damaged(err error, generation int64) {
 	r.mu.Lock()
@@ -114,6 +100,7 @@ func (r *Replica) damaged(err error, generation int64) {
 	}
 	r.corrupt = err
 	r.corruptAt.Store(1)
+	r.checks.unsound.Store(true)
 	role, then := "none", "it is not served"
 	if r.following != nil {
 		role, then = "follower", "it leaves the ISR and is rebuilt from its leader"
@@ -196,7 +183,7 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 	r.mu.Lock()
 	s := l.lane.Load()
 	s.mu.Lock()
-	ok := r.leading != nil && r.leads.Load() && s.session != nil && r.leading.Repair(node, s.session.window.Current())
+	ok := r.leading != nil && r.leads.Load() && r.corrupt == nil && s.session != nil && r.leading.Repair(node, s.session.window.Current())
 	s.mu.Unlock()
 	r.mu.Unlock()
 	if ok {
@@ -207,6 +194,9 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 
 // verify reads the log from its start to the high watermark.
 func (r *Replica) verify(ctx context.Context) error {
+	if r.checks.unsound.Swap(false) {
+		r.soundAt = time.Time{}
+	}
 	if r.soundAt.After(time.Now().Add(-soundFor)) {
 		return nil
 	}
@@ -241,11 +231,13 @@ func (s *Set) runRepairs(ctx context.Context) {
 			if x.repair {
 				x.r.repair(ctx, x.node)
 			} else {
-				x.r.reread(x.at)
+				x.r.reread(ctx, x.at)
 			}
 		case <-t.C:
+			until := time.Now().Add(surveyTime)
 			for _, r := range s.All() {
-				r.noteFault()
+				r.survey(ctx, until)
+				r.recheckIfDue(ctx)
 			}
 		}
 	}

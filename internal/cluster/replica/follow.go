@@ -50,6 +50,7 @@ func (r *Replica) receive(ctx context.Context, p *core.Push, batches []byte, now
 	defer r.receiving.Unlock()
 	refusal, err := r.receiveSound(ctx, p, batches, nowMs)
 	if errors.Is(err, partition.ErrCorrupt) && !errors.Is(err, ErrDiverged) {
+		r.checkDir()
 		r.damaged(err, r.renewals.Load())
 		return &core.Refusal{NotReady: true, Faulty: true}, nil
 	}
@@ -163,6 +164,9 @@ func (r *Replica) accept(p *core.Push, batches []byte) (rest []byte, end int64, 
 	}
 	if err != nil || !fits {
 		return nil, 0, &ref, err
+	}
+	if p.Reset && f.IsFaulty() && r.checks.noDir.Load() { // the copy would fail and begin again, without end
+		return nil, 0, &core.Refusal{NotReady: true, Faulty: true}, nil
 	}
 	if p.Reset {
 		if err := r.log.Reset(p.Base); err != nil {

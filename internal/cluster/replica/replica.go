@@ -76,6 +76,7 @@ type Replica struct {
 	corruptAt atomic.Int32 // 1 while corrupt is set
 	renewals  atomic.Int64 // how often the log was reset
 	soundAt   time.Time    // when the log was last read completely; owned by runRepairs
+	checks    damageChecks
 
 	receiving sync.Mutex // held while a push is appended; before mu in the lock order
 
@@ -92,7 +93,7 @@ type Replica struct {
 	handed     handed         // the last hand-over
 	stored     storedState    // of the current leadership
 	dropped    bool
-	corrupt    error       // damage of the log, until it is reset
+	corrupt    error       // damage of the log, until it is reset or intact again
 	all        waitQueue   // acks=all: wait for the high watermark
 	own        waitQueue   // acks=1: wait for the local durable end
 	watches    *fetchWatch // waiting fetches

@@ -51,6 +51,9 @@ func (s *Server) handlePartitionChecksum(r *request, req *chronikapi.PartitionCh
 	case <-r.ctx.Done():
 		return nil
 	}
+	if req.Digest { // among gaps, only the checksum of a whole segment shows a wrong offset
+		replica.Survey()
+	}
 	if at, err := s.checksum(resp, req, l); err != nil {
 		replica.ReportCorrupt(at, err)
 		return fail(err)

@@ -36,7 +36,13 @@ func (l *Log) indexAborted(segs []*segment.Segment, from, to int64) error {
 
 // abortedIn is segment.Segment.AbortedIn for readers.
 func (l *Log) abortedIn(s *segment.Segment, from, end int64) (found []AbortedTransaction, done bool, err error) {
+	if _, err := l.examine(s); err != nil && !isDamage(err) { // the next segment and its list may be missing
+		return nil, false, err
+	}
 	listed, done, err := s.AbortedIn(l.store.fs, from, end)
+	if isDamage(err) && !KnownDamage(err) {
+		err = worse(err, l.scanSegment(l.store.context(), s, true))
+	}
 	for _, e := range listed {
 		found = append(found, AbortedTransaction{ProducerID: e.Producer, FirstOffset: e.First, marker: e.Marker})
 	}

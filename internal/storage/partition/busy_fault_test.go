@@ -127,7 +127,7 @@ func TestBatchesGoToTheWALIfTheyCannotBePlaced(t *testing.T) {
 			b.add(b.l, 2, 1000)
 			b.settle(b.l)
 			starved := b.disk.Inject(vfs.Rule{Ops: vfs.OpOpen, Pattern: segmentPattern, Err: syscall.EMFILE})
-			if err := b.s.publishBusy(); starved.Hits() == 0 || err != nil && !isTemporary(err) {
+			if err := b.s.publishBusy(); starved.Hits() == 0 || err != nil && severity(err) != severityTemporary {
 				b.t.Fatalf("%d opens failed: %v", starved.Hits(), err)
 			}
 			b.settle()

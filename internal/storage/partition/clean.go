@@ -93,6 +93,8 @@ func (s *Store) cleanRound() error {
 		s.compaction.left.Store(int64(len(logs) - i))
 		done, err := s.cleanLog(l)
 		switch {
+		case diskFailed(err): // before another log writes anything
+			return err
 		case errors.Is(err, ErrDropped) && s.ending() != nil:
 			for _, l := range logs[i:] {
 				s.deferClean(l)
@@ -100,8 +102,8 @@ func (s *Store) cleanRound() error {
 			return err
 		case errors.Is(err, ErrDropped):
 		case isDamage(err): // K12: the replica is repaired as after a failed read
-			l.setDamaged(err)
-			errs = append(errs, err)
+			errs = append(errs, err, l.confirmDamage())
+			s.deferClean(l)
 		default:
 			errs = append(errs, err)
 			if !done {
@@ -138,7 +140,8 @@ func (s *Store) cleanLog(l *Log) (done bool, err error) {
 
 // outcome wraps the error of a run. It returns nil if a change of the log has invalidated the run; the next run starts over.
 func (r *cleanRun) outcome(err error) error {
-	if errors.Is(err, errAbandoned) || errors.Is(err, errMoved) || errors.Is(err, ErrOutOfRange) || r.setPoints(func() {}) != nil {
+	changed := errors.Is(err, errAbandoned) || errors.Is(err, errMoved) || errors.Is(err, ErrOutOfRange) || r.setPoints(func() {}) != nil
+	if changed && !diskFailed(err) {
 		return nil
 	}
 	return fmt.Errorf("clean %s: %w", r.l.id, err)
@@ -152,7 +155,7 @@ func (s *Store) beginClean(l *Log) (r *cleanRun, done bool, err error) {
 	r = &cleanRun{s: s, l: l, gen: l.viewGen, cfg: *l.cfg, from: max(l.points.clean, start), pace: pacer{s: s}}
 	r.clean = max(l.goal.clean, r.from)
 	r.purge = min(max(l.goal.purge, l.points.purge), r.clean)
-	unusable, idle := l.usable() != nil || l.damaged != nil, !l.cleanWork()
+	unusable, idle := l.usable() != nil || l.firstFault() != nil, !l.cleanWork()
 	l.mu.Unlock()
 	// Above the last stable offset it is not known which records belong to aborted transactions.
 	stable := min(l.StableOffset(), l.durable.Load())

@@ -14,7 +14,7 @@ import (
 // It may read from the disk. After an error it returns false; reads report damage.
 func (l *Log) NextClean(now time.Time) (clean int64, ok bool) {
 	l.mu.Lock()
-	cfg, idle := *l.cfg, l.usable() != nil || l.damaged != nil || l.cleanWork()
+	cfg, idle := *l.cfg, l.usable() != nil || l.firstFault() != nil || l.cleanWork()
 	from := max(l.points.clean, l.start.Load())
 	l.mu.Unlock()
 	stable := l.StableOffset()

@@ -107,6 +107,10 @@ func (w *cleanedSegment) remove() error { return segment.Remove(w.store.fs, w.Se
 func (r *cleanRun) eachBatch(s *segment.Segment, fn func(b recordbatch.Batch) (more bool, err error)) error {
 	end, sum := s.End.Load(), uint32(0)
 	for at := s.Base; at < end; {
+		if f := s.FlawFrom(at); f != nil && f.To <= r.l.Start() { // trimmed
+			at = f.To
+			continue
+		}
 		var err error
 		if r.in, err = r.l.readSegment(s, r.in[:0], at, end, cleanBytes, true); errors.Is(err, errGap) {
 			break
@@ -128,6 +132,9 @@ func (r *cleanRun) eachBatch(s *segment.Segment, fn func(b recordbatch.Batch) (m
 			return err
 		}
 		r.written = 0
+	}
+	if len(s.Flaws()) > 0 {
+		return nil
 	}
 	return checkSum(s.Path, s.Sum, sum)
 }

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -68,8 +67,8 @@ func (s *Store) appendFailed(l *Log, err error) error {
 	if err == nil {
 		return nil
 	}
-	if !errors.Is(err, ErrDropped) {
-		s.failed(err)
+	if s.failed(err); isDamage(err) {
+		l.setDamaged(err)
 	}
 	if vfs.OutOfSpace(err) {
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)

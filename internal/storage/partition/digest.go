@@ -20,8 +20,9 @@ func (l *Log) DigestSome(from, to, maxBytes int64) (sum uint64, records int, nex
 		return 0, 0, from, fmt.Errorf("compute digest of %s from %d to %d, log is %d to %d: %w", l.id, from, to, start, end, ErrOutOfRange)
 	}
 	var buf []byte
+	reader := audit{l: l, epoch: l.epochCheck()}
 	for at := from; at < to; {
-		if buf, err = l.Read(buf[:0], at, to, checksumBytes, true); err != nil {
+		if buf, err = reader.read(buf, at, to); err != nil {
 			return 0, 0, at, err
 		}
 		if len(buf) == 0 {

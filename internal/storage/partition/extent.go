@@ -136,6 +136,10 @@ func (l *Log) viewEntriesExtent(from, limit, maxBytes int64, minOne bool) (e Ext
 
 // segmentExtent measures within one segment.
 func (l *Log) segmentExtent(s *segment.Segment, from, limit, maxBytes int64, minOne bool) (Extent, error) {
+	limit, err := s.Readable(from, limit)
+	if err != nil {
+		return Extent{}, err
+	}
 	h, err := l.store.files.Open(s)
 	if err != nil {
 		return Extent{}, err

@@ -1,13 +1,10 @@
 package partition
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
 // With thousands of partitions, segment writes are small and most of their time is spent waiting for syncs. So several
@@ -122,6 +119,9 @@ func (s *Store) takeTurns(turns []turn) {
 			continue
 		}
 		err := synced
+		if isDamage(err) { // of one directory, which may be another log's
+			err = s.syncDirs(t.m.dirs)
+		}
 		if err == nil {
 			err = t.m.publish()
 		}
@@ -158,26 +158,4 @@ func (s *Store) inParallel(n int, fn func(i int)) {
 	}
 	work()
 	others.Wait()
-}
-
-// worse returns the error that matters more. Joining them would let a temporary error hide a fatal one.
-func worse(a, b error) error {
-	if severity(b) > severity(a) {
-		return b
-	}
-	return a
-}
-
-func severity(err error) int {
-	switch {
-	case err == nil:
-		return 0
-	case isDamage(err):
-		return 1
-	case isTemporary(err), errors.Is(err, ErrDropped):
-		return 2
-	case vfs.OutOfSpace(err), errors.Is(err, ErrNoSpace):
-		return 3
-	}
-	return 4
 }

@@ -120,6 +120,8 @@ type Log struct {
 	segMu sync.Mutex // held while the segment list is read or changed
 	segs  atomic.Pointer[[]*segment.Segment]
 
+	damage damageState
+
 	rewrites atomic.Uint64 // see Edition; raised under mu after batches were removed from the end
 	version  atomic.Pointer[version]
 	replaced []*version   // versions whose old segments may still exist; guarded by Store.maint
@@ -402,24 +404,4 @@ func (l *Log) usable() error {
 		return l.gone
 	}
 	return l.fault
-}
-
-// Fault returns the error in the log's data, or nil. After damage found at startup the log is not served. After damage
-// found later, appends fail.
-func (l *Log) Fault() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.fault != nil {
-		return l.fault
-	}
-	return l.damaged
-}
-
-func (l *Log) setDamaged(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.damaged == nil {
-		l.damaged = fmt.Errorf("append to %s: %w: %w", l.id, ErrCorrupt, err)
-		l.store.logger.Error("partition damaged: refusing appends", "partition", l.id.String(), "error", err)
-	}
 }

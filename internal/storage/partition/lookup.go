@@ -30,7 +30,7 @@ func (l *Log) SizeUpTo(from, limit, enough int64) int64 {
 			return 1 // not 0, which would make the caller wait forever: the next read returns the error
 		}
 		for i := max(segment.Find(segs, from), 0); i < len(segs) && segs[i].Base < limit && n < enough; i++ {
-			n += segs[i].Size.Load()
+			n += max(segs[i].Size.Load(), int64(len(segs[i].Flaws()))) // the size of a missing file is unknown
 		}
 		from = segEnd
 	}
@@ -291,6 +291,11 @@ func (l *Log) findTimeInSegment(s *segment.Segment, from int64, want func(maxTs 
 		}
 		return true
 	})
+	for _, f := range s.Flaws() {
+		if f.End > pos && f.To > max(f.From, from) && (found < 0 || f.From < found) { // it may hide the answer
+			return -1, &f
+		}
+	}
 	return found, err
 }
 

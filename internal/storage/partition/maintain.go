@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"github.com/chronik-io/chronik/internal/storage/segment"
-	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
 const (
@@ -73,6 +70,14 @@ func (s *Store) ending() error {
 	return nil
 }
 
+// context returns the context of Run, for work that must end with it.
+func (s *Store) context() context.Context {
+	if ctx := s.running.Load(); ctx != nil {
+		return *ctx
+	}
+	return context.Background()
+}
+
 // runRemoval applies retention at its interval, and removes segments when log starts move.
 func (s *Store) runRemoval(ctx context.Context) {
 	retention := time.NewTicker(s.opts.RetentionInterval)
@@ -99,7 +104,7 @@ func (s *Store) judge(err error, complainedAt *time.Time) (closed bool) {
 	if err == nil {
 		return false
 	}
-	if errors.Is(err, ErrDropped) {
+	if errors.Is(err, ErrDropped) && !diskFailed(err) {
 		return true
 	}
 	s.failed(err)
@@ -113,23 +118,14 @@ func (s *Store) judge(err error, complainedAt *time.Time) (closed bool) {
 // failed classifies an error of the maintenance. A full disk and a lack of descriptors are temporary. Damage and a full
 // WAL are handled elsewhere. After any other error the state of the disk is unknown, which is fatal.
 func (s *Store) failed(err error) {
-	switch {
-	case vfs.OutOfSpace(err), errors.Is(err, ErrNoSpace):
+	switch severity(err) {
+	case severityNoSpace:
 		if !s.noSpace.Swap(true) {
 			s.logger.Error("disk is full: refusing appends", "error", err)
 		}
-	case isDamage(err), isTemporary(err):
-	default:
+	case severityFatal:
 		s.fatal(err)
 	}
-}
-
-// isDamage reports whether an error concerns the data of one partition only.
-func isDamage(err error) bool { return errors.Is(err, ErrCorrupt) || errors.Is(err, segment.ErrGone) }
-
-// isTemporary reports whether an error of the maintenance needs no handling but another attempt.
-func isTemporary(err error) bool {
-	return errors.Is(err, ErrWALFull) || errors.Is(err, errNoRoom) || vfs.OutOfDescriptors(err)
 }
 
 // recycle frees the oldest slots while too much of the WAL is in use, each at most once per round. It stops when all

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -16,6 +17,9 @@ type piece struct {
 	maxTs int64 // largest timestamp in ms; if no record has one, the time of the last write
 	open  bool  // the last piece, which retention by size keeps
 }
+
+// unknownAge is the timestamp of a damaged segment. It expires with the next piece (F7).
+const unknownAge = math.MaxInt64 - 1
 
 // filedPieces are the pieces of a log's segments at one time.
 type filedPieces struct {
@@ -50,6 +54,11 @@ func (l *Log) pieces(cfg *LogConfig, filed filedPieces) ([]piece, error) {
 		}
 	}
 	out = append(out, l.viewPieces(cfg, carried)...)
+	for i := len(out) - 2; i >= 0; i-- {
+		if out[i].maxTs == unknownAge {
+			out[i].maxTs = out[i+1].maxTs
+		}
+	}
 	if n := len(out); n > 0 {
 		out[n-1].open = true
 	}
@@ -64,10 +73,13 @@ func (l *Log) segmentPieces() ([]piece, error) {
 	var out []piece
 	start := l.Start()
 	for _, seg := range segs {
-		if seg.End.Load() <= start || seg.Size.Load() == 0 { // K10: a segment without records does not stop retention
+		if seg.End.Load() <= start || seg.Size.Load() == 0 && len(seg.Flaws()) == 0 { // K10: a segment without records does not stop retention
 			continue
 		}
-		ts, err := l.segmentMaxTs(seg)
+		ts, err := l.examine(seg)
+		if seg.FlawFrom(start) != nil {
+			ts, err = unknownAge, nil
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -18,8 +17,6 @@ func (l *Log) readPlaced(dst []byte, e *entry) ([]byte, error) {
 		return out, nil
 	case !l.holds(e):
 		return dst, errMoved
-	case errors.Is(err, segment.ErrGone):
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return dst, err
 }

@@ -83,8 +83,9 @@ func (l *Log) ChecksumSome(crc uint32, from, to, maxBytes int64) (sum uint32, ba
 	kept := checksumBuffers.Get().(*[]byte)
 	buf := *kept
 	defer func() { *kept = buf; checksumBuffers.Put(kept) }()
+	reader := audit{l: l, epoch: l.epochCheck()}
 	for at := from; at < to; {
-		if buf, err = l.Read(buf[:0], at, to, checksumBytes, true); err != nil {
+		if buf, err = reader.read(buf, at, to); err != nil {
 			return 0, 0, at, err
 		}
 		if len(buf) == 0 {

@@ -79,6 +79,9 @@ func (l *Log) readView(dst []byte, from, limit int64, maxBytes int, minOne bool)
 				}
 				return dst, errMoved
 			}
+			if len(dst) > begin && errors.Is(err, ErrCorrupt) { // the next read reports it
+				return dst, nil
+			}
 			return dst[:begin], fmt.Errorf("read %s at %d: %w", l.id, from, err)
 		}
 		if batch[0].carried() && len(dst)-begin > maxBytes {
@@ -243,9 +246,6 @@ func (l *Log) readSegments(v *version, dst []byte, from, limit int64, maxBytes i
 func (l *Log) segmentError(segs []*segment.Segment, from int64, err error) error {
 	if now := l.segs.Load(); l.Start() > from || l.segEnd.Load() <= from || now == nil || !slices.Equal(*now, segs) {
 		return errMoved // this may have caused the error
-	}
-	if errors.Is(err, segment.ErrGone) {
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return fmt.Errorf("read %s at %d: %w", l.id, from, err)
 }

@@ -16,6 +16,9 @@ var errGap = errors.New("partition: compaction removed the remaining batches of 
 // and ErrCorrupt if records are missing that compaction cannot have removed (K1).
 func (l *Log) first(h *segment.Files, from int64) (hdr recordbatch.Header, position int64, err error) {
 	hdr, position, err = h.Locate(from)
+	if f := h.Seg.FlawFrom(from); err == nil && f != nil && (position < 0 || hdr.LastOffset() >= f.From) { // it is no gap
+		return hdr, -1, f
+	}
 	if err == nil && position >= 0 && hdr.LastOffset() >= h.Seg.End.Load() { // a reader would wait for the rest of it
 		err = fmt.Errorf("segment %s has a batch up to offset %d, but the segment ends at %d: %w",
 			h.Seg.Path, hdr.LastOffset(), h.Seg.End.Load(), ErrCorrupt)
@@ -40,6 +43,10 @@ func (l *Log) first(h *segment.Files, from int64) (hdr recordbatch.Header, posit
 
 // readSegment implements Read within one segment.
 func (l *Log) readSegment(s *segment.Segment, dst []byte, from, limit int64, maxBytes int, minOne bool) ([]byte, error) {
+	limit, err := s.Readable(from, limit)
+	if err != nil {
+		return dst, err
+	}
 	h, err := l.store.files.Open(s)
 	if err != nil {
 		return dst, err

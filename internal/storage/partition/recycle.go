@@ -73,7 +73,11 @@ func (s *Store) releaseOne(l *Log, last uint64) error {
 	if s.Get(l.id) != l { // dropped in the meantime
 		return nil
 	}
-	return s.release(l, last)
+	err := s.release(l, last)
+	if isDamage(err) { // a reset or a trim frees the slot
+		l.setDamaged(err)
+	}
+	return err
 }
 
 // release makes l independent of WAL records up to sequence last. Batches below the high watermark go to segments. A

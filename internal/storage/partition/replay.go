@@ -235,7 +235,9 @@ func (r *replayer) finish() error {
 			gone = append(gone, id)
 		}
 	}
-	if err := s.removeDirs(gone); err != nil {
+	if err := s.removeDirs(gone); isDamage(err) {
+		s.logger.Warn("cannot remove the directory of a deleted partition", "error", err)
+	} else if err != nil {
 		return err
 	}
 	for _, l := range s.logs {

@@ -145,6 +145,7 @@ func (l *Log) makeEmpty(offset int64) {
 	l.epochs, l.active = nil, activeMark{base: -1}
 	l.transactional.Store(false)
 	l.fault, l.damaged, l.ready = nil, nil, false
+	l.damage.unlisted, l.damage.view = nil, nil
 	l.countFrom, l.movedEnd = offset, 0
 	l.forgetClean()
 	l.start.Store(offset)

@@ -33,6 +33,7 @@ func (s *Store) applyRetention() error {
 			err = s.expireProducers(l, nowMs)
 		}
 		if err != nil {
+			s.stopIfFailed(err)
 			s.logger.Warn("retention failed", "partition", l.id.String(), "error", err)
 		}
 	}

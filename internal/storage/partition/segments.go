@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/chronik-io/chronik/internal/storage/segment"
@@ -33,6 +34,9 @@ func (l *Log) segments() ([]*segment.Segment, error) {
 		same := gen == l.viewGen
 		if same && err == nil {
 			l.segs.Store(&segs)
+		} else if same && isDamage(err) {
+			l.damage.unlisted = err
+			l.damage.seen.Store(true)
 		}
 		l.mu.Unlock()
 		if !same { // the list is from before a Reset
@@ -65,38 +69,87 @@ func (l *Log) listSegments(start, segEnd int64, active activeMark, recorded []se
 			}
 		}
 	}
-	if err := checkCover(names, start, segEnd, active); err != nil || active.base < 0 {
-		return nil, err
+	if active.base < 0 {
+		return nil, checkCover(names, start, segEnd, active)
 	}
+	names = withMissing(names, recorded, start, active.base)
 	segs := make([]*segment.Segment, len(names))
 	for i, name := range names {
-		segs[i] = name.In(l.dir())
-		info, err := l.store.fs.Stat(segs[i].Path + segment.LogSuffix)
-		if err != nil {
+		seg := name.In(l.dir())
+		if i+1 < len(names) {
+			err = l.findSealedFile(seg, names[i+1].Base, findSealed(recorded, name.Base))
+		} else {
+			err = l.findActiveFile(seg, segEnd, active)
+		}
+		if isDamage(err) { // a scan may narrow it
+			seg.Lose(err)
+			l.damage.seen.Store(true)
+		} else if err != nil {
 			return nil, err
 		}
-		segs[i].Size.Store(info.Size())
-		if i+1 == len(names) {
-			break
-		}
-		segs[i].End.Store(names[i+1].Base)
-		if f := findSealed(recorded, name.Base); f != nil {
-			if f.bytes != info.Size() || f.end != names[i+1].Base {
-				return nil, fmt.Errorf("segment %s has %d bytes, %d were recorded up to offset %d: %w", segs[i].Path, info.Size(), f.bytes, f.end, ErrCorrupt)
-			}
-			segs[i].Gaps.Store(true)
-			segs[i].Sum = f.sum
+		segs[i] = seg
+	}
+	return segs, nil
+}
+
+// withMissing adds names for the offsets from start on that no file covers, so that they can be reported as damaged and replaced. A
+// segment that is not recorded seems to reach to the next file; see segment.Segment.Short.
+func withMissing(names []segment.Name, recorded []sealedFile, start, active int64) []segment.Name {
+	add := func(name segment.Name) {
+		i := sort.Search(len(names), func(i int) bool { return names[i].Base >= name.Base })
+		if name.Base <= active && (i == len(names) || names[i].Base > name.Base) {
+			names = slices.Insert(names, i, name)
 		}
 	}
-	last := segs[len(segs)-1]
+	for _, f := range slices.Backward(recorded) {
+		if f.end > start {
+			add(segment.Name{Base: f.end})
+			add(f.Name)
+		}
+	}
+	if add(segment.Name{Base: active}); names[0].Base > start {
+		add(segment.Name{Base: start})
+	}
+	return names
+}
+
+// findSealedFile describes a segment that ends at offset end. f is its record, or nil.
+func (l *Log) findSealedFile(seg *segment.Segment, end int64, f *sealedFile) error {
+	seg.End.Store(end)
+	if f != nil {
+		seg.Size.Store(f.bytes)
+		seg.Gaps.Store(true)
+		seg.Sum = f.sum
+	}
+	info, err := l.store.fs.Stat(seg.Path + segment.LogSuffix)
+	switch {
+	case err != nil:
+		return err
+	case f != nil && (f.bytes != info.Size() || f.end != end):
+		return fmt.Errorf("segment %s has %d bytes, %d were recorded up to offset %d: %w", seg.Path, info.Size(), f.bytes, f.end, ErrCorrupt)
+	case f == nil && info.Size() == 0:
+		return fmt.Errorf("segment %s is empty: %w", seg.Path, ErrCorrupt)
+	}
+	seg.Size.Store(info.Size())
+	return nil
+}
+
+// findActiveFile describes the last segment, and truncates it to the synced end or the last placed batch (W6).
+func (l *Log) findActiveFile(last *segment.Segment, segEnd int64, active activeMark) error {
 	last.OpenedMs = l.store.opts.Now().UnixMilli()
 	last.End.Store(segEnd)
+	last.Size.Store(active.bytes)
 	last.Gaps.Store(last.Base < l.verbatim.Load())
+	info, err := l.store.fs.Stat(last.Path + segment.LogSuffix)
+	if err != nil {
+		return err
+	}
 	_, placed, err := l.settlePlaced()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return segs, errors.Join(last.Cut(l.store.fs, active.bytes, placed), last.CutAborted(l.store.fs, segEnd))
+	last.Size.Store(info.Size())
+	return errors.Join(last.Cut(l.store.fs, active.bytes, placed), last.CutAborted(l.store.fs, segEnd))
 }
 
 // checkCover returns ErrCorrupt if the segments do not reach from the log start to the active one.

@@ -138,6 +138,7 @@ func newStore(o StoreOptions) *Store {
 			os.Exit(1)
 		}
 	}
+	s.fs = segment.FS{FS: s.fs, Prefix: s.topicsDir + string(filepath.Separator)}
 	s.files = segment.NewCache(s.fs, o.cachedSegments())
 	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)

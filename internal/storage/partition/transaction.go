@@ -230,6 +230,9 @@ func (l *Log) Aborted(from, end int64) ([]AbortedTransaction, error) {
 // retention, which no snapshot holds back: it returns ErrOutOfRange if the start has passed from.
 func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
 	found, err := s.aborted(from, end)
+	if isDamage(err) && !s.hasTransactions(from, end) { // F7
+		err = nil
+	}
 	if l := s.log; from < l.Start() {
 		return nil, fmt.Errorf("list aborted transactions of %s at %d, log is %d to %d: %w", l.id, from, l.Start(), l.End(), ErrOutOfRange)
 	}

@@ -46,7 +46,7 @@ func (e *Aborted) append(b []byte) []byte {
 func readAborted(f vfs.File, i int) (e Aborted, err error) {
 	var b [abortedEntry]byte
 	if _, err := f.ReadAt(b[:], int64(i)*abortedEntry); err != nil {
-		return e, fmt.Errorf("read %s: %w: %w", f.Name(), ErrCorrupt, err)
+		return e, fmt.Errorf("read %s: %w", f.Name(), unreadable(err))
 	}
 	for k, v := range []*int64{&e.Producer, &e.First, &e.Marker, &e.Stable} {
 		*v = int64(binary.BigEndian.Uint64(b[8*k:]))
@@ -58,7 +58,7 @@ func readAborted(f vfs.File, i int) (e Aborted, err error) {
 func searchAborted(f vfs.File, offset int64) (i, n int, err error) {
 	size, err := f.Size()
 	if err != nil {
-		return 0, 0, fmt.Errorf("read size of %s: %w", f.Name(), err)
+		return 0, 0, fmt.Errorf("read size of %s: %w", f.Name(), unreadable(err))
 	}
 	n = int(size / abortedEntry)
 	i = sort.Search(n, func(i int) bool {
@@ -72,11 +72,23 @@ func searchAborted(f vfs.File, offset int64) (i, n int, err error) {
 // AbortedIn returns the aborted transactions in a segment that begin below end and whose marker is at or above from. done is set if no later
 // segment has any.
 func (s *Segment) AbortedIn(fsys vfs.FS, from, end int64) (found []Aborted, done bool, err error) {
-	if s.aborts.Load() == abortsNone {
+	if f := s.missing(); f != nil && f.To > from {
+		return nil, false, f
+	}
+	return s.ListedIn(fsys, from, end)
+}
+
+// ListedIn is AbortedIn that ignores known flaws.
+func (s *Segment) ListedIn(fsys vfs.FS, from, end int64) (found []Aborted, done bool, err error) {
+	state := s.aborts.Load()
+	if state == abortsNone {
 		return nil, false, nil
 	}
 	f, err := fsys.OpenFile(s.Path+AbortedSuffix, os.O_RDONLY, 0)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) && state == abortsUnknown {
+		if _, err := fsys.Stat(s.Path + LogSuffix); err != nil { // the list may have been removed with it
+			return nil, false, err
+		}
 		s.aborts.CompareAndSwap(abortsUnknown, abortsNone)
 		return nil, false, nil
 	}

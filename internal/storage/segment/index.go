@@ -108,7 +108,7 @@ func (h *Files) entry(i int, timed bool) (indexed, bool) {
 
 func readEntriesAt(f vfs.File, p []byte, at int) error {
 	if n, err := f.ReadAt(p, int64(at)); n < len(p) {
-		return fmt.Errorf("read index %s: %w", f.Name(), err)
+		return fmt.Errorf("read index %s: %w", f.Name(), unreadable(err))
 	}
 	return nil
 }

@@ -49,6 +49,9 @@ func (h *Files) prepare() error {
 	if s.prepared.Load() {
 		return nil
 	}
+	if f := s.missing(); f != nil && f.At == 0 {
+		return f
+	}
 	stored, err := h.storedEntries()
 	if err != nil {
 		return err
@@ -97,7 +100,18 @@ func (h *Files) rebuild(limit int) error {
 func (h *Files) resume(n int, last indexed, block int64) error {
 	s := h.Seg
 	w := indexWriter{maxTs: NoMaxTs}
+	at, next := last.position, s.Base
+	passFlaw := func() { // the first position always has an entry, and so does the batch after a flaw
+		if at == 0 {
+			w.add(s.Base, s.Base, 0, NoMaxTs, 0, 0)
+		}
+		w.some = false
+	}
 	err := h.ScanBy(block, last.position, s.Size.Load(), func(hdr *recordbatch.Header, position int64) bool {
+		if position > at {
+			passFlaw()
+		}
+		at, next = position+int64(hdr.Size()), hdr.LastOffset()+1
 		if n > 0 && position == last.position {
 			w = indexWriter{some: true, since: int64(hdr.Size()), maxTs: max(last.maxTs, hdr.MaxTimestamp)}
 		} else {
@@ -108,6 +122,10 @@ func (h *Files) resume(n int, last indexed, block int64) error {
 	if err != nil {
 		return err
 	}
+	if at < s.Size.Load() {
+		passFlaw()
+	}
+	s.short.Store(next < s.End.Load() && !s.Gaps.Load())
 	s.entries.Store(int64(n))
 	if err := errors.Join(cutFile(h.index, int64(n)*IndexEntry), cutFile(h.time, int64(n)*TimeEntry)); err != nil {
 		return fmt.Errorf("truncate indexes of %s: %w", s.Path, err)
@@ -137,7 +155,7 @@ func (h *Files) storedEntries() (int, error) {
 	offs, err := h.index.Size()
 	times, terr := h.time.Size()
 	if err := errors.Join(err, terr); err != nil {
-		return 0, fmt.Errorf("read size of indexes of %s: %w", h.Seg.Path, err)
+		return 0, fmt.Errorf("read size of indexes of %s: %w", h.Seg.Path, unreadable(err))
 	}
 	return int(min(offs/IndexEntry, times/TimeEntry)), nil
 }

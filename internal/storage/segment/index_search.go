@@ -27,7 +27,7 @@ func (h *Files) lookup(timed bool, beyond func(indexed) bool) (int64, error) {
 	s := h.Seg
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.growing || s.unindexable {
+	if s.growing || s.unindexable || len(s.Flaws()) > 0 {
 		return position, nil
 	}
 	if position, wrong = h.search(timed, beyond); wrong < 0 { // repaired or published in the meantime
@@ -38,7 +38,7 @@ func (h *Files) lookup(timed bool, beyond func(indexed) bool) (int64, error) {
 		s.unindexable = true
 		return position, nil
 	case err != nil:
-		return 0, fmt.Errorf("repair indexes of %s: %w: %w", s.Path, ErrCorrupt, err)
+		return 0, fmt.Errorf("repair indexes of %s: %w", s.Path, unreadable(err))
 	}
 	position, _ = h.search(timed, beyond)
 	return position, nil

@@ -22,7 +22,7 @@ func getScanBuffer() *[]byte { return scanBuffers.Get().(*[]byte) }
 func putScanBuffer(b *[]byte) { scanBuffers.Put(b) }
 
 // Scan reads the batch headers in [from, to) of the segment and calls fn for each until it returns false. from and to
-// are positions of batches.
+// are positions of batches. It skips known flaws.
 func (h *Files) Scan(from, to int64, fn func(hdr *recordbatch.Header, position int64) bool) error {
 	return h.ScanBy(ScanBlock, from, to, fn)
 }
@@ -33,8 +33,8 @@ func (h *Files) ScanBy(size, from, to int64, fn func(hdr *recordbatch.Header, po
 	defer putScanBuffer(buf)
 	var block []byte
 	var blockAt int64
-	next := int64(-1)
-	for pos := from; pos < to; {
+	next, flaws := int64(-1), h.Seg.Flaws()
+	for pos := skip(flaws, from); pos < to; pos = skip(flaws, pos) {
 		if pos < blockAt || pos+recordbatch.HeaderSize > blockAt+int64(len(block)) {
 			if to-pos < recordbatch.HeaderSize {
 				return fmt.Errorf("read segment %s at position %d of %d: %w", h.Seg.Path, pos, to, ErrCorrupt)
@@ -66,7 +66,7 @@ func (h *Files) ReadAt(p []byte, pos int64) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
-	return fmt.Errorf("read segment %s at position %d: %w: %w", h.Seg.Path, pos, ErrCorrupt, err)
+	return fmt.Errorf("read segment %s at position %d: %w", h.Seg.Path, pos, unreadable(err))
 }
 
 // Locate finds the first batch whose last offset is >= offset. The position is -1 if there is none.

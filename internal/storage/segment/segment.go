@@ -42,6 +42,8 @@ type Segment struct {
 	Gaps  atomic.Bool           // compaction may have removed batches (K1)
 	Sum   uint32                // checksum of a segment that the cleaner has written, see partition.BatchSum.Extend; 0 for others
 	hints atomic.Pointer[hints] // nil until the segment is read
+	flaws atomic.Pointer[[]Flaw]
+	short atomic.Bool // see Short
 
 	mu          sync.Mutex // held while the indexes are prepared or repaired; guards the next two fields
 	growing     bool       // the maintenance is adding to the indexes, so they must not be repaired

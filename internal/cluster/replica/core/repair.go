@@ -39,6 +39,9 @@ func (c *Leader) Repair(id int32, current uint64) bool {
 // unusable: this replica cannot serve anything.
 func (c *Leader) Resign(unusable bool) { c.resign, c.unusable = true, c.unusable || unusable }
 
+// Recovered records that the local log is intact again. A resignation that was proposed already runs its course (F7).
+func (c *Leader) Recovered() { c.resign, c.resignRefused = c.unusable, nil }
+
 // Unusable reports whether this leader can only resign.
 func (c *Leader) Unusable() bool { return c.unusable }
 
