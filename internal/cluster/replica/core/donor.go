@@ -30,6 +30,8 @@ type Copy struct {
 	Epochs          []EpochStart
 	// Damaged are the ranges whose batches or aborted transactions the replica cannot read.
 	Damaged []Range
+	// Faulty: it waits to be rebuilt, even if it has no damaged range.
+	Faulty bool
 }
 
 // epochAt returns the leader epoch of the record at an offset, or -1.
@@ -137,7 +139,7 @@ func offer(v *View, own, donor *Copy, r Range) Piece {
 	switch {
 	case !dirty && !undecided:
 		p.Prospect = Repairable
-	case len(donor.Damaged) > 0 || dirty && !own.Compacts: // it neither copies nor compacts
+	case donor.Faulty || len(donor.Damaged) > 0 || dirty && !own.Compacts: // it neither copies nor compacts
 	case !undecided && donor.Stable >= max(own.Clean, own.Goal) || !slices.ContainsFunc(own.Damaged, Range{donor.End, own.End}.overlaps):
 		p.Prospect = Later
 	}
@@ -195,40 +197,4 @@ func OutcomeOf(open, listed, allLists bool) Outcome {
 		return OutcomeCommitted
 	}
 	return OutcomeUnknown
-}
-
-// Cut is an ended transaction that gets a marker in a discarded range, because its own may have been there.
-type Cut struct {
-	// Before is the first offset of the producer's next transaction that is open or has an abort marker after the range, and at most the
-	// end of the range. A consumer would take a later marker for the end of that transaction, and deliver its aborted records.
-	Before int64
-	// Optional: the transaction was committed, and the producer's next marker after the range is a commit below the high watermark.
-	Optional bool
-}
-
-// PlaceMarkers returns the offset of each cut's marker, or -1 for an optional one that has no room. It fails if the others do not fit.
-func PlaceMarkers(lost Range, cuts []Cut) (offsets []int64, ok bool) {
-	order := make([]int, len(cuts))
-	for i := range order {
-		order[i] = i
-	}
-	due := func(i int) int64 {
-		if cuts[i].Optional {
-			return lost.To + 1
-		}
-		return cuts[i].Before
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return int(due(a) - due(b)) })
-	offsets = make([]int64, len(cuts))
-	for n, i := range order {
-		switch at := lost.From + int64(n); {
-		case at < cuts[i].Before:
-			offsets[i] = at
-		case cuts[i].Optional:
-			offsets[i] = -1
-		default:
-			return nil, false
-		}
-	}
-	return offsets, true
 }
