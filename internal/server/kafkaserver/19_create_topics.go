@@ -23,7 +23,7 @@ func (s *Server) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest
 	for i := range req.Topics {
 		topics[i] = newTopic(&req.Topics[i])
 	}
-	return mutation[controller.NewTopic, controller.TopicResult]{items: topics, refusable: req.Version >= 6,
+	return quotaMutation[controller.NewTopic, controller.TopicResult]{items: topics, refusable: req.Version >= 6,
 		estimate: func(t *controller.NewTopic) (any, int) {
 			return t.Name, s.createdPartitions(t.Name, cmp.Or(len(t.Assignment), int(t.Partitions)))
 		},

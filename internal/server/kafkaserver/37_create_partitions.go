@@ -35,7 +35,7 @@ func (s *Server) createPartitions(ctx context.Context, req *kmsg.CreatePartition
 		}
 		added[t.Topic] = max(int(t.Count)-has, 0)
 	}
-	return mutation[controller.NewPartitions, controller.ItemResult]{items: topics, refusable: req.Version >= 3,
+	return quotaMutation[controller.NewPartitions, controller.ItemResult]{items: topics, refusable: req.Version >= 3,
 		estimate: func(t *controller.NewPartitions) (any, int) { return t.Topic, added[t.Topic] },
 		refuse: func(t *controller.NewPartitions, err error) controller.ItemResult {
 			return controller.ItemResult{Name: t.Topic, Err: err}

@@ -38,8 +38,8 @@ func (e *overQuota) Error() string {
 
 func (e *overQuota) Unwrap() error { return kerr.ThrottlingQuotaExceeded }
 
-// mutation is a request that creates or deletes partitions, with items of type I and their results of type R.
-type mutation[I, R any] struct {
+// quotaMutation is a request that creates or deletes partitions, with items of type I and their results of type R.
+type quotaMutation[I, R any] struct {
 	items []I
 	// refusable is false if the request's version predates the error for a client that is over its quota.
 	refusable bool
@@ -53,7 +53,7 @@ type mutation[I, R any] struct {
 
 // run executes the request and counts its partitions. As in Kafka, it admits item after item until the client is over its quota, and refuses
 // the rest.
-func (m mutation[I, R]) run(ctx context.Context, s *Server) (mutated[R], error) {
+func (m quotaMutation[I, R]) run(ctx context.Context, s *Server) (mutated[R], error) {
 	var q *quota.Client
 	if by := metalog.AuthorOf(ctx); !by.IsCluster() {
 		q = s.quotasOf(s.image(), by.Principal, by.ClientID)
@@ -79,7 +79,7 @@ func (m mutation[I, R]) run(ctx context.Context, s *Server) (mutated[R], error) 
 }
 
 // admit divides the items. Those for the same topic stay together, so that the controller sees the duplicates and there is one result.
-func (m mutation[I, R]) admit(q *quota.Client) (admitted []I, refused []R, reserved float64) {
+func (m quotaMutation[I, R]) admit(q *quota.Client) (admitted []I, refused []R, reserved float64) {
 	allowed, now := make(map[any]bool, len(m.items)), time.Now()
 	for i := range m.items {
 		item := &m.items[i]
@@ -114,7 +114,7 @@ func (s *Server) createdPartitions(name string, given int) int {
 
 // autoCreateHere creates missing topics on this node, which is the controller. The cluster's own topics are free.
 func (s *Server) autoCreateHere(ctx context.Context, names []string) ([]controller.TopicResult, error) {
-	created, err := mutation[string, controller.TopicResult]{items: names, refusable: true,
+	created, err := quotaMutation[string, controller.TopicResult]{items: names, refusable: true,
 		estimate: func(name *string) (any, int) {
 			if reservedName(*name) {
 				return *name, 0
@@ -138,7 +138,7 @@ func (s *Server) autoCreateHere(ctx context.Context, names []string) ([]controll
 }
 
 // deletion returns the mutation that deletes topics with do. Those in the trash have been counted already.
-func (s *Server) deletion(refs []controller.TopicRef, refusable bool, do func([]controller.TopicRef) ([]controller.DeletedTopic, error)) mutation[controller.TopicRef, controller.DeletedTopic] {
+func (s *Server) deletion(refs []controller.TopicRef, refusable bool, do func([]controller.TopicRef) ([]controller.DeletedTopic, error)) quotaMutation[controller.TopicRef, controller.DeletedTopic] {
 	before := s.image()
 	partitions := func(t *metadata.Topic) int {
 		if t == nil {
@@ -146,7 +146,7 @@ func (s *Server) deletion(refs []controller.TopicRef, refusable bool, do func([]
 		}
 		return len(t.Partitions)
 	}
-	return mutation[controller.TopicRef, controller.DeletedTopic]{items: refs, refusable: refusable, do: do,
+	return quotaMutation[controller.TopicRef, controller.DeletedTopic]{items: refs, refusable: refusable, do: do,
 		estimate: func(r *controller.TopicRef) (any, int) {
 			return *r, partitions(cmp.Or(before.ClientTopic(r.Name), before.ClientTopicByID(r.ID)))
 		},
