@@ -84,7 +84,7 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 			return err
 		}
 		deferred = deferredSettings(parent, app, c, now)
-		for line := range strings.Lines(deferredText(deferred)) {
+		for line := range strings.Lines(deferredText(deferred) + finalizeNotice(now)) {
 			app.Hintf("%s", strings.TrimSuffix(line, "\n"))
 		}
 		app.Hintf("metadata.version %d -> %d, which all nodes support. Going back to an earlier release is not possible afterwards", now, version)

@@ -57,7 +57,7 @@ func planUpgrade(parent context.Context, app *cli.App, c *metaclient.Client, out
 		r.Run[0] = app.Connection().Add(r.Run[0])
 	}
 	v := cli.View{Kind: "UpgradePlan", Doc: p, Text: func(w io.Writer, _ cli.Style) error {
-		_, err := io.WriteString(w, p.text()+deferredText(p.Settings))
+		_, err := io.WriteString(w, p.text()+deferredText(p.Settings)+finalizeNotice(finalized))
 		return err
 	}}
 	for _, r := range p.Restarts {

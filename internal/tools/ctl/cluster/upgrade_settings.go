@@ -56,3 +56,14 @@ func deferredText(st *command.StoredSettings) string {
 	}
 	return b.String()
 }
+
+// finalizeNotice says which commands change when a cluster of this metadata.version is finalized.
+func finalizeNotice(finalized int32) (text string) {
+	if finalized < metadata.RepairVersion {
+		text += "After finalizing, leaders repair damaged ranges from other replicas, and partition discard-damage can give up a range that none has.\n"
+	}
+	if finalized < metadata.LossVersion {
+		text += "Check your scripts: cluster rollback then needs --allow-data-loss to lower min.compaction.lag.ms, max.compaction.lag.ms or delete.retention.ms.\n"
+	}
+	return text
+}
