@@ -86,6 +86,12 @@ func (k key) parse(value any) (any, error) {
 	if n, ok := value.(int64); ok && strings.HasPrefix(k.name, storePrefix) && strings.Contains(k.name, "_") {
 		return strconv.FormatInt(n, 10), nil // a duration: 0 needs no quotes, and other numbers get the error that lists the units
 	}
+	if text, ok := value.(string); ok {
+		var err error
+		if value, err = withoutUnit(k.name, text); err != nil {
+			return nil, err
+		}
+	}
 	if k.name != "node_id" {
 		return convert(value, k.fallback)
 	}
@@ -248,7 +254,11 @@ func (c *Config) loadKafka(v *viper.Viper, doc *document) error {
 		if source.Kind == FromEnv && text == emptyVariable {
 			text = ""
 		}
+		text, notSize := withoutUnit(name, text) // a setting without effect may have any value
 		if text, err = NormalizeBroker(name, text); err != nil {
+			if notSize != nil {
+				err = fmt.Errorf("%s: %w", name, notSize)
+			}
 			return c.where(full, err)
 		}
 		c.Kafka[name] = text

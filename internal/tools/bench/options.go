@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -108,7 +109,7 @@ func (s *sizeFlag) Type() string { return "size" }
 
 // Set implements pflag.Value.
 func (s *sizeFlag) Set(v string) error {
-	n, err := cli.ParseBytes(v)
+	n, err := config.ParseBytes(v)
 	*s = sizeFlag(n)
 	return err
 }

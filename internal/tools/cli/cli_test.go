@@ -253,16 +253,6 @@ func TestNumbers(t *testing.T) {
 			t.Errorf("Duration(%s) = %q, want %q", in, got, want)
 		}
 	}
-	for in, want := range map[string]int64{"1024": 1024, "1KiB": 1024, "1k": 1024, "10MB": 10_000_000, "1.5g": 3 << 29, "7 B": 7} {
-		if got, err := ParseBytes(in); err != nil || got != want {
-			t.Errorf("ParseBytes(%q) = %d, %v, want %d", in, got, err, want)
-		}
-	}
-	for _, in := range []string{"", "x", "-1", "1e30g", "NaN"} {
-		if got, err := ParseBytes(in); err == nil {
-			t.Errorf("ParseBytes(%q) = %d, want an error", in, got)
-		}
-	}
 }
 
 func TestCompletionNames(t *testing.T) {

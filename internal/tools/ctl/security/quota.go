@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -95,7 +96,7 @@ func entityText(e metadata.QuotaEntity) string {
 func parseQuota(quota, text string) (float64, error) {
 	switch quota {
 	case metadata.QuotaProduce, metadata.QuotaFetch:
-		n, err := cli.ParseBytes(strings.TrimSuffix(text, "/s"))
+		n, err := config.ParseBytes(strings.TrimSuffix(text, "/s"))
 		return float64(n), err
 	}
 	v, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSuffix(text, "%"), "/s"), 64)

@@ -142,7 +142,7 @@ func FromUnits(name, value string) string {
 		}
 	}
 	if strings.HasSuffix(name, ".bytes") {
-		if n, err := cli.ParseBytes(value); err == nil {
+		if n, err := config.ParseBytes(value); err == nil {
 			return strconv.FormatInt(n, 10)
 		}
 	}
