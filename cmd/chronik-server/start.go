@@ -76,6 +76,9 @@ func serve(c *config.Config) error {
 	for _, note := range c.Notes {
 		logger.Warn("variables of Kafka", "note", note)
 	}
+	if w := dataDirWarning(c); w != "" {
+		logger.Warn("the data directory may be the wrong one", "note", w)
+	}
 	exit := func(code int) {
 		log.Flush(flushWithin)
 		os.Exit(code)
@@ -131,6 +134,9 @@ func formatCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if w := dataDirWarning(c); w != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
+			}
 			id, err := node.Format(c, cmp.Or(clusterID, c.FoundAs))
 			if err != nil {
 				return err
@@ -171,6 +177,9 @@ func configCommand() *cobra.Command {
 				return err
 			}
 			for _, w := range slices.Concat(c.Notes, c.Warnings(true)) { // only a running node knows whether its cluster is finalized
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
+			}
+			if w := dataDirWarning(c); w != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}
 			if err := node.CheckStoreFiles(c); err != nil { // not an error: the node may run as another user, or on another machine
