@@ -31,7 +31,6 @@ func (x *timed) pass(d time.Duration) {
 	x.t.Helper()
 	x.settle(x.l)
 	x.now = x.now.Add(d)
-	x.s.clock.start(x.now)
 	if err := x.s.applyRetention(); err != nil {
 		x.t.Fatal(err)
 	}

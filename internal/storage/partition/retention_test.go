@@ -67,7 +67,6 @@ func TestRetention(t *testing.T) {
 			}
 			f.settle(l)
 			clock.now = time.UnixMilli(testTime).Add(tt.later)
-			f.s.clock.start(clock.now) // no jump
 			if err := f.s.applyRetention(); err != nil {
 				t.Fatal(err)
 			}
@@ -162,7 +161,6 @@ func TestRetentionOfRecordsWithoutTimestamps(t *testing.T) {
 				f.settle(l)
 			}
 			now = began.Add(tt.after)
-			f.s.clock.start(now)
 			if err := f.s.applyRetention(); err != nil || l.Start() != tt.start {
 				t.Fatalf("log start %d, expected %d: %v", l.Start(), tt.start, err)
 			}
@@ -185,7 +183,6 @@ func TestAgeWithoutTimestampsSurvivesRestarts(t *testing.T) {
 	f.settle(l)
 	for l.Start() == 0 && now.Sub(began) < 72*time.Hour {
 		now = now.Add(2 * time.Hour)
-		f.s.clock.start(now)
 		if err := f.s.applyRetention(); err != nil {
 			t.Fatal(err)
 		}
