@@ -394,6 +394,9 @@ func TestCleanDamagedSegment(t *testing.T) {
 		t.Fatal(err, k.l.CleanPoints())
 	}
 	flipBit(t, mem, (*k.l.segs.Load())[1].Path+segment.LogSuffix, 700)
+	if err := k.l.RecheckDamage(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	if _, _, err := records(k.l, 0, 1000); err != nil {
 		t.Fatal("the log is not as it was:", err)
 	}

@@ -103,8 +103,9 @@ func (s *Store) verifySegment(ctx context.Context, seg *segment.Segment, v *segm
 func (l *Log) scanView(from, segEnd int64) (next int64, err error) {
 	l.mu.Lock()
 	view, gen, next := slices.Clone(l.view), l.viewGen, l.end.Load()
+	now := l.segEnd.Load()
 	// Known ranges that have moved to a segment stay until that is scanned.
-	unscanned := slices.DeleteFunc(slices.Clone(l.damage.view), func(d Damage) bool { return d.From >= from && d.To <= segEnd || d.From >= l.segEnd.Load() })
+	unscanned := slices.DeleteFunc(slices.Clone(l.damage.view), func(d Damage) bool { return d.From >= now || d.From >= from && min(d.To, now) <= segEnd })
 	l.mu.Unlock()
 	var buf []byte
 	var found []Damage
@@ -165,6 +166,17 @@ func (l *Log) epochCheck() func(*recordbatch.Header) error {
 		}
 		return fmt.Errorf("batch %d of %s has leader epoch %d instead of %d: %w", h.BaseOffset, l.id, h.LeaderEpoch, lineage[i-1].Epoch, ErrCorrupt)
 	}
+}
+
+// checkEpochs applies epochCheck to batches that Read has returned.
+func (l *Log) checkEpochs(batches []byte) error {
+	check := l.epochCheck()
+	for b := range recordbatch.Batches(batches) {
+		if err := check(&b.Header); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // audit is a reader for comparisons. It also checks what reads for clients do not: leader epochs, and that open files still

@@ -122,6 +122,9 @@ func (l *Log) canBeginPlacing() bool {
 // running, and the log cannot get another active segment.
 func (s *Store) beginPlacing(l *Log) error {
 	start, f, err := l.openActive()
+	if isDamage(err) {
+		l.setDamaged(err)
+	}
 	if f == nil {
 		return err
 	}

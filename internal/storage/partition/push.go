@@ -30,6 +30,9 @@ func (l *Log) ReadForPush(dst []byte, from int64, maxBytes int) (out []byte, nex
 	prevEpoch, _ = l.epochAt(from - 1)
 	l.mu.Unlock()
 	out, err = l.Read(dst, from, end, maxBytes, true)
+	if err == nil && from < l.segEnd.Load() { // a wrong epoch would enter the follower's lineage
+		err = l.checkEpochs(out[len(dst):])
+	}
 	if err != nil {
 		return dst, from, prevEpoch, err
 	}

@@ -25,6 +25,7 @@ func (s *Segment) Flaws() []Flaw {
 func (s *Segment) SetFlaws(flaws []Flaw) {
 	s.flaws.Store(&flaws)
 	s.short.Store(false)
+	s.hints.Store(new(hints)) // some may come from damaged headers
 }
 
 // Lose marks the whole segment as unreadable.

@@ -73,19 +73,22 @@ func (h *Files) ReadAt(p []byte, pos int64) error {
 func (h *Files) Locate(offset int64) (hdr recordbatch.Header, position int64, err error) {
 	to := h.Seg.Size.Load()
 	from, hinted := h.Seg.hinted(offset)
-	if !hinted || from >= to {
+	if hinted = hinted && from < to; !hinted {
 		if from, err = h.LookupOffset(offset); err != nil {
 			return hdr, -1, err
 		}
 	}
 	position = -1
 	err = h.ScanBy(WalkBlock, from, to, func(x *recordbatch.Header, pos int64) bool {
-		if x.LastOffset() < offset {
+		if x.LastOffset() < offset && !hinted {
 			return true
 		}
 		hdr, position = *x, pos
 		return false
 	})
+	if hinted && position >= 0 && hdr.BaseOffset < offset { // no CRC covers the base offset
+		return hdr, -1, fmt.Errorf("read segment %s at position %d: %w: %w", h.Seg.Path, position, ErrCorrupt, errOrder)
+	}
 	if position >= 0 && hdr.BaseOffset == offset {
 		h.Seg.Hint(offset, position) // a fetch measures from here, and then reads from here
 	}
