@@ -17,12 +17,16 @@ type contents map[string]string
 
 func (u *upgrade) contents() contents {
 	c := contents{"topics": u.await("chronikctl topic list -o name")}
-	records := u.read(false, "records", "empty", "bulk", "idempotent", "transactions")
+	topics, groups := []string{"records", "empty", "bulk", "idempotent", "transactions"}, []string{"early", "late"}
+	if u.version >= 4 {
+		topics, groups = append(topics, "mirrored", "tiered", "jobs"), append(groups, "copied", "readers")
+	}
+	records := u.read(false, topics...)
 	c["number of records"] = fmt.Sprint(len(records))
 	for _, r := range records {
 		c[fmt.Sprintf("record %s/%d/%d", r.Topic, r.Partition, r.Offset)] = describe(r)
 	}
-	for _, group := range []string{"early", "late"} {
+	for _, group := range groups {
 		u.eventually(func() error {
 			offsets, err := u.admin.FetchOffsets(u.step(), group)
 			c["group "+group] = fmt.Sprint(offsets.Sorted())
@@ -48,6 +52,12 @@ func (u *upgrade) contents() contents {
 		shown["acl list -o json"] = "anna"
 		shown["quota list -o json"] = "anna"
 		shown["cluster security status -o json"] = "ANONYMOUS"
+	}
+	if u.version >= 4 {
+		c["mirror"] = u.await("chronikctl metadata dump -o jsonl | grep '\"mirror/'")
+		c["backups"] = u.await("chronikctl backup list -o name | grep .")
+		shown["group describe workers -o json"] = "jobs"
+		shown["config get group/workers share.auto.offset.reset -o json"] = "earliest"
 	}
 	for command, word := range shown {
 		out := u.await("chronikctl " + command)

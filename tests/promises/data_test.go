@@ -3,7 +3,6 @@ package promises
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,7 +18,7 @@ import (
 var releases = []struct {
 	commit  string
 	version int
-}{{"9e56dad2", 3}, {"7ea4ee4f", 2}, {"4b1480e", 1}}
+}{{"06dc712b", 4}, {"9e56dad2", 3}, {"7ea4ee4f", 2}, {"4b1480e", 1}}
 
 // upgrade is a cluster that a release fills and this build takes over.
 type upgrade struct {
@@ -40,13 +39,7 @@ func kill(s *testcluster.Server) error {
 
 func TestData(t *testing.T) {
 	t.Parallel()
-	chosen := releases
-	if which := os.Getenv("CHRONIK_RELEASES"); which == "" {
-		chosen = releases[:1]
-	} else if which != "all" {
-		t.Fatalf("CHRONIK_RELEASES is %q; it must be all or empty", which)
-	}
-	for _, release := range chosen {
+	for _, release := range releases {
 		t.Run(release.commit, func(t *testing.T) {
 			bin := releaseBuild(t, release.commit)
 			for _, nodes := range []int{3, 1} {
@@ -64,6 +57,9 @@ func TestData(t *testing.T) {
 
 func (u *upgrade) run(nodes int, stop func(*testcluster.Server) error) {
 	build := thisBuild(u.t)
+	if u.version >= 4 {
+		u.addStore()
+	}
 	u.start(nodes, u.version)
 	u.kafka = u.client()
 	u.admin = kadm.NewClient(u.kafka)
@@ -102,6 +98,10 @@ func (u *upgrade) run(nodes int, stop func(*testcluster.Server) error) {
 	}
 	u.await("chronikctl partition verify")
 	u.await("chronikctl metadata verify")
+	if u.version >= 4 {
+		u.continueVersion4(3)
+		u.restoreBackup(nodes)
+	}
 }
 
 func (u *upgrade) metadataVersions() (current, latest int) {
@@ -147,12 +147,5 @@ func (u *upgrade) verify(when string, want contents) {
 			u.expect("CHRONIK_PASSWORD=$PASSWORD"+list+" -X sasl.mechanism="+mechanism, "topic/records\n") // the ACLs hide the others
 		}
 		u.expect("CHRONIK_PASSWORD=wrong"+list+"; echo $?", "4\n")
-	}
-}
-
-func (u *upgrade) expect(line, want string) {
-	u.t.Helper()
-	if got := u.await(line); got != want {
-		u.t.Errorf("%s prints %q, want %q", line, got, want)
 	}
 }

@@ -36,20 +36,31 @@ func (u *upgrade) fill() {
 	u.check(err)
 	u.write("early", 0)
 	bulk := u.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	written := 0
+	written, filler := 0, "bulk"
+	if u.version >= 4 { // only the bulk of a compacted topic is sure to pass through the WAL
+		filler = "filler"
+		u.must("chronikctl topic create filler -p 1 -c cleanup.policy=compact")
+	}
 	u.eventually(func() error {
 		if u.nodesWithSegment("early record") == len(u.Nodes) {
 			return nil
 		}
 		var records []*kgo.Record
 		for ; len(records) < 40 && written < 400; written++ {
-			records = append(records, &kgo.Record{Topic: "bulk", Value: bytes.Repeat(fmt.Appendf(nil, "%08d", written), 1<<16)})
+			records = append(records, &kgo.Record{Topic: filler, Key: []byte("k"), Value: bytes.Repeat(fmt.Appendf(nil, "%08d", written), 1<<16)})
 		}
 		u.produce(bulk, records...)
 		return errors.New("the early records do not move to segments")
 	})
+	trimmed := max(written-40, 0)
+	if u.version >= 4 {
+		u.must("chronikctl topic delete filler --now --yes")
+		u.fillVersion4()
+		u.place(bulk)
+		trimmed = 1
+	}
 	if u.version >= 2 {
-		u.must(fmt.Sprintf("chronikctl topic trim bulk --before %d --yes", max(written-40, 0)))
+		u.must(fmt.Sprintf("chronikctl topic trim bulk --before %d --yes", trimmed))
 		u.must("chronikctl config set cluster log.retention.ms=14d --yes")
 		u.compact()
 	}

@@ -52,14 +52,14 @@ func (s *script) recordMetrics(pattern string, awaited ...string) {
 	}
 }
 
+// recordAPIs records Kafka's APIs as any client sees them, and Chronik's own as its tools do.
 func (s *script) recordAPIs() {
-	request := kmsg.NewPtrApiVersionsRequest()
-	request.ClientSoftwareName, request.ClientSoftwareVersion = "promises", "1"
-	response, err := request.RequestWith(s.step(), s.client())
-	s.check(err)
-	for _, api := range response.ApiKeys {
-		for v := api.MinVersion; v <= api.MaxVersion; v++ {
-			s.add("apis", "key %05d version %02d", api.ApiKey, v)
+	for software, own := range map[string]bool{"promises": false, "chronikctl": true} {
+		request := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software, ClientSoftwareVersion: "1"}
+		for _, api := range s.ask(s.Nodes[0].Kafka, request).(*kmsg.ApiVersionsResponse).ApiKeys {
+			for v := api.MinVersion; v <= api.MaxVersion && own == (api.ApiKey >= 20000); v++ {
+				s.add("apis", "key %05d version %02d", api.ApiKey, v)
+			}
 		}
 	}
 }

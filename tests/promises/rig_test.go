@@ -44,8 +44,13 @@ func thisBuild(t *testing.T) (dir string) {
 	return dir
 }
 
-// releaseBuild returns the directory with the binaries of a commit.
+// releaseBuild returns the directory with the binaries of a commit. Releases before the last are left to the soak.
 func releaseBuild(t *testing.T, commit string) string {
+	if which := os.Getenv("CHRONIK_RELEASES"); which != "" && which != "all" {
+		t.Fatalf("CHRONIK_RELEASES is %q; it must be all or empty", which)
+	} else if which == "" && commit != releases[0].commit && commit != *surfaceOf {
+		t.Skipf("needs the earlier release %s: set CHRONIK_RELEASES=all, as the soak does", commit)
+	}
 	return strings.TrimSpace(output(t, "../../scripts/release-binaries.sh", commit))
 }
 
@@ -91,6 +96,9 @@ func (r *rig) start(nodes, version int) {
 		text := "wal_max_bytes = 268435456\n[kafka]\ngroup.initial.rebalance.delay.ms = 0\noffsets.topic.num.partitions = 3\n"
 		if version >= 2 {
 			text += "transaction.state.log.num.partitions = 3\nlog.cleaner.backoff.ms = 200\n"
+		}
+		if version >= 4 {
+			text += "share.coordinator.state.topic.num.partitions = 3\n"
 		}
 		if version >= 3 {
 			login := testcluster.FreeAddress(r.t)
@@ -176,6 +184,13 @@ func (r *rig) await(line string, env ...string) (out string) {
 		return err
 	})
 	return out
+}
+
+func (r *rig) expect(line, want string) {
+	r.t.Helper()
+	if got := r.await(line); got != want {
+		r.t.Errorf("%s prints %q, want %q", line, got, want)
+	}
 }
 
 func (r *rig) decode(line string, into any) {

@@ -11,6 +11,9 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
+// wildcardRelease is the last release that stores wildcards as addresses.
+const wildcardRelease = "9e56dad2"
+
 // A cluster of the release upgrades node by node, although it has stored wildcards as its addresses. Until the upgrade is finalized, the
 // release opens a directory in which this build has recorded its runs.
 func TestRollingUpgradeFromWildcards(t *testing.T) {
@@ -18,7 +21,7 @@ func TestRollingUpgradeFromWildcards(t *testing.T) {
 		t.Skip("restarts nodes nine times")
 	}
 	t.Parallel()
-	release, build := releaseBuild(t, releases[0].commit), thisBuild(t)
+	release, build := releaseBuild(t, wildcardRelease), thisBuild(t)
 	r := newRig(t, release)
 	r.Cluster = testcluster.StartCluster(t, 3, testcluster.Options{Binary: filepath.Join(release, "chronik-server"),
 		Config: "wal_max_bytes = 268435456\ninsecure = ['kafka', 'wal', 'raft']\n"})

@@ -73,15 +73,20 @@ func TestStoreIsUnusedUntilTheUpgradeIsFinalized(t *testing.T) {
 	r.await("chronikctl cluster upgrade --finalize --yes")
 	r.await("chronikctl backup verify --read-all") // the schedule begins by itself
 	r.must("chronikctl config set t remote.storage.enable=true local.retention.ms=1 --yes")
+	r.awaitLocalStart("t", int64(strings.Count(want.String(), "\n")))
+	if got := r.must("chronikctl consume t -o :end"); got != want.String() {
+		t.Errorf("records %q, want %q", got, &want)
+	}
+}
+
+// awaitLocalStart waits until the records of partition 0 below an offset are only in the store.
+func (r *rig) awaitLocalStart(topic string, offset int64) {
 	admin := kadm.NewClient(r.client())
 	r.eventually(func() error {
-		starts, err := admin.ListLocalLogStartOffsets(r.step(), "t")
-		if at, _ := starts.Lookup("t", 0); err == nil && at.Offset < int64(strings.Count(want.String(), "\n")) {
+		starts, err := admin.ListLocalLogStartOffsets(r.step(), topic)
+		if at, _ := starts.Lookup(topic, 0); err == nil && at.Offset < offset {
 			return fmt.Errorf("the records are on disk from offset %d on", at.Offset)
 		}
 		return err
 	})
-	if got := r.must("chronikctl consume t -o :end"); got != want.String() {
-		t.Errorf("records %q, want %q", got, &want)
-	}
 }

@@ -19,7 +19,7 @@ var (
 // lists names the files in testdata, and says whether each must be complete. Output may have optional fields that its list lacks.
 var lists = map[string]bool{
 	"commands": true, "flags": true, "settings": true, "variables": true, "routes": true, "metrics": true, "apis": true,
-	"exits": true, "text": true, "csv": true, "json": false,
+	"exits": true, "text": true, "csv": true, "codes": true, "json": false,
 }
 
 // surface is what a build offers, as lines of the lists.
@@ -86,6 +86,7 @@ func TestSurface(t *testing.T) {
 	for _, tool := range tools {
 		all.readHelp(newRig(t, bin), s, tool)
 	}
+	s.recordCodes(t)
 	t.Run("scenario", func(t *testing.T) {
 		for name, scenario := range scenarios {
 			t.Run(name, func(t *testing.T) {
