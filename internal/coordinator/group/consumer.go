@@ -162,6 +162,9 @@ func (c *consumerMembers) restore(g *group) membership {
 	}
 	c.g = g
 	c.begin()
+	if c.m.journal.Gaps {
+		c.state.MissedRecords()
+	}
 	c.state.Loaded()
 	c.recount()
 	return c

@@ -80,6 +80,9 @@ func (c *Coordinator) Elected(partition, leaderEpoch int32) { c.host.Elected(par
 // block.
 func (c *Coordinator) Resigned(partition int32) { c.host.Resigned(partition) }
 
+// Mended reports that damage of a partition's log was repaired or discarded. It does not block.
+func (c *Coordinator) Mended(partition int32) { c.host.Mended(partition) }
+
 // Await returns nil when the partition is loaded on this node. Otherwise it returns statelog.ErrNotCoordinator, statelog.ErrLoading (not loaded within
 // Config.LoadWait) or ctx's error.
 func (c *Coordinator) Await(ctx context.Context, partition int32) error {

@@ -48,6 +48,9 @@ func (s *shareMembers) restore(g *group) membership {
 		return nil
 	}
 	s.g, s.counted = g, s.state.Epoch()
+	if g.m.journal.Gaps {
+		s.state.MissedRecords()
+	}
 	s.state.Loaded()
 	s.settle()
 	return s

@@ -12,9 +12,9 @@ const (
 	cleanRetry = 10 * time.Second
 )
 
-// needsCleaning reports whether the log is much larger than the live state. The caller holds the lock.
+// needsCleaning reports whether the log is much larger than the live state, or was mended. The caller holds the lock.
 func (t *Term[M]) needsCleaning() bool {
-	return !t.cleaning && t.tooLong(t.j.grown) && !t.j.Now.Before(t.cleanAfter)
+	return !t.cleaning && (t.mended || t.tooLong(t.j.grown)) && !t.j.Now.Before(t.cleanAfter)
 }
 
 func (t *Term[M]) tooLong(log Size) bool {
@@ -59,9 +59,12 @@ func (t *Term[M]) clean(needed func() bool) error {
 		}
 	}
 	t.With(func(M) {
-		t.cleaning = false
+		t.cleaning, t.mended = false, t.mended && err != nil
 		if err != nil || t.tooLong(written) { // if Journal.Live is too small, the cleaner's own records must not keep it busy
 			t.cleanAfter = t.j.Now.Add(cleanRetry)
+		}
+		if t.mended { // also if no request arrives
+			time.AfterFunc(cleanRetry, func() { wake(t.s.h.cleanWake) })
 		}
 	})
 	if err == nil {

@@ -102,6 +102,20 @@ func (h *Host[M]) Resigned(partition int32) {
 	}
 }
 
+// Mended reports that damage of a partition's log was repaired or discarded (L12). A loaded machine still has the discarded state, and
+// writes it again. Otherwise the next attempt to load starts now. It does not block.
+func (h *Host[M]) Mended(partition int32) {
+	s := h.shard(partition)
+	if s == nil {
+		return
+	}
+	if t := s.term.Load(); t != nil && t.loaded() {
+		h.Go(func() { t.With(func(M) { t.mended = true }) })
+	} else if t != nil {
+		s.begin(t, t.epoch, 0)
+	}
+}
+
 // TopicDeleted ends all terms, because the coordinator's own topic was deleted: a new one has none of its state, and its leader epochs start again.
 func (h *Host[M]) TopicDeleted() {
 	h.SetPartitions(0)

@@ -25,6 +25,8 @@ type Journal struct {
 	Timers Timers
 	// Live is the size of the LiveRecords of all ids. The machine keeps it current, also while it is loaded.
 	Live Size
+	// Gaps is set if discarded records were missing from the loaded log, so that the others may contradict each other (L12).
+	Gaps bool
 
 	clock         *clock.Clock // may be nil
 	sink          Sink

@@ -52,11 +52,16 @@ func (t *Term[M]) load() error {
 	j := NewJournal(termSink[M]{t}, h.o.MaxBatchBytes, time.Now())
 	j.clock = h.o.Clock
 	m := h.o.New(t.s.partition, j)
-	err = Replay(t.ctx, h.o.Log, t.s.partition, t.epoch, start, end, func(b *recordbatch.Batch, from int64) error { return j.load(m, b, from) })
+	next := start
+	err = Replay(t.ctx, h.o.Log, t.s.partition, t.epoch, start, end, func(b *recordbatch.Batch, from int64) error {
+		j.Gaps, next = j.Gaps || b.BaseOffset > next, b.LastOffset()+1
+		return j.load(m, b, from)
+	})
 	if err != nil {
 		j.Drop(m, ErrNotAvailable)
 		return fmt.Errorf("load partition %d: %w", t.s.partition, err)
 	}
+	j.Gaps = j.Gaps || next < end
 	ids := t.install(m, j)
 	h.o.Logger.Info(h.o.Messages.Loaded, "partition", t.s.partition, "leader_epoch", t.epoch, "offsets", end-start, h.o.Messages.IDs, ids,
 		"ms", time.Since(began).Milliseconds())
@@ -83,6 +88,7 @@ func (t *Term[M]) install(m M, j *Journal) (ids int) {
 	t.s.mu.Lock()
 	defer t.s.unlock()
 	t.m, t.j, j.Now, ids = m, j, time.Now(), m.Len()
+	t.mended = j.Gaps
 	if t.over() {
 		j.Drop(m, ErrNotCoordinator)
 	} else {

@@ -12,6 +12,7 @@ import (
 const loadBytes = 1 << 20
 
 // Replay passes the batches of a partition that contain offsets in [from, end) to visit, in order. It returns ErrNotCoordinator when ctx ends.
+// end is at most the high watermark.
 func Replay(ctx context.Context, log Log, partition, leaderEpoch int32, from, end int64, visit func(b *recordbatch.Batch, from int64) error) error {
 	var buf []byte
 	for from < end {
@@ -21,6 +22,9 @@ func Replay(ctx context.Context, log Log, partition, leaderEpoch int32, from, en
 		var err error
 		if buf, err = log.Read(partition, leaderEpoch, buf[:0], from, loadBytes); err != nil {
 			return fmt.Errorf("read from offset %d: %w", from, err)
+		}
+		if len(buf) == 0 {
+			return nil // the rest was discarded
 		}
 		next := from
 		for b, err := range recordbatch.Batches(buf) {

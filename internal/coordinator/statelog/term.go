@@ -21,6 +21,7 @@ type Term[M Machine] struct {
 	m          M
 	j          *Journal // nil until the machine is loaded
 	cleaning   bool
+	mended     bool      // the log may lack records, so it is cleaned whatever its size (L12)
 	cleanAfter time.Time // earliest time of the next attempt after a failure
 }
 

@@ -93,6 +93,9 @@ func (c *Coordinator) Elected(partition, leaderEpoch int32) { c.host.Elected(par
 // Resigned ends the coordination of a partition that this node no longer leads. It does not block.
 func (c *Coordinator) Resigned(partition int32) { c.host.Resigned(partition) }
 
+// Mended reports that damage of a partition's log was repaired or discarded. It does not block.
+func (c *Coordinator) Mended(partition int32) { c.host.Mended(partition) }
+
 // shardOf returns the loaded shard of a transactional id. While it is loading, it waits briefly.
 func (c *Coordinator) shardOf(ctx context.Context, id string) (*shard, error) {
 	t, err := c.host.Await(ctx, c.PartitionOf(id))

@@ -130,6 +130,9 @@ func (g *Group) HeartbeatClassic(c Caller) error {
 	if err := g.step(func() error { g.updateTarget(); return nil }); err != nil {
 		return err
 	}
+	if !m.complete() { // removed after MissedRecords
+		return ErrUnknownMember
+	}
 	if !g.mustRejoin(m) {
 		return nil
 	}

@@ -34,6 +34,7 @@ type Group struct {
 
 	// State that is not stored.
 	changes       []change  // of the current step
+	missed        bool      // see MissedRecords
 	incomplete    bool      // the log ended within a step (C19)
 	urgent        bool      // the target may be partly written, so the assignment interval does not apply (C19)
 	computeAfter  time.Time // spaces attempts to store a target while the log refuses them

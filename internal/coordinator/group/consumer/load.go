@@ -30,6 +30,9 @@ func (g *Group) Replay(keyBytes, valueBytes []byte) error {
 	return nil
 }
 
+// MissedRecords reports, before Loaded, that the log had gaps. Two members may then own a partition, or none, so all must join again.
+func (g *Group) MissedRecords() { g.missed, g.incomplete = true, true }
+
 // Loaded ends the replay and starts the sessions (C18). It appends nothing.
 func (g *Group) Loaded() {
 	g.urgent = g.outdated()

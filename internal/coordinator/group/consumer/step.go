@@ -84,6 +84,10 @@ func (g *Group) erase(m *member) {
 
 // repair removes what a step has left of which the log has only a prefix (C19).
 func (g *Group) repair() {
+	if g.missed {
+		g.put(key{kind: groupEpochKey}, &groupEpoch{epoch: max(g.Epoch(), g.assignmentEpoch()) + 1, topicsHash: g.topicsHash()})
+		g.remove(g.sorted()...)
+	}
 	g.remove(slices.DeleteFunc(g.sorted(), (*member).complete)...)
 	g.dropUnusedMatches()
 	g.incomplete = false

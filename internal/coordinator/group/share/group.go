@@ -71,6 +71,7 @@ type Group struct {
 	live        statelog.Size
 
 	stale     bool      // subscriptions or topics have changed since the last refresh
+	missed    bool      // the epoch is still to be raised after MissedRecords
 	urgent    bool      // the next target does not wait for the assignment interval
 	changedAt time.Time // when the group epoch last rose
 	sessionAt time.Time // no session ends earlier; zero without members
@@ -96,6 +97,9 @@ type member struct {
 func New(id string, host Host) *Group {
 	return &Group{id: id, host: host, members: map[string]*member{}, subscribers: map[string]int{}, stepEpochs: map[uuid.UUID]int32{}}
 }
+
+// MissedRecords reports, before Loaded, that the log had gaps. The group then computes a new target, in an epoch above all stored ones.
+func (g *Group) MissedRecords() { g.missed = true }
 
 // Loaded starts the sessions of a replayed group (E7). Its next input, such as TopicsChanged, resumes pending steps (E9).
 func (g *Group) Loaded() {

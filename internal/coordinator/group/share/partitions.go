@@ -49,6 +49,16 @@ func (g *Group) proceed() {
 // refresh begins to initialize subscribed partitions, forgets deleted topics (E15), and raises the epoch if the assignable partitions have
 // changed (E1).
 func (g *Group) refresh() error {
+	if g.missed {
+		epoch := max(g.epoch, g.targetEpoch)
+		for _, m := range g.members {
+			epoch = max(epoch, m.current.epoch)
+		}
+		if err := g.advance(epoch+1, g.hash); err != nil {
+			return err
+		}
+		g.missed, g.urgent = false, true
+	}
 	next := g.copyTopics()
 	maps.DeleteFunc(next, func(id uuid.UUID, _ topicState) bool { return !g.host.Exists(id) })
 	var begun []uuid.UUID

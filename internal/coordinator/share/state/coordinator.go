@@ -81,6 +81,9 @@ func (c *Coordinator) Elected(partition, leaderEpoch int32) { c.host.Elected(par
 // Resigned ends the coordination of a partition that this node no longer leads. It does not block.
 func (c *Coordinator) Resigned(partition int32) { c.host.Resigned(partition) }
 
+// Mended reports that damage of a partition's log was repaired or discarded. It does not block.
+func (c *Coordinator) Mended(partition int32) { c.host.Mended(partition) }
+
 // answers collects the results of one call. Machines may deliver them after the call has returned.
 type answers struct {
 	mu       sync.Mutex

@@ -3,6 +3,7 @@ package statelogtest
 import (
 	"bytes"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,6 +74,14 @@ func (l *Log) Clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.parts)
+}
+
+// Discard leaves a gap in place of the batch that ends with an offset.
+func (l *Log) Discard(n, epoch int32, last int64) error {
+	return l.with(n, epoch, func(p *partition) error {
+		p.batches = slices.DeleteFunc(p.batches, func(b batch) bool { return b.last == last })
+		return nil
+	})
 }
 
 // Range returns the log start offset and the log end offset of a partition.
