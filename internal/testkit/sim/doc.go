@@ -68,5 +68,5 @@
 //	plane_live.go     the end of a run
 //	plane_bugs.go     the scorecard: mutations of replica/core, and bugs in the code around it
 //
-// Transactions have their own simulation, in package txnsim.
+// Transactions have their own simulation, in package txnsim, and damaged ranges in package repairsim.
 package sim

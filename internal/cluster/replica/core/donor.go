@@ -167,12 +167,6 @@ func MayDiscard(pieces []Piece) bool {
 	return lost
 }
 
-// MustReset reports whether a follower must empty its log before the leader discards a range. It may have records of the range, or an
-// old value that the leader has dropped in favour of one of them.
-func MustReset(own, follower *Copy, lost Range) bool {
-	return follower.End > lost.From || lost.From < own.Verbatim
-}
-
 // Outcome is how a transaction that reaches into a discarded range has ended.
 type Outcome uint8
 

@@ -1,0 +1,232 @@
+package repairsim
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+)
+
+const (
+	steps      = 500
+	maxOffsets = 48
+)
+
+type node struct {
+	log
+	id          int32
+	view        *core.View
+	goal, purge int64   // the leader's clean point and purge point
+	faulty      bool    // the process knows of its damage
+	overruled   bool    // it was an incomplete copy at an unclean election, and must not continue
+	withdrawn   bool    // it stays faulty until it is rebuilt, also after a crash
+	repair      *repair // in progress
+}
+
+func (n *node) leads() bool { return n.view.Leader == n.id }
+
+type options struct {
+	seed    uint64
+	mistake string // in the model; see the scorecard
+	trace   func(format string, args ...any)
+}
+
+type world struct {
+	options
+	rng       *rand.Rand
+	nodes     [3]*node
+	view      *core.View // the controller's
+	committed int64
+	compacts  bool
+	ids       int
+	givenUp   map[int]bool // records that an operator has agreed to lose
+	seen      map[string]int
+	failure   string
+}
+
+// run runs one seed. It returns the first violation, and counts the situations that occurred.
+func run(o options) (failure string, seen map[string]int) {
+	w := &world{options: o, rng: rand.New(rand.NewPCG(o.seed, 0)), givenUp: map[int]bool{}, seen: map[string]int{}}
+	w.view, w.compacts = &core.View{Members: []core.Member{{ID: 0}, {ID: 1}, {ID: 2}}}, !w.oneIn(5)
+	for i := range w.nodes {
+		w.nodes[i] = &node{id: int32(i), view: w.view}
+	}
+	var events []func(*node)
+	weigh := func(event func(*node), weights ...int) {
+		for range weights[w.rng.IntN(len(weights))] {
+			events = append(events, event)
+		}
+	}
+	weigh(w.produce, 20, 40)
+	weigh(w.commit, 10)
+	weigh(w.push, 8, 30)
+	weigh(w.clean, 4, 16)
+	weigh(w.learn, 3, 15)
+	weigh(w.elect, 0, 2, 6)
+	weigh(w.electUnclean, 0, 0, 2)
+	weigh(w.crash, 1, 4)
+	weigh(w.damage, 1, 3)
+	weigh(w.stepRepair, 30, 60)
+	for i := 0; i < steps && w.failure == ""; i++ {
+		events[w.rng.IntN(len(events))](w.nodes[w.rng.IntN(len(w.nodes))])
+	}
+	w.heal()
+	return w.failure, w.seen
+}
+
+func (w *world) oneIn(n int) bool { return w.rng.IntN(n) == 0 }
+func (w *world) leader() *node    { return w.nodes[w.view.Leader] }
+
+func (w *world) fail(format string, args ...any) {
+	if w.failure == "" {
+		w.failure = fmt.Sprintf(format, args...)
+	}
+}
+
+// note counts and traces what has happened to a node, and checks its log.
+func (w *world) note(n *node, what string) {
+	if w.seen[what]++; w.trace != nil && w.failure == "" {
+		w.trace("node %d epoch %d %s: hw %d C %d V %d %v", n.id, n.view.LeaderEpoch, what, n.hw, n.clean, n.verbatim, n.slots)
+	}
+	w.check(n)
+}
+
+func (w *world) produce(n *node) {
+	if !n.leads() || n.end() >= maxOffsets {
+		return
+	}
+	w.ids++
+	b := batch{kind: value, id: w.ids, key: w.rng.IntN(keys), producer: w.rng.IntN(producers + 1)}
+	if b.producer != 0 && n.openAt(b.producer, n.end()) != none && !w.oneIn(3) {
+		b.kind = commit + kind(w.rng.IntN(2))
+	} else if w.oneIn(3) {
+		b.kind = tombstone
+	}
+	w.write(n, b)
+}
+
+func (w *world) write(n *node, b batch) {
+	n.append(slot{batch: b, written: b, epoch: n.view.LeaderEpoch, begins: w.oneIn(5)})
+}
+
+// commit raises the high watermark, which removes shorter followers from the ISR, and moves the points of compaction (K3, K5).
+func (w *world) commit(n *node) {
+	if n.view != w.view || !n.leads() {
+		return
+	}
+	if n.hw, w.committed = n.end(), n.end(); !w.compacts {
+		return
+	}
+	if n.goal = max(n.goal, n.clean); w.oneIn(2) {
+		n.goal = max(n.goal, n.stable(n.hw)-1)
+	}
+	for _, f := range w.nodes {
+		if f.view != w.view || f.common(&n.log) < f.end() || f.clean < n.clean {
+			return
+		}
+	}
+	n.purge = max(n.purge, n.clean)
+}
+
+// push copies some batches to a follower. A damaged one is rebuilt once the leader is intact (R16).
+func (w *world) push(f *node) {
+	l := w.nodes[f.view.Leader]
+	if l == f || l.view != f.view || f.faulty && (l.view != w.view || len(l.damage()) > 0) {
+		return
+	}
+	if common := f.common(&l.log); f.faulty || f.overruled || common < f.hw {
+		f.reset()
+	} else {
+		f.slots = f.slots[:common]
+	}
+	for n := w.rng.IntN(12); n > 0 && f.end() < l.end() && !l.slots[f.end()].bad; n-- {
+		if f.end() < l.verbatim {
+			f.verbatim, f.basis = max(f.verbatim, l.verbatim), max(f.basis, l.basis)
+		}
+		s := l.slots[f.end()]
+		s.begins = w.oneIn(5)
+		f.append(s)
+	}
+	f.hw, f.goal, f.purge = max(f.hw, min(l.hw, f.end())), l.goal, l.purge
+	w.note(f, "copies")
+}
+
+func (n *node) reset() {
+	n.log, n.faulty, n.overruled, n.withdrawn, n.repair = log{}, false, false, false, nil
+}
+
+func (w *world) clean(n *node) {
+	if n.faulty = n.faulty || len(n.damage()) > 0; n.faulty || n.goal < max(n.clean, 1) || n.goal > n.stable(n.hw) {
+		return
+	}
+	stop := n.goal
+	if w.oneIn(4) { // the run is interrupted
+		stop = n.segment(w.rng.Int64N(stop)).From
+	}
+	n.compact(n.goal, min(n.purge, n.goal), stop)
+	w.note(n, "compacts")
+}
+
+func (w *world) learn(n *node) {
+	if n.view.UncleanEpoch != w.view.UncleanEpoch && n.id != w.view.Leader {
+		// An incomplete copy may have gaps for records that the election has lost. The model rebuilds it, although a real follower
+		// does not notice. F8 can refuse such a donor only while it ends below its verbatim point.
+		if n.end() >= n.verbatim && n.hw < n.basis {
+			n.reset()
+		}
+		n.overruled, n.purge = n.end() < n.basis, 0
+	}
+	if n.view != w.view {
+		n.view, n.repair = w.view, nil
+	}
+}
+
+func (w *world) crash(n *node) {
+	if n.repair != nil {
+		w.seen["crash during a repair"]++
+	}
+	n.withdrawn = n.withdrawn && w.mistake != "withdrawal-forgotten"
+	n.faulty, n.repair = n.withdrawn, nil
+}
+
+func (w *world) elect(n *node) {
+	if !n.faulty && !n.overruled && n.end() >= n.basis && n.common(&w.leader().log) >= w.committed && n.hw <= w.committed {
+		w.lead(n, w.view.UncleanEpoch)
+	}
+}
+
+// electUnclean elects any complete copy (K7).
+func (w *world) electUnclean(n *node) {
+	if n.end() < n.basis || n.withdrawn {
+		return
+	}
+	w.committed, n.goal, n.purge = n.hw, n.clean, 0
+	w.lead(n, w.view.LeaderEpoch+1)
+	w.seen["unclean election"]++
+}
+
+func (w *world) lead(n *node, uncleanEpoch int32) {
+	w.view = &core.View{Leader: n.id, LeaderEpoch: w.view.LeaderEpoch + 1, UncleanEpoch: uncleanEpoch, Members: w.view.Members}
+	n.goal, n.purge = min(n.goal, n.end()), min(n.purge, n.end())
+	w.learn(n)
+	w.note(n, "leads")
+}
+
+// damage damages batches or a whole segment on a node, and often on others at the same offset.
+func (w *world) damage(first *node) {
+	at := w.rng.Int64N(first.hw + 1)
+	for _, n := range w.nodes {
+		if at >= n.hw || n != first && !w.oneIn(3) {
+			continue
+		}
+		r, whole := core.Range{From: at, To: at + 1 + w.rng.Int64N(3)}, w.oneIn(2)
+		if whole {
+			r = n.segment(at)
+		}
+		for i := r.From; i < min(r.To, n.end()); i++ {
+			n.slots[i].bad, n.slots[i].listLost = true, n.slots[i].listLost || whole
+		}
+		n.repair = nil // it fails when it reads the new damage
+		w.note(n, "is damaged")
+	}
+}
