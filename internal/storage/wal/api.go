@@ -86,6 +86,9 @@ type Options struct {
 	// sectors.
 	Reserve int
 
+	// KeepFree is the free space of the disk, in bytes, below which nothing is filled ahead of need. It requires Reserve = 0.
+	KeepFree uint64
+
 	// ReplayFrom is the first commit sequence to replay. Of sealed slots that lie completely below it, only the index
 	// is read. 0: everything.
 	ReplayFrom uint64
@@ -131,18 +134,19 @@ type Recovery struct {
 
 // Usage describes the space that a log uses.
 type Usage struct {
-	MaxBytes  int64  // Options.MaxBytes rounded down to whole slots
-	UsedBytes int64  // live slots; of the active one, the part up to the write position
-	DiskBytes int64  // size of all slot files
-	RingBytes int64  // current memory of the ring
-	Pending   int64  // bytes appended and not yet durable
-	Slots     int    // live slots, including the active one
-	Ready     int    // completely filled slots ready for use: the reserve
-	OldestSeq uint64 // first sequence that Read can find
-	NextSeq   uint64 // lowest sequence that the next record can get
-	NoSpace   bool   // the last attempt to fill a slot found the disk full
-	Commits   uint64 // commits made durable since Open
-	Records   uint64 // records appended since Open
+	MaxBytes    int64  // Options.MaxBytes rounded down to whole slots
+	UsedBytes   int64  // live slots; of the active one, the part up to the write position
+	DiskBytes   int64  // size of all slot files
+	FilledBytes int64  // the part of them that takes new commits without growing
+	RingBytes   int64  // current memory of the ring
+	Pending     int64  // bytes appended and not yet durable
+	Slots       int    // live slots, including the active one
+	Ready       int    // completely filled slots ready for use: the reserve
+	OldestSeq   uint64 // first sequence that Read can find
+	NextSeq     uint64 // lowest sequence that the next record can get
+	NoSpace     bool   // the last attempt to fill a slot found the disk full, or less than Options.KeepFree
+	Commits     uint64 // commits made durable since Open
+	Records     uint64 // records appended since Open
 }
 
 // SlotInfo describes a live slot.

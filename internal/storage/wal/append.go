@@ -143,7 +143,7 @@ func (w *WAL) makeRoom(need int, weight int64) error {
 		return w.roll(size)
 	}
 	if limit := a.filled; a.end+size > a.dataEnd(limit) {
-		if w.noSpace && a.short && len(w.free)+len(w.retired) > 0 {
+		if w.noSpace && a.short && len(w.free)+len(w.retired) > 0 || w.Frugal() && w.hasFilledSlot(size) {
 			return w.roll(size) // early, because this slot cannot grow but others may
 		}
 		return w.waitFilled(a, &w.wantActive, a.end+size+(limit-a.dataEnd(limit)))

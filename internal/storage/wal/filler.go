@@ -38,10 +38,7 @@ func (w *WAL) fillLoop() {
 	retry := time.NewTimer(spaceRetry)
 	defer retry.Stop()
 	for {
-		w.mu.Lock()
-		kind, s := w.pickJob(time.Now())
-		waitSpace := w.noSpace
-		w.mu.Unlock()
+		kind, s, waitSpace := w.nextJob(time.Now())
 		var err error
 		switch kind {
 		case jobNone:
@@ -130,6 +127,12 @@ func (w *WAL) pickJob(now time.Time) (jobKind, *slot) {
 	if w.o.Reserve > 0 {
 		ahead = a.size
 	}
+	if w.Frugal() {
+		ahead = 0
+	}
+	if w.shrinking.Load() && len(w.free) > 1 {
+		w.dismissFree()
+	}
 	if fillable(a, max(ahead, w.wantActive)) {
 		return jobFill, a
 	}
@@ -141,6 +144,9 @@ func (w *WAL) pickJob(now time.Time) (jobKind, *slot) {
 	want, target := w.o.Reserve, w.o.SlotBytes
 	if want == 0 && (a.end > a.size/2 || w.wantNext > 0) {
 		want, target = 1, max(2*a.end-a.size+w.o.ZeroStep, w.wantNext)
+	}
+	if w.Frugal() {
+		want, target = int(min(w.wantNext, 1)), w.wantNext
 	}
 	for i, s := range w.free {
 		if i < want && fillable(s, target) {
@@ -159,6 +165,9 @@ func (w *WAL) fillStep(s *slot) error {
 	w.mu.Lock()
 	from, placed, step := s.filled, w.placed, max(w.step, leastStep)
 	w.mu.Unlock()
+	if w.Frugal() {
+		step = leastStep
+	}
 	to := min(s.size, from+min(step, w.o.ZeroStep))
 	f, err := w.o.FS.OpenFile(s.path, os.O_RDWR, 0)
 	if err != nil {
@@ -198,16 +207,22 @@ func (w *WAL) fillStep(s *slot) error {
 }
 
 // retire durably marks a recycled slot as free and prepares it for reuse. It removes the slot if its size is not the
-// configured one, or if there are more than MaxBytes allows.
+// configured one, or if there are more than MaxBytes or SetShrinking allow.
 func (w *WAL) retire(s *slot) error {
 	w.mu.Lock()
 	oldest := w.oldest
-	surplus := s.size != w.o.SlotBytes || w.files > w.maxSlots()
+	surplus := s.surplus || s.size != w.o.SlotBytes || w.files > w.maxSlots()
 	w.mu.Unlock()
 	if err := s.writeHeader(slotFree, oldest); err != nil {
 		return err
 	}
 	if surplus {
+		if err := w.saveOldest(); vfs.OutOfDescriptors(err) {
+			time.Sleep(spaceRetry) // the slot stays in the list
+			return nil
+		} else if err != nil {
+			return err
+		}
 		_ = s.f.Close()
 		if err := w.o.FS.Remove(s.path); err != nil {
 			return fmt.Errorf("remove surplus slot: %w", err)

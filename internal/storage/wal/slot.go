@@ -29,6 +29,7 @@ type slot struct {
 	zeroed    bool // contained only zeros when this generation started
 	headerBad bool // found damaged at startup; the previous Roll identifies the slot
 
+	surplus   bool     // it was free, and is to be removed
 	short     bool     // the disk was full while it was filled
 	filled    int64    // bytes up to here are allocated on disk, so writing them needs no space
 	positions []uint32 // block of each commit from firstSeq on; 0: unreadable

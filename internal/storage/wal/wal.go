@@ -28,6 +28,8 @@ type WAL struct {
 	notified atomic.Pointer[func()] // OnNotified
 	pace     pace
 
+	frugal, shrinking atomic.Bool // see space.go
+
 	mu      sync.Mutex
 	changed sync.Cond // appenders and Close wait here for space, memory, and unpinned readers
 	waiters int       // goroutines in changed.Wait
@@ -255,7 +257,7 @@ func (w *WAL) Usage() Usage {
 		Slots:     len(w.slots),
 		OldestSeq: w.slots[0].firstSeq,
 		NextSeq:   w.nextSeq,
-		NoSpace:   w.noSpace,
+		NoSpace:   w.noSpace || w.Frugal(),
 		Commits:   w.commits,
 		Records:   w.records,
 	}
@@ -265,16 +267,19 @@ func (w *WAL) Usage() Usage {
 			u.UsedBytes += s.size
 		} else {
 			u.UsedBytes += s.end
+			u.FilledBytes += max(0, s.filled-s.end)
 		}
 	}
 	for _, s := range w.free {
 		u.DiskBytes += s.filled
+		u.FilledBytes += s.filled
 		if s.filled == s.size {
 			u.Ready++
 		}
 	}
 	for _, s := range w.retired {
 		u.DiskBytes += s.filled
+		u.FilledBytes += s.filled
 	}
 	return u
 }
