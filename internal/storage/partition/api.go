@@ -119,6 +119,7 @@ type StoreOptions struct {
 
 	MaxIndexBytes     int64         // memory for the index over the WAL, for all partitions together [128 MiB]
 	MinFreeBytes      uint64        // client appends fail when the disk has less free space [2 x WAL.SlotBytes + 64 MiB]
+	CopyOnWrite       bool          // the file system needs free space to overwrite the WAL
 	CarryBytes        int64         // a tail up to this size is stored in its State instead of a segment [64 KiB]
 	RetentionInterval time.Duration // interval of retention [5 min]
 	MaxOpenSegments   int           // limit for open segments [512]

@@ -74,6 +74,9 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 		l.store.poke()
 		return res, fmt.Errorf("append to %s: %w", l.id, ErrWALFull)
 	}
+	if o.Internal && l.store.reachesReserve(len(batch)) {
+		return res, fmt.Errorf("append to %s: %w", l.id, ErrNoSpace)
+	}
 	if !o.Replicated {
 		res.AppendTimeMs = l.stamp(batch, &h, &o)
 		recordbatch.PatchBaseOffset(batch, base)

@@ -91,7 +91,7 @@ func (s *Store) cleanRound() error {
 	defer s.compaction.left.Store(0)
 	for i, l := range logs {
 		s.compaction.left.Store(int64(len(logs) - i))
-		done, err := s.cleanLog(l)
+		done, err := s.cleanIfRoom(l)
 		switch {
 		case diskFailed(err): // before another log writes anything
 			return err
@@ -162,8 +162,13 @@ func (s *Store) beginClean(l *Log) (r *cleanRun, done bool, err error) {
 	switch {
 	case unusable:
 		return nil, true, nil
-	case !idle && (stable < r.clean || s.noSpace.Load()):
+	case idle || stable >= r.clean:
+	case !l.follower.Load() || !s.low():
 		return nil, false, nil
+	default:
+		if some, err := r.stopAt(stable); !some {
+			return nil, false, err
+		}
 	}
 	s.maint.Lock()
 	defer s.maint.Unlock()
@@ -171,37 +176,24 @@ func (s *Store) beginClean(l *Log) (r *cleanRun, done bool, err error) {
 		err := s.removeReplaced(l)
 		return nil, len(l.replaced) == 0, err
 	}
-	if err := s.materializeSome(l, allBytes, r.clean); err != nil {
+	if err = s.roomToClean(l.unwrittenBytes()); err == nil {
+		err = s.materializeSome(l, allBytes, r.clean)
+	}
+	if err != nil {
 		return nil, false, fmt.Errorf("clean %s: %w", l.id, err)
 	}
-	if ready, err := r.ready(); !ready || err != nil {
-		return nil, false, err
+	if !r.ready() {
+		return nil, false, nil
 	}
 	return r, false, nil
 }
 
-// ready reports whether everything below the clean point is in sealed segments, and the disk has room for a copy of the
-// largest. Store.maint is held.
-func (r *cleanRun) ready() (bool, error) {
+// ready reports whether everything below the clean point is in sealed segments. Otherwise the log has changed, or has segments to
+// remove first. Store.maint is held.
+func (r *cleanRun) ready() bool {
 	r.l.mu.Lock()
-	active := r.l.active
-	r.l.mu.Unlock()
-	if r.l.segEnd.Load() < r.clean || active.base < r.clean && active.bytes > 0 { // the log has changed, or has segments to remove first
-		return false, nil
-	}
-	segs, err := r.cleanable()
-	if err != nil {
-		return false, err
-	}
-	largest := int64(0)
-	for _, seg := range segs {
-		largest = max(largest, seg.Size.Load())
-	}
-	free, _, err := r.s.fs.FreeSpace(r.s.opts.Dir)
-	if err == nil && free < r.s.opts.MinFreeBytes+uint64(largest) {
-		return false, fmt.Errorf("clean %s, %d bytes are free for a segment of %d: %w", r.l.id, free, largest, errNoRoom)
-	}
-	return true, nil
+	defer r.l.mu.Unlock()
+	return r.l.segEnd.Load() >= r.clean && (r.l.active.base >= r.clean || r.l.active.bytes == 0)
 }
 
 // saveState makes the current list of segments durable, and removes files that were replaced before. Store.maint is held.

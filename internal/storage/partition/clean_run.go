@@ -195,7 +195,11 @@ func (r *cleanRun) rewrite() error {
 		if r.list, err = r.l.segments(); err != nil {
 			return err
 		}
-		merge := len(segs) > 1 && segs[0].Size.Load() < limit/2 && segs[0].Size.Load()+segs[1].Size.Load() <= limit
+		some := segs
+		if !r.mayMerge(segs, limit) {
+			some = segs[:1]
+		}
+		merge := len(some) > 1 && segs[0].Size.Load() < limit/2 && segs[0].Size.Load()+segs[1].Size.Load() <= limit
 		if !merge {
 			changes, err := r.changes(segs[0])
 			if err != nil {
@@ -206,7 +210,10 @@ func (r *cleanRun) rewrite() error {
 				continue
 			}
 		}
-		n, err := r.replace(segs, limit)
+		if err := r.requireRoomFor(segs[0]); err != nil {
+			return err
+		}
+		n, err := r.replace(some, limit)
 		if err != nil {
 			return err
 		}

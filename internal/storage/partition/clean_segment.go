@@ -65,6 +65,9 @@ func (w *cleanedSegment) add(b []byte) error {
 
 // flush writes the buffer to the file and starts its write-back.
 func (w *cleanedSegment) flush() error {
+	if err := w.store.requireRoom(int64(len(w.buf))); err != nil {
+		return fmt.Errorf("write segment %s: %w", w.Seg.Path, err)
+	}
 	if _, err := w.Log.WriteAt(w.buf, w.at); err != nil {
 		return fmt.Errorf("write segment %s: %w", w.Seg.Path, err)
 	}
@@ -183,7 +186,7 @@ func (r *cleanRun) copySegment(w *cleanedSegment, s *segment.Segment) error {
 	})
 }
 
-func (r *cleanRun) copyBatch(w *cleanedSegment, b *recordbatch.Batch) error {
+func (r *cleanRun) copyBatch(w batchSink, b *recordbatch.Batch) error {
 	if b.LastOffset() >= r.clean || b.Control() && b.BaseOffset >= r.purge {
 		return w.add(b.Bytes)
 	}

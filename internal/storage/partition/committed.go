@@ -84,7 +84,7 @@ func (l *Log) emptyView() bool {
 		return true
 	}
 	s := l.store
-	if l.hw.Load() < end || s.syncWAL() != nil {
+	if l.hw.Load() < end || s.low() || s.syncWAL() != nil {
 		return false
 	}
 	l.catchUpDurable() // the sync may return before the log was notified

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"container/heap"
 	"errors"
 	"fmt"
@@ -40,7 +41,33 @@ func (s *Store) Drop(ids ...ID) error {
 			withFiles = append(withFiles, l.id)
 		}
 	}
-	return errors.Join(append(errs, s.removeDirs(withFiles))...)
+	return errors.Join(append(errs, s.removeOrRetry(withFiles))...)
+}
+
+// removeOrRetry is removeDirs, which removeLeftovers repeats after an error.
+func (s *Store) removeOrRetry(ids []ID) error {
+	err := s.removeDirs(ids)
+	if err != nil {
+		s.space.mu.Lock()
+		defer s.space.mu.Unlock()
+		s.space.leftovers = append(s.space.leftovers, ids...)
+	}
+	return err
+}
+
+// removeLeftovers retries each directory alone, so that one that cannot be removed does not keep the others.
+func (s *Store) removeLeftovers() {
+	s.space.mu.Lock()
+	ids := s.space.leftovers
+	s.space.leftovers = nil
+	s.space.mu.Unlock()
+	var failed error
+	for i := 0; i < len(ids) && s.ending() == nil; i++ {
+		failed = cmp.Or(failed, s.removeOrRetry(ids[i:i+1]))
+	}
+	if failed != nil {
+		s.logger.Warn("cannot remove the files of dropped partitions", "error", failed)
+	}
 }
 
 // forget records the drop of a partition and removes it from the table. It returns nil if the partition does not exist.

@@ -41,8 +41,8 @@ func TestFullDisk(t *testing.T) {
 	f.materialize(l)
 	add(30)
 	rule := faulty.Inject(vfs.Rule{Ops: vfs.OpWrite, Pattern: "*.log", Skip: 0, Err: syscall.ENOSPC, Partial: 777})
-	free.Store(1000)
 	err := f.s.materializeOne(l, allBytes)
+	free.Store(1000)
 	if !vfs.OutOfSpace(err) || rule.Hits() == 0 {
 		t.Fatal(err)
 	}

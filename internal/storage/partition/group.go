@@ -60,11 +60,16 @@ func (g *group) full() bool { return len(g.turns) >= groupLogs || g.bytes >= gro
 
 // writeTails writes everything below the high watermarks of logs to segments, in groups. Damage in one log does not stop
 // the others.
-func (s *Store) writeTails(logs []*Log) (damage error) {
+func (s *Store) writeTails(logs []*Log) error {
+	return s.writeSome(logs, func(*Log) int64 { return allBytes })
+}
+
+// writeSome is writeTails that stops after enough bytes of each log.
+func (s *Store) writeSome(logs []*Log, enough func(*Log) int64) (damage error) {
 	for len(logs) > 0 {
 		var g group
 		for ; len(logs) > 0 && !g.full(); logs = logs[1:] {
-			g.add(logs[0], allBytes)
+			g.add(logs[0], enough(logs[0]))
 		}
 		err := s.writeGroup(&g)
 		if err != nil && !isDamage(err) {

@@ -16,6 +16,8 @@ const (
 	// releaseInterval is how long commits stay in the WAL's memory at least, unless newer ones need the room. An idle node, and one
 	// that places its batches, would otherwise keep all of it.
 	releaseInterval = 10 * time.Second
+	// removalRetry is the interval at which failed removals of segments and directories are repeated.
+	removalRetry = 10 * time.Second
 	// recyclePercent is the share of the WAL that is kept. Above it, the oldest slots are recycled.
 	recyclePercent = 50
 )
@@ -82,6 +84,8 @@ func (s *Store) context() context.Context {
 func (s *Store) runRemoval(ctx context.Context) {
 	retention := time.NewTicker(s.opts.RetentionInterval)
 	defer retention.Stop()
+	retry := time.NewTicker(removalRetry)
+	defer retry.Stop()
 	var complainedAt time.Time
 	for {
 		remove := s.trimPending
@@ -90,6 +94,8 @@ func (s *Store) runRemoval(ctx context.Context) {
 			return
 		case <-retention.C:
 			remove = s.applyRetention
+		case <-retry.C:
+			s.removeLeftovers()
 		case <-s.cleanup:
 		}
 		if closed := s.judge(remove(), &complainedAt); closed {
@@ -133,7 +139,7 @@ func (s *Store) failed(err error) {
 func (s *Store) recycle() error {
 	for range s.wal.Slots() {
 		u := s.wal.Usage()
-		if u.UsedBytes < u.MaxBytes/100*recyclePercent {
+		if u.UsedBytes < s.recycleFrom() {
 			return nil
 		}
 		if most := u.UsedBytes - s.opts.WAL.SlotBytes + s.placing.inViews.Load(); s.uncommitted.Load() > most && s.UncommittedBytes() > most {

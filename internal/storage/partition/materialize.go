@@ -75,8 +75,8 @@ func (s *Store) writeSegments(l *Log, enough, seal int64) (*materializer, error)
 	if err := s.trimLog(l); err != nil {
 		return nil, err
 	}
-	if s.noSpace.Load() {
-		return nil, fmt.Errorf("materialize %s: %w", l.id, ErrNoSpace)
+	if err := s.admitSegmentWrite(l, enough); err != nil {
+		return nil, fmt.Errorf("materialize %s: %w", l.id, err)
 	}
 	segs, err := l.segments()
 	if err != nil {
@@ -224,6 +224,11 @@ func (m *materializer) adopt(e *entry) error {
 		return err
 	}
 	if m.h == nil || m.at != int64(e.off) {
+		m.l.mu.Lock()
+		defer m.l.mu.Unlock()
+		if m.l.viewGen != m.gen { // the batch has left the view, so it did not prevent a roll
+			return errAbandoned
+		}
 		return fmt.Errorf("materialize %s: batch %d was placed at position %d, not %d: %w", m.l.id, e.base, e.off, m.at, ErrCorrupt)
 	}
 	m.h.Seg.IndexBatch(e.base, e.maxTs, m.at, e.size(), m.cfg.IndexIntervalBytes)

@@ -23,8 +23,13 @@ func (s *Store) recycleOldest() (bool, error) {
 		return false, nil
 	}
 	last := slots[0].LastSeq
-	if err := s.writeTails(s.tooLargeToCarry(last)); err != nil && !isDamage(err) {
+	err := s.writeSome(s.tooLargeToCarry(last), func(l *Log) int64 { return s.toRelease(l, last) })
+	full := refusedForSpace(err)
+	if err != nil && !isDamage(err) && !full {
 		return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
+	}
+	if (full || s.space.tight.Load()) && !s.worthRecycling(last, !full) {
+		return false, err
 	}
 	for l := s.neediest(last); l != nil; l = s.neediest(last) {
 		if err := s.releaseOne(l, last); err != nil {
@@ -42,7 +47,12 @@ func (s *Store) recycleOldest() (bool, error) {
 
 // tooLargeToCarry returns the logs that have more bytes in WAL records up to sequence last than a State may carry.
 func (s *Store) tooLargeToCarry(last uint64) []*Log {
-	var logs []*Log
+	limit := s.carryLimit()
+	return slices.DeleteFunc(s.needing(last), func(l *Log) bool { return l.tailBytes(last) <= limit })
+}
+
+// needing returns the logs that need WAL records up to sequence last.
+func (s *Store) needing(last uint64) (logs []*Log) {
 	s.mu.Lock()
 	for _, l := range s.byNeed {
 		if l.oldest <= last {
@@ -50,8 +60,7 @@ func (s *Store) tooLargeToCarry(last uint64) []*Log {
 		}
 	}
 	s.mu.Unlock()
-	limit := s.carryLimit()
-	return slices.DeleteFunc(logs, func(l *Log) bool { return l.tailBytes(last) <= limit })
+	return logs
 }
 
 // neediest returns the log that needs the oldest WAL sequence, or nil if that is above last.
@@ -84,7 +93,8 @@ func (s *Store) releaseOne(l *Log, last uint64) error {
 // small rest is carried in a State, a larger one is moved. Store.maint is held.
 func (s *Store) release(l *Log, last uint64) error {
 	if limit := s.carryLimit(); l.tailBytes(last) > limit {
-		switch err := s.materialize(l); {
+		switch err := s.materializeSome(l, s.toRelease(l, last), noSeal); {
+		case refusedForSpace(err): // the batches are moved instead
 		case isDamage(err): // one partition must not stop the node
 			l.setDamaged(err)
 		case err != nil:
@@ -151,7 +161,7 @@ func (s *Store) carryLimit() int64 {
 	s.mu.Lock()
 	n := int64(len(s.logs))
 	s.mu.Unlock()
-	return max(minCarryBytes, min(s.opts.CarryBytes, s.wal.Usage().MaxBytes/stateShare/max(n, 1)))
+	return max(minCarryBytes, min(s.opts.CarryBytes, s.walBudget()/stateShare/max(n, 1)))
 }
 
 // tailBytes returns the size of the batches that a State would have to carry now to be independent of WAL records up to

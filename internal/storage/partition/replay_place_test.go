@@ -420,7 +420,7 @@ func replayPlacing(seed uint64, counts *placingCounts) (err error) {
 func TestPlacingMatchesTheModel(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	var n placingCounts
-	for seed := *firstSeed; seed < *firstSeed+seeds(t, 16); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+seeds(t, 16) || n.Kills == 0 && seed < *firstSeed+4*seeds(t, 16); seed++ { // kills are rare
 		if err := replayPlacing(seed, &n); err != nil {
 			t.Error(err)
 		}

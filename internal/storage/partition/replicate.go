@@ -28,6 +28,9 @@ func (l *Log) AppendReplicated(leaderEpoch int32, batches []byte, nowMs int64) (
 	if err != nil {
 		return l.End() - 1, err
 	}
+	if l.store.reachesReserve(len(batches)) {
+		return l.End() - 1, fmt.Errorf("append to %s: %w", l.id, ErrNoSpace)
+	}
 	if !l.store.fitsWAL(len(batches), moveSlots*l.store.opts.WAL.SlotBytes) {
 		l.store.poke()
 		return l.End() - 1, fmt.Errorf("append to %s: %w", l.id, ErrWALFull)

@@ -150,6 +150,11 @@ func (s *Store) trimPending() error {
 	logs := s.toTrim
 	s.toTrim = nil
 	s.mu.Unlock()
+	if moved := s.space.startMoved.Load(); moved != nil {
+		for _, l := range logs {
+			(*moved)(l.id)
+		}
+	}
 	var damaged error
 	for i, l := range logs {
 		err := s.ending()

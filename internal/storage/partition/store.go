@@ -46,6 +46,7 @@ type Store struct {
 	uncommitted atomic.Int64 // bytes above the high watermarks; too high for a log until it is counted again
 	noSpace     atomic.Bool  // free space is below the low-water mark, or a write found the disk full
 
+	space       spaceState
 	placing     placing
 	producers   producerBudget
 	compaction  compactionCounters
@@ -129,6 +130,7 @@ func newStore(o StoreOptions) *Store {
 	o.MaxNodeUncommittedBytes = cmp.Or(o.MaxNodeUncommittedBytes, o.WAL.MaxBytes/4)
 	o.MaxUncommittedBytes = cmp.Or(o.MaxUncommittedBytes, min(defaultMaxUncommitted, o.MaxNodeUncommittedBytes))
 	o.MinFreeBytes = cmp.Or(o.MinFreeBytes, uint64(2*o.WAL.SlotBytes)+64<<20)
+	o.WAL.KeepFree = uint64(o.reserve())
 	s := &Store{opts: o, fs: o.FS, topicsDir: filepath.Join(o.Dir, "topics"), logger: o.Logger, logs: map[ID]*Log{},
 		configs: map[LogConfig]*LogConfig{}, wake: make(chan struct{}, 1), cleanup: make(chan struct{}, 1),
 		compact: make(chan struct{}, 1), fatal: o.WAL.OnFatal}
@@ -139,6 +141,7 @@ func newStore(o StoreOptions) *Store {
 		}
 	}
 	s.fs = segment.FS{FS: s.fs, Prefix: s.topicsDir + string(filepath.Separator)}
+	s.space.starved = map[*Log]*noRoom{}
 	s.files = segment.NewCache(s.fs, o.cachedSegments())
 	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
@@ -240,11 +243,7 @@ func (s *Store) Probe() { s.wal.Probe() }
 // OnLastReserve reports whether the disk is full, with less than half of MinFreeBytes and less than two WAL slots free.
 // Replicated records should wait then, because the WAL may still grow: dropping a log, which frees space, needs room in it.
 func (s *Store) OnLastReserve() bool {
-	if !s.noSpace.Load() {
-		return false
-	}
-	free, _, err := s.fs.FreeSpace(s.opts.Dir)
-	return err == nil && free < min(s.opts.MinFreeBytes/2, uint64(2*s.opts.WAL.SlotBytes))
+	return s.low() && uint64(s.freeBytes()) < min(s.opts.MinFreeBytes/2, uint64(2*s.opts.WAL.SlotBytes))
 }
 
 // Admit returns nil if a client may append n bytes, else ErrNoSpace or ErrWALFull.
@@ -328,6 +327,8 @@ func (s *Store) checkSpace() {
 		s.logger.Warn("cannot read free space", "dir", s.opts.Dir, "error", err)
 		return
 	}
+	s.wal.NoteFree(free)
+	s.checkTight(free)
 	low := free < s.opts.MinFreeBytes
 	s.placing.room.Store(int64(min(free-min(free, s.opts.MinFreeBytes), math.MaxInt64)))
 	if s.noSpace.Swap(low) != low {

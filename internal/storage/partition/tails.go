@@ -24,6 +24,9 @@ func (s *Store) materializeReady() error {
 	if kept := s.keptBytes(); s.viewBytes.Load() >= kept && s.uncommitted.Load() >= min(kept, turnBytes) {
 		s.countAllUncommitted() // followers do not update the count
 	}
+	if s.low() && s.excess() != allBytes { // F4: recycling writes what it needs
+		return nil
+	}
 	err := s.writeLargeTails()
 	if err != nil && !isDamage(err) {
 		return err
@@ -97,7 +100,7 @@ func (s *Store) requeue(l *Log, err error) {
 // dueSmallTails returns the logs with the largest of the small tails, as many as bring these back within their share of the
 // WAL. Otherwise thousands of them would all be written when the oldest slot is needed, while producers wait for it.
 func (s *Store) dueSmallTails() []*Log {
-	share := max(s.opts.WAL.MaxBytes/100*smallTailsPercent, s.opts.WAL.SlotBytes)
+	share := max(s.walBudget()/100*smallTailsPercent, s.opts.WAL.SlotBytes)
 	if s.viewBytes.Load()-s.uncommitted.Load() <= share {
 		return nil
 	}

@@ -19,6 +19,12 @@ var risks = map[string]string{
 	"exfat": riskForeign, "msdos": riskForeign,
 }
 
+// CopiesOnWrite reports whether the host's file system that has path is known to need free space to overwrite a file.
+func CopiesOnWrite(path string) bool {
+	_, risk, _ := Unfit(path)
+	return risk == riskCopyOnWrite
+}
+
 // Unfit returns the kind of the host's file system that has path, and what a node risks on it. risk is "" unless one is known.
 func Unfit(path string) (kind, risk string, err error) {
 	kind, err = fileSystem(path)
