@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,8 +44,8 @@ func (r *Replica) follow(v *core.View) error {
 }
 
 // receive appends one partition's part of a push. If it returns neither a refusal nor an error, the records
-// are in the WAL, and durable with its next commit. ErrDiverged stops the process, any other error ends the
-// stream. A damaged log affects only this partition: its pushes are refused until it is repaired.
+// are in the WAL, and durable with its next commit. ErrDiverged stops the process, ErrNoSpace pauses the partition,
+// and any other error ends the stream. A damaged log affects only this partition: its pushes are refused until it is repaired.
 func (r *Replica) receive(ctx context.Context, p *core.Push, batches []byte, nowMs int64) (*core.Refusal, error) {
 	r.receiving.Lock()
 	defer r.receiving.Unlock()
@@ -64,10 +65,12 @@ func (r *Replica) receiveSound(ctx context.Context, p *core.Push, batches []byte
 		return refusal, err
 	}
 	if len(batches) > 0 {
-		if err := r.prepareCopy(p); err != nil {
-			return nil, err
+		if err = r.prepareCopy(p); err == nil {
+			end, refusal, err = r.takeAcross(ctx, p, batches, nowMs)
 		}
-		if end, refusal, err = r.takeAcross(ctx, p, batches, nowMs); refusal != nil || err != nil {
+		if errors.Is(err, partition.ErrNoSpace) { // F1: the rest of the push may free some
+			end, p.Producers = r.log.End(), nil
+		} else if refusal != nil || err != nil {
 			return refusal, err
 		}
 	}
@@ -87,7 +90,7 @@ func (r *Replica) receiveSound(ctx context.Context, p *core.Push, batches []byte
 			return nil, fmt.Errorf("follow log start: %w", err)
 		}
 	}
-	return nil, r.adopt(p, end)
+	return nil, cmp.Or(r.adopt(p, end), err)
 }
 
 // take appends batches that continue the log and returns the new log end. It waits for room in the WAL, but
@@ -104,7 +107,9 @@ func (r *Replica) take(ctx context.Context, p *core.Push, batches []byte, nowMs 
 		case errors.Is(err, partition.ErrTooLarge), errors.Is(err, partition.ErrBadBatch):
 			r.halt(p, err)
 			return 0, &core.Refusal{NotReady: true}, nil
-		case !errors.Is(err, partition.ErrWALFull) && !errors.Is(err, partition.ErrNoSpace) || r.set.closed() || ctx.Err() != nil || time.Since(began) > answerSilence:
+		case errors.Is(err, partition.ErrWALFull) && r.set.o.Store.OnLastReserve(): // it may stay full
+			return 0, nil, partition.ErrNoSpace
+		case !errors.Is(err, partition.ErrWALFull) || r.set.closed() || ctx.Err() != nil || time.Since(began) > answerSilence:
 			return 0, nil, fmt.Errorf("append batches from leader %d: %w", p.Leader, err)
 		}
 		for b, err := range recordbatch.Batches(batches) { // some may have been appended
@@ -122,10 +127,11 @@ func (r *Replica) take(ctx context.Context, p *core.Push, batches []byte, nowMs 
 
 // appendPushed appends batches that continue the log. Large parts of a copy do not go through the WAL.
 func (r *Replica) appendPushed(p *core.Push, batches []byte, nowMs int64) (last int64, err error) {
-	if r.urgency() != urgentInternal && r.set.o.Store.OnLastReserve() { // groups and transactions continue
+	store, internal := r.set.o.Store, r.urgency() == urgentInternal
+	if !internal && store.OnLastReserve() && !onlyMarkers(batches) { // groups and transactions continue
 		return r.log.End() - 1, fmt.Errorf("append to %s: %w", r.id, partition.ErrNoSpace)
 	}
-	if len(batches) >= copyBytes {
+	if len(batches) >= copyBytes && !(internal && store.NoSpace()) {
 		if end, err := recordbatch.NextOffset(batches, r.log.End()); err == nil && end <= p.HighWatermark {
 			if ok, err := r.log.AppendCommitted(p.LeaderEpoch, batches, nowMs); ok || err != nil {
 				return r.log.End() - 1, err

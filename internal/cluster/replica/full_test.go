@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -20,23 +21,57 @@ func TestFollowerLeavesSpaceOnAFullDisk(t *testing.T) {
 	c := newCluster(t)
 	user, internal := c.topic("t", 7, led), c.topic("__t", 8, led)
 	pushed := batch(1)
-	clear(pushed[12:16])    // its leader epoch
-	free := uint64(3 << 20) // below the low-water mark, and above two slots
-	c.fs.Free = func(string) (uint64, uint64, error) { return free, 1 << 40, nil }
+	clear(pushed[12:16]) // its leader epoch
+	mem := c.fs.FS.(*vfs.Mem)
+	leave := func(free int64) { mem.SetCapacity(mem.Used() + free) }
+	leave(3 << 20) // below the low-water mark, and above two slots
 	if ok, err := user.log.AppendCommitted(0, pushed, 1); ok || !errors.Is(err, partition.ErrNoSpace) {
 		t.Errorf("a copy before the next regular check: %v, %v", ok, err)
 	}
-	free = 1 << 20
+	leave(1 << 20)
 	if _, err := user.appendPushed(&core.Push{}, pushed, 1); !errors.Is(err, partition.ErrNoSpace) {
 		t.Errorf("records in the last reserve: %v", err)
 	}
 	if _, err := internal.appendPushed(&core.Push{}, pushed, 1); err != nil {
 		t.Errorf("an internal topic: %v", err)
 	}
-	free = 3 << 20
+	leave(3 << 20)
 	if _, err := user.appendPushed(&core.Push{}, pushed, 1); err != nil {
 		t.Errorf("records above the last reserve: %v", err)
 	}
+}
+
+// Retention moves the start in the log alone. Node 2 is idle then, and node 3 has no space for the records that it lacks.
+func TestIdleAndFullFollowersAdoptTheLogStart(t *testing.T) {
+	withTopic(t, metadata.PlacingVersion, func(t *testing.T, n *network, topic uuid.UUID) {
+		internal := n.topic("__t", 8, 1, 2, 3)
+		write := func(id uuid.UUID) {
+			if err := ended(t, n.produce(n.replica(1, id), "x", true)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write(topic)
+		full := n.nodes[3]
+		full.fs.SetCapacity(full.fs.Used() + full.slot)
+		n.until("the disk is full", full.store.OnLastReserve)
+		streams := full.set.allReceivers()
+		for range 3 {
+			write(topic)
+			write(internal)
+		}
+		for _, start := range []int64{1, 4} { // within the log of node 3, and beyond it
+			time.Sleep(time.Second)
+			if err := n.replica(1, topic).log.AdvanceStart(start); err != nil {
+				t.Fatal(err)
+			}
+			n.until("the followers have the start", func() bool { return n.replica(2, topic).Start() == start && n.replica(3, topic).Start() == start })
+		}
+		if len(n.isr("t")) != 2 || len(n.isr("__t")) != 3 || !slices.Equal(streams, full.set.allReceivers()) {
+			t.Errorf("ISRs %v and %v; streams %p, before %p", n.isr("t"), n.isr("__t"), full.set.allReceivers(), streams)
+		}
+		full.fs.SetCapacity(1 << 40)
+		n.until("node 3 has caught up", func() bool { return len(n.isr("t")) == 3 })
+	})
 }
 
 func TestDropIsRetriedWhenThereIsSpace(t *testing.T) {

@@ -29,6 +29,7 @@ type receiver struct {
 	refusals []refusalOf
 	readies  []*Replica
 	reached  []reachedOf
+	paused   spacePause
 }
 
 type refusalOf struct {
@@ -154,6 +155,10 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 		b, records = rest, records || len(batches) > 0 && !v.set.mirrors(id, &p)
 		p.Leader, p.LeaderNonce = peer.Member.NodeID, peer.Nonce
 		refusal, err := v.set.receive(ctx, id, &p, batches, nowMs)
+		full := errors.Is(err, partition.ErrNoSpace)
+		if (full || err == nil && refusal != nil && !refusal.NotReady) && v.pause(seq, id, len(batches), full) {
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("partition %s: %w", id, err)
 		}

@@ -149,6 +149,7 @@ func NewSet(o Options) *Set {
 	s.store.markers, s.store.starts = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.fileRate = rateOf(o.Settings(metadata.Empty(), "", config.FollowerThrottledRate))
 	o.Store.OnNotified(s.storeTold)
+	o.Store.OnStartMoved(s.startMoved)
 	return s
 }
 
@@ -489,7 +490,7 @@ func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
 	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase,
-		s.runMarkers, s.runMirrorStarts} {
+		s.runMarkers, s.runMirrorStarts, s.runPauses} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()
