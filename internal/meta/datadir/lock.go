@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -16,7 +17,13 @@ func Lock(dir string) (*vfs.Lock, error) {
 	if err := makeDirectory(vfs.OS, dir); err != nil {
 		return nil, withOwnerAdvice(dir, err)
 	}
-	lock, err := vfs.LockDir(dir)
+	ballast := NewBallast(vfs.OS, dir, slog.New(slog.DiscardHandler))
+	ballast.releaseIfLow()
+	var lock *vfs.Lock
+	err := ballast.retry(func() (err error) {
+		lock, err = vfs.LockDir(dir)
+		return err
+	})
 	var held *vfs.LockedError
 	if errors.As(err, &held) {
 		return nil, fmt.Errorf("data directory %s is in use by the process with pid %d: stop it, or choose another with --data-dir: %w", dir, held.PID, err)
