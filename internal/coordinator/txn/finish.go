@@ -172,7 +172,7 @@ func (s *shard) send(e ending, targets []target) (left []target) {
 const clockSkew = time.Minute
 
 // topicsOf returns the topics that may hold records of a transaction, given a topic name: the current one, those that were put in the trash
-// under the name since the transaction began, and those that were restored since then, perhaps under another name. A marker in a topic that the
+// under the name since the transaction began, and those that were restored since then and may have had it (F12). A marker in a topic that the
 // transaction did not touch is harmless, and a topic that comes back from the trash must not keep an open transaction (T2). A topic that was
 // deleted permanently needs no marker. One from a backup has had no other name, and all topics of a cluster come from there at once.
 func topicsOf(im *metadata.Image, name string, startedMs int64) (topics []*metadata.Topic) {
@@ -185,7 +185,7 @@ func topicsOf(im *metadata.Image, name string, startedMs int64) (topics []*metad
 	}
 	for t := range im.Topics() {
 		deleted := t.InTrash() && t.FormerName == name && t.TrashedMs >= since
-		restored := t.RestoredMs > 0 && t.RestoredMs >= since && !im.RestoredFromBackup(t)
+		restored := t.RestoredMs > 0 && t.RestoredMs >= since && !im.RestoredFromBackup(t) && t.MayHaveHad(name, since)
 		if t.Name != name && (deleted || restored) {
 			topics = append(topics, t)
 		}

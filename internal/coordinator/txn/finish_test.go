@@ -90,3 +90,42 @@ func TestTopicsOfATransactionAfterTheRestoreOfABackup(t *testing.T) {
 		&metadata.TopicRestored{TopicID: orders, Name: "orders-old", TimestampMs: began + 2})
 	expect("back from the trash under another name", "orders", orders)
 }
+
+// A restored topic gets markers only for names that it has had, and for all names as long as one of them is unknown (F12).
+func TestRestoredTopicGetsOnlyItsOwnMarkers(t *testing.T) {
+	im, id, now := metadata.Empty(), uuid.UUID{1}, int64(1_000_000)
+	apply := func(events ...metadata.Event) {
+		t.Helper()
+		for _, ev := range events {
+			var err error
+			if im, _, err = metadata.Apply(im, metadata.Entry{Offset: im.Offset() + 1, Event: ev}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	began := map[string]int64{} // a transaction on each name, just before its deletion
+	rename := func(to string) {
+		t.Helper()
+		from := im.TopicByID(id).Name
+		began[from] = now
+		apply(&metadata.TopicTrashed{Name: from, TopicID: id, TrashName: metadata.TrashName(id), TimestampMs: now},
+			&metadata.TopicRestored{TopicID: id, Name: to, TimestampMs: now})
+		for name, ms := range began {
+			if len(topicsOf(im, name, ms)) != 1 {
+				t.Errorf("as %s, the topic gets no marker for %s", to, name)
+			}
+		}
+	}
+	apply(&metadata.BrokerRegistered{BrokerID: 1, Incarnation: id, DiskID: id},
+		&metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.LossVersion - 1, Founders: []metadata.Voter{{NodeID: 1, DiskID: id}}},
+		&metadata.TopicCreated{Name: "audit", TopicID: id, Partitions: []metadata.PartitionState{{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}}})
+	rename("old")
+	apply(&metadata.VersionFinalized{MetadataVersion: metadata.LossVersion})
+	for _, name := range strings.Split("aabcdefghijklmnopqrst", "") {
+		now += 2 * clockSkew.Milliseconds()
+		rename(name)
+		if len(topicsOf(im, "payments", now)) > 0 {
+			t.Errorf("as %s, the topic gets the markers of another one", name)
+		}
+	}
+}
