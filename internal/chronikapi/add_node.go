@@ -103,6 +103,8 @@ type AddNodeResponse struct {
 	// OnlyCopies are those on the disk that is replaced. Guarded is false if the controller is older, and neither lists nor protects them.
 	OnlyCopies []OnlyCopy
 	Guarded    bool
+	// Warning says why the node could not serve partitions, if that is known.
+	Warning string
 }
 
 // Key returns AddNode.
@@ -132,6 +134,7 @@ func (r *AddNodeResponse) fields(w *wire) {
 		func(w *wire) { w.i64(&r.TotalBytes) },
 		func(w *wire) { list(w, &r.OnlyCopies, func(w *wire, c *OnlyCopy) { c.fields(w) }) },
 		func(w *wire) { w.bool(&r.Guarded) },
+		func(w *wire) { w.string(&r.Warning) },
 	)
 }
 

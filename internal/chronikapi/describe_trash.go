@@ -6,7 +6,12 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 const MaxTrashPartitions = 10_000
 
 // DescribeTrashRequest asks the controller for the deleted topics that can be restored.
-type DescribeTrashRequest struct{ versioned }
+type DescribeTrashRequest struct {
+	versioned
+	// Deleting asks for a forecast: what happens to the trash if these topics are deleted now, and Restoring, unless it is zero, is restored.
+	Deleting  []TopicID
+	Restoring [16]byte
+}
 
 // Key returns DescribeTrash.
 func (*DescribeTrashRequest) Key() int16 { return DescribeTrash }
@@ -16,7 +21,12 @@ func (r *DescribeTrashRequest) ResponseKind() kmsg.Response {
 	return &DescribeTrashResponse{versioned: r.versioned}
 }
 
-func (*DescribeTrashRequest) fields(*wire) {}
+func (r *DescribeTrashRequest) fields(w *wire) {
+	w.tagged(
+		func(w *wire) { list(w, &r.Deleting, func(w *wire, t *TopicID) { w.id(&t.ID) }) },
+		func(w *wire) { w.id(&r.Restoring) },
+	)
+}
 
 // AppendTo appends the encoded request to b.
 func (r *DescribeTrashRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
@@ -63,6 +73,22 @@ func (t *TrashedTopic) fields(w *wire) {
 	w.tagged(func(w *wire) { w.i64(&t.StoredBytes) })
 }
 
+// TrashRisk is a topic that may not stay in the trash for the whole delay.
+type TrashRisk struct {
+	TopicID [16]byte
+	Name    string
+	// Final is set if the topic is expected to be deleted permanently within seconds. Otherwise that could not be checked.
+	Final  bool
+	Reason string
+}
+
+func (t *TrashRisk) fields(w *wire) {
+	w.id(&t.TopicID)
+	w.string(&t.Name)
+	w.bool(&t.Final)
+	w.string(&t.Reason)
+}
+
 // DescribeTrashResponse contains the deleted topics, the oldest first.
 type DescribeTrashResponse struct {
 	versioned
@@ -73,6 +99,9 @@ type DescribeTrashResponse struct {
 	// DelayMs is how long a topic that is deleted now can be restored; 0 if it is deleted permanently at once.
 	DelayMs int64
 	Topics  []TrashedTopic
+	// Forecast is set if Risks answers Deleting. Earlier releases make no forecast.
+	Forecast bool
+	Risks    []TrashRisk
 }
 
 // Key returns DescribeTrash.
@@ -89,6 +118,10 @@ func (r *DescribeTrashResponse) fields(w *wire) {
 	w.i64(&r.NowMs)
 	w.i64(&r.DelayMs)
 	list(w, &r.Topics, func(w *wire, t *TrashedTopic) { t.fields(w) })
+	w.tagged(
+		func(w *wire) { w.bool(&r.Forecast) },
+		func(w *wire) { list(w, &r.Risks, func(w *wire, t *TrashRisk) { t.fields(w) }) },
+	)
 }
 
 // AppendTo appends the encoded response to b.

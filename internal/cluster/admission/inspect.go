@@ -39,7 +39,8 @@ func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address stri
 		in, err := mesh.Inspect(ctx, address, node)
 		h := &in.Hello
 		a := controller.Applicant{NodeID: h.Member.NodeID, DiskID: h.Member.DiskID, ClusterID: h.ClusterID, Version: h.Version,
-			MetadataVersion: h.MetadataMax, ClockAheadMs: in.ClockAheadMs, Advertised: h.Endpoints, FreeBytes: h.FreeBytes, TotalBytes: h.TotalBytes}
+			MetadataVersion: h.MetadataMax, ClockAheadMs: in.ClockAheadMs, Advertised: h.Endpoints, FreeBytes: h.FreeBytes, TotalBytes: h.TotalBytes,
+			DiskFull: h.DiskFull, StoreURL: h.StoreURL}
 		if in.Foreign {
 			a.ClusterID = h.Joins
 		}

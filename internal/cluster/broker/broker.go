@@ -46,6 +46,10 @@ type Options struct {
 	Detector    *Detector
 	// DiskFull reports whether this node accepts no records because its disk is full; nil if that never happens.
 	DiskFull func() bool
+	// MinFreeBytes is the setting min_free_bytes.
+	MinFreeBytes int64
+	// StoreFaults reports whether this node lacks the cluster's store, or fails to read it; nil if that never happens.
+	StoreFaults func() (lacks, fails bool)
 	// Disk lists the logs whose commits the heartbeats describe (H4).
 	Disk []CommitLog
 	// Interrupt ends the appends that wait for a disk that has hung for this long; nil if none do.
@@ -166,8 +170,12 @@ func (b *Broker) beat(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 	sent, asked := b.clock(), time.Now()
-	answer, err := b.o.Client.Heartbeat(ctx, session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull(),
-		Commits: b.commits(), Verdict: b.standing.Verdict(), Unanswered: time.Duration(sent-b.answered.Load()) > session.UnansweredAfter})
+	h := session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull(),
+		Commits: b.commits(), Verdict: b.standing.Verdict(), Unanswered: time.Duration(sent-b.answered.Load()) > session.UnansweredAfter}
+	if b.o.StoreFaults != nil {
+		h.NoStore, h.StoreFails = b.o.StoreFaults()
+	}
+	answer, err := b.o.Client.Heartbeat(ctx, h)
 	<-b.slots
 	switch {
 	case err != nil:

@@ -14,17 +14,17 @@ import (
 
 // The disk usage of a broker is sent to the controller in big endian:
 //
-//	version 1 | capacity 8 | used 8 | per replica: topic id 16 | partition 4 | bytes 8 | from version 2: last epoch 4 | end 8 |
-//	from version 3: start 8 | damaged 1
+//	version 1 | capacity 8 | used 8 | from version 4: room 8 | per replica: topic id 16 | partition 4 | bytes 8 |
+//	from version 2: last epoch 4 | end 8 | from version 3: start 8 | damaged 1
 //
 // The request is one byte, the highest version that the controller reads. Earlier releases send none, and answer with version 1.
 const (
-	usageVersion = 3
+	usageVersion = 4
 	usageHeader  = 17
 )
 
 // usageReplica is the size of a replica's entry, by version.
-var usageReplica = map[byte]int{1: 28, 2: 40, 3: 49}
+var usageReplica = map[byte]int{1: 28, 2: 40, 3: 49, 4: 49}
 
 var errUsage = errors.New("malformed disk usage")
 
@@ -46,7 +46,7 @@ func (b *Broker) usageHere() (controller.Usage, error) {
 	if err != nil {
 		return controller.Usage{}, fmt.Errorf("measure the free space of %s: %w", b.o.DataDir, err)
 	}
-	u := controller.Usage{Capacity: int64(total), Used: int64(total - min(free, total))}
+	u := controller.Usage{Capacity: int64(total), Used: int64(total - min(free, total)), Room: max(0, int64(free)-b.o.MinFreeBytes), HasRoom: true}
 	for _, r := range b.o.Replicas.All() {
 		size := controller.ReplicaUsage{TopicID: r.ID().Topic, Partition: r.ID().Partition, Bytes: -1, Damaged: r.Damaged() != nil}
 		if log := r.Log(); log != nil {
@@ -79,6 +79,9 @@ func appendUsage(b []byte, u *controller.Usage, version byte) []byte {
 	b = append(b, version)
 	b = binary.BigEndian.AppendUint64(b, uint64(u.Capacity))
 	b = binary.BigEndian.AppendUint64(b, uint64(u.Used))
+	if version >= 4 {
+		b = binary.BigEndian.AppendUint64(b, uint64(u.Room))
+	}
 	for _, r := range u.Replicas {
 		b = append(b, r.TopicID[:]...)
 		b = binary.BigEndian.AppendUint32(b, uint32(r.Partition))
@@ -101,13 +104,19 @@ func readUsage(b []byte) (controller.Usage, error) {
 	if len(b) < usageHeader {
 		return controller.Usage{}, errUsage
 	}
-	version, size := b[0], usageReplica[b[0]]
-	if size == 0 || (len(b)-usageHeader)%size != 0 {
+	version, size, header := b[0], usageReplica[b[0]], usageHeader
+	if version >= 4 {
+		header += 8
+	}
+	if size == 0 || len(b) < header || (len(b)-header)%size != 0 {
 		return controller.Usage{}, errUsage
 	}
 	u := controller.Usage{Capacity: int64(binary.BigEndian.Uint64(b[1:])), Used: int64(binary.BigEndian.Uint64(b[9:]))}
-	u.Replicas = make([]controller.ReplicaUsage, 0, (len(b)-usageHeader)/size)
-	for b = b[usageHeader:]; len(b) > 0; b = b[size:] {
+	u.Replicas = make([]controller.ReplicaUsage, 0, (len(b)-header)/size)
+	if version >= 4 {
+		u.Room, u.HasRoom = int64(binary.BigEndian.Uint64(b[usageHeader:])), true
+	}
+	for b = b[header:]; len(b) > 0; b = b[size:] {
 		r := controller.ReplicaUsage{TopicID: uuid.UUID(b[:16]), Partition: int32(binary.BigEndian.Uint32(b[16:])), Bytes: int64(binary.BigEndian.Uint64(b[20:]))}
 		if version >= 2 {
 			r.LastEpoch, r.End = int32(binary.BigEndian.Uint32(b[28:])), int64(binary.BigEndian.Uint64(b[32:]))

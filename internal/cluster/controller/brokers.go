@@ -137,7 +137,7 @@ func (c *Controller) UnfenceBroker(ctx context.Context, id int32, epoch int64) e
 // FenceBroker takes a broker out of service. In the same commit, another in-sync replica becomes the leader
 // of each partition that it led, or none if there is none; see DecideFence.
 func (c *Controller) FenceBroker(ctx context.Context, id int32, epoch int64) error {
-	return c.proposeAhead(ctx, "fence broker", func(im *metadata.Image) ([]metadata.Event, error) { return DecideFence(im, id, epoch) })
+	return c.proposeAhead(ctx, "fence broker", func(im *metadata.Image) ([]metadata.Event, error) { return DecideFence(im, id, epoch, c.fitness()) })
 }
 
 // ResignBroker prepares a broker's shutdown. With leave set, its leaderships move at once. See DecideResign.

@@ -89,7 +89,8 @@ type Controller struct {
 	usage  func(ctx context.Context, broker int32) (Usage, error)
 	leads  atomic.Bool // this node is the controller, as far as it knows
 	copies copies
-	full   fullDisks
+
+	conditions conditions
 
 	liveness func() Liveness
 	yields   yields
@@ -99,6 +100,7 @@ type Controller struct {
 func New(o Options) *Controller {
 	c := &Controller{log: o.Log, history: o.History, nodeID: o.NodeID, static: maps.Clone(o.Static), closed: o.Closed, limits: o.Limits, logger: o.Logger, now: o.Now, clock: o.Clock, newID: o.NewID,
 		askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect, stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
+	c.conditions.brokers = map[int32]*brokerFaults{}
 	if c.stepDown == nil {
 		c.stepDown = func(context.Context) {}
 	}

@@ -47,6 +47,8 @@ type TopicResult struct {
 	ReplicationFactor int32
 	Configs           map[string]string
 	Err               error
+	// Warning names a broker that gets replicas although it cannot serve them (F10).
+	Warning string
 }
 
 // CreateTopics creates topics in one proposal. The results are in the order of the request, one for each
@@ -192,10 +194,11 @@ func (c *Controller) planTopic(im *metadata.Image, t *NewTopic, internal bool, r
 		return nil, err
 	}
 	var parts []metadata.PartitionState
+	fit := c.fitness().with(configs)
 	if len(t.Assignment) > 0 {
 		parts, err = manualPartitions(im, t)
 	} else {
-		parts, err = c.placedPartitions(im, t)
+		parts, err = c.placedPartitions(im, t, fit)
 	}
 	if err != nil {
 		return nil, err
@@ -204,6 +207,7 @@ func (c *Controller) planTopic(im *metadata.Image, t *NewTopic, internal bool, r
 		return nil, c.refuseTooMany(len(parts), total)
 	}
 	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = c.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
+	r.Warning = fit.warning(parts)
 	return &metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: c.nowMs(),
 		Partitions: parts, Configs: configs}, nil
 }
@@ -256,7 +260,7 @@ func checkTopicConfigs(configs map[string]string) error {
 	return nil
 }
 
-func (c *Controller) placedPartitions(im *metadata.Image, t *NewTopic) ([]metadata.PartitionState, error) {
+func (c *Controller) placedPartitions(im *metadata.Image, t *NewTopic, fit Fitness) ([]metadata.PartitionState, error) {
 	if t.ReplicationFactor < Default || t.ReplicationFactor == 0 {
 		return nil, refuse(ErrInvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	}
@@ -273,12 +277,15 @@ func (c *Controller) placedPartitions(im *metadata.Image, t *NewTopic) ([]metada
 	if partitions > int64(c.limits.PartitionsPerTopic) {
 		return nil, c.refuseTooMany(int(partitions), clientPartitions(im)+int(partitions))
 	}
-	return place(im, int(partitions), int(replicas))
+	return place(im, int(partitions), int(replicas), fit)
 }
 
 // place assigns replicas automatically. New partitions start with their live replicas in the ISR.
-func place(im *metadata.Image, partitions, replicas int) ([]metadata.PartitionState, error) {
+func place(im *metadata.Image, partitions, replicas int, fit Fitness) ([]metadata.PartitionState, error) {
 	brokers := brokersFor(im, replicas)
+	for i := range brokers {
+		brokers[i].Rank = int(fit[brokers[i].ID] & unfit)
+	}
 	lists, err := placement.Assign(brokers, partitions, replicas, im.PartitionCount())
 	switch {
 	case errors.Is(err, placement.ErrTooFewBrokers):

@@ -28,6 +28,7 @@
 //	create_topics.go  CreateTopics and automatic creation
 //	delete_topics.go  DeleteTopics and the removal of tombstones
 //	trash.go          deleted topics that can be restored, and when they are deleted permanently (topic.delete.delay.ms)
+//	trash_space.go    which topics leave the trash early, and the forecast of that
 //	trash_requests.go what users do with the trash; trash_operations.go: what operations do not wait for
 //	partitions.go     CreatePartitions and checks of manual assignments
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go
@@ -47,7 +48,7 @@
 //	reconcile.go      the next step of the running operations: a pure decision, and the loop that takes it
 //	progress.go       how far operations are, and what makes no progress
 //	drain.go          leaderships that move off nodes that are drained or leave
-//	full.go           leaderships that move off brokers with full disks
+//	fitness.go        which brokers can serve a partition, and hand-overs by the others; conditions.go: what their heartbeats say
 //	usage.go          the sizes of disks and replicas, and the planner's input
 //	failover.go       changes of ISRs and leaders when a broker registers, fails or stops: pure decisions
 //	many_partitions.go  proposals that change thousands of partitions

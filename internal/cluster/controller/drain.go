@@ -27,10 +27,13 @@ func lastOf(replicas, last []int32) []int32 {
 }
 
 // decideDrain returns the hand-overs of all partitions that a retiring broker leads and another broker can lead.
-func decideDrain(im *metadata.Image) []metadata.HandOver {
+func decideDrain(im *metadata.Image, fit Fitness) []metadata.HandOver {
 	avoid := retiring(im)
 	if avoid == nil {
 		return nil
 	}
-	return moveLeaders(im, avoid, avoid)
+	return moveLeaders(im, fit, func(f Fitness, p *metadata.Partition) (int32, bool) {
+		to, ok := f.successor(im, p, avoid)
+		return to, ok && slices.Contains(avoid, p.Leader)
+	})
 }

@@ -40,6 +40,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, kind Election, partitions
 	if kind == ElectUnclean {
 		sizes = c.readDisks(ctx, c.log.Image())
 	}
+	sizes.fit = c.fitness()
 	var e elections
 	err := c.propose(ctx, "elect leaders", func(d *draft) error {
 		e = elections{}
@@ -124,6 +125,10 @@ func elect(d *draft, sizes *disks, kind Election, tp TopicPartition) (*metadata.
 		return nil, refuse(ErrPreferredLeaderNotUp, "The preferred leader, broker %d, is drained or leaving the cluster.", preferred)
 	}
 	if b := im.Broker(p.Leader); b != nil && !b.Fenced {
+		fit := sizes.fit.of(im, t)
+		if _, back := fit.relief(im, p, preferred, retiring(im)); back {
+			return nil, refuse(ErrPreferredLeaderNotUp, "The preferred leader, broker %d, cannot serve the partition: %s.", preferred, fit[preferred].reason())
+		}
 		return &metadata.HandOver{TopicID: t.ID, Partition: tp.Partition, LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: preferred}, nil
 	}
 	return nil, d.add(election(t, tp.Partition, preferred, false))

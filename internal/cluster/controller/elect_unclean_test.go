@@ -204,7 +204,7 @@ func TestCancelKeepsTheLastCopy(t *testing.T) {
 	for _, step := range []func(im *metadata.Image) ([]metadata.Event, error){
 		func(im *metadata.Image) ([]metadata.Event, error) { return DecideReassignment(im, "t", 0, []int32{to}) },
 		func(im *metadata.Image) ([]metadata.Event, error) {
-			return DecideFence(im, from, im.Broker(from).Epoch)
+			return DecideFence(im, from, im.Broker(from).Epoch, nil)
 		},
 		func(im *metadata.Image) ([]metadata.Event, error) { return DecideReassignment(im, "t", 0, nil) },
 	} {

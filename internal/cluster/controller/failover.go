@@ -17,6 +17,7 @@ type transition struct {
 	isr    []int32
 	elr    []int32
 	avoid  []int32 // brokers that lead only what no other can; see retiring
+	fit    Fitness // for the topic; where it is nil, relieve corrects the choice
 }
 
 // transitions returns a transition for each matching partition, with its current state.
@@ -62,7 +63,7 @@ func (x *transition) lose(id int32) {
 	x.isr = isr
 }
 
-// elect chooses a new leader, other than gone, if the current one cannot lead. It prefers replicas in the order of the
+// elect chooses a new leader, other than gone, if the current one cannot lead. It prefers fit replicas, in the order of the
 // assignment. Eligible leader replicas can lead only when the ISR is empty, because its members may have more
 // records.
 func (x *transition) elect(gone int32) {
@@ -75,7 +76,7 @@ func (x *transition) elect(gone int32) {
 	if len(x.isr) == 0 {
 		from = x.elr
 	}
-	for _, id := range lastOf(x.old.Replicas, x.avoid) {
+	for _, id := range lastOf(x.fit.ranked(x.old.Replicas), x.avoid) {
 		if !may(id) || !slices.Contains(from, id) {
 			continue
 		}
@@ -123,7 +124,7 @@ func events(xs []*transition) []metadata.Event {
 // DecideFence takes a broker out of service, and removes it from all ISRs and leaderships. A broker that is
 // already fenced may still be in ISRs, because it has registered and is not in service yet. It is then
 // removed from them.
-func DecideFence(im *metadata.Image, id int32, epoch int64) ([]metadata.Event, error) {
+func DecideFence(im *metadata.Image, id int32, epoch int64, fit Fitness) ([]metadata.Event, error) {
 	b, err := incarnation(im, id, epoch)
 	if err != nil {
 		return nil, err
@@ -134,6 +135,7 @@ func DecideFence(im *metadata.Image, id int32, epoch int64) ([]metadata.Event, e
 	}
 	xs := transitions(im, func(p *metadata.Partition) bool { return p.Leader == id || p.InISR(id) })
 	for _, x := range xs {
+		x.fit = fit.of(im, x.topic)
 		x.drop(id)
 		x.elect(id)
 	}

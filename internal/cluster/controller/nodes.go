@@ -37,6 +37,9 @@ type Applicant struct {
 	Endpoints []metadata.Endpoint
 	// FreeBytes and TotalBytes describe its disk. They are 0 if unknown.
 	FreeBytes, TotalBytes int64
+	DiskFull              bool
+	// StoreURL is its store.url, "" for none, and nil if its release does not report it.
+	StoreURL *string
 	// ReachedBy are the other nodes that reach it at its wal address, and UnreachedBy those that do not.
 	ReachedBy, UnreachedBy []int32
 }

@@ -195,7 +195,7 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, err
 	}
 	if r.Kind == metadata.OperationDrain {
-		plan.Leaders = len(decideDrain(next))
+		plan.Leaders = len(decideDrain(next, nil))
 		return plan, nil
 	}
 	goal, _ := goalOf(r.Kind)

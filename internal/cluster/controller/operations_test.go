@@ -533,7 +533,7 @@ func TestDrain(t *testing.T) {
 	if got := w.leaders(2); got != only || plan.Leaders != 4 {
 		t.Errorf("node 2 still leads %d partitions, %d of them alone; plan %+v", got, only, plan)
 	}
-	if moves := DecideRebalance(w.log.Image(), map[int32]bool{1: true, 2: true, 3: true}); len(moves) > 0 {
+	if moves := DecideRebalance(w.log.Image(), map[int32]bool{1: true, 2: true, 3: true}, nil); len(moves) > 0 {
 		t.Errorf("a drained node gets leaderships back: %v", moves)
 	}
 	if results, err := w.c.ElectLeaders(t.Context(), ElectPreferred, nil); err != nil || w.leaders(2) != only || len(results) == 0 {

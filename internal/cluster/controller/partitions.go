@@ -91,7 +91,7 @@ func (c *Controller) planPartitions(im *metadata.Image, t *metadata.Topic, n *Ne
 	var parts []metadata.PartitionState
 	var err error
 	if n.Assignments == nil {
-		parts, err = place(im, more, replicas)
+		parts, err = place(im, more, replicas, c.fitness().of(im, t))
 	} else {
 		parts, err = assignedPartitions(im, n.Assignments, int32(have), more, replicas)
 	}

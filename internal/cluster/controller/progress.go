@@ -116,7 +116,7 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 	}
 	goal, moves := goalOf(o.Kind)
 	if o.Kind == metadata.OperationDrain {
-		p.Waiting = len(decideDrain(im))
+		p.Waiting = len(decideDrain(im, nil))
 	}
 	if !moves {
 		return p

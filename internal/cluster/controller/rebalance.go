@@ -34,15 +34,16 @@ func (s *settling) check(im *metadata.Image) (settled map[int32]bool) {
 // DecideRebalance returns the leaderships that should move back to preferred leaders, the first replicas. A
 // settled broker gets its partitions back if it is in sync and others lead more than imbalancePercent of the
 // partitions that prefer it. Partitions that are being reassigned are skipped, and so are those that prefer a
-// broker that is drained or leaves.
-func DecideRebalance(im *metadata.Image, settled map[int32]bool) []metadata.HandOver {
+// broker that is drained, leaves, or has any flaw (F10).
+func DecideRebalance(im *metadata.Image, settled map[int32]bool, fit Fitness) []metadata.HandOver {
 	prefer, away := map[int32]int{}, map[int32]int{}
 	var found []metadata.HandOver
 	avoid := retiring(im)
 	for t := range im.Topics() {
+		f := fit.of(im, t)
 		for n, p := range t.Partitions {
 			first := p.Replicas[0]
-			if !settled[first] || !im.InService(first) || p.Reassigning() || slices.Contains(avoid, first) {
+			if !settled[first] || !im.InService(first) || p.Reassigning() || slices.Contains(avoid, first) || f[first] != 0 {
 				continue
 			}
 			prefer[first]++
@@ -67,13 +68,13 @@ func DecideRebalance(im *metadata.Image, settled map[int32]bool) []metadata.Hand
 // rebalance checks the balance once and returns how many leaderships it has moved.
 func (c *Controller) rebalance(ctx context.Context, back *settling) (moved int, err error) {
 	im := c.log.Image()
-	settled := withSpace(back.check(im), c.full.list())
-	if !config.BrokerBool(config.AutoLeaderRebalance, c.layers(im, "")) || len(DecideRebalance(im, settled)) == 0 {
+	settled, fit := back.check(im), c.fitness()
+	if !config.BrokerBool(config.AutoLeaderRebalance, c.layers(im, "")) || len(DecideRebalance(im, settled, fit)) == 0 {
 		return 0, nil
 	}
 	var moves []metadata.HandOver
 	err = c.propose(ctx, "rebalance leaders", func(d *draft) error { // succeeds only on the controller
-		moves = DecideRebalance(d.image(), settled)
+		moves = DecideRebalance(d.image(), settled, fit)
 		return nil
 	})
 	if err != nil {

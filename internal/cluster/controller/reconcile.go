@@ -68,7 +68,7 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 		}
 	}
 	if running[metadata.OperationDrain] || running[metadata.OperationRemoveNode] {
-		s.leaders = decideDrain(im)
+		s.leaders = decideDrain(im, d.fit)
 	}
 	reached := map[placement.Goal]bool{} // goals that need no more moves
 	for _, kind := range []metadata.OperationKind{metadata.OperationRemoveNode, metadata.OperationRepair, metadata.OperationRebalance} {
@@ -101,7 +101,7 @@ func toPreferred(im *metadata.Image, d *disks) []metadata.HandOver {
 	for b := range im.Brokers() {
 		settled[b.ID] = im.InService(b.ID)
 	}
-	return DecideRebalance(im, withSpace(settled, d.full))
+	return DecideRebalance(im, settled, d.fit)
 }
 
 // plan adds the moves that a goal needs now, and reports whether no moves are needed.

@@ -69,6 +69,7 @@ func (c *Controller) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, e
 	if err != nil {
 		return nil, err
 	}
+	s.disks = c.readDisks(ctx, c.log.Image())
 	plan, events := &RollbackPlan{}, 0
 	if by := metalog.AuthorOf(ctx); !by.IsCluster() {
 		by.Reason = s.reason(by.Reason)
@@ -140,6 +141,12 @@ func (c *Controller) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan
 	if err := c.takeSteps(d, plan.Steps); err != nil {
 		return err
 	}
+	risks := c.trashRisks(now, d.image(), s.disks)
+	for i := range plan.Steps {
+		if step := &plan.Steps[i]; step.Kind == metadata.UndoDelete && risks[step.TopicID].Reason != "" {
+			step.Reason = "the topic did not exist; " + risks[step.TopicID].Reason
+		}
+	}
 	for i := 0; r.Authorize != nil && i < len(plan.Steps); i++ {
 		if err := r.Authorize(now, &plan.Steps[i]); err != nil {
 			return err
@@ -173,6 +180,11 @@ func (c *Controller) inherited(im *metadata.Image, r metadata.Resource, setting 
 	case metadata.ResourceTopic:
 		if s := config.TopicSetting(setting); s != nil {
 			v, _ = config.Topic(s, l)
+			for b := range im.Brokers() { // the leader's default applies, so it is unknown if the brokers differ
+				if own, _ := config.Topic(s, Layers(im, c.static, b.ID, "")); *own != *v {
+					return "", false
+				}
+			}
 		}
 	case metadata.ResourceBroker:
 		l.Broker = nil

@@ -27,6 +27,7 @@ type rollbackScope struct {
 	head     *metadata.Image   // the current image when the scope was read, with all changes up to it
 	upToHead *metadata.Changes // only if fixed is nil
 	others   *metadata.Changes // changes of other authors in the same range, if one author is selected
+	disks    *disks
 }
 
 // changes returns the changes to undo, given the current image.

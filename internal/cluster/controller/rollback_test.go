@@ -335,3 +335,14 @@ func TestRollbackRefusals(t *testing.T) {
 	r.Only = []string{"topic/t00*"}
 	rollBack(t, c, r)
 }
+
+// The default of the controller's node says nothing about a topic that another node leads.
+func TestRollbackKnowsNoDefaultIfBrokersDiffer(t *testing.T) {
+	w, r := newWorld(t, 2), metadata.Resource{Type: metadata.ResourceTopic, Name: "t"}
+	w.commit(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Name: "2", Set: map[string]string{"log.retention.ms": "1"}})
+	for setting, want := range map[string]bool{"retention.ms": false, "retention.bytes": true} {
+		if v, known := w.c.inherited(w.log.Image(), r, setting); known != want {
+			t.Errorf("%s: %q, %t", setting, v, known)
+		}
+	}
+}

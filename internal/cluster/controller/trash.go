@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -118,36 +117,10 @@ func expiredTrash(im *metadata.Image, delay time.Duration, nowMs int64) []*metad
 	return expired
 }
 
-// crowdedTrash returns the topics that must be deleted permanently because a disk that holds one of their replicas exceeds the limit of G9,
-// oldest first. Topics without data on such a disk would free nothing, so they stay.
-func crowdedTrash(im *metadata.Image, d *disks) []*metadata.Topic {
-	excess := map[int32]int64{}
-	for id, u := range d.brokers {
-		if over := u.Used - u.Capacity/100*placement.DiskLimitPercent; u.Capacity > 0 && over > 0 {
-			excess[id] = over
-		}
-	}
-	if len(excess) == 0 {
-		return nil
-	}
-	return slices.DeleteFunc(oldestTrash(im), func(t *metadata.Topic) bool {
-		frees := map[int32]int64{}
-		for n, p := range t.Partitions {
-			for _, id := range p.Replicas {
-				frees[id] += max(0, d.replica(t.ID, int32(n), id))
-			}
-		}
-		needed := false
-		for id, bytes := range frees {
-			needed = needed || bytes > 0 && excess[id] > 0
-		}
-		if needed {
-			for id, bytes := range frees {
-				excess[id] -= bytes
-			}
-		}
-		return !needed
-	})
+// freeDisks permanently deletes the topics whose space is needed, and returns their number.
+func (c *Controller) freeDisks(ctx context.Context) (int, error) {
+	im := c.log.Image()
+	return c.destroyTrash(ctx, crowdedTrash(im, c.readDisks(ctx, im), true))
 }
 
 // runTrash deletes topics in the trash permanently, while this node is the controller.
@@ -169,8 +142,7 @@ func (c *Controller) runTrash(ctx context.Context) {
 		c.report(n, err, "topics in the trash deleted permanently", "cannot delete topics in the trash permanently")
 		if time.Since(looked) >= trashDisksEvery {
 			looked = time.Now()
-			im = c.log.Image()
-			n, err := c.destroyTrash(ctx, crowdedTrash(im, c.readDisks(ctx, im)))
+			n, err := c.freeDisks(ctx)
 			c.report(n, err, "topics in the trash deleted permanently, because a disk is nearly full", "cannot free space by deleting topics in the trash")
 		}
 	}

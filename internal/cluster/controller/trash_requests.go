@@ -41,8 +41,13 @@ func (c *Controller) DescribeTrash(ctx context.Context) ([]TrashedTopic, error) 
 	}
 	disks, delay := c.readDisks(ctx, im), c.trashDelay(im).Milliseconds()
 	all := make([]TrashedTopic, 0, im.TrashSize().Topics)
+	crowded := crowdedTrash(im, disks, true) // in the same order
 	for _, t := range oldestTrash(im) {
-		all = append(all, TrashedTopic{Topic: t, Bytes: disks.topic(t), GoneMs: t.TrashedMs + delay, Successor: im.ClientTopic(t.FormerName)})
+		gone := t.TrashedMs + delay
+		if len(crowded) > 0 && crowded[0] == t {
+			gone, crowded = min(gone, c.nowMs()), crowded[1:]
+		}
+		all = append(all, TrashedTopic{Topic: t, Bytes: disks.topic(t), GoneMs: gone, Successor: im.ClientTopic(t.FormerName)})
 	}
 	return all, nil
 }

@@ -201,7 +201,7 @@ func TestTrashFreesFullDisks(t *testing.T) {
 		usage := map[int32]Usage{1: {Capacity: 100, Used: tt.used, Replicas: has(10, "old", "both", "young")}, 2: {Capacity: 100, Used: 50, Replicas: has(10, "both")},
 			3: {Capacity: 100, Used: 80, Replicas: has(50, "elsewhere")}}
 		var got []string
-		for _, topic := range crowdedTrash(log.Image(), newDisks(usage)) {
+		for _, topic := range crowdedTrash(log.Image(), newDisks(usage), true) {
 			got = append(got, topic.FormerName)
 		}
 		if !slices.Equal(got, strings.Fields(tt.want)) {

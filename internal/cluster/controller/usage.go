@@ -19,6 +19,9 @@ type Usage struct {
 	// Capacity and Used describe the disk of the data directory.
 	Capacity, Used int64
 	Replicas       []ReplicaUsage
+	// Room is the free space above min_free_bytes. HasRoom is false if the broker's release does not report it.
+	Room    int64
+	HasRoom bool
 }
 
 // ReplicaUsage is the size of a replica on a broker's disk, negative if it cannot be read.
@@ -46,7 +49,7 @@ type disks struct {
 	replicas map[replicaKey]ReplicaUsage
 	asked    bool            // brokers were asked; some tests have no disks
 	before   *metadata.Image // the metadata before they were asked
-	full     []int32         // brokers that accept no records
+	fit      Fitness
 }
 
 func newDisks(brokers map[int32]Usage) *disks {
@@ -83,7 +86,7 @@ func (c *Controller) readDisks(ctx context.Context, im *metadata.Image) *disks {
 	}
 	wg.Wait()
 	d := newDisks(brokers)
-	d.asked, d.before, d.full = true, im, c.full.list()
+	d.asked, d.before, d.fit = true, im, c.fitness()
 	return d
 }
 

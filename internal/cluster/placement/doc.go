@@ -14,6 +14,7 @@
 //     brokers, the numbers of replicas that they hold differ by at most two.
 //  4. The replicas of a partition are spread over all racks, or over as many racks as there are replicas.
 //  5. Brokers that are down get replicas only if there are fewer live brokers than replicas.
+//  6. A broker of a higher rank leads nothing, and follows only where 2, 4 or 5 need it. 3 holds if all ranks are equal.
 //
 // # Concurrency
 //

@@ -22,6 +22,8 @@ type Broker struct {
 	ID   int32
 	Rack string // "" for none; all brokers without a rack count as one rack
 	Live bool
+	// Rank is 0 for a broker that can serve the partitions, and higher the less it can (F10). Only Assign reads it.
+	Rank int
 }
 
 // node is a broker with the replicas that this call has assigned to it.
@@ -120,6 +122,7 @@ func alternate(brokers []Broker) []Broker {
 
 // choose returns the best broker for the next replica. A leader goes to the live broker that leads the fewest partitions, a follower to the
 // rack with the fewest replicas of this partition. Ties go to the broker with the fewest replicas, then to the next in the rotation.
+// The rank counts before the numbers of leaders and replicas, but after the rack.
 func choose(nodes []node, racks map[string]int, leader bool, turn int) *node {
 	var best *node
 	better := func(a, b *node) bool {
@@ -127,11 +130,14 @@ func choose(nodes []node, racks map[string]int, leader bool, turn int) *node {
 			if a.Live != b.Live {
 				return a.Live
 			}
-			if a.leaders != b.leaders {
+			if a.Rank == b.Rank && a.leaders != b.leaders {
 				return a.leaders < b.leaders
 			}
 		} else if racks[a.Rack] != racks[b.Rack] {
 			return racks[a.Rack] < racks[b.Rack]
+		}
+		if a.Rank != b.Rank {
+			return a.Rank < b.Rank
 		}
 		if a.replicas != b.replicas {
 			return a.replicas < b.replicas

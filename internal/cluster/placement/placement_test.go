@@ -94,7 +94,7 @@ func check(t *testing.T, brokers []Broker, lists [][]int32, rf, live int, racks 
 }
 
 func TestSinglePartitionsSpread(t *testing.T) {
-	brokers := []Broker{{1, "a", true}, {2, "b", true}, {3, "c", true}}
+	brokers := []Broker{{1, "a", true, 0}, {2, "b", true, 0}, {3, "c", true, 0}}
 	leaders := map[int32]int{}
 	for start := range 30 {
 		lists, err := Assign(brokers, 1, 2, start)
@@ -111,13 +111,13 @@ func TestSinglePartitionsSpread(t *testing.T) {
 }
 
 func TestErrors(t *testing.T) {
-	one := []Broker{{1, "", true}}
+	one := []Broker{{1, "", true, 0}}
 	tests := []struct {
 		brokers              []Broker
 		partitions, replicas int
 		want                 error
 	}{{one, 1, 2, ErrTooFewBrokers}, {one, 0, 1, ErrArgument}, {one, 1, 0, ErrArgument}, {nil, 1, 1, ErrTooFewBrokers},
-		{[]Broker{{1, "", false}}, 1, 1, ErrNoLiveBroker}, {one, 1, 1, nil}}
+		{[]Broker{{1, "", false, 0}}, 1, 1, ErrNoLiveBroker}, {one, 1, 1, nil}}
 	for _, tt := range tests {
 		if _, err := Assign(tt.brokers, tt.partitions, tt.replicas, 0); !errors.Is(err, tt.want) {
 			t.Errorf("%+v: %v", tt, err)

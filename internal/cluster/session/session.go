@@ -59,6 +59,9 @@ type Heartbeat struct {
 	Verdict Verdict `json:"verdict,omitzero"`
 	// Unanswered: the broker has received no response to a heartbeat for UnansweredAfter.
 	Unanswered bool `json:"unanswered,omitempty"`
+	// NoStore and StoreFails are those of controller.Condition.
+	NoStore    bool `json:"noStore,omitempty"`
+	StoreFails bool `json:"storeFails,omitempty"`
 }
 
 type decisionKind uint8

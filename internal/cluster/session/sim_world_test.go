@@ -350,7 +350,7 @@ func (w *world) act() {
 		switch d.kind {
 		case decideFence:
 			later(func() {
-				w.append(controller.DecideFence(w.working(), d.broker, d.epoch))
+				w.append(controller.DecideFence(w.working(), d.broker, d.epoch, nil))
 				core.proposed(d.broker, d.epoch)
 				core.left(d.broker, d.epoch)
 			})

@@ -84,6 +84,9 @@ func createdTopic(version int16, im *metadata.Image, layers config.Layers, res *
 	t := kmsg.NewCreateTopicsResponseTopic()
 	t.Topic, t.TopicID = res.Name, res.ID
 	t.NumPartitions, t.ReplicationFactor = res.Partitions, int16(res.ReplicationFactor)
+	if res.Warning != "" { // Kafka's clients ignore a message without an error code
+		t.ErrorMessage = new("warning: " + res.Warning)
+	}
 	if version < 5 {
 		return t
 	}

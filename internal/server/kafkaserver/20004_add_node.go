@@ -87,7 +87,7 @@ func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, er
 	resp.Unreachable = errors.Is(err, controller.ErrNodeUnreachable)
 	resp.DiskID, resp.SoftwareVersion, resp.ClockAheadMs, resp.FormerDiskID = a.DiskID, a.Version, a.ClockAheadMs, a.former
 	resp.ReachedBy, resp.FreeBytes, resp.TotalBytes = a.ReachedBy, a.FreeBytes, a.TotalBytes
-	resp.Guarded = true
+	resp.Guarded, resp.Warning = true, a.Warning(s.image())
 	for _, c := range a.only {
 		resp.OnlyCopies = append(resp.OnlyCopies, chronikapi.OnlyCopy(c))
 	}

@@ -13,17 +13,27 @@ func init() {
 	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeTrash), private: true}, (*Server).describeTrash, (*Server).describeTrashResponse)
 }
 
-// describeTrash returns the deleted topics that can be restored.
-func (s *Server) describeTrash(ctx context.Context, _ *chronikapi.DescribeTrashRequest) ([]controller.TrashedTopic, error) {
-	return s.deps.Controller.DescribeTrash(ctx)
+// trashReport is the content of the trash, and the forecast if one was requested.
+type trashReport struct {
+	topics []controller.TrashedTopic
+	risks  []chronikapi.TrashRisk
 }
 
-func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, topics []controller.TrashedTopic, err error) kmsg.Response {
+// describeTrash returns the deleted topics that can be restored.
+func (s *Server) describeTrash(ctx context.Context, req *chronikapi.DescribeTrashRequest) (r trashReport, err error) {
+	if r.topics, err = s.deps.Controller.DescribeTrash(ctx); err == nil && len(req.Deleting) > 0 {
+		r.risks, err = s.deps.Controller.ForecastTrash(ctx, req.Deleting, req.Restoring)
+	}
+	return r, err
+}
+
+func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, r trashReport, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DescribeTrashResponse)
 	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), s.deps.Clock.Now().UnixMilli()
 	resp.DelayMs = s.deps.Controller.TrashDelay().Milliseconds()
-	for i := range topics {
-		t := &topics[i]
+	resp.Forecast, resp.Risks = err == nil && len(req.Deleting) > 0, r.risks
+	for i := range r.topics {
+		t := &r.topics[i]
 		out := chronikapi.TrashedTopic{TopicID: t.ID, Name: t.FormerName, DeletedMs: t.TrashedMs, DeletedOffset: t.TrashedOffset,
 			DeletedBy: s.authorOf(t.TrashedOffset), GoneMs: t.GoneMs,
 			Partitions: int32(len(t.Partitions)), Bytes: t.Bytes, StoredBytes: tieredBytes(s.deps.Controller.Image(), t.Topic)}

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -81,7 +82,9 @@ func checkPurgeTopics(x *access, req *chronikapi.PurgeTopicsRequest) (v verdict)
 }
 
 // checkDescribeTrash lists the topics that the client may describe. Their sizes, and who else has deleted them, need describe on the cluster.
-func checkDescribeTrash(x *access, _ *chronikapi.DescribeTrashRequest) verdict {
+func checkDescribeTrash(x *access, req *chronikapi.DescribeTrashRequest) verdict {
+	hidden := func(name string) bool { return name != "" && !x.sees(metadata.OpDescribe, metadata.ACLTopic, name) }
+	req.Deleting = slices.DeleteFunc(req.Deleting, func(t chronikapi.TopicID) bool { return hidden(x.im.LabelOf(t.ID)) })
 	return verdict{amend: func(r kmsg.Response) {
 		resp := r.(*chronikapi.DescribeTrashResponse)
 		details := x.sees(metadata.OpDescribe, metadata.ACLCluster, metadata.ClusterResource)
@@ -99,6 +102,7 @@ func checkDescribeTrash(x *access, _ *chronikapi.DescribeTrashRequest) verdict {
 			kept = append(kept, t)
 		}
 		resp.Topics = kept
+		resp.Risks = slices.DeleteFunc(resp.Risks, func(r chronikapi.TrashRisk) bool { return hidden(r.Name) })
 	}}
 }
 

@@ -119,6 +119,16 @@ func TestTrashShowsWhatTheClientMayDescribe(t *testing.T) {
 	}
 }
 
+func TestForecastShowsWhatTheClientMayDescribe(t *testing.T) {
+	s := adminServer(t, secured("User:root"))
+	req := &chronikapi.DescribeTrashRequest{Deleting: []chronikapi.TopicID{{ID: s.createFor(t, "a")}, {ID: s.createFor(t, "b")}}}
+	v := s.verdictFor(s.grant(t, "describe a"), req)
+	got := v.complete(&chronikapi.DescribeTrashResponse{Risks: []chronikapi.TrashRisk{{Name: "a"}, {Name: "c"}}}).(*chronikapi.DescribeTrashResponse).Risks
+	if len(req.Deleting) != 1 || len(got) != 1 || got[0].Name != "a" {
+		t.Errorf("asked for %v, got %+v", req.Deleting, got)
+	}
+}
+
 func TestChecksumsNeedRead(t *testing.T) {
 	s := adminServer(t, secured("User:root"))
 	id := s.createFor(t, "payroll")

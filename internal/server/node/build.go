@@ -213,7 +213,8 @@ func (n *Node) buildBroker() {
 		Sessions: n.sessions, Followed: n.detector.Followed, Logger: n.logger})
 	n.client.Serve()
 	n.broker = broker.New(broker.Options{NodeID: n.id.NodeID, Incarnation: n.incarnation, DataDir: n.c.DataDir, Log: n.meta, Client: n.client, Replicas: n.replicas,
-		Mesh: n.mesh, Detector: n.detector, DiskFull: n.store.NoSpace, Disk: []broker.CommitLog{n.store, n.meta}, Interrupt: n.store.Interrupt, Changed: n.refreshCoordinators, Logger: n.logger})
+		Mesh: n.mesh, Detector: n.detector, DiskFull: n.store.NoSpace, Disk: []broker.CommitLog{n.store, n.meta}, Interrupt: n.store.Interrupt, Changed: n.refreshCoordinators, Logger: n.logger,
+		MinFreeBytes: n.c.MinFreeBytes, StoreFaults: func() (lacks, fails bool) { return n.remote.status.Faults() }})
 }
 
 // startMetadata loads the recovered image, connects to the other nodes, and registers this process as a new incarnation of the broker.

@@ -55,7 +55,10 @@ func (n *Node) found(ctx context.Context) error {
 	hello := &peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true,
 		Joins: n.c.ClusterID}
 	if free, total, err := n.disk.FreeSpace(n.c.DataDir); err == nil {
-		hello.FreeBytes, hello.TotalBytes = int64(free), int64(total)
+		hello.FreeBytes, hello.TotalBytes, hello.DiskFull = int64(free), int64(total), int64(free) < n.c.MinFreeBytes
+	}
+	if hello.StoreURL = new(""); n.remote.objects != nil {
+		*hello.StoreURL = n.remote.objects.String()
 	}
 	n.hello.Store(hello)
 	f.Serve(n.mesh.Handle)

@@ -765,6 +765,10 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "OperationID", kind: walkSkip, size: 8},
 	},
 	20009: { // DescribeTrashRequest
+		{name: "Deleting", kind: walkArray, tagged: true, elem: []schemaField{
+			{name: "ID", kind: walkSkip, size: 16},
+		}},
+		{name: "Restoring", kind: walkSkip, size: 16, tagged: true, tag: 1},
 	},
 	20010: { // RestoreTopicRequest
 		{name: "TopicID", kind: walkSkip, size: 16},

@@ -129,11 +129,31 @@ func TestDeleteSaysWhenItIsFinal(t *testing.T) {
 		{1, 0, "--yes", "this is final: topic.delete.delay.ms is 0"},
 		{chronikapi.MaxTrashPartitions + 1, 60_000, "--yes", "this is final for some or all"},
 	} {
-		_, sh := newChronikShell(t, func(kmsg.Request) kmsg.Response { return &chronikapi.DescribeTrashResponse{DelayMs: c.delayMs} },
+		_, sh := newChronikShell(t, func(kmsg.Request) kmsg.Response {
+			return &chronikapi.DescribeTrashResponse{DelayMs: c.delayMs, Forecast: true}
+		},
 			kfake.SeedTopics(c.partitions, "orders"))
 		r := sh.run(t, "topic", "delete", "orders", "--dry-run", c.flag)
 		if r.code != 0 || !strings.Contains(r.err, c.want) || strings.Contains(r.err, "final") == strings.Contains(r.err, "can be restored") {
 			t.Errorf("%+v: %+v", c, r)
+		}
+	}
+}
+
+// The dry run and the deletion repeat the controller's forecast, and offer a restoration only where it holds (F11).
+func TestDeleteFollowsTheForecast(t *testing.T) {
+	for forecast, want := range map[bool]string{true: "large: this is final: why\nthe others can be restored", false: "more than 85 % full"} {
+		_, sh := newChronikShell(t, func(req kmsg.Request) kmsg.Response {
+			resp := &chronikapi.DescribeTrashResponse{DelayMs: 60_000, Forecast: forecast}
+			if r, ok := req.(*chronikapi.DescribeTrashRequest); ok && forecast {
+				resp.Risks = []chronikapi.TrashRisk{{TopicID: r.Deleting[0].ID, Name: "large", Final: true, Reason: "this is final: why"}}
+			}
+			return resp
+		}, kfake.SeedTopics(1, "large", "small"))
+		plan, done := sh.run(t, "topic", "delete", "large", "small", "--dry-run"), sh.run(t, "topic", "delete", "large", "small", "--yes")
+		if !strings.Contains(plan.err, want) || !strings.Contains(done.err, want) ||
+			!strings.Contains(done.out, "restore small") || strings.Contains(done.out, "restore large") == forecast {
+			t.Errorf("%+v\n%+v", plan, done)
 		}
 	}
 }

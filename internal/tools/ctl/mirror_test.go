@@ -63,6 +63,8 @@ func (f *fakeMirrors) answer(request kmsg.Request) kmsg.Response {
 			return &chronikapi.CreateMirrorResponse{Topics: -1, Obstacles: []string{"topic orders exists here", "node 2 cannot reach kafka1:9092"}}
 		}
 		return &chronikapi.CreateMirrorResponse{Created: !req.ValidateOnly, Topics: 42, Bytes: 1843 << 30, Groups: 17, ACLs: 63, DiskPercent: 61, Users: []string{"billing", "shop"}}
+	case *chronikapi.DescribeTrashRequest:
+		return &chronikapi.DescribeTrashResponse{Forecast: len(req.Deleting) > 0}
 	case *chronikapi.ChangeMirrorRequest:
 		resp := &chronikapi.ChangeMirrorResponse{Topics: []chronikapi.MirrorTopicName{{Topic: "orders", ID: [16]byte{7}}}, Committed: []chronikapi.MirrorGroupTopic{{Group: "shop", Topic: "orders"}}}
 		if !req.ValidateOnly {

@@ -12,7 +12,16 @@ import (
 
 // Trash returns the deleted topics that can be restored, the oldest first.
 func (c *Client) Trash(ctx context.Context) (*chronikapi.DescribeTrashResponse, error) {
-	resp, err := c.control(ctx, "read the trash", &chronikapi.DescribeTrashRequest{})
+	return c.ForecastTrash(ctx, nil, uuid.UUID{})
+}
+
+// ForecastTrash is Trash with the risks of deleting some topics now, and restoring another one, which may be zero.
+func (c *Client) ForecastTrash(ctx context.Context, deleting []uuid.UUID, restoring uuid.UUID) (*chronikapi.DescribeTrashResponse, error) {
+	req := &chronikapi.DescribeTrashRequest{Restoring: restoring}
+	for _, id := range deleting {
+		req.Deleting = append(req.Deleting, chronikapi.TopicID{ID: id})
+	}
+	resp, err := c.control(ctx, "read the trash", req)
 	if err != nil {
 		return nil, err
 	}

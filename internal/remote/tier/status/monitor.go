@@ -90,6 +90,16 @@ func (m *Monitor) Close() {
 // Configured reports whether this node has a section, or its cluster a store.
 func (m *Monitor) Configured() bool { return m.o.Section != nil || m.o.Image().Store() != nil }
 
+// Faults reports whether this node is not configured for its cluster's store, or could not read it at the last check (F10). It does not wait.
+func (m *Monitor) Faults() (lacks, fails bool) {
+	s := m.o.Image().Store()
+	if s == nil || m.o.Section == nil || m.o.Section.URL != s.URL {
+		return s != nil, false
+	}
+	access, cause := judgeAccess(m.access.result(), nil, true)
+	return false, cause != nil && access != chronikapi.AccessNotOwned // reading needs no ownership
+}
+
 // Run takes samples until ctx ends, so that rates, durations and outages are known when somebody asks.
 func (m *Monitor) Run(ctx context.Context) error {
 	ticker := time.NewTicker(max(sampleEvery/time.Duration(max(m.o.Speedup, 1)), 200*time.Millisecond))

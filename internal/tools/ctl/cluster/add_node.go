@@ -173,6 +173,9 @@ func findNode(ctx context.Context, app *cli.App, c *metaclient.Client, req *chro
 		resp, err := admitNode(ctx, app, c, &check)
 		switch {
 		case err == nil:
+			if resp.Warning != "" {
+				app.Hintf("▲ %s", resp.Warning)
+			}
 			return resp, nil
 		case ctx.Err() != nil:
 			app.Hintf("nothing has changed")

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // topicChange is a command that changes topics of a mirror.
@@ -113,6 +114,9 @@ func (o *topicChange) apply(ctx context.Context, app *cli.App, c *metaclient.Cli
 	if err != nil {
 		return err
 	}
+	if o.action == chronikapi.MirrorRecopy {
+		warnOfTrash(ctx, app, c, r.Topics)
+	}
 	proceed, result := !o.change.DryRun, "would be "+o.done
 	if o.confirm != nil {
 		if proceed, err = o.confirm(m, r); err != nil {
@@ -135,6 +139,21 @@ func (o *topicChange) apply(ctx context.Context, app *cli.App, c *metaclient.Cli
 		app.Hintf("%s", o.hint)
 	}
 	return err
+}
+
+// warnOfTrash names the copies that the trash would not keep.
+func warnOfTrash(parent context.Context, app *cli.App, c *metaclient.Client, topics []chronikapi.MirrorTopicName) {
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	var ids []uuid.UUID
+	for _, t := range topics {
+		ids = append(ids, t.ID)
+	}
+	if forecast, err := c.ForecastTrash(ctx, ids, uuid.UUID{}); err != nil {
+		app.Hintf("▲ this may be final: %s", err.Error())
+	} else {
+		command.WarnOfTrash(app, forecast)
+	}
 }
 
 func changedTopics(r *chronikapi.ChangeMirrorResponse) []string {

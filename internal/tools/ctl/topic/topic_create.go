@@ -81,7 +81,12 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 		return metaclient.Explain("create "+strings.Join(names, ", "), err)
 	}
 	results := make([]command.ItemResult, 0, len(names))
+	warned := map[string]bool{}
 	for _, n := range names {
+		if r := resp[n]; r.Err == nil && strings.HasPrefix(r.ErrMessage, "warning: ") && !warned[r.ErrMessage] {
+			warned[r.ErrMessage] = true
+			app.Hintf("%s   (chronikctl status)", r.ErrMessage)
+		}
 		results = append(results, createResult(n, resp[n], o))
 	}
 	if o.dryRun {

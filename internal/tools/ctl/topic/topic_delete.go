@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -32,8 +33,8 @@ func topicDeleteCommand(app *cli.App) *cobra.Command {
 
 Shows what will be deleted and asks for confirmation. Without a terminal --yes or --dry-run is required.
 A deleted topic can be restored for some time (topic.delete.delay.ms, 24 hours by default) with topic restore. Where that is not possible,
-the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, at metadata.version 0 or 1, and in other
-Kafka-compatible clusters.`,
+the prompt asks for the cluster's name (the profile's name, else the cluster id): with --now, if a disk needs the space, at
+metadata.version 0 or 1, and in other Kafka-compatible clusters.`,
 		Example: `  chronikctl topic delete orders
   chronikctl topic delete orders payments --dry-run
   chronikctl topic delete orders --now --yes
@@ -86,21 +87,19 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	if err != nil {
 		return err
 	}
-	var keep time.Duration // how long the topics can be restored
-	trash, trashErr := c.Trash(ctx)
-	final := whyFinal(topics, o.now, trash, trashErr, func() (int32, error) { return c.FinalizedVersion(ctx) })
-	if final == "" {
-		keep = time.Duration(trash.DelayMs) * time.Millisecond
+	ids := make([]uuid.UUID, len(names))
+	for i, n := range names {
+		ids[i] = uuid.UUID(topics[n].ID)
 	}
+	trash, trashErr := c.ForecastTrash(ctx, ids, uuid.UUID{})
+	final := whyFinal(topics, o.now, trash, trashErr, func() (int32, error) { return c.FinalizedVersion(ctx) })
 	if !o.change.Yes {
 		showDeletePlan(ctx, app, c, topics)
 	}
 	noteMirrors(app, readMirrors(ctx, c, topics))
 	question, word := fmt.Sprintf("Delete %s?", strings.Join(names, ", ")), ""
-	if keep > 0 {
-		app.Hintf("can be restored for %s", keptFor(trash.DelayMs))
-	} else {
-		app.Hintf("▲ %s", final)
+	keep := announceTrash(app, topics, trash, final)
+	if len(keep) < len(topics) {
 		question = fmt.Sprintf("Delete %s with all records?", strings.Join(names, ", "))
 		if word, err = command.ClusterName(ctx, app, c); err != nil {
 			return err
@@ -118,17 +117,33 @@ func deleteTopics(parent context.Context, app *cli.App, c *metaclient.Client, o 
 		return finishItems(app, &o.out, "TopicDeleteResult", results)
 	}
 	if o.now && trashErr == nil {
-		ids := make([]uuid.UUID, len(names))
-		for i, n := range names {
-			ids[i] = uuid.UUID(topics[n].ID)
-		}
 		return purge(parent, app, c, &o.out, ids)
 	}
 	return deleteConfirmed(parent, app, c, &o.out, topics, keep)
 }
 
+// announceTrash prints whether the topics can be restored, and returns for how long, by name. final is the result of whyFinal.
+func announceTrash(app *cli.App, topics kadm.TopicDetails, trash *chronikapi.DescribeTrashResponse, final string) map[string]time.Duration {
+	if final != "" {
+		app.Hintf("▲ %s", final)
+		return nil
+	}
+	lost, keep, which := command.WarnOfTrash(app, trash), map[string]time.Duration{}, ""
+	for name, t := range topics {
+		if lost[t.ID] {
+			which = "the others "
+		} else {
+			keep[name] = time.Duration(trash.DelayMs) * time.Millisecond
+		}
+	}
+	if len(keep) > 0 {
+		app.Hintf("%scan be restored for %s, unless a disk fills up", which, keptFor(trash.DelayMs))
+	}
+	return keep
+}
+
 // deleteConfirmed deletes the topics, and prints until when they can be restored.
-func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, topics kadm.TopicDetails, keep time.Duration) error {
+func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, topics kadm.TopicDetails, keep map[string]time.Duration) error {
 	ctx, cancel := app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
 	names := topics.Names()
@@ -147,8 +162,8 @@ func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client,
 			results = append(results, command.FailedItem(n, r.Err, r.ErrMessage))
 		default:
 			detail := cli.Plural(len(topics[n].Partitions), "partition")
-			if keep > 0 {
-				detail += fmt.Sprintf("; until %s: %s", app.Now().Add(keep).Format("2006-01-02 15:04"), cli.Ctl("topic restore", n))
+			if keep[n] > 0 {
+				detail += fmt.Sprintf("; until %s: %s", app.Now().Add(keep[n]).Format("2006-01-02 15:04"), cli.Ctl("topic restore", n))
 			}
 			results = append(results, command.ItemResult{Name: n, Result: "deleted", Detail: detail})
 		}

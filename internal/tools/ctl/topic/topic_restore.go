@@ -92,8 +92,17 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	}
 	app.Hintf("%s (%s): %s%s, deleted %s ago; groups continue where they were", t.Name, shortID(t.TopicID), cli.Plural(int(t.Partitions), "partition"), sizeText(t.Bytes),
 		cli.Age(time.Duration(trash.NowMs-t.DeletedMs)*time.Millisecond))
+	var lost map[[16]byte]bool
 	if replace && !next.IsZero() {
-		app.Hintf("the present %s (%s, %s) goes to the trash for %s", t.Name, shortID(next), countRecords(ctx, c, t.Name)[t.Name].String(), keptFor(trash.DelayMs))
+		forecast, err := c.ForecastTrash(ctx, []uuid.UUID{next}, t.TopicID)
+		if err != nil {
+			return err
+		}
+		fate := "goes to the trash for " + keptFor(trash.DelayMs) + ", unless a disk fills up"
+		if lost = command.WarnOfTrash(app, forecast); lost[next] {
+			fate = "is deleted; --as NAME instead of --replace keeps both"
+		}
+		app.Hintf("the present %s (%s, %s) %s", t.Name, shortID(next), countRecords(ctx, c, t.Name)[t.Name].String(), fate)
 	}
 	proceed, err := app.Confirm(change, "Restore the topic?", "")
 	if err != nil {
@@ -118,7 +127,9 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	}
 	if replaced := uuid.UUID(r.ReplacedID); !replaced.IsZero() {
 		doc.Replaced = replaced.String()
-		text += fmt.Sprintf("\n  the other topic: %s", cli.Ctl("topic restore", shortID(replaced)).With("--as", "NAME"))
+		if !lost[replaced] {
+			text += fmt.Sprintf("\n  the other topic: %s", cli.Ctl("topic restore", shortID(replaced)).With("--as", "NAME"))
+		}
 	}
 	if !proceed {
 		text = r.Name + " can be restored"

@@ -1,0 +1,140 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// flaws is a set of reasons against a broker. As a number it is the broker's rank: lower is fitter. Damage is not among them, because a
+// damaged replica leaves the ISR and is no candidate (R16).
+type flaws uint8
+
+const (
+	unsteadyStore flaws = 1 << iota
+	unsteadyDisk
+	noStore
+	diskFull
+
+	// unfit are the flaws with which a broker cannot serve. The others move no leadership away, and only keep one from coming.
+	unfit = noStore | diskFull
+)
+
+// reason says why an unfit broker cannot serve, as a clause.
+func (f flaws) reason() string {
+	if f&diskFull != 0 {
+		return "its disk is full"
+	}
+	return "it cannot read the store"
+}
+
+// Fitness is the one test of whether brokers can serve a partition (F10). Brokers without an entry are fit. It is read-only.
+type Fitness map[int32]flaws
+
+// with returns the fitness for a topic with these settings. Only tiered topics need the store.
+func (f Fitness) with(configs map[string]string) Fitness {
+	if configs[config.RemoteStorageEnable] == "true" {
+		return f
+	}
+	local := Fitness{}
+	for id, all := range f {
+		local[id] = all &^ (noStore | unsteadyStore)
+	}
+	return local
+}
+
+// of returns the fitness for an existing topic.
+func (f Fitness) of(im *metadata.Image, t *metadata.Topic) Fitness {
+	if len(f) == 0 {
+		return nil
+	}
+	return f.with(im.Config(metadata.ResourceTopic, t.Name))
+}
+
+// ranked returns the replicas with the fittest first. The order is otherwise preserved.
+func (f Fitness) ranked(replicas []int32) []int32 {
+	if len(f) == 0 {
+		return replicas
+	}
+	return slices.SortedStableFunc(slices.Values(replicas), func(a, b int32) int { return cmp.Compare(f[a], f[b]) })
+}
+
+// successor returns the fittest in-sync replica in service that is not in avoid, and false if there is none.
+func (f Fitness) successor(im *metadata.Image, p *metadata.Partition, avoid []int32) (int32, bool) {
+	for _, id := range f.ranked(p.Replicas) {
+		if p.InISR(id) && im.InService(id) && !slices.Contains(avoid, id) {
+			return id, true
+		}
+	}
+	return 0, false
+}
+
+// relief returns the replica to which a leader has to hand a partition over, and false if it keeps it. Each such hand-over lowers the
+// leader's rank, so they end.
+func (f Fitness) relief(im *metadata.Image, p *metadata.Partition, leader int32, avoid []int32) (int32, bool) {
+	if f[leader]&unfit == 0 {
+		return 0, false
+	}
+	to, ok := f.successor(im, p, avoid)
+	return to, ok && f[to]&unfit < f[leader]&unfit
+}
+
+// warning names the least fit broker with a replica of new partitions, or returns "" if all can serve them.
+func (f Fitness) warning(parts []metadata.PartitionState) (text string) {
+	var worst flaws
+	for _, p := range parts {
+		for _, id := range p.Replicas {
+			if f[id]&unfit > worst {
+				worst, text = f[id]&unfit, fmt.Sprintf("node %d gets replicas although %s", id, f[id].reason())
+			}
+		}
+	}
+	return text
+}
+
+// relieve asks unfit leaders to hand their partitions over to fitter in-sync replicas (G16).
+func (c *Controller) relieve(ctx context.Context) {
+	fit := c.fitness()
+	if len(fit) == 0 || !c.leads.Load() {
+		return
+	}
+	im := c.log.Image()
+	avoid, moved := retiring(im), 0
+	moves := moveLeaders(im, fit, func(f Fitness, p *metadata.Partition) (int32, bool) { return f.relief(im, p, p.Leader, avoid) })
+	for _, err := range c.handOver(ctx, moves) {
+		if err == nil {
+			moved++
+		}
+	}
+	c.report(moved, nil, "leaderships moved off brokers with full disks or without the store", "")
+}
+
+// moveLeaders returns a hand-over for each partition for which next, given the fitness for its topic, returns a broker.
+func moveLeaders(im *metadata.Image, fit Fitness, next func(Fitness, *metadata.Partition) (int32, bool)) []metadata.HandOver {
+	var moves []metadata.HandOver
+	for t := range im.Topics() {
+		f := fit.of(im, t)
+		for n, p := range t.Partitions {
+			if to, ok := next(f, p); ok {
+				moves = append(moves, metadata.HandOver{TopicID: t.ID, Partition: int32(n), LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: to})
+			}
+		}
+	}
+	return moves
+}
+
+// Warning says why a node that waits to join could not serve partitions, or returns "".
+func (a *Applicant) Warning(im *metadata.Image) string {
+	if s := im.Store(); s != nil && a.StoreURL != nil && *a.StoreURL != s.URL {
+		return fmt.Sprintf("node %d lacks the cluster's [store] section: backups will miss the partitions that it leads, and it cannot serve "+
+			"tiered topics. Copy the section from another node and restart node %[1]d", a.NodeID)
+	}
+	if a.DiskFull {
+		return fmt.Sprintf("the disk of node %d was full at its start: it accepts no records until more than min_free_bytes is free", a.NodeID)
+	}
+	return ""
+}
