@@ -116,6 +116,10 @@ func (s *Store) cleanRound() error {
 
 // cleanLog runs the cleaner for a log. It returns false if there is more to do.
 func (s *Store) cleanLog(l *Log) (done bool, err error) {
+	if !l.rewriting.TryLock() {
+		return false, nil
+	}
+	defer l.rewriting.Unlock()
 	began := time.Now()
 	r, done, err := s.beginClean(l)
 	if r == nil {

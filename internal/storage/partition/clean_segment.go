@@ -249,8 +249,8 @@ func (r *cleanRun) publish(w *cleanedSegment, old []*segment.Segment) error {
 	return s.saveState(l)
 }
 
-// exchange replaces some consecutive segments in the list by one. It returns false if the list no longer contains them.
-func (l *Log) exchange(old []*segment.Segment, with *segment.Segment) bool {
+// exchange replaces some consecutive segments in the list. It returns false if the list no longer contains them.
+func (l *Log) exchange(old []*segment.Segment, with ...*segment.Segment) bool {
 	l.segMu.Lock()
 	defer l.segMu.Unlock()
 	l.mu.Lock()
@@ -263,7 +263,7 @@ func (l *Log) exchange(old []*segment.Segment, with *segment.Segment) bool {
 	if i < 0 || !slices.Equal((*segs)[i:min(i+len(old), len(*segs))], old) {
 		return false
 	}
-	next := slices.Concat((*segs)[:i], []*segment.Segment{with}, (*segs)[i+len(old):])
+	next := slices.Concat((*segs)[:i], with, (*segs)[i+len(old):])
 	l.version.Load().replace(l, *segs, old)
 	l.segs.Store(&next)
 	l.version.Store(l.version.Load().next.Load())

@@ -114,8 +114,11 @@ type Log struct {
 	subGen    uint32
 	hook      atomic.Pointer[func(int64)]
 
-	follower atomic.Bool // see SetLeading
-	fetched  atomic.Bool // a snapshot was read since the last write to a segment
+	withdrawn atomic.Bool // see Withdraw
+	follower  atomic.Bool // see SetLeading
+	fetched   atomic.Bool // a snapshot was read since the last write to a segment
+
+	rewriting sync.Mutex // held during a run of the cleaner or a mender; before Store.maint in the lock order
 
 	segMu sync.Mutex // held while the segment list is read or changed
 	segs  atomic.Pointer[[]*segment.Segment]

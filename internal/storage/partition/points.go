@@ -121,6 +121,10 @@ func (l *Log) applySections(sections []section) error {
 		if s.tag == sectionTransactions { // decoded together with the producers
 			continue
 		}
+		if s.tag == sectionWithdrawn {
+			l.withdrawn.Store(true)
+			continue
+		}
 		if s.tag != sectionClean {
 			return fmt.Errorf("read state of %s, section %d: %w", l.id, s.tag, ErrCorrupt)
 		}
@@ -144,8 +148,9 @@ func (l *Log) applySections(sections []section) error {
 	return nil
 }
 
-// forgetClean clears the compaction state of a log that was reset. The caller holds mu.
+// forgetClean clears the compaction state of a log that was reset, and the mark of Withdraw. The caller holds mu.
 func (l *Log) forgetClean() {
 	l.points, l.reached, l.recorded = cleanPair{}, cleanPair{}, nil
 	l.verbatim.Store(0)
+	l.withdrawn.Store(false)
 }

@@ -59,7 +59,7 @@ func (l *Log) readSegment(s *segment.Segment, dst []byte, from, limit int64, max
 	if first.LastOffset() >= limit || first.Size() > maxBytes && !minOne {
 		return dst, nil
 	}
-	room := int(min(int64(max(maxBytes, first.Size())), s.Size.Load()-pos))
+	room := int(min(int64(max(maxBytes, first.Size())), s.Size.Load()-pos, s.IntactBytes(pos)))
 	out := grow(dst, room)
 	r := segmentReader{files: h, position: pos, buf: out[len(dst):], next: first.BaseOffset, limit: limit, gapsTo: -1}
 	if s.Gaps.Load() {

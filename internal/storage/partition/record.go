@@ -176,5 +176,8 @@ func (l *Log) sections() (all []section) {
 	if b := l.producers.encodeTransactions(); b != nil {
 		all = append(all, section{sectionTransactions, b})
 	}
+	if l.withdrawn.Load() {
+		all = append(all, section{tag: sectionWithdrawn})
+	}
 	return all
 }

@@ -71,6 +71,16 @@ func (s *Segment) Readable(from, limit int64) (int64, error) {
 	}
 }
 
+// IntactBytes returns the distance from a position to the next flaw, or MaxBytes. A read beyond that may fail as a whole.
+func (s *Segment) IntactBytes(position int64) int64 {
+	for _, f := range s.Flaws() {
+		if f.At > position {
+			return f.At - position
+		}
+	}
+	return MaxBytes
+}
+
 // skip returns the first position from this one on that is in no flaw.
 func skip(flaws []Flaw, position int64) int64 {
 	for i := range flaws {

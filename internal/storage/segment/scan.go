@@ -39,7 +39,7 @@ func (h *Files) ScanBy(size, from, to int64, fn func(hdr *recordbatch.Header, po
 			if to-pos < recordbatch.HeaderSize {
 				return fmt.Errorf("read segment %s at position %d of %d: %w", h.Seg.Path, pos, to, ErrCorrupt)
 			}
-			block, blockAt = (*buf)[:min(size, to-pos)], pos
+			block, blockAt = (*buf)[:min(size, to-pos, max(h.Seg.IntactBytes(pos), recordbatch.HeaderSize))], pos
 			if err := h.ReadAt(block, pos); err != nil {
 				return err
 			}
