@@ -18,6 +18,8 @@ func TestPinnedMessages(t *testing.T) {
 	pinned.JSON[replica.Range](s, "compare")
 	pinned.JSON[replica.Comparison](s, "comparison")
 	pinned.JSON[[]metadata.HandOver](s, "hand over")
+	pinned.JSON[replica.MendRequest](s, "mend")
+	pinned.JSON[replica.MendAnswer](s, "answer to mend")
 	s.Values("answers to suspect", answerGone, answerSilent, answerAlive)
 	for version := byte(1); version <= usageVersion; version++ {
 		pinned.Binary(s, fmt.Sprint("usage, version ", version), func(u controller.Usage) []byte { return appendUsage(nil, &u, version) }, readUsage)

@@ -21,6 +21,7 @@ func (b *Broker) Serve() {
 	b.o.Mesh.HandleStream(peer.ClassCatchUp, b.o.Replicas.ServeCatchUp)
 	b.o.Mesh.Handle(peer.MethodHandOver, b.handleHandOver)
 	b.o.Mesh.Handle(peer.MethodCompare, b.handleCompare)
+	b.o.Mesh.Handle(peer.MethodMend, b.handleMend)
 	b.o.Mesh.Handle(peer.MethodUsage, b.handleUsage)
 	b.o.Mesh.Handle(peer.MethodOffsets, b.handleOffsets)
 }
@@ -48,6 +49,31 @@ func (b *Broker) handleCompare(_ context.Context, _ *peer.Hello, payload []byte)
 		return nil, fmt.Errorf("read range: %w", err)
 	}
 	return json.Marshal(b.o.Replicas.Compare(&x))
+}
+
+// Donate sends a damaged leader's request to a follower's node.
+func (b *Broker) Donate(ctx context.Context, node int32, q *replica.MendRequest) (a replica.MendAnswer, err error) {
+	payload, err := json.Marshal(q)
+	if err == nil {
+		payload, err = b.o.Mesh.Call(ctx, node, peer.MethodMend, payload)
+	}
+	if err == nil {
+		err = json.Unmarshal(payload, &a)
+	}
+	return a, err
+}
+
+// handleMend answers a damaged leader on another node.
+func (b *Broker) handleMend(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
+	var q replica.MendRequest
+	if err := json.Unmarshal(payload, &q); err != nil {
+		return nil, fmt.Errorf("read repair request: %w", err)
+	}
+	a, err := b.o.Replicas.Donate(ctx, &q)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(&a)
 }
 
 // HandOver asks a leader, which may be this node, to hand over partitions; see controller.Options.

@@ -50,6 +50,7 @@ const (
 	MethodStoreState  Method = 43  // a node to all others: what they have stored, and what is waiting
 	MethodRestore     Method = 44  // the controller to a node: its part in a restore
 	MethodClaim       Method = 45  // the controller to a node: compare the logs that it leads with the store
+	MethodMend        Method = 48  // a damaged leader to a follower: describe its log, supply a range, or wait to be rebuilt
 	MethodFound       Method = 240 // and above, to 255: founding
 )
 

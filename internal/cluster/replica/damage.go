@@ -167,7 +167,7 @@ func (r *Replica) wantRepairs() {
 	}
 }
 
-// repair makes a follower reset its log. It first reads the local log from its start to the high watermark,
+// repair makes a follower reset its log. It first reads the whole local log,
 // because the follower discards its whole log.
 func (r *Replica) repair(ctx context.Context, node int32) {
 	l := linkTo(r.links.Load(), node)
@@ -175,7 +175,11 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 		return
 	}
 	defer l.repairing.Store(false)
-	if err := r.verify(ctx); err != nil {
+	if !r.mending.mu.TryLock() { // the follower may still be needed as a donor
+		return
+	}
+	defer r.mending.mu.Unlock()
+	if err := errors.Join(r.verify(ctx), r.log.SyncMended()); err != nil {
 		r.set.log.Warn("cannot rebuild damaged follower: the local log is not fully readable",
 			"partition", r.id.String(), "topic", r.Topic(), "node", node, "error", err)
 		return
@@ -192,7 +196,7 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 	}
 }
 
-// verify reads the log from its start to the high watermark.
+// verify reads the whole log.
 func (r *Replica) verify(ctx context.Context) error {
 	if r.checks.unsound.Swap(false) {
 		r.soundAt = time.Time{}
@@ -200,7 +204,7 @@ func (r *Replica) verify(ctx context.Context) error {
 	if r.soundAt.After(time.Now().Add(-soundFor)) {
 		return nil
 	}
-	to := r.log.HighWatermark()
+	to := r.log.End() // the high watermark may be outdated after a start
 	for at := r.log.Start(); at < to; {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -140,7 +140,7 @@ func (r *Replica) recovered() {
 	}
 	r.corrupt = nil
 	r.corruptAt.Store(0)
-	if r.following != nil {
+	if r.following != nil && !r.log.Withdrawn() {
 		r.following.Renewed()
 	}
 	if r.leading != nil {

@@ -37,7 +37,7 @@ func (r *Replica) follow(v *core.View) error {
 		r.halted = false
 		r.set.voidAll(r.id)
 	}
-	if r.corrupt != nil {
+	if r.corrupt != nil || r.log.Withdrawn() {
 		r.following.Faulty()
 	}
 	return nil

@@ -40,9 +40,10 @@ type network struct {
 	open  []*memStream
 	// refuse delays changes of the ISR that include node 3 until it is closed, and then refuses them; nil
 	// disables this.
-	refuse chan struct{}
-	log    []metadata.Event
-	said   said
+	refuse  chan struct{}
+	donated func(*MendRequest) // called after a request has succeeded
+	log     []metadata.Event
+	said    said
 	// settings of all topics; not changed while topics are.
 	settings map[string]string
 }
@@ -126,6 +127,9 @@ func (n *network) start(id int32) {
 		},
 		ChangeISR: func(_ context.Context, changes []metadata.ISRChange) ([]error, error) {
 			return n.changeISR(id, changes)
+		},
+		Donate: func(ctx context.Context, to int32, q *MendRequest) (MendAnswer, error) {
+			return n.donate(ctx, id, to, q)
 		},
 		Compare:      func(_ context.Context, to int32, r *Range) (Comparison, error) { return n.compare(id, to, r) },
 		CompareEvery: 5 * time.Millisecond, CompactEvery: 5 * time.Millisecond,

@@ -78,6 +78,8 @@ type Replica struct {
 	soundAt   time.Time    // when the log was last read completely; owned by runRepairs
 	checks    damageChecks
 
+	mending mendState
+
 	receiving sync.Mutex // held while a push is appended; before mu in the lock order
 
 	mu         sync.Mutex // guards the rest

@@ -61,7 +61,7 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 	r.mu.Unlock()
 	finish(all, nil)
 	finish(short, ErrNotEnoughReplicasAfterAppend)
-	return follows || counted && r.corruptAt.Load() != 0, nil // a damaged log may be rebuilt now
+	return follows || counted && (r.corruptAt.Load() != 0 || r.log.Withdrawn()), nil // a damaged log may be rebuilt now
 }
 
 // renewedBy reports whether this process, which leads, also leads in the next leader epoch, as after the end of

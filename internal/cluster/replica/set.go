@@ -44,10 +44,12 @@ type Options struct {
 	Compare      func(ctx context.Context, node int32, x *Range) (Comparison, error)
 	CompareEvery time.Duration // the time in which 16 MiB are compared [5 s]
 	CompactEvery time.Duration // between two moves of the clean points [15 s]
+	// Donate sends a damaged leader's request to another node's Set.Donate; nil if there are no other nodes.
+	Donate func(ctx context.Context, node int32, q *MendRequest) (MendAnswer, error)
 	// Fatal stops the process, because this node's data contradicts its leader's. [log the error and exit]
 	Fatal func(error)
 	// Retried is called after offline replicas were retried: some of them may lead now, without a new image.
-	// [nothing]
+	// It is also called after damage was repaired or discarded. [nothing]
 	Retried func()
 
 	InternalTimeout time.Duration // how long AppendInternal waits for the commit [5 s]
@@ -490,7 +492,7 @@ func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
 	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase,
-		s.runMarkers, s.runMirrorStarts, s.runPauses} {
+		s.runMending, s.runMarkers, s.runMirrorStarts, s.runPauses} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()
