@@ -65,7 +65,7 @@ func (c *Clock) Run(ctx context.Context) error {
 func (c *Clock) Check(ctx context.Context) {
 	now, old, members := time.Now(), c.view.Load(), c.o.Members()
 	v := &view{own: c.OwnMs(now) - c.elapsedMs(now)}
-	if differ(v.own, old.own) {
+	if Differ(v.own, old.own) {
 		c.jumped, c.readings = now, nil // after a suspend, they would all be behind
 	}
 	if age := now.Sub(c.readAt); len(c.readings) == 0 || age >= readEvery || age >= retryEvery && len(old.troubles) > 0 {
@@ -122,12 +122,12 @@ func (v *view) compare(all []reading) {
 	slices.SortFunc(all, func(a, b reading) int { return cmp.Compare(a.origin, b.origin) })
 	lower, upper := all[(len(all)-1)/2], all[len(all)/2]
 	v.lower, v.upper = lower.origin, upper.origin
-	if differ(v.lower, v.upper) { // no majority says which is right
+	if Differ(v.lower, v.upper) { // no majority says which is right
 		v.troubles = append(v.troubles, chronikapi.Trouble{Cause: chronikapi.TroubleClocksDiffer, NodeID: upper.node, Peer: lower.node, DelayMs: v.upper - v.lower})
 		return
 	}
 	for _, r := range all {
-		if differ(r.origin, v.upper) {
+		if Differ(r.origin, v.upper) {
 			v.troubles = append(v.troubles, chronikapi.Trouble{Cause: chronikapi.TroubleClockWrong, NodeID: r.node, DelayMs: r.origin - v.upper})
 		}
 	}

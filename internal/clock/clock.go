@@ -77,7 +77,8 @@ func (c *Clock) OwnMs(now time.Time) int64 {
 
 func (c *Clock) elapsedMs(now time.Time) int64 { return now.Sub(c.started).Milliseconds() }
 
-func differ(aMs, bMs int64) bool { return max(aMs-bMs, bMs-aMs) > toleranceMs }
+// Differ reports whether two clocks are too far apart for both to be right.
+func Differ(aMs, bMs int64) bool { return max(aMs-bMs, bMs-aMs) > toleranceMs }
 
 // StampMs returns the time to store with new data: the node's own, or the upper median if they
 // differ (F13). It neither reads a clock nor allocates.
@@ -88,7 +89,7 @@ func (c *Clock) StampMs(now time.Time) int64 {
 	v := c.view.Load()
 	own, upper := c.OwnMs(now), v.upper+c.elapsedMs(now)
 	// A step forward counts as wrong only after a check: the monotonic clock stops in a suspend.
-	if differ(own, upper) && (own < upper || v.own-v.upper > toleranceMs) {
+	if Differ(own, upper) && (own < upper || v.own-v.upper > toleranceMs) {
 		return upper
 	}
 	return own
@@ -110,7 +111,7 @@ func (c *Clock) ExpiryMs(now time.Time) int64 {
 		return now.UnixMilli()
 	}
 	v, own, elapsed := c.view.Load(), c.OwnMs(now), c.elapsedMs(now)
-	if !v.expires || differ(own, v.own+elapsed) {
+	if !v.expires || Differ(own, v.own+elapsed) {
 		return 0
 	}
 	return min(own, v.lower+elapsed)

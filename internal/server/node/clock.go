@@ -19,7 +19,11 @@ func (n *Node) newClock() *clock.Clock {
 // startClock compares the clocks before the node stamps or expires anything for clients. A registered node is connected to another voter,
 // if there is one.
 func (n *Node) startClock(ctx context.Context) {
+	fromMs, toMs := n.clock.StampMs(n.o.Started), n.stampMs()
 	n.clock.Check(ctx)
+	if clock.Differ(n.stampMs(), toMs) {
+		n.store.Redate(fromMs, toMs)
+	}
 	n.run("clock", n.clock.Run)
 }
 

@@ -237,6 +237,11 @@ func TestTombstoneOutlastsBackupsAndLateUploads(t *testing.T) {
 		}
 		r.orphan(2, 9)
 		time.Sleep(Grace)
+		r.ExpiryMs = func() int64 { return 0 }
+		if result := r.sweep(); result.Cleared != 0 {
+			t.Errorf("while expiry waits: %+v", result)
+		}
+		r.ExpiryMs = r.NowMs
 		if result := r.sweep(); len(r.mem.Names()) != 0 || result.Cleared != 1 || r.im.Tombstone(topicID).Stored {
 			t.Errorf("later: %+v", result)
 		}
