@@ -9,5 +9,5 @@
 //
 // Files: queues.go (the tables, eviction), session.go, fetch.go (waiting), read.go (reading and
 // acquiring), stored.go (tiered topics), line.go (the order of fetches), acknowledge.go, partition.go (a machine with its
-// timer), sync.go (calls to the share coordinator), stats.go, errors.go.
+// timer), sync.go (calls to the share coordinator), unclean.go (Q39), stats.go, errors.go.
 package share

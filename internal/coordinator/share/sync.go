@@ -28,6 +28,8 @@ const (
 // State reaches the share coordinators. state.Client implements it.
 type State interface {
 	Read(ctx context.Context, k state.Key, leaderEpoch int32) (state.State, error)
+	ReadRewound(ctx context.Context, k state.Key, leaderEpoch int32, to state.Rewind) (state.State, error)
+	Summary(ctx context.Context, k state.Key) (state.State, error)
 	Write(ctx context.Context, k state.Key, stateEpoch, leaderEpoch int32, start int64, ranges []queue.Range) error
 }
 
@@ -131,7 +133,7 @@ func finalError(err error, load bool) error {
 		return errReload
 	case errors.Is(err, state.ErrNotInitialized):
 		return errNoState
-	case state.Fenced(err):
+	case state.Fenced(err), errors.Is(err, replica.ErrNotLeader):
 		return replica.ErrNotLeader
 	case errors.Is(err, state.ErrForeignTopic), load && !statelog.Retriable(err) && !errors.Is(err, replica.ErrHighWatermarkUnknown):
 		return fmt.Errorf("%w: %v", ErrLoad, err) // without the code of the cause, which clients do not expect
@@ -160,7 +162,7 @@ func (p *sharePartition) load() error {
 	case <-p.q.ctx.Done():
 		return statelog.ErrNotAvailable
 	}
-	stored, err := p.q.o.State.Read(p.q.ctx, p.stateKey(), p.epoch)
+	stored, limit, err := p.readState()
 	if err != nil {
 		return err
 	}
@@ -171,6 +173,7 @@ func (p *sharePartition) load() error {
 	if err != nil {
 		return err
 	}
+	p.warnIfAhead(machine.End(), limit)
 	if stored.Start == state.NoOffset {
 		offset, err := p.firstOffset(group.Reset)
 		if err != nil {
@@ -181,17 +184,16 @@ func (p *sharePartition) load() error {
 		}
 		machine.Begin(offset)
 	}
-	p.warnIfAhead(machine.End())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.machine, p.stateEpoch = machine, stored.StateEpoch
 	return nil
 }
 
-// warnIfAhead warns if the stored state reaches beyond the log, as after an unclean election. New records at these offsets count as
-// done, and only a reset moves the start offset back (D7).
-func (p *sharePartition) warnIfAhead(end int64) {
-	if logEnd := p.replica.End(); end > logEnd {
+// warnIfAhead warns if the stored state reaches beyond the log although Q39 was applied: after a reset, or with a coordinator of an earlier
+// release. New records at these offsets count as done.
+func (p *sharePartition) warnIfAhead(end, logEnd int64) {
+	if end > logEnd {
 		p.q.o.Logger.Warn("share group is ahead of the log and will skip new records: stop its members and reset its offsets",
 			"group", p.key.group, "topic", p.replica.Topic(), "partition", p.key.Partition, "log_end", logEnd, "skips_until", end)
 	}

@@ -27,6 +27,8 @@ import (
 
 // shareStore stands in for the share coordinator. All groups but "nobody" have state.
 type shareStore struct {
+	share.State // nil: the other methods follow only unclean elections
+
 	down     atomic.Bool
 	readOnly atomic.Bool
 	reads    atomic.Int64

@@ -57,7 +57,7 @@ type Op uint8
 const (
 	OpInitialize Op = 1 // StateEpoch, Start (D2)
 	OpReset      Op = 2 // StateEpoch, Start (D2)
-	OpRead       Op = 3 // LeaderEpoch (D4)
+	OpRead       Op = 3 // LeaderEpoch (D4); StateEpoch and Start for a Rewind (D14)
 	OpWrite      Op = 4 // StateEpoch, LeaderEpoch, Start, Ranges (D5 to D9)
 	OpSummary    Op = 5
 	OpDelete     Op = 6 // StateEpoch (D3)

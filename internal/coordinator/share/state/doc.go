@@ -8,8 +8,8 @@
 // Concurrency: Coordinator and Client are safe for concurrent use. A Machine is protected by the lock of its partition. The ranges of a state
 // are replaced, never changed, so results share them.
 //
-// Files without I/O: api.go (requests and results), errors.go, machine.go (one partition of __share_group_state), merge.go, record.go (stored
-// formats), wire.go (the encoding between nodes).
+// Files without I/O: api.go (requests and results), errors.go, machine.go (one partition of __share_group_state), merge.go, rewind.go (D14),
+// record.go (stored formats), wire.go (the encoding between nodes).
 //
 // Other files: coordinator.go (the partitions that this node leads), client.go (finding the coordinator, retries), lane.go (calls to one node).
 package state

@@ -145,6 +145,9 @@ func (m *Machine) read(e *entry, r *Request) error {
 	if r.LeaderEpoch < e.LeaderEpoch {
 		return ErrLeaderEpoch
 	}
+	if to, ok := r.rewind(); ok && r.LeaderEpoch > e.LeaderEpoch {
+		return m.rewind(e, r.LeaderEpoch, to)
+	}
 	return m.change(e, &update{leaderEpoch: r.LeaderEpoch, start: NoOffset})
 }
 

@@ -18,5 +18,9 @@ func TestScorecard(t *testing.T) {
 		"unit-d11-dropped-in-the-trash": "^TestStateFollowsItsTopic$",
 		"unit-d11-never-swept":          "^TestStateFollowsItsTopic$",
 		"unit-d13-foreign-topic-used":   "^TestForeignTopic$",
+		"unit-d14-outdated":             "^TestRewind$",
+		"unit-d14-range-kept":           "^TestRewind$",
+		"unit-d14-repeated":             "^TestRewind$",
+		"unit-d14-unfenced":             "^TestRewind$",
 	})
 }

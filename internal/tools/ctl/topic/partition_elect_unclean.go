@@ -59,6 +59,7 @@ func electUnclean(parent context.Context, app *cli.App, c *metaclient.Client, o 
 	if len(shown) == 0 {
 		return results, nil
 	}
+	nameShareGroups(parent, app, c, all, plans)
 	if proceed, err := confirmUnclean(parent, app, c, o, len(shown), empty); err != nil || !proceed {
 		return results, err
 	}
