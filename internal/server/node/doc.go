@@ -12,6 +12,6 @@
 // Concurrency: one goroutine calls Start and Stop. All other concurrency is inside the packages.
 //
 // Files: node.go (start and stop order), build.go, mirrors.go, store*.go and share_*.go (creating the components), cluster.go (joining and leaving a cluster), register.go (what this
-// node registers as), identity.go (whose directory it is), listen.go (ports), addresses.go (what it advertises and dials),
+// node registers as), identity.go (whose directory it is), clock.go (reading clocks), listen.go (ports), addresses.go (what it advertises and dials),
 // settings.go (settings that change while it runs, and those without effect), damage.go (advice), health_socket.go (the probe without http), findings.go (the verdict in the metrics).
 package node

@@ -44,7 +44,7 @@
 // roll.go (where a segment ends), place.go (batches that go straight to a segment), place_write.go (writes that may hang),
 // place_record.go, place_read.go, place_busy.go (the maintenance of busy logs),
 // recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), tiering.go (who moves
-// the start of a tiered log), local_retention.go, spanning.go (markers of stored transactions), segments.go (the
+// the start of a tiered log), local_retention.go, redate.go, spanning.go (markers of stored transactions), segments.go (the
 // list of segments), read_segment.go (reads within one), aborted.go (their aborted transactions),
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
