@@ -245,8 +245,7 @@ func (p *lossPlanner) conclude(logEnd int64) {
 		}
 	}
 	// Consumers reach the end offset only by a batch (K3).
-	p.place(gapMarker{producer: recordbatch.NoProducerID, epoch: recordbatch.NoProducerEpoch, commit: true, timestampMs: p.timestampMs},
-		Span{logEnd - 1, p.segEnd})
+	p.place(gapMarker{producer: recordbatch.FillerProducerID, timestampMs: p.timestampMs}, Span{logEnd - 1, p.segEnd})
 	for offset, k := range p.taken {
 		k.offset = offset
 		p.markers = append(p.markers, k)

@@ -114,7 +114,9 @@ func (r *replacement) lost(ctx context.Context, s Span) error {
 		return err
 	}
 	for _, k := range r.loss.markersIn(s) {
-		b, err := recordbatch.BuildMarker(k.producer, k.epoch, recordbatch.Marker{Commit: k.commit, Started: -1}, k.timestampMs)
+		// With this epoch, a mirror does not compare the marker with its source's record (X7).
+		marker := recordbatch.Marker{Commit: k.commit, CoordinatorEpoch: recordbatch.MirrorCoordinatorEpoch, Started: -1}
+		b, err := recordbatch.BuildMarker(k.producer, k.epoch, marker, k.timestampMs)
 		if err != nil {
 			return fmt.Errorf("build marker of producer %d: %w", k.producer, err)
 		}
