@@ -50,6 +50,8 @@ type Range struct {
 	Clean   int64  `json:"clean,omitempty"`
 	Digest  uint64 `json:"digest,omitempty"`
 	Records int    `json:"records,omitempty"`
+	// Scrub: the range is only read, to find damage. Its batches may differ, because it is below a gap in a log that is not compacted.
+	Scrub bool `json:"scrub,omitempty"`
 }
 
 // Comparison is a follower's answer for a range.
@@ -65,7 +67,7 @@ type Comparison struct {
 // equal reports whether the follower has the same batches as the leader, or the same records below the clean
 // point.
 func (c Comparison) equal(x *Range) bool {
-	return c.CRC == x.CRC && c.Batches == x.Batches && c.Digest == x.Digest && c.Records == x.Records
+	return x.Scrub || c.CRC == x.CRC && c.Batches == x.Batches && c.Digest == x.Digest && c.Records == x.Records
 }
 
 // read reads the range in a log, at most maxBytes of it, and sets To to the end of what was read. After an error
@@ -89,7 +91,7 @@ func (x *Range) comparable(l *partition.Log) bool {
 	if x.Clean > 0 {
 		return p.Clean == x.Clean && p.Verbatim == x.Clean
 	}
-	return p.Verbatim <= x.From
+	return x.Scrub || p.Verbatim <= x.From
 }
 
 // Compare returns the checksum of a leader's range in this node's replica.
@@ -231,8 +233,11 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 	x := Range{Topic: r.id.Topic, Partition: r.id.Partition, LeaderEpoch: epoch, From: from, To: hw}
 	if p := r.log.CleanPoints(); from < p.Verbatim {
 		if x.To, x.Clean = p.Verbatim, p.Verbatim; !x.comparable(r.log) {
-			c.missed = c.missed || r.log.Config().Compact // until the cleaner has reached the end of what was copied
-			return x.To
+			if compact := r.log.Config().Compact; compact || !r.set.mends() {
+				c.missed = c.missed || compact // until the cleaner has reached the end of what was copied
+				return x.To
+			}
+			x.To, x.Clean, x.Scrub = min(x.To, hw), 0, true
 		}
 	}
 	next, err := x.read(r.log, rangeBytes)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,13 +91,16 @@ func (r *Replica) mend(ctx context.Context, d *donors, loss *partition.Loss) err
 	if replaced > 0 && loss == nil {
 		r.set.log.Warn("repaired damaged segments", "partition", r.id.String(), "topic", r.Topic(), "segments", replaced, "donors", d.used)
 	}
-	changed := err == nil || replaced > 0
+	changed := replaced > 0
 	if errors.Is(err, partition.ErrNoDonor) {
 		moved, failed := r.log.SkipStoredDamage()
 		changed, err = changed || moved, errors.Join(err, failed)
 	}
-	if changed {
+	if changed || err == nil {
 		r.recheck(ctx)
+		err = cmp.Or(err, r.log.Fault())
+	}
+	if changed || err == nil {
 		r.markLinks()
 		r.mending.count.Add(1)
 		if r.set.o.Retried != nil {

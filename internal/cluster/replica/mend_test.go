@@ -216,3 +216,39 @@ func TestDiscardWaitsForTheELR(t *testing.T) {
 		n.healed(0)
 	})
 }
+
+// Below a gap, replicas are not compared. Damage there must still be found without a consumer.
+func TestDamageBelowAGapIsFound(t *testing.T) {
+	withDamage(t, metadata.RepairVersion, [3][]int64{{0, 3}, {3}, {3}}, func(t *testing.T, n *damagedNetwork) {
+		n.start(2)
+		n.start(3)
+		r, plan := n.allowedPlan()
+		n.must(r.Discard(t.Context(), plan))
+		n.healed(3)
+		follower := n.leader("t")%3 + 1
+		_, err := n.nodes[follower].store.SaveHighWatermarks(n.nodes[follower].store.All(), 1<<20)
+		n.must(err)
+		n.stop(follower)
+		n.flip(follower)
+		n.start(follower)
+		n.until("the follower is rebuilt", func() bool { return n.nodes[follower].set.Stats().Repaired == 1 })
+	})
+}
+
+func TestDonorSettlesTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, 2)
+		s := &stored{mirrored: &mirrored{network: n, id: n.topic("m", 7, 1, 2)}}
+		s.mustBegin(1, 5)
+		s.mustBegin(1, 6)
+		s.abort(1, 5)
+		a, err := n.donate(t.Context(), 1, 2, &MendRequest{Topic: s.id, To: 2, Settle: true})
+		h, invalid := recordbatch.VerifyCRC(a.Batches)
+		if err != nil || invalid != nil || a.Next != 2 || h.Size() != len(a.Batches) || h.ProducerID != 6 || h.Transactional() {
+			t.Errorf("batch %+v, next %d: %v, %v", h, a.Next, err, invalid)
+		}
+		if a.Copy.Stable > 1 {
+			t.Errorf("last stable offset %d: the leader would take the open transaction for committed", a.Copy.Stable)
+		}
+	})
+}
