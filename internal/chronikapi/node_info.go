@@ -156,6 +156,8 @@ type NodeInfoResponse struct {
 	Troubles []Trouble // at most MaxTroubles
 	// Store is set if the node has a [store] section, or its cluster a store. It is a tagged field.
 	Store bool
+	// MirrorSpeedup and StoreSpeedup divide the node's intervals for tests, and are 1 otherwise. They are a tagged field: 0 if the node is older.
+	MirrorSpeedup, StoreSpeedup int32
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -222,7 +224,11 @@ func (r *NodeInfoResponse) fields(w *wire) {
 	}
 	w.tagged(func(w *wire) { w.i64(&r.CertificateEndsMs) }, func(w *wire) { list(w, &r.CertificateHosts, (*wire).string) },
 		r.Certificates.fields, r.Outline.fields, func(w *wire) { list(w, &r.Troubles, func(w *wire, t *Trouble) { t.fields(w) }) },
-		func(w *wire) { w.bool(&r.Store) })
+		func(w *wire) { w.bool(&r.Store) },
+		func(w *wire) {
+			w.i32(&r.MirrorSpeedup)
+			w.i32(&r.StoreSpeedup)
+		})
 }
 
 // AppendTo appends the encoded response to b.

@@ -22,6 +22,7 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	st := s.deps.Meta.Status()
 	resp.ClusterID, resp.NodeID, resp.DiskID, resp.SoftwareVersion = s.deps.ClusterID, s.deps.NodeID, st.Self.DiskID, version.Version
 	resp.UptimeMs = s.uptime().Milliseconds()
+	resp.MirrorSpeedup, resp.StoreSpeedup = int32(s.deps.MirrorSpeedup), int32(s.deps.StoreSpeedup)
 	s.describeDisk(resp)
 	describeMetadataLog(resp, &st)
 	im := s.image()

@@ -78,6 +78,8 @@ type Deps struct {
 	SyncLatency func() chronikapi.Latency
 	// Peers returns the state of the connections to the other nodes; nil on a single node.
 	Peers func() []chronikapi.Peer
+	// MirrorSpeedup and StoreSpeedup are reported in NodeInfo.
+	MirrorSpeedup, StoreSpeedup int
 	// Troubles each return the nodes that one component sees half working.
 	Troubles []func() []chronikapi.Trouble
 	// Clock stamps records; Replicas must use the same one. If it is nil, the machine's clock is trusted.

@@ -26,11 +26,13 @@ type mirrors struct {
 	offsets  *group.CopyClient
 	fetcher  *fetcher.Fetcher
 	director *mirror.Director
+	speedup  int
 }
 
 // buildMirrors creates what copies the partitions that this node leads, and what directs the mirrors while it is the controller.
 func (n *Node) buildMirrors() {
 	m := &n.mirrors
+	m.speedup = n.speedup(speedupVariable, "mirrors")
 	m.sources = source.NewPool(source.Options{Dir: n.c.MirrorLogins(), AnyMode: slices.Contains(n.c.Insecure, "key"), Logger: n.logger})
 	m.offsets = &group.CopyClient{NodeID: n.id.NodeID, Coordinator: n.groups, Image: n.meta.Image, Mesh: n.mesh}
 	m.offsets.Serve()
@@ -40,7 +42,7 @@ func (n *Node) buildMirrors() {
 		MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
 		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }})
 	m.director = mirror.New(mirror.Options{Controller: n.controller, Sources: m.sources, Preflight: checker, Leaders: m.fetcher, Offsets: m.offsets,
-		Speedup: n.speedup(speedupVariable, "mirrors"), Logger: n.logger})
+		Speedup: m.speedup, Logger: n.logger})
 	n.meta.Subscribe(m.director.Apply)
 	n.meta.SubscribeRole(m.director.Lead)
 }

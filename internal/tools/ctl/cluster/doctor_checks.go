@@ -34,6 +34,7 @@ var doctorChecks = []struct {
 	{"acl-host-invalid", true, checkACLHosts},
 	{"setting-without-effect", true, checkSettings},
 	{"profile-readable", false, checkProfileFile},
+	{"test-speedup", true, checkSpeedups},
 }
 
 // judge returns a diagnosis with the given result if there is evidence, and with the result ok otherwise.
@@ -88,6 +89,25 @@ func checkVersions(x *examination) diagnosis {
 	}
 	known := !slices.ContainsFunc(x.status.Nodes, func(n health.Node) bool { return n.Version == "" })
 	return judgePart(known, checkNote, "complete the upgrade of all nodes (docs/nodes.md, Upgrade)", found)
+}
+
+// checkSpeedups finds variables that are meant for tests. Nodes of earlier releases obey them without reporting it.
+func checkSpeedups(x *examination) diagnosis {
+	var found []string
+	known := true
+	for _, n := range x.status.Nodes {
+		if n.Info == nil || n.Info.MirrorSpeedup == 0 {
+			known = false
+			continue
+		}
+		if by := n.Info.MirrorSpeedup; by > 1 {
+			found = append(found, fmt.Sprintf("node %d runs with CHRONIK_TEST_MIRROR_SPEEDUP=%d: a promotion can miss clients that still write to the source", n.ID, by))
+		}
+		if by := n.Info.StoreSpeedup; by > 1 {
+			found = append(found, fmt.Sprintf("node %d runs with CHRONIK_TEST_STORE_SPEEDUP=%d: a sweep can delete objects that are still in use", n.ID, by))
+		}
+	}
+	return judgePart(known, checkProblem, "remove the variable from the environment of the node, and restart it", found)
 }
 
 // lowDisk is the free share of a disk below which it is reported.

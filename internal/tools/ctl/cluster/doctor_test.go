@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -64,5 +65,20 @@ func TestShareStateNeedsReplicasToo(t *testing.T) {
 		Partitions: []health.Partition{{Topic: "__consumer_offsets", Replicas: []int32{1, 2, 3}}, {Topic: "__share_group_state", Replicas: []int32{1}}}}}
 	if d := checkOffsetsTopic(x); d.Result != checkProblem || d.Next != "chronikctl topic alter __share_group_state -r 3" {
 		t.Errorf("%+v", d)
+	}
+}
+
+func TestSpeedups(t *testing.T) {
+	for info, want := range map[*chronikapi.NodeInfoResponse]string{
+		nil:                                  "skipped",
+		{}:                                   "skipped", // an earlier release
+		{MirrorSpeedup: 1, StoreSpeedup: 1}:  "ok",
+		{MirrorSpeedup: 20, StoreSpeedup: 1}: "problem node 2 runs with CHRONIK_TEST_MIRROR_SPEEDUP=20",
+		{MirrorSpeedup: 1, StoreSpeedup: 5}:  "problem node 2 runs with CHRONIK_TEST_STORE_SPEEDUP=5",
+	} {
+		d := checkSpeedups(&examination{status: &health.Status{Nodes: []health.Node{{ID: 2, Info: info}}}})
+		if got := d.Result + " " + strings.Join(d.Evidence, "; "); !strings.HasPrefix(got, want) {
+			t.Errorf("%q, want %q", got, want)
+		}
 	}
 }
