@@ -146,6 +146,9 @@ func (n *Node) build(context.Context) error {
 		ChangeISR: func(ctx context.Context, changes []metadata.ISRChange) ([]error, error) {
 			return n.client.ChangeISR(ctx, changes)
 		},
+		Donate: func(ctx context.Context, node int32, q *replica.MendRequest) (replica.MendAnswer, error) {
+			return n.broker.Donate(ctx, node, q)
+		},
 		Compare: func(ctx context.Context, node int32, x *replica.Range) (replica.Comparison, error) {
 			return n.broker.Compare(ctx, node, x)
 		},
