@@ -58,12 +58,12 @@
 // Set.peersMu the senders and receivers. Waiters are called on the WAL's completion goroutine, on the
 // goroutine that reads a follower's answers, or on the one that applies metadata. They must not block.
 //
-// Lock order: Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
+// Lock order: mendState.mu; Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
 // receiver.mu, commitWakes.mu, copies.mu, throttles.mu, pace.mu and the log's locks. No other lock is acquired while one of the last
 // group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so
 // the log does not call it during a change of the log.
 //
-// Goroutines. Set.Run starts one goroutine each for expired waits, dropped logs, offline logs, ISRs, repairs,
+// Goroutines. Set.Run starts one goroutine each for expired waits, dropped logs, offline logs, ISRs, repairs of followers and of leaders,
 // credits, throttles, comparisons, markers of stored transactions and log starts of tiered mirrors. Per other node and stream class it runs one sender, plus one goroutine that reads
 // the answers. Run returns when all of them have. Set.Serve runs one goroutine per incoming stream, plus one
 // that writes answers, and on catch-up streams one that receives ahead. These belong to the mesh and may
@@ -77,6 +77,7 @@
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
 // damage and the log start: damage.go, damage_check.go, compare.go, logstart.go;
+// repairs of a leader and discards (F8, F9): mend.go, mend_discard.go, donate.go;
 // partitions with a head in the store: stored.go (S7, S11), stored_markers.go, delete.go (DeleteRecords, S8), delete_hold.go (S16);
 // partitions of mirrors: mirror.go (appends), mirror_credit.go (they yield to clients), cutover.go;
 // saved high watermarks: save.go; what clients write and read: traffic.go.

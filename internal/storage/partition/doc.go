@@ -30,7 +30,7 @@
 // Concurrency: one mutex per Log guards its fields; offsets that others poll are atomics. The mutex is held while
 // records are appended to the WAL, but not while files are read or written, except to place a batch. Store.maint serializes everything else that
 // writes or deletes segment files, except that the cleaner writes new ones without it, and readers repair indexes. Its
-// holder may write the segments of several logs in parallel, and waits for all of them. Lock order: Store.maint,
+// holder may write the segments of several logs in parallel, and waits for all of them. Lock order: Log.rewriting, Store.maint,
 // Log.segMu, Log.mu, Store.mu, then the WAL's. Log.durableMu and the mutexes of package segment are leaves.
 //
 // Files: api.go (types, errors), log.go (the struct, offsets), append.go, replicate.go (followers: appends, Reset,
@@ -49,6 +49,7 @@
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
 // damage.go (damaged ranges), damage_scan.go (finding them), severity.go (which errors are fatal),
+// mend.go (replacing damage), mend_segment.go, mend_active.go, mend_loss.go (planning a discard),
 // gap.go, snapshot.go (reads while segments are replaced), digest.go. Package segment has the files of one segment. README.md
 // describes the format.
 package partition
