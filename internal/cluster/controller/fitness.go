@@ -83,6 +83,23 @@ func (f Fitness) relief(im *metadata.Image, p *metadata.Partition, leader int32,
 	return to, ok && f[to]&unfit < f[leader]&unfit
 }
 
+// stranding returns the brokers without the store if they are enough to get all replicas of a tiered partition, which nobody could then
+// read. The planner treats them as cordoned.
+func (f Fitness) stranding(im *metadata.Image) (ids []int32) {
+	for id, all := range f {
+		if all&noStore != 0 && im.Broker(id) != nil {
+			ids = append(ids, id)
+		}
+	}
+	few := func(p *metadata.Partition) bool { return len(p.TargetReplicas()) <= len(ids) }
+	for t := range im.Topics() {
+		if len(ids) == 0 || f.of(im, t)[ids[0]]&noStore != 0 && slices.ContainsFunc(t.Partitions, few) {
+			return ids
+		}
+	}
+	return nil
+}
+
 // warning names the least fit broker with a replica of new partitions, or returns "" if all can serve them.
 func (f Fitness) warning(parts []metadata.PartitionState) (text string) {
 	var worst flaws
@@ -131,7 +148,7 @@ func moveLeaders(im *metadata.Image, fit Fitness, next func(Fitness, *metadata.P
 func (a *Applicant) Warning(im *metadata.Image) string {
 	if s := im.Store(); s != nil && a.StoreURL != nil && *a.StoreURL != s.URL {
 		return fmt.Sprintf("node %d lacks the cluster's [store] section: backups will miss the partitions that it leads, and it cannot serve "+
-			"tiered topics. Copy the section from another node and restart node %[1]d", a.NodeID)
+			"tiered topics. Copy the section from another node and restart node %[1]d; then: chronikctl cluster rebalance", a.NodeID)
 	}
 	if a.DiskFull {
 		return fmt.Sprintf("the disk of node %d was full at its start: it accepts no records until more than min_free_bytes is free", a.NodeID)

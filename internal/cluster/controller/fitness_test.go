@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -131,6 +133,20 @@ func TestPlacementAvoidsUnfitBrokersOrWarns(t *testing.T) {
 	}
 	if w.replicas(3) != 6 || w.leaders(1) != 12 || w.leaders(2) != 12 {
 		t.Errorf("node 3 has %d replicas; the others lead %d and %d", w.replicas(3), w.leaders(1), w.leaders(2))
+	}
+}
+
+// A rebalance does not move the only replica of a tiered partition to a broker that could not read it.
+func TestRebalanceKeepsTieredPartitionsReadable(t *testing.T) {
+	w := tieredWorld(t)
+	w.c.ReportCondition(3, Condition{NoStore: true})
+	mustCreate(t, w.c, topic("single", 12, 1, "remote.storage.enable", "true"))
+	for _, lacks := range []bool{true, false} {
+		w.c.ReportCondition(3, Condition{NoStore: lacks})
+		moves, _ := planMoves(w.log.Image(), w.c.readDisks(t.Context(), w.log.Image()), placement.Rebalance)
+		if slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Topic == "single" && m.Replicas[0] == 3 }) == lacks {
+			t.Errorf("node 3 lacks the store: %t; moves: %+v", lacks, moves)
+		}
 	}
 }
 

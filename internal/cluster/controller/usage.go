@@ -178,12 +178,12 @@ func (d *disks) size(topic uuid.UUID, n int32, p *metadata.Partition) int64 {
 // planInput returns the cluster as the planner sees it. With restore, partitions should have as many replicas as the topic's others.
 func planInput(im *metadata.Image, d *disks, restore bool) placement.Cluster {
 	var in placement.Cluster
-	index := map[int32]int{}
+	index, stranding := map[int32]int{}, d.fit.stranding(im)
 	for b := range im.Brokers() {
 		u := d.brokers[b.ID]
 		n := placement.Node{Broker: placement.Broker{ID: b.ID, Rack: b.Rack, Live: im.InService(b.ID)}, Capacity: u.Capacity, Used: u.Used}
 		if member := im.Node(b.ID); member != nil {
-			n.Cordoned, n.Leaving = member.Cordoned, member.Leaving
+			n.Cordoned, n.Leaving = member.Cordoned || slices.Contains(stranding, b.ID), member.Leaving
 		}
 		index[b.ID] = len(in.Nodes)
 		in.Nodes = append(in.Nodes, n)
