@@ -13,6 +13,7 @@ type Coordinator interface {
 	SetPartitions(n int32)
 	Elected(partition, leaderEpoch int32)
 	Resigned(partition int32)
+	Mended(partition int32)
 }
 
 // Leadership notifies a coordinator which partitions of its topic this node leads.
@@ -24,13 +25,14 @@ type Leadership struct {
 	replicas    *replica.Set
 	coordinator Coordinator
 	changed     func([]statelog.TopicChange)
-	mu          sync.Mutex // serializes refreshes, so that the last one sees the newest state
+	mu          sync.Mutex    // serializes refreshes, so that the last one sees the newest state
+	mends       map[int]int64 // by partition: Replica.Mends at the last refresh
 }
 
 // NewLeadership returns the notifier for the coordinator that keeps its state in a topic. Subscribe Apply to the metadata log after the replica
 // set. changed is called with the topics that were deleted, put in the trash or restored; nil to ignore them.
 func NewLeadership(topic string, replicas *replica.Set, coordinator Coordinator, changed func([]statelog.TopicChange)) *Leadership {
-	return &Leadership{topic: topic, replicas: replicas, coordinator: coordinator, changed: changed}
+	return &Leadership{topic: topic, replicas: replicas, coordinator: coordinator, changed: changed, mends: map[int]int64{}}
 }
 
 // Apply handles a new metadata image.
@@ -70,6 +72,10 @@ func (l *Leadership) Refresh(im *metadata.Image) {
 		r := l.replicas.Get(t.ID, int32(n))
 		if r != nil && r.Leads() {
 			l.coordinator.Elected(int32(n), r.LeaderEpoch())
+			if mends := r.Mends(); mends != l.mends[n] {
+				l.mends[n] = mends
+				l.coordinator.Mended(int32(n))
+			}
 		} else {
 			l.coordinator.Resigned(int32(n))
 		}
