@@ -33,7 +33,8 @@ const (
 	RestoreBackup      int16 = 20021
 	ClaimStore         int16 = 20022
 	DescribeStore      int16 = 20023
-	LastKey            int16 = DescribeStore
+	DiscardDamage      int16 = 20024
+	LastKey            int16 = DiscardDamage
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -96,6 +97,8 @@ func RequestForKey(key int16) kmsg.Request {
 		return &ClaimStoreRequest{}
 	case DescribeStore:
 		return &DescribeStoreRequest{}
+	case DiscardDamage:
+		return &DiscardDamageRequest{}
 	}
 	return nil
 }
@@ -151,6 +154,8 @@ func Name(key int16) string {
 		return "ClaimStore"
 	case DescribeStore:
 		return "DescribeStore"
+	case DiscardDamage:
+		return "DiscardDamage"
 	}
 	return kmsg.NameForKey(key)
 }

@@ -50,6 +50,7 @@ func topics(s *script) {
 		chronikctl group delete g-$O --yes -o $O
 		chronikctl partition list -o $O
 		chronikctl partition verify t-$O -o $O
+		chronikctl partition discard-damage t-$O --dry-run -o $O
 		chronikctl metadata tail --from 0 --diff -o $O
 		chronikctl metadata tail --from 0 --summary -o $O
 		chronikctl metadata history topic/u-$O --from 0 -o $O

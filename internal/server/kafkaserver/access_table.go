@@ -104,6 +104,7 @@ func init() {
 		kmsg.Key(chronikapi.Rollback):           all(onCluster(alter), checkMetadataLog), // and the rights of each step: refuseStep
 		kmsg.Key(chronikapi.ChangeSecurity):     onCluster(alter),
 		kmsg.Key(chronikapi.ElectUnclean):       onCluster(alter),
+		kmsg.Key(chronikapi.DiscardDamage):      all(onCluster(alter), whole(metadata.OpDelete, metadata.ACLTopic, "Topic")),
 		kmsg.Key(chronikapi.DescribeTrash):      on(checkDescribeTrash),
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),

@@ -887,4 +887,21 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "AllTopics", kind: walkSkip, size: 1},
 		{name: "Probe", kind: walkSkip, size: 1},
 	},
+	20024: { // DiscardDamageRequest
+		{name: "Topic", kind: walkString},
+		{name: "Partition", kind: walkSkip, size: 4},
+		{name: "TimeoutMs", kind: walkSkip, size: 4},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+		{name: "TopicID", kind: walkSkip, size: 16},
+		{name: "LeaderEpoch", kind: walkSkip, size: 4},
+		{name: "Ranges", kind: walkArray, elem: []schemaField{
+			{name: "First", kind: walkSkip, size: 8},
+			{name: "Last", kind: walkSkip, size: 8},
+		}},
+		{name: "Transactions", kind: walkArray, elem: []schemaField{
+			{name: "ProducerID", kind: walkSkip, size: 8},
+			{name: "FirstOffset", kind: walkSkip, size: 8},
+			{name: "Outcome", kind: walkString},
+		}},
+	},
 }

@@ -81,6 +81,7 @@ var forms = []struct{ command, works, fails string }{
 	{"operation list", "", "now"},
 	{"operation show", "", "0"},
 	{"operation watch", "", "x"},
+	{"partition discard-damage", "", "orders:9"},
 	{"partition elect", "", "orders:9"},
 	{"partition list", "orders", "ordres"},
 	{"partition move", "orders:0 --replicas 5 --dry-run", "orders"},
@@ -122,7 +123,7 @@ var forms = []struct{ command, works, fails string }{
 }
 
 // elsewhere finds the commands whose output other tests check, or that have none.
-var elsewhere = regexp.MustCompile(`^(backup|store|cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition verify|txn [acd]|unsafe|version)`)
+var elsewhere = regexp.MustCompile(`^(backup|store|cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition [dv]|txn [acd]|unsafe|version)`)
 
 // TestEveryCommandHasGoldens compares the table, the JSON document and an error of every command.
 func TestEveryCommandHasGoldens(t *testing.T) {

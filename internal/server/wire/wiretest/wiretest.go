@@ -25,7 +25,7 @@ var AllRequests = append(slices.Clone(Kafka43), [3]int16{chronikapi.NodeInfo}, [
 	[3]int16{chronikapi.DescribeTrash}, [3]int16{chronikapi.RestoreTopic}, [3]int16{chronikapi.PurgeTopics}, [3]int16{chronikapi.Rollback}, [3]int16{chronikapi.ChangeSecurity},
 	[3]int16{chronikapi.ElectUnclean}, [3]int16{chronikapi.CreateMirror}, [3]int16{chronikapi.DescribeMirrors}, [3]int16{chronikapi.ChangeMirror}, [3]int16{chronikapi.CutOverMirror},
 	[3]int16{chronikapi.DescribeBackups}, [3]int16{chronikapi.ManageBackup}, [3]int16{chronikapi.RestoreBackup}, [3]int16{chronikapi.ClaimStore},
-	[3]int16{chronikapi.DescribeStore})
+	[3]int16{chronikapi.DescribeStore}, [3]int16{chronikapi.DiscardDamage})
 
 // filler generates values for the fields of kmsg's structs.
 type filler struct {

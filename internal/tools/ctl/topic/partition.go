@@ -18,7 +18,8 @@ import (
 // NewPartitionCommand returns `chronikctl partition`.
 func NewPartitionCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "partition", Aliases: []string{"partitions"}, Short: "Inspect partitions, compare and move their replicas, and elect leaders"}
-	cmd.AddCommand(partitionListCommand(app), partitionStatusCommand(app), partitionVerifyCommand(app), partitionMoveCommand(app), partitionElectCommand(app))
+	cmd.AddCommand(partitionListCommand(app), partitionStatusCommand(app), partitionVerifyCommand(app), partitionMoveCommand(app), partitionElectCommand(app),
+		partitionDiscardCommand(app))
 	return cmd
 }
 

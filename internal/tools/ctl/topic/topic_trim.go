@@ -2,10 +2,12 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -106,7 +108,7 @@ func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out 
 	if len(resp) == 0 {
 		return metaclient.Explain("delete records", err)
 	}
-	failed, code := 0, cli.ExitOK
+	failed, code, refusals := 0, cli.ExitOK, map[string]string{}
 	for i := range rows {
 		r := &rows[i]
 		if r.NewStart <= r.Start {
@@ -118,6 +120,9 @@ func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out 
 			r.Result, r.Error, failed, code = "failed", "its leader did not answer", failed+1, cli.ExitUnreachable
 		case a.Err != nil:
 			r.Result, r.Error, failed, code = "failed", metaclient.Cause(a.Err), failed+1, max(code, metaclient.Code(a.Err))
+			if why := whyNoTrim(r.Topic, a.Err); why != "" {
+				refusals[r.Topic] = why
+			}
 		default:
 			r.Result, r.NewStart = "deleted", a.LowWatermark
 		}
@@ -125,7 +130,21 @@ func trimTopics(parent context.Context, app *cli.App, c *metaclient.Client, out 
 	if err := app.Print(out, trimView(rows)); err != nil {
 		return err
 	}
+	for _, topic := range command.SortedTopics(refusals) {
+		app.Hintf("%s\nTo get past damaged records: %s", refusals[topic], cli.Ctl("partition discard-damage", topic))
+	}
 	return command.PartlyFailed(failed, len(rows), code)
+}
+
+// whyNoTrim explains the refusals of DeleteRecords, which has no error messages. It returns "" for other errors.
+func whyNoTrim(topic string, err error) string {
+	switch {
+	case errors.Is(err, kerr.PolicyViolation):
+		return topic + " cannot be trimmed: it is compacted and its cleanup.policy lacks delete, or it is a read-only mirror."
+	case errors.Is(err, kerr.InvalidTopicException):
+		return topic + " cannot be trimmed: it is an internal topic."
+	}
+	return ""
 }
 
 func planTrim(ctx context.Context, c *metaclient.Client, some command.Selection, pos metaclient.Position) (rows []trimRow, total int64, err error) {
