@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
@@ -25,8 +28,6 @@ const (
 	rereadAfter = 20 * time.Millisecond
 	// verifyStep is how much of the leader's log is read at a time before a follower may be reset.
 	verifyStep = 8 << 20
-	// soundFor is how long a complete read of the log remains valid for the repair of other followers.
-	soundFor = time.Minute
 	// faultEvery is how often logs are checked for damage that their maintenance has found.
 	faultEvery = time.Second
 )
@@ -37,6 +38,7 @@ type report struct {
 	at     int64
 	repair bool
 	node   int32
+	asked  time.Time
 }
 
 // ReportCorrupt reports that a read of the log (partition.Log.Read) from offset at failed with err. If err is
@@ -67,6 +69,25 @@ func (r *Replica) Damaged() error {
 type Damage struct {
 	Replica *Replica
 	Err     error
+	Ranges  []partition.Damage
+
+	Forbidden   bool // a permission is missing
+	NoDirectory bool // no file can be created
+	NoDonor     bool // see Replica.lacksDonor
+	NoRoom      bool // the last repair lacked disk space
+	Trimmable   bool // the cleanup policy allows a trim
+}
+
+// describeDamage returns the present state of a replica that was marked because of err.
+func (r *Replica) describeDamage(err error) Damage {
+	if r.log == nil {
+		return Damage{Replica: r, Err: err}
+	}
+	d := Damage{Replica: r, Err: cmp.Or(r.log.Fault(), err), Ranges: r.log.Damage(), NoDirectory: r.checks.noDir.Load(), NoDonor: r.lacksDonor(),
+		NoRoom: r.mending.noRoom.Load(), Trimmable: r.log.Config().Delete}
+	d.Forbidden = d.NoDirectory || errors.Is(d.Err, fs.ErrPermission) ||
+		slices.ContainsFunc(d.Ranges, func(x partition.Damage) bool { return errors.Is(x.Err, fs.ErrPermission) })
+	return d
 }
 
 // Damaged returns the replicas whose log is known to be damaged or could not be opened, at most limit of
@@ -85,7 +106,7 @@ func (s *Set) Damaged(limit int) []Damage {
 	var all []Damage
 	for _, r := range some { // not while Set.mu is held: Replica.mu comes first in the lock order
 		if err := r.Damaged(); err != nil {
-			all = append(all, Damage{r, err})
+			all = append(all, r.describeDamage(err))
 		}
 	}
 	return all
@@ -100,7 +121,6 @@ func (r *Replica) damaged(err error, generation int64) {
 	}
 	r.corrupt = err
 	r.corruptAt.Store(1)
-	r.checks.unsound.Store(true)
 	role, then := "none", "it is not served"
 	if r.following != nil {
 		role, then = "follower", "it leaves the ISR and is rebuilt from its leader"
@@ -160,7 +180,7 @@ func (r *Replica) wantRepairs() {
 			continue
 		}
 		select {
-		case r.set.reports <- report{r: r, repair: true, node: node}:
+		case r.set.reports <- report{r: r, repair: true, node: node, asked: time.Now()}:
 		default:
 			l.repairing.Store(false)
 		}
@@ -169,7 +189,7 @@ func (r *Replica) wantRepairs() {
 
 // repair makes a follower reset its log. It first reads the whole local log,
 // because the follower discards its whole log.
-func (r *Replica) repair(ctx context.Context, node int32) {
+func (r *Replica) repair(ctx context.Context, node int32, asked time.Time) {
 	l := linkTo(r.links.Load(), node)
 	if l == nil {
 		return
@@ -179,7 +199,7 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 		return
 	}
 	defer r.mending.mu.Unlock()
-	if err := errors.Join(r.verify(ctx), r.log.SyncMended()); err != nil {
+	if err := errors.Join(r.verify(ctx, asked), r.log.SyncMended()); err != nil {
 		r.set.log.Warn("cannot rebuild damaged follower: the local log is not fully readable",
 			"partition", r.id.String(), "topic", r.Topic(), "node", node, "error", err)
 		return
@@ -197,11 +217,10 @@ func (r *Replica) repair(ctx context.Context, node int32) {
 }
 
 // verify reads the whole log.
-func (r *Replica) verify(ctx context.Context) error {
-	if r.checks.unsound.Swap(false) {
-		r.soundAt = time.Time{}
-	}
-	if r.soundAt.After(time.Now().Add(-soundFor)) {
+// A read that has begun since the follower asked is not repeated.
+func (r *Replica) verify(ctx context.Context, asked time.Time) error {
+	began := time.Now()
+	if r.soundAt.After(asked) {
 		return nil
 	}
 	to := r.log.End() // the high watermark may be outdated after a start
@@ -219,7 +238,7 @@ func (r *Replica) verify(ctx context.Context) error {
 		}
 		at = next
 	}
-	r.soundAt = time.Now()
+	r.soundAt = began
 	return nil
 }
 
@@ -233,7 +252,7 @@ func (s *Set) runRepairs(ctx context.Context) {
 			return
 		case x := <-s.reports:
 			if x.repair {
-				x.r.repair(ctx, x.node)
+				x.r.repair(ctx, x.node, x.asked)
 			} else {
 				x.r.reread(ctx, x.at)
 			}

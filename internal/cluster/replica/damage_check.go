@@ -22,9 +22,8 @@ const (
 
 // damageChecks is the state of a replica's checks for damage.
 type damageChecks struct {
-	noDir   atomic.Bool // no file can be created in the log's directory
-	unsound atomic.Bool // damage was found since soundAt
-	wanted  atomic.Bool // a survey is to begin
+	noDir  atomic.Bool // no file can be created in the log's directory
+	wanted atomic.Bool // a survey is to begin
 
 	mu        sync.Mutex // held during a recheck; guards the next two fields; before Replica.mu in the lock order
 	checkedAt time.Time

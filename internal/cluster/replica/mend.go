@@ -29,6 +29,7 @@ const (
 // mendState is a replica's state of repairs and discards.
 type mendState struct {
 	noDonor atomic.Bool
+	noRoom  atomic.Bool
 	count   atomic.Int64
 
 	mu      sync.Mutex // held during a repair, plan or discard; first in the lock order. Guards the rest
@@ -55,6 +56,7 @@ func (s *Set) runMending(ctx context.Context) {
 			switch {
 			case r.corruptAt.Load() == 0 || !r.leads.Load() || ctx.Err() != nil:
 				r.mending.noDonor.Store(false)
+				r.mending.noRoom.Store(false)
 			case r.mending.mu.TryLock():
 				r.tryMend(ctx)
 				r.mending.mu.Unlock()
@@ -76,6 +78,7 @@ func (r *Replica) tryMend(ctx context.Context) {
 	if r.set.mends() {
 		err = r.mend(ctx, d, nil)
 	}
+	m.noRoom.Store(partition.LacksSpace(err))
 	m.noDonor.Store(slices.ContainsFunc(d.allPieces(), func(p core.Piece) bool { return p.Prospect == core.Lost && !r.inStore(p.From) }))
 	if now := r.set.since(); err != nil && ctx.Err() == nil {
 		if m.nextMs = now + mendPause*(now-began); now >= m.quietMs {

@@ -72,3 +72,6 @@ func (s *Store) stopIfFailed(err error) {
 		s.fatal(err)
 	}
 }
+
+// LacksSpace reports whether work on segments has failed because the disk has too little free space.
+func LacksSpace(err error) bool { return severity(err) == severityNoSpace || errors.Is(err, errNoRoom) }
