@@ -77,6 +77,31 @@ type DamagedReplica struct {
 	Topic     string
 	Partition int32
 	Error     string
+
+	// The rest is in a tagged field of the response: empty if the node is older.
+	Ranges      []DamagedRange // the first 64, in order
+	Forbidden   bool           // the node lacks the permission for a file or the directory
+	NoDirectory bool           // it cannot create files in the directory, so the replica is not rebuilt
+	NoDonor     bool           // it leads, all replicas have answered, and none can supply one of the ranges
+	NoRoom      bool           // its last repair lacked disk space
+	Trimmable   bool           // the topic allows DeleteRecords
+}
+
+// DamagedRange is a range of offsets. To is exclusive.
+type DamagedRange struct{ From, To int64 }
+
+// damageFields are the later fields of each entry of Damaged.
+func (r *NodeInfoResponse) damageFields(w *wire) {
+	for i := 0; i < len(r.Damaged) && w.version >= 1; i++ {
+		d := &r.Damaged[i]
+		list(w, &d.Ranges, func(w *wire, r *DamagedRange) {
+			w.i64(&r.From)
+			w.i64(&r.To)
+		})
+		for _, flag := range []*bool{&d.Forbidden, &d.NoDirectory, &d.NoDonor, &d.NoRoom, &d.Trimmable} {
+			w.bool(flag)
+		}
+	}
 }
 
 // MaxDamaged bounds NodeInfoResponse.Damaged.
@@ -228,7 +253,7 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		func(w *wire) {
 			w.i32(&r.MirrorSpeedup)
 			w.i32(&r.StoreSpeedup)
-		})
+		}, r.damageFields)
 }
 
 // AppendTo appends the encoded response to b.

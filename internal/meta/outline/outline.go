@@ -32,10 +32,13 @@ func Of(im *metadata.Image, v View, damaged []chronikapi.DamagedReplica) chronik
 			o.Brokers = append(o.Brokers, chronikapi.OutlineBroker{NodeID: b.ID, Fenced: b.Fenced})
 		}
 	}
-	bad := make(map[chronikapi.DamagedReplica]bool, len(damaged))
+	type replica struct {
+		topic     string
+		partition int32
+	}
+	bad := make(map[replica]bool, len(damaged))
 	for _, d := range damaged {
-		d.Error = ""
-		bad[d] = true
+		bad[replica{d.Topic, d.Partition}] = true
 	}
 	for t := range im.ClientTopics() {
 		hidden := !v.Topic(t.Name)
@@ -56,7 +59,7 @@ func Of(im *metadata.Image, v View, damaged []chronikapi.DamagedReplica) chronik
 				leader = metadata.NoLeader
 			}
 			out.Partitions = append(out.Partitions, chronikapi.OutlinePartition{Leader: leader, Replicas: p.Replicas, ISR: p.ISR, Adding: p.Adding,
-				Damaged: bad[chronikapi.DamagedReplica{Topic: t.Name, Partition: int32(n)}]})
+				Damaged: bad[replica{t.Name, int32(n)}]})
 		}
 		o.Topics = append(o.Topics, out)
 	}

@@ -41,7 +41,12 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 	}
 	resp.Troubles, resp.Store = s.Troubles(), s.storeConfigured()
 	for _, d := range s.deps.Replicas.Damaged(chronikapi.MaxDamaged) {
-		resp.Damaged = append(resp.Damaged, chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error()})
+		x := chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error(),
+			Forbidden: d.Forbidden, NoDirectory: d.NoDirectory, NoDonor: d.NoDonor, NoRoom: d.NoRoom, Trimmable: d.Trimmable}
+		for _, r := range d.Ranges {
+			x.Ranges = append(x.Ranges, chronikapi.DamagedRange{From: r.From, To: r.To})
+		}
+		resp.Damaged = append(resp.Damaged, x)
 	}
 	if req.Outline {
 		resp.Outline = s.outlineFor(r, im, resp.Damaged)

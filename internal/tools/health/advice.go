@@ -84,9 +84,9 @@ func nextStep(s *Status, f *Finding) string {
 		}
 		return next
 	case PartitionUnreadable:
-		return "chronikctl partition verify   (shows where; then see docs/operations.md, Damage)"
+		return f.Next // see damage.go
 	case PartitionRepairing:
-		return "nothing to do; to see which: chronikctl partition status"
+		return cmp.Or(f.Next, "nothing to do; to see which: chronikctl partition status")
 	case PartitionUnderReplicated:
 		switch {
 		case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Cause != "" }):

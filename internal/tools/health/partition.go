@@ -98,9 +98,9 @@ func (s *Status) count(f *Facts, p *Partition) {
 func (t *troubled) add(f *Facts, p *Partition, name partitionName) {
 	switch {
 	case slices.Contains(p.Damaged, p.Leader):
-		t.unreadable = append(t.unreadable, name)
+		t.unreadable = append(t.unreadable, f.withDamage(name, p, p.Leader))
 	case len(p.Damaged) > 0:
-		t.repairing = append(t.repairing, name)
+		t.repairing = append(t.repairing, f.withDamage(name, p, p.Damaged[0]))
 	}
 	switch {
 	case p.Offline:
@@ -160,7 +160,7 @@ func (t *troubled) report(s *Status, f *Facts) {
 				verb = "partition has"
 			}
 			s.add(Finding{Code: r.code, Severity: r.severity, Nodes: r.nodes, Strict: r.strict, Unconfirmed: r.code == PartitionOffline && !t.stranded,
-				Text: fmt.Sprintf("%d %s %s: %s", n, verb, r.what, some(names(r.partitions)))})
+				Text: fmt.Sprintf("%d %s %s: %s", n, verb, r.what, some(names(r.partitions))), Next: s.adviseOnDamage(f, r.code)})
 		}
 	}
 }
