@@ -14,7 +14,7 @@
 //
 // Files: status.go (the results), facts.go (the input), finding.go (codes), judge.go (the verdict), advice.go (next steps), view.go
 // (topics that the user may not describe), reach.go (nodes that the tool cannot ask).
-// The texts of findings are in partition.go, damage.go, node.go, disk.go, certificate.go, quorum.go, transaction.go, operation.go, behind.go,
+// The texts of findings are in partition.go, damage.go, node.go, disk.go, certificate.go, clock.go, quorum.go, transaction.go, operation.go, behind.go,
 // upgrade.go, redundancy.go, copies.go, trouble.go (nodes that half work) and link.go (connections between nodes), one subject each.
 // mirror.go and mirror_text.go describe mirrors, and mirror_findings.go judges them. store.go describes the object store, and
 // store_findings.go judges it.
