@@ -27,6 +27,7 @@ import (
 	"github.com/chronik-io/chronik/internal/server/kafkaserver"
 	"github.com/chronik-io/chronik/internal/server/monitoring"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 )
 
@@ -37,6 +38,7 @@ func (n *Node) openStore() error {
 		Dir:          n.c.DataDir,
 		WAL:          wal.Options{MaxBytes: n.c.WALBytes, RingBytes: n.memory.WALRing, MaxPendingBytes: n.memory.WALPending, OnFatal: n.fatal, Logger: n.logger.With("log", "wal")},
 		MinFreeBytes: uint64(n.c.MinFreeBytes),
+		CopyOnWrite:  vfs.CopiesOnWrite(n.c.DataDir),
 		Logger:       n.logger, MaxOpenSegments: n.fds.Segments,
 		RetentionInterval: n.duration(config.RetentionCheckMs),
 		Now:               n.clock.Now,
@@ -260,6 +262,7 @@ func (n *Node) serve(ctx context.Context) error {
 	n.run("groups", n.groups.Run)
 	n.run("transactions", n.txns.Run)
 	n.run("space", n.space.Run)
+	n.run("ballast", func(ctx context.Context) error { return n.ballast.Run(ctx, uint64(n.c.MinFreeBytes)) })
 	n.run("memory", n.memory.Watch)
 	n.run("controller", n.controller.Run)
 	n.run("sessions", n.sessions.Run)

@@ -117,6 +117,7 @@ type Node struct {
 	mirrors         mirrors
 	remote          remote
 	kafka           *kafkaserver.Server
+	ballast         *datadir.Ballast
 	surveyed        *findings.Cluster
 	suspected       chan struct{} // capacity 1: a process of another node may have ended
 	leaving         sync.Once     // guards removed
@@ -154,8 +155,9 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	if o.Started.IsZero() {
 		o.Started = time.Now()
 	}
-	n := &Node{o: o, c: o.Config, static: o.Config.StaticKafka(), logger: o.Logger, disk: monitoring.NewDisk(o.disk, o.Config.DataDir), suspected: make(chan struct{}, 1),
-		removed: make(chan struct{})}
+	ballast := datadir.NewBallast(o.disk, o.Config.DataDir, o.Logger)
+	n := &Node{o: o, c: o.Config, static: o.Config.StaticKafka(), logger: o.Logger, disk: monitoring.NewDisk(ballast, o.Config.DataDir), suspected: make(chan struct{}, 1),
+		removed: make(chan struct{}), ballast: ballast}
 	n.clock = n.newClock()
 	if err := n.start(ctx); err != nil {
 		within, cancel := context.WithTimeout(context.Background(), 5*time.Second)
