@@ -8,6 +8,9 @@ import (
 const (
 	// portionBytes is the approximate amount of live state in one append of the cleaner.
 	portionBytes = 256 << 10
+	// fullDiskSlack replaces Options.CleanBytes while the Log reports DiskFull. Outdated records of all partitions would otherwise
+	// take more than the space that is left (F4).
+	fullDiskSlack = 256 << 10
 	// cleanRetry is how long the cleaner waits before it retries a partition after a failure.
 	cleanRetry = 10 * time.Second
 )
@@ -19,6 +22,11 @@ func (t *Term[M]) needsCleaning() bool {
 
 func (t *Term[M]) tooLong(log Size) bool {
 	o, live := &t.s.h.o, t.j.Live
+	if log.Bytes > 2*live.Bytes+fullDiskSlack {
+		if disk, ok := o.Log.(interface{ DiskFull() bool }); ok && disk.DiskFull() {
+			return true
+		}
+	}
 	return log.Bytes > 2*live.Bytes+o.CleanBytes || log.Records > 2*live.Records+o.CleanRecords
 }
 

@@ -68,6 +68,9 @@ func (l Log) AppendTransactional(n, epoch int32, batch []byte, started int64, do
 	return repeated, notCoordinator(err)
 }
 
+// DiskFull reports whether the node refuses the records of clients for lack of space.
+func (l Log) DiskFull() bool { return l.Store.NoSpace() }
+
 // StableOffset implements statelog.Log.
 func (l Log) StableOffset(n, epoch int32) (int64, error) {
 	r, err := l.replica(n)
