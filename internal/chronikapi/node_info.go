@@ -183,6 +183,8 @@ type NodeInfoResponse struct {
 	Store bool
 	// MirrorSpeedup and StoreSpeedup divide the node's intervals for tests, and are 1 otherwise. They are a tagged field: 0 if the node is older.
 	MirrorSpeedup, StoreSpeedup int32
+	// CompactionLacksBytes is the free space that the cleaner waits for, in addition to FreeBytes. It is a tagged field.
+	CompactionLacksBytes int64
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -253,7 +255,8 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		func(w *wire) {
 			w.i32(&r.MirrorSpeedup)
 			w.i32(&r.StoreSpeedup)
-		}, r.damageFields)
+		}, r.damageFields,
+		func(w *wire) { w.i64(&r.CompactionLacksBytes) })
 }
 
 // AppendTo appends the encoded response to b.

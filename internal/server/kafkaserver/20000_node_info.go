@@ -76,6 +76,7 @@ func (s *Server) describeDisk(resp *chronikapi.NodeInfoResponse) {
 		resp.FreeBytes, resp.TotalBytes = int64(free), int64(total)
 	}
 	resp.DiskFull, resp.MinFreeBytes = s.deps.Store.NoSpace(), s.deps.Config.MinFreeBytes
+	resp.CompactionLacksBytes = s.deps.Store.CompactionLacks()
 }
 
 func describeMetadataLog(resp *chronikapi.NodeInfoResponse, st *metalog.Status) {

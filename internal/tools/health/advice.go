@@ -43,8 +43,8 @@ func nextStep(s *Status, f *Finding) string {
 		return "when no node has to go back to the previous release: " + cli.Ctl("cluster upgrade").With("--finalize").String()
 	case NodeLagging, NodeMetadataDamaged, NoController:
 		return "chronikctl status --watch"
-	case NodeDiskFull:
-		return fmt.Sprintf("free space on the disk of node %d, or enlarge it; the node then accepts records again (docs/operations.md, Full disk)", f.Nodes[0])
+	case NodeDiskFull, CompactionNoSpace:
+		return f.Next // see disk.go
 	case TrashOnFullDisk:
 		return "chronikctl topic delete --trash --all"
 	case CertificateEnds, CertificateNotLoaded, CertificateUnfit, CertificateForeignList:

@@ -1,7 +1,11 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -27,8 +31,44 @@ func (s *Status) judgeDisks(f *Facts) {
 		if severity == Degraded && n.Leaders > 0 {
 			text += fmt.Sprintf("; it leads %s, which cannot be written", Plural(n.Leaders, "partition"))
 		}
-		s.add(Finding{Code: NodeDiskFull, Severity: severity, Text: text, Nodes: []int32{n.ID}})
+		s.add(Finding{Code: NodeDiskFull, Severity: severity, Text: text, Nodes: []int32{n.ID}, Next: freeDisk(f, n)})
 	}
+	for _, id := range f.ids() {
+		if n := f.Nodes[id]; n.Info != nil && n.Info.CompactionLacksBytes > 0 {
+			s.add(Finding{Code: CompactionNoSpace, Severity: Healthy, Nodes: []int32{id}, Next: freeDisk(f, n),
+				Text: fmt.Sprintf("node %d cannot compact: it needs %s more free space", id, cli.Bytes(n.Info.CompactionLacksBytes))})
+		}
+	}
+}
+
+// freeDisk returns the ways to free a node's disk. Which records to give up is the operator's choice, so the commands name no topic.
+func freeDisk(f *Facts, n *Node) string {
+	lines := []string{fmt.Sprintf("free space on the disk of node %d, or enlarge it; the node then resumes (docs/operations.md, Full disk)", n.ID)}
+	if largest := largestTopics(f, n); len(largest) > 0 {
+		lines = append(lines, "its largest topics: "+strings.Join(largest, ", "))
+	}
+	if f.Trash.Bytes > 0 {
+		lines = append(lines, "to empty the trash: chronikctl topic delete --trash --all")
+	}
+	return strings.Join(append(lines, "to delete all records of a topic that is not compacted: chronikctl topic trim TOPIC --before end",
+		"to delete a topic for good: chronikctl topic delete TOPIC --now"), "\n")
+}
+
+// largestTopics describes up to three topics on a node, without internal ones and those that the user may not see.
+func largestTopics(f *Facts, n *Node) []string {
+	sizes := map[string]int64{}
+	for i := range f.Partitions {
+		p := &f.Partitions[i]
+		if size := n.Sizes[p.Topic][p.Partition]; size > 0 && !p.Internal && !p.Hidden {
+			sizes[p.Topic] += size
+		}
+	}
+	names := slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
+	names = names[:min(len(names), 3)]
+	for i, name := range names {
+		names[i] = fmt.Sprintf("%s (%s)", cli.Printable(name), cli.Bytes(sizes[name]))
+	}
+	return names
 }
 
 // space returns the usage of a disk in brackets, if its node reports it.

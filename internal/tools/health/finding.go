@@ -31,7 +31,8 @@ const (
 	NodeSlow            Code = "node-slow"             // it delays the partitions that it has replicas of
 	LinkBroken          Code = "link-broken"           // nodes run, and cannot reach each other
 	NodeDiskFull        Code = "node-disk-full"
-	TrashOnFullDisk     Code = "trash-on-full-disk" // deleted topics use space on a disk that is nearly full
+	CompactionNoSpace   Code = "compaction-no-space" // the cleaner of a node waits for free space
+	TrashOnFullDisk     Code = "trash-on-full-disk"  // deleted topics use space on a disk that is nearly full
 
 	ClockWrong  Code = "clock-wrong"  // it differs from those of other nodes
 	ExpiryWaits Code = "expiry-waits" // a node does not trust its clock, and deletes nothing by time
