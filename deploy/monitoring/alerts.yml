@@ -176,6 +176,13 @@ groups:
         annotations:
           summary: 'Deleted topics of {{ $labels.chronik_cluster }} use space on a disk that is nearly full.'
           runbook_url: docs/reference/alerts.md#chroniktrashonfulldisk
+      - alert: ChronikCompactionNoSpace
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="compaction-no-space"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A node of {{ $labels.chronik_cluster }} lacks the disk space to compact.'
+          runbook_url: docs/reference/alerts.md#chronikcompactionnospace
       - alert: ChronikWALNearlyFull
         expr: chronik_wal_used_bytes / chronik_wal_max_bytes > 0.7
         for: 10m

@@ -73,7 +73,7 @@
 // (append, reads), role.go (changes of role), role_changes.go (only for the partitions that have changed),
 // waiter.go (waits for the high watermark and for data to fetch), config.go (topic
 // settings to log settings); leader: push.go, isr.go; planned changes of leader: handover.go; follower:
-// follow.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
+// follow.go, full.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
 // damage and the log start: damage.go, damage_check.go, compare.go, logstart.go;

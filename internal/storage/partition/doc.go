@@ -40,7 +40,7 @@
 // within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
 // payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
 // maintain.go (Run), tails.go (which logs to write), group.go and buffers.go (several at once), materialize.go (WAL to segments),
-// pace.go (those writes give way to commits),
+// pace.go (those writes give way to commits), space.go and clean_space.go (a disk that fills up),
 // roll.go (where a segment ends), place.go (batches that go straight to a segment), place_write.go (writes that may hang),
 // place_record.go, place_read.go, place_busy.go (the maintenance of busy logs),
 // recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), tiering.go (who moves

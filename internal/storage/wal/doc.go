@@ -23,7 +23,8 @@
 //
 // Files: api.go (types, errors), wal.go (the log, start and stop), append.go (records into commits, and their places),
 // outside.go (records that refer to other files), committer.go (commit and completion goroutines), committer_pace.go (how long commits take),
-// background.go (other writers give way to commits), filler.go (space ahead of the writer), ring.go (recent
+// background.go (other writers give way to commits), filler.go (space ahead of the writer),
+// space.go (a disk that is short of it), ring.go (recent
 // commits in memory), read.go, slot.go and format.go (the format on disk), scan.go (what is at a position), recover.go,
 // replay.go and settle.go (recovery), inspect.go (reading a stopped log). README.md describes the format, the rules of
 // recovery and the locks.
