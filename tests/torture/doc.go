@@ -30,6 +30,9 @@
 // controller, long round trips, new addresses, and founders that are replaced by new machines. Each ends as soon as the check is met. The
 // report has the longest outage for each kind of damage, as tables for the manual.
 //
+// Flipped bits and disks that stay full also hit a cluster that is whole, with and without kills. The test does not undo them: it runs the
+// commands that the status names, and the cluster must then be healthy, with equal replicas. Only a batch that is damaged on all nodes may be lost.
+//
 // During each other fault the cluster is also changed: a fourth node joins and leaves, founders are removed and added again, any node gets
 // another disk, replicas and leaderships move, and operations are cancelled.
 //
@@ -53,13 +56,13 @@
 // Environment: CHRONIK_TORTURE_FAULTS (number of faults), CHRONIK_TORTURE_TIME (duration, instead of a number), CHRONIK_SEED,
 // CHRONIK_TORTURE_KINDS (a regular expression for the kinds of faults), and CHRONIK_ISOLATIONS (number of partition leaders to isolate).
 // Full disks require the permission to mount; failing and slow disks require strace. Without them these kinds are skipped, and the report
-// says so. With -short, faults that are alone occur only if CHRONIK_TORTURE_KINDS is set.
+// says so. With -short, faults that are alone or need a remedy occur only if CHRONIK_TORTURE_KINDS is set.
 //
 // Files: fault.go (faults and their schedule), do.go (fault injection), disk.go (full disks), load_test.go (producers), burst_test.go,
 // consume_test.go (consumers, commits), table_test.go (a compacted topic), transfer_test.go (transactions), tally_test.go
 // (their checks), member_test.go (check 10), queue_test.go (share consumers), delivery_test.go (check 11),
 // change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
 // alone_test.go (check 9), move_test.go (new addresses), outage_test.go (the tables), isolate_test.go,
-// store_test.go (the store and its faults), backup_test.go (checks 13 and 14), restore_test.go (check 15),
-// settle_test.go (checks at rest), torture_test.go (the run).
+// remedy_test.go (following the status), flip_test.go (flipped bits), store_test.go (the store and its faults), backup_test.go (checks 13 and 14),
+// restore_test.go (check 15), settle_test.go (checks at rest), torture_test.go (the run).
 package torture

@@ -41,6 +41,9 @@ const (
 	Move                        // SIGTERM, and a restart at other addresses
 	MoveKilled                  // SIGKILL, and a restart at other addresses with --moved-from
 	Replace                     // a founder is lost, and a machine with another address and an empty disk takes its place
+	Overflow                    // a topic and another program fill the disk to the last byte, and it is not enlarged
+	Flip                        // a bit flips in a segment, at another offset on each node
+	FlipSame                    // a bit flips in the same batch on all nodes
 	damages
 )
 
@@ -48,7 +51,7 @@ var damageNames = [damages]string{"kill -9", "kill -9, again in start", "SIGSTOP
 	"isolated", "cut outwards", "cut inwards", "wal port cut", "raft port cut", "cut from one other", "connections reset", "connections half-open",
 	"slow network", "disk full", "sync fails", "slow disk", "disk hangs", "1 s per sync", "round trip of 800 ms", "firewall against the controller",
 	"firewall against all nodes", "cut from its followers", "kill -9 at a round trip of 30 ms", "new address", "new address after kill -9",
-	"replaced by a new machine"}
+	"replaced by a new machine", "disk stays full", "flipped bit", "flipped bit in one batch"}
 
 // String returns the name used in reports.
 func (d Damage) String() string { return damageNames[d] }
@@ -85,10 +88,20 @@ type Fault struct {
 	// Alone makes it the only fault of a cluster that is whole. If it hits one node, it has no Hold: it lasts until all partitions
 	// acknowledge records and the status names it.
 	Alone bool
+	// Killed adds SIGKILL and a restart to damage that needs a remedy.
+	Killed bool
+}
+
+// NeedsRemedy reports whether the damage lasts until the cluster repairs it, or the command is run that the status names.
+func (f *Fault) NeedsRemedy() bool {
+	return f.Damage == Overflow || f.Damage == Flip || f.Damage == FlipSame
 }
 
 // Kind returns the name of the fault's kind: its damage and target.
 func (f *Fault) Kind() string {
+	if f.Killed {
+		return fmt.Sprintf("%v and kill -9: %v", f.Damage, f.Target)
+	}
 	if f.Alone {
 		return fmt.Sprintf("%v: %v, alone", f.Damage, f.Target)
 	}
@@ -100,10 +113,10 @@ type needs struct{ disks, strace bool }
 
 // kinds returns the faults of one round.
 func kinds(have needs, match *regexp.Regexp) (all []Fault) {
-	alone := false
+	alone, killed := false, false
 	add := func(d Damage, targets ...Target) {
 		for _, t := range targets {
-			if f := (Fault{Damage: d, Target: t, Alone: alone}); match == nil || match.MatchString(f.Kind()) {
+			if f := (Fault{Damage: d, Target: t, Alone: alone, Killed: killed}); match == nil || match.MatchString(f.Kind()) {
 				all = append(all, f)
 			}
 		}
@@ -130,6 +143,13 @@ func kinds(have needs, match *regexp.Regexp) (all []Fault) {
 	if have.strace {
 		add(DiskError, Leader, Controller)
 		add(SlowDisk, Leader, Random)
+	}
+	for _, killed = range []bool{true, false} {
+		add(Flip, Leader, Two, All, All)
+		add(FlipSame, All)
+		if have.disks {
+			add(Overflow, Leader, All)
+		}
 	}
 	alone = true
 	add(Kill, Broker, Controller)

@@ -238,7 +238,11 @@ func (r *run) metadata(ctx context.Context, node int) (*kmsg.MetadataResponse, e
 }
 
 func (r *run) topicIDs(ctx context.Context) (map[string]uuid.UUID, error) {
-	resp, err := r.metadata(ctx, 0)
+	var resp *kmsg.MetadataResponse
+	err := until(ctx, "list the topics", func(ctx context.Context) (err error) { // the connection may be from before a restart
+		resp, err = r.metadata(ctx, 0)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

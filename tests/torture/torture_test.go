@@ -141,12 +141,14 @@ func (r *run) round(ctx context.Context, f Fault) {
 	do := r.amidChanges
 	if f.Alone {
 		do = r.alone
+	} else if f.NeedsRemedy() {
+		do = r.untilRemedied
 	}
 	out, err := do(ctx, f)
 	if err != nil {
 		t.Fatalf("fault %d, %s: %v\n%s", r.faults+1, f.Kind(), err, r.state())
 	}
-	if f.Alone {
+	if f.Alone || f.NeedsRemedy() {
 		f.Hold = out.Healing.Sub(out.Began)
 	}
 	r.faults++
@@ -264,7 +266,7 @@ func torture(t *testing.T, seed uint64, s *store) *run {
 	}
 	all := kinds(have, match)
 	if testing.Short() && match == nil {
-		all = slices.DeleteFunc(all, func(f Fault) bool { return f.Alone }) // they wait for the servers' timeouts
+		all = slices.DeleteFunc(all, func(f Fault) bool { return f.Alone || f.NeedsRemedy() }) // they wait for timeouts, or write much
 	}
 	if len(all) == 0 {
 		t.Fatal("no kind of fault matches CHRONIK_TORTURE_KINDS")
