@@ -74,6 +74,23 @@ func TestIdleAndFullFollowersAdoptTheLogStart(t *testing.T) {
 	})
 }
 
+func TestPauseCoversPartsInFlightAndGrowsWithThem(t *testing.T) {
+	withTopic(t, metadata.PlacingVersion, func(t *testing.T, n *network, topic uuid.UUID) {
+		full, id := n.nodes[3], partition.ID{Topic: topic}
+		full.fs.SetCapacity(full.fs.Used() + full.slot)
+		n.until("the disk is full", full.store.NoSpace)
+		v := &receiver{set: full.set, stream: full.set.allReceivers()[0].stream}
+		if v.pause(1, id, 1, false) || !v.pause(2, id, refusedPerSecond, true) || !v.pause(3, id, refusedPerSecond, false) {
+			t.Fatalf("refusals: %+v", v.refusals)
+		}
+		for seconds, want := range []int{0, 0, 0, 1, 1} {
+			if v.endPause(time.Now().Add(time.Duration(seconds) * time.Second)); len(v.readies) != want {
+				t.Errorf("ready %d times after %d s", len(v.readies), seconds)
+			}
+		}
+	})
+}
+
 func TestDropIsRetriedWhenThereIsSpace(t *testing.T) {
 	c := newCluster(t)
 	r := c.topic("t", 7, led)
