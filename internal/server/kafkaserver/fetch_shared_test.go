@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -314,7 +315,12 @@ func TestDamageIsNotShared(t *testing.T) {
 		req := fetchRequest("orders", 0, map[int32]int64{0: damagedAt/500_000 - 5})
 		c.send(c.frame(12, req))
 		_ = c.c.SetReadDeadline(time.Now().Add(hangGuard))
-		if got, err := io.ReadAll(c.c); err != nil || len(got) < 1<<20 || bytes.Contains(got, []byte("damage")) {
+		var size int32
+		if err := binary.Read(c.c, binary.BigEndian, &size); err != nil {
+			t.Fatal(err)
+		}
+		// The connection is closed at the damage. Once its range is known, the response ends before it instead.
+		if got, err := io.ReadAll(io.LimitReader(c.c, int64(size))); err != nil || len(got) < 1<<20 || bytes.Contains(got, []byte("damage")) {
 			t.Fatalf("%d bytes, with the damage at %d: %v", len(got), bytes.Index(got, []byte("damage")), err)
 		}
 	}
