@@ -16,11 +16,13 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
 func init() {
 	register(&api{key: kmsg.Key(chronikapi.DiscardDamage), private: true}, (*Server).handleDiscardDamage)
-	mapErrors(errorMapping{replica.ErrDiscardRefused, kerr.PolicyViolation}, errorMapping{replica.ErrPlanChanged, kerr.InvalidRequest})
+	mapErrors(errorMapping{replica.ErrDiscardRefused, kerr.PolicyViolation}, errorMapping{replica.ErrPlanChanged, kerr.InvalidRequest},
+		errorMapping{partition.ErrNoDonor, kerr.KafkaStorageError})
 }
 
 var outcomeNames = [...]string{core.OutcomeOpen: "open", core.OutcomeCommitted: "committed", core.OutcomeAborted: "aborted", core.OutcomeUnknown: "unknown"}
