@@ -29,8 +29,10 @@ func TestDiscardDamage(t *testing.T) {
 	for name, change := range map[string]func(*chronikapi.DiscardPlan){
 		"another topic":  func(p *chronikapi.DiscardPlan) { p.TopicID[0]++ },
 		"another leader": func(p *chronikapi.DiscardPlan) { p.LeaderEpoch++ },
-		"intact offsets": func(p *chronikapi.DiscardPlan) { p.Ranges = []chronikapi.DiscardedRange{{First: 0, Last: p.Ranges[0].Last}} },
-		"no offsets":     func(p *chronikapi.DiscardPlan) { p.Ranges = nil },
+		"intact offsets": func(p *chronikapi.DiscardPlan) {
+			p.Ranges = []chronikapi.DiscardedRange{{First: 0, Last: p.Ranges[0].Last}}
+		},
+		"no offsets": func(p *chronikapi.DiscardPlan) { p.Ranges = nil },
 	} {
 		stale := planned.Plan
 		change(&stale)
