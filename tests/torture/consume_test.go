@@ -80,9 +80,9 @@ func (l *load) consume(ctx context.Context, next [partitions]int64, o ...kgo.Opt
 	return next
 }
 
-// diskFailed reports whether a fetch has met a storage error that no fault of a store explains (S13).
+// diskFailed reports whether a fetch has met a storage error that neither a fault of a store (S13) nor a flipped bit explains.
 func (l *load) diskFailed(err error) bool {
-	return l.store == nil && errors.Is(err, kerr.KafkaStorageError)
+	return l.store == nil && !l.flipped.Load() && errors.Is(err, kerr.KafkaStorageError)
 }
 
 // commit repeatedly commits increasing offsets of a group and reads them back. A commit with an unknown outcome may still be applied after

@@ -94,6 +94,8 @@ func (r *run) flip(ctx context.Context, out *Outcome) error {
 	}
 	random := rand.New(rand.NewPCG(out.Fault.Pick, 0))
 	out.Began = time.Now()
+	r.load.flipped.Store(true)
+	defer r.load.flipped.Store(false)
 	for _, name := range slices.Sorted(maps.Keys(ids)) {
 		for _, p := range random.Perm(partitions) {
 			shared, err := r.sharedBatches(ids[name], int32(p))

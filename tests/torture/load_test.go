@@ -47,6 +47,7 @@ type load struct {
 	gate       sync.RWMutex // locked for writing to change sending, and for reading to produce records
 	sending    atomic.Bool
 	unanswered atomic.Int64
+	flipped    atomic.Bool // segments are damaged on purpose
 	produced   atomic.Int64
 	consumed   atomic.Int64
 	rewound    atomic.Int64 // consumers that restarted at an old offset
