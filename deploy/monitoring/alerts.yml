@@ -183,6 +183,13 @@ groups:
         annotations:
           summary: 'A node of {{ $labels.chronik_cluster }} lacks the disk space to compact.'
           runbook_url: docs/reference/alerts.md#chronikcompactionnospace
+      - alert: ChronikClockUntrusted
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"clock-wrong|expiry-waits"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A node of {{ $labels.chronik_cluster }} has a wrong clock, or deletes nothing by time.'
+          runbook_url: docs/reference/alerts.md#chronikclockuntrusted
       - alert: ChronikWALNearlyFull
         expr: chronik_wal_used_bytes / chronik_wal_max_bytes > 0.7
         for: 10m

@@ -252,6 +252,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikCompactionNoSpace",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikClockUntrusted
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="clock-wrong"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m, exp_samples: []}
+      - expr: *firing
+        eval_time: 26m
+        exp_samples:
+          - {labels: '{alertname="ChronikClockUntrusted",chronik_cluster="a"}', value: 1}
+
   - name: ChronikWALNearlyFull
     interval: 1m
     input_series:
