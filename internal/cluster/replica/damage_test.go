@@ -350,7 +350,7 @@ func TestLogStartIsAdoptedBeforeTheAnswer(t *testing.T) {
 // The flags of answers survive encoding and decoding.
 func TestAnswersOnTheWire(t *testing.T) {
 	id := partition.ID{Topic: uuid.UUID{7}, Partition: 3}
-	for _, r := range []core.Refusal{{}, {NotReady: true, LastEpoch: 1, End: 2, LogEnd: 3}, {Faulty: true, LastEpoch: -1, End: -1}, {NotReady: true, Faulty: true, LogEnd: 1 << 40}} {
+	for _, r := range []core.Refusal{{}, {NotReady: true, Full: true}, {NotReady: true, LastEpoch: 1, End: 2, LogEnd: 3}, {Faulty: true, LastEpoch: -1, End: -1}, {NotReady: true, Faulty: true, LogEnd: 1 << 40}} {
 		if seq, p, got, err := readRefuse(refuseFrame(nil, 9, id, &r)); seq != 9 || p != id || got != r || err != nil {
 			t.Errorf("refusal %+v: %d %v %+v %v", r, seq, p, got, err)
 		}

@@ -49,7 +49,7 @@ func (v *receiver) pause(seq uint64, id partition.ID, size int, full bool) bool 
 	if p.bytes += int64(size); r != nil {
 		p.replicas[r] = true
 	}
-	v.refusals = append(v.refusals, refusalOf{seq, id, core.Refusal{NotReady: true}})
+	v.refusals = append(v.refusals, refusalOf{seq, id, core.Refusal{NotReady: true, Full: true}})
 	return true
 }
 

@@ -56,6 +56,7 @@ const (
 
 	flagNotReady = 1
 	flagFaulty   = 2
+	flagFull     = 4
 )
 
 var errFrame = errors.New("malformed replication frame")
@@ -163,14 +164,18 @@ func putRefusal(b []byte, r *core.Refusal) {
 	if r.Faulty {
 		b[0] |= flagFaulty
 	}
+	if r.Full {
+		b[0] |= flagFull
+	}
 	binary.BigEndian.PutUint32(b[1:], uint32(r.LastEpoch))
 	binary.BigEndian.PutUint64(b[5:], uint64(r.End))
 	binary.BigEndian.PutUint64(b[13:], uint64(r.LogEnd))
 }
 
 func getRefusal(b []byte) core.Refusal {
-	return core.Refusal{NotReady: b[0]&flagNotReady != 0, Faulty: b[0]&flagFaulty != 0, LastEpoch: int32(binary.BigEndian.Uint32(b[1:])),
-		End: int64(binary.BigEndian.Uint64(b[5:])), LogEnd: int64(binary.BigEndian.Uint64(b[13:]))}
+	return core.Refusal{NotReady: b[0]&flagNotReady != 0, Faulty: b[0]&flagFaulty != 0, Full: b[0]&flagFull != 0,
+		LastEpoch: int32(binary.BigEndian.Uint32(b[1:])),
+		End:       int64(binary.BigEndian.Uint64(b[5:])), LogEnd: int64(binary.BigEndian.Uint64(b[13:]))}
 }
 
 // refuseFrame returns the payload of a refusal of frame seq.

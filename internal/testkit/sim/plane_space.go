@@ -52,7 +52,7 @@ func (w *plane) refuseForSpace(x *stream, r *preplica, pt *part) (*replicacore.R
 	default:
 		x.paused = append(x.paused, answer{kind: answerReady, p: r.p})
 	}
-	return &replicacore.Refusal{NotReady: true}, true
+	return &replicacore.Refusal{NotReady: true, Full: true}, true
 }
 
 // runSpaceTrial begins with the healthy cluster at the end of a run. One follower of partition 0 falls behind with a full disk, and the

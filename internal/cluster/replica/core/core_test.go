@@ -255,3 +255,17 @@ func TestISRDoesNotFlap(t *testing.T) {
 		}
 	}
 }
+
+// F1: producers do not wait for a follower that has no space.
+func TestFullFollowerLeavesTheISRAtOnce(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		v := testView(1, 0)
+		v.ISR = []int32{1, 2}
+		c := NewLeader(1, v, &testLineage{end: 60, epoch: 1}, 60, 50, 0)
+		c.Connected(2, 2, 0, 0)
+		c.Refused(2, 2, 1, Refusal{NotReady: true, Full: full}, 1, 10)
+		if p := c.Propose(20); (p != nil) != full || full && (len(p.ISR) != 1 || len(p.Lost) > 0) {
+			t.Errorf("full %t: proposes %+v", full, p)
+		}
+	}
+}

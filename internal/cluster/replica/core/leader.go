@@ -261,6 +261,8 @@ type Refusal struct {
 	End       int64
 	// LogEnd is the end of the follower's whole log.
 	LogEnd int64
+	// Full: the follower is not ready because it has no space (F1).
+	Full bool
 }
 
 // Refused handles a refusal of frame seq by an incarnation of a follower; current is the last frame begun.
@@ -279,6 +281,9 @@ func (c *Leader) Refused(id int32, brokerEpoch int64, seq uint64, r Refusal, cur
 	if r.Faulty {
 		f.fault(false)
 		return
+	}
+	if r.Full { // waiting for it would stall each partition in turn
+		f.caughtUpMs = min(f.caughtUpMs, nowMs-lagMs)
 	}
 	if r.NotReady {
 		f.next = -1
