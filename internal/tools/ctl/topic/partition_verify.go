@@ -26,7 +26,7 @@ func partitionVerifyCommand(app *cli.App) *cobra.Command {
 
 Without --dir, each node reads and verifies its own log below the high watermark. An in-sync replica must have all committed records. One
 that is not in sync is compared up to the high watermark that it has received. Of a compacted topic, the records are compared where all
-replicas have compacted them, and nothing where only some have.
+replicas have compacted them. Other parts with gaps are only read.
 With --dir, given once for each node, the command reads the data directories of stopped nodes with the server's recovery code, without
 changing them. It fails if a node is running.
 The exit code is 0 if all replicas are equal, 10 if one differs, is damaged or lacks records, and 5 if one could not be read.`,
@@ -119,7 +119,7 @@ func writeReplicas(w io.Writer, st cli.Style, r *replicacheck.Report) error {
 	empty := 0
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
-		if p.Verdict == replicacheck.Equal && p.From == p.To && len(r.Partitions) > 10 {
+		if p.Verdict == replicacheck.Equal && p.From == p.To && p.Uncompared() == 0 && len(r.Partitions) > 10 {
 			empty++
 			continue
 		}

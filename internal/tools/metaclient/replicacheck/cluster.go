@@ -77,6 +77,15 @@ type Partition struct {
 	Replicas  []Replica `json:"replicas"`
 }
 
+// Uncompared returns how many offsets before From all readable replicas have. They were read, but may differ without a fault.
+func (p *Partition) Uncompared() int64 {
+	start := int64(-1)
+	for i := range p.Replicas {
+		start = max(start, p.Replicas[i].StartOffset)
+	}
+	return max(p.From-start, 0)
+}
+
 // Report is the result of comparing replicas.
 type Report struct {
 	Source     string      `json:"source"`
@@ -180,6 +189,10 @@ func (r *Report) sum() {
 		if len(p.Replicas) > 0 {
 			r.Batches += p.Replicas[0].Batches
 		}
+		if n := p.Uncompared(); n > 0 && len(p.Replicas) > 1 {
+			r.Notes = append(r.Notes, fmt.Sprintf("%s-%d: offsets %d to %d were checked for damage but not compared, because they have gaps "+
+				"or the replicas have compacted them unequally", p.Topic, p.Partition, p.From-n, p.From-1))
+		}
 		r.Verdict = worse(r.Verdict, p.Verdict)
 	}
 }
@@ -232,6 +245,7 @@ func (x *comparison) run(ctx context.Context) (again bool) {
 		x.out.Replicas = append(x.out.Replicas, x.bounds(ctx, id))
 	}
 	again = x.limits()
+	again = x.readUncompared(ctx) || again
 	if x.compare(ctx) {
 		again = true
 	}
@@ -319,6 +333,19 @@ func comparedFrom(all []Replica, start int64) (from, clean int64) {
 		return start, clean
 	}
 	return from, -1
+}
+
+// readUncompared has each replica verify its own batches before the compared ones.
+func (x *comparison) readUncompared(ctx context.Context) (again bool) {
+	from := x.out.From - x.out.Uncompared()
+	for i := range x.out.Replicas {
+		if r := &x.out.Replicas[i]; r.Verdict == Equal || r.Verdict == Short {
+			if _, err := x.until(ctx, &Replica{Node: r.Node}, from, min(x.out.From, r.EndOffset)); err != nil {
+				again = x.failed(r, x.out.From, err) || again
+			}
+		}
+	}
+	return again
 }
 
 // compare compares the replicas in parts whose size the first replica chooses.

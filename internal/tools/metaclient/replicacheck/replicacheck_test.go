@@ -24,6 +24,7 @@ type fakeLog struct {
 	hw, end  int64
 	err      error
 	perAsk   int
+	damaged  int64 // an offset above 0 that cannot be read
 	deleting int64 // the log start offset becomes this after the first request
 
 	clean, verbatim int64 // points of compaction
@@ -42,6 +43,9 @@ func (l *fakeLog) answer(req *chronikapi.PartitionChecksumRequest) (*chronikapi.
 	}
 	if req.From < l.start || req.To > l.end {
 		return nil, kerr.OffsetOutOfRange
+	}
+	if l.damaged > 0 && req.From <= l.damaged && l.damaged < req.To {
+		return nil, kerr.KafkaStorageError
 	}
 	if req.Digest {
 		resp.CRC, resp.Batches, resp.Next = req.CRC+l.digest, 1, req.To
@@ -279,4 +283,23 @@ func someOther(b []datadir.Batch) []datadir.Batch {
 	}
 	slices.SortFunc(out, func(a, b datadir.Batch) int { return cmp.Compare(a.Base, b.Base) })
 	return out
+}
+
+// After a discard there is no clean point. In a compacted topic, the replicas may have different ones.
+func TestUncomparedOffsetsAreRead(t *testing.T) {
+	base := someLog(3, 60)
+	for _, step := range []int64{0, 10} {
+		for damaged := int32(1); damaged <= 3; damaged++ {
+			logs := map[int32]*fakeLog{}
+			for id := int32(1); id <= 3; id++ {
+				logs[id] = &fakeLog{batches: base, hw: endOf(base), end: endOf(base), perAsk: 9, clean: step * int64(id), verbatim: 30}
+			}
+			logs[damaged].damaged = 5
+			by, p, _ := partitionOf(t, []int32{1, 2, 3}, logs)
+			r := Report{Partitions: []Partition{p}}
+			if r.sum(); by[damaged].Verdict != Damaged || by[damaged%3+1].Verdict != Equal || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "offsets 0 to 29") {
+				t.Errorf("node %d: %+v", damaged, r)
+			}
+		}
+	}
 }
