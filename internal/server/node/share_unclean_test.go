@@ -62,6 +62,15 @@ func TestShareGroupFollowsAnUncleanElection(t *testing.T) {
 	work(0, 2)
 	c.stop(2)
 	work(2, 6)
+	seek := func(group string, offset int64) {
+		req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "jobs",
+			Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}}}}}
+		eventually(t, "the seek succeeds", 30*time.Second, func() bool {
+			resp, err := req.RequestWith(ctx, admin)
+			return err == nil && resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].ErrorCode == 0
+		})
+	}
+	seek("before", 6)
 	c.stop(1)
 	c.start(2)
 	eventually(t, "node 3 is elected", 30*time.Second, func() bool {
@@ -71,6 +80,17 @@ func TestShareGroupFollowsAnUncleanElection(t *testing.T) {
 		return c.nodes[0].meta.Image().Topic("jobs").Partition(0).Leader == 3
 	})
 	work(2, 9)
+	seek("after", 6)
+	for group, want := range map[string]int64{"before": 2, "after": 6} { // neither has fetched since its seek
+		worker := connect(t, c.nodes[0], kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(50*time.Millisecond))
+		var got []*kgo.Record
+		for len(got) == 0 && ctx.Err() == nil {
+			got = worker.PollFetches(ctx).Records()
+		}
+		if worker.Close(); len(got) == 0 || got[0].Offset != want {
+			t.Fatalf("a seek %s the election: %d records, want those from offset %d on", group, len(got), want)
+		}
+	}
 	c.start(1)
 	c.stop(2)
 	c.start(2)

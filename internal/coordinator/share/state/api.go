@@ -17,7 +17,7 @@ const TopicName = metadata.ShareStateTopic
 const (
 	// NoOffset is the start offset of a share partition whose leader has yet to apply share.auto.offset.reset.
 	NoOffset int64 = -1
-	// NoEpoch is the leader epoch of a state that no leader has read.
+	// NoEpoch is the leader epoch of a state that was neither read by a leader nor reset.
 	NoEpoch int32 = -1
 	// MaxRanges bounds the ranges of a write and of a state.
 	MaxRanges = 50_000

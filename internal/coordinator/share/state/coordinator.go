@@ -46,6 +46,12 @@ func New(o Options) *Coordinator {
 	}
 	env := &Environment{UpdatesPerSnapshot: o.UpdatesPerSnapshot, MaxBytes: o.MaxBytes,
 		TopicExists: func(id uuid.UUID) bool { return o.Image().TopicByID(id) != nil }}
+	env.LeaderEpoch = func(k Key) int32 {
+		if t := o.Image().TopicByID(k.Topic); t != nil && t.Partition(k.Partition) != nil {
+			return t.Partition(k.Partition).LeaderEpoch
+		}
+		return NoEpoch
+	}
 	return &Coordinator{log: o.Logger, host: statelog.NewHost(statelog.Options[*Machine]{Log: o.Log, Logger: o.Logger, Clock: o.Clock, MaxBatchBytes: maxBatchBytes,
 		New:      func(_ int32, j *statelog.Journal) *Machine { return NewMachine(env, j) },
 		Messages: statelog.MessagesAbout("share state", "share_partitions")})}

@@ -31,6 +31,8 @@ type Environment struct {
 	MaxBytes int64
 	// TopicExists reports whether a topic exists, in the trash or not. [all do]
 	TopicExists func(uuid.UUID) bool
+	// LeaderEpoch returns the leader epoch of a partition in this node's metadata. [NoEpoch]
+	LeaderEpoch func(Key) int32
 
 	bytes atomic.Int64
 }
@@ -119,11 +121,14 @@ func (m *Machine) initialize(id string, e *entry, r *Request) error {
 	case !e.live() && m.env.full(1):
 		return statelog.ErrStateFull
 	}
-	next := snapshot{State: State{Start: r.Start}, createdMs: m.j.NowMs()}
+	next := snapshot{State: State{Start: r.Start, LeaderEpoch: NoEpoch}, createdMs: m.j.NowMs()}
+	if r.Op == OpReset && m.env.LeaderEpoch != nil { // for Q39
+		next.LeaderEpoch = m.env.LeaderEpoch(r.Key)
+	}
 	if e.live() && r.Op == OpInitialize {
 		next = e.snapshot
 	}
-	next.StateEpoch, next.LeaderEpoch = r.StateEpoch, NoEpoch
+	next.StateEpoch = r.StateEpoch
 	return m.store(id, r.Key, next)
 }
 

@@ -116,7 +116,7 @@ func TestLifeOfASharePartition(t *testing.T) {
 	if got := r.do(initialize(OpReset, 1, 0), ErrStateEpoch); got.StateEpoch != 2 {
 		t.Errorf("the refusal names epoch %d", got.StateEpoch)
 	}
-	r.want(initialize(OpInitialize, 3, 0), State{3, NoEpoch, 11, 3, nil})
+	r.want(initialize(OpInitialize, 3, 0), State{3, 6, 11, 3, nil}) // Q39 needs the leader epoch
 	r.want(read(6), State{3, 6, 11, 3, ranges})
 	r.do(write(2, 6, 20), ErrStateEpoch)
 	r.do(initialize(OpReset, 4, 7), nil)

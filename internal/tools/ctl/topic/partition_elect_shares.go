@@ -33,7 +33,7 @@ func nameShareGroups(parent context.Context, app *cli.App, c *metaclient.Client,
 			}
 			seek := cli.Ctl("group seek", group, id.Topic+":"+strconv.Itoa(int(id.Partition))).With("--to", end)
 			app.Hintf("▲ %s-%d: share group %s %s beyond the new log end %d. Its next fetch moves it back, unless nodes run an earlier release, "+
-				"or it has not fetched since its offsets were set.\n  In those cases it skips new records: stop its members, and after the election run: %s",
+				"or did so when its offsets were last set.\n  In those cases it skips new records: stop its members, and after the election run: %s",
 				id.Topic, id.Partition, cli.Printable(group), where, end, seek)
 		}
 	}
