@@ -243,6 +243,9 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	s.image = cur
 	s.moving.Store(movesReplicas(cur))
 	s.o.Store.SetPlacing(s.o.WriteOnce && cur.Cluster().MetadataVersion >= metadata.PlacingVersion)
+	if s.mends() {
+		s.o.Store.RecordListSums()
+	}
 	for _, t := range d.TopicsDeleted {
 		s.dropTopic(t)
 	}

@@ -100,6 +100,9 @@ func (r *cleanRun) aborted(b *recordbatch.Batch) (bool, error) {
 		return false, nil
 	}
 	if r.aborts == nil {
+		if err := r.l.checkLists(r.from); err != nil { // a wrong outcome could not be undone
+			return false, err
+		}
 		all, err := r.l.Aborted(r.from, r.clean)
 		if err != nil {
 			return false, err

@@ -28,6 +28,7 @@ type damageState struct {
 	seen     atomic.Bool // there was damage since the start
 
 	// Guarded by Log.mu.
+	lists    []byte   // sectionLists of the last State before the start
 	unlisted error    // why the directory cannot be read
 	view     []Damage // of batches that are not in the published part of a segment
 }

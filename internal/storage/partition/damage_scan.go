@@ -13,8 +13,8 @@ import (
 )
 
 // FindDamage reopens and reads every segment with offsets in [from, to), and the batches above the segments if to reaches
-// them. Its findings replace what Damage had for those. next is the end of what it has read. An error means that something
-// could not be checked.
+// them. Its findings replace what Damage had for those. next is the end of what it has read. It also rebuilds wrong lists
+// of aborted transactions. An error means that something could not be checked.
 func (l *Log) FindDamage(ctx context.Context, from, to int64) (next int64, err error) {
 	for range readAttempts {
 		segEnd := l.segEnd.Load()
@@ -31,6 +31,9 @@ func (l *Log) FindDamage(ctx context.Context, from, to int64) (next int64, err e
 				next = end
 			}
 		}
+		if err := l.rebuildLists(ctx); err != nil {
+			return from, err
+		}
 		if to <= segEnd {
 			return next, nil
 		}
@@ -45,13 +48,7 @@ func (l *Log) FindDamage(ctx context.Context, from, to int64) (next int64, err e
 func (l *Log) scanSegment(ctx context.Context, seg *segment.Segment, quick bool) error {
 	l.damage.scanning.Lock()
 	defer l.damage.scanning.Unlock()
-	l.mu.Lock()
-	v := segment.Verifier{Size: seg.Size.Load(), End: seg.End.Load(), Sealed: seg.Base != l.active.base}
-	if seg.Gaps.Load() {
-		v.GapsTo = l.verbatim.Load()
-	}
-	l.mu.Unlock()
-	v.Check = l.epochCheck()
+	v := l.verifier(seg)
 	was := len(seg.Flaws())
 	err := l.store.verifySegment(ctx, seg, &v, quick)
 	if isDamage(err) {
@@ -67,10 +64,26 @@ func (l *Log) scanSegment(ctx context.Context, seg *segment.Segment, quick bool)
 	return err
 }
 
+// verifier returns a Verifier for what a segment has now. The caller opens its Files.
+func (l *Log) verifier(seg *segment.Segment) segment.Verifier {
+	l.mu.Lock()
+	v := segment.Verifier{Size: seg.Size.Load(), End: seg.End.Load(), Sealed: seg.Base != l.active.base}
+	if seg.Gaps.Load() {
+		v.GapsTo = l.verbatim.Load()
+	}
+	l.mu.Unlock()
+	v.Check = l.epochCheck()
+	return v
+}
+
 // verifySegment is scanSegment for a segment that can be opened.
 func (s *Store) verifySegment(ctx context.Context, seg *segment.Segment, v *segment.Verifier, quick bool) (err error) {
-	if _, _, err := seg.ListedIn(s.fs, seg.Base, v.End+1); err != nil {
-		return err
+	wrongList := seg.CheckList(s.fs)
+	if wrongList == nil {
+		_, _, wrongList = seg.ListedIn(s.fs, seg.Base, v.End+1)
+	}
+	if wrongList != nil && !errors.Is(wrongList, segment.ErrWrongList) {
+		return wrongList
 	}
 	s.files.Forget(seg)
 	if v.Files, err = s.files.OpenUnchecked(seg); err != nil {
@@ -81,11 +94,11 @@ func (s *Store) verifySegment(ctx context.Context, seg *segment.Segment, v *segm
 		v.Size = size
 		seg.Size.Store(size)
 	}
-	if quick && v.Persists() {
+	if quick && wrongList == nil && v.Persists() {
 		return nil
 	}
 	var sum uint32
-	flaws, err := v.Run(ctx, func(h *recordbatch.Header) {
+	flaws, err := v.Run(ctx, func(h *recordbatch.Header, _ int64) {
 		batch := sumOf(h)
 		sum = batch.Extend(sum)
 	})
@@ -95,8 +108,12 @@ func (s *Store) verifySegment(ctx context.Context, seg *segment.Segment, v *segm
 	if err := checkSum(seg.Path, seg.Sum, sum); err != nil && len(flaws) == 0 {
 		flaws = []segment.Flaw{{From: seg.Base, To: v.End, End: v.Size, Err: err}}
 	}
-	seg.SetFlaws(flaws)
-	return nil
+	if wrongList == nil {
+		seg.SetFlaws(flaws)
+	} else if len(flaws) > 0 { // so the list cannot be rebuilt
+		return flaws[0].Err
+	}
+	return wrongList
 }
 
 // scanView reads the batches of the view, after the segments were scanned from offset from to segEnd.
@@ -211,7 +228,13 @@ func (a *audit) read(buf []byte, from, to int64) (_ []byte, err error) {
 	a.checked = (*segs)[i]
 	f, err := l.store.fs.OpenFile(a.checked.Path+segment.LogSuffix, os.O_RDWR, 0)
 	if err == nil {
-		return buf, f.Close()
+		err = f.Close()
+	}
+	if err == nil && from <= max(a.checked.Base, l.Start()) { // once in each pass over the log
+		err = a.checked.CheckList(l.store.fs)
+	}
+	if err == nil {
+		return buf, nil
 	}
 	if err = l.segmentError(*segs, from, err); errors.Is(err, errMoved) { // trimmed or replaced since the read
 		return buf, nil

@@ -45,7 +45,7 @@
 // place_record.go, place_read.go, place_busy.go (the maintenance of busy logs),
 // recycle.go (States), move.go (batches that have to stay in the WAL), retention.go, pieces.go (what it deletes as a whole), tiering.go (who moves
 // the start of a tiered log), local_retention.go, redate.go, spanning.go (markers of stored transactions), segments.go (the
-// list of segments), read_segment.go (reads within one), aborted.go (their aborted transactions),
+// list of segments), read_segment.go (reads within one), aborted.go and aborted_rebuild.go (their aborted transactions),
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
 // damage.go (damaged ranges), damage_scan.go (finding them), severity.go (which errors are fatal),

@@ -99,6 +99,7 @@ func newMendCase(t *testing.T, seed int64, keyed bool) *mendCase {
 	}
 	c.fixture = newFixture(t, c.disk, nil)
 	succeed(t, c.mem.SyncDir("/"))
+	c.s.RecordListSums()
 	c.l = c.create(testID(1, 0))
 	cfg := smallSegments()
 	cfg.SegmentBytes = 100 + c.rng.Int63n(900)

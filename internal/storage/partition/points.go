@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -125,6 +126,11 @@ func (l *Log) applySections(sections []section) error {
 			l.withdrawn.Store(true)
 			continue
 		}
+		if s.tag == sectionLists {
+			l.damage.lists = slices.Clone(s.content)
+			l.store.RecordListSums()
+			continue
+		}
 		if s.tag != sectionClean {
 			return fmt.Errorf("read state of %s, section %d: %w", l.id, s.tag, ErrCorrupt)
 		}
@@ -148,9 +154,10 @@ func (l *Log) applySections(sections []section) error {
 	return nil
 }
 
-// forgetClean clears the compaction state of a log that was reset, and the mark of Withdraw. The caller holds mu.
+// forgetClean clears the compaction state of a log that was reset, the mark of Withdraw and the sums of lists. The caller holds mu.
 func (l *Log) forgetClean() {
 	l.points, l.reached, l.recorded = cleanPair{}, cleanPair{}, nil
 	l.verbatim.Store(0)
 	l.withdrawn.Store(false)
+	l.damage.lists = nil
 }

@@ -179,5 +179,8 @@ func (l *Log) sections() (all []section) {
 	if l.withdrawn.Load() {
 		all = append(all, section{tag: sectionWithdrawn})
 	}
+	if b := l.encodeLists(); b != nil {
+		all = append(all, section{sectionLists, b})
+	}
 	return all
 }

@@ -73,13 +73,16 @@ func (l *Log) listSegments(start, segEnd int64, active activeMark, recorded []se
 		return nil, checkCover(names, start, segEnd, active)
 	}
 	names = withMissing(names, recorded, start, active.base)
-	segs := make([]*segment.Segment, len(names))
+	segs, lists := make([]*segment.Segment, len(names)), l.recordedLists()
 	for i, name := range names {
 		seg := name.In(l.dir())
 		if i+1 < len(names) {
 			err = l.findSealedFile(seg, names[i+1].Base, findSealed(recorded, name.Base))
 		} else {
 			err = l.findActiveFile(seg, segEnd, active)
+		}
+		if seg.ExpectList(lists[seg.Base]); err == nil {
+			err = seg.AdoptList(l.store.fs)
 		}
 		if isDamage(err) { // a scan may narrow it
 			seg.Lose(err)

@@ -46,8 +46,11 @@ type Store struct {
 	uncommitted atomic.Int64 // bytes above the high watermarks; too high for a log until it is counted again
 	noSpace     atomic.Bool  // free space is below the low-water mark, or a write found the disk full
 
-	space       spaceState
-	placing     placing
+	space   spaceState
+	placing placing
+
+	recordsLists atomic.Bool // see RecordListSums
+
 	producers   producerBudget
 	compaction  compactionCounters
 	dedupeBytes atomic.Int64 // see SetCleanerLimits

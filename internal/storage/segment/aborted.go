@@ -20,13 +20,6 @@ import (
 // above the segment end are left over from an attempt that a crash interrupted; the next start removes them.
 const abortedEntry = 32
 
-// States of Segment.aborts.
-const (
-	abortsUnknown = iota
-	abortsNone
-	abortsSome
-)
-
 // Aborted is an aborted transaction.
 type Aborted struct {
 	Producer int64
@@ -35,9 +28,11 @@ type Aborted struct {
 	Stable   int64 // no transaction that is open after the marker begins below it
 }
 
-func (e *Aborted) append(b []byte) []byte {
-	for _, v := range [...]int64{e.Producer, e.First, e.Marker, e.Stable} {
-		b = binary.BigEndian.AppendUint64(b, uint64(v))
+func encodeAborted(all []Aborted) (b []byte) {
+	for _, e := range all {
+		for _, v := range [...]int64{e.Producer, e.First, e.Marker, e.Stable} {
+			b = binary.BigEndian.AppendUint64(b, uint64(v))
+		}
 	}
 	return b
 }
@@ -80,16 +75,16 @@ func (s *Segment) AbortedIn(fsys vfs.FS, from, end int64) (found []Aborted, done
 
 // ListedIn is AbortedIn that ignores known flaws.
 func (s *Segment) ListedIn(fsys vfs.FS, from, end int64) (found []Aborted, done bool, err error) {
-	state := s.aborts.Load()
-	if state == abortsNone {
+	size := s.ListSum().Bytes
+	if size == 0 && s.noList.Load() {
 		return nil, false, nil
 	}
 	f, err := fsys.OpenFile(s.Path+AbortedSuffix, os.O_RDONLY, 0)
-	if errors.Is(err, fs.ErrNotExist) && state == abortsUnknown {
+	if errors.Is(err, fs.ErrNotExist) && size == 0 {
 		if _, err := fsys.Stat(s.Path + LogSuffix); err != nil { // the list may have been removed with it
 			return nil, false, err
 		}
-		s.aborts.CompareAndSwap(abortsUnknown, abortsNone)
+		s.noList.Store(true)
 		return nil, false, nil
 	}
 	if err != nil {
@@ -97,6 +92,9 @@ func (s *Segment) ListedIn(fsys vfs.FS, from, end int64) (found []Aborted, done 
 	}
 	defer f.Close()
 	i, n, err := searchAborted(f, from)
+	if err == nil && int64(n)*abortedEntry < size {
+		return nil, false, s.wrongList()
+	}
 	for ; i < n && err == nil; i++ {
 		var e Aborted
 		if e, err = readAborted(f, i); err != nil || e.Marker >= s.End.Load() {
@@ -119,9 +117,12 @@ func (s *Segment) WriteAborted(fsys vfs.FS, ended []Aborted) error {
 		return err
 	}
 	size, err := f.Size()
-	var b []byte
-	for k := range ended {
-		b = ended[k].append(b)
+	b, sum := encodeAborted(ended), s.ListSum()
+	if err == nil && (size < sum.Bytes || s.ListWrong()) { // new entries would hide the loss, or outdate the rebuild
+		err = s.wrongList()
+	}
+	if err == nil {
+		sum, err = sum.upTo(f, size)
 	}
 	if err == nil {
 		_, err = f.WriteAt(b, size)
@@ -135,12 +136,15 @@ func (s *Segment) WriteAborted(fsys vfs.FS, ended []Aborted) error {
 	if size == 0 {
 		err = fsys.SyncDir(filepath.Dir(s.Path))
 	}
-	s.aborts.Store(abortsSome)
+	s.unpublished = new(sum.with(b))
 	return err
 }
 
 // AbortedFrom returns the aborted transactions of a segment whose markers are at or above offset from.
 func (s *Segment) AbortedFrom(fsys vfs.FS, from int64) (all []Aborted, err error) {
+	if err := s.CheckList(fsys); err != nil {
+		return nil, err
+	}
 	f, err := fsys.OpenFile(s.Path+AbortedSuffix, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -161,6 +165,7 @@ func (s *Segment) AbortedFrom(fsys vfs.FS, from int64) (all []Aborted, err error
 
 // CutAborted removes the entries from offset end on, which are left over from an interrupted attempt.
 func (s *Segment) CutAborted(fsys vfs.FS, end int64) error {
+	s.unpublished = nil
 	f, err := fsys.OpenFile(s.Path+AbortedSuffix, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -17,5 +17,6 @@
 //
 // Files: segment.go (the struct), name.go (names, listing, removal), files.go and cache.go (open files), scan.go (walking
 // batches), hints.go (where reads ended), index.go (format and writer), index_check.go (checks and repairs),
-// index_search.go, aborted.go, flaw.go (known damage), verify.go (finding it), fs.go (which errors are damage).
+// index_search.go, aborted.go, aborted_sum.go (their checksum), flaw.go (known damage), verify.go (finding it),
+// fs.go (which errors are damage).
 package segment

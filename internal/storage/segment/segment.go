@@ -51,7 +51,10 @@ type Segment struct {
 
 	prepared atomic.Bool  // the end of the indexes was checked against the file since the start
 	entries  atomic.Int64 // of both indexes
-	aborts   atomic.Int32 // whether there is a file of aborted transactions; see abortsUnknown
+
+	listed      atomic.Pointer[ListSum]
+	noList      atomic.Bool // there was no file of aborted transactions while the ListSum was empty
+	unpublished *ListSum    // after WriteAborted; owned by the writer
 
 	w indexWriter // used by the maintenance while the segment is growing or new, else guarded by mu
 }
@@ -94,7 +97,11 @@ func (s *Segment) Cut(fsys vfs.FS, published, keep int64) error {
 
 // Publish shows readers what was written, indexed and synced: size bytes, which end at offset end.
 func (s *Segment) Publish(size, end int64, gaps bool) {
-	s.End.Store(end) // first, because no batch may end above it
+	if s.unpublished != nil {
+		s.listed.Store(s.unpublished)
+		s.unpublished = nil
+	}
+	s.End.Store(end) // before the size, because no batch may end above it
 	s.Size.Store(size)
 	s.Gaps.Store(gaps)
 	s.MaxTs.Store(s.w.maxTs)

@@ -33,14 +33,14 @@ type Verifier struct {
 }
 
 // Run returns the flaws, each as narrow as can be proved, and calls intact for the other batches. After an error nothing is known.
-func (v *Verifier) Run(ctx context.Context, intact func(*recordbatch.Header)) (flaws []Flaw, _ error) {
+func (v *Verifier) Run(ctx context.Context, intact func(h *recordbatch.Header, position int64)) (flaws []Flaw, _ error) {
 	s := v.Files.Seg
 	at, next := int64(0), s.Base
 	var previous Flaw // where the batch before this one begins
 	for at < v.Size && v.failed == nil && ctx.Err() == nil {
 		h, err := v.batch(at, next, max(next, v.GapsTo))
 		if err == nil {
-			intact(&h)
+			intact(&h, at)
 			previous = Flaw{From: next, At: at}
 			at, next = at+int64(h.Size()), h.LastOffset()+1
 			continue
