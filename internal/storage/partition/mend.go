@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/segment"
@@ -48,11 +49,15 @@ type mender struct {
 }
 
 // newMender waits for a run of the cleaner to end. The caller must call close.
-func newMender(l *Log, donors Donors, loss *Loss) *mender {
-	l.rewriting.Lock()
+func newMender(ctx context.Context, l *Log, donors Donors, loss *Loss) (*mender, error) {
+	for ; !l.rewriting.TryLock(); time.Sleep(tick) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &mender{run: cleanRun{s: l.store, l: l, gen: l.viewGen, cfg: *l.cfg}, l: l, donors: donors, loss: loss}
+	return &mender{run: cleanRun{s: l.store, l: l, gen: l.viewGen, cfg: *l.cfg}, l: l, donors: donors, loss: loss}, nil
 }
 
 func (m *mender) close() { m.l.rewriting.Unlock() }
@@ -63,7 +68,10 @@ func Mend(ctx context.Context, l *Log, donors Donors, loss *Loss) (replaced int,
 	if loss == nil {
 		loss = new(Loss)
 	}
-	m := newMender(l, donors, loss)
+	m, err := newMender(ctx, l, donors, loss)
+	if err != nil {
+		return 0, err
+	}
 	defer m.close()
 	if err := l.SyncMended(); err != nil {
 		return 0, err

@@ -149,7 +149,7 @@ func (p *placedPatches) moveToWAL() error {
 		batch, err := l.readPlaced(nil, &e)
 		if patched := slices.ContainsFunc(p.holes, Span{e.base, e.last() + 1}.overlaps); patched || err != nil && e.last() < l.Start() {
 			if batch, err = p.batches[e.base], nil; batch == nil {
-				batch, err = recordbatch.AppendGap(nil, e.base, e.last(), e.epoch), l.RaiseVerbatim(e.last()+1)
+				batch, err = p.gapFor(&e)
 			}
 		}
 		if err == nil {
@@ -160,6 +160,17 @@ func (p *placedPatches) moveToWAL() error {
 		}
 	}
 	return s.syncWAL()
+}
+
+// gapFor returns what replaces a lost batch. Consumers reach the end offset only by a batch (K3), so the last one becomes a filler.
+func (p *placedPatches) gapFor(e *entry) ([]byte, error) {
+	if err := p.l.RaiseVerbatim(e.last() + 1); err != nil {
+		return nil, err
+	}
+	if e.last()+1 < p.l.End() {
+		return recordbatch.AppendGap(nil, e.base, e.last(), e.epoch), nil
+	}
+	return recordbatch.BuildFiller(e.base, e.last(), e.epoch, e.maxTs)
 }
 
 func (p *placedPatches) move(e *entry, batch []byte) error {

@@ -79,7 +79,10 @@ type lossPlanner struct {
 // PlanLoss reads the whole log, and its known damage from the donors, and returns what only a discard can get past. It changes nothing.
 // If it finds more damage, it records that and returns ErrCorrupt.
 func PlanLoss(ctx context.Context, l *Log, donors Donors) (*Loss, error) {
-	m := newMender(l, donors, new(Loss))
+	m, err := newMender(ctx, l, donors, new(Loss))
+	if err != nil {
+		return nil, err
+	}
 	defer m.close()
 	p := &lossPlanner{known: map[int64][]endedTxn{}, open: map[int64]*unlisted{}, epochs: map[int64]int16{}, taken: map[int64]gapMarker{},
 		timestampMs: recordbatch.NoTimestamp}

@@ -328,6 +328,10 @@ func TestMendPlacedBatches(t *testing.T) {
 		withBusyStore(t, tinyThresholds, func(t *testing.T, b *busyStore) {
 			b.begin()
 			path, position := b.tail(3)
+			last := makeBatch(3, 1000, testTime, nil)
+			b.append(b.l, last)
+			b.settle()
+			b.want[b.l.id] = append(b.want[b.l.id], last...)
 			var d logDonor
 			if donated {
 				d.l = replicaOf(t, b.l)
@@ -345,13 +349,22 @@ func TestMendPlacedBatches(t *testing.T) {
 					want = append(want, x.Bytes...)
 				}
 			}
-			if end := b.l.End(); donated != (loss.Ranges == nil) || !donated && !removed && !slices.Equal(loss.Ranges, []Span{{end - 2, end - 1}}) {
+			if end := b.l.End(); donated != (loss.Ranges == nil) || !donated && !removed && !slices.Equal(loss.Ranges, []Span{{end - 5, end - 4}}) {
 				t.Fatalf("kind %d: lost %v of %d", kind, loss.Ranges, end)
 			}
 			for range 2 {
 				b.restart()
 				b.settle(b.l)
-				if got, err := replicaOf(t, b.l).Read(nil, 0, b.l.End(), 1<<20, true); err != nil || !slices.Equal(got, want) {
+				got, err := replicaOf(t, b.l).Read(nil, 0, b.l.End(), 1<<20, true)
+				if next, _ := recordbatch.NextOffset(got, 0); next != b.l.End() {
+					t.Fatalf("kind %d: a consumer stays at %d of %d: %v", kind, next, b.l.End(), err)
+				}
+				if removed && restarted && !donated { // without a restart, the open file still has the last batch
+					_, err := recordbatch.ParseMarker(got[len(want):])
+					succeed(t, err)
+					got = got[:len(want)]
+				}
+				if err != nil || !slices.Equal(got, want) {
 					t.Fatalf("kind %d: read %d bytes of %d: %v", kind, len(got), len(want), err)
 				}
 				b.materialize(b.l)
@@ -400,5 +413,17 @@ func TestTieredLogSkipsStoredDamage(t *testing.T) {
 		if moved, err := c.l.SkipStoredDamage(); err != nil || moved != (stored > 0) || moved != (c.l.Fault() == nil) || c.l.Start() > 1 {
 			t.Errorf("stored up to %d: moved %v to %d, %v, damage %v", stored, moved, c.l.Start(), err, c.l.Fault())
 		}
+	}
+}
+
+// A throttled run of the cleaner may take hours, which a cancelled command must not wait for.
+func TestMendStopsWaitingForTheCleaner(t *testing.T) {
+	c := newMendCase(t, 1, false)
+	c.l.rewriting.Lock()
+	defer c.l.rewriting.Unlock()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := Mend(ctx, c.l, logDonor{}, nil); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
 	}
 }

@@ -1,6 +1,9 @@
 package recordbatch
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // FillerProducerID is the producer id of ABORT markers that end no transaction. A mirror writes one where its log would otherwise end with a
 // gap (X4). No cluster gives this id to a producer.
@@ -17,4 +20,17 @@ func Copyable(b Batch) bool {
 	}
 	_, err := ParseMarker(b.Bytes)
 	return err == nil && b.Transactional() && b.HasProducer()
+}
+
+// BuildFiller returns a marker of FillerProducerID that spans the offsets from base to last, as a compacted batch does.
+func BuildFiller(base, last int64, leaderEpoch int32, timestampMs int64) ([]byte, error) {
+	b, err := BuildMarker(FillerProducerID, 0, Marker{CoordinatorEpoch: MirrorCoordinatorEpoch, Started: -1}, timestampMs)
+	if err != nil {
+		return nil, err
+	}
+	PatchBaseOffset(b, base)
+	PatchLeaderEpoch(b, leaderEpoch)
+	binary.BigEndian.PutUint32(b[positionLastDelta:], uint32(last-base))
+	binary.BigEndian.PutUint32(b[positionCRC:], Checksum(b))
+	return b, nil
 }
