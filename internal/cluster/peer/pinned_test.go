@@ -13,7 +13,7 @@ func TestPinnedMessages(t *testing.T) {
 		MethodResign, MethodApplied, MethodCompare, MethodHandOver, MethodUsage, MethodMarkers, MethodTransaction, MethodReach, MethodLogEnd,
 		MethodSurvey, MethodOffsets, MethodOrdered, MethodBatch, MethodShareState, MethodSearch, MethodMirrorState, MethodMirrorStart,
 		MethodMirrorEvent, MethodMirrorProbe, MethodCopyOffsets, MethodCheckpoint, MethodHeads, MethodBackup, MethodStoreState, MethodRestore,
-		MethodClaim, MethodFound)
+		MethodClaim, MethodFound, MethodMend)
 	s.Values("refusals", RefusedVersion, RefusedCluster, RefusedGenesis, RefusedNode, RefusedDisk, RefusedMetadata, RefusedBoot, RefusedClass,
 		RefusedIdentity, RefusedRemoved, RefusedSuperseded, RefusedMoved, RefusedSnapshot)
 	s.Values("handshake", handshakeMagic, ProtocolVersion, ClassControl, ClassLive, ClassCatchUp, ClassInspect)
