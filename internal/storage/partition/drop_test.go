@@ -218,3 +218,15 @@ func TestRemovalOfSegmentsSharesSyncs(t *testing.T) {
 		}
 	}
 }
+
+// A fetch may still hold the log of a replica that has moved away. Its missing files are no damage.
+func TestReadAfterDropIsNoDamage(t *testing.T) {
+	f := newFixture(t, vfs.NewMem(), nil)
+	l := f.s.Get(f.withFiles(1)[0])
+	if err := f.s.Drop(l.ID()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.Read(nil, 0, l.End(), 1<<20, true); !errors.Is(err, ErrDropped) {
+		t.Errorf("got %v, want ErrDropped", err)
+	}
+}

@@ -244,6 +244,12 @@ func (l *Log) readSegments(v *version, dst []byte, from, limit int64, maxBytes i
 
 // segmentError returns the error for a failed read of segs at from.
 func (l *Log) segmentError(segs []*segment.Segment, from int64, err error) error {
+	l.mu.Lock()
+	gone := l.gone
+	l.mu.Unlock()
+	if gone != nil { // its files are removed
+		return gone
+	}
 	if now := l.segs.Load(); l.Start() > from || l.segEnd.Load() <= from || now == nil || !slices.Equal(*now, segs) {
 		return errMoved // this may have caused the error
 	}
