@@ -68,3 +68,14 @@ func TestListSumsWaitForTheirVersion(t *testing.T) {
 		}
 	}
 }
+
+// A fetch has read the records, and the log is dropped before it lists their aborted transactions.
+func TestDroppedLogHasNoEmptyList(t *testing.T) {
+	l := newMendCase(t, 1, false).donor // all in the WAL
+	s := l.Snapshot()
+	defer s.Release()
+	succeed(t, l.store.Drop(l.id))
+	if found, err := s.Aborted(0, l.End()); !errors.Is(err, ErrDropped) {
+		t.Fatal(found, err)
+	}
+}

@@ -242,6 +242,10 @@ func (s *Snapshot) Aborted(from, end int64) ([]AbortedTransaction, error) {
 func (s *Snapshot) aborted(from, end int64) ([]AbortedTransaction, error) {
 	l := s.log
 	l.mu.Lock()
+	if err := l.gone; err != nil { // the producers are gone too
+		l.mu.Unlock()
+		return nil, err
+	}
 	var out []AbortedTransaction
 	if t := l.producers; t != nil {
 		for i := t.endedBelow(from); i < len(t.ended); i++ {
