@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
@@ -201,4 +203,29 @@ func TestCompactionFrames(t *testing.T) {
 func testPush() core.Push {
 	return core.Push{LeaderEpoch: 1, PrevEpoch: -1, Base: 5, HighWatermark: 6, LogStart: 4, Producers: []byte{8, 9}, Compacted: true,
 		Points: core.Points{Clean: 3, Purge: 2, Verbatim: 4, NextPurge: 3, WaitedMs: -1}}
+}
+
+// Node 3 has copied a gap at offset 0, but not the key's later value, which the election of node 2 loses.
+func TestIncompleteCopyIsResetAfterUncleanElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, 3)
+		n.set(&n.blind, true)
+		n.stop(3)
+		topic := n.topic("t", 9, 1, 2, 3)
+		n.put(n.replica(1, topic), "a", "old", -1)
+		n.put(n.replica(1, topic), "b", "old", -1)
+		n.stop(1)
+		n.start(3)
+		l := n.replica(3, topic).log
+		if err := l.RaiseVerbatim(3); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.AppendReplicated(0, recordbatch.AppendGap(nil, 0, 0, 0), 1); err != nil {
+			t.Fatal(err)
+		}
+		n.lead("t", 1, 1)
+		p := n.im.Topic("t").Partitions[0]
+		n.apply(&metadata.SetLeader{Name: "t", TopicID: topic, Leader: 2, ISR: []int32{2}, LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1, Unclean: true})
+		n.equal(topic, 2, 2, 3)
+	})
 }

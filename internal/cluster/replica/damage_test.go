@@ -363,8 +363,9 @@ func TestAnswersOnTheWire(t *testing.T) {
 // epochsOf returns a log with one record for each given leader epoch.
 type epochsOf []int32
 
-func (l epochsOf) Start() int64 { return 0 }
-func (l epochsOf) End() int64   { return int64(len(l)) }
+func (l epochsOf) Verbatim() int64 { return 0 }
+func (l epochsOf) Start() int64    { return 0 }
+func (l epochsOf) End() int64      { return int64(len(l)) }
 
 func (l epochsOf) EpochAt(offset int64) (int32, bool) {
 	if offset < 0 || offset >= l.End() {

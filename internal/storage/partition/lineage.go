@@ -124,3 +124,6 @@ func (l *Log) startEpoch(epoch int32, start int64) {
 	}
 	l.epochs = append(l.epochs, epochStart{epoch: epoch, start: start})
 }
+
+// Verbatim returns the verbatim point without a lock. It may be below the log start.
+func (l *Log) Verbatim() int64 { return l.verbatim.Load() }

@@ -260,3 +260,6 @@ func (wl *nodeWAL) loseLast() (lost []int) {
 	clear(wl.lastOps)
 	return lost
 }
+
+// Verbatim implements core.FollowerLog.
+func (l *plog) Verbatim() int64 { return l.verbatim }

@@ -9,10 +9,12 @@ import (
 type testLineage struct {
 	start, end int64
 	epoch      int32
+	verbatim   int64
 }
 
-func (l *testLineage) Start() int64 { return l.start }
-func (l *testLineage) End() int64   { return l.end }
+func (l *testLineage) Verbatim() int64 { return l.verbatim }
+func (l *testLineage) Start() int64    { return l.start }
+func (l *testLineage) End() int64      { return l.end }
 func (l *testLineage) EpochAt(o int64) (int32, bool) {
 	return l.epoch, o >= l.start && o < l.end
 }
@@ -34,8 +36,9 @@ type epochAt struct {
 	start int64
 }
 
-func (l *lineage) Start() int64 { return l.start }
-func (l *lineage) End() int64   { return l.end }
+func (l *lineage) Verbatim() int64 { return 0 }
+func (l *lineage) Start() int64    { return l.start }
+func (l *lineage) End() int64      { return l.end }
 func (l *lineage) EpochAt(o int64) (int32, bool) {
 	epoch := int32(-1)
 	for _, e := range l.epochs {
@@ -124,6 +127,24 @@ func TestOverruledFollowerBeginsAnew(t *testing.T) {
 		if fits, r, err := f.Check(&p, 0); fits || err != nil || r.End != -1 {
 			t.Fatalf("push at %d: fits %v, %+v, %v", base, fits, r, err)
 		}
+	}
+}
+
+func TestIncompleteCopyIsResetOncePerUncleanElection(t *testing.T) {
+	l := &testLineage{end: 10, epoch: 1}
+	f := NewFollower(2, testView(1, 0), l)
+	for _, c := range []struct {
+		epoch, unclean int32
+		verbatim       int64
+		reset          bool
+	}{{2, 0, 20, false}, {3, 3, 20, true}, {3, 3, 20, false}, {4, 3, 20, false}, {6, 5, 20, true}, {7, 7, 10, false}} {
+		l.verbatim = c.verbatim
+		f.Follow(testView(c.epoch, c.unclean))
+		p := Push{Leader: 1, LeaderNonce: 1, LeaderEpoch: c.epoch, PrevEpoch: 1, Base: l.end}
+		if fits, r, err := f.Check(&p, l.end); err != nil || fits == c.reset || c.reset && r.End != -1 {
+			t.Errorf("%+v: fits %v, %+v, %v", c, fits, r, err)
+		}
+		f.Verify(&p, l.end) // after a reset, the new copy gets as far
 	}
 }
 

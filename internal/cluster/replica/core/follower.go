@@ -9,22 +9,31 @@ import (
 // node must stop: either log may be wrong, and continuing would destroy the evidence.
 var ErrDiverged = errors.New("replica has diverged from its leader below what was acknowledged")
 
+// FollowerLog is what a follower reads of its log.
+type FollowerLog interface {
+	Lineage
+	// Verbatim returns the offset below which the log may have gaps. An incomplete copy ends below it (K7).
+	Verbatim() int64
+}
+
 // Follower is the state machine of a partition's follower. It decides what to accept from the leader.
 // Like Leader, it is pure.
 type Follower struct {
 	self int32
 	view *View
-	log  Lineage
+	log  FollowerLog
 	// verified is the end up to which the log is known to match the leader's in this epoch; -1 before the
 	// first push that fits.
 	verified int64
 	faulty   bool // the log is damaged
+	// verifiedIn is the last leader epoch in which this process has verified the log.
+	verifiedIn int32
 	// compaction is the compaction state received in the leader's pushes.
 	compaction compaction
 }
 
 // NewFollower returns the state of a follower that has not verified anything yet.
-func NewFollower(self int32, v *View, log Lineage) *Follower {
+func NewFollower(self int32, v *View, log FollowerLog) *Follower {
 	return &Follower{self: self, view: v, log: log, verified: -1}
 }
 
@@ -109,9 +118,13 @@ func (f *Follower) Check(p *Push, hw int64) (fits bool, r Refusal, err error) {
 // overruled reports whether an unclean election has discarded records of this log. The log must then be reset
 // before anything is acknowledged: the high watermark of those records is void, and segments can only be
 // removed as a whole. An election may even move a partition back to before the local log start.
+//
+// An incomplete copy has gaps for values whose successors the election may have lost, even if it is a prefix of the leader's
+// log (K7). The copy that replaces it looks the same, so only verifiedIn lets that one continue under later leaders.
 func (f *Follower) overruled(p *Push) bool {
 	end := f.log.End()
-	return f.verified < 0 && !f.view.Counts(f.self) && f.view.UncleanEpoch > epochBefore(f.log, end) && (p.Base < end || p.Base < f.log.Start())
+	incomplete := end < f.log.Verbatim() && f.verifiedIn < f.view.UncleanEpoch
+	return f.verified < 0 && !f.view.Counts(f.self) && f.view.UncleanEpoch > epochBefore(f.log, end) && (incomplete || p.Base < end || p.Base < f.log.Start())
 }
 
 // below refuses a push from below the log's start. While nothing above the start is known to be committed,
@@ -186,6 +199,7 @@ func (f *Follower) Place(base int64, epoch int32, hw int64) (Placement, error) {
 // Verify records that the log up to end matches the leader's, and returns the high watermark that the
 // follower may adopt.
 func (f *Follower) Verify(p *Push, end int64) (hw int64) {
+	f.verifiedIn = f.view.LeaderEpoch
 	f.verified = max(min(f.verified, f.log.End()), end) // the log may have been reset, and be shorter
 	return min(p.HighWatermark, f.verified)
 }

@@ -169,8 +169,8 @@ func (w *world) clean(n *node) {
 
 func (w *world) learn(n *node) {
 	if n.view.UncleanEpoch != w.view.UncleanEpoch && n.id != w.view.Leader {
-		// An incomplete copy may have gaps for records that the election has lost. The model rebuilds it, although a real follower
-		// does not notice. F8 can refuse such a donor only while it ends below its verbatim point.
+		// An incomplete copy may have gaps for records that the election has lost. A real follower is reset, and refused as a donor, if
+		// it ends below its verbatim point (K7). The model also rebuilds one that lacks only markers above that point.
 		if n.end() >= n.verbatim && n.hw < n.basis {
 			n.reset()
 		}

@@ -236,3 +236,6 @@ func (r *replica) accept(h *core.Push, batches []batch, d *leadership) (*core.Re
 	r.start = max(r.start, min(h.LogStart, r.hw))
 	return nil, nil
 }
+
+// Verbatim implements core.FollowerLog. These logs have no gaps.
+func (r *replica) Verbatim() int64 { return 0 }
