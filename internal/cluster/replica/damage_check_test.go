@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
 // A leader whose damage has ended keeps leading when its followers return (F7).
@@ -62,6 +65,48 @@ func TestLeaderReadsItsLogForEachRebuild(t *testing.T) {
 		}
 		if n.flip(1); leader.verify(t.Context(), time.Now()) == nil {
 			t.Fatal("the earlier read still counts")
+		}
+	})
+}
+
+const hintsPath = "d/damage.json"
+
+func TestStartLooksForKnownDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &damagedNetwork{network: newNetwork(t, 1)}
+		n.idle = true
+		n.id = n.topic("t", 7, 1)
+		n.fillSegments(n.replica(1, n.id), n.id, 32, 1)
+		time.Sleep(time.Second)
+		_, err := n.nodes[1].store.SaveHighWatermarks(n.nodes[1].store.All(), 1<<20) // or a start would rewrite the segment
+		n.must(err)
+		n.flip(1)
+		n.readDamage(n.replica(1, n.id))
+		time.Sleep(faultEvery)
+		restart := func(what string, damaged bool, meanwhile func()) {
+			t.Helper()
+			n.stop(1)
+			meanwhile()
+			n.start(1)
+			if time.Sleep(faultEvery / 2); (n.replica(1, n.id).Damaged() != nil) != damaged {
+				t.Fatalf("%s: %v", what, n.replica(1, n.id).Damaged())
+			}
+		}
+		restart("first start", true, func() {})
+		restart("second start", true, func() {})
+		restart("garbled hints", false, func() { n.must(vfs.WriteFileAtomic(n.nodes[1].fs, hintsPath, []byte("[{"), 0o644)) })
+
+		full := n.nodes[1].disk.Inject(vfs.Rule{Ops: vfs.OpOpen, Pattern: "damage.json*", Err: syscall.ENOSPC})
+		n.replica(1, n.id).Survey()
+		time.Sleep(3 * faultEvery)
+		if b, _ := vfs.ReadFile(n.nodes[1].fs, hintsPath); string(b) != "[{" {
+			t.Fatalf("written without space: %s", b)
+		}
+		full.Remove()
+		restart("after a failed write", true, func() {})
+		restart("file put back", false, func() { n.flip(1) })
+		if b, err := vfs.ReadFile(n.nodes[1].fs, hintsPath); string(b) != "[]" {
+			t.Errorf("hints without damage: %s, %v", b, err)
 		}
 	})
 }

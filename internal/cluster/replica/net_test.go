@@ -37,6 +37,7 @@ type network struct {
 	still bool              // ISRs do not change
 	blind bool              // nothing is compared
 	lies  bool              // followers' checksums are answered wrongly
+	idle  bool              // nodes start without comparisons, which read the logs
 	open  []*memStream
 	// refuse delays changes of the ISR that include node 3 until it is closed, and then refuses them; nil
 	// disables this.
@@ -137,6 +138,9 @@ func (n *network) start(id int32) {
 			return cmp.Or(im.Config(metadata.ResourceBroker, strconv.Itoa(int(id)))[name], x.file[name], n.settings[name])
 		},
 		Fatal: func(err error) { x.fatal = err }})
+	if n.idle {
+		set.o.Compare = nil
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n.mu.Lock()
 	x.store, x.set, x.cancel, x.done, x.shown = store, set, cancel, make(chan struct{}), n.im

@@ -495,7 +495,7 @@ func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
 	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase,
-		s.runMending, s.runMarkers, s.runMirrorStarts, s.runPauses} {
+		s.runMending, s.runDamageHints, s.runMarkers, s.runMirrorStarts, s.runPauses} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()
