@@ -83,7 +83,7 @@ type DamagedReplica struct {
 	Forbidden   bool           // the node lacks the permission for a file or the directory
 	NoDirectory bool           // it cannot create files in the directory, so the replica is not rebuilt
 	NoDonor     bool           // it leads, all replicas have answered, and none can supply one of the ranges
-	NoRoom      bool           // its last repair lacked disk space
+	NoRoom      bool           // a repair or discard lacks disk space
 	Trimmable   bool           // the topic allows DeleteRecords
 }
 

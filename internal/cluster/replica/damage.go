@@ -74,7 +74,7 @@ type Damage struct {
 	Forbidden   bool // a permission is missing
 	NoDirectory bool // no file can be created
 	NoDonor     bool // see Replica.lacksDonor
-	NoRoom      bool // the last repair lacked disk space
+	NoRoom      bool // a repair or discard lacks disk space
 	Trimmable   bool // the cleanup policy allows a trim
 }
 
@@ -84,7 +84,7 @@ func (r *Replica) describeDamage(err error) Damage {
 		return Damage{Replica: r, Err: err}
 	}
 	d := Damage{Replica: r, Err: cmp.Or(r.log.Fault(), err), Ranges: r.log.Damage(), NoDirectory: r.checks.noDir.Load(), NoDonor: r.lacksDonor(),
-		NoRoom: r.mending.noRoom.Load(), Trimmable: r.log.Config().Delete}
+		NoRoom: r.mending.noRoom.Load() || partition.MendLacksBytes(r.log) > 0, Trimmable: r.log.Config().Delete}
 	d.Forbidden = d.NoDirectory || errors.Is(d.Err, fs.ErrPermission) ||
 		slices.ContainsFunc(d.Ranges, func(x partition.Damage) bool { return errors.Is(x.Err, fs.ErrPermission) })
 	return d

@@ -73,12 +73,15 @@ func (d *donors) plan(ctx context.Context) (plan DiscardPlan, _ *partition.Loss,
 		return plan, nil, err
 	}
 	r.noteFault()
-	switch {
+	switch lacks := partition.MendLacksBytes(r.log); {
 	case !r.set.mends():
 		plan.Refusals = []string{fmt.Sprintf("metadata.version %d is not finalized", metadata.RepairVersion)}
 		return plan, nil, nil
 	case len(d.view.ISR) > 1:
 		plan.Refusals = []string{"another replica is in sync and takes over, so the damage may be repaired without loss"}
+		return plan, nil, nil
+	case lacks > 0:
+		plan.Refusals = []string{fmt.Sprintf("first free at least %d MiB on the disk of node %d, which has to rewrite a segment", (lacks-1)>>20+1, r.set.o.NodeID)}
 		return plan, nil, nil
 	}
 	loss, err := partition.PlanLoss(ctx, r.log, d) // donors find their own damage only when they read
@@ -147,7 +150,9 @@ func (r *Replica) Discard(ctx context.Context, accepted DiscardPlan) error {
 	withdrawn := sync.OnceValue(func() error { return d.withdraw(ctx) })
 	loss.Confirm = func() error { return cmp.Or(withdrawn(), ctx.Err(), d.unchanged()) }
 	r.compacts.Store(true) // pushes must carry the verbatim point
-	if err := r.mend(ctx, d, loss); err != nil {
+	if err := r.mend(ctx, d, loss); partition.LacksSpace(err) {
+		return fmt.Errorf("the discard is incomplete: free space on the disk of node %d, and repeat it: %w", r.set.o.NodeID, err)
+	} else if err != nil {
 		return fmt.Errorf("discard damage in %s: %w", r.id, err)
 	}
 	r.set.log.Warn("discarded damaged records", "partition", r.id.String(), "topic", r.Topic(), "ranges", plan.Ranges, "transactions", len(plan.Transactions))

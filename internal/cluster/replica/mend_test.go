@@ -166,6 +166,7 @@ func TestDiscardAcrossRestarts(t *testing.T) {
 		restart := func() {
 			for node := range n.nodes {
 				n.stop(node)
+				n.must(n.nodes[node].fs.RemoveAll(hintsPath))
 			}
 			for node := range n.nodes {
 				n.start(node)
@@ -250,5 +251,29 @@ func TestDonorSettlesTransactions(t *testing.T) {
 		if a.Copy.Stable > 1 {
 			t.Errorf("last stable offset %d: the leader would take the open transaction for committed", a.Copy.Stable)
 		}
+	})
+}
+
+func TestDiscardAsksForSpaceFirst(t *testing.T) {
+	withDamage(t, metadata.RepairVersion, [3][]int64{{0}, {0}, {0}}, func(t *testing.T, n *damagedNetwork) {
+		n.start(2)
+		n.start(3)
+		r, plan := n.allowedPlan()
+		leader := n.nodes[n.leader("t")]
+		leader.fs.SetCapacity(leader.fs.Used() + leader.slot/2 + 4096) // just above the reserve
+		if !r.describeDamage(nil).NoRoom {
+			t.Error("the lack of space is not reported")
+		}
+		if err := r.Discard(t.Context(), plan); !errors.Is(err, ErrDiscardRefused) || !strings.Contains(err.Error(), "first free at least") {
+			t.Errorf("discard: %v", err)
+		}
+		for node := range n.nodes {
+			if n.replica(node, n.id).log.Withdrawn() {
+				t.Errorf("node %d is withdrawn", node)
+			}
+		}
+		leader.fs.SetCapacity(1 << 40)
+		n.must(r.Discard(t.Context(), plan))
+		n.healed(0)
 	})
 }

@@ -75,6 +75,19 @@ func (m *mender) rewrite(ctx context.Context, old *segment.Segment, holes []Span
 	return s.saveState(m.l)
 }
 
+// MendLacksBytes returns how much more free space Mend needs for the largest damaged segment, or 0.
+func MendLacksBytes(l *Log) int64 {
+	var largest int64
+	if segs := l.segs.Load(); segs != nil {
+		for _, seg := range *segs {
+			if slices.ContainsFunc(seg.Flaws(), func(f segment.Flaw) bool { return f.To > l.Start() }) {
+				largest = max(largest, seg.Size.Load())
+			}
+		}
+	}
+	return max(largest-l.store.room(), 0)
+}
+
 // prepareDir checks that the disk has room for some bytes, and creates the log's directory, which may have been removed.
 func (m *mender) prepareDir(bytes int64) error {
 	if err := m.l.store.requireRoom(bytes); err != nil {

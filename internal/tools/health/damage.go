@@ -11,8 +11,12 @@ import (
 )
 
 const (
-	repairVersion = 5  // the metadata.version from which ranges are repaired and discarded
-	maxRemedies   = 10 // lines of advice in a finding; the others appear when these are done
+	repairVersion = 5   // the metadata.version from which ranges are repaired and discarded
+	maxRemedies   = 10  // lines of advice in a finding; the others appear when these are done
+	maxDiscards   = 100 // partitions in one command, likewise
+
+	// giveUp is the remedy that adviseOnDamage completes with one command for all its partitions.
+	giveUp = "no replica can supply these records; to give them up: "
 )
 
 // damageOf returns what a node has reported about its replica of a partition. It is empty if the partition is hidden.
@@ -42,6 +46,7 @@ func (f *Facts) withDamage(name partitionName, p *Partition, node int32) partiti
 // adviseOnDamage returns the ways out for the partitions of a finding, one on each line. It is empty for findings not about damage.
 func (s *Status) adviseOnDamage(f *Facts, code Code) string {
 	var lines []string
+	var lost []any
 	for _, partitions := range [][]Partition{s.Partitions, s.Hidden} {
 		for i := range partitions {
 			var steps []string
@@ -52,11 +57,17 @@ func (s *Status) adviseOnDamage(f *Facts, code Code) string {
 				steps = []string{followerRemedy(f, p)}
 			}
 			for _, step := range steps {
+				if p := &partitions[i]; step == giveUp && len(lost) < maxDiscards {
+					lost = append(lost, fmt.Sprintf("%s:%d", p.Topic, p.Partition))
+				}
 				if step != "" && len(lines) < maxRemedies && !slices.Contains(lines, step) {
 					lines = append(lines, step)
 				}
 			}
 		}
+	}
+	if i := slices.Index(lines, giveUp); i >= 0 {
+		lines[i] += cli.Ctl("partition discard-damage", lost...).String()
 	}
 	return strings.Join(lines, "\n")
 }
@@ -84,10 +95,10 @@ func (s *Status) leaderRemedies(f *Facts, p *Partition) []string {
 			steps = append(steps, fmt.Sprintf("or give up all records before offset %d: %s", end, cli.Ctl("topic trim", selector).With("--before", end)))
 		}
 		return steps
-	case d.NoDonor:
-		return []string{"no replica can supply these records; to give them up: " + cli.Ctl("partition discard-damage", selector).String()}
 	case d.NoRoom:
-		return []string{fmt.Sprintf("free space on the disk of node %d: a repair needs room for one segment", p.Leader)}
+		return []string{fmt.Sprintf("first free space on the disk of node %d: a repair or discard needs room for one segment (docs/operations.md, Full disk)", p.Leader)}
+	case d.NoDonor:
+		return []string{giveUp}
 	}
 	return []string{fmt.Sprintf("node %d repairs what has an intact copy, and logs why if it cannot: chronikctl status --watch", p.Leader)}
 }

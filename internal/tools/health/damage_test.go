@@ -17,6 +17,7 @@ func TestDamageNamesItsWayOut(t *testing.T) {
 		"no donor":         {func(*Facts, *report) {}, "chronikctl partition discard-damage orders:0", "trim"},
 		"a donor":          {func(_ *Facts, d *report) { d.NoDonor = false }, "node 1 repairs", "discard-damage"},
 		"full disk":        {func(_ *Facts, d *report) { d.NoDonor, d.NoRoom = false, true }, "free space", "discard-damage"},
+		"full, no donor":   {func(_ *Facts, d *report) { d.NoRoom = true }, "free space", "discard-damage"},
 		"another can lead": {func(f *Facts, _ *report) { f.Partitions[0].ISR = []int32{1, 2} }, "takes over", "discard-damage"},
 		"a node is down":   {func(f *Facts, _ *report) { f.Nodes[3].State = Unreachable }, "start node 3", "discard-damage"},
 		"forbidden":        {func(_ *Facts, d *report) { d.Forbidden = true }, "everything in /data/topics", "discard-damage"},
@@ -35,5 +36,19 @@ func TestDamageNamesItsWayOut(t *testing.T) {
 		if !strings.HasSuffix(got.Text, "(offsets 10 to 19, 30 to 40 on node 1)") || !strings.Contains(got.Next, c.want) || strings.Contains(got.Next, c.not) {
 			t.Errorf("%s: %s\nnext: %s", name, got.Text, got.Next)
 		}
+	}
+}
+
+func TestOneCommandDiscardsAllLostRanges(t *testing.T) {
+	f, ranges := threeNodes(), []chronikapi.DamagedRange{{From: 10, To: 20}}
+	f.Nodes[1].SetInfo(&chronikapi.NodeInfoResponse{FaultFrom: chronikapi.None, Damaged: []chronikapi.DamagedReplica{
+		{Topic: "orders", Ranges: ranges, NoDonor: true}, {Topic: "orders", Partition: 1, Ranges: ranges, NoDonor: true}}})
+	f.Nodes[1].FinalizedVersion = repairVersion
+	for i := range 2 {
+		f.Partitions[i].Leader, f.Partitions[i].ISR = 1, []int32{1}
+	}
+	all := Judge(f).Findings
+	if !slices.ContainsFunc(all, func(f Finding) bool { return strings.HasSuffix(f.Next, "discard-damage orders:0 orders:1") }) {
+		t.Errorf("%+v", all)
 	}
 }
