@@ -57,10 +57,12 @@ var losses = map[string]Loss{
 	MinInsyncReplicas:       {"fewer replicas have a record when it is acknowledged", ConsentWarn, false, lowered},
 	UncleanLeaderElection:   {"a replica without the latest records can become leader", ConsentWarn, true, becomes("true")},
 
+	"min.cleanable.dirty.ratio": {"compaction resumes, and erases overwritten records", ConsentAsk, true, resumesCompaction},
+
 	// The store keeps the records (S10).
 	LocalRetentionBytes: {}, LocalRetentionMs: {}, RemoteDeleteOnDisable: {},
 	// These schedule the removal of records that retention or compaction no longer keeps.
-	SegmentBytes: {}, SegmentMs: {}, "min.cleanable.dirty.ratio": {}, CleanerBackoffMs: {}, CleanerBytesPerSecond: {}, CleanerDedupeBytes: {},
+	SegmentBytes: {}, SegmentMs: {}, CleanerBackoffMs: {}, CleanerBytesPerSecond: {}, CleanerDedupeBytes: {},
 	// These decide how new records are accepted, stored and copied.
 	CompressionType: {}, CompressionGzipLevel: {}, CompressionLz4Level: {}, CompressionZstdLevel: {}, IndexIntervalBytes: {}, MaxMessageBytes: {},
 	MessageTimestampType: {}, MessageTimestampAfterMax: {}, MessageTimestampBeforeMax: {}, ProducerIDExpirationMs: {},
@@ -115,4 +117,11 @@ func lowered(from, to string) bool {
 	a, errA := strconv.ParseInt(from, 10, 64)
 	b, errB := strconv.ParseInt(to, 10, 64)
 	return errB == nil && b >= 0 && (errA != nil || a < 0 || b < a)
+}
+
+// resumesCompaction reports whether a dirty ratio falls from 1, which suspends compaction. Other ratios only schedule it.
+func resumesCompaction(from, to string) bool {
+	a, errA := strconv.ParseFloat(from, 64)
+	b, errB := strconv.ParseFloat(to, 64)
+	return errA == nil && errB == nil && a >= 1 && b < 1
 }

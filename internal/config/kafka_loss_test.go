@@ -29,7 +29,8 @@ func TestLossOfAChangeFromTheDefault(t *testing.T) {
 		{"delete.retention.ms", " 1", true, false}, {"log.cleaner.delete.retention.ms", "172800000", false, true},
 		{"log.retention.minutes", "10081", false, true}, {"log.retention.ms", "-1", false, true}, {"retention.bytes", "0", true, false},
 		{"log.cleanup.policy", "", false, true}, {"backup.enable", "FALSE", true, false}, {"topic.delete.delay.ms", "0", true, false},
-		{"log.local.retention.ms", "1", false, false},
+		{"log.local.retention.ms", "1", false, false}, {"min.cleanable.dirty.ratio", "0.9", false, false},
+		{"min.cleanable.dirty.ratio", "1", false, true}, {"log.cleaner.min.cleanable.ratio", "1.0", false, true},
 	} {
 		l, _ := LossOf(c.name)
 		if there, back := l.Applies(BuiltIn(c.name), c.to), l.Applies(c.to, BuiltIn(c.name)); there != c.there || back != c.back {

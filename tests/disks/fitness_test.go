@@ -72,6 +72,9 @@ func TestDisksTrashAndPlacement(t *testing.T) {
 		}
 		return nil
 	})
+	if out := r.do("cluster rollback --to-offset 1 --only topics --dry-run"); !strings.Contains(out, "large: this is final") {
+		t.Errorf("the plan of a rollback: %s", out)
+	}
 	if out := r.do("topic delete small large --yes"); !strings.Contains(out, "restore small") || strings.Contains(out, "restore large") {
 		t.Fatal(out)
 	}

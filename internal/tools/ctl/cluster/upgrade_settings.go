@@ -63,7 +63,8 @@ func finalizeNotice(finalized int32) (text string) {
 		text += "After finalizing, leaders repair damaged ranges from other replicas, and partition discard-damage can give up a range that none has.\n"
 	}
 	if finalized < metadata.LossVersion {
-		text += "Check your scripts: cluster rollback then needs --allow-data-loss to lower min.compaction.lag.ms, max.compaction.lag.ms or delete.retention.ms.\n"
+		text += "Check your scripts: cluster rollback then needs --allow-data-loss to lower min.compaction.lag.ms, max.compaction.lag.ms or delete.retention.ms,\n" +
+			"or a min.cleanable.dirty.ratio of 1.\n"
 	}
 	return text
 }

@@ -1,9 +1,11 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 type rollbackOptions struct {
@@ -98,6 +101,7 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 			return err
 		}
 	}
+	final := warnOfFinalDeletes(ctx, app, c, p.Plan)
 	switch {
 	case o.planOut != "":
 		if err := writePlan(o.planOut, p); err != nil {
@@ -132,10 +136,40 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		app.Hintf("a redo does not bring back records that have been deleted by then")
 	}
 	text := fmt.Sprintf("● undone in one step, offset %d.     to redo it: %s", done.First, view.redo(done.First))
+	if final {
+		text = fmt.Sprintf("● undone in one step, offset %d.     the trash does not keep all deleted topics, so there is no full redo", done.First)
+	}
 	if err := view.print(app, &o.out, text); err != nil || view.leftOut == 0 {
 		return err
 	}
 	return cli.SilentExit(cli.ExitPartial)
+}
+
+// warnOfFinalDeletes names the topics of a plan that the trash would not keep (F11), and reports whether there is one.
+func warnOfFinalDeletes(parent context.Context, app *cli.App, c *metaclient.Client, plan *rollbackDoc) bool {
+	var names []string
+	for i := range plan.Steps {
+		if s := &plan.Steps[i]; s.Kind == string(metadata.UndoDelete) {
+			names = append(names, nameOnly(s.Entity))
+		}
+	}
+	if len(names) == 0 {
+		return false
+	}
+	ctx, cancel := app.WithTimeout(parent)
+	defer cancel()
+	topics, unlisted := c.RequireTopics(ctx, names...)
+	var ids []uuid.UUID
+	for _, t := range topics {
+		ids = append(ids, uuid.UUID(t.ID))
+	}
+	forecast, err := c.ForecastTrash(ctx, ids, uuid.UUID{})
+	if err = cmp.Or(unlisted, err); err != nil {
+		app.Hintf("▲ deleting the topics may be final: %s", err.Error())
+		return false
+	}
+	final := command.WarnOfTrash(app, forecast)
+	return slices.ContainsFunc(ids, func(id uuid.UUID) bool { return final[id] })
 }
 
 // explainNoSteps says why a plan is empty. With --only, it shows what the flag leaves out.
