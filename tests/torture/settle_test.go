@@ -92,15 +92,20 @@ func (r *run) settle() {
 	}
 	r.removed = removed
 	r.notePlaced()
-	r.compare(ends, l.store.tiered(ids))
+	trimmed := map[uuid.UUID]bool{}
+	for name, id := range ids { // coordinators delete outdated records, and on a full disk they do so early
+		trimmed[id] = strings.HasPrefix(name, "__")
+	}
+	maps.Copy(trimmed, l.store.tiered(ids))
+	r.compare(ends, trimmed)
 	r.checkAlarms(r.cluster.Proxied())
 	if old != nil {
 		l.remove(old.topic)
 	}
 }
 
-// compare stops all nodes, compares the contents of their directories, and restarts them. The ends of tiered topics must be known.
-func (r *run) compare(ends map[partition.ID]int64, tiered map[uuid.UUID]bool) {
+// compare stops all nodes, compares the contents of their directories, and restarts them. Only trimmed topics may lack their first records.
+func (r *run) compare(ends map[partition.ID]int64, trimmed map[uuid.UUID]bool) {
 	t := r.t
 	t.Helper()
 	var wg sync.WaitGroup
@@ -122,12 +127,12 @@ func (r *run) compare(ends map[partition.ID]int64, tiered map[uuid.UUID]bool) {
 	}
 	for id, end := range ends {
 		start := int64(0)
-		if tiered[id.Topic] {
+		if trimmed[id.Topic] {
 			start = localStart(id, stores)
 		}
 		r.note(compareLog(id, start, max(start, end), stores))
 	}
-	r.compareRest(ends, stores)
+	r.compareRest(ends, trimmed, stores)
 	for i, s := range stores {
 		if err := s.Close(); err != nil {
 			t.Errorf("close the directory of node %d: %v", i+1, err)
@@ -214,7 +219,7 @@ func verbatim(id partition.ID, end int64, stores []*partition.Store) (from int64
 }
 
 // compareRest compares logs whose committed end is unknown (groups), up to the end of the shortest one.
-func (r *run) compareRest(ends map[partition.ID]int64, stores []*partition.Store) {
+func (r *run) compareRest(ends map[partition.ID]int64, trimmed map[uuid.UUID]bool, stores []*partition.Store) {
 	for _, log := range stores[0].All() {
 		if _, known := ends[log.ID()]; known || log.End() == 0 {
 			continue
@@ -225,7 +230,11 @@ func (r *run) compareRest(ends map[partition.ID]int64, stores []*partition.Store
 				end = min(end, other.End())
 			}
 		}
-		r.note(compareLog(log.ID(), 0, end, stores))
+		start := int64(0)
+		if trimmed[log.ID().Topic] {
+			start = localStart(log.ID(), stores)
+		}
+		r.note(compareLog(log.ID(), start, max(start, end), stores))
 	}
 }
 
