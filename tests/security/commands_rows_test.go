@@ -99,6 +99,7 @@ var commandRows = []commandRow{
 	{want: "PDPC", args: "partition verify", whole: `10 partitions`},
 	{want: "PDPC", args: "partition move --from 2 --to 3 --dry-run", whole: `hr-pay`},
 	{want: "PPPC", args: "partition elect --dry-run", whole: `every partition is led by its preferred replica`},
+	{want: "DDDC", args: "partition discard-damage app-orders --dry-run", whole: `app-orders.*unchanged`},
 	{want: "DCDC", args: "consume app-orders -o :end", whole: `^(correct horse\n){2}`},
 	{want: "DDDC", args: "consume app-orders hr-pay -o :end", whole: `^(correct horse\n){5}`},
 
