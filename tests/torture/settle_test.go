@@ -92,11 +92,10 @@ func (r *run) settle() {
 	}
 	r.removed = removed
 	r.notePlaced()
-	trimmed := map[uuid.UUID]bool{}
+	trimmed := l.store.tiered(ids)
 	for name, id := range ids { // coordinators delete outdated records, and on a full disk they do so early
-		trimmed[id] = strings.HasPrefix(name, "__")
+		trimmed[id] = trimmed[id] || strings.HasPrefix(name, "__")
 	}
-	maps.Copy(trimmed, l.store.tiered(ids))
 	r.compare(ends, trimmed)
 	r.checkAlarms(r.cluster.Proxied())
 	if old != nil {
