@@ -99,6 +99,11 @@ func (r *run) settle() {
 	r.compare(ends, trimmed)
 	r.checkAlarms(r.cluster.Proxied())
 	if old != nil {
+		// The trash keeps only the latest bursts: these small disks are full before they reach the 85 % at which it is emptied.
+		empty := func(ctx context.Context) error { return r.ctl(ctx, "topic delete --trash --all --yes") }
+		if err := until(ctx, "empty the trash", empty); err != nil {
+			t.Error(err)
+		}
 		l.remove(old.topic)
 	}
 }
