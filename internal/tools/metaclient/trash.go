@@ -75,11 +75,11 @@ func (c *Client) PurgeDeleted(ctx context.Context, mine func(name string, id uui
 	return err
 }
 
-// readTrash adds the size of the trash if a disk is nearly full.
+// readTrash adds the size of the trash if a disk is full or nearly so.
 func (c *Client) readTrash(ctx context.Context, f *health.Facts) {
 	full := false
 	for _, n := range f.Nodes {
-		full = full || n.NearlyFull()
+		full = full || n.DiskFull || n.NearlyFull()
 	}
 	if !full {
 		return
