@@ -22,7 +22,7 @@ const (
 // backing caches whether a majority of the voters follows this controller.
 type backing struct {
 	mu    sync.Mutex // held while the voters are asked, so that concurrent callers share the answer
-	tried time.Time  // when the voters were last asked
+	tried time.Time  // when the last question to the voters ended
 	asked time.Time  // when the voters were last asked with a majority confirming
 }
 
@@ -32,18 +32,25 @@ func (d *Detector) Followed(ctx context.Context) time.Duration {
 	if d.OnlyVoter() {
 		return 1
 	}
-	d.backing.mu.Lock()
-	defer d.backing.mu.Unlock()
-	if time.Since(d.backing.tried) >= backedAgain {
-		d.backing.tried = time.Now()
-		if d.followed(ctx) {
-			d.backing.asked = d.backing.tried
+	return d.backing.age(func() bool { return d.followed(ctx) })
+}
+
+// age returns how long ago the last call of ask began that succeeded, or 0. Callers that arrive during a call share its answer. If each
+// asked slow voters in turn, heartbeats would queue until they all time out, and every broker would stop leading.
+func (b *backing) age(ask func() bool) time.Duration {
+	arrived := time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if arrived.Sub(b.tried) >= backedAgain {
+		if began := time.Now(); ask() {
+			b.asked = began
 		}
+		b.tried = time.Now()
 	}
-	if d.backing.asked.IsZero() {
+	if b.asked.IsZero() {
 		return 0
 	}
-	return max(1, time.Since(d.backing.asked))
+	return max(1, time.Since(b.asked))
 }
 
 // followed asks the other voters whether they follow this node, and returns true as soon as a majority has confirmed.
