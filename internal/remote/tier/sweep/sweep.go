@@ -164,7 +164,9 @@ func (r *run) partitionsOf(ctx context.Context, name string) (found []*partition
 	}
 	t := r.im.TopicByID(id)
 	if t == nil && r.im.Tombstone(id) == nil {
-		r.skip(fmt.Sprintf("topic id %s is unknown", id))
+		if now := r.Cluster.Image(); now.TopicByID(id) == nil && now.Tombstone(id) == nil { // else it is newer than this sweep
+			r.skip(fmt.Sprintf("topic id %s is unknown", id))
+		}
 		return nil, nil
 	}
 	numbers, err := r.Store.Folders(ctx, object.TopicFolder(r.ClusterID, id), mostFolders)

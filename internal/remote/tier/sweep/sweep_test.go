@@ -319,3 +319,18 @@ func TestAMarkStaysAsLongAsItsChunk(t *testing.T) {
 		t.Errorf("the store has %q", r.mem.Names())
 	}
 }
+
+func TestTopicCreatedDuringASweepIsNotReported(t *testing.T) {
+	r, id := newRig(t), uuid.UUID{2}
+	r.put(object.Folder{Cluster: "c", Topic: id}.Name(object.ID{}, object.KindChunk))
+	create := sync.OnceFunc(func() {
+		r.apply(&metadata.TopicCreated{Name: "new", TopicID: id, Partitions: []metadata.PartitionState{{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}}})
+	})
+	r.faulty.Inject(func(objstore.Op, string) objstore.Fault {
+		create()
+		return objstore.Fault{}
+	})
+	if result := r.sweep(); result.Skipped != 0 || r.count(".chunk") != 1 {
+		t.Errorf("%+v, left: %v", result, r.mem.Names())
+	}
+}
