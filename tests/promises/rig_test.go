@@ -44,6 +44,9 @@ func thisBuild(t *testing.T) (dir string) {
 	return dir
 }
 
+// building keeps parallel tests from each compiling a release that is not in the cache yet.
+var building sync.Mutex
+
 // releaseBuild returns the directory with the binaries of a commit. Releases before the last are left to the soak.
 func releaseBuild(t *testing.T, commit string) string {
 	if which := os.Getenv("CHRONIK_RELEASES"); which != "" && which != "all" {
@@ -51,6 +54,8 @@ func releaseBuild(t *testing.T, commit string) string {
 	} else if which == "" && commit != releases[0].commit && commit != *surfaceOf {
 		t.Skipf("needs the earlier release %s: set CHRONIK_RELEASES=all, as the soak does", commit)
 	}
+	building.Lock()
+	defer building.Unlock()
 	return strings.TrimSpace(output(t, "../../scripts/release-binaries.sh", commit))
 }
 
