@@ -19,11 +19,11 @@ const module = "github.com/chronik-io/chronik"
 var layers = []string{"leaves", "storage", "meta", "security", "cluster", "coordinator", "remote", "server", "tools", "testkit"}
 
 // leaves are the packages directly in internal/, which form the lowest layer.
-var leaves = []string{"chronikapi", "clock", "config", "platform", "shellword", "textfile", "uuid", "version"}
+var leaves = []string{"chronikapi", "clock", "config", "pause", "platform", "shellword", "textfile", "uuid", "version"}
 
 // siblings lists the arrows allowed inside a layer.
 var siblings = map[string][]string{
-	"clock":  {"chronikapi"},
+	"clock":  {"chronikapi", "pause"},
 	"config": {"textfile"},
 
 	"readcache": {"offheap", "recordbatch"},
