@@ -152,7 +152,7 @@ gap: ## time without an ack at acks=all when a broker is killed, stopped or shut
 bench: build ## the micro-benchmarks of the storage and metadata packages
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/meta/metadata
 
-bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/performance.md: ARGS='--table main --rounds 3'
+bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/reference/performance.md: ARGS='--table main --rounds 3'
 	bench/run.sh $(ARGS)
 
 completions: build ## regenerate completions/

@@ -2,7 +2,7 @@
 """Measures consumer groups and queues on three nodes of Chronik and of Apache Kafka, in turn, and prints a table with medians.
 
 It needs Linux, Java 17 and 8 GB of disk. KAFKA_HOME is an unpacked release of Kafka; without it, Maven loads one. The table and the reports of all runs
-are written to --results as they come. docs/reference/benchmarks.md describes the method."""
+are written to --results as they come. bench/README.md describes the method."""
 import argparse
 import contextlib
 import dataclasses

@@ -2,7 +2,7 @@
 """Copies a topic from Apache Kafka to three new nodes of Chronik, with a mirror and with MirrorMaker 2 in turn, and prints a table with medians.
 
 It needs Linux, Java 17 and 12 GB of disk. KAFKA_HOME is an unpacked release of Kafka; without it, Maven loads one. The table and the figures of all runs
-are written to --results as they come. docs/reference/benchmarks.md describes the method."""
+are written to --results as they come. bench/README.md describes the method."""
 import argparse
 import contextlib
 import glob

@@ -358,7 +358,7 @@ def main():
     p.add_argument("--warmup", type=float, default=2, help="time before that in each run")
     p.add_argument("--warm", type=float, default=900, help="seconds after which warming a cluster ends in any case; 0 for clusters that are warm")
     p.add_argument("--idle", type=int, default=60, help="seconds to wait at most after each run until the clusters are idle")
-    p.add_argument("--write", metavar="FILE", help="replace the tables that were measured in this document, such as docs/performance.md")
+    p.add_argument("--write", metavar="FILE", help="replace the tables that were measured in this document, such as docs/reference/performance.md")
     p.add_argument("--results", default="dist/side-by-side", metavar="DIR", help="where the reports of all runs are kept")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--work", help="folder for the data of both clusters (default: the system's temporary folder)")

@@ -2,7 +2,7 @@
 """Measures backups, restores and tiered topics on three nodes of Chronik with SeaweedFS, and prints tables with medians.
 
 It needs Linux, curl 7.75 and 25 GB of disk. Unless weed is on the PATH, micromamba installs it. The tables and the figures of all runs are written
-to --results as they come. docs/reference/benchmarks.md describes the method."""
+to --results as they come. bench/README.md describes the method."""
 import argparse
 import collections
 import concurrent.futures

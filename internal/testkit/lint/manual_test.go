@@ -50,15 +50,15 @@ func TestDocumentsTellNoHistory(t *testing.T) {
 
 func TestReadmeHasTheMeasuredFigures(t *testing.T) {
 	files := repository(t)
-	table := regexp.MustCompile(` \(p50 [^)]*\)`).ReplaceAllString(measured.FindString(files["docs/performance.md"]), "")
+	table := regexp.MustCompile(` \(p50 [^)]*\)`).ReplaceAllString(measured.FindString(files["docs/reference/performance.md"]), "")
 	before, rest, _ := strings.Cut(files["README.md"], "| work | Chronik | Kafka |\n|---|---|---|\n")
 	rows, after, _ := strings.Cut(rest, "\n\n")
 	if table == "" || rows == "" {
-		t.Fatal("README.md or docs/performance.md lacks its table of figures")
+		t.Fatal("README.md or docs/reference/performance.md lacks its table of figures")
 	}
 	for row := range strings.SplitSeq(rows, "\n") {
 		if !strings.Contains(table, "\n"+row) {
-			t.Errorf("README.md has a row that docs/performance.md does not: %s", row)
+			t.Errorf("README.md has a row that docs/reference/performance.md does not: %s", row)
 		}
 	}
 	for _, figure := range regexp.MustCompile(`\d[\d.,]*( m?s| times|( \w+)?/s)\b|millisecond`).FindAllString(before+after, -1) {
