@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // NodeEndpoint is an address at which a node can be reached.
 type NodeEndpoint struct {
 	Listener string // "kafka", "wal" or "raft"
@@ -41,15 +39,10 @@ func (c *OnlyCopy) fields(w *wire) {
 	w.bool(&c.Single)
 }
 
-// Key returns AddNode.
-func (*AddNodeRequest) Key() int16 { return AddNode }
-
-// ResponseKind returns an empty response.
-func (r *AddNodeRequest) ResponseKind() kmsg.Response {
-	return &AddNodeResponse{versioned: r.versioned}
-}
-
 func (r *AddNodeRequest) fields(w *wire) {
+	if w.reading {
+		r.AcceptListed = true // unless its tagged field follows
+	}
 	w.i32(&r.NodeID)
 	list(w, &r.Endpoints, func(w *wire, e *NodeEndpoint) {
 		w.string(&e.Listener)
@@ -69,15 +62,6 @@ func (r *AddNodeRequest) fields(w *wire) {
 		},
 		func(w *wire) { w.bool(&r.AcceptListed) },
 	)
-}
-
-// AppendTo appends the encoded request to b.
-func (r *AddNodeRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *AddNodeRequest) ReadFrom(b []byte) error {
-	r.AcceptListed = true
-	return readMessage("AddNode request", b, r.Version, r)
 }
 
 // AddNodeResponse describes the process that waits to be admitted.
@@ -107,12 +91,6 @@ type AddNodeResponse struct {
 	Warning string
 }
 
-// Key returns AddNode.
-func (*AddNodeResponse) Key() int16 { return AddNode }
-
-// RequestKind returns an empty request.
-func (r *AddNodeResponse) RequestKind() kmsg.Request { return &AddNodeRequest{versioned: r.versioned} }
-
 func (r *AddNodeResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -136,12 +114,4 @@ func (r *AddNodeResponse) fields(w *wire) {
 		func(w *wire) { w.bool(&r.Guarded) },
 		func(w *wire) { w.string(&r.Warning) },
 	)
-}
-
-// AppendTo appends the encoded response to b.
-func (r *AddNodeResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *AddNodeResponse) ReadFrom(b []byte) error {
-	return readMessage("AddNode response", b, r.Version, r)
 }

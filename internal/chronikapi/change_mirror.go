@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // The actions of ChangeMirrorRequest.
 const (
 	MirrorPause  = "pause"
@@ -72,36 +70,4 @@ func (r *ChangeMirrorResponse) fields(w *wire) {
 		w.string(&c.Topic)
 	})
 	w.i32(&r.HiddenGroups)
-}
-
-// Key returns ChangeMirror.
-func (*ChangeMirrorRequest) Key() int16 { return ChangeMirror }
-
-// ResponseKind returns an empty response.
-func (r *ChangeMirrorRequest) ResponseKind() kmsg.Response {
-	return &ChangeMirrorResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *ChangeMirrorRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *ChangeMirrorRequest) ReadFrom(b []byte) error {
-	return readMessage("ChangeMirror request", b, r.Version, r)
-}
-
-// Key returns ChangeMirror.
-func (*ChangeMirrorResponse) Key() int16 { return ChangeMirror }
-
-// RequestKind returns an empty request.
-func (r *ChangeMirrorResponse) RequestKind() kmsg.Request {
-	return &ChangeMirrorRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *ChangeMirrorResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *ChangeMirrorResponse) ReadFrom(b []byte) error {
-	return readMessage("ChangeMirror response", b, r.Version, r)
 }

@@ -146,6 +146,16 @@ func TestKeysAndNames(t *testing.T) {
 	if RequestForKey(LastKey+1) != nil || IsKey(FirstKey-1) {
 		t.Error("accepts other keys")
 	}
+	for _, want := range []kmsg.Request{NewNodeInfoRequest(), NewPartitionChecksumRequest(), NewStartOperationRequest()} {
+		if got := RequestForKey(want.Key()); !reflect.DeepEqual(got, want) {
+			t.Errorf("the empty request is %+v instead of %+v", got, want)
+		}
+	}
+	req := NewPartitionChecksumRequest()
+	req.SetVersion(1)
+	if resp := req.ResponseKind().(*PartitionChecksumResponse); resp.Version != 1 || resp.Next != None {
+		t.Errorf("the empty response is %+v", resp)
+	}
 	if !IsClient("chronikctl") || IsClient("kgo") {
 		t.Error("IsClient is wrong")
 	}

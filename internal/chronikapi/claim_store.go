@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // The states in a ClaimStoreResponse.
 const (
 	// ClaimRunning means that the client must ask again.
@@ -111,36 +109,4 @@ func (r *ClaimStoreResponse) fields(w *wire) {
 		w.i64(&c.From)
 		w.i64(&c.To)
 	})
-}
-
-// Key returns ClaimStore.
-func (*ClaimStoreRequest) Key() int16 { return ClaimStore }
-
-// ResponseKind returns an empty response.
-func (r *ClaimStoreRequest) ResponseKind() kmsg.Response {
-	return &ClaimStoreResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *ClaimStoreRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *ClaimStoreRequest) ReadFrom(b []byte) error {
-	return readMessage("ClaimStore request", b, r.Version, r)
-}
-
-// Key returns ClaimStore.
-func (*ClaimStoreResponse) Key() int16 { return ClaimStore }
-
-// RequestKind returns an empty request.
-func (r *ClaimStoreResponse) RequestKind() kmsg.Request {
-	return &ClaimStoreRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *ClaimStoreResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *ClaimStoreResponse) ReadFrom(b []byte) error {
-	return readMessage("ClaimStore response", b, r.Version, r)
 }

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // Where a mirror starts, other than at a time. The values are those of Kafka's ListOffsets.
 const (
 	MirrorFromEarliest int64 = -2
@@ -87,36 +85,4 @@ func (r *CreateMirrorResponse) fields(w *wire) {
 	w.i64(&r.DiskPercent)
 	list(w, &r.Users, (*wire).string)
 	list(w, &r.Skipped, mirrorSkipFields)
-}
-
-// Key returns CreateMirror.
-func (*CreateMirrorRequest) Key() int16 { return CreateMirror }
-
-// ResponseKind returns an empty response.
-func (r *CreateMirrorRequest) ResponseKind() kmsg.Response {
-	return &CreateMirrorResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *CreateMirrorRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *CreateMirrorRequest) ReadFrom(b []byte) error {
-	return readMessage("CreateMirror request", b, r.Version, r)
-}
-
-// Key returns CreateMirror.
-func (*CreateMirrorResponse) Key() int16 { return CreateMirror }
-
-// RequestKind returns an empty request.
-func (r *CreateMirrorResponse) RequestKind() kmsg.Request {
-	return &CreateMirrorRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *CreateMirrorResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *CreateMirrorResponse) ReadFrom(b []byte) error {
-	return readMessage("CreateMirror response", b, r.Version, r)
 }

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // The states in a CutOverMirrorResponse.
 const (
 	// CutOverPlanned answers ValidateOnly.
@@ -85,36 +83,4 @@ func (r *CutOverMirrorResponse) fields(w *wire) {
 		w.i64(&t.OpenTransactions)
 		w.i32(&t.UnknownPartitions)
 	})
-}
-
-// Key returns CutOverMirror.
-func (*CutOverMirrorRequest) Key() int16 { return CutOverMirror }
-
-// ResponseKind returns an empty response.
-func (r *CutOverMirrorRequest) ResponseKind() kmsg.Response {
-	return &CutOverMirrorResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *CutOverMirrorRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *CutOverMirrorRequest) ReadFrom(b []byte) error {
-	return readMessage("CutOverMirror request", b, r.Version, r)
-}
-
-// Key returns CutOverMirror.
-func (*CutOverMirrorResponse) Key() int16 { return CutOverMirror }
-
-// RequestKind returns an empty request.
-func (r *CutOverMirrorResponse) RequestKind() kmsg.Request {
-	return &CutOverMirrorRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *CutOverMirrorResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *CutOverMirrorResponse) ReadFrom(b []byte) error {
-	return readMessage("CutOverMirror response", b, r.Version, r)
 }

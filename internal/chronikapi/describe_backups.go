@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // DescribeBackupsRequest asks the controller for the backups of this cluster, or for those below a URL.
 type DescribeBackupsRequest struct {
 	versioned
@@ -119,36 +117,4 @@ func (p *BackupProgress) fields(w *wire) {
 	w.i32(&p.Done)
 	w.i32(&p.Total)
 	list(w, &p.Waiting, backupGapFields)
-}
-
-// Key returns DescribeBackups.
-func (*DescribeBackupsRequest) Key() int16 { return DescribeBackups }
-
-// ResponseKind returns an empty response.
-func (r *DescribeBackupsRequest) ResponseKind() kmsg.Response {
-	return &DescribeBackupsResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *DescribeBackupsRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *DescribeBackupsRequest) ReadFrom(b []byte) error {
-	return readMessage("DescribeBackups request", b, r.Version, r)
-}
-
-// Key returns DescribeBackups.
-func (*DescribeBackupsResponse) Key() int16 { return DescribeBackups }
-
-// RequestKind returns an empty request.
-func (r *DescribeBackupsResponse) RequestKind() kmsg.Request {
-	return &DescribeBackupsRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *DescribeBackupsResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *DescribeBackupsResponse) ReadFrom(b []byte) error {
-	return readMessage("DescribeBackups response", b, r.Version, r)
 }

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // DescribeOperationsRequest asks the controller for the running and recently ended operations, and for the nodes that are cordoned,
 // draining or leaving.
 type DescribeOperationsRequest struct {
@@ -10,23 +8,7 @@ type DescribeOperationsRequest struct {
 	OperationID int64
 }
 
-// Key returns DescribeOperations.
-func (*DescribeOperationsRequest) Key() int16 { return DescribeOperations }
-
-// ResponseKind returns an empty response.
-func (r *DescribeOperationsRequest) ResponseKind() kmsg.Response {
-	return &DescribeOperationsResponse{versioned: r.versioned}
-}
-
 func (r *DescribeOperationsRequest) fields(w *wire) { w.i64(&r.OperationID) }
-
-// AppendTo appends the encoded request to b.
-func (r *DescribeOperationsRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *DescribeOperationsRequest) ReadFrom(b []byte) error {
-	return readMessage("DescribeOperations request", b, r.Version, r)
-}
 
 // MaxStalled bounds Operation.Stalled.
 const MaxStalled = 100
@@ -112,14 +94,6 @@ type DescribeOperationsResponse struct {
 	Nodes []NodeState
 }
 
-// Key returns DescribeOperations.
-func (*DescribeOperationsResponse) Key() int16 { return DescribeOperations }
-
-// RequestKind returns an empty request.
-func (r *DescribeOperationsResponse) RequestKind() kmsg.Request {
-	return &DescribeOperationsRequest{versioned: r.versioned}
-}
-
 func (r *DescribeOperationsResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -131,12 +105,4 @@ func (r *DescribeOperationsResponse) fields(w *wire) {
 		w.bool(&n.Draining)
 		w.bool(&n.Leaving)
 	})
-}
-
-// AppendTo appends the encoded response to b.
-func (r *DescribeOperationsResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *DescribeOperationsResponse) ReadFrom(b []byte) error {
-	return readMessage("DescribeOperations response", b, r.Version, r)
 }

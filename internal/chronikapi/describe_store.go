@@ -30,38 +30,6 @@ func (r *DescribeStoreResponse) fields(w *wire) {
 	r.Store.fields(w)
 }
 
-// Key returns DescribeStore.
-func (*DescribeStoreRequest) Key() int16 { return DescribeStore }
-
-// ResponseKind returns an empty response.
-func (r *DescribeStoreRequest) ResponseKind() kmsg.Response {
-	return &DescribeStoreResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *DescribeStoreRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *DescribeStoreRequest) ReadFrom(b []byte) error {
-	return readMessage("DescribeStore request", b, r.Version, r)
-}
-
-// Key returns DescribeStore.
-func (*DescribeStoreResponse) Key() int16 { return DescribeStore }
-
-// RequestKind returns an empty request.
-func (r *DescribeStoreResponse) RequestKind() kmsg.Request {
-	return &DescribeStoreRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *DescribeStoreResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *DescribeStoreResponse) ReadFrom(b []byte) error {
-	return readMessage("DescribeStore response", b, r.Version, r)
-}
-
 // storeTag is the tagged field of Kafka's DescribeLogDirs that asks whether there is a store, and says so. Other brokers ignore it.
 const storeTag = 20023
 

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // MaxTrashPartitions bounds the partitions of the deleted topics that can be restored.
 const MaxTrashPartitions = 10_000
 
@@ -13,27 +11,11 @@ type DescribeTrashRequest struct {
 	Restoring [16]byte
 }
 
-// Key returns DescribeTrash.
-func (*DescribeTrashRequest) Key() int16 { return DescribeTrash }
-
-// ResponseKind returns an empty response.
-func (r *DescribeTrashRequest) ResponseKind() kmsg.Response {
-	return &DescribeTrashResponse{versioned: r.versioned}
-}
-
 func (r *DescribeTrashRequest) fields(w *wire) {
 	w.tagged(
 		func(w *wire) { list(w, &r.Deleting, func(w *wire, t *TopicID) { w.id(&t.ID) }) },
 		func(w *wire) { w.id(&r.Restoring) },
 	)
-}
-
-// AppendTo appends the encoded request to b.
-func (r *DescribeTrashRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *DescribeTrashRequest) ReadFrom(b []byte) error {
-	return readMessage("DescribeTrash request", b, r.Version, r)
 }
 
 // TrashedTopic is a deleted topic that can be restored. Times are in Unix milliseconds.
@@ -104,14 +86,6 @@ type DescribeTrashResponse struct {
 	Risks    []TrashRisk
 }
 
-// Key returns DescribeTrash.
-func (*DescribeTrashResponse) Key() int16 { return DescribeTrash }
-
-// RequestKind returns an empty request.
-func (r *DescribeTrashResponse) RequestKind() kmsg.Request {
-	return &DescribeTrashRequest{versioned: r.versioned}
-}
-
 func (r *DescribeTrashResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -122,12 +96,4 @@ func (r *DescribeTrashResponse) fields(w *wire) {
 		func(w *wire) { w.bool(&r.Forecast) },
 		func(w *wire) { list(w, &r.Risks, func(w *wire, t *TrashRisk) { t.fields(w) }) },
 	)
-}
-
-// AppendTo appends the encoded response to b.
-func (r *DescribeTrashResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *DescribeTrashResponse) ReadFrom(b []byte) error {
-	return readMessage("DescribeTrash response", b, r.Version, r)
 }

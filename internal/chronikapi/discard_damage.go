@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // DiscardDamageRequest asks the leader of a partition to give up the damaged offsets that no replica can supply (F9).
 type DiscardDamageRequest struct {
 	versioned
@@ -32,16 +30,8 @@ type CutTransaction struct {
 	Outcome string
 }
 
-// Key returns DiscardDamage.
-func (*DiscardDamageRequest) Key() int16 { return DiscardDamage }
-
 // Timeout implements kmsg.TimeoutRequest, so that clients wait while the leader reads its log.
 func (r *DiscardDamageRequest) Timeout() int32 { return r.TimeoutMs }
-
-// ResponseKind returns an empty response.
-func (r *DiscardDamageRequest) ResponseKind() kmsg.Response {
-	return &DiscardDamageResponse{versioned: r.versioned}
-}
 
 func (r *DiscardDamageRequest) fields(w *wire) {
 	w.string(&r.Topic)
@@ -61,14 +51,6 @@ func (r *DiscardDamageRequest) fields(w *wire) {
 	})
 }
 
-// AppendTo appends the encoded request to b.
-func (r *DiscardDamageRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *DiscardDamageRequest) ReadFrom(b []byte) error {
-	return readMessage("DiscardDamage request", b, r.Version, r)
-}
-
 // DiscardDamageResponse contains the plan, which was executed unless the request only asked for it.
 type DiscardDamageResponse struct {
 	versioned
@@ -77,14 +59,6 @@ type DiscardDamageResponse struct {
 	Plan         DiscardPlan
 	// Compacted is set if the topic's policy includes compact.
 	Compacted bool
-}
-
-// Key returns DiscardDamage.
-func (*DiscardDamageResponse) Key() int16 { return DiscardDamage }
-
-// RequestKind returns an empty request.
-func (r *DiscardDamageResponse) RequestKind() kmsg.Request {
-	return &DiscardDamageRequest{versioned: r.versioned}
 }
 
 func (r *DiscardDamageResponse) fields(w *wire) {
@@ -102,12 +76,4 @@ func (r *DiscardDamageResponse) fields(w *wire) {
 		w.string(&t.Outcome)
 	})
 	w.bool(&r.Compacted)
-}
-
-// AppendTo appends the encoded response to b.
-func (r *DiscardDamageResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *DiscardDamageResponse) ReadFrom(b []byte) error {
-	return readMessage("DiscardDamage response", b, r.Version, r)
 }

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // ElectUncleanRequest asks the controller to elect replicas that are not in sync for partitions without a leader. Unlike Kafka's
 // ElectLeaders, it can show the plan first, and does nothing else than that.
 type ElectUncleanRequest struct {
@@ -18,14 +16,6 @@ type ShownElection struct {
 	Digest    [16]byte
 }
 
-// Key returns ElectUnclean.
-func (*ElectUncleanRequest) Key() int16 { return ElectUnclean }
-
-// ResponseKind returns an empty response.
-func (r *ElectUncleanRequest) ResponseKind() kmsg.Response {
-	return &ElectUncleanResponse{versioned: r.versioned}
-}
-
 func (r *ElectUncleanRequest) fields(w *wire) {
 	list(w, &r.Partitions, func(w *wire, p *ShownElection) {
 		w.string(&p.Topic)
@@ -33,14 +23,6 @@ func (r *ElectUncleanRequest) fields(w *wire) {
 		w.id(&p.Digest)
 	})
 	w.bool(&r.ValidateOnly)
-}
-
-// AppendTo appends the encoded request to b.
-func (r *ElectUncleanRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *ElectUncleanRequest) ReadFrom(b []byte) error {
-	return readMessage("ElectUnclean request", b, r.Version, r)
 }
 
 // ElectionPlan is what an election does to a partition, or why there is none.
@@ -73,14 +55,6 @@ type ElectUncleanResponse struct {
 	Plans        []ElectionPlan
 }
 
-// Key returns ElectUnclean.
-func (*ElectUncleanResponse) Key() int16 { return ElectUnclean }
-
-// RequestKind returns an empty request.
-func (r *ElectUncleanResponse) RequestKind() kmsg.Request {
-	return &ElectUncleanRequest{versioned: r.versioned}
-}
-
 func (r *ElectUncleanResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -99,12 +73,4 @@ func (r *ElectUncleanResponse) fields(w *wire) {
 		})
 		w.id(&p.Digest)
 	})
-}
-
-// AppendTo appends the encoded response to b.
-func (r *ElectUncleanResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *ElectUncleanResponse) ReadFrom(b []byte) error {
-	return readMessage("ElectUnclean response", b, r.Version, r)
 }

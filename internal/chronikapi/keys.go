@@ -6,9 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The API keys. Kafka's keys are below 128; Chronik's start at FirstKey.
+//go:generate go test -run TestGeneratedMethods -update
+
+// FirstKey is the lowest of Chronik's API keys. Kafka's keys are below 128.
+const FirstKey int16 = 20000
+
+// The table of APIs, without gaps. A row X needs the structs XRequest and XResponse, which embed versioned and have a method fields.
+// go generate writes their other methods to keys_gen.go.
 const (
-	FirstKey           int16 = 20000
 	NodeInfo           int16 = 20000
 	NodeStats          int16 = 20001
 	GetImage           int16 = 20002
@@ -34,7 +39,6 @@ const (
 	ClaimStore         int16 = 20022
 	DescribeStore      int16 = 20023
 	DiscardDamage      int16 = 20024
-	LastKey            int16 = DiscardDamage
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.
@@ -48,116 +52,43 @@ func IsKey(key int16) bool { return key >= FirstKey && key <= LastKey }
 
 // RequestForKey returns an empty request, or nil if the key does not belong to this package.
 func RequestForKey(key int16) kmsg.Request {
-	switch key {
-	case NodeInfo:
-		return NewNodeInfoRequest()
-	case NodeStats:
-		return &NodeStatsRequest{}
-	case GetImage:
-		return &GetImageRequest{}
-	case PartitionChecksum:
-		return NewPartitionChecksumRequest()
-	case AddNode:
-		return &AddNodeRequest{}
-	case CordonNode:
-		return &CordonNodeRequest{}
-	case StartOperation:
-		return NewStartOperationRequest()
-	case DescribeOperations:
-		return &DescribeOperationsRequest{}
-	case CancelOperation:
-		return &CancelOperationRequest{}
-	case DescribeTrash:
-		return &DescribeTrashRequest{}
-	case RestoreTopic:
-		return &RestoreTopicRequest{}
-	case PurgeTopics:
-		return &PurgeTopicsRequest{}
-	case Rollback:
-		return &RollbackRequest{}
-	case ChangeSecurity:
-		return &ChangeSecurityRequest{}
-	case ElectUnclean:
-		return &ElectUncleanRequest{}
-	case CreateMirror:
-		return &CreateMirrorRequest{}
-	case DescribeMirrors:
-		return &DescribeMirrorsRequest{}
-	case ChangeMirror:
-		return &ChangeMirrorRequest{}
-	case CutOverMirror:
-		return &CutOverMirrorRequest{}
-	case DescribeBackups:
-		return &DescribeBackupsRequest{}
-	case ManageBackup:
-		return &ManageBackupRequest{}
-	case RestoreBackup:
-		return &RestoreBackupRequest{}
-	case ClaimStore:
-		return &ClaimStoreRequest{}
-	case DescribeStore:
-		return &DescribeStoreRequest{}
-	case DiscardDamage:
-		return &DiscardDamageRequest{}
+	if !IsKey(key) {
+		return nil
 	}
-	return nil
+	return apis[key-FirstKey].request()
 }
 
 // Name returns the name of a Chronik or Kafka API key, or "Unknown".
 func Name(key int16) string {
-	switch key {
-	case NodeInfo:
-		return "NodeInfo"
-	case NodeStats:
-		return "NodeStats"
-	case GetImage:
-		return "GetImage"
-	case PartitionChecksum:
-		return "PartitionChecksum"
-	case AddNode:
-		return "AddNode"
-	case CordonNode:
-		return "CordonNode"
-	case StartOperation:
-		return "StartOperation"
-	case DescribeOperations:
-		return "DescribeOperations"
-	case CancelOperation:
-		return "CancelOperation"
-	case DescribeTrash:
-		return "DescribeTrash"
-	case RestoreTopic:
-		return "RestoreTopic"
-	case PurgeTopics:
-		return "PurgeTopics"
-	case Rollback:
-		return "Rollback"
-	case ChangeSecurity:
-		return "ChangeSecurity"
-	case ElectUnclean:
-		return "ElectUnclean"
-	case CreateMirror:
-		return "CreateMirror"
-	case DescribeMirrors:
-		return "DescribeMirrors"
-	case ChangeMirror:
-		return "ChangeMirror"
-	case CutOverMirror:
-		return "CutOverMirror"
-	case DescribeBackups:
-		return "DescribeBackups"
-	case ManageBackup:
-		return "ManageBackup"
-	case RestoreBackup:
-		return "RestoreBackup"
-	case ClaimStore:
-		return "ClaimStore"
-	case DescribeStore:
-		return "DescribeStore"
-	case DiscardDamage:
-		return "DiscardDamage"
+	if !IsKey(key) {
+		return kmsg.NameForKey(key)
 	}
-	return kmsg.NameForKey(key)
+	return apis[key-FirstKey].name
+}
+
+// kind returns an empty message in the version of its counterpart.
+func kind[T any, P interface {
+	*T
+	setDefaults()
+	SetVersion(int16)
+}](counterpart interface{ GetVersion() int16 }) P {
+	m := P(new(T))
+	m.setDefaults()
+	m.SetVersion(counterpart.GetVersion())
+	return m
+}
+
+// decode is the ReadFrom of a request or response.
+func decode(b []byte, m interface {
+	message
+	Key() int16
+	GetVersion() int16
+}) error {
+	what := " response"
+	if _, ok := m.(kmsg.Request); ok {
+		what = " request"
+	}
+	return readMessage(Name(m.Key())+what, b, m.GetVersion(), m)
 }
 
 // versioned holds the version in which a request or response is encoded.
@@ -178,5 +109,8 @@ func (v *versioned) GetVersion() int16 { return v.Version }
 // IsFlexible returns true: in every version lengths are compact, and tagged fields follow each struct.
 func (v *versioned) IsFlexible() bool { return true }
 
-// MaxVersion returns the latest supported version.
+// MaxVersion returns the latest supported version. Both structs of an API with later versions override it.
 func (v *versioned) MaxVersion() int16 { return 0 }
+
+// setDefaults is overridden by a message whose fields are not all zero when it is empty.
+func (v *versioned) setDefaults() {}

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // The actions of ManageBackupRequest.
 const (
 	BackupNow    = "now"
@@ -91,36 +89,4 @@ func (r *ManageBackupResponse) fields(w *wire) {
 		w.string(&d.Problem)
 		w.string(&d.Repair)
 	})
-}
-
-// Key returns ManageBackup.
-func (*ManageBackupRequest) Key() int16 { return ManageBackup }
-
-// ResponseKind returns an empty response.
-func (r *ManageBackupRequest) ResponseKind() kmsg.Response {
-	return &ManageBackupResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *ManageBackupRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *ManageBackupRequest) ReadFrom(b []byte) error {
-	return readMessage("ManageBackup request", b, r.Version, r)
-}
-
-// Key returns ManageBackup.
-func (*ManageBackupResponse) Key() int16 { return ManageBackup }
-
-// RequestKind returns an empty request.
-func (r *ManageBackupResponse) RequestKind() kmsg.Request {
-	return &ManageBackupRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *ManageBackupResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *ManageBackupResponse) ReadFrom(b []byte) error {
-	return readMessage("ManageBackup response", b, r.Version, r)
 }

@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // None is the value of an offset or number that is unknown or was not requested.
 const None int64 = -1
 
@@ -17,28 +15,14 @@ type NodeInfoRequest struct {
 // NewNodeInfoRequest returns a request without HashAt.
 func NewNodeInfoRequest() *NodeInfoRequest { return &NodeInfoRequest{HashAt: None} }
 
-// Key returns NodeInfo.
-func (*NodeInfoRequest) Key() int16 { return NodeInfo }
-
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
 func (*NodeInfoRequest) MaxVersion() int16 { return 3 }
 
-// ResponseKind returns an empty response.
-func (r *NodeInfoRequest) ResponseKind() kmsg.Response {
-	return &NodeInfoResponse{versioned: r.versioned}
-}
+func (r *NodeInfoRequest) setDefaults() { *r = *NewNodeInfoRequest() }
 
 func (r *NodeInfoRequest) fields(w *wire) {
 	w.i64(&r.HashAt)
 	w.tagged(func(w *wire) { w.bool(&r.Outline) })
-}
-
-// AppendTo appends the encoded request to b.
-func (r *NodeInfoRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *NodeInfoRequest) ReadFrom(b []byte) error {
-	return readMessage("NodeInfo request", b, r.Version, r)
 }
 
 // The states of a connection to another node.
@@ -190,14 +174,6 @@ type NodeInfoResponse struct {
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
 func (*NodeInfoResponse) MaxVersion() int16 { return 3 }
 
-// Key returns NodeInfo.
-func (*NodeInfoResponse) Key() int16 { return NodeInfo }
-
-// RequestKind returns an empty request.
-func (r *NodeInfoResponse) RequestKind() kmsg.Request {
-	return &NodeInfoRequest{versioned: r.versioned, HashAt: None}
-}
-
 func (r *NodeInfoResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -257,12 +233,4 @@ func (r *NodeInfoResponse) fields(w *wire) {
 			w.i32(&r.StoreSpeedup)
 		}, r.damageFields,
 		func(w *wire) { w.i64(&r.CompactionLacksBytes) })
-}
-
-// AppendTo appends the encoded response to b.
-func (r *NodeInfoResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *NodeInfoResponse) ReadFrom(b []byte) error {
-	return readMessage("NodeInfo response", b, r.Version, r)
 }

@@ -1,27 +1,9 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // NodeStatsRequest asks a node for its counters and gauges.
 type NodeStatsRequest struct{ versioned }
 
-// Key returns NodeStats.
-func (*NodeStatsRequest) Key() int16 { return NodeStats }
-
-// ResponseKind returns an empty response.
-func (r *NodeStatsRequest) ResponseKind() kmsg.Response {
-	return &NodeStatsResponse{versioned: r.versioned}
-}
-
 func (r *NodeStatsRequest) fields(*wire) {}
-
-// AppendTo appends the encoded request to b.
-func (r *NodeStatsRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *NodeStatsRequest) ReadFrom(b []byte) error {
-	return readMessage("NodeStats request", b, r.Version, r)
-}
 
 // KeyCount is the number of requests with an API key since the node started. The key is -1 for all unsupported keys together.
 type KeyCount struct {
@@ -61,14 +43,6 @@ type NodeStatsResponse struct {
 	Latencies []Latency // a tagged field; empty if the node is older
 }
 
-// Key returns NodeStats.
-func (*NodeStatsResponse) Key() int16 { return NodeStats }
-
-// RequestKind returns an empty request.
-func (r *NodeStatsResponse) RequestKind() kmsg.Request {
-	return &NodeStatsRequest{versioned: r.versioned}
-}
-
 func (r *NodeStatsResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -94,12 +68,4 @@ func (r *NodeStatsResponse) fields(w *wire) {
 	w.i64(&r.HeapBytes)
 	w.i32(&r.Goroutines)
 	w.tagged(func(w *wire) { list(w, &r.Latencies, func(w *wire, l *Latency) { l.fields(w) }) })
-}
-
-// AppendTo appends the encoded response to b.
-func (r *NodeStatsResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *NodeStatsResponse) ReadFrom(b []byte) error {
-	return readMessage("NodeStats response", b, r.Version, r)
 }

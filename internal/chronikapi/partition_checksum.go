@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // PartitionChecksumRequest asks a node for the offsets of its own replica of a partition, whether it is the leader or not, and for a
 // checksum of the batches in it.
 type PartitionChecksumRequest struct {
@@ -29,13 +27,7 @@ func NewPartitionChecksumRequest() *PartitionChecksumRequest {
 	return &PartitionChecksumRequest{From: None, To: None}
 }
 
-// Key returns PartitionChecksum.
-func (*PartitionChecksumRequest) Key() int16 { return PartitionChecksum }
-
-// ResponseKind returns an empty response.
-func (r *PartitionChecksumRequest) ResponseKind() kmsg.Response {
-	return &PartitionChecksumResponse{versioned: r.versioned, Next: None}
-}
+func (r *PartitionChecksumRequest) setDefaults() { *r = *NewPartitionChecksumRequest() }
 
 func (r *PartitionChecksumRequest) fields(w *wire) {
 	w.id(&r.TopicID)
@@ -46,14 +38,6 @@ func (r *PartitionChecksumRequest) fields(w *wire) {
 	if w.version >= 1 {
 		w.bool(&r.Digest)
 	}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *PartitionChecksumRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *PartitionChecksumRequest) ReadFrom(b []byte) error {
-	return readMessage("PartitionChecksum request", b, r.Version, r)
 }
 
 // PartitionChecksumResponse describes a node's own replica. The offsets were read when the request arrived, before the checksum.
@@ -84,13 +68,7 @@ type PartitionChecksumResponse struct {
 	Verbatim int64
 }
 
-// Key returns PartitionChecksum.
-func (*PartitionChecksumResponse) Key() int16 { return PartitionChecksum }
-
-// RequestKind returns an empty request.
-func (r *PartitionChecksumResponse) RequestKind() kmsg.Request {
-	return &PartitionChecksumRequest{versioned: r.versioned, From: None, To: None}
-}
+func (r *PartitionChecksumResponse) setDefaults() { r.Next = None }
 
 func (r *PartitionChecksumResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
@@ -109,12 +87,4 @@ func (r *PartitionChecksumResponse) fields(w *wire) {
 		w.i64(&r.Clean)
 		w.i64(&r.Verbatim)
 	}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *PartitionChecksumResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *PartitionChecksumResponse) ReadFrom(b []byte) error {
-	return readMessage("PartitionChecksum response", b, r.Version, r)
 }

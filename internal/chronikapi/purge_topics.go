@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // TopicID identifies a topic in a list.
 type TopicID struct{ ID [16]byte }
 
@@ -11,24 +9,8 @@ type PurgeTopicsRequest struct {
 	Topics []TopicID
 }
 
-// Key returns PurgeTopics.
-func (*PurgeTopicsRequest) Key() int16 { return PurgeTopics }
-
-// ResponseKind returns an empty response.
-func (r *PurgeTopicsRequest) ResponseKind() kmsg.Response {
-	return &PurgeTopicsResponse{versioned: r.versioned}
-}
-
 func (r *PurgeTopicsRequest) fields(w *wire) {
 	list(w, &r.Topics, func(w *wire, t *TopicID) { w.id(&t.ID) })
-}
-
-// AppendTo appends the encoded request to b.
-func (r *PurgeTopicsRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *PurgeTopicsRequest) ReadFrom(b []byte) error {
-	return readMessage("PurgeTopics request", b, r.Version, r)
 }
 
 // PurgedTopic is the outcome for one topic.
@@ -47,14 +29,6 @@ type PurgeTopicsResponse struct {
 	Topics       []PurgedTopic
 }
 
-// Key returns PurgeTopics.
-func (*PurgeTopicsResponse) Key() int16 { return PurgeTopics }
-
-// RequestKind returns an empty request.
-func (r *PurgeTopicsResponse) RequestKind() kmsg.Request {
-	return &PurgeTopicsRequest{versioned: r.versioned}
-}
-
 func (r *PurgeTopicsResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -64,12 +38,4 @@ func (r *PurgeTopicsResponse) fields(w *wire) {
 		w.i16(&t.ErrorCode)
 		w.string(&t.ErrorMessage)
 	})
-}
-
-// AppendTo appends the encoded response to b.
-func (r *PurgeTopicsResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *PurgeTopicsResponse) ReadFrom(b []byte) error {
-	return readMessage("PurgeTopics response", b, r.Version, r)
 }

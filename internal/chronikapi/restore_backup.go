@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // The actions of a RestoreBackupRequest.
 const (
 	// RestoreDescribe returns the state of the restore that runs, or else of the last one.
@@ -133,36 +131,4 @@ func (r *RestoreBackupResponse) fields(w *wire) {
 	})
 	w.i32(&r.Failed)
 	w.i32(&r.Skipped)
-}
-
-// Key returns RestoreBackup.
-func (*RestoreBackupRequest) Key() int16 { return RestoreBackup }
-
-// ResponseKind returns an empty response.
-func (r *RestoreBackupRequest) ResponseKind() kmsg.Response {
-	return &RestoreBackupResponse{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded request to b.
-func (r *RestoreBackupRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *RestoreBackupRequest) ReadFrom(b []byte) error {
-	return readMessage("RestoreBackup request", b, r.Version, r)
-}
-
-// Key returns RestoreBackup.
-func (*RestoreBackupResponse) Key() int16 { return RestoreBackup }
-
-// RequestKind returns an empty request.
-func (r *RestoreBackupResponse) RequestKind() kmsg.Request {
-	return &RestoreBackupRequest{versioned: r.versioned}
-}
-
-// AppendTo appends the encoded response to b.
-func (r *RestoreBackupResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *RestoreBackupResponse) ReadFrom(b []byte) error {
-	return readMessage("RestoreBackup response", b, r.Version, r)
 }

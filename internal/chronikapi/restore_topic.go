@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // RestoreTopicRequest asks the controller to restore a deleted topic.
 type RestoreTopicRequest struct {
 	versioned
@@ -14,27 +12,11 @@ type RestoreTopicRequest struct {
 	ValidateOnly bool
 }
 
-// Key returns RestoreTopic.
-func (*RestoreTopicRequest) Key() int16 { return RestoreTopic }
-
-// ResponseKind returns an empty response.
-func (r *RestoreTopicRequest) ResponseKind() kmsg.Response {
-	return &RestoreTopicResponse{versioned: r.versioned}
-}
-
 func (r *RestoreTopicRequest) fields(w *wire) {
 	w.id(&r.TopicID)
 	w.string(&r.Name)
 	w.bool(&r.Replace)
 	w.bool(&r.ValidateOnly)
-}
-
-// AppendTo appends the encoded request to b.
-func (r *RestoreTopicRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *RestoreTopicRequest) ReadFrom(b []byte) error {
-	return readMessage("RestoreTopic request", b, r.Version, r)
 }
 
 // RestoreTopicResponse is the outcome of a RestoreTopicRequest.
@@ -47,25 +29,9 @@ type RestoreTopicResponse struct {
 	ReplacedID [16]byte
 }
 
-// Key returns RestoreTopic.
-func (*RestoreTopicResponse) Key() int16 { return RestoreTopic }
-
-// RequestKind returns an empty request.
-func (r *RestoreTopicResponse) RequestKind() kmsg.Request {
-	return &RestoreTopicRequest{versioned: r.versioned}
-}
-
 func (r *RestoreTopicResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
 	w.string(&r.Name)
 	w.id(&r.ReplacedID)
-}
-
-// AppendTo appends the encoded response to b.
-func (r *RestoreTopicResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *RestoreTopicResponse) ReadFrom(b []byte) error {
-	return readMessage("RestoreTopic response", b, r.Version, r)
 }

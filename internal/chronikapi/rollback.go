@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // RollbackRequest asks the controller to undo changes to the metadata, or for the plan.
 type RollbackRequest struct {
 	versioned
@@ -23,14 +21,6 @@ type RollbackRequest struct {
 	At     int64
 }
 
-// Key returns Rollback.
-func (*RollbackRequest) Key() int16 { return Rollback }
-
-// ResponseKind returns an empty response.
-func (r *RollbackRequest) ResponseKind() kmsg.Response {
-	return &RollbackResponse{versioned: r.versioned}
-}
-
 func (r *RollbackRequest) fields(w *wire) {
 	w.i64(&r.From)
 	w.i64(&r.To)
@@ -41,14 +31,6 @@ func (r *RollbackRequest) fields(w *wire) {
 	w.bool(&r.ValidateOnly)
 	w.string(&r.Digest)
 	w.i64(&r.At)
-}
-
-// AppendTo appends the encoded request to b.
-func (r *RollbackRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *RollbackRequest) ReadFrom(b []byte) error {
-	return readMessage("Rollback request", b, r.Version, r)
 }
 
 // OptionalText is a string that may be absent.
@@ -105,14 +87,6 @@ type RollbackResponse struct {
 	First, Last int64
 }
 
-// Key returns Rollback.
-func (*RollbackResponse) Key() int16 { return Rollback }
-
-// RequestKind returns an empty request.
-func (r *RollbackResponse) RequestKind() kmsg.Request {
-	return &RollbackRequest{versioned: r.versioned}
-}
-
 func (r *RollbackResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -124,12 +98,4 @@ func (r *RollbackResponse) fields(w *wire) {
 	list(w, &r.Kept, func(w *wire, s *RollbackStep) { s.fields(w) })
 	w.i64(&r.First)
 	w.i64(&r.Last)
-}
-
-// AppendTo appends the encoded response to b.
-func (r *RollbackResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *RollbackResponse) ReadFrom(b []byte) error {
-	return readMessage("Rollback response", b, r.Version, r)
 }

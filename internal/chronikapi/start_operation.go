@@ -1,7 +1,5 @@
 package chronikapi
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // StartOperationRequest asks the controller to start an operation, which is a long-running change to the cluster.
 type StartOperationRequest struct {
 	versioned
@@ -25,13 +23,7 @@ type StartOperationRequest struct {
 // NewStartOperationRequest returns a request that concerns no node.
 func NewStartOperationRequest() *StartOperationRequest { return &StartOperationRequest{NodeID: -1} }
 
-// Key returns StartOperation.
-func (*StartOperationRequest) Key() int16 { return StartOperation }
-
-// ResponseKind returns an empty response.
-func (r *StartOperationRequest) ResponseKind() kmsg.Response {
-	return &StartOperationResponse{versioned: r.versioned}
-}
+func (r *StartOperationRequest) setDefaults() { *r = *NewStartOperationRequest() }
 
 func (r *StartOperationRequest) fields(w *wire) {
 	w.string(&r.Kind)
@@ -41,14 +33,6 @@ func (r *StartOperationRequest) fields(w *wire) {
 	w.bool(&r.ValidateOnly)
 	w.tagged(func(w *wire) { w.bool(&r.AcceptLoss) }, func(w *wire) { w.bool(&r.WithoutTrash) },
 		func(w *wire) { list(w, &r.Accepted, (*wire).string) })
-}
-
-// AppendTo appends the encoded request to b.
-func (r *StartOperationRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a request.
-func (r *StartOperationRequest) ReadFrom(b []byte) error {
-	return readMessage("StartOperation request", b, r.Version, r)
 }
 
 // NodePlan compares what a node holds before and after an operation. Leaders are the partitions that prefer the node as leader.
@@ -99,14 +83,6 @@ type StartOperationResponse struct {
 	NodesNeeded bool
 }
 
-// Key returns StartOperation.
-func (*StartOperationResponse) Key() int16 { return StartOperation }
-
-// RequestKind returns an empty request.
-func (r *StartOperationResponse) RequestKind() kmsg.Request {
-	return &StartOperationRequest{versioned: r.versioned, NodeID: -1}
-}
-
 func (r *StartOperationResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)
 	w.string(&r.ErrorMessage)
@@ -120,12 +96,4 @@ func (r *StartOperationResponse) fields(w *wire) {
 	w.string(&r.Unmet)
 	list(w, &r.Nodes, func(w *wire, n *NodePlan) { n.fields(w) })
 	w.tagged(func(w *wire) { list(w, &r.Lost, (*wire).string) }, func(w *wire) { w.i64(&r.EstimateMs) }, func(w *wire) { w.bool(&r.NodesNeeded) })
-}
-
-// AppendTo appends the encoded response to b.
-func (r *StartOperationResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
-
-// ReadFrom decodes a response.
-func (r *StartOperationResponse) ReadFrom(b []byte) error {
-	return readMessage("StartOperation response", b, r.Version, r)
 }

@@ -20,12 +20,13 @@ var Kafka43 = [][3]int16{{0, 3, 13}, {1, 4, 18}, {2, 1, 11}, {3, 0, 13}, {8, 2, 
 	{90, 0, 1}, {91, 0, 0}, {92, 0, 0}}
 
 // AllRequests are the versions of Kafka 4.3 and of Chronik's own keys.
-var AllRequests = append(slices.Clone(Kafka43), [3]int16{chronikapi.NodeInfo}, [3]int16{chronikapi.NodeStats}, [3]int16{chronikapi.GetImage}, [3]int16{chronikapi.PartitionChecksum},
-	[3]int16{chronikapi.AddNode}, [3]int16{chronikapi.CordonNode}, [3]int16{chronikapi.StartOperation}, [3]int16{chronikapi.DescribeOperations}, [3]int16{chronikapi.CancelOperation},
-	[3]int16{chronikapi.DescribeTrash}, [3]int16{chronikapi.RestoreTopic}, [3]int16{chronikapi.PurgeTopics}, [3]int16{chronikapi.Rollback}, [3]int16{chronikapi.ChangeSecurity},
-	[3]int16{chronikapi.ElectUnclean}, [3]int16{chronikapi.CreateMirror}, [3]int16{chronikapi.DescribeMirrors}, [3]int16{chronikapi.ChangeMirror}, [3]int16{chronikapi.CutOverMirror},
-	[3]int16{chronikapi.DescribeBackups}, [3]int16{chronikapi.ManageBackup}, [3]int16{chronikapi.RestoreBackup}, [3]int16{chronikapi.ClaimStore},
-	[3]int16{chronikapi.DescribeStore}, [3]int16{chronikapi.DiscardDamage})
+var AllRequests = func() [][3]int16 {
+	all := slices.Clone(Kafka43)
+	for key := chronikapi.FirstKey; key <= chronikapi.LastKey; key++ {
+		all = append(all, [3]int16{key})
+	}
+	return all
+}()
 
 // filler generates values for the fields of kmsg's structs.
 type filler struct {
