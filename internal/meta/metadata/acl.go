@@ -273,7 +273,7 @@ func (im *Image) ACLsFor(r ACLResource, name string) iter.Seq[*ACLSet] {
 				break
 			}
 		}
-		im.acls.Root().WalkPath(appendACLKey(scratch[:0], r, PatternPrefixed, name), func(_ []byte, s *ACLSet) bool { return !yield(s) })
+		im.acls.radix.Root().WalkPath(appendACLKey(scratch[:0], r, PatternPrefixed, name), func(_ []byte, s any) bool { return !yield(s.(*ACLSet)) })
 	}
 }
 

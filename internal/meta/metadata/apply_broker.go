@@ -39,8 +39,7 @@ func (e *BrokerRegistered) apply(b *Batch) error {
 
 // checkLeft returns an error if the broker is in an ISR or ELR: a new disk does not have the records of the old one.
 func (b *Batch) checkLeft(id int32) error {
-	it := b.topics.root().Iterator()
-	for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+	for t := range walkFrom[*Topic](b.topics.root(), nil) {
 		for n, p := range t.Partitions {
 			if p.InISR(id) || p.InELR(id) {
 				return fmt.Errorf("the disk id has changed, but the broker is in the ISR or ELR of %s-%d", t.Name, n)
@@ -53,8 +52,7 @@ func (b *Batch) checkLeft(id int32) error {
 // renewLeaderships starts a new leader epoch for each partition that the broker leads.
 func (b *Batch) renewLeaderships(id int32) error {
 	var led []partitionID
-	it := b.topics.root().Iterator()
-	for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+	for t := range walkFrom[*Topic](b.topics.root(), nil) {
 		for n, p := range t.Partitions {
 			if p.Leader != id {
 				continue
@@ -118,8 +116,7 @@ func (e *BrokerUnregistered) apply(b *Batch) error {
 	if _, err := b.incarnation(e.BrokerID, e.BrokerEpoch); err != nil {
 		return err
 	}
-	it := b.topics.root().Iterator()
-	for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+	for t := range walkFrom[*Topic](b.topics.root(), nil) {
 		for n, p := range t.Partitions {
 			if p.HasReplica(e.BrokerID) {
 				return fmt.Errorf("the broker holds a replica of %s-%d", t.Name, n)

@@ -151,8 +151,7 @@ func (b *Batch) clearELR(r Resource) error {
 			return err
 		}
 	case ResourceBroker:
-		it := b.topics.root().Iterator()
-		for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+		for t := range walkFrom[*Topic](b.topics.root(), nil) {
 			if _, own := b.config(Resource{ResourceTopic, t.Name})[minISRConfig]; own {
 				continue
 			}

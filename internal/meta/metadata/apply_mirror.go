@@ -34,15 +34,14 @@ func (e *MirrorDeleted) apply(b *Batch) error {
 	if _, err := b.checkMirror(e.Name, e.MirrorID); err != nil {
 		return err
 	}
-	it := b.topics.root().Iterator()
-	for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+	for t := range walkFrom[*Topic](b.topics.root(), nil) {
 		if t.ReadOnly() && !t.InTrash() && t.Mirror.MirrorID == e.MirrorID {
 			return fmt.Errorf("topic %s is read-only", t.Name)
 		}
 	}
 	var marked []string
-	b.marks.root().WalkPrefix([]byte(mirrorMarkKey(e.MirrorID, "")), func(_ []byte, m *MirrorMark) bool {
-		marked = append(marked, m.Topic)
+	b.marks.root().WalkPrefix([]byte(mirrorMarkKey(e.MirrorID, "")), func(_ []byte, m any) bool {
+		marked = append(marked, m.(*MirrorMark).Topic)
 		return false
 	})
 	for _, topic := range marked {

@@ -113,8 +113,7 @@ func (b *Batch) checkNewDisk(id int32, disk uuid.UUID) error {
 		return errors.New("no node id or no disk id")
 	}
 	has := func(n *Node) bool { return n != nil && (n.DiskID == disk || slices.Contains(n.RefusedDisks, disk)) }
-	it := b.nodes.root().Iterator()
-	for _, n, ok := it.Next(); ok; _, n, ok = it.Next() {
+	for n := range walkFrom[*Node](b.nodes.root(), nil) {
 		if has(n) {
 			return fmt.Errorf("the disk belongs to node %d, or did before", n.ID)
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/uuid"
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // PartitionChange is a partition that differs between two images. Old is nil for a new partition.
@@ -68,17 +67,8 @@ func Apply(im *Image, e Entry) (*Image, *Delta, error) {
 // Batch applies many events to an image in one step, which avoids intermediate copies. A refused event leaves the batch unchanged; the
 // events before it remain in the batch.
 type Batch struct {
-	next        Image
-	topics      table[*Topic]
-	topicIDs    table[*Topic]
-	collisions  table[string]
-	tombstones  table[*Tombstone]
-	brokers     table[*Broker]
-	nodes       table[*Node]
-	configs     table[*configResource]
-	acls        table[*ACLSet]
-	users       table[*User]
-	marks       table[*MirrorMark]
+	next Image
+	tables
 	owned       map[uuid.UUID]*Topic // topics that this batch has copied and may modify
 	created     map[uuid.UUID]bool
 	renamed     map[uuid.UUID]bool
@@ -96,7 +86,6 @@ type Batch struct {
 	mirrors     bool
 	offset      int64 // of the event being applied
 
-	heads                        table[*headEntity]
 	oldHeads                     map[partitionID]*Head
 	storeChanged, backupsChanged bool
 }
@@ -106,64 +95,9 @@ type partitionID struct {
 	partition int32
 }
 
-// table is a tree with a transaction that starts at the first write.
-type table[T any] struct {
-	tree *iradix.Tree[T]
-	txn  *iradix.Txn[T]
-}
-
-func (t *table[T]) get(k []byte) (T, bool) {
-	if t.txn != nil {
-		return t.txn.Get(k)
-	}
-	return t.tree.Get(k)
-}
-
-func (t *table[T]) put(k []byte, v T) {
-	if t.txn == nil {
-		t.txn = t.tree.Txn()
-	}
-	t.txn.Insert(k, v)
-}
-
-func (t *table[T]) remove(k []byte) {
-	if t.txn == nil {
-		t.txn = t.tree.Txn()
-	}
-	t.txn.Delete(k)
-}
-
-func (t *table[T]) commit() *iradix.Tree[T] {
-	if t.txn != nil {
-		t.tree, t.txn = t.txn.Commit(), nil
-	}
-	return t.tree
-}
-
-// root returns the root of the table, including uncommitted writes.
-func (t *table[T]) root() *iradix.Node[T] {
-	if t.txn != nil {
-		return t.txn.Root()
-	}
-	return t.tree.Root()
-}
-
 // NewBatch starts a batch on an image.
 func NewBatch(im *Image) *Batch {
-	return &Batch{
-		next:       *im,
-		topics:     table[*Topic]{tree: im.topics},
-		topicIDs:   table[*Topic]{tree: im.topicIDs},
-		collisions: table[string]{tree: im.collisions},
-		tombstones: table[*Tombstone]{tree: im.tombstones},
-		brokers:    table[*Broker]{tree: im.brokers},
-		nodes:      table[*Node]{tree: im.nodes},
-		configs:    table[*configResource]{tree: im.configs},
-		acls:       table[*ACLSet]{tree: im.acls},
-		users:      table[*User]{tree: im.users},
-		marks:      table[*MirrorMark]{tree: im.marks},
-		heads:      table[*headEntity]{tree: im.heads},
-	}
+	return &Batch{next: *im, tables: tablesOf(im)}
 }
 
 // Apply applies the event at the given offset, which must be greater than all before.
@@ -189,10 +123,7 @@ func (b *Batch) Advance(offset int64) { b.next.offset = max(b.next.offset, offse
 // Done returns the new image and what changed. The batch must not be used afterwards.
 func (b *Batch) Done() (*Image, *Delta) {
 	im := b.next
-	im.topics, im.topicIDs, im.collisions = b.topics.commit(), b.topicIDs.commit(), b.collisions.commit()
-	im.tombstones, im.brokers, im.configs = b.tombstones.commit(), b.brokers.commit(), b.configs.commit()
-	im.nodes, im.acls, im.users, im.marks = b.nodes.commit(), b.acls.commit(), b.users.commit(), b.marks.commit()
-	im.heads = b.heads.commit()
+	b.commitTo(&im)
 	d := &Delta{TopicsDeleted: b.deleted, Cluster: b.cluster, Voters: b.voters, ProducerIDs: b.producerIDs, Operations: b.operations,
 		ACLs: b.aclsChanged, Mirrors: b.mirrors}
 	for id := range b.created {

@@ -45,6 +45,7 @@
 // # Files
 //
 //	image.go      Image and its accessors
+//	tree.go       the sorted maps in an image
 //	entity.go     the entities in an image
 //	isr.go        changes of ISRs, as leaders propose them, and what leaders and controller both derive from an image
 //	node.go       the members of the cluster, which are founders or were added

@@ -179,8 +179,8 @@ func (b *Batch) setHead(topic uuid.UUID, partition int32, h Head) {
 // removeHeads removes the heads of a topic that is deleted permanently, and returns the sum of their bytes.
 func (b *Batch) removeHeads(t *Topic) (bytes int64) {
 	var gone []*headEntity
-	b.heads.root().WalkPrefix(idIndex(t.ID), func(_ []byte, e *headEntity) bool {
-		gone = append(gone, e)
+	b.heads.root().WalkPrefix(idIndex(t.ID), func(_ []byte, e any) bool {
+		gone = append(gone, e.(*headEntity))
 		return false
 	})
 	for _, e := range gone {

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/uuid"
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // Image is the state of the cluster after the event at Offset. It is immutable; see the package comment.
@@ -23,17 +22,17 @@ type Image struct {
 	store       *Store
 	sweep       *sweepEntity
 
-	topics     *iradix.Tree[*Topic]          // by name
-	topicIDs   *iradix.Tree[*Topic]          // by topic id
-	collisions *iradix.Tree[string]          // names with '.' or '_', by the name with each '.' replaced by '_'
-	tombstones *iradix.Tree[*Tombstone]      // by topic id
-	brokers    *iradix.Tree[*Broker]         // by big-endian broker id
-	nodes      *iradix.Tree[*Node]           // by big-endian node id; founders only if an event has changed them
-	configs    *iradix.Tree[*configResource] // by entity key
-	acls       *iradix.Tree[*ACLSet]         // by entity key
-	users      *iradix.Tree[*User]           // by name
-	marks      *iradix.Tree[*MirrorMark]     // by entity key
-	heads      *iradix.Tree[*headEntity]     // by topic id and partition
+	topics     tree[*Topic]          // by name
+	topicIDs   tree[*Topic]          // by topic id
+	collisions tree[string]          // names with '.' or '_', by the name with each '.' replaced by '_'
+	tombstones tree[*Tombstone]      // by topic id
+	brokers    tree[*Broker]         // by big-endian broker id
+	nodes      tree[*Node]           // by big-endian node id; founders only if an event has changed them
+	configs    tree[*configResource] // by entity key
+	acls       tree[*ACLSet]         // by entity key
+	users      tree[*User]           // by name
+	marks      tree[*MirrorMark]     // by entity key
+	heads      tree[*headEntity]     // by topic id and partition
 
 	partitionCount int
 	quotaCount     int // entities with quotas
@@ -47,17 +46,17 @@ var emptyImage = &Image{
 	cluster:     &Cluster{},
 	voters:      &voterSet{},
 	producerIDs: &producerIDs{},
-	topics:      iradix.New[*Topic](),
-	topicIDs:    iradix.New[*Topic](),
-	collisions:  iradix.New[string](),
-	tombstones:  iradix.New[*Tombstone](),
-	brokers:     iradix.New[*Broker](),
-	nodes:       iradix.New[*Node](),
-	configs:     iradix.New[*configResource](),
-	acls:        iradix.New[*ACLSet](),
-	users:       iradix.New[*User](),
-	marks:       iradix.New[*MirrorMark](),
-	heads:       iradix.New[*headEntity](),
+	topics:      newTree[*Topic](),
+	topicIDs:    newTree[*Topic](),
+	collisions:  newTree[string](),
+	tombstones:  newTree[*Tombstone](),
+	brokers:     newTree[*Broker](),
+	nodes:       newTree[*Node](),
+	configs:     newTree[*configResource](),
+	acls:        newTree[*ACLSet](),
+	users:       newTree[*User](),
+	marks:       newTree[*MirrorMark](),
+	heads:       newTree[*headEntity](),
 }
 
 // Empty returns the image before the first event: no cluster, offset -1.
@@ -121,15 +120,7 @@ func (im *Image) Topics() iter.Seq[*Topic] { return walk(im.topics) }
 
 // topicsFrom returns the topics whose name is at or after from, sorted by name.
 func (im *Image) topicsFrom(from string) iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		it := im.topics.Root().Iterator()
-		it.SeekLowerBound([]byte(from))
-		for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
-			if !yield(t) {
-				return
-			}
-		}
-	}
+	return walkFrom[*Topic](im.topics.radix.Root(), []byte(from))
 }
 
 // TopicCount returns the number of topics.
@@ -177,17 +168,6 @@ func (im *Image) Configs() iter.Seq2[Resource, map[string]string] {
 	return func(yield func(Resource, map[string]string) bool) {
 		for c := range walk(im.configs) {
 			if !yield(c.Resource, c.values) {
-				return
-			}
-		}
-	}
-}
-
-func walk[T any](t *iradix.Tree[T]) iter.Seq[T] {
-	return func(yield func(T) bool) {
-		it := t.Root().Iterator()
-		for _, v, ok := it.Next(); ok; _, v, ok = it.Next() {
-			if !yield(v) {
 				return
 			}
 		}

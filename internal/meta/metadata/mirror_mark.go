@@ -30,9 +30,7 @@ func (im *Image) MirrorMark(mirror uuid.UUID, topic string) *MirrorMark {
 
 // MirrorMarks returns the marks of a mirror sorted by topic.
 func (im *Image) MirrorMarks(mirror uuid.UUID) iter.Seq[*MirrorMark] {
-	return func(yield func(*MirrorMark) bool) {
-		im.marks.Root().WalkPrefix([]byte(mirrorMarkKey(mirror, "")), func(_ []byte, m *MirrorMark) bool { return !yield(m) })
-	}
+	return walkPrefix(im.marks, []byte(mirrorMarkKey(mirror, "")))
 }
 
 // MirrorMarkCount returns the number of marks of all mirrors.

@@ -128,10 +128,11 @@ func (e QuotaEntity) CheckQuota(quota string, v float64) error {
 // Quotas returns the quotas of all entities that have some, sorted by name. The maps are read-only.
 func (im *Image) Quotas() iter.Seq2[QuotaEntity, map[string]string] {
 	return func(yield func(QuotaEntity, map[string]string) bool) {
-		im.configs.Root().WalkPrefix([]byte("config/"+ResourceQuota+"/"), func(_ []byte, c *configResource) bool {
-			e, err := ParseQuotaEntity(c.Name)
-			return err == nil && !yield(e, c.values)
-		})
+		for c := range walkPrefix(im.configs, []byte("config/"+ResourceQuota+"/")) {
+			if e, err := ParseQuotaEntity(c.Name); err == nil && !yield(e, c.values) {
+				return
+			}
+		}
 	}
 }
 

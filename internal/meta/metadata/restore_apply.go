@@ -27,8 +27,7 @@ func (b *Batch) setRestore(r Restore) {
 
 // clientTopics returns the topics that are neither internal nor in the trash. While a restore runs, these are its topics.
 func (b *Batch) clientTopics() (topics []*Topic) {
-	it := b.topics.root().Iterator()
-	for _, t, ok := it.Next(); ok; _, t, ok = it.Next() {
+	for t := range walkFrom[*Topic](b.topics.root(), nil) {
 		if !t.Internal && !t.InTrash() {
 			topics = append(topics, t)
 		}

@@ -24,7 +24,7 @@ func (r Resource) Setting(name string) (*config.Setting, config.ValueSource) {
 // ConfiguredGroups returns the names of the groups that have settings, sorted.
 func (im *Image) ConfiguredGroups() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		im.configs.Root().WalkPrefix([]byte("config/"+ResourceGroup+"/"), func(_ []byte, c *configResource) bool { return !yield(c.Name) })
+		im.configs.radix.Root().WalkPrefix([]byte("config/"+ResourceGroup+"/"), func(_ []byte, c any) bool { return !yield(c.(*configResource).Name) })
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/uuid"
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // The binary format of an image, big endian:
@@ -136,27 +135,15 @@ func readRecord(in io.Reader) (record, error) {
 
 // loader builds an image from its records.
 type loader struct {
+	tables
 	im         *Image
-	topics     *iradix.Txn[*Topic]
-	topicIDs   *iradix.Txn[*Topic]
-	collisions *iradix.Txn[string]
-	tombstones *iradix.Txn[*Tombstone]
-	brokers    *iradix.Txn[*Broker]
-	nodes      *iradix.Txn[*Node]
-	configs    *iradix.Txn[*configResource]
-	acls       *iradix.Txn[*ACLSet]
-	users      *iradix.Txn[*User]
-	marks      *iradix.Txn[*MirrorMark]
-	heads      *iradix.Txn[*headEntity]
 	partitions map[string]map[int32]*Partition // by topic, because the keys are not in numeric order
 }
 
 func newLoader(offset int64) *loader {
 	im := *emptyImage
 	im.offset = offset
-	return &loader{im: &im, topics: im.topics.Txn(), topicIDs: im.topicIDs.Txn(), collisions: im.collisions.Txn(), tombstones: im.tombstones.Txn(),
-		brokers: im.brokers.Txn(), nodes: im.nodes.Txn(), configs: im.configs.Txn(), acls: im.acls.Txn(), users: im.users.Txn(),
-		marks: im.marks.Txn(), heads: im.heads.Txn(), partitions: make(map[string]map[int32]*Partition)}
+	return &loader{im: &im, tables: tablesOf(&im), partitions: make(map[string]map[int32]*Partition)}
 }
 
 // add adds one record. The hash is computed from the bytes read, so it matches the writer's even if this build would encode the entity
@@ -180,7 +167,7 @@ func (l *loader) add(r record) error {
 		if err := strictUnmarshal(r.value, b); err != nil {
 			return err
 		}
-		l.brokers.Insert(brokerIndex(b.ID), b)
+		l.brokers.put(brokerIndex(b.ID), b)
 		return sameKey(r.key, brokerKey(b.ID))
 	case "operation":
 		o := &Operation{hash: h}
@@ -194,28 +181,28 @@ func (l *loader) add(r record) error {
 		if err := strictUnmarshal(r.value, n); err != nil {
 			return err
 		}
-		l.nodes.Insert(brokerIndex(n.ID), n)
+		l.nodes.put(brokerIndex(n.ID), n)
 		return sameKey(r.key, nodeKey(n.ID))
 	case "tombstone":
 		t := &Tombstone{hash: h}
 		if err := strictUnmarshal(r.value, t); err != nil {
 			return err
 		}
-		l.tombstones.Insert(idIndex(t.ID), t)
+		l.tombstones.put(idIndex(t.ID), t)
 		return sameKey(r.key, tombstoneKey(t.ID))
 	case "acl":
 		a := &ACLSet{hash: h}
 		if err := strictUnmarshal(r.value, a); err != nil {
 			return err
 		}
-		l.acls.Insert([]byte(r.key), a)
+		l.acls.put([]byte(r.key), a)
 		return sameKey(r.key, a.key())
 	case "user":
 		u := &User{hash: h}
 		if err := strictUnmarshal(r.value, u); err != nil {
 			return err
 		}
-		l.users.Insert([]byte(u.Name), u)
+		l.users.put([]byte(u.Name), u)
 		return sameKey(r.key, userKey(u.Name))
 	case "mirror":
 		return l.addMirror(r, h)
@@ -252,7 +239,7 @@ func (l *loader) addMark(r record, h Hash) error {
 	if err := strictUnmarshal(r.value, m); err != nil {
 		return err
 	}
-	l.marks.Insert([]byte(r.key), m)
+	l.marks.put([]byte(r.key), m)
 	return sameKey(r.key, mirrorMarkKey(m.MirrorID, m.Topic))
 }
 
@@ -268,7 +255,7 @@ func (l *loader) addConfig(r record, h Hash) error {
 		return err
 	}
 	l.im.countConfigs(v.Resource, 1)
-	l.configs.Insert([]byte(r.key), &configResource{Resource: Resource{v.Resource, v.Name}, values: v.Values, hash: h})
+	l.configs.put([]byte(r.key), &configResource{Resource: Resource{v.Resource, v.Name}, values: v.Values, hash: h})
 	return sameKey(r.key, Resource{v.Resource, v.Name}.Key())
 }
 
@@ -318,10 +305,10 @@ func (l *loader) addTopic(r record, h Hash) error {
 		l.im.trash.Topics++
 		l.im.trash.Partitions += len(parts)
 	}
-	l.topics.Insert([]byte(t.Name), t)
-	l.topicIDs.Insert(idIndex(t.ID), t)
+	l.topics.put([]byte(t.Name), t)
+	l.topicIDs.put(idIndex(t.ID), t)
 	if canCollide(t.Name) {
-		l.collisions.Insert([]byte(unify(t.Name)), t.Name)
+		l.collisions.put([]byte(unify(t.Name)), t.Name)
 	}
 	return sameKey(r.key, topicKey(t.Name))
 }
@@ -354,9 +341,7 @@ func (l *loader) image() (*Image, error) {
 		return nil, fmt.Errorf("partitions of %q without their topic", topic)
 	}
 	im := l.im
-	im.topics, im.topicIDs, im.collisions = l.topics.Commit(), l.topicIDs.Commit(), l.collisions.Commit()
-	im.tombstones, im.acls, im.users, im.marks = l.tombstones.Commit(), l.acls.Commit(), l.users.Commit(), l.marks.Commit()
+	l.commitTo(im)
 	slices.SortFunc(im.operations, func(x, y *Operation) int { return cmp.Compare(x.ID, y.ID) })
-	im.brokers, im.nodes, im.configs = l.brokers.Commit(), l.nodes.Commit(), l.configs.Commit()
 	return im, l.finishStored()
 }

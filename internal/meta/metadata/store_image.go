@@ -60,7 +60,7 @@ func (l *loader) addStored(kind string, r record, h Hash) error {
 		if err := strictUnmarshal(r.value, &e.PartitionHead); err != nil {
 			return err
 		}
-		l.heads.Insert(headIndex(e.TopicID, e.Partition), e)
+		l.heads.put(headIndex(e.TopicID, e.Partition), e)
 		return cmp.Or(e.check(), sameKey(r.key, headKey(e.TopicID, e.Partition)))
 	}
 	return ErrUnknownEvent
@@ -68,7 +68,6 @@ func (l *loader) addStored(kind string, r record, h Hash) error {
 
 // finishStored completes an image that has its topics.
 func (l *loader) finishStored() error {
-	l.im.heads = l.heads.Commit()
 	slices.SortFunc(l.im.backups, compareBackups) // the keys are not in numeric order
 	for h := range l.im.Heads() {
 		if l.im.TopicByID(h.TopicID) == nil {
