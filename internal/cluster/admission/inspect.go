@@ -2,8 +2,6 @@ package admission
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -25,16 +23,12 @@ type reachRequest struct {
 // Inspect returns the function that the controller uses to identify the process at a wal address before it adds the node to the cluster.
 // The connected nodes must reach the process as well. It also registers the RPC handler for that check.
 func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address string) (controller.Applicant, error) {
-	mesh.Handle(peer.MethodReach, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-		var r reachRequest
-		if err := json.Unmarshal(payload, &r); err != nil {
-			return nil, fmt.Errorf("read request to reach a node: %w", err)
-		}
+	mesh.Handle(peer.MethodReach, peer.Handler(func(ctx context.Context, _ *peer.Hello, r reachRequest) ([]byte, error) {
 		if _, err := mesh.Inspect(ctx, r.Address, r.Node); err != nil {
 			return []byte(err.Error()), nil
 		}
 		return nil, nil
-	})
+	}))
 	return func(ctx context.Context, node int32, address string) (controller.Applicant, error) {
 		in, err := mesh.Inspect(ctx, address, node)
 		h := &in.Hello
@@ -55,10 +49,6 @@ func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address stri
 func reach(ctx context.Context, mesh *peer.Mesh, node int32, address string) (by, not []int32) {
 	ctx, cancel := context.WithTimeout(ctx, reachWithin)
 	defer cancel()
-	question, err := json.Marshal(reachRequest{node, address})
-	if err != nil {
-		return nil, nil
-	}
 	var mu sync.Mutex // guards the results
 	var wg sync.WaitGroup
 	for _, p := range mesh.Peers() {
@@ -66,7 +56,7 @@ func reach(ctx context.Context, mesh *peer.Mesh, node int32, address string) (by
 			continue
 		}
 		wg.Go(func() {
-			answer, err := mesh.Call(ctx, p.Node, peer.MethodReach, question)
+			answer, err := peer.Ask[[]byte](ctx, mesh.Call, p.Node, peer.MethodReach, reachRequest{node, address})
 			mu.Lock()
 			defer mu.Unlock()
 			switch {

@@ -41,8 +41,8 @@ func NewDetector(o DetectorOptions) *Detector { return &Detector{o: o, began: ti
 
 // Serve starts answering queries from the detectors of other nodes.
 func (d *Detector) Serve() {
-	d.o.Mesh.Handle(peer.MethodFollows, d.handleFollows)
-	d.o.Mesh.Handle(peer.MethodSuspect, d.handleSuspect)
+	d.o.Mesh.Handle(peer.MethodFollows, peer.Handler(d.handleFollows))
+	d.o.Mesh.Handle(peer.MethodSuspect, peer.Handler(d.handleSuspect))
 	d.o.Mesh.Handle(peer.MethodAlive, handleAlive)
 }
 

@@ -2,8 +2,6 @@ package broker
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"sync"
 	"time"
 
@@ -61,10 +59,6 @@ func (d *Detector) followed(ctx context.Context) bool {
 	if st.Role < metalog.RoleOpening || !st.Voters.Has(d.o.Self) {
 		return false
 	}
-	question, err := json.Marshal(st.Ballot)
-	if err != nil {
-		return false
-	}
 	answers := make(chan bool, len(st.Voters.Members))
 	for _, v := range st.Voters.Members {
 		if v == d.o.Self {
@@ -72,7 +66,7 @@ func (d *Detector) followed(ctx context.Context) bool {
 			continue
 		}
 		go func() {
-			answer, err := d.o.Mesh.Call(ctx, v.NodeID, peer.MethodFollows, question)
+			answer, err := peer.Ask[[]byte](ctx, d.o.Mesh.Call, v.NodeID, peer.MethodFollows, st.Ballot)
 			answers <- err == nil && string(answer) == answerFollows
 		}()
 	}
@@ -92,11 +86,7 @@ func (d *Detector) followed(ctx context.Context) bool {
 const answerFollows = "follows"
 
 // handleFollows answers whether this node follows the calling controller.
-func (d *Detector) handleFollows(_ context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-	var ballot metalog.Ballot
-	if err := json.Unmarshal(payload, &ballot); err != nil {
-		return nil, fmt.Errorf("read ballot: %w", err)
-	}
+func (d *Detector) handleFollows(_ context.Context, _ *peer.Hello, ballot metalog.Ballot) ([]byte, error) {
 	if d.o.Log.Status().Ballot != ballot {
 		return nil, nil
 	}

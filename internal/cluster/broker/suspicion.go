@@ -2,9 +2,7 @@ package broker
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -80,10 +78,6 @@ func (d *Detector) processGone(s suspicion) bool {
 // agreed asks the other voters and reports whether a majority, including this node, agrees that the process is gone or, if s.Silent is
 // set, silent. It returns as soon as a majority does.
 func (d *Detector) agreed(ctx context.Context, s suspicion) bool {
-	question, err := json.Marshal(s)
-	if err != nil {
-		return false
-	}
 	voters := d.o.Log.Status().Voters
 	if !voters.Has(d.o.Self) {
 		return false
@@ -102,7 +96,7 @@ func (d *Detector) agreed(ctx context.Context, s suspicion) bool {
 		go func() { // continues after a majority has answered: every voter has to know who is about to start an election
 			ctx, cancel := context.WithTimeout(ctx, within)
 			defer cancel()
-			answer, err := d.o.Mesh.Call(ctx, v.NodeID, peer.MethodSuspect, question)
+			answer, err := peer.Ask[[]byte](ctx, d.o.Mesh.Call, v.NodeID, peer.MethodSuspect, s)
 			answers <- err == nil && (string(answer) == answerGone || s.Silent && string(answer) == answerSilent)
 		}()
 	}
@@ -116,11 +110,7 @@ func (d *Detector) agreed(ctx context.Context, s suspicion) bool {
 }
 
 // handleSuspect answers whether a process is gone, silent or alive. If this node is not sure, it probes the process first.
-func (d *Detector) handleSuspect(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var s suspicion
-	if err := json.Unmarshal(payload, &s); err != nil {
-		return nil, fmt.Errorf("read suspicion: %w", err)
-	}
+func (d *Detector) handleSuspect(ctx context.Context, from *peer.Hello, s suspicion) ([]byte, error) {
 	if d.members.Load() == nil {
 		return []byte("unknown"), nil
 	}

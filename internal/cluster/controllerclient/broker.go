@@ -33,11 +33,7 @@ func (c *Client) Register(ctx context.Context, r controller.Registration) error 
 	})
 }
 
-func (c *Client) serveRegister(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var r controller.Registration
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, fmt.Errorf("read registration: %w", err)
-	}
+func (c *Client) serveRegister(ctx context.Context, from *peer.Hello, r controller.Registration) ([]byte, error) {
 	if r.BrokerID != from.Member.NodeID || r.DiskID != from.Member.DiskID {
 		return nil, fmt.Errorf("register broker %d: %w: sent by node %d", r.BrokerID, ErrSender, from.Member.NodeID)
 	}
@@ -98,19 +94,11 @@ func (c *Client) heartbeat(ctx context.Context, h session.Heartbeat) (HeartbeatR
 	return response, nil
 }
 
-func (c *Client) serveHeartbeat(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var h session.Heartbeat
-	if err := json.Unmarshal(payload, &h); err != nil {
-		return nil, fmt.Errorf("read heartbeat: %w", err)
-	}
+func (c *Client) serveHeartbeat(ctx context.Context, from *peer.Hello, h session.Heartbeat) (HeartbeatResponse, error) {
 	if h.BrokerID != from.Member.NodeID {
-		return nil, fmt.Errorf("heartbeat of broker %d: %w: sent by node %d", h.BrokerID, ErrSender, from.Member.NodeID)
+		return HeartbeatResponse{}, fmt.Errorf("heartbeat of broker %d: %w: sent by node %d", h.BrokerID, ErrSender, from.Member.NodeID)
 	}
-	response, err := c.heartbeat(ctx, h)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(response)
+	return c.heartbeat(ctx, h)
 }
 
 // ReportApplied tells a controller on another node which metadata offset this node has applied. It does not block. If the report is lost,

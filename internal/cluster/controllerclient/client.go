@@ -44,8 +44,7 @@ type Log interface {
 
 // Mesh connects to the other nodes; *peer.Mesh is one.
 type Mesh interface {
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-	Handle(method peer.Method, fn peer.CallHandler)
+	peer.Calls
 	Cast(node int32, class peer.Class, t peer.FrameType, payload []byte) bool
 	HandleCast(t peer.FrameType, fn peer.CastHandler)
 }
@@ -85,14 +84,14 @@ func New(o Options) *Client {
 
 // Serve starts to answer the requests of other nodes, except for admin requests: see ServeAdmin.
 func (c *Client) Serve() {
-	c.o.Mesh.Handle(peer.MethodRegister, c.serveRegister)
-	c.o.Mesh.Handle(peer.MethodHeartbeat, c.serveHeartbeat)
+	c.o.Mesh.Handle(peer.MethodRegister, peer.Handler(c.serveRegister))
+	c.o.Mesh.Handle(peer.MethodHeartbeat, peer.Handler(c.serveHeartbeat))
 	c.o.Mesh.HandleCast(peer.FrameHeartbeat, c.serveApplied)
-	c.o.Mesh.Handle(peer.MethodISR, c.serveISR)
+	c.o.Mesh.Handle(peer.MethodISR, peer.Handler(c.serveISR))
 	c.o.Mesh.Handle(peer.MethodResign, c.serveResign)
 	c.o.Mesh.Handle(peer.MethodLogEnd, c.serveLogEnd)
-	c.o.Mesh.Handle(peer.MethodMirrorEvent, c.serveMirrors)
-	c.o.Mesh.Handle(peer.MethodHeads, c.serveHeads)
+	c.o.Mesh.Handle(peer.MethodMirrorEvent, peer.Handler(c.serveMirrors))
+	c.o.Mesh.Handle(peer.MethodHeads, peer.Handler(c.serveHeads))
 }
 
 // NothingDone reports whether a request failed without any effect because there was no controller for it. It can be sent again.

@@ -71,11 +71,7 @@ func readHeadOutcomes(b []byte, n int) ([]error, error) {
 	return results, nil
 }
 
-func (c *Client) serveHeads(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var changes []metadata.HeadChange
-	if err := json.Unmarshal(payload, &changes); err != nil {
-		return nil, fmt.Errorf("read heads: %w", err)
-	}
+func (c *Client) serveHeads(ctx context.Context, from *peer.Hello, changes []metadata.HeadChange) ([]*headRefusal, error) {
 	results, err := c.o.Controller.CommitHeads(ctx, from.Member.NodeID, changes)
 	if err != nil {
 		return nil, err
@@ -86,5 +82,5 @@ func (c *Client) serveHeads(ctx context.Context, from *peer.Hello, payload []byt
 			refusals[i] = &headRefusal{slices.IndexFunc(headRefusals, func(reason error) bool { return errors.Is(err, reason) }), err.Error()}
 		}
 	}
-	return json.Marshal(refusals)
+	return refusals, nil
 }

@@ -66,11 +66,7 @@ func readOutcomes(b []byte) ([]error, error) {
 	return results, nil
 }
 
-func (c *Client) serveISR(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var req isrRequest
-	if err := json.Unmarshal(payload, &req); err != nil {
-		return nil, fmt.Errorf("read ISR changes: %w", err)
-	}
+func (c *Client) serveISR(ctx context.Context, from *peer.Hello, req isrRequest) ([]isrOutcome, error) {
 	results, err := c.o.Controller.ChangeISR(ctx, from.Member.NodeID, req.BrokerEpoch, req.Changes)
 	if err != nil {
 		return nil, err
@@ -81,5 +77,5 @@ func (c *Client) serveISR(ctx context.Context, from *peer.Hello, payload []byte)
 			outcomes[i] = isrOutcome{Error: err.Error(), Definite: errors.Is(err, metadata.ErrISRChangeRefused)}
 		}
 	}
-	return json.Marshal(outcomes)
+	return outcomes, nil
 }

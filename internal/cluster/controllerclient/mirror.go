@@ -3,7 +3,6 @@ package controllerclient
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -50,10 +49,6 @@ func (c *Client) recordMirrors(ctx context.Context, leader int32, req mirrorRequ
 	return nil
 }
 
-func (c *Client) serveMirrors(ctx context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var req mirrorRequest
-	if err := json.Unmarshal(payload, &req); err != nil {
-		return nil, fmt.Errorf("read reports of mirror partitions: %w", err)
-	}
+func (c *Client) serveMirrors(ctx context.Context, from *peer.Hello, req mirrorRequest) ([]byte, error) {
 	return nil, c.recordMirrors(ctx, from.Member.NodeID, req)
 }

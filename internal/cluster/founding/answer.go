@@ -2,7 +2,6 @@ package founding
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 
@@ -21,8 +20,8 @@ const (
 
 // Serve registers the methods that other founders call on this node, such as with peer.Mesh.Handle.
 func (n *Node) Serve(handle func(peer.Method, peer.CallHandler)) {
-	handle(methodState, n.handleState)
-	handle(methodPledge, n.handlePledge)
+	handle(methodState, peer.Handler(n.handleState))
+	handle(methodPledge, peer.Handler(n.handlePledge))
 }
 
 // state is the founding state that a founder reports.
@@ -43,13 +42,13 @@ func (n *Node) state() state {
 	return state{Member: n.Member(), List: n.list, Genesis: n.genesis}
 }
 
-func (n *Node) handleState(_ context.Context, from *peer.Hello, _ []byte) ([]byte, error) {
+func (n *Node) handleState(_ context.Context, from *peer.Hello, _ []byte) (state, error) {
 	st := n.state()
 	if n.known != nil && from != nil {
 		st.Known = n.known(from.Member.NodeID)
 		st.Admitted = st.Known == from.Member.DiskID
 	}
-	return json.Marshal(st)
+	return st, nil
 }
 
 // pledgeRequest requests a pledge under a list of founders.
@@ -59,16 +58,8 @@ type pledgeRequest struct {
 
 // handlePledge pledges this node's disk to the lowest founder. A later pledge to another disk of that founder replaces the earlier one. A
 // genesis written for the earlier disk then lacks a majority, because every node adopts only once.
-func (n *Node) handlePledge(_ context.Context, from *peer.Hello, payload []byte) ([]byte, error) {
-	var r pledgeRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, fmt.Errorf("read request for a pledge: %w", err)
-	}
-	st, err := n.pledge(from.Member, r.List)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(st)
+func (n *Node) handlePledge(_ context.Context, from *peer.Hello, r pledgeRequest) (state, error) {
+	return n.pledge(from.Member, r.List)
 }
 
 // pledge pledges this node's disk to a founder under a list of founders, and returns the resulting state.

@@ -2,7 +2,6 @@ package founding
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -130,9 +129,9 @@ func (c *founders) call(ctx context.Context, from, to int32, method peer.Method,
 		return nil, peer.ErrUnreachable
 	}
 	if method == methodState {
-		return f.handleState(ctx, &peer.Hello{Member: caller.Member()}, payload)
+		return peer.Handler(f.handleState)(ctx, &peer.Hello{Member: caller.Member()}, payload)
 	}
-	return f.handlePledge(ctx, &peer.Hello{Member: caller.Member()}, payload)
+	return peer.Handler(f.handlePledge)(ctx, &peer.Hello{Member: caller.Member()}, payload)
 }
 
 // step runs the given number of founding steps on every running node.
@@ -358,9 +357,8 @@ func TestAdoptIsDurableFirst(t *testing.T) {
 		c.start(id)
 	}
 	c.step(1)
-	b, err := c.up[1].handleState(context.Background(), nil, nil)
-	var st state
-	if err := errors.Join(err, json.Unmarshal(b, &st)); err != nil || st.Genesis == nil {
+	st, err := c.up[1].handleState(context.Background(), nil, nil)
+	if err != nil || st.Genesis == nil {
 		t.Fatalf("%+v, %v", st, err)
 	}
 	rng := rand.New(rand.NewPCG(rounds.Seed(t), 1))

@@ -3,7 +3,6 @@ package founding
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -248,7 +247,7 @@ func (n *Node) ask(ctx context.Context) (states []state, missing []string) {
 			continue
 		}
 		wg.Go(func() {
-			st, err := n.exchange(ctx, p.ID, methodState, nil)
+			st, err := n.exchange(ctx, p.ID, methodState, []byte{})
 			if err == nil {
 				answers[i] = st
 			} else if errors.Is(err, peer.ErrUnreachable) {
@@ -278,7 +277,7 @@ func (n *Node) askCallers(ctx context.Context) (states []state) {
 		if n.lists(id) {
 			continue
 		}
-		if st, err := n.exchange(ctx, id, methodState, nil); err == nil && st.Genesis != nil {
+		if st, err := n.exchange(ctx, id, methodState, []byte{}); err == nil && st.Genesis != nil {
 			states = append(states, *st)
 		}
 	}
@@ -286,16 +285,12 @@ func (n *Node) askCallers(ctx context.Context) (states []state) {
 }
 
 // exchange sends a request to another founder and returns its state.
-func (n *Node) exchange(ctx context.Context, node int32, method peer.Method, payload []byte) (*state, error) {
+func (n *Node) exchange(ctx context.Context, node int32, method peer.Method, request any) (*state, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	b, err := n.o.Call(ctx, node, method, payload)
+	st, err := peer.Ask[*state](ctx, n.o.Call, node, method, request)
 	if err != nil {
 		return nil, err
-	}
-	st := &state{}
-	if err := json.Unmarshal(b, st); err != nil {
-		return nil, fmt.Errorf("read state of node %d: %w", node, err)
 	}
 	if st.Member.NodeID != node || st.Member.DiskID.IsZero() {
 		return nil, fmt.Errorf("read state of node %d: %w: it reports node %d, disk %s", node, datadir.ErrIdentity, st.Member.NodeID, st.Member.DiskID)
@@ -309,13 +304,9 @@ func (n *Node) found(ctx context.Context, states []state) (why string, err error
 	if _, err := n.pledge(self, n.list); err != nil {
 		return "", err
 	}
-	request, err := json.Marshal(pledgeRequest{List: n.list})
-	if err != nil {
-		return "", fmt.Errorf("encode request for a pledge: %w", err)
-	}
 	disks := map[int32]uuid.UUID{self.NodeID: self.DiskID}
 	for _, st := range states {
-		got, err := n.exchange(ctx, st.Member.NodeID, methodPledge, request)
+		got, err := n.exchange(ctx, st.Member.NodeID, methodPledge, pledgeRequest{List: n.list})
 		switch {
 		case err != nil:
 			return fmt.Sprintf("the pledge of node %d: %v", st.Member.NodeID, err), nil

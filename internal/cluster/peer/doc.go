@@ -19,6 +19,6 @@
 //
 // Files: mesh.go (options, listener, peers to dial), hello.go (identity, handshake), refusal.go (errors), frame.go (frame format),
 // queue.go (lanes of a connection), link.go (dialing), address.go (where to dial),
-// conn.go (control connections), rpc.go (calls), stream.go (live and catch-up),
+// conn.go (control connections), rpc.go (calls), typed.go (calls in JSON), stream.go (live and catch-up),
 // status.go (events, state), inspect.go (who listens at an address), metalog.go (messages of the metadata log).
 package peer

@@ -13,7 +13,6 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/coordinator/group/codec"
 	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
-	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -40,7 +39,7 @@ type CopyClient struct {
 	NodeID      int32
 	Coordinator *Coordinator
 	Image       func() *metadata.Image
-	Mesh        state.Mesh
+	Mesh        peer.Calls
 
 	create atomic.Pointer[func(context.Context) error]
 }

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -18,13 +17,7 @@ type Client struct {
 	NodeID      int32
 	Coordinator *Coordinator
 	Image       func() *metadata.Image
-	Mesh        Mesh // nil if there are no other nodes
-}
-
-// Mesh carries requests between nodes. peer.Mesh implements it.
-type Mesh interface {
-	Handle(method peer.Method, fn peer.CallHandler)
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
+	Mesh        peer.Calls // nil if there are no other nodes
 }
 
 // question is a request to the coordinator on another node: AddRequest if Add is set, else the arguments of Verify.
@@ -50,15 +43,9 @@ const unknownError = -1
 
 // Serve answers the requests of other nodes.
 func (c *Client) Serve() {
-	c.Mesh.Handle(peer.MethodSearch, c.answerSearch)
-	c.Mesh.Handle(peer.MethodTransaction, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-		var q question
-		if err := json.Unmarshal(payload, &q); err != nil {
-			return nil, fmt.Errorf("decode transaction query: %w", err)
-		}
-		var a reply
-		var err error
-		if a.Started, err = c.here(ctx, &q); err != nil {
+	c.searchCall().Serve()
+	c.Mesh.Handle(peer.MethodTransaction, peer.Handler(func(ctx context.Context, _ *peer.Hello, q *question) (a reply, err error) {
+		if a.Started, err = c.here(ctx, q); err != nil {
 			a = reply{Error: unknownError, Text: err.Error()}
 			for i, known := range wireErrors {
 				if errors.Is(err, known) {
@@ -67,8 +54,8 @@ func (c *Client) Serve() {
 				}
 			}
 		}
-		return json.Marshal(a)
-	})
+		return a, nil
+	}))
 }
 
 func (c *Client) here(ctx context.Context, q *question) (started int64, err error) {
@@ -123,17 +110,9 @@ func (c *Client) ask(ctx context.Context, q *question) (started int64, err error
 	if leader == metadata.NoLeader || c.Mesh == nil {
 		return 0, statelog.ErrNotAvailable
 	}
-	payload, err := json.Marshal(q)
-	if err != nil {
-		return 0, err
-	}
-	response, err := c.Mesh.Call(ctx, leader, peer.MethodTransaction, payload)
+	a, err := peer.Ask[reply](ctx, c.Mesh.Call, leader, peer.MethodTransaction, q)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
-	}
-	var a reply
-	if err := json.Unmarshal(response, &a); err != nil {
-		return 0, fmt.Errorf("%w: read answer of node %d: %w", statelog.ErrNotAvailable, leader, err)
 	}
 	if a.Error > 0 && a.Error <= len(wireErrors) {
 		return 0, fmt.Errorf("%w: %s", wireErrors[a.Error-1], a.Text)

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -112,35 +111,14 @@ func (c *Client) search(ctx context.Context, producer int64) (open []Description
 }
 
 func (c *Client) searchAt(ctx context.Context, leader int32, q *search) (open []Description, err error) {
-	if leader == c.NodeID {
-		return c.Coordinator.search(ctx, q)
-	}
-	if leader == metadata.NoLeader || c.Mesh == nil {
+	if leader == metadata.NoLeader {
 		return nil, fmt.Errorf("%s-%d has no leader", TopicName, q.Partitions[0])
 	}
-	payload, err := json.Marshal(q)
-	if err != nil {
-		return nil, err
-	}
-	response, err := c.Mesh.Call(ctx, leader, peer.MethodSearch, payload)
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(response, &open)
-	return open, err
+	return c.searchCall().Ask(ctx, leader, q)
 }
 
-// answerSearch is the handler of peer.MethodSearch.
-func (c *Client) answerSearch(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-	var q search
-	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, fmt.Errorf("decode search for transactions: %w", err)
-	}
-	open, err := c.Coordinator.search(ctx, &q)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(open)
+func (c *Client) searchCall() peer.RPC[*search, []Description] {
+	return peer.RPC[*search, []Description]{Method: peer.MethodSearch, Mesh: c.Mesh, Self: c.NodeID, Answer: c.Coordinator.search}
 }
 
 // search fails unless all the partitions are loaded here, and no other node can lead them yet (T8).

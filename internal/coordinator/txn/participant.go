@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -21,7 +20,7 @@ type Participant struct {
 	Replicas Replicas
 	Groups   *group.Coordinator
 	Image    func() *metadata.Image
-	Mesh     Mesh         // nil if there are no other nodes
+	Mesh     peer.Calls   // nil if there are no other nodes
 	Clock    *clock.Clock // stamps the markers; may be nil
 }
 
@@ -37,20 +36,16 @@ var errNotEnded = errors.New("marker not committed")
 
 // Serve answers the requests of coordinators on other nodes.
 func (p *Participant) Serve() {
-	p.Mesh.Handle(peer.MethodMarkers, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-		var m Markers
-		if err := json.Unmarshal(payload, &m); err != nil {
-			return nil, fmt.Errorf("read markers: %w", err)
-		}
-		errs := p.End(ctx, &m)
+	p.Mesh.Handle(peer.MethodMarkers, peer.Handler(func(ctx context.Context, _ *peer.Hello, m *Markers) ([]string, error) {
+		errs := p.End(ctx, m)
 		out := make([]string, len(errs))
 		for i, err := range errs {
 			if err != nil {
 				out[i] = err.Error()
 			}
 		}
-		return json.Marshal(out)
-	})
+		return out, nil
+	}))
 }
 
 // Send is Options.SendMarkers.
@@ -58,17 +53,9 @@ func (p *Participant) Send(ctx context.Context, node int32, m *Markers) ([]error
 	if node == p.NodeID {
 		return p.End(ctx, m), nil
 	}
-	payload, err := json.Marshal(m)
+	out, err := peer.Ask[[]string](ctx, p.Mesh.Call, node, peer.MethodMarkers, m)
 	if err != nil {
 		return nil, err
-	}
-	response, err := p.Mesh.Call(ctx, node, peer.MethodMarkers, payload)
-	if err != nil {
-		return nil, err
-	}
-	var out []string
-	if err := json.Unmarshal(response, &out); err != nil {
-		return nil, fmt.Errorf("read outcomes of markers: %w", err)
 	}
 	errs := make([]error, len(out))
 	for i, text := range out {

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -48,32 +47,22 @@ type answer struct {
 	OnDisk  int64          `json:"onDisk,omitempty"`
 }
 
-// Mesh connects the nodes; see peer.Mesh.
-type Mesh interface {
-	Handle(method peer.Method, fn peer.CallHandler)
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-}
-
 // Client carries the calls of a director to the members on this node and on others. It implements Nodes.
 type Client struct {
 	NodeID int32
 	Member *Member
-	Mesh   Mesh
+	Mesh   peer.Calls
 }
 
 // Serve answers the calls of other nodes.
 func (c *Client) Serve() {
-	c.Mesh.Handle(peer.MethodBackup, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-		var req request
-		if json.Unmarshal(payload, &req) != nil {
-			return nil, errMalformedCall
-		}
-		a, err := c.Member.answer(ctx, &req)
+	c.Mesh.Handle(peer.MethodBackup, peer.Handler(func(ctx context.Context, _ *peer.Hello, req *request) (answer, error) {
+		a, err := c.Member.answer(ctx, req)
 		if err != nil {
 			a = answer{Error: err.Error()}
 		}
-		return json.Marshal(a)
-	})
+		return a, nil
+	}))
 }
 
 func (m *Member) answer(ctx context.Context, req *request) (a answer, err error) {
@@ -96,25 +85,13 @@ func (m *Member) answer(ctx context.Context, req *request) (a answer, err error)
 	return a, err
 }
 
-func (c *Client) call(ctx context.Context, node int32, limit time.Duration, req request) (a answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if node == c.NodeID {
-		return c.Member.answer(ctx, &req)
-	}
-	payload, err := json.Marshal(req)
-	if err == nil {
-		payload, err = c.Mesh.Call(ctx, node, peer.MethodBackup, payload)
-	}
-	switch {
-	case err != nil:
-		return a, err
-	case json.Unmarshal(payload, &a) != nil:
-		return answer{}, errMalformedCall
-	case a.Error != "":
+func (c *Client) call(ctx context.Context, node int32, limit time.Duration, req request) (answer, error) {
+	rpc := peer.RPC[*request, answer]{Method: peer.MethodBackup, Mesh: c.Mesh, Self: c.NodeID, Within: limit, Answer: c.Member.answer}
+	a, err := rpc.Ask(ctx, node, &req)
+	if a.Error != "" {
 		return answer{}, errors.New(a.Error)
 	}
-	return a, nil
+	return a, err
 }
 
 // Hold implements Nodes.

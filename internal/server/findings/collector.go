@@ -51,7 +51,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	v := survey.NoVerdict()
 	if cluster := c.serving(); cluster != nil {
-		ch <- gauge(descNode, 1, cluster.Image().Cluster().ID, strconv.Itoa(int(cluster.self)))
+		ch <- gauge(descNode, 1, cluster.Image().Cluster().ID, strconv.Itoa(int(cluster.rpc.Self)))
 		if r := c.cache.get(); r != nil {
 			v = r.verdict
 			ch <- gauge(descAge, time.Since(r.began).Seconds())

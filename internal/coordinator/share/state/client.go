@@ -26,18 +26,12 @@ const (
 	defaultTimeout = 5 * time.Second
 )
 
-// Mesh carries requests between nodes. peer.Mesh implements it.
-type Mesh interface {
-	Handle(method peer.Method, fn peer.CallHandler)
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-}
-
 // Client sends requests to the coordinators of share partitions, on this node or others.
 type Client struct {
 	NodeID      int32
 	Coordinator *Coordinator
 	Image       func() *metadata.Image
-	Mesh        Mesh
+	Mesh        peer.Calls
 	// Timeout bounds a request with its retries. [5 s]
 	Timeout time.Duration
 

@@ -23,7 +23,7 @@ const (
 
 // lane carries requests to one node. What arrives while maxCalls are in flight shares the next call.
 type lane struct {
-	mesh Mesh
+	mesh peer.Calls
 	node int32
 	wait time.Duration // how long the coordinator waits for results
 

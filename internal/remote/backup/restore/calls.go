@@ -3,7 +3,6 @@ package restore
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,16 +20,10 @@ const (
 	activityTimeout = time.Second
 )
 
-// Mesh carries calls between nodes.
-type Mesh interface {
-	Handle(method peer.Method, fn peer.CallHandler)
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-}
-
 // Calls is both ends of peer.MethodRestore.
 type Calls struct {
 	NodeID     int32
-	Mesh       Mesh
+	Mesh       peer.Calls
 	Meta       *metalog.Log
 	Controller *controller.Controller
 	Groups     *group.Coordinator
@@ -54,20 +47,10 @@ type reply struct {
 }
 
 // Serve answers the calls of other nodes.
-func (c *Calls) Serve() {
-	c.Mesh.Handle(peer.MethodRestore, func(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-		var req call
-		if err := json.Unmarshal(payload, &req); err != nil {
-			return nil, fmt.Errorf("read a call about a restore: %w", err)
-		}
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		r, err := c.answer(ctx, &req)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(r)
-	})
+func (c *Calls) Serve() { c.rpc().Serve() }
+
+func (c *Calls) rpc() peer.RPC[*call, reply] {
+	return peer.RPC[*call, reply]{Method: peer.MethodRestore, Mesh: c.Mesh, Self: c.NodeID, Within: callTimeout, Answer: c.answer}
 }
 
 func (c *Calls) answer(ctx context.Context, req *call) (r reply, err error) {
@@ -84,27 +67,11 @@ func (c *Calls) answer(ctx context.Context, req *call) (r reply, err error) {
 	return r, err
 }
 
-func (c *Calls) send(ctx context.Context, node int32, req *call) (r reply, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	if node == c.NodeID {
-		return c.answer(ctx, req)
-	}
-	payload, err := json.Marshal(req)
-	if err == nil {
-		payload, err = c.Mesh.Call(ctx, node, peer.MethodRestore, payload)
-	}
-	if err == nil {
-		err = json.Unmarshal(payload, &r)
-	}
-	return r, err
-}
-
 // AwaitApplied implements steps.Nodes.
 func (c *Calls) AwaitApplied(ctx context.Context, node int32, offset int64) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, err := c.send(ctx, node, &call{Offset: offset})
+	_, err := c.rpc().Ask(ctx, node, &call{Offset: offset})
 	return err
 }
 
@@ -114,7 +81,7 @@ func (c *Calls) Report(ctx context.Context, report metadata.FillReport) error {
 	if leader == (metalog.Member{}) {
 		return errors.New("the cluster has no controller")
 	}
-	r, err := c.send(ctx, leader.NodeID, &call{Report: &report})
+	r, err := c.rpc().Ask(ctx, leader.NodeID, &call{Report: &report})
 	if err != nil {
 		return fmt.Errorf("report to the controller: %w", err)
 	}
@@ -128,7 +95,7 @@ func (c *Calls) activity(ctx context.Context, im *metadata.Image) (sum Activity)
 	brokers := slices.DeleteFunc(slices.Collect(im.Brokers()), func(b *metadata.Broker) bool { return b.Fenced })
 	replies := make([]reply, len(brokers))
 	parallel(len(brokers), func(i int) {
-		replies[i], _ = c.send(ctx, brokers[i].ID, &call{Activity: true}) // progress may be incomplete
+		replies[i], _ = c.rpc().Ask(ctx, brokers[i].ID, &call{Activity: true}) // progress may be incomplete
 	})
 	for _, r := range replies {
 		sum.Bytes, sum.Waiting = sum.Bytes+r.Activity.Bytes, cmp.Or(sum.Waiting, r.Activity.Waiting)

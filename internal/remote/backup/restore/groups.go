@@ -36,7 +36,7 @@ func (c *Calls) StoreOffsets(ctx context.Context, groups []catalog.Group) (refus
 	nodes := slices.Sorted(maps.Keys(byNode))
 	replies, errs := make([]reply, len(nodes)), make([]error, len(nodes))
 	parallel(len(nodes), func(i int) {
-		replies[i], errs[i] = c.send(ctx, nodes[i], &call{Offset: im.Offset(), Groups: byNode[nodes[i]]})
+		replies[i], errs[i] = c.rpc().Ask(ctx, nodes[i], &call{Offset: im.Offset(), Groups: byNode[nodes[i]]})
 	})
 	for i, r := range replies {
 		if errs[i] != nil {

@@ -2,8 +2,6 @@ package fetcher
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,10 +25,8 @@ type progressRequest struct {
 func (f *Fetcher) Progress(ctx context.Context, node int32, q Query) ([]Progress, error) {
 	var all []Progress
 	for req := (progressRequest{Query: q}); ; {
-		var page []Progress
-		if node == f.o.NodeID {
-			page = f.page(req)
-		} else if err := f.call(ctx, node, peer.MethodMirrorState, req, &page); err != nil {
+		page, err := f.progressCall().Ask(ctx, node, req)
+		if err != nil {
 			return nil, fmt.Errorf("get the progress of mirror partitions: %w", err)
 		}
 		if all = append(all, page...); len(page) < pageSize {
@@ -61,22 +57,16 @@ func (f *Fetcher) page(req progressRequest) []Progress {
 	return page
 }
 
-func (f *Fetcher) serveProgress(_ context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-	var req progressRequest
-	if err := json.Unmarshal(payload, &req); err != nil {
-		return nil, fmt.Errorf("read request for progress: %w", err)
-	}
-	return json.Marshal(f.page(req))
+func (f *Fetcher) progressCall() peer.RPC[progressRequest, []Progress] {
+	return peer.RPC[progressRequest, []Progress]{Method: peer.MethodMirrorState, Mesh: f.o.Mesh, Self: f.o.NodeID,
+		Answer: func(_ context.Context, req progressRequest) ([]Progress, error) { return f.page(req), nil }}
 }
 
 // MoveStarts has a node move the log starts of partitions that it leads (X5). It tries all of them, and returns the first error. The node may
 // be this one.
 func (f *Fetcher) MoveStarts(ctx context.Context, node int32, starts []Start) (err error) {
-	if node == f.o.NodeID {
-		return f.moveStarts(starts)
-	}
 	for some := range slices.Chunk(starts, pageSize) {
-		if failed := f.call(ctx, node, peer.MethodMirrorStart, some, new(struct{})); err == nil {
+		if _, failed := f.startsCall().Ask(ctx, node, some); err == nil {
 			err = failed
 		}
 	}
@@ -104,24 +94,7 @@ func (f *Fetcher) moveStart(s Start) error {
 	return r.AdvanceMirroredStart(epoch, min(s.Offset, r.HighWatermark()))
 }
 
-func (f *Fetcher) serveStarts(_ context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-	var starts []Start
-	if err := json.Unmarshal(payload, &starts); err != nil {
-		return nil, fmt.Errorf("read log starts: %w", err)
-	}
-	return []byte("{}"), f.moveStarts(starts)
-}
-
-func (f *Fetcher) call(ctx context.Context, node int32, method peer.Method, request, response any) error {
-	if f.o.Mesh == nil {
-		return errors.New("this node has no peers")
-	}
-	payload, err := json.Marshal(request)
-	if err == nil {
-		payload, err = f.o.Mesh.Call(ctx, node, method, payload)
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(payload, response)
+func (f *Fetcher) startsCall() peer.RPC[[]Start, struct{}] {
+	return peer.RPC[[]Start, struct{}]{Method: peer.MethodMirrorStart, Mesh: f.o.Mesh, Self: f.o.NodeID,
+		Answer: func(_ context.Context, starts []Start) (struct{}, error) { return struct{}{}, f.moveStarts(starts) }}
 }

@@ -27,12 +27,6 @@ const (
 	soonAfter    = 20 * time.Millisecond
 )
 
-// Mesh connects to the other nodes; *peer.Mesh is one.
-type Mesh interface {
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-	Handle(method peer.Method, fn peer.CallHandler)
-}
-
 // Controller takes the reports of leaders; *controllerclient.Client is one.
 type Controller interface {
 	ReportMirrors(ctx context.Context, halts []metadata.MirrorHaltReport, cutOvers []metadata.CutOverReport) error
@@ -43,7 +37,7 @@ type Options struct {
 	NodeID     int32
 	Image      func() *metadata.Image
 	Replicas   *replica.Set
-	Mesh       Mesh // nil if there are no other nodes
+	Mesh       peer.Calls // nil if there are no other nodes
 	Controller Controller
 	Sources    *source.Pool
 	Logger     *slog.Logger
@@ -85,10 +79,8 @@ func New(o Options) *Fetcher {
 		parts: map[*replica.Replica]*part{}, mirrors: map[uuid.UUID]*mirror{}}
 	f.led.Store(new([]*part))
 	o.Replicas.OnMirrorRoles(f.changed.send)
-	if o.Mesh != nil {
-		o.Mesh.Handle(peer.MethodMirrorState, f.serveProgress)
-		o.Mesh.Handle(peer.MethodMirrorStart, f.serveStarts)
-	}
+	f.progressCall().Serve()
+	f.startsCall().Serve()
 	return f
 }
 

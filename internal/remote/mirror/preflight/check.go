@@ -18,12 +18,6 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// Mesh is the part of *peer.Mesh that a Checker uses.
-type Mesh interface {
-	Handle(method peer.Method, fn peer.CallHandler)
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-}
-
 // Controller is the part of *controller.Controller that a check uses, always with validateOnly.
 type Controller interface {
 	CreateMirror(ctx context.Context, m metadata.Mirror, validateOnly bool) (*metadata.Mirror, error)
@@ -34,7 +28,7 @@ type Controller interface {
 type Options struct {
 	NodeID  int32
 	Image   func() *metadata.Image
-	Mesh    Mesh
+	Mesh    peer.Calls
 	Sources *source.Pool
 	// Usage returns the state of any node's disk.
 	Usage func(ctx context.Context, node int32) (controller.Usage, error)
@@ -55,7 +49,7 @@ type Checker struct{ o Options }
 func New(o Options) *Checker {
 	o.Timeout = cmp.Or(o.Timeout, 40*time.Second)
 	c := &Checker{o}
-	o.Mesh.Handle(peer.MethodMirrorProbe, c.answerProbe)
+	c.probeCall().Serve()
 	return c
 }
 

@@ -54,17 +54,18 @@ type rig struct {
 	t        *testing.T
 	ctrl     *controller.Controller
 	checkers [3]*Checker
+	handlers []peer.CallHandler // of the checkers
 	dirs     [3]string
 	disk     controller.Usage
 }
 
-func (*rig) Handle(peer.Method, peer.CallHandler) {}
+func (r *rig) Handle(_ peer.Method, fn peer.CallHandler) { r.handlers = append(r.handlers, fn) }
 
 func (r *rig) Call(ctx context.Context, node int32, _ peer.Method, payload []byte) ([]byte, error) {
 	if r.checkers[node-1] == nil {
 		return nil, errors.New("unreachable")
 	}
-	return r.checkers[node-1].answerProbe(ctx, nil, payload)
+	return r.handlers[node-1](ctx, nil, payload)
 }
 
 func newRig(t *testing.T) *rig {

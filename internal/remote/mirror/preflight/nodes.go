@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,12 +19,9 @@ type probeResult struct {
 	Warnings  []string
 }
 
-func (c *Checker) answerProbe(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-	var spec source.Spec
-	if err := json.Unmarshal(payload, &spec); err != nil {
-		return nil, fmt.Errorf("decode a probe: %w", err)
-	}
-	return json.Marshal(c.probe(ctx, spec))
+func (c *Checker) probeCall() peer.RPC[source.Spec, probeResult] {
+	return peer.RPC[source.Spec, probeResult]{Method: peer.MethodMirrorProbe, Mesh: c.o.Mesh, Self: c.o.NodeID,
+		Answer: func(ctx context.Context, spec source.Spec) (probeResult, error) { return c.probe(ctx, spec), nil }}
 }
 
 // probe tries every address of a source with this node's login.
@@ -82,7 +78,7 @@ func (k *check) checkNodes(ctx context.Context, spec source.Spec) {
 			continue
 		}
 		wg.Go(func() {
-			r, err := k.probeFrom(ctx, b.ID, spec)
+			r, err := k.probeCall().Ask(ctx, b.ID, spec)
 			if err != nil {
 				k.obstacles.add("cannot check the source from node %d, which does not answer: %v", b.ID, err)
 			}
@@ -98,18 +94,4 @@ func (k *check) checkNodes(ctx context.Context, spec source.Spec) {
 		})
 	}
 	wg.Wait()
-}
-
-func (c *Checker) probeFrom(ctx context.Context, node int32, spec source.Spec) (r probeResult, err error) {
-	if node == c.o.NodeID {
-		return c.probe(ctx, spec), nil
-	}
-	payload, err := json.Marshal(spec)
-	if err == nil {
-		payload, err = c.o.Mesh.Call(ctx, node, peer.MethodMirrorProbe, payload)
-	}
-	if err == nil {
-		err = json.Unmarshal(payload, &r)
-	}
-	return r, err
 }

@@ -2,9 +2,7 @@ package claim
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -79,49 +77,25 @@ type answer struct {
 const callWait = 10 * time.Second
 
 // Serve makes this node answer.
-func (p *Peers) Serve() {
-	p.Mesh.Handle(peer.MethodClaim, func(_ context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-		var q question
-		if err := json.Unmarshal(payload, &q); err != nil {
-			return nil, fmt.Errorf("decode a question about the store: %w", err)
-		}
-		a, err := p.answer(q)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(a)
-	})
+func (p *Peers) Serve() { p.rpc().Serve() }
+
+func (p *Peers) rpc() peer.RPC[question, answer] {
+	return peer.RPC[question, answer]{Method: peer.MethodClaim, Mesh: p.Mesh, Self: p.NodeID, Within: callWait, Answer: p.answer}
 }
 
 // Hash returns the hash of a committed entry from the metadata log of a node.
 func (p *Peers) Hash(ctx context.Context, node int32, offset int64) (owner.Hash, error) {
-	a, err := p.ask(ctx, node, question{Entry: offset})
+	a, err := p.rpc().Ask(ctx, node, question{Entry: offset})
 	return a.Hash, err
 }
 
 // Inspect asks a node about a log that it leads.
 func (p *Peers) Inspect(ctx context.Context, node int32, probe Probe) (Local, error) {
-	a, err := p.ask(ctx, node, question{Probe: &probe})
+	a, err := p.rpc().Ask(ctx, node, question{Probe: &probe})
 	return a.Local, err
 }
 
-func (p *Peers) ask(ctx context.Context, node int32, q question) (a answer, err error) {
-	if node == p.NodeID {
-		return p.answer(q)
-	}
-	ctx, cancel := context.WithTimeout(ctx, callWait)
-	defer cancel()
-	payload, err := json.Marshal(q)
-	if err == nil {
-		payload, err = p.Mesh.Call(ctx, node, peer.MethodClaim, payload)
-	}
-	if err == nil {
-		err = json.Unmarshal(payload, &a)
-	}
-	return a, err
-}
-
-func (p *Peers) answer(q question) (a answer, err error) {
+func (p *Peers) answer(_ context.Context, q question) (a answer, err error) {
 	if q.Probe == nil {
 		a.Hash, err = p.Kept(q.Entry)
 	} else {

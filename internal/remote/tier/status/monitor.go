@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -17,16 +16,10 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
-// Mesh is the part of peer.Mesh that carries reports.
-type Mesh interface {
-	Call(ctx context.Context, node int32, method peer.Method, payload []byte) ([]byte, error)
-	Handle(method peer.Method, fn peer.CallHandler)
-}
-
 // Options are the parts of a node that a Monitor reads.
 type Options struct {
 	NodeID int32
-	Mesh   Mesh
+	Mesh   peer.Calls
 	Image  func() *metadata.Image
 	// Size returns the bytes of this node's replica from an offset on, and false if it has none.
 	Size func(id partition.ID, from int64) (int64, bool)
@@ -74,7 +67,7 @@ func New(o Options) *Monitor {
 	if o.Section != nil {
 		m.access = newAccess(o.Section.Check)
 	}
-	o.Mesh.Handle(peer.MethodStoreState, m.handle)
+	m.rpc().Serve()
 	return m
 }
 
@@ -140,16 +133,8 @@ func (q question) limits() (age, wait time.Duration) {
 	return 10 * time.Second, 200 * time.Millisecond
 }
 
-func (m *Monitor) handle(ctx context.Context, _ *peer.Hello, payload []byte) ([]byte, error) {
-	var q question
-	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, err
-	}
-	r, err := m.answer(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(r)
+func (m *Monitor) rpc() peer.RPC[question, *Report] {
+	return peer.RPC[question, *Report]{Method: peer.MethodStoreState, Mesh: m.o.Mesh, Self: m.o.NodeID, Answer: m.answer}
 }
 
 func (m *Monitor) answer(ctx context.Context, q question) (*Report, error) {
@@ -189,22 +174,11 @@ func (m *Monitor) within(ctx context.Context, measure func() *Report) (*Report, 
 
 // ask returns the report of a node, which may be this one.
 func (m *Monitor) ask(ctx context.Context, node int32, q question) (*Report, error) {
-	if node == m.o.NodeID {
-		return m.answer(ctx, q)
-	}
-	payload, err := json.Marshal(q)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := m.o.Mesh.Call(ctx, node, peer.MethodStoreState, payload)
+	r, err := m.rpc().Ask(ctx, node, q)
 	if errors.Is(err, peer.ErrNoHandler) && m.o.Image().Cluster().MetadataVersion < metadata.StoreVersion { // an earlier release
 		return &Report{Node: unknownNode(node, chronikapi.AccessNoSection)}, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	r := &Report{}
-	return r, json.Unmarshal(answer, r)
+	return r, err
 }
 
 func unknownNode(id int32, access string) chronikapi.StoreNode {

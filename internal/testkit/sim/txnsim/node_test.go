@@ -226,10 +226,10 @@ func (r *copyOf) role() (epoch int32, leads bool) {
 
 var errLost = errors.New("connection lost")
 
-// Handle implements txn.Mesh.
+// Handle implements peer.Calls.
 func (n *node) Handle(method peer.Method, fn peer.CallHandler) { n.handlers[method] = fn }
 
-// Call implements txn.Mesh. Requests are delayed, lost, and delivered after the caller has given up.
+// Call implements peer.Calls. Requests are delayed, lost, and delivered after the caller has given up.
 func (n *node) Call(ctx context.Context, to int32, method peer.Method, payload []byte) ([]byte, error) {
 	w := n.w
 	r := w.dice(fmt.Sprint("call", to, method, len(payload))) // the order of partitions may differ
