@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // Raft's own failure detection takes one to two seconds, randomized per voter, and no leader is elected before the last voter has timed
@@ -109,9 +110,7 @@ func (w *leaderWatch) considerElection(ctx context.Context) {
 	if !d.agreed(ctx, s) {
 		return
 	}
-	select {
-	case <-time.After(time.Duration(d.rank(claim.NodeID)) * d.trips.allow(rankDelay, 2)):
-	case <-ctx.Done():
+	if pause.For(ctx, time.Duration(d.rank(claim.NodeID))*d.trips.allow(rankDelay, 2)) != nil {
 		return
 	}
 	if leader, ok := members.Leader(); members.Claim() != claim || ok && leader.NodeID != claim.NodeID {

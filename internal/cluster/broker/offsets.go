@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -70,10 +71,8 @@ func (b *Broker) askOffsets(ctx context.Context, leader int32) ([]byte, error) {
 // awaitConfirmed waits until no other node can lead a partition that this node leads.
 func (b *Broker) awaitConfirmed(ctx context.Context) error {
 	for !b.Confirmed() {
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, confirmedPoll) != nil {
 			return fmt.Errorf("await the controller's confirmation: %w", ctx.Err())
-		case <-time.After(confirmedPoll):
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -48,11 +49,8 @@ func (b *Broker) Register(ctx context.Context, r controller.Registration) error 
 			}
 			b.o.Logger.Log(ctx, level, "not in service yet", "node", b.o.NodeID, "waiting_for", why)
 		}
-		select {
-		case <-ctx.Done():
+		if pause.OrWake(ctx, registerEvery, b.changed) != nil {
 			return fmt.Errorf("register broker: %w: %w", context.Cause(ctx), err)
-		case <-b.changed:
-		case <-time.After(registerEvery):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // ResignWithin bounds Resign.
@@ -45,10 +46,7 @@ func (b *Broker) Resign(ctx context.Context) error {
 			if b.alone() {
 				cancel()
 			}
-			select {
-			case <-asking.Done():
-			case <-time.After(replacedPoll):
-			}
+			_ = pause.For(asking, replacedPoll)
 		}
 	}()
 	if err := b.announceStop(asking); err != nil {
@@ -63,10 +61,7 @@ func (b *Broker) Resign(ctx context.Context) error {
 		b.o.Detector.HandOver(transfer, "this node stops")
 		cancel()
 	}
-	select {
-	case <-time.After(resignLinger):
-	case <-ctx.Done():
-	}
+	_ = pause.For(ctx, resignLinger)
 	return nil
 }
 
@@ -102,10 +97,7 @@ func (b *Broker) handOverAll(ctx context.Context) {
 		b.o.Logger.Info("leaderships handed over", "count", len(moves)-failed, "ms", time.Since(began).Milliseconds())
 		if failed > 0 {
 			b.o.Logger.Warn("leaderships not handed over", "count", failed, "error", last)
-			select {
-			case <-ctx.Done():
-			case <-time.After(registerEvery):
-			}
+			_ = pause.For(ctx, registerEvery)
 		}
 	}
 }

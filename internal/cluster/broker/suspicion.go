@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // suspicion identifies a process that a voter suspects to be gone or, if Silent is set, silent.
@@ -128,14 +129,12 @@ func (d *Detector) handleSuspect(ctx context.Context, from *peer.Hello, s suspic
 			d.inquiries.ask(s, from.Member.NodeID)
 			return []byte(answerGone), nil
 		}
-		select {
-		case <-ctx.Done(): // the probes had time to receive anything that the process has sent
+		if pause.For(ctx, 2*time.Millisecond) != nil { // the probes had time to receive anything that the process has sent
 			if s.Silent && d.Silent(s.Node) >= silenceAgreed {
 				d.inquiries.ask(s, from.Member.NodeID)
 				return []byte(answerSilent), nil
 			}
 			return []byte(answerAlive), nil
-		case <-time.After(2 * time.Millisecond):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -126,10 +127,8 @@ func (c *Client) do(ctx context.Context, r *request) error {
 			<-ctx.Done()
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, retryEvery) != nil {
 			return err
-		case <-time.After(retryEvery):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/shellword"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -154,10 +155,8 @@ func (n *Node) Run(ctx context.Context) error {
 			n.said = why
 			n.o.Logger.Info("not in a cluster yet", "node", n.o.NodeID, "disk", n.disk, "waiting_for", why)
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, retryEvery) != nil {
 			return fmt.Errorf("found or join a cluster: %w: waiting for %s", ctx.Err(), why)
-		case <-time.After(retryEvery):
 		}
 	}
 	return n.identify()

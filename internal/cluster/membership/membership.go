@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -234,10 +235,8 @@ func (m *Membership) claimWhenLeading(ctx context.Context) {
 				break
 			}
 			m.o.Logger.Warn("raft claim not committed", "error", err)
-			select {
-			case <-ctx.Done():
+			if pause.For(ctx, claimRetry) != nil {
 				return
-			case <-time.After(claimRetry):
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/security/handshake"
 )
@@ -76,15 +77,10 @@ func (s *streamLayer) acceptAll() {
 	for {
 		conn, err := s.listener.Accept()
 		if err != nil {
-			select {
-			case <-s.closing.Done():
+			if pause.For(s.closing, 10*time.Millisecond) != nil || errors.Is(err, net.ErrClosed) {
 				return
-			case <-time.After(10 * time.Millisecond): // most likely out of file descriptors
-				if errors.Is(err, net.ErrClosed) {
-					return
-				}
-				continue
 			}
+			continue // most likely out of file descriptors
 		}
 		release := handshakes.Begin(conn)
 		s.done.Go(func() {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -89,10 +91,7 @@ func (l *link) run(ctx context.Context) {
 			if !connected { // after a short-lived connection keep the backoff, to avoid a tight loop
 				backoff = 0
 			}
-			select {
-			case <-time.After(backoffMin / 4):
-			case <-ctx.Done():
-			}
+			_ = pause.For(ctx, backoffMin/4)
 		case <-wait.C:
 		case <-ctx.Done():
 		}

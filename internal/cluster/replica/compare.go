@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -213,14 +214,12 @@ func (c *comparer) turn(ctx context.Context, r *Replica, from, hw int64) int64 {
 		// A range exceeds rangeBytes if its last batch is large.
 		size := min(left, max(rangeBytes, r.log.SizeFrom(from, math.MaxInt64)-r.log.SizeFrom(next, math.MaxInt64)))
 		from, left = next, left-size
-		pause := time.Duration(float64(c.s.o.CompareEvery) * float64(size) / compareBytes)
+		rest := time.Duration(float64(c.s.o.CompareEvery) * float64(size) / compareBytes)
 		if c.s.copies.busy.Load() || c.s.moving.Load() {
-			pause *= copyingSlowdown
+			rest *= copyingSlowdown
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, rest-time.Since(began)) != nil {
 			return from
-		case <-time.After(pause - time.Since(began)):
 		}
 	}
 	return from

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -95,9 +96,7 @@ func (d *Deletion) advance(ctx context.Context, hold *DeleteHold) error {
 		if _, err := r.AdvanceStart(d.Offset); !errors.Is(err, partition.ErrTiered) {
 			return err
 		}
-		select { // the head that begins tiering is in flight
-		case <-time.After(thawRetry):
-		case <-ctx.Done():
+		if pause.For(ctx, thawRetry) != nil { // the head that begins tiering is in flight
 			return ErrTimeout
 		}
 	}
@@ -143,9 +142,9 @@ func (s *Set) wantStart(r *Replica, epoch int32, offset int64) {
 // event (S1). A start that fails is asked for again by the next round.
 func (s *Set) runMirrorStarts(ctx context.Context) {
 	k := &s.store
-	for awaitPoke(ctx, k.starts) && sleep(ctx, gatherStarts) {
+	for awaitPoke(ctx, k.starts) && pause.For(ctx, gatherStarts) == nil {
 		k.mu.Lock()
-		wanted, pause := k.wanted, k.startsEvery
+		wanted, every := k.wanted, k.startsEvery
 		k.wanted = nil
 		k.mu.Unlock()
 		var some []*Deletion
@@ -155,7 +154,7 @@ func (s *Set) runMirrorStarts(ctx context.Context) {
 			}
 		}
 		s.commitStarts(ctx, some)
-		if len(some) > 0 && !sleep(ctx, pause) {
+		if len(some) > 0 && pause.For(ctx, every) != nil {
 			return
 		}
 	}
@@ -165,16 +164,6 @@ func (s *Set) runMirrorStarts(ctx context.Context) {
 func awaitPoke(ctx context.Context, c <-chan struct{}) bool {
 	select {
 	case <-c:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
 		return true
 	case <-ctx.Done():
 		return false

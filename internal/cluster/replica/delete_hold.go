@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -90,10 +91,7 @@ func (h *DeleteHold) await(ctx context.Context, id partition.ID) error {
 		if wait == 0 {
 			return nil
 		}
-		select {
-		case <-released:
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if pause.OrWake(ctx, wait, released) != nil {
 			return ErrTimeout
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -24,10 +25,8 @@ type backlog struct {
 // It returns the error of ctx.
 func (s *Set) YieldToClients(ctx context.Context, n int) error {
 	for n > 0 && !s.copies.admitBacklog(int64(n), time.Now()) {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(creditEvery / 2):
+		if err := pause.For(ctx, creditEvery/2); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -194,10 +195,7 @@ func (s *sender) run(ctx context.Context) {
 		case <-t.C:
 		case <-s.poked:
 			backoff = 0
-			select {
-			case <-time.After(dialBackoff / 4):
-			case <-ctx.Done():
-			}
+			_ = pause.For(ctx, dialBackoff/4)
 		case <-ctx.Done():
 		}
 		t.Stop()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -52,7 +53,7 @@ func (s *Set) runMarkers(ctx context.Context) {
 		for _, r := range s.All() {
 			again = ctx.Err() == nil && !r.endSpanning(ctx) || again
 		}
-		if again && sleep(ctx, spanningRetry) {
+		if again && pause.For(ctx, spanningRetry) == nil {
 			poke(s.store.markers)
 		}
 	}

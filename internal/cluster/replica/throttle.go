@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // This file limits pushes to followers that are out of sync (G5), as Kafka's replication throttles do. The leader enforces both its own rate and
@@ -122,10 +123,8 @@ func (s *Set) runThrottles(ctx context.Context) {
 		case <-s.throttles.wake:
 		}
 		s.throttles.countSources()
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, throttleEvery) != nil {
 			return
-		case <-time.After(throttleEvery):
 		}
 		s.throttles.release(s.nowMs())
 	}

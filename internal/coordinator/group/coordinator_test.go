@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -110,7 +111,7 @@ func (l *memLog) Bounds(partition, epoch int32) (start, end int64, err error) {
 }
 
 func (l *memLog) AwaitHighWatermark(ctx context.Context, partition, epoch int32, offset int64) error {
-	if err := statelog.Sleep(ctx, l.slow); err != nil {
+	if err := pause.For(ctx, l.slow); err != nil {
 		return err
 	}
 	if l.short[partition] == nil {

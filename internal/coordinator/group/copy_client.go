@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kbin"
 )
@@ -104,7 +105,7 @@ func call[T any](ctx context.Context, c *CopyClient, node int32, payload []byte,
 // retry calls attempt until it reports that it is done, or copyRetryFor has passed.
 func retry(ctx context.Context, attempt func() (done bool)) {
 	for began := time.Now(); !attempt() && time.Since(began) < copyRetryFor; {
-		if statelog.Sleep(ctx, copyRetryDelay) != nil {
+		if pause.For(ctx, copyRetryDelay) != nil {
 			return
 		}
 	}
@@ -164,7 +165,7 @@ func failCopies(results []copyResult, indexes []int, err error) {
 func (c *CopyClient) imageWithTopic(ctx context.Context) (*metadata.Image, error) {
 	if create := c.create.Load(); create != nil && c.Image().Topic(TopicName) == nil {
 		if err := (*create)(ctx); err != nil {
-			_ = statelog.Sleep(ctx, time.Second) // each attempt is logged
+			_ = pause.For(ctx, time.Second) // each attempt is logged
 			return nil, fmt.Errorf("cannot create %s: %w", TopicName, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -209,19 +210,9 @@ func (q *Queues) sweepPartitions() {
 // confirm waits until this node is known to lead a share partition (R18), or until the deadline.
 func (q *Queues) confirm(ctx context.Context, p *sharePartition, deadline time.Time) error {
 	for !p.replica.StillLeads(p.epoch) || !q.o.Confirmed() {
-		if p.deposed() || !time.Now().Before(deadline) || !pause(ctx, confirmPoll) {
+		if p.deposed() || !time.Now().Before(deadline) || pause.For(ctx, confirmPoll) != nil {
 			return replica.ErrNotLeader
 		}
 	}
 	return nil
-}
-
-// pause waits for d. It returns false if ctx is done first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

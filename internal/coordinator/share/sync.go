@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/share/queue"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -101,7 +102,7 @@ func (p *sharePartition) sync() {
 			p.q.warn("cannot reach the state of a share partition, retrying", p, err)
 		}
 		if failing = err != nil; failing {
-			pause(p.q.ctx, retryPause)
+			_ = pause.For(p.q.ctx, retryPause)
 		}
 	}
 }

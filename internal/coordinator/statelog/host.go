@@ -253,18 +253,3 @@ func wake(ch chan struct{}) {
 	default: // a wakeup is already pending
 	}
 }
-
-// Sleep returns nil after d, or ctx's error.
-func Sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

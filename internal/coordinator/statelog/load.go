@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -17,7 +18,7 @@ const (
 
 // start loads the machine of a term after a delay. On failure a new term retries, with a longer one.
 func (t *Term[M]) start(delay time.Duration) {
-	if Sleep(t.ctx, delay) != nil {
+	if pause.For(t.ctx, delay) != nil {
 		return
 	}
 	o := &t.s.h.o

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -91,7 +92,7 @@ func (c *Client) BeginIn(ctx context.Context, id string, p Producer, partition P
 func whenFree(ctx context.Context, call func() (started int64, err error)) (started int64, err error) {
 	for deadline := time.Now().Add(concurrentWait); ; {
 		started, err = call()
-		if !errors.Is(err, ErrConcurrent) || time.Now().After(deadline) || statelog.Sleep(ctx, concurrentLook) != nil {
+		if !errors.Is(err, ErrConcurrent) || time.Now().After(deadline) || pause.For(ctx, concurrentLook) != nil {
 			return started, err
 		}
 	}

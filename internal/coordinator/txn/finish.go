@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -54,7 +55,7 @@ func (s *shard) finish(id string, st *status) {
 		var left []target
 		var deleted time.Time // since when all of left are known to be deleted
 		for delay := time.Duration(0); ; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
-			if statelog.Sleep(s.Context(), delay) != nil {
+			if pause.For(s.Context(), delay) != nil {
 				return
 			}
 			left = s.sendMarkers(st, ended)
@@ -73,7 +74,7 @@ func (s *shard) finish(id string, st *status) {
 			}
 		}
 		for delay := time.Duration(0); ; delay = min(max(2*delay, markerRetryMin), markerRetryMax) {
-			if statelog.Sleep(s.Context(), delay) != nil {
+			if pause.For(s.Context(), delay) != nil {
 				return
 			}
 			_, err := s.change(id, false, func(_ *transaction, now *status) (*status, error) {

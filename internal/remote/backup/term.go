@@ -8,9 +8,9 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
-	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/steps"
 )
@@ -168,7 +168,7 @@ func (t *term) publish(ctx context.Context) error {
 }
 
 func (t *term) options() steps.Options {
-	return steps.Options{Store: t.o.Store, Controller: t, Owner: t.o.Owner, Nodes: t.o.Nodes, Now: t.o.Clock.Now, Sleep: statelog.Sleep, Random: rand.Uint64,
+	return steps.Options{Store: t.o.Store, Controller: t, Owner: t.o.Owner, Nodes: t.o.Nodes, Now: t.o.Clock.Now, Sleep: pause.For, Random: rand.Uint64,
 		Parallel: parallel, Limit: t.shortened(steps.Limit, 20*time.Second), Patience: t.shortened(steps.Patience, 5*time.Second)}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/share/queue"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -91,7 +92,7 @@ func (c *Client) Do(ctx context.Context, requests []Request) []Result {
 			c.attempt(ctx, t, wait, requests, open, results)
 		}
 		open = slices.DeleteFunc(open, func(i int) bool { return !c.again(&requests[i], &results[i]) })
-		if len(open) > 0 && statelog.Sleep(ctx, delay) != nil {
+		if len(open) > 0 && pause.For(ctx, delay) != nil {
 			break
 		}
 	}
@@ -119,7 +120,7 @@ func (c *Client) topic(ctx context.Context) (*metadata.Topic, error) {
 	if create := c.create.Load(); create != nil && c.Image().Topic(TopicName) == nil && c.creating.CompareAndSwap(false, true) {
 		defer c.creating.Store(false)
 		if err := (*create)(ctx); err != nil {
-			_ = statelog.Sleep(ctx, time.Second) // each attempt asks the controller and is logged
+			_ = pause.For(ctx, time.Second) // each attempt asks the controller and is logged
 			return nil, statelog.Unavailable(err)
 		}
 	}

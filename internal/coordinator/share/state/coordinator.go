@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -60,7 +61,7 @@ func New(o Options) *Coordinator {
 // Run loads, sweeps and cleans the partitions until ctx ends.
 func (c *Coordinator) Run(ctx context.Context) error {
 	c.host.Go(func() {
-		for statelog.Sleep(ctx, sweepEvery) == nil {
+		for pause.For(ctx, sweepEvery) == nil {
 			c.sweep()
 		}
 	})

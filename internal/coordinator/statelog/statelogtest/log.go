@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
 
@@ -198,7 +199,7 @@ func (l *Log) AwaitHighWatermark(ctx context.Context, n, _ int32, _ int64) error
 	l.mu.Lock()
 	slow, short := l.faults.Slow, l.faults.Short[n]
 	l.mu.Unlock()
-	if err := statelog.Sleep(ctx, slow); err != nil || short == nil {
+	if err := pause.For(ctx, slow); err != nil || short == nil {
 		return err
 	}
 	select {

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -149,10 +150,8 @@ func (l Log) Confirm(ctx context.Context, n, epoch int32) error {
 		if !time.Now().Before(deadline) {
 			return fmt.Errorf("%s-%d: %w: its leadership is not confirmed", l.Topic, n, statelog.ErrNotCoordinator)
 		}
-		select {
-		case <-time.After(confirmPoll):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pause.For(ctx, confirmPoll); err != nil {
+			return err
 		}
 	}
 }
