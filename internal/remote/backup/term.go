@@ -156,13 +156,13 @@ func (t *term) update(change func(*Stats)) {
 // publish runs steps.Publish, and schedules its next run.
 func (t *term) publish(ctx context.Context) error {
 	err := holding(ctx, t.publishing, func() error { return steps.Publish(ctx, t.options()) })
-	pause := min(t.shortened(publishInterval, 0), max(t.o.Retention, time.Second))
+	wait := min(t.shortened(publishInterval, 0), max(t.o.Retention, time.Second))
 	if err != nil {
-		if pause = t.shortened(longestRetry/4, 0); t.ctx.Err() == nil && t.Stats().PublishErr == nil {
+		if wait = t.shortened(longestRetry/4, 0); t.ctx.Err() == nil && t.Stats().PublishErr == nil {
 			t.o.Logger.Warn("cannot update the list of backups in the store; retrying", "error", err)
 		}
 	}
-	t.update(func(s *Stats) { s.PublishErr, t.publishAt = err, time.Now().Add(pause) })
+	t.update(func(s *Stats) { s.PublishErr, t.publishAt = err, time.Now().Add(wait) })
 	t.wake()
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/promotion"
 	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile/reconciler"
@@ -108,18 +109,6 @@ func (w *watch) observe(change func(o *observations)) observations {
 	return before
 }
 
-// pause waits for d or for a value on wake, which may be nil. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // followSettings repeats X11.
 func (w *watch) followSettings(ctx context.Context) {
 	for retry := firstRetry; ; {
@@ -136,7 +125,7 @@ func (w *watch) followSettings(ctx context.Context) {
 			retry = firstRetry
 			w.countShareGroups(ctx)
 		}
-		if !pause(ctx, w.d.interval(wait), w.due) {
+		if pause.OrWake(ctx, w.d.interval(wait), w.due) != nil {
 			return
 		}
 	}
@@ -171,7 +160,7 @@ func (w *watch) await(ctx context.Context, done <-chan struct{}) {
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
 	}
-	pause(ctx, wait, done)
+	_ = pause.OrWake(ctx, wait, done)
 }
 
 // reconcile makes one pass of X11. Promotions call it too; the reconciler runs one pass at a time.
@@ -209,7 +198,7 @@ func (w *watch) followSource(ctx context.Context) {
 	for {
 		w.probe(ctx)
 		w.checkGrowth(ctx)
-		if !pause(ctx, w.d.interval(roundInterval), nil) {
+		if pause.For(ctx, w.d.interval(roundInterval)) != nil {
 			return
 		}
 	}
@@ -273,7 +262,7 @@ func (w *watch) checkGrowth(ctx context.Context) {
 func (w *watch) followProgress(ctx context.Context, surveyor *surveyor) {
 	var tried time.Time // a mirror without compacted topics writes no record
 	var failed error
-	for every := w.d.interval(roundInterval); pause(ctx, every, nil); {
+	for every := w.d.interval(roundInterval); pause.For(ctx, every) == nil; {
 		s := surveyor.last.Load()
 		if time.Since(s.at) > every/2 {
 			if s, _ = surveyor.take(ctx); s == nil {

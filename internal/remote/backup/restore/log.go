@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/backup/restore/steps"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
@@ -49,15 +50,13 @@ func (l *ledLog) AppendGap(ctx context.Context, to int64) error {
 // whenFree repeats an append that the log cannot take yet.
 func whenFree(ctx context.Context, write func() error) error {
 	began := time.Now()
-	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+	for wait := shortestPause; ; wait = min(2*wait, longestPause) {
 		err := write()
 		if !errors.Is(err, replica.ErrBusy) || time.Since(began) > patience {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pause.For(ctx, wait); err != nil {
+			return err
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/copier"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -90,7 +91,7 @@ func (b *broker) step(ctx context.Context) int {
 	}
 	b.deliver(ctx, chosen, res.Partitions, sent)
 	if res.Bytes < min(responseBytes, partitionBytes)/2 {
-		sleep(ctx, min(max(lingerLeast, time.Duration(len(chosen))*lingerEach), maxWait)-time.Since(sent))
+		_ = pause.For(ctx, min(max(lingerLeast, time.Duration(len(chosen))*lingerEach), maxWait)-time.Since(sent))
 	}
 	return res.Bytes
 }
@@ -151,7 +152,7 @@ func (b *broker) failed(ctx context.Context, fetches []asked, err error) {
 	b.m.failing(err)
 	b.m.refresh.send()
 	showAll(fetches, source.Printable(err.Error()))
-	sleep(ctx, b.pause.next(leastRefresh, mostRefresh))
+	_ = pause.For(ctx, b.pause.next(leastRefresh, mostRefresh))
 }
 
 // showAll puts a problem into the progress of partitions, until their next answer.

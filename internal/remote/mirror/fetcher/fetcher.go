@@ -193,7 +193,7 @@ func (s signal) send() {
 	}
 }
 
-// wait returns after a signal, after d, or when ctx ends. A nil signal just sleeps.
+// wait returns after a signal, after d, or when ctx ends.
 func (s signal) wait(ctx context.Context, d time.Duration) {
 	var timeout <-chan time.Time
 	if d != forever {
@@ -203,12 +203,6 @@ func (s signal) wait(ctx context.Context, d time.Duration) {
 	case <-s:
 	case <-timeout:
 	case <-ctx.Done():
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	if d > 0 {
-		signal(nil).wait(ctx, d)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/copier"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 )
@@ -54,7 +55,7 @@ func (m *mirror) assign(parts []*part) {
 }
 
 func (m *mirror) run(ctx context.Context) {
-	var pause backoff
+	var retry backoff
 	var client *source.Client
 	for ctx.Err() == nil {
 		if current := m.f.o.Sources.Client(m.spec); current != client { // the pool has closed the old one
@@ -65,10 +66,10 @@ func (m *mirror) run(ctx context.Context) {
 		if !m.locate(ctx, client) {
 			m.refresh.send()
 		}
-		sleep(ctx, pause.next(leastRefresh, mostRefresh))
+		_ = pause.For(ctx, retry.next(leastRefresh, mostRefresh))
 		m.refresh.wait(ctx, refreshEvery)
 		if time.Since(began) > 3*mostRefresh {
-			pause = 0
+			retry = 0
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/copier"
 )
 
@@ -47,7 +48,7 @@ func (f *Fetcher) report(ctx context.Context) {
 			}
 		}
 		if all.pending {
-			sleep(ctx, closeEvery)
+			_ = pause.For(ctx, closeEvery)
 		} else {
 			f.due.wait(ctx, forever)
 		}

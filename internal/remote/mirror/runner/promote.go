@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/promotion"
 	"github.com/chronik-io/chronik/internal/remote/mirror/round"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -102,11 +103,11 @@ func (r *Runner) runAttempt(ctx context.Context, a *attempt) {
 		case promotion.Observe:
 			if r.observe(ctx, a); r.next(a) == promotion.Observe {
 				reconciled = false
-				sleep(ctx, r.pause(a), nil)
+				_ = pause.For(ctx, r.pause(a))
 			}
 		case promotion.Reconcile:
 			if reconciled { // it has failed, or left out a partition
-				sleep(ctx, pollMax, nil)
+				_ = pause.For(ctx, pollMax)
 			}
 			short, cancel := context.WithTimeout(ctx, stepTimeout)
 			err := r.o.Reconcile(short)
@@ -115,7 +116,7 @@ func (r *Runner) runAttempt(ctx context.Context, a *attempt) {
 			reconciled = true
 		default:
 			if r.finish(ctx, a); r.next(a) == promotion.Observe {
-				sleep(ctx, pollMax, nil)
+				_ = pause.For(ctx, pollMax)
 			}
 		}
 	}
@@ -142,7 +143,7 @@ func (r *Runner) finish(ctx context.Context, a *attempt) {
 			outcome := r.lastRound(ctx, a.ids)
 			r.with(func() { a.machine.RoundEnded(outcome) })
 		case promotion.AwaitAsk:
-			sleep(ctx, pollMax, a.asked)
+			_ = pause.OrWake(ctx, pollMax, a.asked)
 		case promotion.LastCheck:
 			r.observe(ctx, a)
 		case promotion.CutOver:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/round"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -21,13 +22,13 @@ func (r *Runner) runRounds(ctx context.Context) {
 				r.o.Logger.Info("rounds of offsets are complete again")
 			}
 		}
-		sleep(ctx, max(r.o.Interval-time.Since(began), r.o.Interval/5), nil)
+		_ = pause.For(ctx, max(r.o.Interval-time.Since(began), r.o.Interval/5))
 	}
 }
 
 // runRound runs a round. It gives up the turn after each step, so that the last round of a promotion can replace it.
 func (r *Runner) runRound(ctx context.Context) {
-	for first, pause := true, pollMin; r.takeTurn(ctx); first = false {
+	for first, wait := true, pollMin; r.takeTurn(ctx); first = false {
 		before := r.machine.Step()
 		if first {
 			r.machine.Begin(r.nowMs(), r.nextNumber(), r.partitions(ctx, nil))
@@ -41,8 +42,8 @@ func (r *Runner) runRound(ctx context.Context) {
 			return
 		}
 		if next == before {
-			sleep(ctx, pause, nil)
-			pause = min(2*pause, pollMax)
+			_ = pause.For(ctx, wait)
+			wait = min(2*wait, pollMax)
 		}
 	}
 }

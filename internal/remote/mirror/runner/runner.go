@@ -141,14 +141,3 @@ func (r *Runner) takeTurn(ctx context.Context) bool {
 }
 
 func (r *Runner) endTurn() { <-r.turn }
-
-// sleep waits for d, for a value on wake, which may be nil, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 )
 
@@ -115,9 +116,6 @@ func (s *Store) retry(ctx context.Context, op objstore.Op, request func(context.
 		if again, last = s.explain(op, err); !again || attempt == attempts-1 {
 			return last
 		}
-		select {
-		case <-time.After(rand.N(firstBackoff << attempt)):
-		case <-ctx.Done():
-		}
+		_ = pause.For(ctx, rand.N(firstBackoff<<attempt)) // the next attempt reports the end of ctx
 	}
 }

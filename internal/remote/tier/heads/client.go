@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -130,13 +131,8 @@ func (n node) Shown(c *metadata.HeadChange) (*metadata.Head, int32, bool) {
 }
 
 func (node) Pause(ctx context.Context, retry bool) error {
-	pause := showPause
 	if retry {
-		pause = retryPause
+		return pause.For(ctx, retryPause)
 	}
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
+	return pause.For(ctx, showPause)
 }

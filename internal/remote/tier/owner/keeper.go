@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // Options configure a Keeper.
@@ -70,9 +71,9 @@ func (k *Keeper) Prefix() Prefix { return k.o.Prefix }
 
 // Check is Prefix.Check. It waits briefly if this node is behind.
 func (k *Keeper) Check(ctx context.Context) (reached int64, err error) {
-	for pause := catchUp / 32; ; pause *= 2 {
+	for wait := catchUp / 32; ; wait *= 2 {
 		reached, err = k.o.Prefix.Check(ctx)
-		if !errors.Is(err, ErrBehind) || pause >= catchUp || !sleep(ctx, pause) {
+		if !errors.Is(err, ErrBehind) || wait >= catchUp || pause.For(ctx, wait) != nil {
 			return reached, k.note(ctx, reached, err)
 		}
 	}
@@ -81,12 +82,12 @@ func (k *Keeper) Check(ctx context.Context) (reached int64, err error) {
 // Await is Check, repeated until the object has reached an offset, a check fails, or ctx ends. The controller advances the object within
 // moments of a head, if it can.
 func (k *Keeper) Await(ctx context.Context, offset int64) (reached int64, err error) {
-	for pause := k.o.Spacing / 2; ; pause = min(2*pause, lastRetry) {
+	for wait := k.o.Spacing / 2; ; wait = min(2*wait, lastRetry) {
 		if reached, err = k.Check(ctx); err != nil || reached >= offset {
 			return reached, err
 		}
-		if !sleep(ctx, pause) {
-			return reached, ctx.Err()
+		if err := pause.For(ctx, wait); err != nil {
+			return reached, err
 		}
 	}
 }
@@ -138,7 +139,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		} else {
 			due, retry = time.After(retry), min(2*retry, lastRetry)
 		}
-		sleep(ctx, k.o.Spacing)
+		_ = pause.For(ctx, k.o.Spacing)
 	}
 }
 
@@ -210,13 +211,4 @@ func kind(err error) int {
 		return 3
 	}
 	return 4
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
