@@ -60,7 +60,7 @@ func (t *term) checkFor(req *chronikapi.ManageBackupRequest) (*check, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch c := t.checks.find(req.Job); {
-	case t.term != t:
+	case t.ctx.Err() != nil:
 		return nil, metalog.ErrNotController
 	case c != nil:
 		c.abandon.Reset(abandonAfter)
@@ -72,7 +72,7 @@ func (t *term) checkFor(req *chronikapi.ManageBackupRequest) (*check, error) {
 	c := &check{Check: verify.Check{ReadAll: req.ReadAll}, done: make(chan struct{}), abandon: time.AfterFunc(abandonAfter, func() { cancel(errAbandoned) })}
 	t.checks.add(req.Job, c)
 	t.checking++
-	t.running.Go(func() {
+	t.Go(func() {
 		defer close(c.done)
 		defer cancel(nil)
 		if req.From == "" {

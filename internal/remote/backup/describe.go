@@ -26,7 +26,7 @@ const (
 
 // Describe lists backups.
 func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackupsRequest) (resp *chronikapi.DescribeBackupsResponse, err error) {
-	t, err := d.current()
+	t, err := d.Current()
 	switch {
 	case err != nil:
 		return nil, err

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/clock"
+	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/steps"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
@@ -76,83 +76,43 @@ type Stats struct {
 	Unrepaired Unrepaired
 }
 
-// Director takes the backups of a cluster while this node is its controller.
+// counts returns what outlasts a term.
+func (s Stats) counts() Stats {
+	return Stats{Complete: s.Complete, Incomplete: s.Incomplete, Failed: s.Failed}
+}
+
+// Director takes the backups of a cluster while this node is its controller. The end of a term abandons its backup.
 type Director struct {
+	*controllerloop.Loop[*term]
 	o          Options
-	ctx        context.Context // ends with Run
-	stop       context.CancelFunc
-	changed    chan struct{} // capacity 1: something may be due
 	taking     chan struct{} // capacity 1: held during a backup, and by Exclusively
 	publishing chan struct{} // capacity 1: held during steps.Publish
-	running    sync.WaitGroup
 
-	mu    sync.Mutex // guards the fields below, and those of the term
-	term  *term      // nil unless this node is the controller
+	mu    sync.Mutex // guards stats, and the fields of the term
 	stats Stats
 }
 
 // New returns a director. Subscribe Apply and Lead to the metadata log, and call Run.
 func New(o Options) *Director {
 	o.Speedup, o.Logger = max(o.Speedup, 1), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	d := &Director{o: o, changed: make(chan struct{}, 1), taking: make(chan struct{}, 1), publishing: make(chan struct{}, 1)}
-	d.ctx, d.stop = context.WithCancel(context.Background())
+	d := &Director{o: o, taking: make(chan struct{}, 1), publishing: make(chan struct{}, 1)}
+	d.Loop = controllerloop.New(controllerloop.Options[*term]{Begin: d.newTerm, Step: d.step})
 	return d
 }
 
 // Apply takes a change of the metadata.
 func (d *Director) Apply(_, im *metadata.Image, _ *metadata.Delta) {
 	if im.Store() != nil {
-		d.wake()
+		d.Wake()
 	}
 }
 
-func (d *Director) wake() {
-	select {
-	case d.changed <- struct{}{}:
-	default:
+// step takes, publishes and expires backups. The term delays its retries itself, so that a change of the metadata does not hasten them.
+func (d *Director) step(_ context.Context, t *term) (time.Duration, error) {
+	if d.o.Store == nil || t.Image().Store() == nil {
+		return controllerloop.UntilWoken, nil
 	}
-}
-
-// Lead takes a change of this node's role. The end of a term abandons its backup.
-func (d *Director) Lead(leads bool, _ uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.term != nil {
-		d.term.end()
-	}
-	d.term, d.stats = nil, Stats{Complete: d.stats.Complete, Incomplete: d.stats.Incomplete, Failed: d.stats.Failed}
-	if leads && d.ctx.Err() == nil {
-		d.term = newTerm(d)
-		d.wake()
-	}
-}
-
-func (d *Director) current() (*term, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.term == nil {
-		return nil, metalog.ErrNotController
-	}
-	return d.term, nil
-}
-
-// Run takes, publishes and expires backups until ctx ends.
-func (d *Director) Run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, d.stop)()
-	for d.ctx.Err() == nil {
-		var due <-chan time.Time
-		if t, err := d.current(); err == nil && d.o.Store != nil && d.o.Controller.Image().Store() != nil {
-			due = time.After(time.Until(t.work()))
-		}
-		select {
-		case <-d.changed:
-		case <-due:
-		case <-d.ctx.Done():
-		}
-	}
-	d.Lead(false, 0)
-	d.running.Wait()
-	return nil
+	return time.Until(t.work()), nil
 }
 
 // Exclusively runs fn while no backup is being taken (S9). It waits for one that is.
@@ -174,6 +134,9 @@ func holding(ctx context.Context, lock chan struct{}, fn func() error) error {
 func (d *Director) Stats() Stats {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if _, err := d.Current(); err != nil {
+		return d.stats.counts()
+	}
 	return d.stats
 }
 

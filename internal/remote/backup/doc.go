@@ -11,7 +11,7 @@
 // Concurrency: Director.Run takes the backups, and each verification has a goroutine. Director.mu guards all state, including the term's. A
 // Member has one mutex.
 //
-// Files: director.go (terms and the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
+// Files: director.go (the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
 // find.go (which backup a user means), check.go (verifications), repair.go (what becomes of damage),
 // member.go (a node's part in steps 1 to 3), client.go (calls to members).
 package backup

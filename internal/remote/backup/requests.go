@@ -80,7 +80,7 @@ func (t *term) await(ctx context.Context, done <-chan struct{}) (bool, error) {
 
 // Manage takes, keeps or verifies a backup.
 func (d *Director) Manage(ctx context.Context, req *chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
-	t, err := d.current()
+	t, err := d.Current()
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (t *term) now(ctx context.Context, id [16]byte) (*chronikapi.ManageBackupRe
 		}
 		a = t.requested
 		t.attempts.add(id, a)
-		t.wake()
+		t.Wake()
 	}
 	t.mu.Unlock()
 	switch done, err := t.await(ctx, a.done); {

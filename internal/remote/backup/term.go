@@ -19,7 +19,6 @@ import (
 type term struct {
 	*Director
 	ctx context.Context
-	end context.CancelFunc
 
 	// Only Run uses these.
 	retry     time.Duration // the pause after the last failure
@@ -44,10 +43,11 @@ type attempt struct {
 	err, publishErr error
 }
 
-func newTerm(d *Director) *term {
-	t := &term{Director: d, described: map[catalog.ID]chronikapi.BackupInfo{}}
-	t.ctx, t.end = context.WithCancel(d.ctx)
-	return t
+func (d *Director) newTerm(ctx context.Context, _ uint64) *term {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.stats = d.stats.counts()
+	return &term{Director: d, ctx: ctx, described: map[catalog.ID]chronikapi.BackupInfo{}}
 }
 
 // work does what is due, and returns when to call it again.
@@ -148,7 +148,7 @@ func rootCause(err error) string {
 func (t *term) update(change func(*Stats)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.term == t {
+	if t.ctx.Err() == nil {
 		change(&t.stats)
 	}
 }
@@ -163,7 +163,7 @@ func (t *term) publish(ctx context.Context) error {
 		}
 	}
 	t.update(func(s *Stats) { s.PublishErr, t.publishAt = err, time.Now().Add(wait) })
-	t.wake()
+	t.Wake()
 	return err
 }
 

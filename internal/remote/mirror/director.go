@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -61,28 +63,29 @@ const (
 
 // Director runs the mirrors of a cluster while this node is its controller.
 type Director struct {
+	*controllerloop.Loop[*term]
 	o        Options
-	changed  chan struct{} // capacity 1: the mirrors or this node's role have changed
+	started  atomic.Bool   // by Run; no watch may begin before
 	checking chan struct{} // holds a value for each check of a source
 	changing chan struct{} // capacity 1: held from the check of a change until it is committed
-	running  sync.WaitGroup
-
-	mu   sync.Mutex      // guards the fields below
-	ctx  context.Context // of Run; nil before
-	term *term           // nil unless this node is the controller
 }
 
 // term is the state of one period as the controller.
 type term struct {
+	ctx      context.Context
 	epoch    int64
 	surveyor *surveyor
-	watches  map[uuid.UUID]*watch // guarded by Director.mu
+
+	mu      sync.Mutex // guards watches
+	watches map[uuid.UUID]*watch
 }
 
 // New returns a director. Subscribe Apply and Lead to the metadata log, and call Run.
 func New(o Options) *Director {
 	o.Speedup, o.Logger = max(o.Speedup, 1), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	return &Director{o: o, changed: make(chan struct{}, 1), checking: make(chan struct{}, maxChecks), changing: make(chan struct{}, 1)}
+	d := &Director{o: o, checking: make(chan struct{}, maxChecks), changing: make(chan struct{}, 1)}
+	d.Loop = controllerloop.New(controllerloop.Options[*term]{Begin: d.newTerm, Step: d.step, Idle: d.closeUnusedSources})
+	return d
 }
 
 func (d *Director) image() *metadata.Image { return d.o.Controller.Image() }
@@ -94,61 +97,45 @@ func (d *Director) interval(usual time.Duration) time.Duration {
 // Apply takes a change of the metadata.
 func (d *Director) Apply(_, _ *metadata.Image, delta *metadata.Delta) {
 	if delta.Mirrors {
-		signal(d.changed)
+		d.Wake()
 	}
 }
 
-// Lead takes a change of this node's role.
-func (d *Director) Lead(leads bool, epoch uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.endTerm()
-	if leads {
-		d.term = &term{epoch: int64(epoch), surveyor: newSurveyor(d.image, d.o.Leaders), watches: map[uuid.UUID]*watch{}}
-		signal(d.changed)
-	}
-}
-
-func (d *Director) endTerm() {
-	if d.term != nil {
-		for _, w := range d.term.watches {
-			w.stop()
-		}
-	}
-	d.term = nil
+func (d *Director) newTerm(ctx context.Context, epoch uint64) *term {
+	return &term{ctx: ctx, epoch: int64(epoch), surveyor: newSurveyor(d.image, d.o.Leaders)}
 }
 
 // Run starts and stops the work of mirrors until ctx ends.
 func (d *Director) Run(ctx context.Context) error {
-	d.mu.Lock()
-	d.ctx = ctx
-	d.mu.Unlock()
-	for ctx.Err() == nil {
-		_, _, _ = d.current() // other nodes have nothing to start
-		im := d.image()
-		d.o.Sources.Retain(func(name string) bool { return im.Mirror(name) != nil })
-		select {
-		case <-d.changed:
-		case <-ctx.Done():
-		}
-	}
-	d.Lead(false, 0)
-	d.running.Wait()
-	return nil
+	d.started.Store(true)
+	return d.Loop.Run(ctx)
+}
+
+func (d *Director) step(context.Context, *term) (time.Duration, error) {
+	_, _, _ = d.current() // it fails only if the term has ended
+	d.closeUnusedSources()
+	return controllerloop.UntilWoken, nil
+}
+
+// closeUnusedSources runs on every node, because the leaders of partitions use the same clients.
+func (d *Director) closeUnusedSources() {
+	im := d.image()
+	d.o.Sources.Retain(func(name string) bool { return im.Mirror(name) != nil })
 }
 
 // current gives each mirror its watch, and returns the surveyor of the term and the watches by mirror id.
 func (d *Director) current() (*surveyor, map[uuid.UUID]*watch, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.term == nil || d.ctx == nil || d.ctx.Err() != nil {
+	t, err := d.Current()
+	if err != nil || !d.started.Load() {
 		return nil, nil, metalog.ErrNotController
 	}
-	im, old := d.image(), d.term.watches
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	im, old := d.image(), t.watches
 	watches := make(map[uuid.UUID]*watch, len(im.Mirrors())) // a new one, because callers keep the old
 	for _, m := range im.Mirrors() {
 		if watches[m.ID] = old[m.ID]; watches[m.ID] == nil {
-			watches[m.ID] = d.startWatch(m)
+			watches[m.ID] = d.startWatch(t, m)
 		}
 	}
 	for id, w := range old {
@@ -156,8 +143,8 @@ func (d *Director) current() (*surveyor, map[uuid.UUID]*watch, error) {
 			w.stop()
 		}
 	}
-	d.term.watches = watches
-	return d.term.surveyor, watches, nil
+	t.watches = watches
+	return t.surveyor, watches, nil
 }
 
 // watchOf returns the watch of a mirror.
@@ -167,13 +154,6 @@ func (d *Director) watchOf(m *metadata.Mirror) (*watch, error) {
 		return nil, unknownMirror(m.Name)
 	}
 	return watches[m.ID], err
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // exclusively runs fn while no other change is between its check and its commit.

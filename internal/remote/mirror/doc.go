@@ -10,7 +10,7 @@
 //
 // Concurrency: all methods may be called from any goroutine. Each mirror has a watch with goroutines of its own.
 //
-// Files: director.go (terms of office), watch.go (the periodic work of one mirror), progress.go (what the leaders report), measure.go
+// Files: director.go (the watches of a term), watch.go (the periodic work of one mirror), progress.go (what the leaders report), measure.go
 // (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
 // change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
 package mirror

@@ -73,22 +73,21 @@ func (o *observations) source() string {
 	return chronikapi.SourceReachable
 }
 
-// startWatch starts the work for a mirror. The caller holds d.mu.
-func (d *Director) startWatch(m *metadata.Mirror) *watch {
-	ctx, stop := context.WithCancel(d.ctx)
+// startWatch starts the work for a mirror.
+func (d *Director) startWatch(t *term, m *metadata.Mirror) *watch {
+	ctx, stop := context.WithCancel(t.ctx)
 	w := &watch{d: d, id: m.ID, spec: source.SpecOf(m), log: d.o.Logger.With("mirror", m.Name), began: time.Now(), stop: stop,
 		due: make(chan struct{}, 1), firstPass: make(chan struct{})}
 	w.nextPass = w.firstPass
 	w.reconciler = reconciler.New(reconciler.Options{Mirror: m.ID, Image: d.image, Sources: d.o.Sources, Controller: d.o.Controller, Logger: d.o.Logger})
-	w.rounds = runner.New(runner.Options{Mirror: m.ID, Term: d.term.epoch, Image: d.image, Source: runner.From(w.client), Leaders: d.o.Leaders,
+	w.rounds = runner.New(runner.Options{Mirror: m.ID, Term: t.epoch, Image: d.image, Source: runner.From(w.client), Leaders: d.o.Leaders,
 		Offsets: d.o.Offsets, Reconcile: w.reconcile, CutOver: w.closeTopics, Interval: d.interval(roundInterval), Logger: w.log,
 		Promotion: promotion.Options{QuietMs: max(1, d.interval(quietTime).Milliseconds()),
 			GiveUpMs: max(d.interval(giveUpTime), giveUpTime/6).Milliseconds(), LapseMs: max(d.interval(lapseTime), lapseTime/5).Milliseconds()}})
-	surveyor := d.term.surveyor
-	d.running.Go(func() { _ = w.rounds.Run(ctx) }) // it has no errors
-	d.running.Go(func() { w.followSettings(ctx) })
-	d.running.Go(func() { w.followSource(ctx) })
-	d.running.Go(func() { w.followProgress(ctx, surveyor) })
+	d.Go(func() { _ = w.rounds.Run(ctx) }) // it has no errors
+	d.Go(func() { w.followSettings(ctx) })
+	d.Go(func() { w.followSource(ctx) })
+	d.Go(func() { w.followProgress(ctx, t.surveyor) })
 	return w
 }
 
@@ -152,6 +151,13 @@ func (w *watch) reconcileSoon(ctx context.Context) {
 	w.mu.Unlock()
 	signal(w.due)
 	w.await(ctx, done)
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // await waits for the end of a pass, for at most passWait. It leaves the request time to answer.

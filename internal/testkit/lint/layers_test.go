@@ -75,7 +75,7 @@ var siblings = map[string][]string{
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the
 // directory of a node that does not run, which no protocol can reach: datadir reads it, and recovery changes it.
-var notForTools = []string{"wal", "segment", "partition", "metalog", "membership", "controller", "session", "controllerclient", "ordering", "replica", "broker", "admission", "peer", "founding", "statelog", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "findings", "resources", "node"}
+var notForTools = []string{"wal", "segment", "partition", "metalog", "membership", "controller", "session", "controllerclient", "controllerloop", "ordering", "replica", "broker", "admission", "peer", "founding", "statelog", "group", "txn", "kafkaserver", "transport", "wire", "monitoring", "findings", "resources", "node"}
 
 // libraries lists which packages may import a library directly. A trailing slash is a prefix.
 var libraries = []struct {

@@ -10,7 +10,6 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/restore/steps"
 )
@@ -21,13 +20,10 @@ func refuse(format string, args ...any) error {
 
 // Answer handles the request of a tool.
 func (d *Director) Answer(ctx context.Context, req *chronikapi.RestoreBackupRequest) (*chronikapi.RestoreBackupResponse, error) {
-	d.mu.Lock()
-	leads := d.leads
-	d.mu.Unlock()
-	if !leads {
-		return nil, metalog.ErrNotController
+	_, err := d.Current()
+	if err != nil {
+		return nil, err
 	}
-	var err error
 	switch req.Action {
 	case chronikapi.RestoreDescribe:
 	case chronikapi.RestorePlan:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/backup/restore/steps"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
@@ -32,19 +33,20 @@ type DirectorOptions struct {
 
 // Director takes a restore through its phases while this node is the controller.
 type Director struct {
+	*controllerloop.Loop[struct{}]
 	o        DirectorOptions
-	changed  chan struct{} // capacity 1: the restore or this node's role has changed
 	planning chan struct{} // capacity 1: held while a plan has a backup in memory
 
-	mu      sync.Mutex // guards the fields below
-	leads   bool
+	mu      sync.Mutex         // guards the fields below
 	stop    context.CancelFunc // of the current step
 	waiting string             // the error of the last step
 }
 
 // NewDirector returns a director. Subscribe Apply and Lead to the metadata log, and call Run.
 func NewDirector(o DirectorOptions) *Director {
-	return &Director{o: o, changed: make(chan struct{}, 1), planning: make(chan struct{}, 1), stop: func() {}}
+	d := &Director{o: o, planning: make(chan struct{}, 1), stop: func() {}}
+	d.Loop = controllerloop.New(controllerloop.Options[struct{}]{Begin: d.begin, Step: d.step, FirstRetry: retryDelay, LastRetry: retryDelay})
+	return d
 }
 
 // Apply takes a change of the metadata.
@@ -58,53 +60,34 @@ func (d *Director) Apply(old, cur *metadata.Image, _ *metadata.Delta) {
 		d.stop() // the step may wait for a store
 		d.mu.Unlock()
 	}
-	signal(d.changed)
+	d.Wake()
 }
 
-// Lead takes a change of this node's role.
-func (d *Director) Lead(leads bool, _ uint64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.leads, d.waiting = leads, ""
-	d.stop()
-	signal(d.changed)
+// begin forgets the error of an earlier term.
+func (d *Director) begin(context.Context, uint64) struct{} {
+	d.note(nil)
+	return struct{}{}
 }
 
-// Run directs restores until ctx ends.
-func (d *Director) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		var again <-chan time.Time
-		if pause, runs := d.step(ctx); runs {
-			again = time.After(pause)
-		}
-		select {
-		case <-d.changed:
-		case <-again:
-		case <-ctx.Done():
-		}
-	}
-	return nil
-}
-
-// step takes one step if this node directs a restore, and returns when to take the next.
-func (d *Director) step(ctx context.Context) (pause time.Duration, runs bool) {
+// step takes one step if a restore runs, and returns when to take the next.
+func (d *Director) step(ctx context.Context, _ struct{}) (time.Duration, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := d.o.Controller.Image().Restore()
 	d.mu.Lock()
-	runs, d.stop = d.leads && r != nil && r.Failure == "", cancel
+	d.stop = cancel
 	d.mu.Unlock()
-	if !runs {
-		return 0, false
+	r := d.o.Controller.Image().Restore()
+	if r == nil || r.Failure != "" {
+		return controllerloop.UntilWoken, nil
 	}
 	began := time.Now()
 	err := (&steps.Direction{Controller: d.o.Controller, Nodes: d.o.Calls, Open: d.o.Open}).Step(ctx)
 	if ctx.Err() != nil {
-		return 0, true
+		return 0, nil
 	}
 	d.note(err)
 	if err != nil {
-		return retryDelay, true
+		return 0, err
 	}
 	switch last := d.o.Controller.Image().LastRestore(); {
 	case last.Phase == metadata.RestoreEnded:
@@ -112,7 +95,7 @@ func (d *Director) step(ctx context.Context) (pause time.Duration, runs bool) {
 	case last.Failure != "":
 		d.o.Logger.Error("the restore has failed", "error", last.Failure)
 	}
-	return restAfter(began), true
+	return restAfter(began), nil
 }
 
 // note records the outcome of a step, and logs an error once.
@@ -132,11 +115,4 @@ func (d *Director) note(err error) {
 // restAfter returns a pause that keeps looking at many partitions to a tenth of a core.
 func restAfter(began time.Time) time.Duration {
 	return min(lookInterval+10*time.Since(began), retryDelay)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -225,3 +225,10 @@ func parallel(n int, task func(int)) {
 	}
 	wg.Wait()
 }
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/pause"
 )
@@ -33,11 +33,11 @@ type Stats struct {
 	Err     error
 }
 
-// Keeper checks the object for its node. While the node is the controller, it also creates and advances it.
+// Keeper checks the object for its node. While the node is the controller, it also creates it, and advances it to the
+// image soon after each Wake.
 type Keeper struct {
-	o     Options
-	leads atomic.Bool
-	wake  chan struct{} // bound 1: a signal
+	*controllerloop.Loop[struct{}]
+	o Options
 	// probed belongs to Run.
 	probed bool
 
@@ -52,7 +52,7 @@ const (
 	catchUp = 2 * time.Second
 )
 
-// NewKeeper returns a Keeper. Call Run.
+// NewKeeper returns a Keeper. Subscribe Lead to the metadata log, and call Run.
 func NewKeeper(o Options) *Keeper {
 	if o.Spacing == 0 {
 		o.Spacing = 200 * time.Millisecond
@@ -63,7 +63,10 @@ func NewKeeper(o Options) *Keeper {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Keeper{o: o, wake: make(chan struct{}, 1), stats: Stats{Reached: -1}}
+	k := &Keeper{o: o, stats: Stats{Reached: -1}}
+	// A step is safe on a deposed controller, and an interrupted probe would leave its object behind.
+	k.Loop = controllerloop.New(controllerloop.Options[struct{}]{Step: k.step, FirstRetry: firstRetry, LastRetry: lastRetry, Spacing: o.Spacing, Finish: true})
+	return k
 }
 
 // Prefix returns what the Keeper checks.
@@ -105,42 +108,11 @@ func (k *Keeper) Stats() Stats {
 	return k.stats
 }
 
-// Lead is a subscriber of the metadata log's role.
-func (k *Keeper) Lead(leads bool, _ uint64) {
-	k.leads.Store(leads)
-	k.Wake()
-}
-
-// Wake makes the controller advance the object to its image soon. It does not block.
-func (k *Keeper) Wake() {
-	if k.leads.Load() {
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+func (k *Keeper) step(ctx context.Context, _ struct{}) (time.Duration, error) {
+	if k.o.Prefix.Log.Image().Cluster().MetadataVersion < metadata.StoreVersion {
+		return controllerloop.UntilWoken, nil
 	}
-}
-
-// Run returns when ctx ends.
-func (k *Keeper) Run(ctx context.Context) error {
-	var due <-chan time.Time
-	for retry := firstRetry; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-k.wake:
-		case <-due:
-		}
-		if due = nil; !k.leads.Load() || k.o.Prefix.Log.Image().Cluster().MetadataVersion < metadata.StoreVersion {
-			continue
-		}
-		if k.keep(ctx) == nil {
-			due, retry = time.After(k.o.Every), firstRetry
-		} else {
-			due, retry = time.After(retry), min(2*retry, lastRetry)
-		}
-		_ = pause.For(ctx, k.o.Spacing)
-	}
+	return k.o.Every, k.keep(ctx)
 }
 
 func (k *Keeper) keep(ctx context.Context) error {

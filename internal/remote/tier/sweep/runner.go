@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -34,22 +35,22 @@ type Stats struct {
 	Err   error
 }
 
-// Runner sweeps while its node is the controller.
+// Runner sweeps while its node is the controller. The end of a term ends its sweep.
 type Runner struct {
+	*controllerloop.Loop[struct{}]
 	sweeper  *Sweeper
 	interval time.Duration
 	logger   *slog.Logger
-	wake     chan struct{} // bound 1: a signal
 
-	mu    sync.Mutex // guards the fields below
-	leads bool
-	stop  context.CancelFunc // ends the running sweep
+	mu    sync.Mutex // guards stats
 	stats Stats
 }
 
-// NewRunner returns a Runner. Call Run.
+// NewRunner returns a Runner. Subscribe Apply and Lead to the metadata log, and call Run.
 func NewRunner(s *Sweeper, interval time.Duration, logger *slog.Logger) *Runner {
-	return &Runner{sweeper: s, interval: interval, logger: logger, wake: make(chan struct{}, 1), stop: func() {}}
+	r := &Runner{sweeper: s, interval: interval, logger: logger}
+	r.Loop = controllerloop.New(controllerloop.Options[struct{}]{Step: r.step, FirstRetry: firstRetry, LastRetry: min(lastRetry, interval)})
+	return r
 }
 
 // Due returns when the next sweep is due. The interval counts from the last sweep in the metadata, so restarts neither skip nor repeat one. A
@@ -64,26 +65,10 @@ func Due(im *metadata.Image, interval time.Duration, now time.Time) time.Time {
 	return time.UnixMilli(last).Add(interval)
 }
 
-// Lead is a subscriber of the metadata log's role.
-func (r *Runner) Lead(leads bool, _ uint64) {
-	r.mu.Lock()
-	r.leads = leads
-	r.stop()
-	r.mu.Unlock()
-	r.signal()
-}
-
 // Apply is a subscriber of the metadata log.
 func (r *Runner) Apply(old, cur *metadata.Image, _ *metadata.Delta) {
 	if old.Store() == nil && cur.Store() != nil {
-		r.signal()
-	}
-}
-
-func (r *Runner) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
+		r.Wake()
 	}
 }
 
@@ -94,39 +79,22 @@ func (r *Runner) Stats() Stats {
 	return r.stats
 }
 
-// Run returns when ctx ends.
-func (r *Runner) Run(ctx context.Context) error {
-	var due <-chan time.Time
-	for retry := firstRetry; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.wake:
-		case <-due:
-		}
-		r.mu.Lock()
-		leads := r.leads
-		r.mu.Unlock()
-		im := r.sweeper.Cluster.Image()
-		if due = nil; !leads || im.Store() == nil {
-			continue
-		}
-		now := time.UnixMilli(r.sweeper.NowMs())
-		if wait := Due(im, r.interval, now).Sub(now); wait > 0 {
-			due = time.After(min(wait, longestSleep))
-		} else if r.sweep(ctx) == nil {
-			due, retry = time.After(0), firstRetry
-		} else {
-			due, retry = time.After(min(retry, r.interval)), min(2*retry, lastRetry)
-		}
+// step sweeps if that is due.
+func (r *Runner) step(ctx context.Context, _ struct{}) (time.Duration, error) {
+	im := r.sweeper.Cluster.Image()
+	if im.Store() == nil {
+		return controllerloop.UntilWoken, nil
 	}
+	now := time.UnixMilli(r.sweeper.NowMs())
+	if wait := Due(im, r.interval, now).Sub(now); wait > 0 {
+		return min(wait, longestSleep), nil
+	}
+	return 0, r.sweep(ctx)
 }
 
 func (r *Runner) sweep(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	r.mu.Lock()
-	r.stop, r.stats.Running = cancel, true
+	r.stats.Running = true
 	r.mu.Unlock()
 
 	result, err := r.sweeper.Sweep(ctx)
