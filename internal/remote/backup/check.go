@@ -10,7 +10,6 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
-	"github.com/chronik-io/chronik/internal/remote/backup/verify"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -26,7 +25,7 @@ var errAbandoned = errors.New("the client has not asked for it in time")
 
 // check is a verification that a client waits for.
 type check struct {
-	verify.Check
+	verification
 	abandon *time.Timer
 	done    chan struct{} // closed when err is set
 	err     error
@@ -46,8 +45,8 @@ func (t *term) verify(ctx context.Context, req *chronikapi.ManageBackupRequest) 
 	}
 	r := c.Result()
 	resp := &chronikapi.ManageBackupResponse{Done: done, Partitions: r.Partitions, Objects: r.Objects, Bytes: r.Bytes, Damaged: r.Damaged}
-	for i := 0; done && i < len(r.Damage); i++ {
-		resp.Damage = append(resp.Damage, chronikapi.BackupDamage(r.Damage[i]))
+	if done {
+		resp.Damage = r.Damage
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,7 +68,7 @@ func (t *term) checkFor(req *chronikapi.ManageBackupRequest) (*check, error) {
 		return nil, refuse("%d verifications are running. Try again when one has ended.", maxChecks)
 	}
 	ctx, cancel := context.WithCancelCause(t.ctx)
-	c := &check{Check: verify.Check{ReadAll: req.ReadAll}, done: make(chan struct{}), abandon: time.AfterFunc(abandonAfter, func() { cancel(errAbandoned) })}
+	c := &check{verification: verification{ReadAll: req.ReadAll}, done: make(chan struct{}), abandon: time.AfterFunc(abandonAfter, func() { cancel(errAbandoned) })}
 	t.checks.add(req.Job, c)
 	t.checking++
 	t.Go(func() {
@@ -93,7 +92,7 @@ func (t *term) checkOwn(ctx context.Context, c *check, named catalog.Selector) e
 		return err
 	}
 	_ = t.publish(ctx) // a descriptor that is still missing afterwards is reported as damage
-	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []verify.Damage) {
+	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []damage) {
 		if t.wrongStore(ctx) == nil {
 			t.repair(ctx, topic, partition, damaged, found, c.ReadAll)
 		}

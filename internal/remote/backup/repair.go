@@ -10,7 +10,6 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/backup/steps"
-	"github.com/chronik-io/chronik/internal/remote/backup/verify"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -18,7 +17,7 @@ import (
 const unaffected = "later backups do not need it"
 
 // repair keeps the damage of a partition out of later backups, if it can, and says how in each of found.
-func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []verify.Damage, readAll bool) {
+func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []damage, readAll bool) {
 	im := t.Image()
 	_, p := im.Partition(topic, partition)
 	head := im.Head(topic, partition)
@@ -26,7 +25,7 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 	if p == nil || head == nil {
 		current = nil
 	} else if *head != *damaged {
-		current, err = verify.DamageOf(ctx, t.o.Store, object.Folder{Cluster: im.Cluster().ID, Topic: topic, Partition: partition}, head, readAll)
+		current, err = damageOf(ctx, t.o.Store, object.Folder{Cluster: im.Cluster().ID, Topic: topic, Partition: partition}, head, readAll)
 	}
 	var onDisk int64
 	var refusal, unmarked error
@@ -38,13 +37,13 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 	}
 	for i := range found {
 		d := &found[i]
-		shared := slices.ContainsFunc(current, func(c verify.Damage) bool { // a lost manifest or page hides its chunks
+		shared := slices.ContainsFunc(current, func(c damage) bool { // a lost manifest or page hides its chunks
 			return c.Object == d.Object || c.First <= d.First && d.First < c.End
 		})
 		switch {
 		case err != nil:
 			d.Repair = fmt.Sprintf("cannot tell whether later backups need it: %v", err)
-		case len(current) < verify.MaxDamage && !shared:
+		case len(current) < maxDamage && !shared:
 			d.Repair = unaffected
 		case refusal != nil:
 			d.Repair = fmt.Sprintf("cannot upload the partition again: %v", refusal)
@@ -60,10 +59,10 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 
 // mark tells later leaders of a tiered partition about damage that no listing shows, so that they keep its records on disk (S3). The last
 // chunk is enough, because a repair replaces all that the disk has.
-func (t *term) mark(ctx context.Context, im *metadata.Image, damage []verify.Damage) error {
+func (t *term) mark(ctx context.Context, im *metadata.Image, found []damage) error {
 	name, first := "", int64(-1)
-	for _, d := range damage {
-		if f, id, kind, _ := object.ParseName(d.Object); kind == object.KindChunk && d.Problem != verify.Missing && d.First > first {
+	for _, d := range found {
+		if f, id, kind, _ := object.ParseName(d.Object); kind == object.KindChunk && d.Problem != problemMissing && d.First > first {
 			name, first = f.Name(id, object.KindDamaged), d.First
 		}
 	}
@@ -77,7 +76,7 @@ func (t *term) mark(ctx context.Context, im *metadata.Image, damage []verify.Dam
 }
 
 // again asks the leader of a partition to replace the damage of its head; see Uploads.Again.
-func (t *term) again(ctx context.Context, im *metadata.Image, id uuid.UUID, partition int32, head *metadata.Head, damage []verify.Damage) (onDisk int64, err error) {
+func (t *term) again(ctx context.Context, im *metadata.Image, id uuid.UUID, partition int32, head *metadata.Head, found []damage) (onDisk int64, err error) {
 	topic, p := im.Partition(id, partition)
 	switch {
 	case p == nil:
@@ -88,10 +87,10 @@ func (t *term) again(ctx context.Context, im *metadata.Image, id uuid.UUID, part
 		return 0, errors.New("the partition has no leader")
 	}
 	var last int64
-	for _, d := range damage {
+	for _, d := range found {
 		last = max(last, d.First)
 	}
-	if len(damage) == verify.MaxDamage { // there may be more
+	if len(found) == maxDamage { // there may be more
 		last = head.End
 	}
 	return t.o.Nodes.Again(ctx, p.Leader, steps.Partition{Topic: id, Index: partition, Epoch: p.LeaderEpoch}, head.Sequence, last)
@@ -107,8 +106,8 @@ type Unrepaired struct {
 }
 
 // after returns what is unrepaired after the verification of a backup.
-func (u Unrepaired) after(backup int64, readAll bool, r verify.Result) Unrepaired {
-	left := slices.DeleteFunc(slices.Clone(r.Damage), func(d verify.Damage) bool {
+func (u Unrepaired) after(backup int64, readAll bool, r verified) Unrepaired {
+	left := slices.DeleteFunc(slices.Clone(r.Damage), func(d damage) bool {
 		return d.Repair == unaffected || d.Repair == chronikapi.RepairedByNextBackup
 	})
 	switch {
@@ -128,5 +127,5 @@ func (u Unrepaired) after(backup int64, readAll bool, r verify.Result) Unrepaire
 		text += fmt.Sprintf("; and %d more", len(left)-1)
 	}
 	return Unrepaired{Backup: backup, Text: text,
-		ReadAll: readAll && slices.ContainsFunc(left, func(d verify.Damage) bool { return d.Problem != verify.Missing })}
+		ReadAll: readAll && slices.ContainsFunc(left, func(d damage) bool { return d.Problem != problemMissing })}
 }

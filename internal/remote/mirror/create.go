@@ -35,7 +35,7 @@ func (d *Director) Create(ctx context.Context, req *chronikapi.CreateMirrorReque
 	default:
 		return nil, refuse(ErrUnavailable, "%d other sources are being checked. Try again in a minute.", maxChecks)
 	}
-	r, err := d.o.Preflight.Check(ctx, d.o.Controller, wanted)
+	r, err := d.checkSource(ctx, wanted)
 	if err != nil {
 		return nil, err
 	}

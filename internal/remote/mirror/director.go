@@ -12,11 +12,12 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
+	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
+	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
-	"github.com/chronik-io/chronik/internal/remote/mirror/preflight"
-	"github.com/chronik-io/chronik/internal/remote/mirror/runner"
+	"github.com/chronik-io/chronik/internal/remote/mirror/fetcher"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -33,20 +34,36 @@ func refuse(reason error, format string, args ...any) error {
 	return &controller.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
+// Leaders reaches the leaders of this cluster's partitions. fetcher.Fetcher implements it.
+type Leaders interface {
+	Progress(ctx context.Context, node int32, q fetcher.Query) ([]fetcher.Progress, error)
+	MoveStarts(ctx context.Context, node int32, starts []fetcher.Start) error
+}
+
 // Coordinators reaches this cluster's group coordinators; see group.CopyClient.
 type Coordinators interface {
-	runner.Coordinators
+	Store(ctx context.Context, r *copied.Request) []copied.Result
+	GroupsWithCopies(ctx context.Context, topics []uuid.UUID) ([]string, error)
 	CommittedHere(ctx context.Context, topics []uuid.UUID) ([]group.OwnOffsets, error)
 }
 
 // Options are the parts and settings of a Director.
 type Options struct {
+	NodeID     int32
 	Controller *controller.Controller
 	Sources    *source.Pool
-	Preflight  *preflight.Checker
-	Leaders    runner.Leaders
+	Mesh       peer.Calls
+	Leaders    Leaders
 	Offsets    Coordinators
 	Logger     *slog.Logger
+	// Usage returns the state of any node's disk.
+	Usage func(ctx context.Context, node int32) (controller.Usage, error)
+	// MaxBatchBytes is the size of the largest batch that fits into the WAL.
+	MaxBatchBytes int
+	// EnforcesACLs reports whether this cluster has an authorizer that does more than audit.
+	EnforcesACLs func() bool
+	// OpenWithoutACL reports whether that authorizer lets everyone use a resource to which no ACL applies.
+	OpenWithoutACL func() bool
 	// Speedup divides all intervals, and the quiet time before a promotion. It is for tests; 0 means 1.
 	Speedup int
 }
@@ -64,10 +81,11 @@ const (
 // Director runs the mirrors of a cluster while this node is its controller.
 type Director struct {
 	*controllerloop.Loop[*term]
-	o        Options
-	started  atomic.Bool   // by Run; no watch may begin before
-	checking chan struct{} // holds a value for each check of a source
-	changing chan struct{} // capacity 1: held from the check of a change until it is committed
+	o            Options
+	checkTimeout time.Duration
+	started      atomic.Bool   // by Run; no watch may begin before
+	checking     chan struct{} // holds a value for each check of a source
+	changing     chan struct{} // capacity 1: held from the check of a change until it is committed
 }
 
 // term is the state of one period as the controller.
@@ -80,13 +98,16 @@ type term struct {
 	watches map[uuid.UUID]*watch
 }
 
-// New returns a director. Subscribe Apply and Lead to the metadata log, and call Run.
+// New returns a director. Subscribe Apply and Lead to the metadata log, and call Serve and Run.
 func New(o Options) *Director {
 	o.Speedup, o.Logger = max(o.Speedup, 1), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	d := &Director{o: o, checking: make(chan struct{}, maxChecks), changing: make(chan struct{}, 1)}
+	d := &Director{o: o, checkTimeout: 40 * time.Second, checking: make(chan struct{}, maxChecks), changing: make(chan struct{}, 1)}
 	d.Loop = controllerloop.New(controllerloop.Options[*term]{Begin: d.newTerm, Step: d.step, Idle: d.closeUnusedSources})
 	return d
 }
+
+// Serve makes this node answer the controller's probes of a source.
+func (d *Director) Serve() { d.probeCall().Serve() }
 
 func (d *Director) image() *metadata.Image { return d.o.Controller.Image() }
 

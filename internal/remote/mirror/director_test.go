@@ -54,12 +54,7 @@ func run(t *testing.T, version int32, test func(r *rig)) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}})
-		must(r.Propose(t.Context(), func(*metadata.Image) ([]metadata.Event, error) {
-			return []metadata.Event{&metadata.ClusterFounded{ClusterID: "here", Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}},
-				MetadataVersion: version}}, nil
-		}))
-		r.ctrl = controller.New(controller.Options{Log: r, NodeID: 1})
-		must(r.ctrl.RegisterBroker(t.Context(), controller.Registration{BrokerID: 1, Incarnation: uuid.New(), DiskID: uuid.UUID{1}}))
+		r.ctrl = newController(t, r, 1, version)
 		r.Director = New(Options{Controller: r.ctrl, Sources: pool, Leaders: r, Offsets: noGroups{}})
 		r.Lead(true, 1)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -13,4 +13,12 @@
 // Files: director.go (the watches of a term), watch.go (the periodic work of one mirror), progress.go (what the leaders report), measure.go
 // (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
 // change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
+//
+// Three parts state their own invariants, in their first file:
+//
+//   - The check of a source: check.go (the order), check_report.go, check_nodes.go (every node tries every broker), check_topics.go,
+//     check_batches.go (first batches), check_space.go, check_groups.go, check_access.go (ACLs, users, and what the login cannot see).
+//   - Topics, settings and ACLs: reconciler.go (a pass), reconciler_read.go.
+//   - Rounds and promotions: runner.go, runner_rounds.go, runner_promote.go, runner_local.go (this cluster's partitions), runner_groups.go
+//     (the source's groups), runner_source.go (the source's client).
 package mirror

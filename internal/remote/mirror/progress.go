@@ -8,7 +8,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/mirror/fetcher"
-	"github.com/chronik-io/chronik/internal/remote/mirror/runner"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -107,12 +106,12 @@ func (s *survey) of(t *metadata.Topic, n int) known {
 // surveyor asks the leaders. Callers that wait at the same time share one survey.
 type surveyor struct {
 	image   func() *metadata.Image
-	leaders runner.Leaders
+	leaders Leaders
 	turn    chan struct{} // capacity 1: held during a survey
 	last    atomic.Pointer[survey]
 }
 
-func newSurveyor(image func() *metadata.Image, leaders runner.Leaders) *surveyor {
+func newSurveyor(image func() *metadata.Image, leaders Leaders) *surveyor {
 	s := &surveyor{image: image, leaders: leaders, turn: make(chan struct{}, 1)}
 	s.last.Store(&survey{})
 	return s

@@ -13,8 +13,6 @@ import (
 	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/mirror/promotion"
 	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
-	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile/reconciler"
-	"github.com/chronik-io/chronik/internal/remote/mirror/runner"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -38,8 +36,8 @@ type watch struct {
 	log        *slog.Logger
 	began      time.Time
 	stop       context.CancelFunc
-	rounds     *runner.Runner
-	reconciler *reconciler.Reconciler
+	rounds     *runner
+	reconciler *reconciler
 	due        chan struct{} // capacity 1: a pass of X11 is wanted now
 	firstPass  chan struct{} // closed when the first pass has ended
 
@@ -79,12 +77,12 @@ func (d *Director) startWatch(t *term, m *metadata.Mirror) *watch {
 	w := &watch{d: d, id: m.ID, spec: source.SpecOf(m), log: d.o.Logger.With("mirror", m.Name), began: time.Now(), stop: stop,
 		due: make(chan struct{}, 1), firstPass: make(chan struct{})}
 	w.nextPass = w.firstPass
-	w.reconciler = reconciler.New(reconciler.Options{Mirror: m.ID, Image: d.image, Sources: d.o.Sources, Controller: d.o.Controller, Logger: d.o.Logger})
-	w.rounds = runner.New(runner.Options{Mirror: m.ID, Term: t.epoch, Image: d.image, Source: runner.From(w.client), Leaders: d.o.Leaders,
+	w.reconciler = d.newReconciler(m.ID)
+	w.rounds = newRunner(runnerOptions{Mirror: m.ID, Term: t.epoch, Image: d.image, Source: &clientReader{client: w.client}, Leaders: d.o.Leaders,
 		Offsets: d.o.Offsets, Reconcile: w.reconcile, CutOver: w.closeTopics, Interval: d.interval(roundInterval), Logger: w.log,
 		Promotion: promotion.Options{QuietMs: max(1, d.interval(quietTime).Milliseconds()),
 			GiveUpMs: max(d.interval(giveUpTime), giveUpTime/6).Milliseconds(), LapseMs: max(d.interval(lapseTime), lapseTime/5).Milliseconds()}})
-	d.Go(func() { _ = w.rounds.Run(ctx) }) // it has no errors
+	d.Go(func() { w.rounds.Run(ctx) })
 	d.Go(func() { w.followSettings(ctx) })
 	d.Go(func() { w.followSource(ctx) })
 	d.Go(func() { w.followProgress(ctx, t.surveyor) })

@@ -5,20 +5,20 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/remote/tier/claim"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func init() {
 	registerAdmin(&api{key: kmsg.Key(chronikapi.ClaimStore), private: true}, (*Server).claimStore, mirrorResponse)
-	mapErrors(errorMapping{claim.ErrRefused, kerr.InvalidRequest})
+	mapErrors(errorMapping{owner.ErrClaimRefused, kerr.InvalidRequest})
 }
 
 // claimStore begins or reports a claim of the store, or its plan.
 func (s *Server) claimStore(ctx context.Context, req *chronikapi.ClaimStoreRequest) (*chronikapi.ClaimStoreResponse, error) {
 	if s.deps.Claims == nil {
-		return nil, fmt.Errorf("%w: the controller's node has no [store] section in its configuration", claim.ErrRefused)
+		return nil, fmt.Errorf("%w: the controller's node has no [store] section in its configuration", owner.ErrClaimRefused)
 	}
 	return s.deps.Claims.Claim(ctx, req)
 }

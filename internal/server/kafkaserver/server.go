@@ -23,7 +23,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
-	"github.com/chronik-io/chronik/internal/remote/tier/claim"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
@@ -65,7 +65,7 @@ type Deps struct {
 	// Backups answers the requests about backups; nil refuses them.
 	Backups Backups
 	// Claims plans and runs claims of the store; nil refuses them.
-	Claims *claim.Runner
+	Claims *owner.ClaimRunner
 	// StoreStatus describes the object store; nil stands for none.
 	StoreStatus StoreStatus
 	// Client reaches the controller, which may be this node.

@@ -9,7 +9,6 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/remote/mirror"
 	"github.com/chronik-io/chronik/internal/remote/mirror/fetcher"
-	"github.com/chronik-io/chronik/internal/remote/mirror/preflight"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/server/monitoring"
 )
@@ -38,11 +37,10 @@ func (n *Node) buildMirrors() {
 	m.offsets.Serve()
 	m.fetcher = fetcher.New(fetcher.Options{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Mesh: n.mesh, Controller: n.client,
 		Sources: m.sources, MemoryBytes: int(fetcher.DefaultMemoryBytes * n.memory.Share), Logger: n.logger})
-	checker := preflight.New(preflight.Options{NodeID: n.id.NodeID, Image: n.meta.Image, Mesh: n.mesh, Sources: m.sources, Usage: n.broker.Usage,
-		MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
-		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }})
-	m.director = mirror.New(mirror.Options{Controller: n.controller, Sources: m.sources, Preflight: checker, Leaders: m.fetcher, Offsets: m.offsets,
-		Speedup: m.speedup, Logger: n.logger})
+	m.director = mirror.New(mirror.Options{NodeID: n.id.NodeID, Controller: n.controller, Sources: m.sources, Mesh: n.mesh, Leaders: m.fetcher,
+		Offsets: m.offsets, Usage: n.broker.Usage, MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
+		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }, Speedup: m.speedup, Logger: n.logger})
+	m.director.Serve()
 	n.meta.Subscribe(m.director.Apply)
 	n.meta.SubscribeRole(m.director.Lead)
 }

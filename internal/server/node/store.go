@@ -3,7 +3,6 @@ package node
 import (
 	"github.com/chronik-io/chronik/internal/remote/backup"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
-	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/heads"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
@@ -24,12 +23,12 @@ type remote struct {
 	heads *heads.Client
 	reads *read.Cache   // nil without [store]
 	owner *owner.Keeper // nil without [store]
-	logs  *claim.Peers
+	logs  *owner.Peers
 
 	restores restores
 	status   *status.Monitor
-	sweeps   *sweep.Runner // nil without [store]
-	claims   *claim.Runner // nil without [store]
+	sweeps   *sweep.Runner      // nil without [store]
+	claims   *owner.ClaimRunner // nil without [store]
 }
 
 // buildRemote creates the parts. It runs on every node, also without [store], when the broker exists and the metadata is not yet applied.

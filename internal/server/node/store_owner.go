@@ -7,22 +7,20 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
-	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 )
 
 // buildOwner creates what checks and advances the object owner (S6). A node without [store] only answers the others.
 func (n *Node) buildOwner() {
-	peers := &claim.Peers{NodeID: n.id.NodeID, Mesh: n.mesh, Replicas: n.replicas}
-	log := owner.NodeLog{Meta: n.meta, Ask: peers.Hash}
-	peers.Kept, n.remote.logs = log.Kept, peers
+	peers := &owner.Peers{NodeID: n.id.NodeID, Mesh: n.mesh, Replicas: n.replicas, Meta: n.meta}
+	n.remote.logs = peers
 	peers.Serve()
 	if n.remote.objects == nil {
 		return
 	}
 	keeper := owner.NewKeeper(owner.Options{
-		Prefix: owner.Prefix{Store: n.remote.objects, ClusterID: n.id.ClusterID, Log: log, NowMs: n.stampMs},
+		Prefix: owner.Prefix{Store: n.remote.objects, ClusterID: n.id.ClusterID, Log: owner.NodeLog{Peers: peers}, NowMs: n.stampMs},
 		Probe:  n.probeStore, Record: n.controller.CreateStore, Every: 5 * time.Minute / time.Duration(n.remote.speedup), Logger: n.logger})
 	n.remote.owner = keeper
 	n.meta.SubscribeRole(keeper.Lead)

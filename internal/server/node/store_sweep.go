@@ -9,9 +9,9 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/backup"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
-	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/sweep"
 )
@@ -37,17 +37,10 @@ func (n *Node) buildSweeps() {
 	n.meta.Subscribe(r.sweeps.Apply)
 	n.meta.SubscribeRole(r.sweeps.Lead)
 
-	drain := func(ctx context.Context) error { // the second lease is for a request that was sent at the end of the first
-		select {
-		case <-time.After(2 * lease):
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	r.claims = claim.NewRunner(claim.Options{Exclusively: r.backups.Exclusively, Claimed: r.owner.Wake, Logger: n.logger,
-		Claimer: claim.Claimer{Prefix: r.owner.Prefix(), Controller: n.controller, Catalog: inventory, Logs: r.logs, Probe: n.probeStore,
-			Drain: drain, Parallel: inParallel, Random: rand.Uint64}})
+	// The second lease is for a request that was sent at the end of the first.
+	drain := func(ctx context.Context) error { return pause.For(ctx, 2*lease) }
+	r.claims = owner.NewClaimRunner(r.owner, owner.Claimer{Controller: n.controller, Catalog: inventory, Logs: r.logs, Drain: drain,
+		Parallel: inParallel, Random: rand.Uint64}, r.backups.Exclusively)
 }
 
 func (n *Node) startSweeps() {

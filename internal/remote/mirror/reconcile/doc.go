@@ -1,5 +1,5 @@
 // Package reconcile decides which topics, partitions, settings and ACLs of a source a mirror creates, changes or skips (X11), and when
-// a topic halts because the source has recreated or lost it (X8). It is pure; reconciler reads the source and applies the plan.
+// a topic halts because the source has recreated or lost it (X8). It is pure; package mirror reads the source and applies the plan.
 //
 // Invariants:
 //  1. What could not be read changes nothing here. Only a topic that the source calls unknown counts as missing.

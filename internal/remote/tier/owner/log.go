@@ -7,17 +7,12 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
-	"github.com/chronik-io/chronik/internal/meta/metalog"
 )
 
 // NodeLog is the Log of a running node.
-type NodeLog struct {
-	Meta *metalog.Log
-	// Ask returns Kept of another node.
-	Ask func(ctx context.Context, node int32, offset int64) (Hash, error)
-}
+type NodeLog struct{ *Peers }
 
-// askWait bounds a call of Ask, and the wait for a majority in Confirm.
+// askWait bounds a question to another node, and the wait for a majority in Confirm.
 const askWait = 5 * time.Second
 
 // Image implements Log.
@@ -34,7 +29,7 @@ func (l NodeLog) Hash(ctx context.Context, offset int64) (Hash, error) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, askWait)
-		hash, err := l.Ask(ctx, b.ID, offset)
+		hash, err := l.Peers.Hash(ctx, b.ID, offset)
 		if cancel(); err == nil {
 			return hash, nil
 		}
@@ -43,12 +38,12 @@ func (l NodeLog) Hash(ctx context.Context, offset int64) (Hash, error) {
 }
 
 // Kept returns the hash of a committed entry from this node's log.
-func (l NodeLog) Kept(offset int64) (Hash, error) {
-	if st := l.Meta.Status(); offset == st.End-1 && offset < st.Commit { // known even if only an image has the entry
+func (p *Peers) Kept(offset int64) (Hash, error) {
+	if st := p.Meta.Status(); offset == st.End-1 && offset < st.Commit { // known even if only an image has the entry
 		return st.LastHash, nil
 	}
-	start := l.Meta.StartOffset()
-	entries, _, err := l.Meta.ReadEntries(max(offset, start), 1)
+	start := p.Meta.StartOffset()
+	entries, _, err := p.Meta.ReadEntries(max(offset, start), 1)
 	switch {
 	case offset < start-1:
 		return Hash{}, fmt.Errorf("%w: it names %d, and the log begins at %d", ErrForgotten, offset, start)

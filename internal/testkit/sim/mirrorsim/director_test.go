@@ -22,7 +22,7 @@ const (
 	recordMs    = 1000 // the hourly record of X8
 )
 
-// director is the controller of one term, with the mirror's work there. It does what packages runner and reconciler do.
+// director is the controller of one term, with the mirror's work there. It does what package mirror does.
 type director struct {
 	w          *world
 	controller *controller.Controller

@@ -16,7 +16,7 @@ const (
 	lapseMs  = 1000
 )
 
-// attempt drives a promotion, as package runner does.
+// attempt drives a promotion, as package mirror does.
 type attempt struct {
 	*promotion.Attempt
 	d     *director

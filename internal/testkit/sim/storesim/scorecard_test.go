@@ -13,7 +13,7 @@ import (
 // The gate compiles the mutations of the packages that few others import, and looks for the mistakes with small budgets. The soak does all.
 var (
 	mutatedInGate = []string{"../../../remote/tier/upload", "../../../remote/tier/heads", "../../../remote/tier/owner", "../../../remote/tier/sweep",
-		"../../../remote/tier/claim", "../../../remote/tier/read", "../../../remote/backup/steps", "../../../remote/backup/restore/steps"}
+		"../../../remote/tier/read", "../../../remote/backup/steps", "../../../remote/backup/restore/steps"}
 	mutated = slices.Concat(mutatedInGate, []string{"../../../remote/backup/catalog", "../../../cluster/replica/core", "../../../cluster/controller",
 		"../../../meta/metadata"})
 )

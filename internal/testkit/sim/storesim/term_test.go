@@ -15,7 +15,6 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/steps"
-	"github.com/chronik-io/chronik/internal/remote/tier/claim"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/sweep"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -190,29 +189,29 @@ func (t *term) RecordSweep(ctx context.Context, s metadata.Sweep, cleared []uuid
 	return t.controller.RecordSweep(ctx, s, cleared)
 }
 
-// claim stands for claim.Runner.
+// claim stands for owner.ClaimRunner.
 func (t *term) claim() (plan chronikapi.ClaimPlan, err error) {
 	w := t.w
-	claimer := claim.Claimer{Prefix: t.c.prefix(t), Controller: t.controller, Catalog: catalog.Inventory{Store: t.c.store(), Cluster: t.c.id}, Logs: t,
+	claimer := owner.Claimer{Prefix: t.c.prefix(t), Controller: t.controller, Catalog: catalog.Inventory{Store: t.c.store(), Cluster: t.c.id}, Logs: t,
 		Parallel: w.shuffledAll, Random: w.rng.Uint64, Progress: func(string) {}, Probe: func(context.Context) error { return nil },
 		Drain: func(context.Context) error {
 			w.sleep(leaseMs + slowMs + lateMs)
 			return nil
 		}}
-	t.exclusively(func() { plan, err = claimer.Claim(background, claim.Choices{Losses: math.MaxInt32}) })
+	t.exclusively(func() { plan, err = claimer.Claim(background, owner.Choices{Losses: math.MaxInt32}) })
 	w.tracef("%s has claimed: %+v, %v", t.c, plan, err)
 	return plan, err
 }
 
-func (t *term) Inspect(_ context.Context, id int32, probe claim.Probe) (claim.Local, error) {
-	return ask(&t.w.schedule, func() (claim.Local, error) {
+func (t *term) Inspect(_ context.Context, id int32, probe owner.Probe) (owner.Local, error) {
+	return ask(&t.w.schedule, func() (owner.Local, error) {
 		r := t.c.partOf(probe.Topic).replicas[id-1]
 		if r.leader == nil {
-			return claim.Local{}, errNotLeader
+			return owner.Local{}, errNotLeader
 		}
-		l := claim.Local{Start: r.start, End: r.end}
+		l := owner.Local{Start: r.start, End: r.end}
 		_ = snapshot{r, r.generation}.each(min(probe.Before, r.end)-1, r.end, 0, true, func(b *batch) {
-			l.Batch = claim.BatchOf(must(recordbatch.ParseHeader(b.appendTo(nil))))
+			l.Batch = owner.BatchOf(must(recordbatch.ParseHeader(b.appendTo(nil))))
 		}) // below the start there is no batch
 		if end := min(probe.Before, r.end); l.Batch != nil {
 			l.Open = slices.ContainsFunc(r.transactions, func(t transaction) bool { return t.marker < 0 && t.first < end })
