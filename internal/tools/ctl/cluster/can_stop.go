@@ -12,7 +12,7 @@ import (
 
 // runCanStop answers whether the cluster can spare a node. With --wait it returns when it can, or when waiting does not help.
 func runCanStop(ctx context.Context, app *cli.App, o statusOptions) error {
-	if o.watch || o.exitWhenHealthy {
+	if o.watch.On || o.exitWhenHealthy {
 		return cli.Usagef("--can-stop: use --wait instead of --watch and --exit-when-healthy")
 	}
 	for said := ""; ; {
@@ -32,7 +32,7 @@ func runCanStop(ctx context.Context, app *cli.App, o statusOptions) error {
 				app.Hintf("node %d cannot stop yet: %s ...", c.Node, text)
 			}
 		}
-		if err := cli.Sleep(ctx, o.interval/2); err != nil {
+		if err := cli.Sleep(ctx, o.watch.Interval/2); err != nil {
 			return err
 		}
 	}

@@ -18,9 +18,8 @@ import (
 
 type statusOptions struct {
 	out             cli.Output
-	watch           bool
+	watch           command.Watch
 	exitWhenHealthy bool
-	interval        time.Duration
 	canStop         int32 // -1: not asked
 	wait            bool
 }
@@ -51,55 +50,41 @@ replicas, and the metadata a majority. The exit code is 0 if it can, and 10 with
 		},
 	}
 	o.out.Register(cmd)
-	cmd.Flags().BoolVarP(&o.watch, "watch", "w", false, "refresh the output until interrupted")
+	o.watch.Register(cmd)
 	cmd.Flags().BoolVar(&o.exitWhenHealthy, "exit-when-healthy", false, "wait until the cluster is healthy, at most --timeout (with --watch: no limit)")
-	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "how often --watch refreshes")
 	cmd.Flags().Int32Var(&o.canStop, "can-stop", -1, "answer only whether the cluster can spare the node with this `ID`")
 	cmd.Flags().BoolVar(&o.wait, "wait", false, "with --can-stop: wait until it can")
 	return cmd
 }
 
 func runStatus(ctx context.Context, app *cli.App, o statusOptions) error {
-	if o.interval < 100*time.Millisecond {
-		return cli.Usagef("--interval %s: must be at least 100ms", o.interval)
+	if err := o.watch.Check(); err != nil {
+		return err
 	}
-	if o.exitWhenHealthy && !o.watch {
+	if o.exitWhenHealthy && !o.watch.On {
 		return waitHealthy(ctx, app, o)
 	}
-	if !o.watch {
+	if !o.watch.On {
 		s, err := readStatus(ctx, app)
 		if err != nil {
 			return reportUnreachable(app, o, err)
 		}
 		return printStatus(app, o, s)
 	}
-	for first := true; ; first = false {
-		s, err := readStatus(ctx, app)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if app.OutTTY && o.out.Human() {
-			fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
-		} else if !first && o.out.Human() {
-			fmt.Fprintln(app.Out)
-		}
+	return command.Follow(ctx, app, &o.out, o.watch, readStatus, func(s *health.Status, err error, newPage func()) (bool, error) {
+		newPage()
 		if err != nil {
 			if cli.ExitCode(err) != cli.ExitUnreachable {
-				return err
+				return false, err
 			}
 			s = unreachableStatus(err)
 		}
 		err = printStatus(app, o, s)
 		if err != nil && cli.ExitCode(err) != cli.ExitNo && (o.exitWhenHealthy || !deniedVerdict(s)) {
-			return err
+			return false, err
 		}
-		if o.exitWhenHealthy && s.State == health.Healthy {
-			return nil
-		}
-		if err := cli.Sleep(ctx, o.interval); err != nil {
-			return err
-		}
-	}
+		return o.exitWhenHealthy && s.State == health.Healthy, nil
+	})
 }
 
 // waitHealthy polls until the cluster is healthy or --timeout has passed, and prints the last state.
@@ -122,7 +107,7 @@ func waitHealthy(ctx context.Context, app *cli.App, o statusOptions) error {
 		if code := cli.ExitCode(err); code == cli.ExitDenied || code == cli.ExitUsage {
 			return err
 		}
-		if cli.Sleep(ctx, min(o.interval, 500*time.Millisecond)) == nil {
+		if cli.Sleep(ctx, min(o.watch.Interval, 500*time.Millisecond)) == nil {
 			continue
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {

@@ -15,9 +15,9 @@ import (
 )
 
 type groupWatchOptions struct {
-	out      cli.Output
-	interval time.Duration
-	until    bool
+	out   cli.Output
+	watch command.Watch
+	until bool
 }
 
 func groupWatchCommand(app *cli.App) *cobra.Command {
@@ -27,8 +27,8 @@ func groupWatchCommand(app *cli.App) *cobra.Command {
 		Example: "  chronikctl group watch billing\n  chronikctl group watch billing --exit-when-caught-up -o jsonl",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: command.CompleteFirst(command.CompleteGroups(app)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if o.interval < 100*time.Millisecond {
-				return cli.Usagef("--interval %s: must be at least 100ms", o.interval)
+			if err := o.watch.Check(); err != nil {
+				return err
 			}
 			c, err := command.Connect(cmd.Context(), app)
 			if err != nil {
@@ -39,7 +39,7 @@ func groupWatchCommand(app *cli.App) *cobra.Command {
 		},
 	}
 	o.out.Register(cmd)
-	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "how often to refresh")
+	cmd.Flags().DurationVar(&o.watch.Interval, "interval", 2*time.Second, "how often to refresh")
 	cmd.Flags().BoolVar(&o.until, "exit-when-caught-up", false, "end when the lag is 0")
 	return cmd
 }
@@ -71,40 +71,31 @@ type groupProgress struct {
 
 func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *groupWatchOptions, name string) error {
 	before, at := map[string]groupSample{}, time.Time{}
-	for first := true; ; first = false {
-		within, cancel := app.WithTimeout(ctx)
-		g, err := c.RequireGroup(within, app.Now(), name)
-		cancel()
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil && (first || cli.ExitCode(err) != cli.ExitUnreachable):
-			return err
-		case err != nil:
-			app.Hintf("%v; retrying", err)
-		default:
-			now := time.Now()
-			p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at)), LagError: g.LagError, Type: g.Type}
-			at = now
-			if app.OutTTY && o.out.Human() {
-				fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
-			} else if !first && o.out.Human() {
-				fmt.Fprintln(app.Out)
-			}
-			if err := app.Print(&o.out, progressView(g, p)); err != nil {
-				return err
-			}
-			if o.until && g.Lag == 0 {
-				return nil
-			}
-			if o.until && g.HasHiddenOffsets() { // waiting would not end
-				return &cli.Error{Code: cli.ExitDenied, What: "cannot tell when group " + name + " has caught up: " + g.LagError}
-			}
-		}
-		if err := cli.Sleep(ctx, o.interval); err != nil {
-			return err
-		}
+	read := func(ctx context.Context, app *cli.App) (*metaclient.Group, error) {
+		ctx, cancel := app.WithTimeout(ctx)
+		defer cancel()
+		return c.RequireGroup(ctx, app.Now(), name)
 	}
+	return command.Follow(ctx, app, &o.out, o.watch, read, func(g *metaclient.Group, err error, newPage func()) (bool, error) {
+		if err != nil {
+			if at.IsZero() || cli.ExitCode(err) != cli.ExitUnreachable { // the first sample must succeed
+				return false, err
+			}
+			app.Hintf("%v; retrying", err)
+			return false, nil
+		}
+		now := time.Now()
+		p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at)), LagError: g.LagError, Type: g.Type}
+		at = now
+		newPage()
+		if err := app.Print(&o.out, progressView(g, p)); err != nil || !o.until {
+			return false, err
+		}
+		if g.Lag != 0 && g.HasHiddenOffsets() { // waiting would not end
+			return false, &cli.Error{Code: cli.ExitDenied, What: "cannot tell when group " + name + " has caught up: " + g.LagError}
+		}
+		return g.Lag == 0, nil
+	})
 }
 
 // sampleTopics sums up the partitions by topic and compares them with the previous samples, which it replaces.

@@ -2,10 +2,8 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,9 +16,9 @@ import (
 
 type statusOptions struct {
 	scope
-	out                       cli.Output
-	partitions, groups, watch bool
-	interval                  time.Duration
+	out                cli.Output
+	partitions, groups bool
+	watch              command.Watch
 }
 
 func statusCommand(app *cli.App) *cobra.Command {
@@ -35,20 +33,7 @@ Consumers of a group can move once its offsets are equal. Of many topics, the ta
 The exit code is 0 if nothing is wrong, even during the first copy, and 10 if there is a finding.`,
 		Example: "  chronikctl mirror status\n  chronikctl mirror status --watch\n  chronikctl mirror status orders --partitions\n  chronikctl mirror status --groups -o csv",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch {
-			case o.interval < 100*time.Millisecond:
-				return cli.Usagef("--interval %s: must be at least 100ms", o.interval)
-			case o.watch:
-				return watchStatus(cmd.Context(), app, &o)
-			}
-			doc, err := readStatus(cmd.Context(), app, &o)
-			if err == nil {
-				err = app.Print(&o.out, o.view(doc))
-			}
-			if err == nil && len(doc.Findings) > 0 {
-				return cli.SilentExit(cli.ExitNo)
-			}
-			return err
+			return command.ShowStatus(cmd.Context(), app, &o.out, o.watch, o.readStatus, o.view, func(r *statusResult) bool { return len(r.Findings) == 0 })
 		},
 	}
 	o.out.Register(cmd)
@@ -56,8 +41,7 @@ The exit code is 0 if nothing is wrong, even during the first copy, and 10 if th
 	f := cmd.Flags()
 	f.BoolVar(&o.partitions, "partitions", false, "list partitions instead of topics")
 	f.BoolVar(&o.groups, "groups", false, "list groups instead of topics")
-	f.BoolVarP(&o.watch, "watch", "w", false, "refresh the output until interrupted")
-	f.DurationVar(&o.interval, "interval", 2*time.Second, "how often --watch refreshes")
+	o.watch.Register(cmd)
 	cmd.MarkFlagsMutuallyExclusive("partitions", "groups")
 	return cmd
 }
@@ -68,7 +52,7 @@ type statusResult struct {
 	Findings []health.Finding `json:"findings"`
 }
 
-func readStatus(ctx context.Context, app *cli.App, o *statusOptions) (*statusResult, error) {
+func (o *statusOptions) readStatus(ctx context.Context, app *cli.App) (*statusResult, error) {
 	doc := &statusResult{Findings: []health.Finding{}}
 	err := command.WithCluster(ctx, app, func(ctx context.Context, c *metaclient.Client) (err error) {
 		doc.Mirrors, err = o.read(ctx, c, o.partitions)
@@ -102,33 +86,6 @@ func (s *scope) read(ctx context.Context, c *metaclient.Client, partitions bool)
 		m.Excluded, m.HiddenTopics, m.HiddenHalted = []string{}, 0, 0
 	}
 	return all, nil
-}
-
-// watchStatus continues while the cluster cannot be reached.
-func watchStatus(ctx context.Context, app *cli.App, o *statusOptions) error {
-	for first := true; ; first = false {
-		doc, err := readStatus(ctx, app, o)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if app.OutTTY && o.out.Human() {
-			fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
-		} else if !first && o.out.Human() {
-			fmt.Fprintln(app.Out)
-		}
-		if err == nil {
-			err = app.Print(&o.out, o.view(doc))
-		} else if cli.ExitCode(err) == cli.ExitUnreachable {
-			app.Hintf("%s; trying again", err.Error())
-			err = nil
-		}
-		if err == nil {
-			err = cli.Sleep(ctx, o.interval)
-		}
-		if err != nil {
-			return err
-		}
-	}
 }
 
 func (o *statusOptions) view(doc *statusResult) cli.View {

@@ -2,10 +2,8 @@ package store
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,10 +15,9 @@ import (
 )
 
 type statusOptions struct {
-	out      cli.Output
-	topics   []string
-	watch    bool
-	interval time.Duration
+	out    cli.Output
+	topics []string
+	watch  command.Watch
 }
 
 func statusCommand(app *cli.App) *cobra.Command {
@@ -37,25 +34,11 @@ The exit code is 0 if nothing is wrong, 10 if something is or the cluster has no
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.topics = command.TopicNames(args)
-			switch {
-			case o.interval < 100*time.Millisecond:
-				return cli.Usagef("--interval %s: must be at least 100ms", o.interval)
-			case o.watch:
-				return o.follow(cmd.Context(), app)
-			}
-			doc, err := o.read(cmd.Context(), app)
-			if err == nil {
-				err = app.Print(&o.out, o.view(doc))
-			}
-			if err == nil && !doc.sound() {
-				return cli.SilentExit(cli.ExitNo)
-			}
-			return err
+			return command.ShowStatus(cmd.Context(), app, &o.out, o.watch, o.read, o.view, (*statusResult).sound)
 		},
 	}
 	o.out.Register(cmd)
-	cmd.Flags().BoolVarP(&o.watch, "watch", "w", false, "refresh the output until interrupted")
-	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "how often --watch refreshes")
+	o.watch.Register(cmd)
 	return cmd
 }
 
@@ -141,33 +124,6 @@ func (r *statusResult) nameTransactions(ctx context.Context, c *metaclient.Clien
 	ids := c.TransactionalIDs(ctx, producers)
 	for i := range r.Transactions {
 		r.Transactions[i].TransactionalID = ids[r.Transactions[i].ProducerID]
-	}
-}
-
-// follow continues while the cluster cannot be reached.
-func (o *statusOptions) follow(ctx context.Context, app *cli.App) error {
-	for first := true; ; first = false {
-		doc, err := o.read(ctx, app)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if app.OutTTY && o.out.Human() {
-			fmt.Fprint(app.Out, "\x1b[H\x1b[2J")
-		} else if !first && o.out.Human() {
-			fmt.Fprintln(app.Out)
-		}
-		if err == nil {
-			err = app.Print(&o.out, o.view(doc))
-		} else if cli.ExitCode(err) == cli.ExitUnreachable {
-			app.Hintf("%s; trying again", err.Error())
-			err = nil
-		}
-		if err == nil {
-			err = cli.Sleep(ctx, o.interval)
-		}
-		if err != nil {
-			return err
-		}
 	}
 }
 
