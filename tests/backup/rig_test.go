@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
@@ -92,7 +93,7 @@ func (r *rig) await(line string, wanted ...string) {
 func (r *rig) until(done func() bool, what func() string) {
 	r.Helper()
 	for !done() {
-		if cli.Sleep(r.ctx, 50*time.Millisecond) != nil {
+		if pause.For(r.ctx, 50*time.Millisecond) != nil {
 			r.Fatal(what())
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -131,17 +132,8 @@ func unreachable(err error) bool { return metaclient.Code(err) == cli.ExitUnreac
 // retryWhile calls try until it succeeds, its error is not one to retry, or the context ends. It returns the last error.
 func retryWhile(ctx context.Context, retry func(error) bool, try func() error) error {
 	for {
-		if err := try(); err == nil || !retry(err) || !sleep(ctx, groupRetry) {
+		if err := try(); err == nil || !retry(err) || pause.For(ctx, groupRetry) != nil {
 			return err
 		}
 	}
-}
-
-// sleep waits for a time. It returns false if the context has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

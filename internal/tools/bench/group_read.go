@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -182,7 +183,7 @@ func (g *groupReaders) drain(ctx context.Context, done func() bool) bool {
 		switch {
 		case finished:
 			return true
-		case r.aborted.Load() != nil || !sleep(ctx, drainEvery):
+		case r.aborted.Load() != nil || pause.For(ctx, drainEvery) != nil:
 			return false
 		case waited > r.o.Delivery+r.o.Delivery/4:
 			return r.ended() == nil

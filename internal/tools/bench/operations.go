@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -191,10 +192,8 @@ func (w *opWorker) visible(ctx context.Context, topic string) error {
 			if hasLeaders(resp.(*kmsg.MetadataResponse)) {
 				break
 			}
-			select {
-			case <-ctx.Done():
+			if pause.For(ctx, time.Millisecond) != nil {
 				return ctx.Err()
-			case <-time.After(time.Millisecond):
 			}
 		}
 	}

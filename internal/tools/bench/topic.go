@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -84,10 +85,8 @@ func (r *run) awaitLeaders(ctx context.Context) error {
 				return nil
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, 20*time.Millisecond) != nil {
 			return metaclient.Explain("wait for the leaders of "+r.topic, ctx.Err())
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

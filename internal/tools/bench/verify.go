@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -73,10 +74,8 @@ func (r *run) finalEnds(ctx context.Context) ([]int64, error) {
 		if e := new(cli.Error); !errors.As(err, &e) || e.Code != cli.ExitUnreachable {
 			return ends, err
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, endsEvery) != nil {
 			return nil, err
-		case <-time.After(endsEvery):
 		}
 	}
 }
@@ -104,10 +103,8 @@ func (r *run) readableEnds(ctx context.Context) ([]int64, error) {
 			return ends, nil
 		}
 		progress.Set("waiting for replicas to catch up: %s records are not readable yet", cli.Count(missing))
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, endsEvery) != nil {
 			return nil, ctx.Err()
-		case <-time.After(endsEvery):
 		}
 	}
 }

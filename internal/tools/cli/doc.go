@@ -17,5 +17,5 @@
 //
 // Files: env.go (input and output), app.go (root command, Main), flags.go, errors.go (exit codes), output.go (formats), fields.go (CSV without a table),
 // escape.go (foreign text), command.go (suggested commands), table.go, style.go (colour), prompt.go, progress.go, suggest.go (did you mean), completion.go, manual.go
-// (manual pages and the command reference), size.go (numbers, sizes, times), plain.go (exact numbers in CSV), help.go, sleep.go.
+// (manual pages and the command reference), size.go (numbers, sizes, times), plain.go (exact numbers in CSV), help.go.
 package cli

@@ -10,17 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // offered runs a completion until it offers something. On a busy machine the cluster may miss cli.CompletionDeadline.
-func (s shell) offered(t *testing.T, args ...string) result {
+func (s shell) offered(t *testing.T, args ...string) (r result) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		if r := s.run(t, args...); r.code != 0 || !strings.HasPrefix(r.out, ":") || time.Now().After(deadline) {
-			return r
-		}
-	}
+	poll.True(t, 20*time.Second, "a completion", func() bool {
+		r = s.run(t, args...)
+		return r.code != 0 || !strings.HasPrefix(r.out, ":")
+	})
+	return r
 }
 
 // TestCompletionOffersNothingFromASilentCluster completes names from a cluster that accepts connections and never answers.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
@@ -147,7 +148,7 @@ func (c *Client) Serves(ctx context.Context, id int32) (bool, error) {
 func (c *Client) control(ctx context.Context, what string, req kmsg.Request) (kmsg.Response, error) {
 	chronikapi.SetReason(req, c.reason)
 	resp, err := c.kafka.Request(ctx, req)
-	for notSent(err) && cli.Sleep(ctx, firstPause) == nil { // the library tries only a few addresses, which may be those of removed nodes
+	for notSent(err) && pause.For(ctx, firstPause) == nil { // the library tries only a few addresses, which may be those of removed nodes
 		resp, err = c.kafka.Request(ctx, req)
 	}
 	if Unsupported(err) {

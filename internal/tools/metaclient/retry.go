@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -20,15 +21,13 @@ const (
 // Retry calls fn until it succeeds, fails with an error that is not temporary, or ctx is done. It returns fn's last error. Use it for
 // requests whose responses contain errors by topic or partition, which the client library does not retry.
 func Retry(ctx context.Context, fn func() error) error {
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	for delay := firstPause; ; delay = min(2*delay, lastPause) {
 		err := fn()
 		if err == nil || !Temporary(err) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, delay) != nil {
 			return err
-		case <-time.After(pause):
 		}
 	}
 }
@@ -40,11 +39,9 @@ func (c *Client) retryRead(ctx context.Context, read func(*kadm.Client) error) e
 	err := read(c.admin)
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
-	for pause := firstPause; Code(err) == cli.ExitUnreachable; pause = min(2*pause, lastPause) {
-		select {
-		case <-ctx.Done():
+	for delay := firstPause; Code(err) == cli.ExitUnreachable; delay = min(2*delay, lastPause) {
+		if pause.For(ctx, delay) != nil {
 			return err
-		case <-time.After(pause):
 		}
 		fresh, openErr := c.With()
 		if openErr != nil {

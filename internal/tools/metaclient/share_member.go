@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -51,7 +51,7 @@ func (m *shareMember) run(ctx context.Context) {
 		}
 		m.err = err
 		m.mu.Unlock()
-		if cli.Sleep(ctx, max(interval, sharePause)) != nil {
+		if pause.For(ctx, max(interval, sharePause)) != nil {
 			return
 		}
 	}

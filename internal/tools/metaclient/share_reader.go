@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -98,7 +98,7 @@ func (r *ShareReader) Fetch(ctx context.Context, limit int64) (records []*ShareR
 		records, r.idle = append(records, a.records...), 0
 	}
 	if len(r.held) == 0 && (len(wanted) == 0 || len(errs) > 0 && r.idle >= len(wanted)) {
-		_ = cli.Sleep(ctx, sharePause) // the caller sees that ctx is done
+		_ = pause.For(ctx, sharePause) // the caller sees that ctx is done
 	}
 	return records, errs
 }

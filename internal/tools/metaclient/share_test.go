@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 func TestEveryAcquiredOffsetIsAcknowledged(t *testing.T) {
@@ -56,11 +58,10 @@ func TestShareLagLeavesOutFinishedRecords(t *testing.T) {
 	}
 	defer reader.Close()
 	fetch := func(limit int64) (records []*ShareRecord) {
-		for deadline := time.Now().Add(time.Minute); len(records) == 0; records, _ = reader.Fetch(ctx, limit) {
-			if time.Now().After(deadline) {
-				t.Fatal("no records")
-			}
-		}
+		poll.True(t, time.Minute, "records", func() bool {
+			records, _ = reader.Fetch(ctx, limit)
+			return len(records) > 0
+		})
 		return records
 	}
 	for _, r := range fetch(4)[1:] {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
-	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
@@ -89,7 +89,7 @@ func (c *Client) readFromNewest(ctx context.Context, f *health.Facts) {
 
 // confirmLinks asks the nodes again if a link between two of them seems broken, after they have had time to reconnect.
 func (c *Client) confirmLinks(ctx context.Context, f *health.Facts) {
-	if !f.SuspectsLinks() || cli.Sleep(ctx, RedialWithin) != nil {
+	if !f.SuspectsLinks() || pause.For(ctx, RedialWithin) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
@@ -213,10 +214,8 @@ func (c *Client) endTransaction(ctx context.Context, via *kgo.Client, verb strin
 			if err = kerr.ErrorForCode(code(resp)); !errors.Is(err, kerr.ConcurrentTransactions) {
 				return err
 			}
-			select {
-			case <-ctx.Done():
+			if pause.For(ctx, firstPause) != nil {
 				return err
-			case <-time.After(firstPause):
 			}
 		}
 	})
@@ -228,10 +227,8 @@ func (c *Client) endTransaction(ctx context.Context, via *kgo.Client, verb strin
 		if err != nil || len(now) == 0 || !now[0].Open() || now[0].State == openStates[0] { // a new transaction
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, firstPause) != nil {
 			return &cli.Error{Code: cli.ExitUnreachable, What: "the outcome is decided, but the transaction of " + t.ID + " has not ended in all partitions", Err: ctx.Err()}
-		case <-time.After(firstPause):
 		}
 	}
 }

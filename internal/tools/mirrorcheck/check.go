@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -209,7 +210,7 @@ func (c *check) awaitCopy(ctx context.Context, wanted offsets) offsets {
 				})
 			}
 		}
-		if !behind || time.Now().After(deadline) || cli.Sleep(ctx, retryInterval) != nil {
+		if !behind || time.Now().After(deadline) || pause.For(ctx, retryInterval) != nil {
 			return ends
 		}
 	}

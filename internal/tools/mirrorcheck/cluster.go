@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -41,7 +42,7 @@ func (c *cluster) retry(ctx context.Context, read func(context.Context) error) e
 		if ctx.Err() == nil || last == nil { // a timeout says less than the error before it
 			last = err
 		}
-		if metaclient.Code(err) != cli.ExitUnreachable && !errors.Is(err, errNoBatch) || cli.Sleep(ctx, retryInterval) != nil {
+		if metaclient.Code(err) != cli.ExitUnreachable && !errors.Is(err, errNoBatch) || pause.For(ctx, retryInterval) != nil {
 			return last
 		}
 	}

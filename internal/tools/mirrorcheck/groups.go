@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -63,7 +64,7 @@ func (c *check) compareGroups(ctx context.Context) {
 			}
 		}
 		if len(groups) > 0 {
-			_ = cli.Sleep(ctx, min(groupInterval, c.Settle)) // if ctx is done, the next turn is the last
+			_ = pause.For(ctx, min(groupInterval, c.Settle)) // if ctx is done, the next turn is the last
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -114,7 +115,7 @@ func (c *client) addReferences(ctx context.Context, src *source, refs []sr.Schem
 // get repeats a request while the registry is unreachable or busy, until ctx ends.
 func (c *client) get(ctx context.Context, what string, request func() (sr.Schema, error)) (sr.Schema, error) {
 	var last error
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	for delay := 100 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
 		schema, err := request()
 		if err == nil && schema.Schema == "" {
 			err = errors.New("the response has no schema")
@@ -125,7 +126,7 @@ func (c *client) get(ctx context.Context, what string, request func() (sr.Schema
 		if last == nil || ctx.Err() == nil { // an earlier cause says more than the timeout
 			last = c.explain(what, err)
 		}
-		if cli.ExitCode(last) != cli.ExitUnreachable || cli.Sleep(ctx, pause) != nil {
+		if cli.ExitCode(last) != cli.ExitUnreachable || pause.For(ctx, delay) != nil {
 			return schema, last
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/survey"
-	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -128,7 +128,7 @@ func (c *check) catchUp(ctx context.Context) bool {
 		if c.image = c.cluster.Image(); c.image.Offset() >= newest {
 			return true
 		}
-		if cli.Sleep(ctx, catchUpPause) != nil {
+		if pause.For(ctx, catchUpPause) != nil {
 			return false
 		}
 	}
@@ -145,7 +145,7 @@ func (c *check) askWitnesses(ctx context.Context) {
 
 // confirmLinks asks again if a link seems broken, after the nodes have had time to reconnect.
 func (c *check) confirmLinks(ctx context.Context) {
-	if c.facts.SuspectsLinks() && cli.Sleep(ctx, metaclient.RedialWithin) == nil {
+	if c.facts.SuspectsLinks() && pause.For(ctx, metaclient.RedialWithin) == nil {
 		c.facts.Later = c.askAgain(ctx)
 	}
 }

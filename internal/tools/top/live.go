@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -96,12 +97,12 @@ func (l *live) status(ctx context.Context, got func()) {
 // restUntilChange pauses between two samples of the status. A change in the log shortens the pause, down to leastRest.
 func (l *live) restUntilChange(ctx context.Context, rest time.Duration) error {
 	least := l.leastRest()
-	if err := cli.Sleep(ctx, least); err != nil {
+	if err := pause.For(ctx, least); err != nil {
 		return err
 	}
 	select {
 	case <-l.changed:
-		return cli.Sleep(ctx, applyDelay)
+		return pause.For(ctx, applyDelay)
 	case <-time.After(rest - least):
 	case <-ctx.Done():
 	}
@@ -139,7 +140,7 @@ func (l *live) topics(ctx context.Context) {
 		if err != nil {
 			l.send(ctx, Input{Trouble: &Trouble{Part: partTopics, Text: err.Error()}})
 		}
-		if cli.Sleep(ctx, max(l.leastRest(), restFor(l.interval, took))) != nil {
+		if pause.For(ctx, max(l.leastRest(), restFor(l.interval, took))) != nil {
 			return
 		}
 	}
@@ -279,7 +280,7 @@ func (l *live) log(ctx context.Context) {
 		}
 		bound = min(2*bound, l.app.Timeout)
 		l.send(ctx, Input{Trouble: &Trouble{Part: partLog, Text: err.Error(), Absent: errors.Is(err, metaclient.ErrNoMetadataLog)}})
-		if cli.Sleep(ctx, 2*time.Second) != nil {
+		if pause.For(ctx, 2*time.Second) != nil {
 			return
 		}
 	}
@@ -318,7 +319,7 @@ func (l *live) follow(ctx context.Context, bound time.Duration, at *place) error
 			}
 		}
 		if at.next >= tail.End { // about one request per frame is enough for what happens now
-			_ = cli.Sleep(ctx, frameInterval*3/4) // Poll returns the error
+			_ = pause.For(ctx, frameInterval*3/4) // Poll returns the error
 		}
 	}
 }

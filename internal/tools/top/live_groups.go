@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -87,7 +87,7 @@ func (l *live) sample(ctx context.Context, interval time.Duration, part string, 
 		if err != nil {
 			l.send(ctx, Input{Trouble: &Trouble{Part: part, Text: err.Error()}})
 		}
-		if cli.Sleep(ctx, max(interval, 9*took, restForLag(g))) != nil {
+		if pause.For(ctx, max(interval, 9*took, restForLag(g))) != nil {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -79,7 +80,7 @@ func followRecords(ctx context.Context, client *metaclient.Client, w watch, emit
 		}
 		msg.records, msg.skipped, msg.waiting, msg.trouble = merged(msg.records, fresh), msg.skipped+s.Skipped, s.Waiting, recordTrouble(err)
 		emit(msg)
-		if cli.Sleep(ctx, restForRecords(s.Bytes, time.Since(begin), err)) != nil {
+		if pause.For(ctx, restForRecords(s.Bytes, time.Since(begin), err)) != nil {
 			return
 		}
 	}

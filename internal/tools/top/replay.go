@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -154,7 +155,7 @@ func replay(ctx context.Context, next func() (Input, error), speed float64, inpu
 			return err
 		}
 		if wait := in.At.Sub(last); !last.IsZero() && wait > 0 && speed > 0 {
-			if cli.Sleep(ctx, time.Duration(float64(wait)/speed)) != nil {
+			if pause.For(ctx, time.Duration(float64(wait)/speed)) != nil {
 				return ctx.Err()
 			}
 		}

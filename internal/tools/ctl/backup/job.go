@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -67,7 +68,7 @@ func (j *job) run(ctx context.Context, describe func(*chronikapi.ManageBackupRes
 		case ctx.Err() == nil && (cli.ExitCode(err) != cli.ExitUnreachable || time.Since(answered) > 3*j.app.Timeout):
 			return nil, err
 		}
-		if err := cli.Sleep(ctx, jobPause); err != nil {
+		if err := pause.For(ctx, jobPause); err != nil {
 			return nil, err
 		}
 	}

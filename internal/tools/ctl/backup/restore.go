@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 )
@@ -205,7 +206,7 @@ func (w *restoring) follow(ctx context.Context, action string) error {
 		case time.Since(answered) > 3*w.app.Timeout:
 			return &cli.Error{Code: cli.ExitUnreachable, What: "cannot follow the restore", Err: err, Next: "chronikctl status\nchronikctl backup restore"}
 		}
-		if err := cli.Sleep(ctx, restoreAskInterval); err != nil {
+		if err := pause.For(ctx, restoreAskInterval); err != nil {
 			progress.Clear()
 			w.app.Hintf("interrupted: the restore continues\n%s", cli.Lines("chronikctl backup restore   (follows it)\nchronikctl backup restore --cancel"))
 			return err

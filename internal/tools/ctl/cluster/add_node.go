@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -186,7 +187,7 @@ func findNode(ctx context.Context, app *cli.App, c *metaclient.Client, req *chro
 			said = true
 			app.Hintf("%s\n    chronik-server start --config FILE          waiting, safe to cancel with Ctrl-C ...", resp.ErrorMessage)
 		}
-		_ = cli.Sleep(ctx, time.Second) // the next round reports that ctx is done
+		_ = pause.For(ctx, time.Second) // the next round reports that ctx is done
 	}
 }
 
@@ -220,7 +221,7 @@ func awaitBroker(ctx context.Context, app *cli.App, c *metaclient.Client, id int
 		if serves {
 			return nil
 		}
-		if err := cli.Sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := pause.For(ctx, 200*time.Millisecond); err != nil {
 			app.Hintf("node %d has joined. To move data to it: chronikctl cluster rebalance", id)
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
@@ -32,7 +33,7 @@ func runCanStop(ctx context.Context, app *cli.App, o statusOptions) error {
 				app.Hintf("node %d cannot stop yet: %s ...", c.Node, text)
 			}
 		}
-		if err := cli.Sleep(ctx, o.watch.Interval/2); err != nil {
+		if err := pause.For(ctx, o.watch.Interval/2); err != nil {
 			return err
 		}
 	}

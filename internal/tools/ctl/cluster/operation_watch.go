@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -87,7 +88,7 @@ func watchOperation(ctx context.Context, app *cli.App, c *metaclient.Client, out
 		case time.Since(lost) > lostAfter:
 			return err
 		}
-		_ = cli.Sleep(ctx, watchEvery) // the next round reports that ctx is done
+		_ = pause.For(ctx, watchEvery) // the next round reports that ctx is done
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -107,7 +108,7 @@ func waitHealthy(ctx context.Context, app *cli.App, o statusOptions) error {
 		if code := cli.ExitCode(err); code == cli.ExitDenied || code == cli.ExitUsage {
 			return err
 		}
-		if cli.Sleep(ctx, min(o.watch.Interval, 500*time.Millisecond)) == nil {
+		if pause.For(ctx, min(o.watch.Interval, 500*time.Millisecond)) == nil {
 			continue
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {

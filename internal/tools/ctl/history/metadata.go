@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -213,7 +214,7 @@ func (t *tailing) run(ctx context.Context, c *metaclient.Client, begin int64) er
 				lastErr = s
 				t.app.Hintf("reading the log: %s; retrying", s)
 			}
-			if err := cli.Sleep(ctx, time.Second); err != nil {
+			if err := pause.For(ctx, time.Second); err != nil {
 				return err
 			}
 			continue

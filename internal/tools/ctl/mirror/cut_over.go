@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -83,7 +84,7 @@ func (w *cutOver) wait(ctx context.Context) (*chronikapi.CutOverMirrorResponse, 
 		if !closingSince.IsZero() && time.Since(closingSince) > closingPatience+w.app.Timeout {
 			return nil, &cli.Error{Code: cli.ExitUnreachable, What: w.standing(true) + "; " + w.shown, Next: "chronikctl status\n" + w.next()}
 		}
-		if err := cli.Sleep(ctx, askInterval); err != nil {
+		if err := pause.For(ctx, askInterval); err != nil {
 			w.progress.Clear()
 			w.app.Hintf("interrupted: %s\n%s", w.abandon(ctx, !closingSince.IsZero()), cli.Lines(w.next()))
 			return nil, err

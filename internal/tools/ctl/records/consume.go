@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -276,7 +277,7 @@ func (r *consuming) asGroup(ctx context.Context, c *metaclient.Client, topics []
 // awaitTopics waits until topics exist. It returns errors that waiting cannot resolve, such as a missing permission.
 func (r *consuming) awaitTopics(ctx context.Context, c *metaclient.Client, topics []string) error {
 	for {
-		if err := cli.Sleep(ctx, command.LookInterval); err != nil {
+		if err := pause.For(ctx, command.LookInterval); err != nil {
 			return err
 		}
 		tctx, cancel := r.app.WithTimeout(ctx)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -200,7 +201,7 @@ func readBack(ctx context.Context, c *metaclient.Client, before securityDoc, req
 				if err == nil {
 					read[i] = &n
 				}
-				if err == nil && n.shows(req) || cli.Sleep(ctx, 50*time.Millisecond) != nil {
+				if err == nil && n.shows(req) || pause.For(ctx, 50*time.Millisecond) != nil {
 					return
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -105,7 +106,7 @@ func awaitClaim(ctx context.Context, app *cli.App, c *metaclient.Client, req chr
 		case cli.ExitCode(err) != cli.ExitUnreachable || time.Since(answered) > app.Timeout:
 			return nil, err
 		}
-		if err := cli.Sleep(ctx, askInterval); err != nil {
+		if err := pause.For(ctx, askInterval); err != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -395,7 +396,7 @@ func awaitMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows []
 		case err == nil:
 			progress.Set("%s  %d of %s moved", cli.Bar(float64(total-left)/float64(total), 20), total-left, cli.Plural(total, "partition"))
 		}
-		_ = cli.Sleep(ctx, 500*time.Millisecond) // the next round reports that ctx is done
+		_ = pause.For(ctx, 500*time.Millisecond) // the next round reports that ctx is done
 	}
 }
 
@@ -422,7 +423,7 @@ func finishMoves(ctx context.Context, app *cli.App, c *metaclient.Client, rows [
 		if countMoves(rows, "moving") == 0 {
 			return nil
 		}
-		if err := cli.Sleep(ctx, 100*time.Millisecond); err != nil {
+		if err := pause.For(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}

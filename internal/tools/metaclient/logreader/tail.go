@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
@@ -112,10 +113,7 @@ func (t *Tail) Next(ctx context.Context) ([]Entry, error) {
 			return nil, err
 		}
 		last = err
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+		_ = pause.For(ctx, retryPause) // the next round sees that ctx is done
 	}
 }
 

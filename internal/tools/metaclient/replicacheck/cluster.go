@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -211,10 +212,7 @@ func checkPartition(ctx context.Context, c *metaclient.Client, away map[int32]he
 		if !again || attempt == checkAttempts || ctx.Err() != nil {
 			return x.out
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(checkPause):
-		}
+		_ = pause.For(ctx, checkPause) // the next round sees that ctx is done
 		if now, err := c.Admin().ListTopicsWithInternal(ctx, d.Topic); err == nil {
 			if p, ok := now[d.Topic].Partitions[d.Partition]; ok {
 				d = p
