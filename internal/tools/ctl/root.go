@@ -26,7 +26,8 @@ var Tool = cli.Tool{
 	Short: "Operate a Chronik cluster, and read and write its records",
 	Long: `chronikctl operates a Chronik cluster and reads and writes records.
 
-It speaks Kafka's protocol, so all commands for topics, groups, settings and records work against any Kafka-compatible cluster.
+It speaks Kafka's protocol, so the commands for topics, groups, settings and records work against any Kafka-compatible cluster.
+The exceptions are topic restore and --trash, which need Chronik.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 unreachable or timed out, 4 denied, 5 some items failed, 6 declined,
 10 the answer is no (unhealthy), 130 interrupted.`,
 	Build: build,
