@@ -1,25 +1,19 @@
 package ordering
 
 import (
-	"os"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 func TestSeeds(t *testing.T) {
-	first, count := rounds.Seed(t), uint64(5000)
-	if os.Getenv("CHRONIK_SEED") != "" {
-		count = 1
-	} else if testing.Short() {
-		count = 500
+	r := seeds.Range{From: rounds.Seed(t), Seeds: 5000}
+	if testing.Short() {
+		r.Seeds = 500
 	}
-	for i := range count {
-		if violation := simulate(first + i); violation != "" {
-			t.Fatalf("CHRONIK_SEED=%d: %s", first+i, violation)
-		}
-	}
+	r.Check(t, simulate)
 }
 
 func TestScorecard(t *testing.T) {
@@ -27,20 +21,7 @@ func TestScorecard(t *testing.T) {
 		mutation.Run(t, ".")
 		return
 	}
-	for _, name := range mutation.Names() {
-		if err := mutation.Select(name); err != nil {
-			t.Fatal(err)
-		}
-		seed, violation := uint64(0), ""
-		for ; seed < 2000 && violation == ""; seed++ {
-			violation = simulate(seed)
-		}
-		if violation == "" {
-			t.Errorf("%-20s NOT FOUND", name)
-		} else {
-			t.Logf("%-20s seed %d: %s", name, seed-1, violation)
-		}
-	}
+	seeds.MustFind(t, simulate, seeds.Mutations(2000))
 }
 
 // Changes that arrive while a batch is in flight share a batch, which does not wait for the first one's answer.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 // world is one sending node, the controllers that it reaches, and the calls between them. Each step is one event, chosen at random.
@@ -84,8 +86,8 @@ func pick[T any](w *world, from []T, fits func(T) bool, do func(T)) {
 }
 
 // simulate returns the first broken promise of a seed, or "".
-func simulate(seed uint64) string {
-	w := newWorld(seed)
+func simulate(r seeds.Run) (string, map[string]int) {
+	w := newWorld(r.Seed)
 	events := []func(){w.submit, w.send, w.arrive, w.execute, w.answer, w.learn, w.submitAlone, w.elect}
 	if w.faulty = w.rng.IntN(8) > 0; w.faulty {
 		events = append(events, w.loseCall, w.timeOut, w.refuseWaiting, w.restart)
@@ -102,7 +104,7 @@ func simulate(seed uint64) string {
 		chances[w.rng.IntN(len(chances))]()
 	}
 	w.settle()
-	return w.violation
+	return w.violation, nil
 }
 
 // settle ends the faults. All requests must end, and new ones must succeed without a timeout or a refusal.

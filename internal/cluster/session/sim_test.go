@@ -1,9 +1,8 @@
 package session
 
 import (
-	"fmt"
+	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 const writableWithin = 10 * time.Second
@@ -29,39 +29,26 @@ var scenarios = map[string]func(*rand.Rand){
 	"anything": simAnything,
 }
 
-// simulate returns why a seed fails, or "".
-func simulate(scenario string, seed uint64) (failure string) {
+// simulate runs the scenario that the profile names, and returns why it fails, or "".
+func simulate(r seeds.Run) (failure string, _ map[string]int) {
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
 		case simFailure:
-			failure = fmt.Sprintf("CHRONIK_SEED=%d %s", seed, cause)
+			failure = string(cause)
 		default:
 			panic(cause)
 		}
 	}()
-	scenarios[scenario](rand.New(rand.NewPCG(seed, 0)))
-	return ""
-}
-
-// hunt returns the first failure in a range of seeds, or "".
-func hunt(scenario string, from, seeds uint64) (failure string) {
-	for seed := from; seed < from+seeds && failure == ""; seed++ {
-		failure = simulate(scenario, seed)
-	}
-	return failure
+	scenarios[r.Profile](rand.New(rand.NewPCG(r.Seed, 0)))
+	return "", nil
 }
 
 func TestSeeds(t *testing.T) {
-	from, seeds := rounds.Seed(t), rounds.Of[uint64](100)
-	if os.Getenv("CHRONIK_SEED") != "" {
-		seeds = 1
-	}
+	all := seeds.Range{From: rounds.Seed(t), Seeds: rounds.Of[uint64](100)}
 	for name := range scenarios {
 		t.Run(name, func(t *testing.T) {
-			if failure := hunt(name, from, seeds); failure != "" {
-				t.Error(failure)
-			}
+			all.Check(t, func(r seeds.Run) (string, map[string]int) { return simulate(seeds.Run{Seed: r.Seed, Profile: name}) })
 		})
 	}
 }
@@ -99,19 +86,12 @@ func TestScorecard(t *testing.T) {
 		mutation.Run(t, ".")
 		return
 	}
-	if len(mutation.Names()) != len(scorecard) {
-		t.Errorf("%d mutations, and %d in the scorecard", len(mutation.Names()), len(scorecard))
+	var mistakes []seeds.Mistake
+	for _, name := range slices.Sorted(maps.Keys(scorecard)) {
+		mistakes = append(mistakes, seeds.Mistake{Name: name, Profile: scorecard[name], From: 1, Seeds: 200})
 	}
-	for _, name := range mutation.Names() {
-		if err := mutation.Select(name); err != nil {
-			t.Fatal(err)
-		}
-		if failure := hunt(scorecard[name], 1, 200); failure == "" {
-			t.Errorf("%-28s NOT FOUND", name)
-		} else {
-			t.Logf("%-28s %s", name, failure)
-		}
-	}
+	seeds.MustList(t, mistakes, mutation.Names())
+	seeds.MustFind(t, simulate, mistakes)
 }
 
 // someWorld returns a cluster of three to six nodes that has run for a while.

@@ -68,6 +68,7 @@ var siblings = map[string][]string{
 	"mirrorcheck": {"cli", "health", "metaclient"},
 	"selfcheck":   {"cli", "health", "metaclient"},
 
+	"sim":       {"mutation"},
 	"realkafka": {"testcluster"},
 	"reals3":    {"prerequisite", "testcluster", "teststore"},
 	"guide":     {"prerequisite", "testcluster"},

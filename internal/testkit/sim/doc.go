@@ -16,7 +16,7 @@
 // (internal/meta/metalog/core/testdata/mutations; disk bugs are in this package), and TestScorecard requires that each is found within its
 // budget of seeds. To replay one:
 //
-//	CHRONIK_BUG=late-ack CHRONIK_SEED=13 go test ./internal/testkit/sim -run TestSeeds -v
+//	CHRONIK_BUG=late-ack CHRONIK_SEED=13 go test ./internal/testkit/sim -run TestScorecard -v
 //
 // # Invariants of the simulator
 //
@@ -68,5 +68,6 @@
 //	plane_live.go     the end of a run
 //	plane_bugs.go     the scorecard: mutations of replica/core, and bugs in the code around it
 //
-// Transactions have their own simulation, in package txnsim, and damaged ranges in package repairsim.
+// Transactions have their own simulation, in package txnsim, and damaged ranges in package repairsim. Package seeds runs all
+// simulators and lists their variables, and package events is the queue of those with a clock.
 package sim

@@ -1,12 +1,11 @@
 package sim
 
 import (
-	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 // TestControllerScorecard verifies that the simulator finds every mutation of the controller. Those of unclean elections begin with the name of
@@ -16,27 +15,14 @@ func TestControllerScorecard(t *testing.T) {
 		mutation.Run(t, "../../cluster/controller")
 		return
 	}
-	const seeds = 20_000
-	for _, name := range mutation.Names() {
-		if only := os.Getenv("CHRONIK_BUG"); only != "" && name != only {
-			continue
-		}
-		if err := mutation.Select(name); err != nil {
-			t.Fatal(err)
-		}
-		profile := "moves"
+	mistakes := seeds.Mutations(20_000)
+	for i, m := range mistakes {
+		mistakes[i].Profile = "moves"
 		for _, p := range []string{"unclean-command", "unclean-setting"} {
-			if strings.HasPrefix(name, p) {
-				profile = p
+			if strings.HasPrefix(m.Name, p) {
+				mistakes[i].Profile = p
 			}
 		}
-		start := time.Now()
-		seed, failure, _, _ := huntPlane(PlaneOptions{Steps: planeSteps, Profile: profile}, seeds)
-		took := time.Since(start).Round(time.Millisecond)
-		if failure == "" {
-			t.Errorf("%-30s NOT FOUND in %d seeds (%v)", name, seeds, took)
-			continue
-		}
-		t.Logf("%-30s seed %-6d %8v  %s", name, seed, took, failure)
 	}
+	seeds.MustFind(t, planeSim(t, planeSteps, false), mistakes)
 }

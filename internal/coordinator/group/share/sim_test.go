@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,11 +15,12 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group/share"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-func newWorld(seed int, counts map[string]int) *world {
-	w := &world{rng: rand.New(rand.NewPCG(uint64(seed), 932)), now: time.Unix(1_800_000_000, 0), counts: counts, joins: map[string]int{}}
+func newWorld(seed uint64, counts map[string]int) *world {
+	w := &world{rng: rand.New(rand.NewPCG(seed, 932)), now: time.Unix(1_800_000_000, 0), counts: counts, joins: map[string]int{}}
 	w.settings = config.ShareGroup{SessionTimeout: 3 * time.Second, HeartbeatInterval: time.Second, MaxSize: 3 + w.rng.IntN(2),
 		AssignmentInterval: time.Duration(w.rng.IntN(3)) * 500 * ms}
 	for i := range 4 {
@@ -34,7 +33,7 @@ func newWorld(seed int, counts map[string]int) *world {
 }
 
 // simulate runs one seed, and returns the violation that ends it, or "".
-func simulate(seed int, counts map[string]int, trace func(string, ...any)) (failure string) {
+func simulate(run seeds.Run) (failure string, counts map[string]int) {
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
@@ -44,8 +43,9 @@ func simulate(seed int, counts map[string]int, trace func(string, ...any)) (fail
 			panic(r)
 		}
 	}()
-	w := newWorld(seed, counts)
-	w.trace, w.faulty = trace, true
+	counts = map[string]int{}
+	w := newWorld(run.Seed, counts)
+	w.trace, w.faulty = run.Trace, true
 	w.failOver()
 	for range 3 {
 		w.phase(12, w.changeMembers)
@@ -57,7 +57,7 @@ func simulate(seed int, counts map[string]int, trace func(string, ...any)) (fail
 	w.phase(w.rng.IntN(12), w.changeMembers)
 	w.faulty = false
 	w.checkConverges()
-	return ""
+	return "", counts
 }
 
 // phase mixes a kind of action with changes of topics and faults.
@@ -243,40 +243,10 @@ func (w *world) checkTracked() {
 	}
 }
 
-func envInt(t *testing.T, name string, otherwise int) int {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
-
 func TestSeeds(t *testing.T) {
-	counts := map[string]int{}
-	if seed := envInt(t, "CHRONIK_SEED", -1); seed >= 0 {
-		if failure := simulate(seed, counts, t.Logf); failure != "" {
-			t.Fatal(failure)
-		}
-		return
-	}
-	from := envInt(t, "CHRONIK_FROM", 0)
-	for seed := from; seed < from+envInt(t, "CHRONIK_SEEDS", 200); seed++ {
-		if failure := simulate(seed, counts, nil); failure != "" {
-			t.Fatalf("CHRONIK_SEED=%d: %s", seed, failure)
-		}
-	}
-	t.Log(counts)
-	for _, name := range []string{"refused appends", "expired members", "deposed coordinators", "full groups", "failed requests", "resets", "deletions",
-		"deleted groups", "restored topics", "fenced steps", "added partitions", "consumed partitions"} {
-		if counts[name] == 0 {
-			t.Errorf("%s: never", name)
-		}
-	}
+	situations := []string{"refused appends", "expired members", "deposed coordinators", "full groups", "failed requests", "resets", "deletions",
+		"deleted groups", "restored topics", "fenced steps", "added partitions", "consumed partitions"}
+	seeds.Range{Seeds: 200, Situations: situations, Enough: 200}.Check(t, simulate)
 }
 
 // TestScorecard checks that each rule has a seeded mistake, and that the simulation finds all of them. Their names begin with the rule.
@@ -291,17 +261,5 @@ func TestScorecard(t *testing.T) {
 			t.Errorf("rule %d has no seeded mistake", rule)
 		}
 	}
-	for _, name := range names {
-		if err := mutation.Select(name); err != nil {
-			t.Fatal(err)
-		}
-		seed, failure := 0, ""
-		for ; seed < 2000 && failure == ""; seed++ {
-			failure = simulate(seed, map[string]int{}, nil)
-		}
-		if failure == "" {
-			t.Errorf("%s was not found", name)
-		}
-		t.Logf("%s: %d seeds: %.80s", name, seed, failure)
-	}
+	seeds.MustFind(t, simulate, seeds.Mutations(2000))
 }

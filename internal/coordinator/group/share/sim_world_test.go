@@ -1,7 +1,6 @@
 package share_test
 
 import (
-	"container/heap"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group/share"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
+	"github.com/chronik-io/chronik/internal/testkit/sim/events"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -31,8 +31,8 @@ var (
 type world struct {
 	rng      *rand.Rand
 	now      time.Time
-	events   events
-	number   int // of the last event or request, which orders them
+	events   events.Queue[int64] // by Unix time in nanoseconds
+	number   int                 // of the last event or request, which orders them
 	faulty   bool
 	settings config.ShareGroup
 	trace    func(format string, args ...any) // nil: none
@@ -77,17 +77,20 @@ func (w *world) within(d time.Duration) time.Duration { return time.Duration(w.r
 func (w *world) fault(percent int) bool { return w.faulty && w.rng.IntN(100) < percent }
 
 func (w *world) after(d time.Duration, run func()) {
-	heap.Push(&w.events, &event{w.now.Add(d), w.next(), run})
+	w.number++
+	w.events.Add(w.now.Add(d).UnixNano(), run)
 }
 
 func (w *world) runFor(d time.Duration) {
-	end := w.now.Add(d)
-	for len(w.events) > 0 && !w.events[0].at.After(end) {
-		e := heap.Pop(&w.events).(*event)
-		w.now = e.at
-		e.run()
+	end := w.now.Add(d).UnixNano()
+	for {
+		at, due := w.events.Due(end)
+		if w.now = time.Unix(0, at); !due {
+			return
+		}
+		_, run := w.events.Pop()
+		run()
 	}
-	w.now = end
 }
 
 // transmit delivers a message, which may be lost, repeated, or delayed by up to longest.
@@ -110,30 +113,6 @@ func (w *world) visible(name string) *topic {
 }
 
 func (w *world) topic(id uuid.UUID) *topic { return w.topics[id[0]-1] }
-
-type event struct {
-	at     time.Time
-	number int
-	run    func()
-}
-
-type events []*event
-
-func (q events) Len() int      { return len(q) }
-func (q events) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *events) Push(x any)   { *q = append(*q, x.(*event)) }
-func (q events) Less(i, j int) bool {
-	if c := q[i].at.Compare(q[j].at); c != 0 {
-		return c < 0
-	}
-	return q[i].number < q[j].number
-}
-
-func (q *events) Pop() any {
-	last := (*q)[len(*q)-1]
-	*q = (*q)[:len(*q)-1]
-	return last
-}
 
 // coordinator is one term of the group coordinator. It implements share.Host.
 type coordinator struct {

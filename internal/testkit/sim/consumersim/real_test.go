@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/statelog/statelogtest"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -353,26 +354,15 @@ func TestFailoverAfterDowngrade(t *testing.T) {
 
 // TestSeedsWithPackageGroup runs the same clients against the real coordinator, in worlds with both protocols.
 func TestSeedsWithPackageGroup(t *testing.T) {
-	from, seeds := envInt(t, "CHRONIK_FROM", 0), envInt(t, "CHRONIK_SEEDS", rounds.Of(1600))/20
-	if os.Getenv("CHRONIK_SEED") != "" {
-		from, seeds = envInt(t, "CHRONIK_SEED", 0), 1
-	}
-	var all counts
-	for seed := from; seed < from+seeds; seed++ {
-		var trace []string // kept, because a second run may differ
-		w := newWorld(uint64(seed), func(format string, args ...any) { trace = append(trace, fmt.Sprintf(format, args...)) })
+	r := seeds.Range{Seeds: rounds.Of[uint64](1600), Cost: 20, Situations: []string{"Upgrades", "Downgrades", "Refusals"},
+		Rare: []string{"Downgrades"}, Enough: 80}
+	r.Check(t, func(r seeds.Run) (string, map[string]int) {
+		var trace strings.Builder // part of a failure, because a second run may differ
+		w := newWorld(r.Seed, func(format string, args ...any) { fmt.Fprintf(&trace, "\n"+format, args...) })
 		w.classicShare = max(w.classicShare, 0.6)
-		onNode(t, w, w.run)
-		if all.add(w.counts); w.failure != "" {
-			for _, line := range trace {
-				t.Log(line)
-			}
-			t.Fatalf("seed %d: %s", seed, w.failure)
+		if onNode(t, w, w.run); w.failure != "" {
+			w.failure += trace.String()
 		}
-	}
-	if seeds >= 80 && (all.Upgrades == 0 || all.Downgrades == 0 || all.Refusals == 0) {
-		t.Errorf("too little has happened: %+v", all)
-	}
-	t.Logf("%d seeds, 0 violations; %d upgrades, %d downgrades, %d failovers, %d refused appends", seeds, all.Upgrades, all.Downgrades,
-		all.Failovers, all.Refusals)
+		return w.failure, seeds.Seen(w.counts)
+	})
 }

@@ -1,7 +1,6 @@
 package consumersim
 
 import (
-	"container/heap"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/group/assign"
 	"github.com/chronik-io/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-io/chronik/internal/testkit/sim/events"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -87,13 +87,12 @@ type counts struct {
 }
 
 type world struct {
-	rand     *rand.Rand
-	trace    func(string, ...any)
-	now      time.Duration
-	events   events
-	sequence int
-	failure  string
-	counts   counts
+	rand    *rand.Rand
+	trace   func(string, ...any)
+	now     time.Duration
+	events  events.Queue[time.Duration]
+	failure string
+	counts  counts
 
 	server   coordinator
 	settings config.ConsumerGroup
@@ -108,26 +107,6 @@ type world struct {
 	troubled     time.Duration // the last fault that concerned all clients
 	removed      map[string]time.Duration
 	heard        map[string]time.Duration // the last request of a member that was accepted
-}
-
-type event struct {
-	at       time.Duration
-	sequence int
-	do       func()
-}
-
-type events []*event
-
-func (e events) Len() int      { return len(e) }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].sequence < e[j].sequence
-}
-func (e *events) Push(x any) { *e = append(*e, x.(*event)) }
-func (e *events) Pop() any {
-	last := (*e)[len(*e)-1]
-	*e = (*e)[:len(*e)-1]
-	return last
 }
 
 func newWorld(seed uint64, trace func(string, ...any)) *world {
@@ -153,25 +132,19 @@ func (w *world) next() uint64 {
 	return w.serial
 }
 
-func (w *world) after(d time.Duration, do func()) {
-	w.sequence++
-	heap.Push(&w.events, &event{w.now + d, w.sequence, do})
-}
+func (w *world) after(d time.Duration, do func()) { w.events.Add(w.now+d, do) }
 
 func (w *world) pass(d time.Duration) {
 	end := w.now + d
 	for w.failure == "" {
-		next := end
-		if len(w.events) > 0 {
-			next = min(end, w.events[0].at)
-		}
-		if !w.server.advance(next) {
+		if next, _ := w.events.Due(end); !w.server.advance(next) {
 			continue
 		}
-		if len(w.events) == 0 || w.events[0].at > end {
+		if _, due := w.events.Due(end); !due {
 			return
 		}
-		heap.Pop(&w.events).(*event).do()
+		_, do := w.events.Pop()
+		do()
 	}
 }
 

@@ -21,7 +21,7 @@ func (w *world) write(p *part) {
 			d = l.leader
 		}
 	}
-	if d == nil || d.phase != core.Writable && w.mistake != writesWhileCopying || len(d.isr) < minISR {
+	if d == nil || d.phase != core.Writable && w.Mistake != writesWhileCopying || len(d.isr) < minISR {
 		return
 	}
 	producer, r := w.between(0, producers-1), &record{}

@@ -40,7 +40,7 @@ func (c *coordinator) reload() {
 	c.node, c.fence, c.loadedAfterMs = pick(&c.w.schedule, c.w.nodes), copied.Fence{}, c.w.until(pick(&c.w.schedule, []int64{200, 200, 3000}))
 	for _, g := range c.groups {
 		for _, o := range g.offsets {
-			if o.tag != nil && c.w.mistake != fenceNotLoaded {
+			if o.tag != nil && c.w.Mistake != fenceNotLoaded {
 				c.fence.Admit(*o.tag) // the latest wins in any order
 			}
 		}

@@ -120,7 +120,7 @@ func (c *copying) fetch(p *process, r copier.Request) {
 	w.tracef("%v: fetch at %d: out of range %v, start %d, high watermark %d, %d bytes", d, r.Offset, res.OutOfRange, res.LogStart, res.HighWatermark, len(res.Batches))
 	err := c.Fetched(r, res, p.now)
 	w.checkFetched(c, r, &res)
-	if w.mistake == startFollowsAtOnce && !res.OutOfRange {
+	if w.Mistake == startFollowsAtOnce && !res.OutOfRange {
 		d.moveStart(min(res.LogStart, d.hw))
 	}
 	if err != nil {

@@ -177,7 +177,7 @@ func (d *leadership) admit() error {
 }
 
 func (d *leadership) append(e *entry) {
-	if e.epoch = d.epoch; d.w.mistake == sourceEpochKept && d.phase == core.Copying {
+	if e.epoch = d.epoch; d.w.Mistake == sourceEpochKept && d.phase == core.Copying {
 		e.epoch = d.copy.sourceEpoch
 	}
 	d.w.checkAppend(d, e)
@@ -212,7 +212,7 @@ func (d *leadership) Append(batches []byte) error {
 		if err := d.admit(); err != nil {
 			return err
 		}
-		if e := d.w.identify(d, b); e.kind == data && e.transactional && d.w.mistake == readCommittedCopy && e.origin.txn.outcome == abort {
+		if e := d.w.identify(d, b); e.kind == data && e.transactional && d.w.Mistake == readCommittedCopy && e.origin.txn.outcome == abort {
 			d.append(&entry{batch: batch{kind: gap, base: e.base, end: e.end, producer: -1}})
 		} else {
 			d.append(e)

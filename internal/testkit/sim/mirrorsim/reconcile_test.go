@@ -44,7 +44,7 @@ func (d *director) runReconcile(p *process) (unlisted error) {
 	m, listed := im.MirrorByID(w.mirror), snapshot.ACLs.All
 	if p.fault(w.listingFailsPercent) {
 		w.note("listing of ACLs fails")
-		if snapshot.ACLs = pick(p.schedule, []*reconcile.ACLs{nil, {}}); w.mistake == failedListingIsEmpty {
+		if snapshot.ACLs = pick(p.schedule, []*reconcile.ACLs{nil, {}}); w.Mistake == failedListingIsEmpty {
 			snapshot.ACLs = &reconcile.ACLs{Authorizer: true}
 		} else if snapshot.ACLs == nil && m.CopiesACLs() {
 			unlisted = errNoAnswer

@@ -100,7 +100,7 @@ func (l *localLog) add(e *entry) {
 	switch {
 	case e.kind == data && e.transactional && i < 0:
 		e.open = append(slices.Clip(e.open), copier.Transaction{ProducerID: e.producer, FirstOffset: e.base})
-	case e.kind.marker() && i >= 0 && !(e.kind == abort && e.origin != nil && l.part.w.mistake == abortsIgnored):
+	case e.kind.marker() && i >= 0 && !(e.kind == abort && e.origin != nil && l.part.w.Mistake == abortsIgnored):
 		e.open = slices.Delete(slices.Clone(e.open), i, i+1)
 	}
 	l.entries = append(l.entries, e)
@@ -175,7 +175,7 @@ func (l *localLog) follow(p *push) bool {
 			l.truncate(i)
 		}
 		if i == len(l.entries) {
-			if w.mistake != lateFollowerRemembers {
+			if w.Mistake != lateFollowerRemembers {
 				l.forget()
 			}
 			l.entries = append(l.entries, e)
@@ -183,7 +183,7 @@ func (l *localLog) follow(p *push) bool {
 			w.failf("%v has %v, and its leader has %v in the same epoch", l, &l.entries[i].batch, &e.batch)
 		}
 	}
-	if w.mistake != lateFollowerRemembers {
+	if w.Mistake != lateFollowerRemembers {
 		l.forget()
 	}
 	l.verified = max(l.verified, len(p.entries))

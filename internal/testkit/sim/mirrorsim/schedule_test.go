@@ -3,26 +3,19 @@ package mirrorsim
 import (
 	"iter"
 	"math/rand/v2"
+
+	"github.com/chronik-io/chronik/internal/testkit/sim/events"
 )
 
 // timeoutMs is how long a caller waits for a response that should come at once. All times are in milliseconds.
 const timeoutMs = 150
 
-type event struct {
-	at, number int64
-	do         func()
-}
-
-func (e *event) before(other *event) bool {
-	return e.at < other.at || e.at == other.at && e.number < other.number
-}
-
 // schedule is time, chance and the network.
 type schedule struct {
-	rng            *rand.Rand
-	now, scheduled int64
-	events         []event // a heap; container/heap would allocate for each event
-	processes      []*process
+	rng       *rand.Rand
+	now       int64
+	events    events.Queue[int64]
+	processes []*process
 
 	calmMs      int64 // when the faults end
 	lossPercent int
@@ -35,30 +28,13 @@ func (s *schedule) between(lo, hi int64) int64 { return lo + s.rng.Int64N(hi-lo+
 
 func pick[T any](s *schedule, from []T) T { return from[s.rng.IntN(len(from))] }
 
-func (s *schedule) after(ms int64, do func()) {
-	s.scheduled++
-	s.events = append(s.events, event{s.now + ms, s.scheduled, do})
-	for h, i := s.events, len(s.events)-1; i > 0 && h[i].before(&h[(i-1)/2]); i = (i - 1) / 2 {
-		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
-	}
-}
+func (s *schedule) after(ms int64, do func()) { s.events.Add(s.now+ms, do) }
 
 // step runs the next event.
 func (s *schedule) step() {
-	h, n := s.events, len(s.events)-1
-	next := h[0]
-	h[0], s.events = h[n], h[:n]
-	for i, child := 0, 1; child < n; i, child = child, 2*child+1 {
-		if child+1 < n && h[child+1].before(&h[child]) {
-			child++
-		}
-		if !h[child].before(&h[i]) {
-			break
-		}
-		h[i], h[child] = h[child], h[i]
-	}
-	s.now = next.at
-	next.do()
+	at, do := s.events.Pop()
+	s.now = at
+	do()
 }
 
 // repeat calls do at random intervals with the given mean, for as long as while holds.

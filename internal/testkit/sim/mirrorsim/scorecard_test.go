@@ -1,13 +1,11 @@
 package mirrorsim
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 // The gate compiles the mutations of the packages that few others import, and looks for the mistakes with small budgets. The soak does all.
@@ -95,74 +93,27 @@ var scorecard = []struct {
 	{"X15", "late-follower-remembers", many},
 }
 
+// mistakes returns the scorecard. Those with a large budget are slow, and so are mutations that this binary lacks.
+func mistakes() (all []seeds.Mistake) {
+	for _, m := range scorecard {
+		model := slices.Contains(modelMistakes, m.name)
+		all = append(all, seeds.Mistake{Name: m.name, Rule: m.rule, Seeds: m.budget, Model: model,
+			Slow: m.budget > few || !model && !slices.Contains(mutation.Names(), m.name)})
+	}
+	return all
+}
+
 // TestMutationsApply checks that each mutation still fits the source, and that the scorecard lists exactly the mistakes that exist.
-func TestMutationsApply(t *testing.T) {
-	for _, dir := range mutated {
-		if _, err := mutation.ApplyOwn(dir); err != nil {
-			t.Error(err)
-		}
-	}
-	var exist, listed []string
-	for _, path := range must(filepath.Glob("testdata/mutations/*/*.patch")) {
-		exist = append(exist, strings.TrimSuffix(filepath.Base(path), ".patch"))
-	}
-	for _, m := range modelMistakes {
-		exist = append(exist, string(m))
-	}
-	for _, m := range scorecard {
-		listed = append(listed, m.name)
-	}
-	slices.Sort(exist)
-	if slices.Sort(listed); !slices.Equal(exist, listed) {
-		t.Errorf("these mistakes exist:\n%v\nbut the scorecard lists:\n%v", exist, listed)
-	}
-}
+func TestMutationsApply(t *testing.T) { seeds.MustApplyOwn(t, mutated, mistakes(), modelMistakes...) }
 
-// TestScorecard verifies that the simulator finds each seeded mistake. CHRONIK_BUG=NAME looks for one, and with CHRONIK_SEED traces it.
+// TestScorecard verifies that the simulator finds each seeded mistake.
 func TestScorecard(t *testing.T) {
-	only := os.Getenv("CHRONIK_BUG")
-	all := only != "" || os.Getenv("CHRONIK_SLOW_BUGS") != ""
-	if !mutation.Compiled() {
-		if all {
-			mutation.RunOwn(t, mutated...)
-		} else {
-			mutation.RunOwn(t, mutatedInGate...)
-		}
-		return
+	switch {
+	case mutation.Compiled():
+		seeds.MustFind(t, run, mistakes())
+	case seeds.Thorough():
+		mutation.RunOwn(t, mutated...)
+	default:
+		mutation.RunOwn(t, mutatedInGate...)
 	}
-	for _, m := range scorecard {
-		o, patch := options{}, m.name
-		if slices.Contains(modelMistakes, mistake(m.name)) {
-			o.mistake, patch = mistake(m.name), ""
-		}
-		if only != "" && !slices.Contains(strings.Split(only, ","), m.name) {
-			continue
-		}
-		if !all && (m.budget > few || patch != "" && !slices.Contains(mutation.Names(), patch)) {
-			t.Logf("%-3s %-34s needs CHRONIK_SLOW_BUGS=1", m.rule, m.name)
-			continue
-		}
-		if err := mutation.Select(patch); err != nil {
-			t.Fatal(err)
-		}
-		if seed, failure := hunt(t, o, m.budget); failure != "" {
-			t.Logf("%-3s %-34s seed %5d %.130s", m.rule, m.name, seed, failure)
-		} else {
-			t.Errorf("%-3s %-34s NOT FOUND in %d seeds", m.rule, m.name, m.budget)
-		}
-	}
-}
-
-// hunt returns the first seed that fails. A panic does not count: the checker has to find the mistake.
-func hunt(t *testing.T, o options, budget uint64) (seed uint64, failure string) {
-	if os.Getenv("CHRONIK_SEED") != "" {
-		o.seed, o.trace, budget = fromEnv(t, "CHRONIK_SEED", 0), t.Logf, 1
-	}
-	for range budget {
-		if failure, _ := run(o); failure != "" && !strings.HasPrefix(failure, "panic") {
-			return o.seed, failure
-		}
-		o.seed++
-	}
-	return 0, ""
 }

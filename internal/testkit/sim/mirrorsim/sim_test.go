@@ -1,13 +1,10 @@
 package mirrorsim
 
 import (
-	"maps"
-	"os"
-	"strconv"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 // situations must all occur in a few thousand seeds.
@@ -22,53 +19,14 @@ var situations = []string{
 	"write acknowledged",
 }
 
-func fromEnv(t *testing.T, name string, otherwise uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
+// rare are the situations that the seeds of -short reach seldom or never.
+var rare = []string{
+	"blocked", "copy continues unverified", "cut-over reopened", "halt: corrupt", "halt: missing", "halt: old-format", "halt: shorter",
+	"halt: too-large", "tail truncated at the cut-over", "topic halts: missing", "topic halts: recreated",
 }
 
 func TestSeeds(t *testing.T) {
-	if os.Getenv("CHRONIK_SEED") != "" {
-		if failure, _ := run(options{seed: fromEnv(t, "CHRONIK_SEED", 0), trace: t.Logf}); failure != "" {
-			t.Fatal(failure)
-		}
-		return
-	}
-	from, seeds := fromEnv(t, "CHRONIK_FROM", 0), fromEnv(t, "CHRONIK_SEEDS", rounds.Of[uint64](800))
-	began, all, failures := time.Now(), map[string]int{}, 0
-	for seed := from; seed < from+seeds; seed++ {
-		failure, seen := run(options{seed: seed})
-		if failure != "" {
-			t.Errorf("%s\nreplay: CHRONIK_SEED=%d go test ./internal/testkit/sim/mirrorsim -run '^TestSeeds$' -v", failure, seed)
-			if failures++; failures == 20 {
-				t.FailNow()
-			}
-		}
-		for situation, n := range seen {
-			all[situation] += n
-		}
-	}
-	for _, situation := range situations {
-		if seeds >= 5000 && all[situation] == 0 {
-			t.Errorf("%s: never", situation)
-		}
-	}
-	t.Logf("%d seeds, %d violations, %v; %v", seeds, failures, time.Since(began).Round(time.Millisecond), all)
+	seeds.Range{Seeds: rounds.Of[uint64](800), Situations: situations, Rare: rare, Enough: 5000}.Check(t, run)
 }
 
-func TestASeedRepeatsItself(t *testing.T) {
-	for seed := range uint64(20) {
-		_, first := run(options{seed: seed})
-		if _, second := run(options{seed: seed}); !maps.Equal(first, second) {
-			t.Errorf("seed %d: %v, then %v", seed, first, second)
-		}
-	}
-}
+func TestASeedRepeatsItself(t *testing.T) { seeds.MustRepeat(t, run, 20) }

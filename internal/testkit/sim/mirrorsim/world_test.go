@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -20,28 +21,20 @@ const (
 
 var background = context.Background()
 
-// mistake is a seeded mistake in the model, for a rule whose code the simulation does not run.
-type mistake string
-
+// The seeded mistakes in the model, for rules whose code the simulation does not run.
 const (
-	sourceEpochKept       mistake = "source-epoch-kept"
-	writesWhileCopying    mistake = "writes-while-copying"
-	startFollowsAtOnce    mistake = "start-follows-at-once"
-	abortsIgnored         mistake = "aborts-ignored"
-	readCommittedCopy     mistake = "aborted-records-left-out"
-	fenceNotLoaded        mistake = "fence-not-loaded"
-	failedListingIsEmpty  mistake = "failed-listing-is-empty"
-	lateFollowerRemembers mistake = "late-follower-remembers"
+	sourceEpochKept       = "source-epoch-kept"
+	writesWhileCopying    = "writes-while-copying"
+	startFollowsAtOnce    = "start-follows-at-once"
+	abortsIgnored         = "aborts-ignored"
+	readCommittedCopy     = "aborted-records-left-out"
+	fenceNotLoaded        = "fence-not-loaded"
+	failedListingIsEmpty  = "failed-listing-is-empty"
+	lateFollowerRemembers = "late-follower-remembers"
 )
 
-var modelMistakes = []mistake{sourceEpochKept, writesWhileCopying, startFollowsAtOnce, abortsIgnored, readCommittedCopy, fenceNotLoaded,
+var modelMistakes = []string{sourceEpochKept, writesWhileCopying, startFollowsAtOnce, abortsIgnored, readCommittedCopy, fenceNotLoaded,
 	failedListingIsEmpty, lateFollowerRemembers}
-
-type options struct {
-	seed    uint64
-	mistake mistake
-	trace   func(format string, args ...any)
-}
 
 // profile is what a seed decides once. Most faults are off in most seeds, so that the others have an effect.
 type profile struct {
@@ -58,7 +51,7 @@ type profile struct {
 }
 
 type world struct {
-	options
+	seeds.Run
 	schedule
 	profile
 	failure string
@@ -83,17 +76,12 @@ type world struct {
 }
 
 // run runs one seed and returns the first violation, if any.
-func run(o options) (failure string, seen map[string]int) {
-	w := &world{options: o, seen: map[string]int{}, builder: recordbatch.NewBuilder(), partsByID: map[copied.Partition]*part{}}
-	w.rng, w.now = rand.New(rand.NewPCG(o.seed, 38)), beginMs
+func run(o seeds.Run) (failure string, seen map[string]int) {
+	w := &world{Run: o, seen: map[string]int{}, builder: recordbatch.NewBuilder(), partsByID: map[copied.Partition]*part{}}
+	w.rng, w.now = rand.New(rand.NewPCG(o.Seed, 38)), beginMs
 	defer func() {
 		for _, p := range w.processes {
 			p.stop()
-		}
-		if o.trace == nil {
-			if p := recover(); p != nil {
-				failure, seen = fmt.Sprint("panic: ", p), w.seen
-			}
 		}
 	}()
 	w.setUp()
@@ -144,8 +132,8 @@ func (w *world) newID() uuid.UUID {
 }
 
 func (w *world) tracef(format string, args ...any) {
-	if w.trace != nil {
-		w.trace("%6d %s", w.now, fmt.Sprintf(format, args...))
+	if w.Trace != nil {
+		w.Trace("%6d %s", w.now, fmt.Sprintf(format, args...))
 	}
 }
 

@@ -56,7 +56,7 @@ func (w *world) cutsOf(old *log, r *repair, producer int) (cuts []cut) {
 	for i := range old.end() {
 		s := &r.next.slots[i]
 		if at := slices.IndexFunc(r.lost, func(x core.Range) bool { return x.From == i }); t != nil && at >= 0 && s.listLost {
-			end(r.lost[at].To, t.before > i && w.mistake != "unknown-counts-as-committed")
+			end(r.lost[at].To, t.before > i && w.Mistake != "unknown-counts-as-committed")
 		}
 		if s.producer != producer {
 			continue
@@ -92,14 +92,14 @@ func (w *world) markGaps(old *log, r *repair) {
 	}
 	slots := r.next.slots
 	for i, s := range old.slots {
-		if s.first != none && !s.listLost && r.isLost(int64(i), int64(i)+1) && w.mistake != "abort-not-replaced" {
+		if s.first != none && !s.listLost && r.isLost(int64(i), int64(i)+1) && w.Mistake != "abort-not-replaced" {
 			slots[i].batch = s.batch
 		}
 	}
 	slices.SortFunc(cuts, func(a, b cut) int { return cmp.Or(cmp.Compare(a.before, b.before), cmp.Compare(a.first, b.first)) })
 	for _, unknown := range []bool{false, true} {
 		for _, t := range cuts {
-			if t.unknown == unknown && (unknown || w.mistake != "commit-not-replaced") {
+			if t.unknown == unknown && (unknown || w.Mistake != "commit-not-replaced") {
 				w.place(r, t)
 			}
 		}

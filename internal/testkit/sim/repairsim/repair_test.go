@@ -113,7 +113,7 @@ func (w *world) replace(n *node, r *repair) {
 		switch {
 		case next.kind != abort:
 			s.first = none
-		case w.mistake == "index-from-donor" && len(r.lost) == 0:
+		case w.Mistake == "index-from-donor" && len(r.lost) == 0:
 			s.first = next.first
 		case derive:
 			s.first = n.openAt(next.producer, i)
@@ -139,7 +139,7 @@ func (w *world) replace(n *node, r *repair) {
 func (w *world) withdrawFollowers(n *node, r *repair) bool {
 	for i := range r.answers {
 		f := w.nodes[r.answers[i].Node]
-		if len(r.lost) == 0 || w.mistake == "short-follower-continues" && len(f.damage()) == 0 {
+		if len(r.lost) == 0 || w.Mistake == "short-follower-continues" && len(f.damage()) == 0 {
 			continue
 		}
 		if f.view != n.view {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 const (
@@ -25,14 +26,8 @@ type node struct {
 
 func (n *node) leads() bool { return n.view.Leader == n.id }
 
-type options struct {
-	seed    uint64
-	mistake string // in the model; see the scorecard
-	trace   func(format string, args ...any)
-}
-
 type world struct {
-	options
+	seeds.Run
 	rng       *rand.Rand
 	nodes     [3]*node
 	view      *core.View // the controller's
@@ -45,8 +40,8 @@ type world struct {
 }
 
 // run runs one seed. It returns the first violation, and counts the situations that occurred.
-func run(o options) (failure string, seen map[string]int) {
-	w := &world{options: o, rng: rand.New(rand.NewPCG(o.seed, 0)), givenUp: map[int]bool{}, seen: map[string]int{}}
+func run(o seeds.Run) (failure string, seen map[string]int) {
+	w := &world{Run: o, rng: rand.New(rand.NewPCG(o.Seed, 0)), givenUp: map[int]bool{}, seen: map[string]int{}}
 	w.view, w.compacts = &core.View{Members: []core.Member{{ID: 0}, {ID: 1}, {ID: 2}}}, !w.oneIn(5)
 	for i := range w.nodes {
 		w.nodes[i] = &node{id: int32(i), view: w.view}
@@ -85,8 +80,8 @@ func (w *world) fail(format string, args ...any) {
 
 // note counts and traces what has happened to a node, and checks its log.
 func (w *world) note(n *node, what string) {
-	if w.seen[what]++; w.trace != nil && w.failure == "" {
-		w.trace("node %d epoch %d %s: hw %d C %d V %d %v", n.id, n.view.LeaderEpoch, what, n.hw, n.clean, n.verbatim, n.slots)
+	if w.seen[what]++; w.Trace != nil && w.failure == "" {
+		w.Trace("node %d epoch %d %s: hw %d C %d V %d %v", n.id, n.view.LeaderEpoch, what, n.hw, n.clean, n.verbatim, n.slots)
 	}
 	w.check(n)
 }
@@ -185,7 +180,7 @@ func (w *world) crash(n *node) {
 	if n.repair != nil {
 		w.seen["crash during a repair"]++
 	}
-	n.withdrawn = n.withdrawn && w.mistake != "withdrawal-forgotten"
+	n.withdrawn = n.withdrawn && w.Mistake != "withdrawal-forgotten"
 	n.faulty, n.repair = n.withdrawn, nil
 }
 

@@ -114,7 +114,7 @@ func (c *coordinator) ask(r state.Request, done func(*state.Result)) {
 			return
 		}
 		appended := c.machine.Do(&r, func(result state.Result) {
-			if w.trace != nil {
+			if w.Trace != nil {
 				w.tracef("coordinator: %+v: %+v", r, result)
 			}
 			if errors.Is(result.Err, state.ErrInvalid) {

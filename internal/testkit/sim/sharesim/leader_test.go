@@ -110,7 +110,7 @@ func (l *leader) fetch(f queue.Fetch, era *era, respond func([]queue.Range)) {
 		respond(nil)
 		return
 	}
-	if !s.checked[f.Member] && !w.noCheck {
+	if !s.checked[f.Member] && w.Mistake != callersMistake {
 		s.check(f.Member)
 		respond(nil)
 		return

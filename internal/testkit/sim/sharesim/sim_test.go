@@ -2,15 +2,13 @@ package sharesim
 
 import (
 	"maps"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 // situations must all occur in a few hundred seeds.
@@ -21,55 +19,13 @@ var situations = []string{
 	"write with unknown outcome",
 }
 
-func fromEnv(t *testing.T, name string, otherwise uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
-
 func TestSeeds(t *testing.T) {
-	if os.Getenv("CHRONIK_SEED") != "" {
-		if failure, _ := run(options{seed: fromEnv(t, "CHRONIK_SEED", 0), trace: t.Logf}); failure != "" {
-			t.Fatal(failure)
-		}
-		return
-	}
-	from, seeds := fromEnv(t, "CHRONIK_FROM", 0), fromEnv(t, "CHRONIK_SEEDS", rounds.Of[uint64](1200))
-	began, all := time.Now(), map[string]int{}
-	for seed := from; seed < from+seeds; seed++ {
-		failure, seen := run(options{seed: seed})
-		if failure != "" {
-			t.Fatalf("%s\nreplay: CHRONIK_SEED=%d go test ./internal/testkit/sim/sharesim -run '^TestSeeds$' -v", failure, seed)
-		}
-		for situation, n := range seen {
-			all[situation] += n
-		}
-	}
-	for _, situation := range situations {
-		if seeds >= 300 && all[situation] == 0 {
-			t.Errorf("%s: never", situation)
-		}
-	}
-	t.Logf("%d seeds, 0 violations, %v; %v", seeds, time.Since(began).Round(time.Millisecond), all)
+	seeds.Range{Seeds: rounds.Of[uint64](1200), Situations: situations, Enough: 300}.Check(t, run)
 }
 
-func TestASeedRepeatsItself(t *testing.T) {
-	for seed := range uint64(10) {
-		_, first := run(options{seed: seed})
-		if _, second := run(options{seed: seed}); !maps.Equal(first, second) {
-			t.Errorf("seed %d: %v, then %v", seed, first, second)
-		}
-	}
-}
+func TestASeedRepeatsItself(t *testing.T) { seeds.MustRepeat(t, run, 10) }
 
-// callersMistake is no mutation: options.noCheck turns it on.
+// callersMistake is no mutation, because Q20 is a rule for the caller of package queue.
 const callersMistake = "no-check-by-new-session"
 
 // scorecard has the rule that each seeded mistake breaks.
@@ -134,27 +90,11 @@ func TestScorecard(t *testing.T) {
 		mutation.Run(t, mutated...)
 		return
 	}
-	hunt(t, callersMistake) // before any mutation is selected
+	var mistakes []seeds.Mistake
+	for _, name := range slices.Sorted(maps.Keys(scorecard)) {
+		mistakes = append(mistakes, seeds.Mistake{Name: name, Rule: scorecard[name], Seeds: 3000, Model: name == callersMistake})
+	}
 	names := slices.DeleteFunc(mutation.Names(), func(name string) bool { return strings.HasPrefix(name, mutation.UnitPrefix) })
-	for _, name := range names {
-		if err := mutation.Select(name); err != nil {
-			t.Fatal(err)
-		}
-		hunt(t, name)
-	}
-	if n := len(names) + 1; n != len(scorecard) {
-		t.Errorf("%d mistakes exist, but the scorecard lists %d", n, len(scorecard))
-	}
-}
-
-func hunt(t *testing.T, name string) {
-	t.Helper()
-	const budget = 3000
-	for seed := range uint64(budget) {
-		if failure, _ := run(options{seed: seed, noCheck: name == callersMistake}); failure != "" {
-			t.Logf("%-3s %-32s seed %4d %.100s", scorecard[name], name, seed, failure)
-			return
-		}
-	}
-	t.Errorf("%-3s %-32s NOT FOUND in %d seeds", scorecard[name], name, budget)
+	seeds.MustList(t, mistakes, names, callersMistake)
+	seeds.MustFind(t, run, mistakes)
 }

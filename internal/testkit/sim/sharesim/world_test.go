@@ -1,12 +1,13 @@
 package sharesim
 
 import (
-	"container/heap"
 	"fmt"
 	"math/rand/v2"
 
 	"github.com/chronik-io/chronik/internal/coordinator/share/queue"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
+	"github.com/chronik-io/chronik/internal/testkit/sim/events"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
 // Times are in milliseconds.
@@ -16,39 +17,14 @@ const (
 	timeoutMs   = 40
 )
 
-type options struct {
-	seed    uint64
-	noCheck bool // the seeded mistake for Q20, which is a rule for the caller of package queue
-	trace   func(format string, args ...any)
-}
-
-type event struct {
-	at, number int64
-	do         func()
-}
-
-type events []event
-
-func (e events) Len() int      { return len(e) }
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].number < e[j].number
-}
-func (e *events) Push(x any) { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	last := (*e)[len(*e)-1]
-	*e = (*e)[:len(*e)-1]
-	return last
-}
-
 type world struct {
-	options
-	rng            *rand.Rand
-	now, scheduled int64
-	events         events
-	failure        string
-	drained        bool
-	seen           map[string]int // how often each situation of interest occurred
+	seeds.Run
+	rng     *rand.Rand
+	now     int64
+	events  events.Queue[int64]
+	failure string
+	drained bool
+	seen    map[string]int // how often each situation of interest occurred
 
 	settings      queue.Settings
 	readCommitted bool
@@ -65,21 +41,13 @@ type world struct {
 }
 
 // run runs one seed and returns the first violation, if any.
-func run(o options) (failure string, seen map[string]int) {
-	w := &world{options: o, rng: rand.New(rand.NewPCG(o.seed, 932)), seen: map[string]int{}}
-	defer func() {
-		if p := recover(); p != nil {
-			if o.trace != nil {
-				panic(p)
-			}
-			failure, seen = fmt.Sprint("panic: ", p), w.seen
-		}
-	}()
+func run(o seeds.Run) (failure string, seen map[string]int) {
+	w := &world{Run: o, rng: rand.New(rand.NewPCG(o.Seed, 932)), seen: map[string]int{}}
 	w.setUp()
 	for w.failure == "" && !w.drained {
-		e := heap.Pop(&w.events).(event)
-		w.now = e.at
-		e.do()
+		at, do := w.events.Pop()
+		w.now = at
+		do()
 	}
 	return w.failure, w.seen
 }
@@ -107,8 +75,8 @@ func (w *world) chance(percent int) bool    { return w.rng.IntN(100) < percent }
 func (w *world) between(lo, hi int64) int64 { return lo + w.rng.Int64N(hi-lo+1) }
 
 func (w *world) tracef(format string, args ...any) {
-	if w.trace != nil {
-		w.trace("%5d %s", w.now, fmt.Sprintf(format, args...))
+	if w.Trace != nil {
+		w.Trace("%5d %s", w.now, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -124,10 +92,7 @@ func (w *world) failf(format string, args ...any) {
 	}
 }
 
-func (w *world) after(ms int64, do func()) {
-	w.scheduled++
-	heap.Push(&w.events, event{w.now + ms, w.scheduled, do})
-}
+func (w *world) after(ms int64, do func()) { w.events.Add(w.now+ms, do) }
 
 // repeat calls do at random intervals with the given mean, until the faults end.
 func (w *world) repeat(meanMs int64, do func()) {

@@ -211,7 +211,7 @@ func (c *cluster) commit(events []metadata.Event) error {
 		settings = c.settingsIn(im)
 	}
 	for i, e := range events {
-		if w.trace != nil {
+		if w.Trace != nil {
 			w.tracef("%s commits %d: %s %+v", c, len(c.history), e.Type(), e)
 		}
 		c.state = &state{image: im, hash: owner.Hash(w.newID()), more: i < len(events)-1, settings: settings}

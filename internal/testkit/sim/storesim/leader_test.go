@@ -88,7 +88,7 @@ func (d *leadership) flush() {
 
 func (d *leadership) append(r *record) {
 	b := batch{record: r, base: d.end, epoch: d.epoch}
-	if d.w.trace != nil {
+	if d.w.Trace != nil {
 		d.w.tracef("%s appends %s", d.replica, &b)
 	}
 	d.checkAppend(&b)
@@ -165,7 +165,7 @@ func (d *leadership) retain() {
 	case !s.delete || d.state.Restoring():
 	case d.Tiered():
 		limit := d.limit
-		if d.w.mistake == releasedAtOnce {
+		if d.w.Mistake == releasedAtOnce {
 			limit = d.head.End
 		}
 		if start := d.wanted(min(limit, d.hw)); start > d.start {
@@ -286,7 +286,7 @@ func (d *leadership) deleteRecords(offset int64) error {
 	if !w.within(400, func() bool { return d.Tiered() || d.freezes == 0 }) || !d.alive() {
 		return errNotLeader
 	}
-	if d.Tiered() && offset > d.logStart() && w.mistake != startNotCommitted {
+	if d.Tiered() && offset > d.logStart() && w.Mistake != startNotCommitted {
 		change := metadata.HeadChange{TopicID: d.part.folder.Topic, LeaderEpoch: d.epoch, LogStart: offset, StartOnly: true}
 		if err := heads.Propose(background, d.node, []metadata.HeadChange{change})[0]; err != nil {
 			return err

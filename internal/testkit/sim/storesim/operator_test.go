@@ -186,7 +186,7 @@ func (w *world) loseOwner(c *cluster) *cluster {
 	_ = w.bucket.remove(owner.Name(c.id))
 	w.noteOwners()
 	w.sleep(w.between(1, 600))
-	if w.seed/uint64(themes)%4 == 1 {
+	if w.Seed/uint64(themes)%4 == 1 {
 		c.loseReleasedChunk()
 	}
 	return w.claim(c, nil)

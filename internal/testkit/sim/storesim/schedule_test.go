@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/sim/events"
 )
 
 // All times are in milliseconds.
@@ -19,22 +21,13 @@ const (
 
 var errTimeout = errors.New("no answer")
 
-type event struct {
-	at, number int64
-	do         func()
-}
-
-func (e *event) before(other *event) bool {
-	return e.at < other.at || e.at == other.at && e.number < other.number
-}
-
 // schedule is time, chance and the network.
 type schedule struct {
-	rng            *rand.Rand
-	now, scheduled int64
-	events         []event // a heap
-	processes      []*process
-	running        *process // nil while an event runs outside any process
+	rng       *rand.Rand
+	now       int64
+	events    events.Queue[int64]
+	processes []*process
+	running   *process // nil while an event runs outside any process
 
 	calmMs                   int64 // when the faults end
 	lossPercent, slowPercent int
@@ -53,30 +46,13 @@ func (s *schedule) lasting(maxMs int64) int64 {
 	return max(min(s.between(20, maxMs), s.calmMs-s.now), 0)
 }
 
-func (s *schedule) after(ms int64, do func()) {
-	s.scheduled++
-	s.events = append(s.events, event{s.now + ms, s.scheduled, do})
-	for h, i := s.events, len(s.events)-1; i > 0 && h[i].before(&h[(i-1)/2]); i = (i - 1) / 2 {
-		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
-	}
-}
+func (s *schedule) after(ms int64, do func()) { s.events.Add(s.now+ms, do) }
 
 // step runs the next event.
 func (s *schedule) step() {
-	h, n := s.events, len(s.events)-1
-	next := h[0]
-	h[0], s.events = h[n], h[:n]
-	for i, child := 0, 1; child < n; i, child = child, 2*child+1 {
-		if child+1 < n && h[child+1].before(&h[child]) {
-			child++
-		}
-		if !h[child].before(&h[i]) {
-			break
-		}
-		h[i], h[child] = h[child], h[i]
-	}
-	s.now = next.at
-	next.do()
+	at, do := s.events.Pop()
+	s.now = at
+	do()
 }
 
 // repeat calls do at random intervals with the given mean, for as long as while holds.

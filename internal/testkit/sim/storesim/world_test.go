@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -19,15 +20,13 @@ const (
 
 var background = context.Background()
 
-// mistake is a seeded mistake in the model, for a rule whose code the simulation does not run.
-type mistake string
-
+// The seeded mistakes in the model, for rules whose code the simulation does not run.
 const (
-	releasedAtOnce    mistake = "local-retention-needs-no-release"
-	startNotCommitted mistake = "log-start-not-committed"
+	releasedAtOnce    = "local-retention-needs-no-release"
+	startNotCommitted = "log-start-not-committed"
 )
 
-var modelMistakes = []mistake{releasedAtOnce, startNotCommitted}
+var modelMistakes = []string{releasedAtOnce, startNotCommitted}
 
 // theme is what a seed dwells on: its faults are certain and frequent, and all others are rarer. It is the seed modulo the number of themes.
 type theme uint64
@@ -44,12 +43,6 @@ const (
 	themes
 )
 
-type options struct {
-	seed    uint64
-	mistake mistake
-	trace   func(format string, args ...any)
-}
-
 // profile is what a seed decides once.
 type profile struct {
 	theme                               theme
@@ -64,7 +57,7 @@ type profile struct {
 }
 
 type world struct {
-	options
+	seeds.Run
 	schedule
 	profile
 	failure string
@@ -81,13 +74,10 @@ type world struct {
 }
 
 // run runs one seed and returns the first violation, if any.
-func run(o options) (failure string, seen map[string]int) {
-	w := &world{options: o, seen: map[string]int{}, builder: recordbatch.NewBuilder(), contents: newContents()}
-	w.rng, w.now = rand.New(rand.NewPCG(o.seed, 39)), beginMs
+func run(o seeds.Run) (failure string, seen map[string]int) {
+	w := &world{Run: o, seen: map[string]int{}, builder: recordbatch.NewBuilder(), contents: newContents()}
+	w.rng, w.now = rand.New(rand.NewPCG(o.Seed, 39)), beginMs
 	defer func() {
-		if p := recover(); p != nil {
-			failure, seen = fmt.Sprint("panic: ", p), w.seen
-		}
 		for _, p := range w.processes {
 			p.stop()
 		}
@@ -96,14 +86,14 @@ func run(o options) (failure string, seen map[string]int) {
 	for w.failure == "" && !w.done {
 		w.step()
 	}
-	w.seen["events"] = int(w.scheduled)
+	w.seen["events"] = w.events.Added()
 	return w.failure, w.seen
 }
 
 func (w *world) setUp() {
 	s := &w.schedule
 	w.calmMs, w.lossPercent, w.slowPercent = w.now+w.between(2500, 5000), pick(s, 0, 0, 2, 6), pick(s, 0, 0, 3, 12)
-	w.profile = profile{theme: theme(w.seed) % themes, nodes: pick[int32](s, 2, 3), focus: pick(s, "", eventsTopic, eventsTopic, outTopic, tableTopic),
+	w.profile = profile{theme: theme(w.Seed) % themes, nodes: pick[int32](s, 2, 3), focus: pick(s, "", eventsTopic, eventsTopic, outTopic, tableTopic),
 		chunkBytes: pick(s, 160, 350, 800), blockBytes: pick(s, 1, 160, 400), pageEntries: pick(s, 2, 3, 8),
 		backupMs: pick[int64](s, 250, 700, 1400), sweepMs: pick[int64](s, 300, 1000, 2500), keptMs: pick[int64](s, 1, 1, 1200),
 		limitMs: pick[int64](s, 500, 1500), holdMs: pick[int64](s, 60, 600), ownerMs: pick[int64](s, 30, 30, 600),
@@ -161,8 +151,8 @@ func (w *world) newID() uuid.UUID {
 }
 
 func (w *world) tracef(format string, args ...any) {
-	if w.trace != nil {
-		w.trace("%6d %s", w.now, fmt.Sprintf(format, args...))
+	if w.Trace != nil {
+		w.Trace("%6d %s", w.now, fmt.Sprintf(format, args...))
 	}
 }
 

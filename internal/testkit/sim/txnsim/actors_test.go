@@ -26,7 +26,7 @@ func (w *world) startClients() {
 		}
 	}
 	w.spawn(w.watch)
-	if w.o.seed%3 == 0 {
+	if w.o.Seed%3 == 0 {
 		w.spawn(w.abortAll)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
@@ -50,13 +51,13 @@ func (w *world) newClient(id string, v2 bool) *client {
 	instance := w.ledger.instances[id] + 1
 	w.ledger.instances[id] = instance
 	c := &client{w: w, id: id, instance: instance, v2: v2, conn: w.conns.Add(1), next: map[*part]int32{}, added: map[txn.Partition]bool{},
-		rng: rand.New(rand.NewPCG(w.o.seed, uint64(instance)<<32+uint64(binary.BigEndian.Uint16([]byte(id)))))}
+		rng: rand.New(rand.NewPCG(w.o.Seed, uint64(instance)<<32+uint64(binary.BigEndian.Uint16([]byte(id)))))}
 	c.timeout = between(c.rng, 2*time.Second, 6*time.Second)
 	return c
 }
 
 func (c *client) trace(format string, args ...any) {
-	if c.w.o.trace == nil {
+	if c.w.o.Trace == nil {
 		return
 	}
 	c.w.trace("%s#%d %s", c.id, c.instance, fmt.Sprintf(format, args...))
@@ -91,14 +92,14 @@ func ask[T any](c *client, to int32, serve func(ctx context.Context, n *node, co
 	conn := c.conn
 	if !faults || !lost {
 		w.spawn(func() {
-			if !sleep(n.ctx, there) {
+			if pause.For(n.ctx, there) != nil {
 				return
 			}
 			if there > requestTimeout {
 				w.count(&w.n.LateRequests)
 			}
 			v, err := serve(n.ctx, n, conn)
-			if (!faults || !mute) && sleep(n.ctx, back) {
+			if (!faults || !mute) && pause.For(n.ctx, back) == nil {
 				answers <- answer[T]{v, err}
 			}
 		})
@@ -254,7 +255,7 @@ func (n *node) produce(ctx context.Context, c *client, p *part, producer txn.Pro
 			return err
 		}
 		d := n.w.dice("verified" + p.String())
-		if !n.w.calm.Load() && oneIn(d, n.w.p.slowVerify) && !sleep(ctx, between(d, 0, 4*time.Second)) {
+		if !n.w.calm.Load() && oneIn(d, n.w.p.slowVerify) && pause.For(ctx, between(d, 0, 4*time.Second)) != nil {
 			return ctx.Err()
 		}
 		err = send(started)

@@ -42,9 +42,9 @@ func (w *world) draw() {
 		loseRequest: pick(0, 30, 100), lateRequest: pick(0, 10, 40), loseCall: pick(0, 10, 50), lateMarker: pick(0, 3, 20), slowCopy: pick(0, 4, 20),
 		slowVerify: pick(0, 5, 20), pauses: pick(0, 20, 60), vanish: pick(0, 20, 60), zombies: pick(0, 2, 5), kills: pick(0, 3, 8), outages: pick(0, 0, 1),
 		lastEpochs: oneIn(w.rng, 6), deletes: oneIn(w.rng, 4)}
-	name := w.o.profile
+	name := w.o.Profile
 	if name == "" {
-		name = profileNames[w.o.seed%uint64(len(profileNames))]
+		name = profileNames[w.o.Seed%uint64(len(profileNames))]
 	}
 	if set := profiles[name]; set != nil {
 		set(&w.p)

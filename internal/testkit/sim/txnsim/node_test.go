@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
@@ -107,7 +108,7 @@ func (n *node) image() *metadata.Image {
 }
 
 func (w *world) newProducerID(ctx context.Context) (int64, error) {
-	if !sleep(ctx, between(w.dice("id"), 0, time.Millisecond)) {
+	if pause.For(ctx, between(w.dice("id"), 0, time.Millisecond)) != nil {
 		return 0, ctx.Err()
 	}
 	w.count(&w.n.NewProducers)
@@ -250,7 +251,7 @@ func (n *node) Call(ctx context.Context, to int32, method peer.Method, payload [
 			}
 		})
 	}
-	if !sleep(ctx, there) {
+	if pause.For(ctx, there) != nil {
 		return nil, ctx.Err()
 	}
 	x := w.node(to)
@@ -258,7 +259,7 @@ func (n *node) Call(ctx context.Context, to int32, method peer.Method, payload [
 		return nil, errLost
 	}
 	out, err := x.handlers[method](ctx, nil, payload)
-	if !sleep(ctx, back) {
+	if pause.For(ctx, back) != nil {
 		return nil, ctx.Err()
 	}
 	if faults && oneIn(r, w.p.loseCall) {

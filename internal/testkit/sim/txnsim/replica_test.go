@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 )
@@ -299,7 +300,7 @@ func (r *copyOf) awaitHighWatermark(ctx context.Context, epoch int32, offset int
 		if r.log.HighWatermark() >= offset {
 			return nil
 		}
-		if !sleep(ctx, between(r.part.w.dice("await"+r.part.String()), time.Millisecond, 5*time.Millisecond)) {
+		if pause.For(ctx, between(r.part.w.dice("await"+r.part.String()), time.Millisecond, 5*time.Millisecond)) != nil {
 			return ctx.Err()
 		}
 	}

@@ -1,114 +1,34 @@
 package txnsim
 
 import (
-	"os"
 	"path/filepath"
-	"reflect"
-	"runtime"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 )
 
-func (n *counts) add(o counts) {
-	a, b := reflect.ValueOf(n).Elem(), reflect.ValueOf(o)
-	for i := range a.NumField() {
-		a.Field(i).SetInt(a.Field(i).Int() + b.Field(i).Int())
-	}
+func sim(t *testing.T) seeds.Sim {
+	return func(r seeds.Run) (string, map[string]int) { return run(t, r) }
 }
 
-// mustNotBeZero verifies that every event that should occur occasionally has occurred.
-func (n *counts) mustNotBeZero(t *testing.T) {
-	t.Helper()
-	v := reflect.ValueOf(*n)
-	for i := range v.NumField() {
-		if v.Field(i).Int() == 0 {
-			t.Errorf("%s: never", v.Type().Field(i).Name)
-		}
-	}
-}
-
-func envInt(t *testing.T, name string, def int) int {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return def
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
-
-// hunt runs seeds on all processors and returns the first that fails, or -1.
-func hunt(t *testing.T, o options, from, seeds int) (seed int, failure string, all counts) {
-	var mu sync.Mutex // guards the results
-	var wg sync.WaitGroup
-	next, first := from, from+seeds
-	take := func() (seed int, more bool) {
-		mu.Lock()
-		defer mu.Unlock()
-		next++
-		return next - 1, next <= first
-	}
-	done := func(seed int, f string, n counts) {
-		mu.Lock()
-		defer mu.Unlock()
-		all.add(n)
-		if f != "" && seed < first {
-			first, failure = seed, f
-		}
-	}
-	for range runtime.GOMAXPROCS(0) {
-		wg.Go(func() {
-			for i, more := take(); more; i, more = take() {
-				o := o
-				o.seed = uint64(i)
-				f, n := run(t, o)
-				done(i, f, n)
-			}
-		})
-	}
-	wg.Wait()
-	if failure == "" {
-		return -1, "", all
-	}
-	return first, failure, all
+// rare are the situations that the seeds of -short reach seldom or never.
+var rare = []string{
+	"Unknown", "Fenced", "Overtaken", "Crashes", "Truncated", "Resets", "LateRequests", "LateCalls", "Outages", "Unstable", "Deletes", "Restores",
 }
 
 // TestSeeds runs the unmodified code.
 func TestSeeds(t *testing.T) {
-	o := options{profile: os.Getenv("CHRONIK_PROFILE")}
-	if os.Getenv("CHRONIK_SEED") != "" {
-		o.seed, o.trace = uint64(envInt(t, "CHRONIK_SEED", 0)), t.Logf
-		if failure, n := run(t, o); failure != "" {
-			t.Fatalf("%s\n%+v", failure, n)
-		}
-		return
-	}
-	began, seeds := time.Now(), envInt(t, "CHRONIK_SEEDS", rounds.Of(16))
-	seed, failure, n := hunt(t, o, envInt(t, "CHRONIK_FROM", 0), seeds)
-	if failure != "" {
-		t.Fatalf("seed %d: %s\nreplay: CHRONIK_SEED=%d CHRONIK_PROFILE=%s go test ./internal/testkit/sim/txnsim -run '^TestSeeds$' -v", seed, failure, seed, o.profile)
-	}
-	if seeds >= 500 {
-		n.mustNotBeZero(t)
-	}
-	took := time.Since(began)
-	t.Logf("%d seeds, 0 violations, %v (%.1f seeds/s); %+v", seeds, took.Round(time.Millisecond), float64(seeds)/took.Seconds(), n)
+	seeds.Range{Seeds: rounds.Of[uint64](16), Profiles: true, Situations: seeds.Situations(counts{}), Rare: rare, Enough: 500}.Check(t, sim(t))
 }
 
 // TestFormerFailures runs the seeds that have found bugs. A change of the simulation may make them ordinary seeds.
 func TestFormerFailures(t *testing.T) {
 	for _, seed := range []uint64{19425, 75418, 199552} {
-		if failure, _ := run(t, options{seed: seed}); failure != "" {
+		if failure, _ := run(t, seeds.Run{Seed: seed}); failure != "" {
 			t.Errorf("seed %d: %s", seed, failure)
 		}
 	}
@@ -117,7 +37,7 @@ func TestFormerFailures(t *testing.T) {
 // mistake is a line of the scorecard: a mutation, the rule that it breaks, and the conditions under which it is found soon.
 type mistake struct {
 	name, rule, profile string
-	seeds               int // maximum number of seeds to find it
+	seeds               uint64 // maximum number of seeds to find it
 }
 
 var scorecard = []mistake{
@@ -184,22 +104,9 @@ func TestScorecard(t *testing.T) {
 		mutation.Run(t, mutated...)
 		return
 	}
-	only := os.Getenv("CHRONIK_BUG")
+	var mistakes []seeds.Mistake
 	for _, m := range scorecard {
-		if only != "" && !slices.Contains(strings.Split(only, ","), m.name) {
-			continue
-		}
-		if err := mutation.Select(m.name); err != nil {
-			t.Error(err)
-			continue
-		}
-		began := time.Now()
-		seed, failure, _ := hunt(t, options{profile: m.profile}, 0, m.seeds)
-		took := time.Since(began).Round(time.Millisecond)
-		if failure == "" {
-			t.Errorf("%s %-30s NOT FOUND in %d seeds (%v)", m.rule, m.name, m.seeds, took)
-			continue
-		}
-		t.Logf("%s %-30s seed %-4d %8v  %s", m.rule, m.name, seed, took, failure)
+		mistakes = append(mistakes, seeds.Mistake{Name: m.name, Rule: m.rule, Profile: m.profile, Seeds: m.seeds})
 	}
+	seeds.MustFind(t, sim(t), mistakes)
 }

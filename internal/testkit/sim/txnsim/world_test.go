@@ -13,15 +13,9 @@ import (
 
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/sim/seeds"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
-
-// options configure a run.
-type options struct {
-	seed    uint64
-	profile string // "" for that of the seed
-	trace   func(format string, args ...any)
-}
 
 // counts are events that must occur occasionally for the runs to be meaningful.
 type counts struct {
@@ -48,7 +42,7 @@ var (
 
 // world is one run: two nodes, a history of metadata, clients, and faults until calm is set.
 type world struct {
-	o        options
+	o        seeds.Run
 	p        profile
 	rng      *rand.Rand // of the faults
 	began    time.Time
@@ -76,10 +70,10 @@ type world struct {
 const maxLength = 5 * time.Minute
 
 // run runs one seed and returns a description of the failure, or "".
-func run(t *testing.T, o options) (failure string, n counts) {
+func run(t *testing.T, o seeds.Run) (failure string, seen map[string]int) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
-		w := &world{o: o, rng: rand.New(rand.NewPCG(o.seed, 1)), began: time.Now(), ctx: ctx, spare: make(chan func())}
+		w := &world{o: o, rng: rand.New(rand.NewPCG(o.Seed, 1)), began: time.Now(), ctx: ctx, spare: make(chan func())}
 		limit := time.AfterFunc(maxLength, func() {
 			w.fail("clients still wait")
 			cancel()
@@ -103,9 +97,9 @@ func run(t *testing.T, o options) (failure string, n counts) {
 		if f := w.failure.Load(); f != nil {
 			failure = *f
 		}
-		n = w.n
+		seen = seeds.Seen(w.n)
 	})
-	return failure, n
+	return failure, seen
 }
 
 func (w *world) fail(format string, args ...any) {
@@ -116,8 +110,8 @@ func (w *world) fail(format string, args ...any) {
 }
 
 func (w *world) trace(format string, args ...any) {
-	if w.o.trace != nil {
-		w.o.trace("%12.6f "+format, append([]any{time.Since(w.began).Seconds()}, args...)...)
+	if w.o.Trace != nil {
+		w.o.Trace("%12.6f "+format, append([]any{time.Since(w.began).Seconds()}, args...)...)
 	}
 }
 
@@ -148,22 +142,11 @@ func (w *world) sleep(d time.Duration) bool {
 	return w.ctx.Err() == nil
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // dice returns the randomness for an event that servers cause. It depends on the time and on what happens, not on the order in which goroutines ask.
 func (w *world) dice(what string) *rand.Rand {
 	h := fnv.New64a()
 	h.Write([]byte(what))
-	return rand.New(rand.NewPCG(w.o.seed^h.Sum64(), uint64(time.Since(w.began))))
+	return rand.New(rand.NewPCG(w.o.Seed^h.Sum64(), uint64(time.Since(w.began))))
 }
 
 // between returns a random duration. All are different, so that no two events coincide.
