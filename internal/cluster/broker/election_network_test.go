@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -154,19 +155,10 @@ func (c *raftConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func (c *distantVoters) await(what string, holds func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("still waiting for %s", what)
-		}
-	}
-}
-
 // leader waits until all nodes are connected and have the claim of a node that leads.
 func (c *distantVoters) leader() (id int32) {
 	c.t.Helper()
-	c.await("a leader", func() bool {
+	poll.True(c.t, time.Minute, "a leader", func() bool {
 		claims := map[membership.Claim]bool{}
 		for _, n := range c.nodes {
 			claim := n.members.Load().Claim()
@@ -204,7 +196,7 @@ func TestAgreementEndsAtAMajority(t *testing.T) {
 		<-c.t.Context().Done()
 		return nil, c.t.Context().Err()
 	})
-	c.await("an agreement before the wait for node 4 ends", func() bool {
+	poll.True(c.t, time.Minute, "an agreement before the wait for node 4 ends", func() bool {
 		began := time.Now()
 		return asking.agreed(t.Context(), ended) && time.Since(began) < agreeWithin
 	})

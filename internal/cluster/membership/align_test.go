@@ -2,6 +2,8 @@ package membership
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,14 +13,14 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // align repeats Align on the leader until the configuration has the wanted members.
 func align(t *testing.T, nodes []*Membership, want []Member, reachable func(Member) bool) {
 	t.Helper()
-	var err error
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	poll.Until(t, 20*time.Second, fmt.Sprintf("the members %+v", want), func() (err error) {
 		for _, n := range nodes {
 			if !n.Leading() {
 				continue
@@ -30,11 +32,11 @@ func align(t *testing.T, nodes []*Membership, want []Member, reachable func(Memb
 			got := slices.Clone(n.Members())
 			slices.SortFunc(got, func(a, b Member) int { return int(a.NodeID - b.NodeID) })
 			if slices.Equal(got, want) {
-				return
+				return nil
 			}
 		}
-	}
-	t.Fatalf("not aligned with %+v: %v", want, err)
+		return errors.Join(errors.New("not aligned"), err)
+	})
 }
 
 // A fourth server joins as an observer, replaces a voter, and an unreachable one is never made a voter.

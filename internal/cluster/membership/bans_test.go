@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/hashicorp/raft"
 )
 
@@ -25,11 +26,7 @@ func TestBannedMembersDoNotLead(t *testing.T) {
 		t.Fatalf("claim %+v after %+v", second, first)
 	}
 	led := nodes[banned.NodeID-1]
-	for deadline := time.Now().Add(20 * time.Second); led.raft.State() == raft.Leader; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("it still believes that it leads")
-		}
-	}
+	poll.True(t, 20*time.Second, "it to stop leading", func() bool { return led.raft.State() != raft.Leader })
 	// It keeps starting elections, also while one of the others restarts. No other node may vote for it.
 	for range 3 {
 		led.ElectNow()

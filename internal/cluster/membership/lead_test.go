@@ -2,10 +2,12 @@ package membership
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -13,11 +15,12 @@ import (
 func settled(t *testing.T, nodes []*Membership, c Claim) {
 	t.Helper()
 	for _, m := range nodes {
-		for deadline := time.Now().Add(20 * time.Second); m.Claim() != c || len(m.Members()) != len(nodes); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("a node holds claim %+v and members %+v, want claim %+v", m.Claim(), m.Members(), c)
+		poll.Until(t, 20*time.Second, "a node to settle", func() error {
+			if m.Claim() != c || len(m.Members()) != len(nodes) {
+				return fmt.Errorf("it holds claim %+v and members %+v, want claim %+v", m.Claim(), m.Members(), c)
 			}
-		}
+			return nil
+		})
 	}
 }
 

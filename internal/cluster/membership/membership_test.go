@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -100,14 +101,12 @@ func TestOneVoterElectsItselfAtOnce(t *testing.T) {
 	if second.BootNonce != 12 || second.Term <= first.Term {
 		t.Errorf("claim after restart %+v, before %+v", second, first)
 	}
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		if got := m.Members(); len(got) == 1 && got[0].Address == o.Self.Address {
-			break
+	poll.Until(t, 30*time.Second, "the new address "+o.Self.Address, func() error {
+		if got := m.Members(); len(got) != 1 || got[0].Address != o.Self.Address {
+			return fmt.Errorf("members %+v", got)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("members %+v keep the old address, now %s", m.Members(), o.Self.Address)
-		}
-	}
+		return nil
+	})
 }
 
 // three starts a cluster of three over loopback.
@@ -135,11 +134,12 @@ func TestThreeNodesElectOneAndSurviveItsLoss(t *testing.T) {
 	first := wait(t, claims)
 	leader := nodes[first.NodeID-1]
 	for _, m := range nodes {
-		for deadline := time.Now().Add(30 * time.Second); m.Claim() != first || len(m.Members()) != 3; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("a node holds claim %+v and members %+v, want claim %+v", m.Claim(), m.Members(), first)
+		poll.Until(t, 30*time.Second, "a node to settle", func() error {
+			if m.Claim() != first || len(m.Members()) != 3 {
+				return fmt.Errorf("it holds claim %+v and members %+v, want claim %+v", m.Claim(), m.Members(), first)
 			}
-		}
+			return nil
+		})
 	}
 	if err := leader.Close(); err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/testkit/allocs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/variants"
@@ -156,11 +157,7 @@ func (n *rigNode) wait(t *testing.T, what string, ok func(Event) bool) Event {
 
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never: " + what)
-		}
-	}
+	poll.True(t, 30*time.Second, what, ok)
 }
 
 func up(t *testing.T, a *rigNode, to int32) {

@@ -3,11 +3,13 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -26,11 +28,12 @@ func (c *cluster) delete(name string, id byte) {
 
 func (c *cluster) awaitLogs(n int) {
 	c.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); len(c.store.All()) != n; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("%d logs, expected %d", len(c.store.All()), n)
+	poll.Until(c.t, 20*time.Second, "the logs", func() error {
+		if got := len(c.store.All()); got != n {
+			return fmt.Errorf("%d logs, expected %d", got, n)
 		}
-	}
+		return nil
+	})
 }
 
 // The disk does not return from a sync while a deleted topic's log is dropped. Producers still receive their

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -114,9 +115,5 @@ func TestDropIsRetriedWhenThereIsSpace(t *testing.T) {
 	running.Go(func() { c.set.runDrops(ctx) })
 	time.Sleep(20 * time.Millisecond) // it fails again
 	full.Remove()
-	for deadline := time.Now().Add(20 * time.Second); c.store.Get(r.id) != nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the log is never dropped")
-		}
-	}
+	poll.True(t, 20*time.Second, "the log to be dropped", func() bool { return c.store.Get(r.id) == nil })
 }

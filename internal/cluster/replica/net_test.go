@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -330,11 +331,7 @@ func (n *network) append(r *Replica, value string, all bool) (appended bool, out
 // until waits for a condition.
 func (n *network) until(what string, ok func() bool) {
 	n.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			n.t.Fatalf("never: %s", what)
-		}
-	}
+	poll.True(n.t, 20*time.Second, what, ok)
 }
 
 func (n *network) isr(topic string) []int32 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -44,7 +45,7 @@ func TestReplicaRemovedWhileDown(t *testing.T) {
 	n.assign("t", []int32{1, 2}, 1, 2)
 	fill(20)
 	n.start(3)
-	await(t, "the log of the removed replica to be dropped", func() bool { return len(n.nodes[3].store.All()) == 0 })
+	poll.True(t, 20*time.Second, "the log of the removed replica to be dropped", func() bool { return len(n.nodes[3].store.All()) == 0 })
 	n.assign("t", []int32{1, 2}, 1, 2, 3)
 	n.equal(id, 20, 1, 2, 3)
 
@@ -54,7 +55,7 @@ func TestReplicaRemovedWhileDown(t *testing.T) {
 	n.assign("t", []int32{1, 2}, 1, 2, 3)
 	added := n.im.Topic("t").Partitions[0].AddedIn(3)
 	n.start(3)
-	await(t, "a new log", func() bool {
+	poll.True(t, 20*time.Second, "a new log", func() bool {
 		l := n.nodes[3].store.Get(partition.ID{Topic: id})
 		return l != nil && l.Residency() == added
 	})
@@ -131,14 +132,5 @@ func TestOlderMetadataKeepsTheLog(t *testing.T) {
 	c.set.dropQueued(t.Context())
 	if r := c.set.Get(id, 0); r == nil || r.Log() != l || c.store.Get(r.ID()) != l {
 		t.Errorf("the log was dropped: %+v", r)
-	}
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited for %s", what)
-		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -278,11 +279,7 @@ func TestLogsGoOnlyByTombstone(t *testing.T) {
 	if fresh == old || fresh.End() != 0 || c.set.Get(uuid.UUID{7}, 0) != nil {
 		t.Errorf("the topic created again has end %d", fresh.End())
 	}
-	for end := time.Now().Add(30 * time.Second); c.store.Get(partition.ID{Topic: uuid.UUID{7}}) != nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the deleted topic's log is still there")
-		}
-	}
+	poll.True(t, 30*time.Second, "the deleted topic's log to be dropped", func() bool { return c.store.Get(partition.ID{Topic: uuid.UUID{7}}) == nil })
 	cancel()
 	wg.Wait()
 	// Restart with an image that has neither topic nor tombstone for a log: the log remains.
@@ -490,11 +487,7 @@ func TestIsolationForgetsNoSync(t *testing.T) {
 		t.Errorf("outcome of a wait at an isolated leader: %v", err)
 	}
 	open()
-	for deadline := time.Now().Add(30 * time.Second); r.Log().DurableEnd() < 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the record is not durable")
-		}
-	}
+	poll.True(t, 30*time.Second, "the record to be durable", func() bool { return r.Log().DurableEnd() >= 1 })
 	time.Sleep(20 * time.Millisecond) // the hook is called after that
 	c.set.SetIsolated(false)
 	if hw := r.HighWatermark(); hw != 1 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -239,15 +240,13 @@ func TestLaggingMemberGetsHistoryAndImage(t *testing.T) {
 // changeVoters retries until the members of the new set have answered the new leader.
 func (c *testCluster) changeVoters(l *Log, members []Member) {
 	c.t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	poll.Until(c.t, 30*time.Second, "the change of voters", func() error {
 		_, err := l.ChangeVoters(context.Background(), members)
-		if err == nil {
-			return
-		}
-		if !errors.Is(err, ErrVotersAway) || time.Now().After(end) {
+		if err != nil && !errors.Is(err, ErrVotersAway) {
 			c.t.Fatal(err)
 		}
-	}
+		return err
+	})
 }
 
 // A change of voters that could not be committed would stop the metadata log permanently: it is in force at once and cannot be undone.
@@ -447,13 +446,14 @@ func TestRefusedDiskNeverVotes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if _, err := one.ChangeVoters(ctx, c.members); !errors.Is(err, ErrVotersAway) && !errors.Is(err, ErrBusy) {
-			if !errors.Is(err, ErrVotersChange) {
-				t.Fatalf("a removed disk becomes a voter: %v", err)
-			}
-			return
+	poll.Until(t, 30*time.Second, "the change of voters to be refused for good", func() error {
+		_, err := one.ChangeVoters(ctx, c.members)
+		if errors.Is(err, ErrVotersChange) {
+			return nil
 		}
-	}
-	t.Fatal("the change of voters is refused for another reason")
+		if !errors.Is(err, ErrVotersAway) && !errors.Is(err, ErrBusy) {
+			t.Fatalf("a removed disk becomes a voter: %v", err)
+		}
+		return err
+	})
 }

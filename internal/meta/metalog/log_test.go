@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -40,13 +41,12 @@ func openSolo(t testing.TB, o Options) *Log {
 
 func waitLeader(t testing.TB, l *Log) {
 	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for l.Status().Role != RoleLeader {
-		if time.Now().After(deadline) {
-			t.Fatalf("no leader: %+v", l.Status())
+	poll.Until(t, 30*time.Second, "a leader", func() error {
+		if st := l.Status(); st.Role != RoleLeader {
+			return fmt.Errorf("%+v", st)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func setConfig(name, value string) Proposal {

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -79,12 +80,7 @@ func startAll(t *testing.T, configs ...*config.Config) []*Node {
 func eventually(t *testing.T, what string, within time.Duration, ok func() bool) time.Duration {
 	t.Helper()
 	begin := time.Now()
-	for !ok() {
-		if time.Since(begin) > within+time.Minute {
-			t.Fatalf("not within %v: %s", within+time.Minute, what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	poll.True(t, within+time.Minute, what, ok)
 	took := time.Since(begin)
 	stopwatch.Limit(t, "waiting until "+what, took, within)
 	return took

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -158,11 +159,12 @@ func (r *clockRig) kept() kept {
 
 func (r *clockRig) want(when string, want kept) {
 	r.t.Helper()
-	for end := time.Now().Add(30 * time.Second); r.kept() != want; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			r.t.Fatalf("%s: kept %+v, want %+v", when, r.kept(), want)
+	poll.Until(r.t, 30*time.Second, when, func() error {
+		if got := r.kept(); got != want {
+			return fmt.Errorf("kept %+v, want %+v", got, want)
 		}
-	}
+		return nil
+	})
 }
 
 // wantAll gives each kind of expiry a turn, and checks that nothing has expired.

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -108,20 +109,15 @@ func (l *late) command(t *testing.T) []metadata.Endpoint {
 // onController runs an operation on the controller until it succeeds.
 func onController(t *testing.T, nodes []*Node, what string, do func(ctx context.Context, c *controller.Controller) error) {
 	t.Helper()
-	var err error
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	poll.Until(t, 30*time.Second, what, func() error {
 		i := controllerOf(nodes)
 		if i < 0 {
-			continue
+			return errors.New("no controller")
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		err = do(ctx, nodes[i].controller)
-		cancel()
-		if err == nil {
-			return
-		}
-	}
-	t.Fatalf("%s: %v", what, err)
+		defer cancel()
+		return do(ctx, nodes[i].controller)
+	})
 }
 
 func voters(n *Node) (ids []int32) {

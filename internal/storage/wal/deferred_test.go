@@ -42,12 +42,7 @@ func TestDeferredRecordsArePacked(t *testing.T) {
 	if last.Seq != want[0].ref.Seq || w.LastSeq() != last.Seq {
 		t.Fatal("an append does not take the deferred records along")
 	}
-	for deadline := time.Now().Add(30 * time.Second); w.DurableSeq() < last.Seq; {
-		if time.Now().After(deadline) {
-			t.Fatal("the append did not begin the commit")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	waitFor(t, "the append to begin the commit", func() bool { return w.DurableSeq() >= last.Seq })
 	for _, s := range want {
 		if b, err := w.Read(s.ref, nil); err != nil || string(b) != string(s.data) {
 			t.Fatal(err)
@@ -102,11 +97,6 @@ func deferredRecordsDoNotStay(t *testing.T) {
 		deferRecord(t, w, payload(i, 2000))
 	}
 	ref := deferRecord(t, w, payload(1, 10))
-	for deadline := time.Now().Add(30 * time.Second); w.DurableSeq() < ref.Seq; {
-		if time.Now().After(deadline) {
-			t.Fatal("an idle log left a deferred record")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	waitFor(t, "an idle log to commit a deferred record", func() bool { return w.DurableSeq() >= ref.Seq })
 	mustClose(t, w)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // fillUp appends until the log refuses, and returns the accepted records.
@@ -118,12 +119,7 @@ func TestDiskFullRecycle(t *testing.T) {
 
 func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("no %s within 10 s", what)
+	poll.True(t, 30*time.Second, what, cond)
 }
 
 // TestIOError checks, for every write and sync that may fail, that OnFatal is called once, that nothing is reported

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // stepsFS records the steps of the filler, which opens the file for each one.
@@ -60,15 +61,12 @@ func openFilling(t *testing.T, delay time.Duration) (*WAL, *stepsFS) {
 // awaitFiller waits until the filler has nothing to do.
 func awaitFiller(t *testing.T, w *WAL) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Microsecond) {
+	poll.True(t, 20*time.Second, "the filler to get ahead of the writer", func() bool {
 		w.mu.Lock()
+		defer w.mu.Unlock()
 		job, _ := w.pickJob(time.Now())
-		w.mu.Unlock()
-		if job == jobNone {
-			return
-		}
-	}
-	t.Fatal("the filler does not keep ahead of the writer")
+		return job == jobNone
+	})
 }
 
 // Large steps would delay the commits of a slow writer, which does not need them. That includes the first steps of a new log.
