@@ -49,7 +49,7 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 		if n := im.Node(r.BrokerID); n != nil && n.Draining && !isRegistered(im, &r) { // a drain ends with the next start
 			evs = append(evs, endDrain(im, n.ID, c.nowMs())...)
 		}
-		return slices.Concat(evs, c.firstMinISR(im, r.BrokerID), c.firstSecurity(im)), nil
+		return slices.Concat(evs, c.settings.firstMinISR(im, r.BrokerID), c.firstSecurity(im)), nil
 	})
 	return epoch, err
 }
@@ -86,7 +86,7 @@ func checkMember(im *metadata.Image, r *Registration) error {
 }
 
 // firstMinISR sets the cluster's min.insync.replicas when a broker registers and it is not set yet.
-func (c *Controller) firstMinISR(im *metadata.Image, coming int32) []metadata.Event {
+func (sr *settingRules) firstMinISR(im *metadata.Image, coming int32) []metadata.Event {
 	if _, set := im.Config(metadata.ResourceBroker, "")[config.MinInsyncReplicas]; set {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (c *Controller) firstMinISR(im *metadata.Image, coming int32) []metadata.Ev
 	if im.Broker(coming) == nil {
 		brokers = max(brokers, im.BrokerCount()+1)
 	}
-	v, given := c.static[config.MinInsyncReplicas]
+	v, given := sr.static[config.MinInsyncReplicas]
 	switch {
 	case given && im.BrokerCount() == 0:
 	case brokers >= 3:

@@ -121,7 +121,7 @@ func TestComingBackWithoutFence(t *testing.T) {
 
 func TestOldTombstonesGo(t *testing.T) {
 	c, log := cluster(t, 1, nil)
-	c.limits.Tombstones = 10
+	c.topics.limits.Tombstones = 10
 	now := int64(1_000_000_000)
 	c.now = func() time.Time { return time.UnixMilli(now) }
 	churn := func(topics int) {
@@ -185,7 +185,7 @@ func TestProducerIDs(t *testing.T) {
 
 func BenchmarkCreateTopic(b *testing.B) {
 	c, _ := cluster(b, 3, nil)
-	c.limits.Partitions = 1 << 30
+	c.topics.limits.Partitions = 1 << 30
 	names := make([]byte, 0, 32)
 	for i := 0; b.Loop(); i++ {
 		names = append(names[:0], "topic-"...)

@@ -41,12 +41,12 @@ type ResourceChanges struct {
 // applies all changes or none. The results are in the order of the request. A resource that appears more than
 // once is refused each time.
 func (c *Controller) IncrementalAlterConfigs(ctx context.Context, resources []ResourceChanges, validateOnly bool) ([]error, error) {
-	return c.alterConfigs(ctx, resources, validateOnly, c.incremental)
+	return c.alterConfigs(ctx, resources, validateOnly, c.settings.incremental)
 }
 
 // AlterConfigs replaces all settings of resources by the given ones, all of which must be OpSet.
 func (c *Controller) AlterConfigs(ctx context.Context, resources []ResourceChanges, validateOnly bool) ([]error, error) {
-	return c.alterConfigs(ctx, resources, validateOnly, c.replace)
+	return c.alterConfigs(ctx, resources, validateOnly, c.settings.replace)
 }
 
 // settings returns the settings of a resource after a request, given those before.
@@ -65,7 +65,7 @@ func (c *Controller) alterConfigs(ctx context.Context, resources []ResourceChang
 			if r := &resources[i]; times[r.Resource] > 1 {
 				results[i] = refuse(ErrInvalidRequest, "Each resource must appear at most once: %s %q", r.Resource.Type, r.Resource.Name)
 			} else {
-				results[i] = c.alterResource(d, imageFor(d, r.Resource), r, change)
+				results[i] = c.settings.alterResource(d, imageFor(d, r.Resource), r, change)
 			}
 		}
 		if validateOnly {
@@ -81,7 +81,7 @@ func (c *Controller) alterConfigs(ctx context.Context, resources []ResourceChang
 	return results, nil
 }
 
-func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChanges, change settings) error {
+func (sr *settingRules) alterResource(d *draft, im *metadata.Image, r *ResourceChanges, change settings) error {
 	if err := checkResource(im, r.Resource); err != nil {
 		return err
 	}
@@ -101,12 +101,12 @@ func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChan
 		if err := checkTopicConfigs(after); err != nil {
 			return err
 		}
-		if err := c.checkTiering(im, im.Topic(r.Resource.Name), after); err != nil {
+		if err := sr.checkTiering(im, im.Topic(r.Resource.Name), after); err != nil {
 			return err
 		}
 	}
 	if r.Resource.Type == metadata.ResourceGroup {
-		if err := c.checkGroupConfigs(im, r.Resource.Name, after); err != nil {
+		if err := sr.checkGroupConfigs(im, r.Resource.Name, after); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func (c *Controller) alterResource(d *draft, im *metadata.Image, r *ResourceChan
 	if err := checkFinalized(im, r.Resource, ev.Set); err != nil {
 		return err
 	}
-	if err := c.checkGroupDefaults(im, ev); err != nil {
+	if err := sr.checkGroupDefaults(im, ev); err != nil {
 		return err
 	}
 	if err := checkClusterMinISR(ev); err != nil {
@@ -337,7 +337,7 @@ func complain(err error) error {
 	return refuse(ErrInvalidConfig, "%s", text)
 }
 
-func (c *Controller) incremental(im *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {
+func (sr *settingRules) incremental(im *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {
 	after := maps.Clone(before)
 	if after == nil {
 		after = make(map[string]string, len(r.Changes))
@@ -353,14 +353,14 @@ func (c *Controller) incremental(im *metadata.Image, r *ResourceChanges, before 
 		}
 	}
 	for _, ch := range r.Changes {
-		if err := c.changeOne(im, r.Resource, after, before, ch); err != nil {
+		if err := sr.changeOne(im, r.Resource, after, before, ch); err != nil {
 			return nil, err
 		}
 	}
 	return after, nil
 }
 
-func (c *Controller) changeOne(im *metadata.Image, r metadata.Resource, after, before map[string]string, ch ConfigChange) error {
+func (sr *settingRules) changeOne(im *metadata.Image, r metadata.Resource, after, before map[string]string, ch ConfigChange) error {
 	switch ch.Op {
 	case OpSet:
 		v, err := normalize(r, ch.Name, *ch.Value)
@@ -374,7 +374,7 @@ func (c *Controller) changeOne(im *metadata.Image, r metadata.Resource, after, b
 		}
 		delete(after, ch.Name)
 	case OpAppend, OpSubtract:
-		current, err := c.currentList(im, r, before, ch)
+		current, err := sr.currentList(im, r, before, ch)
 		if err != nil {
 			return err
 		}
@@ -391,7 +391,7 @@ func (c *Controller) changeOne(im *metadata.Image, r metadata.Resource, after, b
 
 // currentList returns the list that an append or subtract applies to: the resource's own, or else the
 // default, as in Kafka. An empty list that it inherits stays empty, or appending compact to it would add delete.
-func (c *Controller) currentList(im *metadata.Image, r metadata.Resource, before map[string]string, ch ConfigChange) ([]string, error) {
+func (sr *settingRules) currentList(im *metadata.Image, r metadata.Resource, before map[string]string, ch ConfigChange) ([]string, error) {
 	s, _ := r.Setting(ch.Name)
 	if s == nil || s.Type != config.TypeList {
 		return nil, refuse(ErrInvalidConfig, "Can't append to or subtract from key %s because its type is not LIST.", ch.Name)
@@ -399,7 +399,7 @@ func (c *Controller) currentList(im *metadata.Image, r metadata.Resource, before
 	if own, ok := before[ch.Name]; ok {
 		return config.SplitList(own), nil
 	}
-	if v, ok := c.inherited(im, r, ch.Name); !ok || v == "" || s.Default == nil {
+	if v, ok := sr.inherited(im, r, ch.Name); !ok || v == "" || s.Default == nil {
 		return nil, nil
 	}
 	return config.SplitList(*s.Default), nil
@@ -418,7 +418,7 @@ func applyList(current, operand []string, op ConfigOp) []string {
 	return out
 }
 
-func (c *Controller) replace(_ *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {
+func (sr *settingRules) replace(_ *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {
 	after := make(map[string]string, len(r.Changes))
 	for _, ch := range r.Changes {
 		if ch.Value == nil {

@@ -1,8 +1,8 @@
 package controller
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"sync/atomic"
@@ -66,18 +66,21 @@ type Options struct {
 	Clock *clock.Clock
 }
 
-// Controller executes administrative operations through the metadata log.
+// Controller executes administrative operations through the metadata log: those on topics, settings, users, brokers and nodes itself, the
+// others through its exported fields.
 type Controller struct {
-	log     Log
-	history History
-	nodeID  int32
-	static  map[string]string
-	closed  bool
-	limits  Limits
-	logger  *slog.Logger
-	now     func() time.Time
-	clock   *clock.Clock
-	newID   func() uuid.UUID
+	Mirrors   *Mirrors
+	Store     *Store
+	Restores  *Restores
+	Rollbacks *Rollbacks
+
+	*proposer
+	settings *settingRules
+	topics   *topicRules
+
+	nodeID int32
+	closed bool
+	logger *slog.Logger
 
 	quorum   Quorum
 	inspect  func(ctx context.Context, node int32, address string) (Applicant, error)
@@ -98,104 +101,36 @@ type Controller struct {
 
 // New returns a controller. Run does its background work.
 func New(o Options) *Controller {
-	c := &Controller{log: o.Log, history: o.History, nodeID: o.NodeID, static: maps.Clone(o.Static), closed: o.Closed, limits: o.Limits, logger: o.Logger, now: o.Now, clock: o.Clock, newID: o.NewID,
-		askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect, stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
+	if o.StepDown == nil {
+		o.StepDown = func(context.Context) {}
+	}
+	if o.HandOver == nil {
+		o.HandOver = func(context.Context, int32, []metadata.HandOver) ([]error, error) { return nil, errNoWay }
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.NewID == nil {
+		o.NewID = uuid.New
+	}
+	limits := Limits{PartitionsPerTopic: cmp.Or(o.Limits.PartitionsPerTopic, 10_000), Partitions: cmp.Or(o.Limits.Partitions, 100_000),
+		Trash: cmp.Or(o.Limits.Trash, chronikapi.MaxTrashPartitions), Tombstones: cmp.Or(o.Limits.Tombstones, 100_000)}
+	p := &proposer{log: o.Log, now: o.Now, clock: o.Clock}
+	c := &Controller{proposer: p, nodeID: o.NodeID, closed: o.Closed, logger: o.Logger, askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect,
+		stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
 	c.conditions.brokers = map[int32]*brokerFaults{}
-	if c.stepDown == nil {
-		c.stepDown = func(context.Context) {}
-	}
-	if c.askLeader == nil {
-		c.askLeader = func(context.Context, int32, []metadata.HandOver) ([]error, error) { return nil, errNoWay }
-	}
-	if c.limits.PartitionsPerTopic == 0 {
-		c.limits.PartitionsPerTopic = 10_000
-	}
-	if c.limits.Partitions == 0 {
-		c.limits.Partitions = 100_000
-	}
-	if c.limits.Trash == 0 {
-		c.limits.Trash = chronikapi.MaxTrashPartitions
-	}
-	if c.limits.Tombstones == 0 {
-		c.limits.Tombstones = 100_000
-	}
-	if c.logger == nil {
-		c.logger = slog.New(slog.DiscardHandler)
-	}
-	if c.now == nil {
-		c.now = time.Now
-	}
-	if c.newID == nil {
-		c.newID = uuid.New
-	}
+	c.settings = &settingRules{nodeID: o.NodeID, static: maps.Clone(o.Static)}
+	c.topics = &topicRules{settings: c.settings, limits: limits, nowMs: p.nowMs, newID: o.NewID, fitness: c.fitness}
+	c.Mirrors = &Mirrors{proposer: p, settings: c.settings, topics: c.topics, newID: o.NewID}
+	c.Store = &Store{p}
+	c.Restores = &Restores{proposer: p, settings: c.settings, topics: c.topics, readDisks: c.readDisks, alterUser: c.alterUser,
+		createACLs: c.CreateACLs, alterConfigs: c.IncrementalAlterConfigs}
+	c.Rollbacks = &Rollbacks{proposer: p, settings: c.settings, topics: c.topics, history: o.History, readDisks: c.readDisks}
 	return c
 }
 
 // NodeID returns the id of the node that the controller runs on.
 func (c *Controller) NodeID() int32 { return c.nodeID }
-
-// Image returns this node's committed image.
-func (c *Controller) Image() *metadata.Image { return c.log.Image() }
-
-// propose runs one operation. build may be called more than once, and must start from scratch each time.
-func (c *Controller) propose(ctx context.Context, what string, build func(d *draft) error) error {
-	_, err := c.proposeAt(ctx, what, build)
-	return err
-}
-
-// proposeAt is propose, and returns the offset of the last event.
-func (c *Controller) proposeAt(ctx context.Context, what string, build func(d *draft) error) (int64, error) {
-	last, err := c.log.Propose(ctx, func(working *metadata.Image) ([]metadata.Event, error) {
-		d := &draft{base: working, next: working.Offset() + 1}
-		if err := build(d); err != nil {
-			return nil, err
-		}
-		if err := checkBesideRestore(working, d); err != nil {
-			return nil, err
-		}
-		return d.events, d.err
-	})
-	if err != nil {
-		return 0, fmt.Errorf("%s: %w", what, err)
-	}
-	return last, nil
-}
-
-// draft collects the events of one proposal and provides the image that results from them.
-type draft struct {
-	base    *metadata.Image
-	applied int   // how many of events are applied to base
-	next    int64 // the expected offset of the next event; the log determines the actual one
-	events  []metadata.Event
-	err     error // the first refusal of an event by the image, which is a bug in this package
-
-	restores bool // the events are a restore's own
-}
-
-// image returns the working image with all events of the draft applied. It applies them only on demand: the
-// log applies them again, and most proposals have only one item.
-func (d *draft) image() *metadata.Image {
-	if d.applied == len(d.events) || d.err != nil {
-		return d.base
-	}
-	b := metadata.NewBatch(d.base)
-	for ; d.applied < len(d.events); d.applied++ {
-		if d.err = b.Apply(d.next, d.events[d.applied]); d.err != nil {
-			return d.base
-		}
-		d.next++
-	}
-	d.base, _ = b.Done()
-	return d.base
-}
-
-// add appends the events of one item.
-func (d *draft) add(events ...metadata.Event) error {
-	d.events = append(d.events, events...)
-	return d.err
-}
-
-func (c *Controller) nowMs() int64 { return c.clock.StampMs(c.now()) }
-
-// expiryMs returns the time by which trash, tombstones and backups expire, or 0 while expiry waits (F13, F14).
-func (c *Controller) expiryMs() int64 { return c.clock.ExpiryMs(c.now()) }

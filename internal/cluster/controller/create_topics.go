@@ -51,6 +51,16 @@ type TopicResult struct {
 	Warning string
 }
 
+// topicRules decides how topics are created, extended, deleted and restored from the trash, whether for a client, a mirror, a restore or a
+// rollback. Its methods read an image or add to a draft, and never wait.
+type topicRules struct {
+	settings *settingRules
+	limits   Limits
+	nowMs    func() int64
+	newID    func() uuid.UUID
+	fitness  func() Fitness
+}
+
 // CreateTopics creates topics in one proposal. The results are in the order of the request, one for each
 // distinct name. The error is the log's: the outcome of all topics is then unknown, unless the error says
 // otherwise.
@@ -69,7 +79,7 @@ func (c *Controller) AutoCreateTopics(ctx context.Context, names []string) ([]To
 		if err := checkAutoCreation(im, n); err != nil {
 			refused = append(refused, TopicResult{Name: n, Err: err})
 		} else {
-			topics = append(topics, c.autoTopic(im, n))
+			topics = append(topics, c.topics.autoTopic(im, n))
 		}
 	}
 	if len(topics) == 0 && len(refused) > 0 {
@@ -101,16 +111,16 @@ func isCoordinatorTopic(im *metadata.Image, name string) bool {
 }
 
 // autoTopic returns the definition of an automatically created topic.
-func (c *Controller) autoTopic(im *metadata.Image, name string) NewTopic {
+func (tr *topicRules) autoTopic(im *metadata.Image, name string) NewTopic {
 	t := NewTopic{Name: name, Partitions: Default, ReplicationFactor: Default}
 	if s, ok := coordinatorTopics[name]; ok {
-		t.Partitions = int32(c.brokerInt(im, s.partitions))
-		t.ReplicationFactor = int32(c.brokerInt(im, s.replicas))
-		segment := strconv.FormatInt(c.brokerInt(im, s.segmentBytes), 10)
+		t.Partitions = int32(tr.settings.brokerInt(im, s.partitions))
+		t.ReplicationFactor = int32(tr.settings.brokerInt(im, s.replicas))
+		segment := strconv.FormatInt(tr.settings.brokerInt(im, s.segmentBytes), 10)
 		for _, s := range [][2]string{{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"segment.bytes", segment}} {
 			t.Configs = append(t.Configs, ConfigValue{s[0], &s[1]})
 		}
-		if v, set := c.static[s.minISR]; set {
+		if v, set := tr.settings.static[s.minISR]; set {
 			t.Configs = append(t.Configs, ConfigValue{config.MinInsyncReplicas, &v})
 		}
 	}
@@ -135,7 +145,7 @@ func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, valida
 			if times[t.Name] > 1 {
 				r.Err = refuse(ErrInvalidRequest, "Duplicate topic name.")
 			} else {
-				r.Err = c.createTopic(d, t, internal, &r)
+				r.Err = c.topics.createTopic(d, t, internal, &r)
 			}
 			times[t.Name] = 0
 			results = append(results, r)
@@ -154,11 +164,11 @@ func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, valida
 }
 
 // createTopic drafts the event of a topic that no mirror copies.
-func (c *Controller) createTopic(d *draft, t *NewTopic, internal bool, r *TopicResult) error {
+func (tr *topicRules) createTopic(d *draft, t *NewTopic, internal bool, r *TopicResult) error {
 	if err := checkUnreserved(d.image(), t.Name, uuid.UUID{}); err != nil {
 		return err
 	}
-	ev, err := c.planTopic(d.image(), t, internal, r)
+	ev, err := tr.planTopic(d.image(), t, internal, r)
 	if err != nil {
 		return err
 	}
@@ -166,7 +176,7 @@ func (c *Controller) createTopic(d *draft, t *NewTopic, internal bool, r *TopicR
 }
 
 // planTopic validates one topic, in the same order as Kafka, and returns its event.
-func (c *Controller) planTopic(im *metadata.Image, t *NewTopic, internal bool, r *TopicResult) (*metadata.TopicCreated, error) {
+func (tr *topicRules) planTopic(im *metadata.Image, t *NewTopic, internal bool, r *TopicResult) (*metadata.TopicCreated, error) {
 	if err := checkNewName(im, t.Name, internal); err != nil {
 		return nil, err
 	}
@@ -190,31 +200,31 @@ func (c *Controller) planTopic(im *metadata.Image, t *NewTopic, internal bool, r
 	if err := checkFinalized(im, metadata.Resource{Type: metadata.ResourceTopic, Name: t.Name}, configs); err != nil {
 		return nil, err
 	}
-	if err := c.checkTiering(im, nil, configs); err != nil {
+	if err := tr.settings.checkTiering(im, nil, configs); err != nil {
 		return nil, err
 	}
 	var parts []metadata.PartitionState
-	fit := c.fitness().with(configs)
+	fit := tr.fitness().with(configs)
 	if len(t.Assignment) > 0 {
 		parts, err = manualPartitions(im, t)
 	} else {
-		parts, err = c.placedPartitions(im, t, fit)
+		parts, err = tr.placedPartitions(im, t, fit)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if total := clientPartitions(im) + len(parts); len(parts) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
-		return nil, c.refuseTooMany(len(parts), total)
+	if total := clientPartitions(im) + len(parts); len(parts) > tr.limits.PartitionsPerTopic || total > tr.limits.Partitions {
+		return nil, tr.refuseTooMany(len(parts), total)
 	}
-	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = c.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
+	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = tr.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
 	r.Warning = fit.warning(parts)
-	return &metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: c.nowMs(),
+	return &metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: tr.nowMs(),
 		Partitions: parts, Configs: configs}, nil
 }
 
-func (c *Controller) refuseTooMany(topic, total int) error {
+func (tr *topicRules) refuseTooMany(topic, total int) error {
 	return refuse(ErrInvalidPartitions, "Too many partitions: the topic would have %d (at most %d), the cluster %d (at most %d).",
-		topic, c.limits.PartitionsPerTopic, total, c.limits.Partitions)
+		topic, tr.limits.PartitionsPerTopic, total, tr.limits.Partitions)
 }
 
 // checkNewName returns an error if a new topic cannot have this name. internal allows the names of the
@@ -260,7 +270,7 @@ func checkTopicConfigs(configs map[string]string) error {
 	return nil
 }
 
-func (c *Controller) placedPartitions(im *metadata.Image, t *NewTopic, fit Fitness) ([]metadata.PartitionState, error) {
+func (tr *topicRules) placedPartitions(im *metadata.Image, t *NewTopic, fit Fitness) ([]metadata.PartitionState, error) {
 	if t.ReplicationFactor < Default || t.ReplicationFactor == 0 {
 		return nil, refuse(ErrInvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	}
@@ -269,13 +279,13 @@ func (c *Controller) placedPartitions(im *metadata.Image, t *NewTopic, fit Fitne
 	}
 	partitions, replicas := int64(t.Partitions), int64(t.ReplicationFactor)
 	if partitions == Default {
-		partitions = c.brokerInt(im, config.NumPartitions)
+		partitions = tr.settings.brokerInt(im, config.NumPartitions)
 	}
 	if replicas == Default {
-		replicas = c.brokerInt(im, config.DefaultReplicationFactor)
+		replicas = tr.settings.brokerInt(im, config.DefaultReplicationFactor)
 	}
-	if partitions > int64(c.limits.PartitionsPerTopic) {
-		return nil, c.refuseTooMany(int(partitions), clientPartitions(im)+int(partitions))
+	if partitions > int64(tr.limits.PartitionsPerTopic) {
+		return nil, tr.refuseTooMany(int(partitions), clientPartitions(im)+int(partitions))
 	}
 	return place(im, int(partitions), int(replicas), fit)
 }

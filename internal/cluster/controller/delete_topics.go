@@ -25,7 +25,7 @@ type DeletedTopic struct {
 // DeleteTopics deletes topics for clients in one proposal. They can be restored for some time; see trash.go. The results are in the order of the request. A topic that is
 // named more than once, by name or id, is refused once and not deleted.
 func (c *Controller) DeleteTopics(ctx context.Context, refs []TopicRef) ([]DeletedTopic, error) {
-	return c.deleteTopics(ctx, refs, c.discard)
+	return c.deleteTopics(ctx, refs, c.topics.discard)
 }
 
 // deleteTopics checks whether the topics may be deleted, and applies remove to those that may.
@@ -48,7 +48,7 @@ func (c *Controller) deleteTopics(ctx context.Context, refs []TopicRef, remove f
 				results = append(results, DeletedTopic{ref.Name, ref.ID, refuse(ErrInvalidRequest, "Duplicate topic in request.")})
 				continue
 			}
-			results = append(results, DeletedTopic{full.Name, full.ID, c.deleteTopic(d, ref, full, remove)})
+			results = append(results, DeletedTopic{full.Name, full.ID, c.topics.deleteTopic(d, ref, full, remove)})
 		}
 		return nil
 	})
@@ -72,7 +72,7 @@ func resolve(im *metadata.Image, ref TopicRef) TopicRef {
 	return ref
 }
 
-func (c *Controller) deleteTopic(d *draft, ref, full TopicRef, remove func(d *draft, t *metadata.Topic) error) error {
+func (tr *topicRules) deleteTopic(d *draft, ref, full TopicRef, remove func(d *draft, t *metadata.Topic) error) error {
 	t := d.image().ClientTopicByID(full.ID)
 	switch {
 	case !ref.ID.IsZero() && ref.Name != "":
@@ -87,18 +87,18 @@ func (c *Controller) deleteTopic(d *draft, ref, full TopicRef, remove func(d *dr
 		return refuse(ErrUnknownTopic, "This server does not host this topic-partition.")
 	case t.Internal:
 		return refuse(ErrInvalidRequest, "Internal topic %s cannot be deleted.", t.Name)
-	case !config.BrokerBool(config.DeleteTopicEnable, c.layers(d.image(), "")):
+	case !config.BrokerBool(config.DeleteTopicEnable, tr.settings.layers(d.image(), "")):
 		return refuse(ErrTopicDeletionDisabled, "Topic deletion is disabled.")
 	}
 	return remove(d, t)
 }
 
 // destroy deletes a topic permanently, whether or not it is in the trash: its tombstone lets all nodes delete its data (B10).
-func (c *Controller) destroy(d *draft, t *metadata.Topic) error {
-	if n := d.image().TombstoneCount(); n >= c.limits.Tombstones {
+func (tr *topicRules) destroy(d *draft, t *metadata.Topic) error {
+	if n := d.image().TombstoneCount(); n >= tr.limits.Tombstones {
 		return refuse(ErrInvalidRequest, "Too many deleted topics are waiting for their data to be removed everywhere (%d).", n)
 	}
-	return d.add(&metadata.TopicDeleted{Name: t.Name, TopicID: t.ID, TimestampMs: c.nowMs()})
+	return d.add(&metadata.TopicDeleted{Name: t.Name, TopicID: t.ID, TimestampMs: tr.nowMs()})
 }
 
 // maxPurge bounds the tombstones of one event.
@@ -110,7 +110,7 @@ const maxPurge = 10_000
 func (c *Controller) PurgeTombstones(ctx context.Context, beforeMs int64) (int, error) {
 	var purged []*metadata.Tombstone
 	err := c.propose(ctx, "purge tombstones", func(d *draft) error {
-		if purged = c.purgeable(d.image(), beforeMs); len(purged) == 0 {
+		if purged = c.topics.purgeable(d.image(), beforeMs); len(purged) == 0 {
 			return nil
 		}
 		ids := make([]uuid.UUID, len(purged))

@@ -5,6 +5,10 @@
 // metadata log. Its closure reads the working image, which includes all earlier proposals, and returns events
 // or a refusal. Two requests can therefore never both create the same topic, and no lock is needed.
 //
+// Controller has the operations on topics, settings, users, brokers and nodes, and the background work. Mirrors, Store, Restores and
+// Rollbacks have those of one feature each; a new feature gets such a type. None of them sees the Controller. They share the proposer,
+// and the decisions of settingRules and topicRules.
+//
 // # Invariants
 //
 //  1. A nil error for an item of a request means that its events are committed and applied on this node.
@@ -22,10 +26,11 @@
 //
 // # Files
 //
-//	controller.go     Controller, its options and how it proposes
+//	controller.go     Controller, its options and its parts
+//	proposer.go       drafts, and how they are proposed
 //	errors.go         refusals
-//	layers.go         where the value of a setting comes from
-//	create_topics.go  CreateTopics and automatic creation
+//	layers.go         settingRules, and where the value of a setting comes from
+//	create_topics.go  topicRules, CreateTopics and automatic creation
 //	delete_topics.go  DeleteTopics and the removal of tombstones
 //	trash.go          deleted topics that can be restored, and when they are deleted permanently (topic.delete.delay.ms)
 //	trash_space.go    which topics leave the trash early, and the forecast of that

@@ -80,7 +80,7 @@ func (c *Controller) EndOutages(ctx context.Context, o *Outages) error {
 			break
 		}
 		for n, p := range t.Partitions {
-			if p.Leader == metadata.NoLeader && len(due) < outagesAtOnce && c.allowsUnclean(im, t) && o.isDue(im, t, int32(n)) {
+			if p.Leader == metadata.NoLeader && len(due) < outagesAtOnce && c.settings.allowsUnclean(im, t) && o.isDue(im, t, int32(n)) {
 				due = append(due, outageKey{t.ID, int32(n), p.LeaderEpoch})
 			}
 		}
@@ -95,7 +95,7 @@ func (c *Controller) EndOutages(ctx context.Context, o *Outages) error {
 		plans = map[outageKey]UncleanPlan{}
 		for _, k := range due {
 			t := im.ClientTopicByID(k.topic)
-			if t == nil || !c.allowsUnclean(im, t) || !o.isDue(im, t, k.partition) {
+			if t == nil || !c.settings.allowsUnclean(im, t) || !o.isDue(im, t, k.partition) {
 				continue
 			}
 			plan := planUnclean(im, sizes, TopicPartition{t.Name, k.partition})
@@ -126,14 +126,14 @@ func (c *Controller) EndOutages(ctx context.Context, o *Outages) error {
 
 // allowsUnclean reports whether a topic gets unclean leaders without a command. As in Kafka, the log of transactions never does: without
 // its last records, a transaction could be committed in some partitions and aborted in others.
-func (c *Controller) allowsUnclean(im *metadata.Image, t *metadata.Topic) bool {
+func (sr *settingRules) allowsUnclean(im *metadata.Image, t *metadata.Topic) bool {
 	if im.Cluster().MetadataVersion < metadata.EffectiveSettingsVersion || t.Name == metadata.TransactionsTopic {
 		return false
 	}
 	if t.Internal && t.Name == metadata.ShareStateTopic { // its last records fence old leaders, and hold confirmed acknowledgements
 		return false
 	}
-	return config.TopicBool(config.UncleanLeaderElection, c.layers(im, t.Name))
+	return config.TopicBool(config.UncleanLeaderElection, sr.layers(im, t.Name))
 }
 
 // logOutage logs an election, or a new reason why there was none.

@@ -174,7 +174,7 @@ func TestWhereTheSettingApplies(t *testing.T) {
 	}{
 		"topic":     {"t", func(w *offlineWorld) { w.allow(metadata.ResourceTopic, "t", "true") }, true},
 		"default":   {"t", func(w *offlineWorld) { w.allow(metadata.ResourceBroker, "", "true") }, true},
-		"node file": {"t", func(w *offlineWorld) { w.c.static = map[string]string{config.UncleanLeaderElection: "true"} }, true},
+		"node file": {"t", func(w *offlineWorld) { w.c.settings.static = map[string]string{config.UncleanLeaderElection: "true"} }, true},
 		"overridden": {"t", func(w *offlineWorld) {
 			w.allow(metadata.ResourceBroker, "", "true")
 			w.allow(metadata.ResourceTopic, "t", "false")

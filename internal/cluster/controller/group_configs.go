@@ -25,7 +25,7 @@ func CheckGroupResource(im *metadata.Image, name string) error {
 }
 
 // checkGroupConfigs returns an error unless a group may have these settings.
-func (c *Controller) checkGroupConfigs(im *metadata.Image, group string, values map[string]string) error {
+func (sr *settingRules) checkGroupConfigs(im *metadata.Image, group string, values map[string]string) error {
 	switch {
 	case len(values) == 0:
 		return nil
@@ -34,7 +34,7 @@ func (c *Controller) checkGroupConfigs(im *metadata.Image, group string, values 
 	case im.Config(metadata.ResourceGroup, group) == nil && im.ConfiguredGroupCount() >= maxConfiguredGroups:
 		return refuse(ErrInvalidRequest, "At most %d groups can have settings. Remove those of groups that are no longer used.", maxConfiguredGroups)
 	}
-	l := c.layers(im, "")
+	l := sr.layers(im, "")
 	l.Group = values
 	if err := config.CheckGroup(l); err != nil {
 		return complain(err)
@@ -43,12 +43,12 @@ func (c *Controller) checkGroupConfigs(im *metadata.Image, group string, values 
 }
 
 // checkGroupDefaults returns an error if an event sets a default of groups beyond its limits.
-func (c *Controller) checkGroupDefaults(im *metadata.Image, ev *metadata.ConfigChanged) error {
+func (sr *settingRules) checkGroupDefaults(im *metadata.Image, ev *metadata.ConfigChanged) error {
 	if ev.Resource != metadata.ResourceBroker {
 		return nil
 	}
 	for name, value := range ev.Set {
-		if err := config.CheckGroupDefault(name, value, c.layers(im, "")); err != nil {
+		if err := config.CheckGroupDefault(name, value, sr.layers(im, "")); err != nil {
 			return complain(err)
 		}
 	}

@@ -43,7 +43,7 @@ func TestGroupConfigs(t *testing.T) {
 	check := func(what string, want int, groups ...string) {
 		t.Helper()
 		im := c.Image()
-		got := GroupSettings(im, c.static, 1, group).Share.DeliveryLimit
+		got := GroupSettings(im, c.settings.static, 1, group).Share.DeliveryLimit
 		if listed := slices.Collect(im.ConfiguredGroups()); got != want || !slices.Equal(listed, groups) || im.ConfiguredGroupCount() != len(groups) {
 			t.Errorf("%s: limit %d, %d groups %q; want %d, %q", what, got, im.ConfiguredGroupCount(), listed, want, groups)
 		}
@@ -66,6 +66,6 @@ func TestNumberOfConfiguredGroupsIsLimited(t *testing.T) {
 		}
 	}
 	im, _ = b.Done()
-	expect(t, "another group", c.checkGroupConfigs(im, "new", values), ErrInvalidRequest)
-	expect(t, "a group with settings", c.checkGroupConfigs(im, "7", values), nil)
+	expect(t, "another group", c.settings.checkGroupConfigs(im, "new", values), ErrInvalidRequest)
+	expect(t, "a group with settings", c.settings.checkGroupConfigs(im, "7", values), nil)
 }

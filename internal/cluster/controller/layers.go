@@ -56,11 +56,46 @@ var (
 		config.TransactionTopicReplication: "3", config.ShareTopicReplication: "3"}
 )
 
-func (c *Controller) layers(im *metadata.Image, topic string) config.Layers {
-	return Layers(im, c.static, c.nodeID, topic)
+// settingRules decides what settings are and how they may change. Its methods read an image or add to a draft, and never wait.
+type settingRules struct {
+	nodeID int32
+	static map[string]string // see Options.Static
+}
+
+func (sr *settingRules) layers(im *metadata.Image, topic string) config.Layers {
+	return Layers(im, sr.static, sr.nodeID, topic)
 }
 
 // brokerInt returns the value of a numeric broker setting, which is never null.
-func (c *Controller) brokerInt(im *metadata.Image, name string) int64 {
-	return config.BrokerInt(name, c.layers(im, ""))
+func (sr *settingRules) brokerInt(im *metadata.Image, name string) int64 {
+	return config.BrokerInt(name, sr.layers(im, ""))
+}
+
+// inherited returns the value of a setting for a resource that does not set it itself.
+func (sr *settingRules) inherited(im *metadata.Image, r metadata.Resource, setting string) (string, bool) {
+	l := sr.layers(im, "")
+	var v *string
+	switch r.Type {
+	case metadata.ResourceTopic:
+		if s := config.TopicSetting(setting); s != nil {
+			v, _ = config.Topic(s, l)
+			for b := range im.Brokers() { // the leader's default applies, so it is unknown if the brokers differ
+				if own, _ := config.Topic(s, Layers(im, sr.static, b.ID, "")); *own != *v {
+					return "", false
+				}
+			}
+		}
+	case metadata.ResourceBroker:
+		l.Broker = nil
+		if r.Name == "" {
+			l.Default = nil
+		}
+		if s := config.BrokerSetting(setting); s != nil {
+			v, _ = config.Broker(s, l)
+		}
+	}
+	if v == nil {
+		return "", false
+	}
+	return *v, true
 }

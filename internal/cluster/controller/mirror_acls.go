@@ -31,8 +31,8 @@ type aclStep struct {
 // ChangeMirrorACLs adds and removes ACLs for a mirror (X11). It leaves alone those to add that exist, and those to remove that the mirror
 // did not create. Many ACLs take several proposals, and DENY entries are added first and removed last. It refuses after the mirror's
 // first cut-over.
-func (c *Controller) ChangeMirrorACLs(ctx context.Context, mirror uuid.UUID, add, remove []metadata.ACL) ([]SkippedACL, error) {
-	im := c.log.Image()
+func (ms *Mirrors) ChangeMirrorACLs(ctx context.Context, mirror uuid.UUID, add, remove []metadata.ACL) ([]SkippedACL, error) {
+	im := ms.log.Image()
 	m, err := aclCopier(im, mirror)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (c *Controller) ChangeMirrorACLs(ctx context.Context, mirror uuid.UUID, add
 	}
 	for steps := orderACLs(add, remove); len(steps) > 0; {
 		n := fittingACLs(steps)
-		if err := c.propose(ctx, "change mirror acls", func(d *draft) error { return draftACLs(d, mirror, steps[:n]) }); err != nil {
+		if err := ms.propose(ctx, "change mirror acls", func(d *draft) error { return draftACLs(d, mirror, steps[:n]) }); err != nil {
 			return nil, err
 		}
 		steps = steps[n:]

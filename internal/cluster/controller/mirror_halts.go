@@ -11,8 +11,8 @@ import (
 
 // HaltMirrorPartitions records the halts that the leader of the partitions reports in their current leader epochs (X8). A partition keeps
 // its first halt, and a later report succeeds. The results are in the order of the request.
-func (c *Controller) HaltMirrorPartitions(ctx context.Context, leader int32, reports []metadata.MirrorHaltReport) ([]error, error) {
-	return proposeEach(ctx, c, "halt mirror partitions", reports, func(d *draft, x *partitionImages, r metadata.MirrorHaltReport) error {
+func (ms *Mirrors) HaltMirrorPartitions(ctx context.Context, leader int32, reports []metadata.MirrorHaltReport) ([]error, error) {
+	return proposeEach(ctx, ms.proposer, "halt mirror partitions", reports, func(d *draft, x *partitionImages, r metadata.MirrorHaltReport) error {
 		im := x.of(r.TopicID, r.Partition)
 		t, err := mirrorTopic(im, r.TopicID)
 		if err != nil {
@@ -21,21 +21,21 @@ func (c *Controller) HaltMirrorPartitions(ctx context.Context, leader int32, rep
 		if err := checkMirrorLeader(t, r.Partition, leader, r.LeaderEpoch); err != nil {
 			return err
 		}
-		return c.halt(d, t, &r)
+		return ms.halt(d, t, &r)
 	})
 }
 
 // HaltMirrorTopic halts all partitions of a topic that have not halted yet, for a reason that concerns the whole topic (X8).
-func (c *Controller) HaltMirrorTopic(ctx context.Context, topic uuid.UUID, code metadata.HaltCode, text string) error {
+func (ms *Mirrors) HaltMirrorTopic(ctx context.Context, topic uuid.UUID, code metadata.HaltCode, text string) error {
 	for more := true; more; {
-		err := c.proposeIfNeeded(ctx, "halt mirror topic", func(d *draft) error {
+		err := ms.proposeIfNeeded(ctx, "halt mirror topic", func(d *draft) error {
 			t, err := mirrorTopic(d.image(), topic)
 			if err != nil {
 				return err
 			}
 			n := 0
 			for ; n < len(t.Partitions) && len(d.events) < mirrorBatch; n++ {
-				if err := c.halt(d, t, &metadata.MirrorHaltReport{Partition: int32(n), Code: code, Offset: -1, Text: text}); err != nil {
+				if err := ms.halt(d, t, &metadata.MirrorHaltReport{Partition: int32(n), Code: code, Offset: -1, Text: text}); err != nil {
 					return err
 				}
 			}
@@ -50,7 +50,7 @@ func (c *Controller) HaltMirrorTopic(ctx context.Context, topic uuid.UUID, code 
 }
 
 // halt drafts the halt of a partition that exists.
-func (c *Controller) halt(d *draft, t *metadata.Topic, r *metadata.MirrorHaltReport) error {
+func (ms *Mirrors) halt(d *draft, t *metadata.Topic, r *metadata.MirrorHaltReport) error {
 	p := t.Partition(r.Partition)
 	if err := checkAwaitsCutOver(t); err != nil || p.Halt() != nil {
 		return err
@@ -59,7 +59,7 @@ func (c *Controller) halt(d *draft, t *metadata.Topic, r *metadata.MirrorHaltRep
 		return refuse(ErrInvalidRequest, "%.64q is not a reason for a halt.", r.Code)
 	}
 	return d.add(&metadata.MirrorHalted{Name: t.Name, TopicID: t.ID, Partition: r.Partition, LeaderEpoch: p.LeaderEpoch,
-		Halt: metadata.MirrorHalt{Code: r.Code, Offset: r.Offset, Text: printableText(r.Text), TimestampMs: c.nowMs()}})
+		Halt: metadata.MirrorHalt{Code: r.Code, Offset: r.Offset, Text: printableText(r.Text), TimestampMs: ms.nowMs()}})
 }
 
 // checkMirrorLeader refuses a report unless a mirror created the partition, and the broker leads it in the leader epoch.
@@ -88,8 +88,8 @@ func printableText(text string) string {
 }
 
 // PauseMirrorTopics stops the copying of topics. It succeeds for those that are paused. The results are in the order of the request.
-func (c *Controller) PauseMirrorTopics(ctx context.Context, topics []uuid.UUID) ([]error, error) {
-	return proposeEach(ctx, c, "pause mirror topics", topics, func(d *draft, _ *partitionImages, id uuid.UUID) error {
+func (ms *Mirrors) PauseMirrorTopics(ctx context.Context, topics []uuid.UUID) ([]error, error) {
+	return proposeEach(ctx, ms.proposer, "pause mirror topics", topics, func(d *draft, _ *partitionImages, id uuid.UUID) error {
 		t, err := mirrorTopic(d.image(), id)
 		if err != nil {
 			return err
@@ -97,15 +97,15 @@ func (c *Controller) PauseMirrorTopics(ctx context.Context, topics []uuid.UUID) 
 		if err := checkAwaitsCutOver(t); err != nil || t.Mirror.State == metadata.MirrorPaused {
 			return err
 		}
-		return d.add(&metadata.MirrorTopicChanged{Name: t.Name, TopicID: id, State: metadata.MirrorPaused, TimestampMs: c.nowMs()})
+		return d.add(&metadata.MirrorTopicChanged{Name: t.Name, TopicID: id, State: metadata.MirrorPaused, TimestampMs: ms.nowMs()})
 	})
 }
 
 // ResumeMirrorTopics resumes paused topics and halted partitions, whose leaders then check again (X8). force accepts that deleted keys may
 // remain in partitions that halted with metadata.HaltTombstones. It succeeds for topics that are being copied. The results are in the
 // order of the request.
-func (c *Controller) ResumeMirrorTopics(ctx context.Context, topics []uuid.UUID, force bool) ([]error, error) {
-	return proposeEach(ctx, c, "resume mirror topics", topics, func(d *draft, _ *partitionImages, id uuid.UUID) error {
+func (ms *Mirrors) ResumeMirrorTopics(ctx context.Context, topics []uuid.UUID, force bool) ([]error, error) {
+	return proposeEach(ctx, ms.proposer, "resume mirror topics", topics, func(d *draft, _ *partitionImages, id uuid.UUID) error {
 		t, err := followingTopic(d.image(), id)
 		if err != nil || t.Mirror.State == metadata.MirrorCopying && !t.Halted() {
 			return err
@@ -116,6 +116,6 @@ func (c *Controller) ResumeMirrorTopics(ctx context.Context, topics []uuid.UUID,
 					"records. Recopy the topic.", n, t.Name)
 			}
 		}
-		return d.add(&metadata.MirrorTopicChanged{Name: t.Name, TopicID: id, State: metadata.MirrorCopying, Force: force, TimestampMs: c.nowMs()})
+		return d.add(&metadata.MirrorTopicChanged{Name: t.Name, TopicID: id, State: metadata.MirrorCopying, Force: force, TimestampMs: ms.nowMs()})
 	})
 }

@@ -13,9 +13,9 @@ import (
 // RecordMirrorProgress writes the hourly record of X8. caughtUpMs has, by topic id, the time of the newest source end that is committed
 // here in all partitions, in Unix milliseconds. Topics that it lacks keep their times. It proposes nothing unless the time of a
 // compacted topic advances.
-func (c *Controller) RecordMirrorProgress(ctx context.Context, mirror uuid.UUID, caughtUpMs map[uuid.UUID]int64) error {
-	return c.proposeIfNeeded(ctx, "record mirror progress", func(d *draft) error {
-		im, now := d.image(), c.nowMs()
+func (ms *Mirrors) RecordMirrorProgress(ctx context.Context, mirror uuid.UUID, caughtUpMs map[uuid.UUID]int64) error {
+	return ms.proposeIfNeeded(ctx, "record mirror progress", func(d *draft) error {
+		im, now := d.image(), ms.nowMs()
 		m, err := mirrorByID(im, mirror)
 		if err != nil {
 			return err
@@ -27,7 +27,7 @@ func (c *Controller) RecordMirrorProgress(ctx context.Context, mirror uuid.UUID,
 				continue
 			}
 			// A topic that follows its source and becomes compacted later has lost no tombstone before this record. Others may have.
-			compacted := config.Compacts(c.layers(im, t.Name))
+			compacted := config.Compacts(ms.settings.layers(im, t.Name))
 			if !compacted && t.Mirror.State == metadata.MirrorCopying && !t.Halted() {
 				continue
 			}

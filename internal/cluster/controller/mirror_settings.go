@@ -67,9 +67,9 @@ const (
 )
 
 // ChangeMirrorSettings gives a mirror topic the effective settings of its source, as CopiedSettings does. It proposes nothing if they are equal.
-func (c *Controller) ChangeMirrorSettings(ctx context.Context, topic uuid.UUID, effective map[string]string) ([]SkippedSetting, error) {
+func (ms *Mirrors) ChangeMirrorSettings(ctx context.Context, topic uuid.UUID, effective map[string]string) ([]SkippedSetting, error) {
 	var skipped []SkippedSetting
-	err := c.proposeIfNeeded(ctx, "change mirror settings", func(d *draft) error {
+	err := ms.proposeIfNeeded(ctx, "change mirror settings", func(d *draft) error {
 		t, err := followingTopic(d.image(), topic)
 		if err != nil {
 			return err

@@ -40,7 +40,7 @@ type MirrorTopicResult struct {
 // CreateMirrorTopics creates read-only copies of topics, with new ids and this cluster's default replication (X9, X11). It succeeds for
 // copies that exist. The results are in the order of the request. Many topics take several proposals; after an error, some may exist.
 // With validateOnly nothing changes, and the mirror may be zero, for one that does not exist yet.
-func (c *Controller) CreateMirrorTopics(ctx context.Context, mirror uuid.UUID, topics []NewMirrorTopic, validateOnly bool) ([]MirrorTopicResult, error) {
+func (ms *Mirrors) CreateMirrorTopics(ctx context.Context, mirror uuid.UUID, topics []NewMirrorTopic, validateOnly bool) ([]MirrorTopicResult, error) {
 	results := make([]MirrorTopicResult, len(topics))
 	build := func(d *draft, from, to int) error {
 		m, err := mirrorByID(d.image(), mirror)
@@ -49,20 +49,20 @@ func (c *Controller) CreateMirrorTopics(ctx context.Context, mirror uuid.UUID, t
 		}
 		for i := from; i < to; i++ {
 			var err error
-			results[i], err = c.createMirrorTopic(d, m, &topics[i])
+			results[i], err = ms.createMirrorTopic(d, m, &topics[i])
 			results[i].Name, results[i].Err = topics[i].Name, err
 		}
 		return nil
 	}
 	if validateOnly {
-		if err := build(c.trial(), 0, len(topics)); err != nil {
+		if err := build(ms.trial(), 0, len(topics)); err != nil {
 			return nil, err
 		}
 		return results, nil
 	}
 	for from := 0; from < len(topics); {
 		to := from + fittingTopics(topics[from:])
-		if err := c.proposeIfNeeded(ctx, "create mirror topics", func(d *draft) error { return build(d, from, to) }); err != nil {
+		if err := ms.proposeIfNeeded(ctx, "create mirror topics", func(d *draft) error { return build(d, from, to) }); err != nil {
 			return nil, err
 		}
 		from = to
@@ -82,7 +82,7 @@ func fittingTopics(topics []NewMirrorTopic) int {
 }
 
 // createMirrorTopic drafts one topic. If m is nil, the draft is only a trial, and gets an ordinary topic.
-func (c *Controller) createMirrorTopic(d *draft, m *metadata.Mirror, n *NewMirrorTopic) (MirrorTopicResult, error) {
+func (ms *Mirrors) createMirrorTopic(d *draft, m *metadata.Mirror, n *NewMirrorTopic) (MirrorTopicResult, error) {
 	configs, skipped := CopiedSettings(n.Configs, nil)
 	if t := d.image().ClientTopic(n.Name); t != nil && m != nil && t.HasSourceName() && t.Mirror.MirrorID == m.ID && t.Mirror.SourceID == n.SourceID {
 		return MirrorTopicResult{ID: t.ID, ReplicationFactor: int32(len(t.Partitions[0].TargetReplicas())), Skipped: skipped}, nil
@@ -95,7 +95,7 @@ func (c *Controller) createMirrorTopic(d *draft, m *metadata.Mirror, n *NewMirro
 		t.Configs = append(t.Configs, ConfigValue{name, &value})
 	}
 	var r TopicResult
-	ev, err := c.planTopic(d.image(), &t, false, &r)
+	ev, err := ms.topics.planTopic(d.image(), &t, false, &r)
 	if err != nil {
 		return MirrorTopicResult{}, err
 	}
@@ -146,8 +146,8 @@ func setFirstEpochs(parts []metadata.PartitionState, sourceEpochs []int32) {
 }
 
 // AddMirrorPartitions adds the partitions that a mirror topic lacks. sourceEpochs are the leader epochs of all partitions of the source.
-func (c *Controller) AddMirrorPartitions(ctx context.Context, topic uuid.UUID, sourceEpochs []int32) error {
-	return c.proposeIfNeeded(ctx, "add mirror partitions", func(d *draft) error {
+func (ms *Mirrors) AddMirrorPartitions(ctx context.Context, topic uuid.UUID, sourceEpochs []int32) error {
+	return ms.proposeIfNeeded(ctx, "add mirror partitions", func(d *draft) error {
 		t, err := followingTopic(d.image(), topic)
 		if err != nil || len(sourceEpochs) <= len(t.Partitions) {
 			return err
@@ -156,7 +156,7 @@ func (c *Controller) AddMirrorPartitions(ctx context.Context, topic uuid.UUID, s
 		if err := checkSourceEpochs(added); err != nil {
 			return err
 		}
-		ev, err := c.planPartitions(d.image(), t, &NewPartitions{Topic: t.Name, Count: int32(len(sourceEpochs))})
+		ev, err := ms.topics.planPartitions(d.image(), t, &NewPartitions{Topic: t.Name, Count: int32(len(sourceEpochs))})
 		if err != nil {
 			return err
 		}
@@ -167,8 +167,8 @@ func (c *Controller) AddMirrorPartitions(ctx context.Context, topic uuid.UUID, s
 
 // RecopyMirrorTopics deletes copies like DeleteTopics, and reserves their names until the mirror has created them again (X8). It also
 // takes back the exclusion of topics that were deleted earlier. The results are in the order of the request.
-func (c *Controller) RecopyMirrorTopics(ctx context.Context, mirror uuid.UUID, names []string) ([]error, error) {
-	return proposeEach(ctx, c, "recopy mirror topics", names, func(d *draft, _ *partitionImages, name string) error {
+func (ms *Mirrors) RecopyMirrorTopics(ctx context.Context, mirror uuid.UUID, names []string) ([]error, error) {
+	return proposeEach(ctx, ms.proposer, "recopy mirror topics", names, func(d *draft, _ *partitionImages, name string) error {
 		m, err := mirrorByID(d.image(), mirror)
 		if err != nil {
 			return err
@@ -180,7 +180,7 @@ func (c *Controller) RecopyMirrorTopics(ctx context.Context, mirror uuid.UUID, n
 		case t == nil && mark.Recopy:
 			return nil
 		case t != nil:
-			if err := c.discardCopy(d, m, t); err != nil {
+			if err := ms.discardCopy(d, m, t); err != nil {
 				return err
 			}
 		}
@@ -189,7 +189,7 @@ func (c *Controller) RecopyMirrorTopics(ctx context.Context, mirror uuid.UUID, n
 }
 
 // discardCopy deletes a topic that holds nothing but what the mirror copied. It drafts all events or none.
-func (c *Controller) discardCopy(d *draft, m *metadata.Mirror, t *metadata.Topic) error {
+func (ms *Mirrors) discardCopy(d *draft, m *metadata.Mirror, t *metadata.Topic) error {
 	if t.Mirror == nil || t.Mirror.MirrorID != m.ID {
 		return refuse(ErrMirrorState, "Topic %s does not belong to mirror %s.", t.Name, m.Name)
 	}
@@ -197,7 +197,7 @@ func (c *Controller) discardCopy(d *draft, m *metadata.Mirror, t *metadata.Topic
 		return err
 	}
 	before, ref := *d, TopicRef{ID: t.ID}
-	err := c.deleteTopic(d, ref, ref, c.discard)
+	err := ms.topics.deleteTopic(d, ref, ref, ms.topics.discard)
 	if err != nil {
 		*d = before
 	}

@@ -12,15 +12,23 @@ import (
 // mirrorBatch bounds the items of one proposal about mirrors, so that their events always fit.
 const mirrorBatch = 500
 
+// Mirrors executes the operations on mirrors and their topics.
+type Mirrors struct {
+	*proposer
+	settings *settingRules
+	topics   *topicRules
+	newID    func() uuid.UUID
+}
+
 // CreateMirror creates a mirror without topics, and returns it. It sets CreatedMs, and ID unless the caller has chosen one. It succeeds
 // if a mirror with this id and name exists, so that a request can be repeated.
-func (c *Controller) CreateMirror(ctx context.Context, m metadata.Mirror, validateOnly bool) (*metadata.Mirror, error) {
+func (ms *Mirrors) CreateMirror(ctx context.Context, m metadata.Mirror, validateOnly bool) (*metadata.Mirror, error) {
 	if m.ID.IsZero() {
-		m.ID = c.newID()
+		m.ID = ms.newID()
 	}
-	m.CreatedMs, m.CutOverMs, m.Progress = c.nowMs(), 0, metadata.MirrorProgress{}
+	m.CreatedMs, m.CutOverMs, m.Progress = ms.nowMs(), 0, metadata.MirrorProgress{}
 	var created *metadata.Mirror
-	err := c.propose(ctx, "create mirror", func(d *draft) error {
+	err := ms.propose(ctx, "create mirror", func(d *draft) error {
 		if created = d.image().MirrorByID(m.ID); created != nil && created.Name == m.Name {
 			return nil
 		}
@@ -63,8 +71,8 @@ func checkNewMirror(im *metadata.Image, ev *metadata.MirrorCreated) error {
 }
 
 // DeleteMirror deletes a mirror. Its topics and ACLs stay. It refuses while one of its topics outside the trash is read-only (X17).
-func (c *Controller) DeleteMirror(ctx context.Context, mirror uuid.UUID) error {
-	return c.propose(ctx, "delete mirror", func(d *draft) error {
+func (ms *Mirrors) DeleteMirror(ctx context.Context, mirror uuid.UUID) error {
+	return ms.propose(ctx, "delete mirror", func(d *draft) error {
 		m, err := mirrorByID(d.image(), mirror)
 		if err != nil {
 			return err
@@ -126,41 +134,4 @@ func followingTopic(im *metadata.Image, id uuid.UUID) (*metadata.Topic, error) {
 		return nil, err
 	}
 	return t, checkFollows(im, t)
-}
-
-// proposeIfNeeded is propose for work that is repeated periodically. It proposes nothing if build drafts no event on the committed image,
-// because even an empty proposal writes an entry to the log.
-func (c *Controller) proposeIfNeeded(ctx context.Context, what string, build func(d *draft) error) error {
-	d := c.trial()
-	if err := build(d); err != nil || len(d.events) == 0 {
-		return err
-	}
-	return c.propose(ctx, what, build)
-}
-
-// trial returns a draft on the committed image that is never proposed.
-func (c *Controller) trial() *draft {
-	im := c.log.Image()
-	return &draft{base: im, next: im.Offset() + 1}
-}
-
-// proposeEach drafts the events of each item, in proposals of mirrorBatch items, and returns the refusals in the order of the items.
-// After an error, earlier proposals may have been committed.
-func proposeEach[T any](ctx context.Context, c *Controller, what string, items []T, one func(d *draft, x *partitionImages, item T) error) ([]error, error) {
-	results := make([]error, 0, len(items))
-	for some := range slices.Chunk(items, mirrorBatch) {
-		refusals := make([]error, len(some))
-		err := c.propose(ctx, what, func(d *draft) error {
-			x := &partitionImages{d: d}
-			for i, item := range some {
-				refusals[i] = one(d, x, item)
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-		results = append(results, refusals...)
-	}
-	return results, nil
 }

@@ -23,7 +23,7 @@ type mirrored struct {
 
 func withMirror(t *testing.T, c *Controller) *mirrored {
 	t.Helper()
-	m, err := c.CreateMirror(t.Context(), metadata.Mirror{Name: "m", Bootstrap: []string{"kafka1:9092"}, SourceClusterID: "s", Topics: []string{"!local*"},
+	m, err := c.Mirrors.CreateMirror(t.Context(), metadata.Mirror{Name: "m", Bootstrap: []string{"kafka1:9092"}, SourceClusterID: "s", Topics: []string{"!local*"},
 		ACLs: true, WriteDenies: []metadata.ACL{acl("old", "User:*", metadata.OpWrite, metadata.PermissionDeny)}}, false)
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func joined(items []error, err error) error { return errors.Join(append(items, e
 
 func (m *mirrored) try(n NewMirrorTopic) MirrorTopicResult {
 	m.t.Helper()
-	results, err := m.CreateMirrorTopics(m.t.Context(), m.id, []NewMirrorTopic{n}, false)
+	results, err := m.Mirrors.CreateMirrorTopics(m.t.Context(), m.id, []NewMirrorTopic{n}, false)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -72,12 +72,12 @@ func (m *mirrored) copy(name string, configs map[string]string) []uuid.UUID {
 // report reports a cut-over offset as the partition's leader.
 func (m *mirrored) report(topic uuid.UUID, n int32, offset int64, reopen bool) error {
 	_, p := m.Image().Partition(topic, n)
-	return joined(m.CutOverPartitions(m.t.Context(), p.Leader, []metadata.CutOverReport{{TopicID: topic, Partition: n, LeaderEpoch: p.LeaderEpoch, Offset: offset, Reopen: reopen}}))
+	return joined(m.Mirrors.CutOverPartitions(m.t.Context(), p.Leader, []metadata.CutOverReport{{TopicID: topic, Partition: n, LeaderEpoch: p.LeaderEpoch, Offset: offset, Reopen: reopen}}))
 }
 
 func (m *mirrored) failOver(ids []uuid.UUID) {
 	m.t.Helper()
-	expect(m.t, "step 1", joined(m.CloseMirrorTopics(m.t.Context(), ids, metadata.CutOverFailover)), nil)
+	expect(m.t, "step 1", joined(m.Mirrors.CloseMirrorTopics(m.t.Context(), ids, metadata.CutOverFailover)), nil)
 	for n := range m.Image().TopicByID(ids[0]).Partitions {
 		expect(m.t, "step 3", m.report(ids[0], int32(n), 10, false), nil)
 	}
@@ -98,7 +98,7 @@ func (m *mirrored) delete(name string) {
 func TestCreateMirror(t *testing.T) {
 	m, log := mirrorCluster(t, 1)
 	create := func(c *Controller, name, source string, id uuid.UUID, validateOnly bool) error {
-		_, err := c.CreateMirror(t.Context(), metadata.Mirror{Name: name, ID: id, Bootstrap: []string{"h:1"}, SourceClusterID: source}, validateOnly)
+		_, err := c.Mirrors.CreateMirror(t.Context(), metadata.Mirror{Name: name, ID: id, Bootstrap: []string{"h:1"}, SourceClusterID: source}, validateOnly)
 		return err
 	}
 	events := len(log.events)
@@ -131,7 +131,7 @@ func TestCreateMirrorTopics(t *testing.T) {
 	want := []error{nil, ErrInvalidTopic, ErrTopicExists, ErrInvalidRequest, ErrInvalidPartitions, ErrInvalidRequest, ErrInvalidConfig}
 	before := log.proposals
 	for i, mirror := range []uuid.UUID{{}, m.id, m.id} { // validated, created, repeated
-		results, err := m.CreateMirrorTopics(t.Context(), mirror, topics, mirror.IsZero())
+		results, err := m.Mirrors.CreateMirrorTopics(t.Context(), mirror, topics, mirror.IsZero())
 		if err != nil || log.proposals != before+min(i, 1) {
 			t.Fatalf("call %d: %v, %d proposals", i, err, log.proposals-before)
 		}
@@ -153,8 +153,8 @@ func TestCreateMirrorTopics(t *testing.T) {
 
 	before = log.proposals
 	for range 2 {
-		expect(t, "partitions", m.AddMirrorPartitions(t.Context(), a.ID, []int32{7, 0, 3}), nil)
-		_, err := m.ChangeMirrorSettings(t.Context(), a.ID, map[string]string{"retention.ms": "never", "cleanup.policy": "compact"})
+		expect(t, "partitions", m.Mirrors.AddMirrorPartitions(t.Context(), a.ID, []int32{7, 0, 3}), nil)
+		_, err := m.Mirrors.ChangeMirrorSettings(t.Context(), a.ID, map[string]string{"retention.ms": "never", "cleanup.policy": "compact"})
 		expect(t, "settings", err, nil)
 	}
 	_, p := m.Image().Partition(a.ID, 2)
@@ -186,17 +186,17 @@ func TestMirrorTopicsAreReadOnly(t *testing.T) {
 	expect(t, "a copy", auto("t"), nil)
 	expect(t, "another name", auto("local"), nil)
 	expect(t, "a coordinator's topic", auto(metadata.OffsetsTopic), nil)
-	expect(t, "delete the mirror", m.DeleteMirror(t.Context(), m.id), ErrMirrorState)
+	expect(t, "delete the mirror", m.Mirrors.DeleteMirror(t.Context(), m.id), ErrMirrorState)
 
 	m.failOver(ids)
 	expect(t, "partitions afterwards", grow(), nil)
 	expect(t, "a setting afterwards", m.set("t", "retention.ms", "1"), nil)
 	expect(t, "a selected name afterwards", auto("new"), nil)
-	_, err := m.ChangeMirrorSettings(t.Context(), ids[0], map[string]string{"retention.ms": "2"})
+	_, err := m.Mirrors.ChangeMirrorSettings(t.Context(), ids[0], map[string]string{"retention.ms": "2"})
 	expect(t, "the mirror's settings afterwards", err, ErrMirrorState)
-	expect(t, "the mirror's partitions afterwards", m.AddMirrorPartitions(t.Context(), ids[0], make([]int32, 4)), ErrMirrorState)
-	expect(t, "recopy afterwards", joined(m.RecopyMirrorTopics(t.Context(), m.id, []string{"t"})), ErrMirrorState)
-	expect(t, "delete the mirror afterwards", m.DeleteMirror(t.Context(), m.id), nil)
+	expect(t, "the mirror's partitions afterwards", m.Mirrors.AddMirrorPartitions(t.Context(), ids[0], make([]int32, 4)), ErrMirrorState)
+	expect(t, "recopy afterwards", joined(m.Mirrors.RecopyMirrorTopics(t.Context(), m.id, []string{"t"})), ErrMirrorState)
+	expect(t, "delete the mirror afterwards", m.Mirrors.DeleteMirror(t.Context(), m.id), nil)
 	if topic := m.Image().Topic("t"); topic.MirrorState() != metadata.MirrorCutOver || topic.Partitions[2].Mirror != nil {
 		t.Errorf("%+v", topic.Mirror)
 	}
@@ -207,11 +207,11 @@ func TestHaltAndResume(t *testing.T) {
 	ids := m.copy("t", nil)
 	first := m.Image().Topic("t").Partitions[0].LeaderEpoch
 	halt := func(leader, epoch int32, code metadata.HaltCode) error {
-		return joined(m.HaltMirrorPartitions(t.Context(), leader, []metadata.MirrorHaltReport{{TopicID: ids[0], LeaderEpoch: epoch, Code: code, Offset: 5,
+		return joined(m.Mirrors.HaltMirrorPartitions(t.Context(), leader, []metadata.MirrorHaltReport{{TopicID: ids[0], LeaderEpoch: epoch, Code: code, Offset: 5,
 			Text: "\n" + strings.Repeat("é", 400)}}))
 	}
-	resume := func(force bool) error { return joined(m.ResumeMirrorTopics(t.Context(), ids, force)) }
-	promote := func() error { return joined(m.CloseMirrorTopics(t.Context(), ids, metadata.CutOverPromote)) }
+	resume := func(force bool) error { return joined(m.Mirrors.ResumeMirrorTopics(t.Context(), ids, force)) }
+	promote := func() error { return joined(m.Mirrors.CloseMirrorTopics(t.Context(), ids, metadata.CutOverPromote)) }
 	expect(t, "a follower", halt(2, first, metadata.HaltDiffers), ErrStaleLeaderEpoch)
 	expect(t, "no reason", halt(1, first, "x"), ErrInvalidRequest)
 	expect(t, "halt", halt(1, first, metadata.HaltTombstones), nil)
@@ -227,16 +227,16 @@ func TestHaltAndResume(t *testing.T) {
 	expect(t, "a late report", halt(1, first, metadata.HaltTombstones), ErrStaleLeaderEpoch)
 	expect(t, "open transaction", halt(1, first+1, metadata.HaltMarker), nil)
 	expect(t, "force with an open transaction", resume(true), ErrMirrorState)
-	expect(t, "whole topic", m.HaltMirrorTopic(t.Context(), ids[0], metadata.HaltMissing, "gone"), nil)
+	expect(t, "whole topic", m.Mirrors.HaltMirrorTopic(t.Context(), ids[0], metadata.HaltMissing, "gone"), nil)
 	if m.Image().Topic("t").Copies(1) {
 		t.Error("partition 1 continues")
 	}
 	expect(t, "resume", resume(false), nil)
-	expect(t, "pause", joined(m.PauseMirrorTopics(t.Context(), slices.Repeat(ids, 2))), nil)
+	expect(t, "pause", joined(m.Mirrors.PauseMirrorTopics(t.Context(), slices.Repeat(ids, 2))), nil)
 	expect(t, "promote while paused", promote(), ErrMirrorState)
 	expect(t, "resume twice", errors.Join(resume(false), resume(false)), nil)
 	expect(t, "promote", promote(), nil)
-	expect(t, "pause while closing", joined(m.PauseMirrorTopics(t.Context(), ids)), ErrMirrorState)
+	expect(t, "pause while closing", joined(m.Mirrors.PauseMirrorTopics(t.Context(), ids)), ErrMirrorState)
 }
 
 func TestCutOver(t *testing.T) {
@@ -252,11 +252,11 @@ func TestCutOver(t *testing.T) {
 	}
 	send := func(p *metadata.Partition, offset int64) error {
 		r := metadata.CutOverReport{TopicID: ids[0], LeaderEpoch: p.LeaderEpoch, Offset: offset}
-		return joined(m.CutOverPartitions(t.Context(), p.Leader, []metadata.CutOverReport{r, r}))
+		return joined(m.Mirrors.CutOverPartitions(t.Context(), p.Leader, []metadata.CutOverReport{r, r}))
 	}
 	copying := state(metadata.MirrorCopying)
 	expect(t, "before step 1", send(copying, 9), ErrMirrorState)
-	expect(t, "step 1", joined(m.CloseMirrorTopics(t.Context(), slices.Repeat(ids, 2), metadata.CutOverPromote)), nil)
+	expect(t, "step 1", joined(m.Mirrors.CloseMirrorTopics(t.Context(), slices.Repeat(ids, 2), metadata.CutOverPromote)), nil)
 	closing := state(metadata.MirrorClosing)
 	if closing.LeaderEpoch != copying.LeaderEpoch+1 || closing.Leader != copying.Leader || m.Image().Mirror("m").CopiesACLs() {
 		t.Errorf("step 1 gives %+v", closing)
@@ -272,7 +272,7 @@ func TestCutOver(t *testing.T) {
 	expect(t, "the last partition", m.report(ids[0], 1, 0, false), nil)
 	state(metadata.MirrorCutOver)
 
-	expect(t, "delete the mirror", m.DeleteMirror(t.Context(), m.id), nil)
+	expect(t, "delete the mirror", m.Mirrors.DeleteMirror(t.Context(), m.id), nil)
 	expect(t, "reopen", m.report(ids[0], 0, 12, true), nil)
 	if !state(metadata.MirrorClosing).ReadOnly() {
 		t.Error("the reopened partition is writable")
@@ -289,7 +289,9 @@ func TestMirrorTrash(t *testing.T) {
 		_, err := m.RestoreTopic(t.Context(), Restoration{ID: ids[0], Name: name}, false)
 		return err
 	}
-	recopy := func(name string) error { return joined(m.RecopyMirrorTopics(t.Context(), m.id, []string{name})) }
+	recopy := func(name string) error {
+		return joined(m.Mirrors.RecopyMirrorTopics(t.Context(), m.id, []string{name}))
+	}
 	first := m.copy("t", nil)
 	m.delete("t")
 	expect(t, "excluded", m.try(NewMirrorTopic{Name: "t", SourceEpochs: []int32{0}}).Err, ErrMirrorState)
@@ -297,7 +299,7 @@ func TestMirrorTrash(t *testing.T) {
 	if m.Image().Topic("t").MirrorState() != metadata.MirrorPaused || m.Image().MirrorExcludes(m.id, "t") {
 		t.Error("the restored topic is not paused, or still excluded")
 	}
-	expect(t, "resume", joined(m.ResumeMirrorTopics(t.Context(), first, false)), nil)
+	expect(t, "resume", joined(m.Mirrors.ResumeMirrorTopics(t.Context(), first, false)), nil)
 
 	expect(t, "recopy twice", errors.Join(recopy("t"), recopy("t")), nil)
 	expect(t, "recopy of nothing", recopy("u"), ErrUnknownTopic)
@@ -305,16 +307,16 @@ func TestMirrorTrash(t *testing.T) {
 	expect(t, "the reserved name", errors.Join(err, results[0].Err), ErrMirrorReadOnly)
 	second := m.copy("t", nil)
 	expect(t, "restore under another name", restore(first, "old"), nil)
-	expect(t, "resume under another name", joined(m.ResumeMirrorTopics(t.Context(), first, false)), ErrMirrorState)
+	expect(t, "resume under another name", joined(m.Mirrors.ResumeMirrorTopics(t.Context(), first, false)), ErrMirrorState)
 	m.failOver(first)
 	if m.delete("old"); m.Image().MirrorMarkCount() != 0 || !m.Image().Mirror("m").CopiesACLs() {
 		t.Error("the renamed copy has affected the mirror")
 	}
 
 	m.delete("t")
-	expect(t, "delete the mirror", m.DeleteMirror(t.Context(), m.id), nil)
+	expect(t, "delete the mirror", m.Mirrors.DeleteMirror(t.Context(), m.id), nil)
 	expect(t, "restore without a mirror", restore(second, ""), nil)
-	expect(t, "resume without a mirror", joined(m.ResumeMirrorTopics(t.Context(), second, false)), ErrMirrorState)
+	expect(t, "resume without a mirror", joined(m.Mirrors.ResumeMirrorTopics(t.Context(), second, false)), ErrMirrorState)
 	if m.failOver(second); m.Image().Topic("t").ReadOnly() || m.Image().MirrorMarkCount() != 0 {
 		t.Error("the topic is read-only, or marks are left")
 	}
@@ -330,7 +332,7 @@ func TestMirrorACLs(t *testing.T) {
 	}
 	change := func(add, remove []metadata.ACL, wantSkipped int) {
 		t.Helper()
-		if skipped, err := m.ChangeMirrorACLs(t.Context(), m.id, add, remove); err != nil || len(skipped) != wantSkipped {
+		if skipped, err := m.Mirrors.ChangeMirrorACLs(t.Context(), m.id, add, remove); err != nil || len(skipped) != wantSkipped {
 			t.Fatal(skipped, err)
 		}
 	}
@@ -353,7 +355,7 @@ func TestMirrorACLs(t *testing.T) {
 		t.Errorf("order %v, ACLs %v", order, slices.Collect(im.ACLs()))
 	}
 	m.failOver(m.copy("t", nil))
-	_, err := m.ChangeMirrorACLs(t.Context(), m.id, nil, []metadata.ACL{allow("c")})
+	_, err := m.Mirrors.ChangeMirrorACLs(t.Context(), m.id, nil, []metadata.ACL{allow("c")})
 	expect(t, "after a cut-over", err, ErrMirrorState)
 }
 
@@ -361,7 +363,7 @@ func TestRecordMirrorProgress(t *testing.T) {
 	m, log := mirrorCluster(t, 1)
 	const hour = 3_600_000
 	record := func(times map[uuid.UUID]int64) {
-		expect(t, "record", m.RecordMirrorProgress(t.Context(), m.id, times), nil)
+		expect(t, "record", m.Mirrors.RecordMirrorProgress(t.Context(), m.id, times), nil)
 	}
 	plain := m.copy("plain", nil)[0]
 	compact := map[string]string{"cleanup.policy": "compact"}
@@ -412,13 +414,13 @@ func TestRollbackLeavesMirrorsAlone(t *testing.T) {
 	m := withMirror(t, c)
 	ids, purged := m.copy("t", nil), m.copy("purged", nil)
 	m.copy("deleted", nil)
-	_, err := m.ChangeMirrorACLs(t.Context(), m.id, user("gone"), nil)
+	_, err := m.Mirrors.ChangeMirrorACLs(t.Context(), m.id, user("gone"), nil)
 	expect(t, "copy an ACL", err, nil)
 	want(start)
 
 	start = c.Image().Offset() + 1
-	_, err = m.ChangeMirrorSettings(t.Context(), ids[0], map[string]string{"retention.ms": "5"})
-	_, err2 := m.ChangeMirrorACLs(t.Context(), m.id, user("copied"), user("gone"))
+	_, err = m.Mirrors.ChangeMirrorSettings(t.Context(), ids[0], map[string]string{"retention.ms": "5"})
+	_, err2 := m.Mirrors.ChangeMirrorACLs(t.Context(), m.id, user("copied"), user("gone"))
 	_, err3 := c.PurgeTopics(t.Context(), purged)
 	expect(t, "changes", errors.Join(err, err2, err3, m.set("t", "min.insync.replicas", "3"), joined(c.CreateACLs(t.Context(), user("own")))), nil)
 	m.delete("deleted")
@@ -441,8 +443,8 @@ func TestRemoveNodeWithMirrorTopics(t *testing.T) {
 	}
 	m := withMirror(t, w.c)
 	halted, closing := m.copy("halted", nil), m.copy("closing", nil)
-	expect(t, "halt", m.HaltMirrorTopic(t.Context(), halted[0], metadata.HaltMissing, ""), nil)
-	expect(t, "step 1", joined(m.CloseMirrorTopics(t.Context(), closing, metadata.CutOverFailover)), nil)
+	expect(t, "halt", m.Mirrors.HaltMirrorTopic(t.Context(), halted[0], metadata.HaltMissing, ""), nil)
+	expect(t, "step 1", joined(m.Mirrors.CloseMirrorTopics(t.Context(), closing, metadata.CutOverFailover)), nil)
 	expect(t, "step 3", m.report(closing[0], 0, 10, false), nil)
 	before := m.Image()
 	if w.replicas(4) == 0 {
@@ -469,7 +471,7 @@ func TestLargeMirror(t *testing.T) {
 		topics = append(topics, NewMirrorTopic{Name: fmt.Sprintf("%0249d", i), SourceEpochs: []int32{0}})
 		acls = append(acls, acl(topics[i].Name, "User:"+strings.Repeat("a", 8000), metadata.OpRead, metadata.PermissionAllow))
 	}
-	results, err := m.CreateMirrorTopics(t.Context(), m.id, topics, false)
+	results, err := m.Mirrors.CreateMirrorTopics(t.Context(), m.id, topics, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -477,19 +479,19 @@ func TestLargeMirror(t *testing.T) {
 	for _, r := range results {
 		ids = append(ids, r.ID)
 	}
-	_, err = m.ChangeMirrorACLs(t.Context(), m.id, acls, nil)
+	_, err = m.Mirrors.ChangeMirrorACLs(t.Context(), m.id, acls, nil)
 	expect(t, "ACLs", err, nil)
-	expect(t, "halt", m.HaltMirrorTopic(t.Context(), ids[0], metadata.HaltMissing, strings.Repeat("x", 999)), nil)
+	expect(t, "halt", m.Mirrors.HaltMirrorTopic(t.Context(), ids[0], metadata.HaltMissing, strings.Repeat("x", 999)), nil)
 	if p := m.Image().Topic("wide").Partitions[1999]; p.Halt() == nil {
 		t.Error("the last partition has not halted")
 	}
-	expect(t, "step 1", joined(m.CloseMirrorTopics(t.Context(), ids, metadata.CutOverFailover)), nil)
+	expect(t, "step 1", joined(m.Mirrors.CloseMirrorTopics(t.Context(), ids, metadata.CutOverFailover)), nil)
 	var reports []metadata.CutOverReport
 	for topic := range m.Image().Topics() {
 		for n, p := range topic.Partitions {
 			reports = append(reports, metadata.CutOverReport{TopicID: topic.ID, Partition: int32(n), LeaderEpoch: p.LeaderEpoch})
 		}
 	}
-	expect(t, "step 3", joined(m.CutOverPartitions(t.Context(), 1, reports)), nil)
-	expect(t, "delete", m.DeleteMirror(t.Context(), m.id), nil)
+	expect(t, "step 3", joined(m.Mirrors.CutOverPartitions(t.Context(), 1, reports)), nil)
+	expect(t, "delete", m.Mirrors.DeleteMirror(t.Context(), m.id), nil)
 }

@@ -40,7 +40,7 @@ func (c *Controller) CreatePartitions(ctx context.Context, topics []NewPartition
 			if times[t.Topic] > 1 {
 				r.Err = refuse(ErrInvalidRequest, "Duplicate topic in request.")
 			} else {
-				r.Err = c.addPartitions(d, t)
+				r.Err = c.topics.addPartitions(d, t)
 			}
 			times[t.Topic] = 0
 			results = append(results, r)
@@ -56,7 +56,7 @@ func (c *Controller) CreatePartitions(ctx context.Context, topics []NewPartition
 	return results, nil
 }
 
-func (c *Controller) addPartitions(d *draft, n *NewPartitions) error {
+func (tr *topicRules) addPartitions(d *draft, n *NewPartitions) error {
 	t := d.image().ClientTopic(n.Topic)
 	if t != nil && t.Internal || n.Topic == metadata.MetadataTopic {
 		return refuse(ErrInvalidRequest, "Partitions cannot be added to internal topic %s.", n.Topic)
@@ -67,7 +67,7 @@ func (c *Controller) addPartitions(d *draft, n *NewPartitions) error {
 	if t.ReadOnly() {
 		return refuseReadOnly(d.image(), t, "the number of partitions")
 	}
-	ev, err := c.planPartitions(d.image(), t, n)
+	ev, err := tr.planPartitions(d.image(), t, n)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (c *Controller) addPartitions(d *draft, n *NewPartitions) error {
 }
 
 // planPartitions validates and places the new partitions of a topic, and returns their event.
-func (c *Controller) planPartitions(im *metadata.Image, t *metadata.Topic, n *NewPartitions) (*metadata.PartitionsAdded, error) {
+func (tr *topicRules) planPartitions(im *metadata.Image, t *metadata.Topic, n *NewPartitions) (*metadata.PartitionsAdded, error) {
 	have := len(t.Partitions)
 	switch {
 	case int(n.Count) == have:
@@ -84,14 +84,14 @@ func (c *Controller) planPartitions(im *metadata.Image, t *metadata.Topic, n *Ne
 		return nil, refuse(ErrInvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, n.Count)
 	}
 	more := int(n.Count) - have
-	if total := clientPartitions(im) + more; int(n.Count) > c.limits.PartitionsPerTopic || total > c.limits.Partitions {
-		return nil, c.refuseTooMany(int(n.Count), total)
+	if total := clientPartitions(im) + more; int(n.Count) > tr.limits.PartitionsPerTopic || total > tr.limits.Partitions {
+		return nil, tr.refuseTooMany(int(n.Count), total)
 	}
 	replicas := len(t.Partitions[0].TargetReplicas())
 	var parts []metadata.PartitionState
 	var err error
 	if n.Assignments == nil {
-		parts, err = place(im, more, replicas, c.fitness().of(im, t))
+		parts, err = place(im, more, replicas, tr.fitness().of(im, t))
 	} else {
 		parts, err = assignedPartitions(im, n.Assignments, int32(have), more, replicas)
 	}

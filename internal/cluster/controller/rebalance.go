@@ -69,7 +69,7 @@ func DecideRebalance(im *metadata.Image, settled map[int32]bool, fit Fitness) []
 func (c *Controller) rebalance(ctx context.Context, back *settling) (moved int, err error) {
 	im := c.log.Image()
 	settled, fit := back.check(im), c.fitness()
-	if !config.BrokerBool(config.AutoLeaderRebalance, c.layers(im, "")) || len(DecideRebalance(im, settled, fit)) == 0 {
+	if !config.BrokerBool(config.AutoLeaderRebalance, c.settings.layers(im, "")) || len(DecideRebalance(im, settled, fit)) == 0 {
 		return 0, nil
 	}
 	var moves []metadata.HandOver

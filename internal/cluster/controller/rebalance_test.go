@@ -9,7 +9,7 @@ import (
 // A broker that has returned gets its leaderships back from the second check on, if it is in sync.
 func TestRebalance(t *testing.T) {
 	c, log := trio(t, "2")
-	c.static = map[string]string{}
+	c.settings.static = map[string]string{}
 	var back settling
 	round := func(what string, want int) {
 		t.Helper()
@@ -28,9 +28,9 @@ func TestRebalance(t *testing.T) {
 	expect(t, "1 lags", change(t, c, log, proposal(log, 2, 3)), nil)
 	round("not in sync", 0)
 	expect(t, "1 has caught up", change(t, c, log, proposal(log, 1, 2, 3)), nil)
-	c.static["auto.leader.rebalance.enable"] = "false"
+	c.settings.static["auto.leader.rebalance.enable"] = "false"
 	round("switched off", 0)
-	delete(c.static, "auto.leader.rebalance.enable")
+	delete(c.settings.static, "auto.leader.rebalance.enable")
 	round("settled", 1)
 	wantPartition(t, "given back", theOne(log), 1, []int32{1, 2, 3}, nil)
 	round("1 leads again", 0)

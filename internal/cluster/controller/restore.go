@@ -10,7 +10,18 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
-// This file takes the restore of a backup through its phases (S17).
+// Restores takes the restore of a backup through its phases (S17).
+type Restores struct {
+	*proposer
+	settings  *settingRules
+	topics    *topicRules
+	readDisks func(context.Context, *metadata.Image) *disks
+
+	// Users, ACLs and settings return through the operations that serve clients.
+	alterUser    func(d *draft, name string, changes []CredentialChange) error
+	createACLs   func(context.Context, []metadata.ACL) ([]error, error)
+	alterConfigs func(ctx context.Context, resources []ResourceChanges, validateOnly bool) ([]error, error)
+}
 
 // Reasons for refusals around a restore.
 var (
@@ -32,7 +43,7 @@ func CheckRestorable(im *metadata.Image) error {
 }
 
 // CheckRestore returns a refusal unless a backup with that many partitions can be restored now.
-func (c *Controller) CheckRestore(im *metadata.Image, partitions int) error {
+func (rs *Restores) CheckRestore(im *metadata.Image, partitions int) error {
 	if err := CheckRestorable(im); err != nil {
 		return err
 	}
@@ -53,15 +64,15 @@ func (c *Controller) CheckRestore(im *metadata.Image, partitions int) error {
 	case len(found) > 0:
 		return refuse(ErrRestoreRefused, "The cluster is not empty: it has %s. Delete what clients have created too early, or restore into a new cluster.",
 			strings.Join(found, ", "))
-	case clientPartitions(im)+partitions > c.limits.Partitions:
-		return refuse(ErrRestoreRefused, "The backup has %d partitions, and a cluster can have at most %d.", partitions, c.limits.Partitions)
+	case clientPartitions(im)+partitions > rs.topics.limits.Partitions:
+		return refuse(ErrRestoreRefused, "The backup has %d partitions, and a cluster can have at most %d.", partitions, rs.topics.limits.Partitions)
 	}
 	return nil
 }
 
 // FreeBytes returns the free disk space of the brokers in service that answer.
-func (c *Controller) FreeBytes(ctx context.Context) (free []int64) {
-	brokers := c.readDisks(ctx, c.log.Image()).brokers
+func (rs *Restores) FreeBytes(ctx context.Context) (free []int64) {
+	brokers := rs.readDisks(ctx, rs.log.Image()).brokers
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {
 		if u := brokers[id]; u.Capacity > 0 {
 			free = append(free, u.Capacity-u.Used)
@@ -71,19 +82,19 @@ func (c *Controller) FreeBytes(ctx context.Context) (free []int64) {
 }
 
 // StartRestore begins a restore.
-func (c *Controller) StartRestore(ctx context.Context, r metadata.Restore) error {
-	return c.proposeRestore(ctx, "start restore", func(d *draft) error {
-		if err := c.CheckRestore(d.image(), int(r.Partitions)); err != nil {
+func (rs *Restores) StartRestore(ctx context.Context, r metadata.Restore) error {
+	return rs.proposeRestore(ctx, "start restore", func(d *draft) error {
+		if err := rs.CheckRestore(d.image(), int(r.Partitions)); err != nil {
 			return err
 		}
-		r.StartedMs = c.nowMs()
+		r.StartedMs = rs.nowMs()
 		return addChecked(d, &metadata.BackupRestoreStarted{Restore: r}, ErrRestoreRefused)
 	})
 }
 
 // proposeRestore is propose for the restore's own changes, which checkBesideRestore lets pass.
-func (c *Controller) proposeRestore(ctx context.Context, what string, build func(d *draft) error) error {
-	return c.propose(ctx, what, func(d *draft) error {
+func (rs *Restores) proposeRestore(ctx context.Context, what string, build func(d *draft) error) error {
+	return rs.propose(ctx, what, func(d *draft) error {
 		d.restores = true
 		return build(d)
 	})
@@ -99,8 +110,8 @@ func addChecked(d *draft, ev metadata.Event, reason error) error {
 
 // changeRestore proposes a change of the restore that runs, if it is the expected one and is not being cancelled. edit may return false for
 // no change.
-func (c *Controller) changeRestore(ctx context.Context, expected func(*metadata.Restore) bool, edit func(*metadata.BackupRestoreChanged) bool) error {
-	return c.proposeRestore(ctx, "change restore", func(d *draft) error {
+func (rs *Restores) changeRestore(ctx context.Context, expected func(*metadata.Restore) bool, edit func(*metadata.BackupRestoreChanged) bool) error {
+	return rs.proposeRestore(ctx, "change restore", func(d *draft) error {
 		r := d.image().Restore()
 		if r == nil || !expected(r) {
 			return refuse(ErrInvalidRequest, "This restore does not run.")
@@ -122,8 +133,8 @@ func ofBackup(cluster string, backup int64) func(*metadata.Restore) bool {
 }
 
 // AdvanceRestore begins the next phase of a restore.
-func (c *Controller) AdvanceRestore(ctx context.Context, id int64, to metadata.RestorePhase, notes []string) error {
-	return c.changeRestore(ctx, withID(id), func(ev *metadata.BackupRestoreChanged) bool {
+func (rs *Restores) AdvanceRestore(ctx context.Context, id int64, to metadata.RestorePhase, notes []string) error {
+	return rs.changeRestore(ctx, withID(id), func(ev *metadata.BackupRestoreChanged) bool {
 		changed := ev.Phase != to
 		ev.Phase, ev.Notes = to, printableNotes(notes)
 		return changed
@@ -138,33 +149,33 @@ func printableNotes(notes []string) (shown []string) {
 }
 
 // FailRestore stops the controller's part of a restore until it is resumed.
-func (c *Controller) FailRestore(ctx context.Context, id int64, cause string) error {
-	return c.changeRestore(ctx, withID(id), func(ev *metadata.BackupRestoreChanged) bool {
+func (rs *Restores) FailRestore(ctx context.Context, id int64, cause string) error {
+	return rs.changeRestore(ctx, withID(id), func(ev *metadata.BackupRestoreChanged) bool {
 		ev.Failure = printableText(cause)
 		return true
 	})
 }
 
 // ResumeRestore tries again what has failed. skipMissing stays in force once it is set.
-func (c *Controller) ResumeRestore(ctx context.Context, cluster string, backup int64, skipMissing bool) error {
-	return c.changeRestore(ctx, ofBackup(cluster, backup), func(ev *metadata.BackupRestoreChanged) bool {
+func (rs *Restores) ResumeRestore(ctx context.Context, cluster string, backup int64, skipMissing bool) error {
+	return rs.changeRestore(ctx, ofBackup(cluster, backup), func(ev *metadata.BackupRestoreChanged) bool {
 		ev.Failure, ev.Retry, ev.SkipMissing = "", true, ev.SkipMissing || skipMissing
 		return true
 	})
 }
 
 // CancelRestore stops a restore for good. EndRestore then deletes its topics.
-func (c *Controller) CancelRestore(ctx context.Context, cluster string, backup int64) error {
-	return c.changeRestore(ctx, ofBackup(cluster, backup), func(ev *metadata.BackupRestoreChanged) bool {
+func (rs *Restores) CancelRestore(ctx context.Context, cluster string, backup int64) error {
+	return rs.changeRestore(ctx, ofBackup(cluster, backup), func(ev *metadata.BackupRestoreChanged) bool {
 		ev.Phase, ev.Failure = metadata.RestoreCancelling, ""
 		return true
 	})
 }
 
 // ReportFill records the report of a partition's leader. It refuses one of another leader epoch.
-func (c *Controller) ReportFill(ctx context.Context, r metadata.FillReport) error {
+func (rs *Restores) ReportFill(ctx context.Context, r metadata.FillReport) error {
 	r.Failure = printableText(r.Failure)
-	return c.proposeRestore(ctx, "report restored partition", func(d *draft) error {
+	return rs.proposeRestore(ctx, "report restored partition", func(d *draft) error {
 		t := d.image().TopicByID(r.TopicID)
 		if t == nil {
 			return refuse(ErrUnknownTopicID, "The topic no longer exists.")
@@ -175,29 +186,29 @@ func (c *Controller) ReportFill(ctx context.Context, r metadata.FillReport) erro
 
 // EndRestore makes the partitions of a restore writable. If the restore is being cancelled, it deletes its topics instead, at most
 // mirrorBatch in one call, and ends it when none is left.
-func (c *Controller) EndRestore(ctx context.Context, id int64, notes []string) error {
-	return c.proposeRestore(ctx, "end restore", func(d *draft) error {
+func (rs *Restores) EndRestore(ctx context.Context, id int64, notes []string) error {
+	return rs.proposeRestore(ctx, "end restore", func(d *draft) error {
 		r := d.image().Restore()
 		if r == nil || r.ID != id {
 			return refuse(ErrInvalidRequest, "This restore does not run.")
 		}
 		if r.Phase == metadata.RestoreCancelling {
-			if err := c.destroyRestored(d); err != nil || len(d.events) == mirrorBatch {
+			if err := rs.destroyRestored(d); err != nil || len(d.events) == mirrorBatch {
 				return err
 			}
 		} else if len(notes) > 0 {
 			d.events = append(d.events, &metadata.BackupRestoreChanged{ID: id, Phase: r.Phase, SkipMissing: r.SkipMissing, Notes: printableNotes(notes)})
 		}
-		return addChecked(d, &metadata.BackupRestoreEnded{ID: id, TimestampMs: c.nowMs()}, ErrInvalidRequest)
+		return addChecked(d, &metadata.BackupRestoreEnded{ID: id, TimestampMs: rs.nowMs()}, ErrInvalidRequest)
 	})
 }
 
-func (c *Controller) destroyRestored(d *draft) error {
+func (rs *Restores) destroyRestored(d *draft) error {
 	for t := range d.image().ClientTopics() {
 		if t.Internal || len(d.events) == mirrorBatch {
 			continue
 		}
-		if err := c.destroy(d, t); err != nil {
+		if err := rs.topics.destroy(d, t); err != nil {
 			return err
 		}
 	}

@@ -11,25 +11,25 @@ import (
 
 // RestoreAccess adds the users, ACLs, quotas and settings of groups of another cluster's image. Users and settings that exist here stay.
 // Credentials get new digests. It returns a sentence for each of the first refusals, and may be repeated.
-func (c *Controller) RestoreAccess(ctx context.Context, old *metadata.Image) (notes []string, err error) {
+func (rs *Restores) RestoreAccess(ctx context.Context, old *metadata.Image) (notes []string, err error) {
 	note := func(what string, refusal error) {
 		if refusal != nil && len(notes) < metadata.MaxRestoreNotes/2 {
 			notes = append(notes, fmt.Sprintf("%s did not return: %s", what, refusal))
 		}
 	}
 	users := slices.Collect(old.Users())
-	refusals, err := proposeEach(ctx, c, "restore users", users, func(d *draft, _ *partitionImages, u *metadata.User) error { return c.restoreUser(d, u) })
+	refusals, err := proposeEach(ctx, rs.proposer, "restore users", users, func(d *draft, _ *partitionImages, u *metadata.User) error { return rs.restoreUser(d, u) })
 	if err != nil {
 		return nil, err
 	}
 	for i := range refusals {
 		note("User "+users[i].Name, refusals[i])
 	}
-	if err := c.restoreACLs(ctx, old); err != nil {
+	if err := rs.restoreACLs(ctx, old); err != nil {
 		return nil, err
 	}
-	for some := range slices.Chunk(missingSettings(c.log.Image(), old), mirrorBatch) {
-		if refusals, err = c.IncrementalAlterConfigs(ctx, some, false); err != nil {
+	for some := range slices.Chunk(missingSettings(rs.log.Image(), old), mirrorBatch) {
+		if refusals, err = rs.alterConfigs(ctx, some, false); err != nil {
 			return nil, err
 		}
 		for i := range refusals {
@@ -39,7 +39,7 @@ func (c *Controller) RestoreAccess(ctx context.Context, old *metadata.Image) (no
 	return notes, nil
 }
 
-func (c *Controller) restoreUser(d *draft, u *metadata.User) error {
+func (rs *Restores) restoreUser(d *draft, u *metadata.User) error {
 	if d.image().User(u.Name) != nil {
 		return nil
 	}
@@ -50,11 +50,11 @@ func (c *Controller) restoreUser(d *draft, u *metadata.User) error {
 	for i, credential := range u.Credentials {
 		changes = append(changes, CredentialChange{User: u.Name, Mechanism: credential.Mechanism, Iterations: credential.Iterations, Secret: &u.Secrets[i]})
 	}
-	return c.alterUser(d, u.Name, changes)
+	return rs.alterUser(d, u.Name, changes)
 }
 
 // restoreACLs fails if one is refused: without a DENY entry, the others could allow too much.
-func (c *Controller) restoreACLs(ctx context.Context, old *metadata.Image) error {
+func (rs *Restores) restoreACLs(ctx context.Context, old *metadata.Image) error {
 	var denying, allowing []metadata.ACL
 	for set := range old.ACLs() {
 		for _, e := range set.Entries {
@@ -66,7 +66,7 @@ func (c *Controller) restoreACLs(ctx context.Context, old *metadata.Image) error
 		}
 	}
 	for some := range slices.Chunk(append(denying, allowing...), mirrorBatch) {
-		refusals, err := c.CreateACLs(ctx, some)
+		refusals, err := rs.createACLs(ctx, some)
 		if err != nil {
 			return err
 		}

@@ -24,23 +24,23 @@ func newRestoreRig(t *testing.T, edit func(*BackupTopic)) *restoreRig {
 	r := &restoreRig{T: t, c: c, log: log, now: time.UnixMilli(1 << 40)}
 	c.now = func() time.Time { return r.now }
 	restore := metadata.Restore{From: "/old", Cluster: "old", Backup: 7, TakenMs: r.now.Add(-time.Hour).UnixMilli(), FirstProducerID: 5 + metadata.RestoreProducerGap}
-	expect(t, "before version 4", c.StartRestore(t.Context(), restore), metadata.ErrVersion)
+	expect(t, "before version 4", c.Restores.StartRestore(t.Context(), restore), metadata.ErrVersion)
 	expect(t, "found", c.propose(t.Context(), "found", func(d *draft) error {
 		return d.add(&metadata.ClusterFounded{ClusterID: "new", MetadataVersion: metadata.StoreVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}}})
 	}), nil)
-	expect(t, "without a store", c.StartRestore(t.Context(), restore), ErrRestoreRefused)
-	expect(t, "store", c.CreateStore(t.Context(), "/new"), nil)
-	expect(t, "start", c.StartRestore(t.Context(), restore), nil)
-	expect(t, "a second restore", c.StartRestore(t.Context(), restore), ErrRestoreRefused)
+	expect(t, "without a store", c.Restores.StartRestore(t.Context(), restore), ErrRestoreRefused)
+	expect(t, "store", c.Store.CreateStore(t.Context(), "/new"), nil)
+	expect(t, "start", c.Restores.StartRestore(t.Context(), restore), nil)
+	expect(t, "a second restore", c.Restores.StartRestore(t.Context(), restore), ErrRestoreRefused)
 	r.id = c.Image().Restore().ID
 	old := &metadata.Partition{Replicas: []int32{4, 5, 6}, LeaderEpoch: 9}
 	saved := BackupTopic{Topic: &metadata.Topic{Name: "t", PausedMs: 11, Partitions: []*metadata.Partition{old, old}},
 		Heads: []metadata.HeadChange{{TopicID: uuid.UUID{1}, Partition: 1, Sequence: 3, Manifest: metadata.ManifestRef{Sequence: 3}, End: 10, EndEpoch: 9, Bytes: 100}}}
 	edit(&saved)
 	for range 2 { // a new controller repeats it
-		expect(t, "topics", c.RestoreTopics(t.Context(), r.id, []BackupTopic{saved}), nil)
+		expect(t, "topics", c.Restores.RestoreTopics(t.Context(), r.id, []BackupTopic{saved}), nil)
 	}
-	expect(t, "phase", c.AdvanceRestore(t.Context(), r.id, metadata.RestoreRecords, nil), nil)
+	expect(t, "phase", c.Restores.AdvanceRestore(t.Context(), r.id, metadata.RestoreRecords, nil), nil)
 	return r
 }
 
@@ -49,7 +49,7 @@ func (r *restoreRig) topic() *metadata.Topic { return r.c.Image().Topic("t") }
 // report sends a report about partition 1 in its current leader epoch plus shift.
 func (r *restoreRig) report(shift int32, report metadata.FillReport) error {
 	report.TopicID, report.Partition, report.LeaderEpoch = r.topic().ID, 1, r.topic().Partitions[1].LeaderEpoch+shift
-	return r.c.ReportFill(r.Context(), report)
+	return r.c.Restores.ReportFill(r.Context(), report)
 }
 
 func (r *restoreRig) filled() metadata.FillReport {
@@ -59,10 +59,10 @@ func (r *restoreRig) filled() metadata.FillReport {
 }
 
 func (r *restoreRig) end() error {
-	expect(r, "phase", r.c.AdvanceRestore(r.Context(), r.id, metadata.RestoreOffsets, nil), nil)
+	expect(r, "phase", r.c.Restores.AdvanceRestore(r.Context(), r.id, metadata.RestoreOffsets, nil), nil)
 	r.checkSnapshot()
 	defer r.checkSnapshot()
-	return r.c.EndRestore(r.Context(), r.id, nil)
+	return r.c.Restores.EndRestore(r.Context(), r.id, nil)
 }
 
 func (r *restoreRig) checkSnapshot() {
@@ -83,7 +83,7 @@ func TestRestoreEndsWhenAllIsFilled(t *testing.T) {
 	expect(t, "skipping without permission", r.report(0, metadata.FillReport{Outcome: metadata.FillSkipped, Offset: 3}), ErrStaleLeaderEpoch)
 	expect(t, "failure", r.report(0, metadata.FillReport{Outcome: metadata.FillRefused, Failure: "lost\n"}), nil)
 	expect(t, "with a failed partition", r.end(), ErrInvalidRequest)
-	expect(t, "resume", r.c.ResumeRestore(t.Context(), "old", 7, false), nil)
+	expect(t, "resume", r.c.Restores.ResumeRestore(t.Context(), "old", 7, false), nil)
 	expect(t, "filled", r.report(0, r.filled()), nil)
 
 	p := r.topic().Partitions[1]
@@ -145,10 +145,10 @@ func TestTopicsWaitForARestore(t *testing.T) {
 	}
 	expect(t, "automatic creation", results[1].Err, ErrUnknownTopic)
 
-	expect(t, "cancel another", c.CancelRestore(ctx, "old", 8), ErrInvalidRequest)
-	expect(t, "cancel", c.CancelRestore(ctx, "old", 7), nil)
-	expect(t, "a late resume", c.ResumeRestore(ctx, "old", 7, true), nil)
-	expect(t, "end", c.EndRestore(ctx, r.id, nil), nil)
+	expect(t, "cancel another", c.Restores.CancelRestore(ctx, "old", 8), ErrInvalidRequest)
+	expect(t, "cancel", c.Restores.CancelRestore(ctx, "old", 7), nil)
+	expect(t, "a late resume", c.Restores.ResumeRestore(ctx, "old", 7, true), nil)
+	expect(t, "end", c.Restores.EndRestore(ctx, r.id, nil), nil)
 	if im := c.Image(); im.Restore() != nil || im.Topic("t") != nil || im.LastRestore().Phase != metadata.RestoreCancelled {
 		t.Errorf("the restore is not cancelled: %+v", im.LastRestore())
 	}

@@ -26,8 +26,8 @@ type RestoredTopicPlan struct {
 }
 
 // PlanRestoredTopic returns how a topic would be created in an image, or why it cannot be.
-func (c *Controller) PlanRestoredTopic(im *metadata.Image, t *BackupTopic) (RestoredTopicPlan, error) {
-	ev, skipped, err := c.topicFromBackup(im, t)
+func (rs *Restores) PlanRestoredTopic(im *metadata.Image, t *BackupTopic) (RestoredTopicPlan, error) {
+	ev, skipped, err := rs.topicFromBackup(im, t)
 	if err != nil {
 		return RestoredTopicPlan{}, err
 	}
@@ -35,7 +35,7 @@ func (c *Controller) PlanRestoredTopic(im *metadata.Image, t *BackupTopic) (Rest
 }
 
 // RestoreTopics creates those topics of a restore that do not exist yet, in several proposals if there are many.
-func (c *Controller) RestoreTopics(ctx context.Context, id int64, topics []BackupTopic) error {
+func (rs *Restores) RestoreTopics(ctx context.Context, id int64, topics []BackupTopic) error {
 	for len(topics) > 0 {
 		n, partitions := 1, len(topics[0].Topic.Partitions)
 		for ; n < min(len(topics), mirrorBatch); n++ {
@@ -43,7 +43,7 @@ func (c *Controller) RestoreTopics(ctx context.Context, id int64, topics []Backu
 				break
 			}
 		}
-		if err := c.proposeRestore(ctx, "restore topics", func(d *draft) error { return c.restoreTopics(d, id, topics[:n]) }); err != nil {
+		if err := rs.proposeRestore(ctx, "restore topics", func(d *draft) error { return rs.restoreTopics(d, id, topics[:n]) }); err != nil {
 			return err
 		}
 		topics = topics[n:]
@@ -51,7 +51,7 @@ func (c *Controller) RestoreTopics(ctx context.Context, id int64, topics []Backu
 	return nil
 }
 
-func (c *Controller) restoreTopics(d *draft, id int64, topics []BackupTopic) error {
+func (rs *Restores) restoreTopics(d *draft, id int64, topics []BackupTopic) error {
 	r := d.image().Restore()
 	if r == nil || r.ID != id || r.Phase != metadata.RestoreTopics {
 		return refuse(ErrInvalidRequest, "This restore creates no more topics.")
@@ -61,7 +61,7 @@ func (c *Controller) restoreTopics(d *draft, id int64, topics []BackupTopic) err
 		if d.image().ClientTopic(t.Topic.Name) != nil {
 			continue
 		}
-		ev, _, err := c.topicFromBackup(d.image(), t)
+		ev, _, err := rs.topicFromBackup(d.image(), t)
 		if err != nil {
 			return refuse(ErrRestoreRefused, "Topic %s cannot be created: %s", t.Topic.Name, err)
 		}
@@ -74,15 +74,15 @@ func (c *Controller) restoreTopics(d *draft, id int64, topics []BackupTopic) err
 }
 
 // topicFromBackup places a topic anew, on as many of its replicas as there are brokers for.
-func (c *Controller) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metadata.TopicFromBackup, []SkippedSetting, error) {
+func (rs *Restores) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metadata.TopicFromBackup, []SkippedSetting, error) {
 	old := t.Topic
 	replicas := len(old.Partitions[0].TargetReplicas())
-	configs, skipped := c.restoredSettings(im, t)
+	configs, skipped := rs.restoredSettings(im, t)
 	n := NewTopic{Name: old.Name, Partitions: int32(len(old.Partitions)), ReplicationFactor: int32(max(min(replicas, len(brokersFor(im, replicas))), 1))}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		n.Configs = append(n.Configs, ConfigValue{name, new(configs[name])})
 	}
-	created, err := c.planTopic(im, &n, false, &TopicResult{})
+	created, err := rs.topics.planTopic(im, &n, false, &TopicResult{})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -110,8 +110,8 @@ func (c *Controller) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metad
 
 // restoredSettings returns the settings of a restored topic: its own, the effective ones that differ from this cluster's defaults, and those
 // that decide which records are deleted, whose defaults may differ between nodes. Throttles name nodes of the old cluster, and are dropped.
-func (c *Controller) restoredSettings(im *metadata.Image, t *BackupTopic) (own map[string]string, skipped []SkippedSetting) {
-	own, values, defaults := maps.Clone(keepEverything), map[string]string{}, c.layers(im, "")
+func (rs *Restores) restoredSettings(im *metadata.Image, t *BackupTopic) (own map[string]string, skipped []SkippedSetting) {
+	own, values, defaults := maps.Clone(keepEverything), map[string]string{}, rs.settings.layers(im, "")
 	maps.Copy(values, t.Effective)
 	maps.Copy(values, t.Own)
 	for _, name := range slices.Sorted(maps.Keys(values)) {

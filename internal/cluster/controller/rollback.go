@@ -9,10 +9,18 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 )
+
+// Rollbacks plans and executes rollbacks, from the history of the metadata log.
+type Rollbacks struct {
+	*proposer
+	settings  *settingRules
+	topics    *topicRules
+	history   History // nil: nothing can be rolled back
+	readDisks func(context.Context, *metadata.Image) *disks
+}
 
 // Rollback selects changes to undo, and records what the user has confirmed.
 type Rollback struct {
@@ -58,25 +66,25 @@ type RollbackPlan struct {
 
 // Rollback undoes changes to the metadata in one proposal (B1, B6), or returns the plan. It plans again inside the
 // proposal, and refuses if the steps are not those that the user has agreed to (B4).
-func (c *Controller) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, error) {
-	if err := c.checkRollback(&r); err != nil {
+func (rb *Rollbacks) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, error) {
+	if err := rb.checkRollback(&r); err != nil {
 		return nil, err
 	}
-	if err := c.propose(ctx, "roll back", func(*draft) error { return nil }); err != nil { // until this node has the latest image
+	if err := rb.propose(ctx, "roll back", func(*draft) error { return nil }); err != nil { // until this node has the latest image
 		return nil, err
 	}
-	s, err := c.rollbackScope(ctx, &r, c.log.Image())
+	s, err := rb.rollbackScope(ctx, &r, rb.log.Image())
 	if err != nil {
 		return nil, err
 	}
-	s.disks = c.readDisks(ctx, c.log.Image())
+	s.disks = rb.readDisks(ctx, rb.log.Image())
 	plan, events := &RollbackPlan{}, 0
 	if by := metalog.AuthorOf(ctx); !by.IsCluster() {
 		by.Reason = s.reason(by.Reason)
 		ctx = metalog.WithAuthor(ctx, by)
 	}
-	last, err := c.proposeAt(ctx, "roll back", func(d *draft) error {
-		if err := c.draftRollback(d, &r, s, plan); err != nil {
+	last, err := rb.proposeAt(ctx, "roll back", func(d *draft) error {
+		if err := rb.draftRollback(d, &r, s, plan); err != nil {
 			return err
 		}
 		events = len(d.events)
@@ -84,7 +92,7 @@ func (c *Controller) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, e
 	})
 	switch {
 	case errors.Is(err, ErrRollbackOutdated):
-		return nil, c.whoWasFaster(ctx, &r, s)
+		return nil, rb.whoWasFaster(ctx, &r, s)
 	case errors.Is(err, metalog.ErrTooLarge):
 		return nil, refuse(ErrRollbackTooLarge, "The plan has %d steps, too many for one change. Undo a part of it first: fewer offsets, or only some "+
 			"topics or settings.", len(plan.Steps))
@@ -95,13 +103,13 @@ func (c *Controller) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, e
 		plan.First, plan.Last = last-int64(events)+1, last
 	}
 	if r.ValidateOnly {
-		return plan, c.nameAuthors(ctx, plan)
+		return plan, rb.nameAuthors(ctx, plan)
 	}
 	return plan, nil
 }
 
-func (c *Controller) checkRollback(r *Rollback) error {
-	if c.history == nil {
+func (rb *Rollbacks) checkRollback(r *Rollback) error {
+	if rb.history == nil {
 		return refuse(ErrInvalidRequest, "This node does not keep the history of the metadata.")
 	}
 	for _, term := range r.Only {
@@ -116,14 +124,14 @@ func (c *Controller) checkRollback(r *Rollback) error {
 }
 
 // draftRollback plans the rollback on the image of a draft and adds its events, unless the user has only asked for the plan.
-func (c *Controller) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan *RollbackPlan) error {
+func (rb *Rollbacks) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan *RollbackPlan) error {
 	now := d.image()
 	*plan = RollbackPlan{From: s.from, To: s.to, At: now.Offset(), First: -1, Last: -1}
 	if r.To < 0 {
 		plan.To = now.Offset()
 	}
 	o := metadata.UndoOptions{Only: r.Only, RecreateEmpty: r.RecreateEmpty, Default: func(r metadata.Resource, setting string) (string, bool) {
-		return c.inherited(now, r, setting)
+		return rb.settings.inherited(now, r, setting)
 	}}
 	undo := s.changes(now).Undo(now, o)
 	plan.Steps = undo.Steps
@@ -138,10 +146,10 @@ func (c *Controller) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan
 			}
 		}
 	}
-	if err := c.takeSteps(d, plan.Steps); err != nil {
+	if err := rb.takeSteps(d, plan.Steps); err != nil {
 		return err
 	}
-	risks := c.trashRisks(now, d.image(), s.disks)
+	risks := rb.topics.trashRisks(now, d.image(), s.disks)
 	for i := range plan.Steps {
 		if step := &plan.Steps[i]; step.Kind == metadata.UndoDelete && risks[step.TopicID].Reason != "" {
 			step.Reason = "the topic did not exist; " + risks[step.TopicID].Reason
@@ -170,33 +178,4 @@ func (c *Controller) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan
 		return refuse(ErrRollbackLossy, "The rollback can lose records: %s: %s.", plan.Steps[lossy].Key, plan.Steps[lossy].Reason)
 	}
 	return nil
-}
-
-// inherited returns the value of a setting for a resource that does not set it itself.
-func (c *Controller) inherited(im *metadata.Image, r metadata.Resource, setting string) (string, bool) {
-	l := c.layers(im, "")
-	var v *string
-	switch r.Type {
-	case metadata.ResourceTopic:
-		if s := config.TopicSetting(setting); s != nil {
-			v, _ = config.Topic(s, l)
-			for b := range im.Brokers() { // the leader's default applies, so it is unknown if the brokers differ
-				if own, _ := config.Topic(s, Layers(im, c.static, b.ID, "")); *own != *v {
-					return "", false
-				}
-			}
-		}
-	case metadata.ResourceBroker:
-		l.Broker = nil
-		if r.Name == "" {
-			l.Default = nil
-		}
-		if s := config.BrokerSetting(setting); s != nil {
-			v, _ = config.Broker(s, l)
-		}
-	}
-	if v == nil {
-		return "", false
-	}
-	return *v, true
 }

@@ -51,7 +51,7 @@ func (s *rollbackScope) reason(given string) string {
 }
 
 // rollbackScope reads the changes to undo from the history, without delaying the log.
-func (c *Controller) rollbackScope(ctx context.Context, r *Rollback, head *metadata.Image) (*rollbackScope, error) {
+func (rb *Rollbacks) rollbackScope(ctx context.Context, r *Rollback, head *metadata.Image) (*rollbackScope, error) {
 	end := head.Offset()
 	if r.From > end+1 || r.From > end && r.To >= 0 || r.To > end {
 		return nil, refuse(metalog.ErrOffsetOutOfRange, "The metadata log ends at offset %d.", end)
@@ -59,23 +59,23 @@ func (c *Controller) rollbackScope(ctx context.Context, r *Rollback, head *metad
 	s := &rollbackScope{from: r.From, to: end}
 	var err error
 	if r.From <= end {
-		if s.from, err = c.proposalStart(r.From); err != nil {
+		if s.from, err = rb.proposalStart(r.From); err != nil {
 			return nil, err
 		}
 	}
 	if r.To >= 0 {
-		if s.to, err = c.proposalEnd(ctx, r.To, end); err != nil {
+		if s.to, err = rb.proposalEnd(ctx, r.To, end); err != nil {
 			return nil, err
 		}
 	}
-	if s.before, err = c.history.PastImage(ctx, s.from-1); err != nil {
+	if s.before, err = rb.history.PastImage(ctx, s.from-1); err != nil {
 		return nil, err
 	}
 	if r.By == "" && r.To < 0 {
 		s.head, s.upToHead = head, metadata.ChangesBetween(s.before, head)
 		return s, nil
 	}
-	after, err := c.history.PastImage(ctx, s.to)
+	after, err := rb.history.PastImage(ctx, s.to)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (c *Controller) rollbackScope(ctx context.Context, r *Rollback, head *metad
 		s.fixed = all
 		return s, nil
 	}
-	if s.fixed, err = c.changesBy(ctx, r.By, s); err != nil {
+	if s.fixed, err = rb.changesBy(ctx, r.By, s); err != nil {
 		return nil, err
 	}
 	s.others = all.Without(s.fixed)
@@ -92,8 +92,8 @@ func (c *Controller) rollbackScope(ctx context.Context, r *Rollback, head *metad
 }
 
 // proposalStart returns the offset of the first entry of the proposal that contains an offset.
-func (c *Controller) proposalStart(offset int64) (int64, error) {
-	start := c.history.StartOffset()
+func (rb *Rollbacks) proposalStart(offset int64) (int64, error) {
+	start := rb.history.StartOffset()
 	if offset <= start {
 		return offset, nil
 	}
@@ -101,7 +101,7 @@ func (c *Controller) proposalStart(offset int64) (int64, error) {
 		first := max(start, offset-back)
 		var entries []metalog.Entry
 		for from := first; from < offset; {
-			some, next, err := c.history.ReadEntries(from, readBytes)
+			some, next, err := rb.history.ReadEntries(from, readBytes)
 			if err != nil {
 				return 0, fmt.Errorf("read history: %w", err)
 			}
@@ -119,9 +119,9 @@ func (c *Controller) proposalStart(offset int64) (int64, error) {
 }
 
 // proposalEnd returns the offset of the last entry of the proposal that contains an offset.
-func (c *Controller) proposalEnd(ctx context.Context, offset, end int64) (int64, error) {
+func (rb *Rollbacks) proposalEnd(ctx context.Context, offset, end int64) (int64, error) {
 	last := offset
-	err := c.readHistory(ctx, offset, end, func(e *metalog.Entry) bool {
+	err := rb.readHistory(ctx, offset, end, func(e *metalog.Entry) bool {
 		last = e.Offset
 		return e.More
 	})
@@ -132,9 +132,9 @@ func (c *Controller) proposalEnd(ctx context.Context, offset, end int64) (int64,
 const readBytes = 1 << 20
 
 // readHistory calls fn for the entries of a range, both ends inclusive, until it returns false.
-func (c *Controller) readHistory(ctx context.Context, from, to int64, fn func(e *metalog.Entry) bool) error {
+func (rb *Rollbacks) readHistory(ctx context.Context, from, to int64, fn func(e *metalog.Entry) bool) error {
 	for from <= to {
-		entries, next, err := c.history.ReadEntries(from, readBytes)
+		entries, next, err := rb.history.ReadEntries(from, readBytes)
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -155,12 +155,12 @@ func (c *Controller) readHistory(ctx context.Context, from, to int64, fn func(e 
 }
 
 // changesBy returns the changes of one author in a range. It combines the runs of entries between other authors' changes.
-func (c *Controller) changesBy(ctx context.Context, name string, s *rollbackScope) (*metadata.Changes, error) {
+func (rb *Rollbacks) changesBy(ctx context.Context, name string, s *rollbackScope) (*metadata.Changes, error) {
 	type run struct{ first, last int64 }
 	var runs []run
 	var others []string
 	open := false
-	err := c.readHistory(ctx, s.from, s.to, func(e *metalog.Entry) bool {
+	err := rb.readHistory(ctx, s.from, s.to, func(e *metalog.Entry) bool {
 		by := metadata.EventAuthor(e.Payload)
 		switch {
 		case by.IsCluster():
@@ -189,11 +189,11 @@ func (c *Controller) changesBy(ctx context.Context, name string, s *rollbackScop
 	}
 	sum, im := metadata.ChangesBetween(s.before, s.before), s.before
 	for _, r := range runs {
-		before, err := c.history.Advance(ctx, im, r.first-1)
+		before, err := rb.history.Advance(ctx, im, r.first-1)
 		if err != nil {
 			return nil, err
 		}
-		if im, err = c.history.Advance(ctx, before, r.last); err != nil {
+		if im, err = rb.history.Advance(ctx, before, r.last); err != nil {
 			return nil, err
 		}
 		sum.Then(metadata.ChangesBetween(before, im))
@@ -202,12 +202,12 @@ func (c *Controller) changesBy(ctx context.Context, name string, s *rollbackScop
 }
 
 // nameAuthors determines who last changed the fields that a rollback keeps.
-func (c *Controller) nameAuthors(ctx context.Context, p *RollbackPlan) error {
+func (rb *Rollbacks) nameAuthors(ctx context.Context, p *RollbackPlan) error {
 	if len(p.Kept) == 0 {
 		return nil
 	}
 	authors := map[string]metadata.Author{} // by the key of the entity and the field
-	err := c.readHistory(ctx, p.From, p.At, func(e *metalog.Entry) bool {
+	err := rb.readHistory(ctx, p.From, p.At, func(e *metalog.Entry) bool {
 		by := metadata.EventAuthor(e.Payload)
 		if by.IsCluster() {
 			return true
@@ -249,14 +249,14 @@ func changedFields(ev metadata.Event) []string {
 }
 
 // whoWasFaster returns the error for an outdated rollback plan. It names the changes that invalidated the plan.
-func (c *Controller) whoWasFaster(ctx context.Context, r *Rollback, s *rollbackScope) error {
-	if err := c.propose(ctx, "roll back", func(*draft) error { return nil }); err != nil { // until the changes are committed
+func (rb *Rollbacks) whoWasFaster(ctx context.Context, r *Rollback, s *rollbackScope) error {
+	if err := rb.propose(ctx, "roll back", func(*draft) error { return nil }); err != nil { // until the changes are committed
 		return err
 	}
-	head := c.log.Image()
+	head := rb.log.Image()
 	concerned := []*metadata.Changes{s.changes(head)}
 	if s.fixed == nil && r.At >= s.before.Offset() && r.At <= head.Offset() {
-		shown, err := c.history.PastImage(ctx, r.At)
+		shown, err := rb.history.PastImage(ctx, r.At)
 		if err != nil {
 			return err
 		}
@@ -265,7 +265,7 @@ func (c *Controller) whoWasFaster(ctx context.Context, r *Rollback, s *rollbackS
 	const most = 3
 	var who []string
 	more := 0
-	err := c.readHistory(ctx, max(r.At+1, s.from), head.Offset(), func(e *metalog.Entry) bool {
+	err := rb.readHistory(ctx, max(r.At+1, s.from), head.Offset(), func(e *metalog.Entry) bool {
 		by := metadata.EventAuthor(e.Payload)
 		if by.IsCluster() {
 			return true

@@ -8,7 +8,7 @@ import (
 
 // takeSteps adds the events of a rollback's steps. A step that would be refused as a request is left out: it is marked
 // as impossible, with the reason (B4).
-func (c *Controller) takeSteps(d *draft, steps []metadata.UndoStep) error {
+func (rb *Rollbacks) takeSteps(d *draft, steps []metadata.UndoStep) error {
 	deletes := false
 	for len(steps) > 0 {
 		n := 1
@@ -16,28 +16,28 @@ func (c *Controller) takeSteps(d *draft, steps []metadata.UndoStep) error {
 			n++
 		}
 		deletes = deletes || steps[0].Kind == metadata.UndoDelete
-		err := c.takeTogether(d, steps[:n])
+		err := rb.takeTogether(d, steps[:n])
 		if n > 1 && isRefusal(err) {
 			err = nil
 			for i := range n {
-				if err = c.leaveOut(&steps[i], c.takeTogether(d, steps[i:i+1])); err != nil {
+				if err = leaveOut(&steps[i], rb.takeTogether(d, steps[i:i+1])); err != nil {
 					break
 				}
 			}
 		}
-		if err = c.leaveOut(&steps[0], err); err != nil {
+		if err = leaveOut(&steps[0], err); err != nil {
 			return err
 		}
 		steps = steps[n:]
 	}
 	if deletes {
-		return c.shrinkTrash(d)
+		return rb.topics.shrinkTrash(d)
 	}
 	return nil
 }
 
 // leaveOut records why a step is left out. It returns err if it is not a refusal.
-func (c *Controller) leaveOut(s *metadata.UndoStep, err error) error {
+func leaveOut(s *metadata.UndoStep, err error) error {
 	if err == nil || !isRefusal(err) {
 		return err
 	}
@@ -47,17 +47,17 @@ func (c *Controller) leaveOut(s *metadata.UndoStep, err error) error {
 
 // takeTogether adds the events of a group of steps, all or none. A group is the setting changes of one resource, or a
 // single step of another kind.
-func (c *Controller) takeTogether(d *draft, steps []metadata.UndoStep) error {
+func (rb *Rollbacks) takeTogether(d *draft, steps []metadata.UndoStep) error {
 	before := *d
 	before.events = slices.Clip(d.events)
-	err := c.takeStep(d, steps)
+	err := rb.takeStep(d, steps)
 	if err != nil {
 		*d = before
 	}
 	return err
 }
 
-func (c *Controller) takeStep(d *draft, steps []metadata.UndoStep) error {
+func (rb *Rollbacks) takeStep(d *draft, steps []metadata.UndoStep) error {
 	s := &steps[0]
 	t := d.image().TopicByID(s.TopicID)
 	switch s.Kind {
@@ -70,23 +70,23 @@ func (c *Controller) takeStep(d *draft, steps []metadata.UndoStep) error {
 			}
 			r.Changes = append(r.Changes, ch)
 		}
-		return c.alterResource(d, d.image(), &r, c.incremental)
+		return rb.settings.alterResource(d, d.image(), &r, rb.settings.incremental)
 	case metadata.UndoDelete:
 		ref := TopicRef{ID: s.TopicID}
-		return c.deleteTopic(d, ref, ref, c.trashOnly)
+		return rb.topics.deleteTopic(d, ref, ref, rb.trashOnly)
 	case metadata.UndoRestore:
-		return c.restoreTopic(d, t, s.Topic)
+		return rb.topics.restoreTopic(d, t, s.Topic)
 	case metadata.UndoRename:
-		if err := c.trashTopic(d, t); err != nil {
+		if err := rb.topics.trashTopic(d, t); err != nil {
 			return err
 		}
-		return c.restoreTopic(d, d.image().TopicByID(s.TopicID), s.Topic)
+		return rb.topics.restoreTopic(d, d.image().TopicByID(s.TopicID), s.Topic)
 	case metadata.UndoRecreate:
 		n := NewTopic{Name: s.Topic, Partitions: int32(s.Lost.Partitions), ReplicationFactor: int32(s.Lost.Replicas)}
 		for name, v := range s.Lost.Configs {
 			n.Configs = append(n.Configs, ConfigValue{name, &v})
 		}
-		return c.createTopic(d, &n, false, &TopicResult{})
+		return rb.topics.createTopic(d, &n, false, &TopicResult{})
 	case metadata.UndoReplicas:
 		return reassign(d, &Reassignment{TopicPartition: TopicPartition{Topic: s.Topic, Partition: s.Partition}, Replicas: s.Replicas}, false)
 	case metadata.UndoACLs:
@@ -96,9 +96,9 @@ func (c *Controller) takeStep(d *draft, steps []metadata.UndoStep) error {
 }
 
 // trashOnly puts a topic in the trash, and refuses where it would be deleted permanently.
-func (c *Controller) trashOnly(d *draft, t *metadata.Topic) error {
-	if !c.keepsDeleted(d.image(), t) {
+func (rb *Rollbacks) trashOnly(d *draft, t *metadata.Topic) error {
+	if !rb.topics.keepsDeleted(d.image(), t) {
 		return refuse(ErrInvalidRequest, "The cluster does not keep this topic after its deletion, so a rollback does not delete it.")
 	}
-	return c.trashTopic(d, t)
+	return rb.topics.trashTopic(d, t)
 }

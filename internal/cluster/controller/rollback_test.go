@@ -75,7 +75,7 @@ func rollBack(t testing.TB, c *Controller, r Rollback) *RollbackPlan {
 	t.Helper()
 	r.ValidateOnly = true
 	before := c.Image().Hash()
-	plan, err := c.Rollback(as(t.Context(), "root"), r)
+	plan, err := c.Rollbacks.Rollback(as(t.Context(), "root"), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func rollBack(t testing.TB, c *Controller, r Rollback) *RollbackPlan {
 		t.Fatal("planning has changed the metadata")
 	}
 	r.ValidateOnly, r.Digest, r.At = false, plan.Digest, plan.At
-	done, err := c.Rollback(as(t.Context(), "root"), r)
+	done, err := c.Rollbacks.Rollback(as(t.Context(), "root"), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestRollbackOutdated(t *testing.T) {
 	first, last := alter(t, c, "deploy", "retention.ms", str("3600000"), "orders", "clicks")
 	for _, r := range []Rollback{{From: first, To: last}, {From: first, To: -1}} {
 		r.ValidateOnly = true
-		plan, err := c.Rollback(t.Context(), r)
+		plan, err := c.Rollbacks.Rollback(t.Context(), r)
 		if err != nil || len(plan.Steps) != 2 {
 			t.Fatalf("%+v, %v", plan, err)
 		}
@@ -160,7 +160,7 @@ func TestRollbackOutdated(t *testing.T) {
 		alter(t, c, "anna", "retention.ms", str("7200000"), "clicks")
 		before := c.Image()
 		r.ValidateOnly, r.Digest, r.At = false, plan.Digest, plan.At
-		_, err = c.Rollback(as(t.Context(), "root"), r)
+		_, err = c.Rollbacks.Rollback(as(t.Context(), "root"), r)
 		expect(t, "outdated plan", err, ErrRollbackOutdated)
 		if want := "User:anna from 10.0.0.1 changed retention.ms of topic/clicks"; err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "bob") {
 			t.Errorf("the answer is %q, want %q", err, want)
@@ -189,7 +189,7 @@ func TestRollbackOfTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := Rollback{From: before + 1, To: -1, ValidateOnly: true}
-	plan, err := c.Rollback(t.Context(), r)
+	plan, err := c.Rollbacks.Rollback(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,10 +203,10 @@ func TestRollbackOfTopics(t *testing.T) {
 		t.Fatalf("steps %v, want %v", kinds(plan), want)
 	}
 	r.ValidateOnly, r.Digest, r.At = false, plan.Digest, plan.At
-	_, err = c.Rollback(t.Context(), r)
+	_, err = c.Rollbacks.Rollback(t.Context(), r)
 	expect(t, "without permission", err, ErrRollbackLossy)
 	r.AllowLoss = true
-	if _, err := c.Rollback(t.Context(), r); err != nil {
+	if _, err := c.Rollbacks.Rollback(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 	im := c.Image()
@@ -311,7 +311,7 @@ func TestRollbackRefusals(t *testing.T) {
 		"nothing to undo": {Rollback{From: end + 1, To: -1}, nil},
 	} {
 		tt.r.ValidateOnly = true
-		plan, err := c.Rollback(t.Context(), tt.r)
+		plan, err := c.Rollbacks.Rollback(t.Context(), tt.r)
 		expect(t, name, err, tt.want)
 		if err == nil && len(plan.Steps) > 0 {
 			t.Errorf("%s: %+v", name, plan.Steps)
@@ -325,12 +325,12 @@ func TestRollbackRefusals(t *testing.T) {
 	}
 	first, last := alter(t, c, "anna", "leader.replication.throttled.replicas", nil, names...)
 	r := Rollback{From: first, To: last, ValidateOnly: true}
-	plan, err := c.Rollback(t.Context(), r)
+	plan, err := c.Rollbacks.Rollback(t.Context(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.ValidateOnly, r.Digest, r.At = false, plan.Digest, plan.At
-	_, err = c.Rollback(t.Context(), r)
+	_, err = c.Rollbacks.Rollback(t.Context(), r)
 	expect(t, "too large", err, ErrRollbackTooLarge)
 	r.Only = []string{"topic/t00*"}
 	rollBack(t, c, r)
@@ -341,7 +341,7 @@ func TestRollbackKnowsNoDefaultIfBrokersDiffer(t *testing.T) {
 	w, r := newWorld(t, 2), metadata.Resource{Type: metadata.ResourceTopic, Name: "t"}
 	w.commit(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Name: "2", Set: map[string]string{"log.retention.ms": "1"}})
 	for setting, want := range map[string]bool{"retention.ms": false, "retention.bytes": true} {
-		if v, known := w.c.inherited(w.log.Image(), r, setting); known != want {
+		if v, known := w.c.settings.inherited(w.log.Image(), r, setting); known != want {
 			t.Errorf("%s: %q, %t", setting, v, known)
 		}
 	}

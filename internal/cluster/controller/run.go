@@ -29,7 +29,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	running.Go(func() { c.runOperations(ctx) })
 	running.Go(func() { c.runTrash(ctx) })
 	running.Go(func() { c.runOutages(ctx) })
-	every := time.Duration(c.brokerInt(c.log.Image(), config.LeaderImbalanceInterval)) * time.Second
+	every := time.Duration(c.settings.brokerInt(c.log.Image(), config.LeaderImbalanceInterval)) * time.Second
 	purge, rebalance := time.NewTicker(purgeInterval), time.NewTicker(every)
 	defer purge.Stop()
 	defer rebalance.Stop()
@@ -68,12 +68,12 @@ func (c *Controller) purgeOld(ctx context.Context) (int, error) {
 	age := tombstoneAge
 	if im.BrokerCount() == 1 {
 		age = tombstoneAgeAlone
-		if im.TombstoneCount() > c.limits.Tombstones/2 {
+		if im.TombstoneCount() > c.topics.limits.Tombstones/2 {
 			age = tombstoneAgeShort
 		}
 	}
 	before := c.expiryMs() - age.Milliseconds()
-	if len(c.purgeable(im, before)) == 0 {
+	if len(c.topics.purgeable(im, before)) == 0 {
 		return 0, nil
 	}
 	return c.PurgeTombstones(ctx, before)

@@ -56,7 +56,7 @@ func (c *Controller) ChangeSecurity(ctx context.Context, ch SecurityChange) erro
 			settings = map[string]string{}
 		}
 		for _, p := range ch.Remove {
-			if slices.Contains(c.superUsers(nil), p) && !slices.Contains(config.SplitPrincipals(settings[config.SuperUsers]), p) {
+			if slices.Contains(c.settings.superUsers(nil), p) && !slices.Contains(config.SplitPrincipals(settings[config.SuperUsers]), p) {
 				return refuse(ErrInvalidRequest, "%s is a super user by %s in the configuration of node %d. Remove it there, and restart the node.",
 					p, config.SuperUsers, c.nodeID)
 			}
@@ -70,7 +70,7 @@ func (c *Controller) ChangeSecurity(ctx context.Context, ch SecurityChange) erro
 			settings[config.AuthorizerClass], settings[config.AuthorizerAudit] = config.StandardAuthorizer, "true"
 		case SecurityOn:
 			by := metalog.AuthorOf(ctx).Principal
-			if !slices.Contains(c.superUsers(settings), by) || by == metadata.Anonymous {
+			if !slices.Contains(c.settings.superUsers(settings), by) || by == metadata.Anonymous {
 				return refuse(ErrNoSuperUser, "Only an authenticated super user can enable authorization, but the client is %s.", by)
 			}
 			ch.Add = append(slices.Clone(ch.Add), by) // other nodes may not be configured with it
@@ -79,17 +79,17 @@ func (c *Controller) ChangeSecurity(ctx context.Context, ch SecurityChange) erro
 		default:
 			return refuse(ErrInvalidRequest, "Unknown security mode %q", ch.Mode)
 		}
-		return c.setSuperUsers(d, settings, ch.Add, ch.Remove)
+		return c.settings.setSuperUsers(d, settings, ch.Add, ch.Remove)
 	})
 }
 
 // superUsers returns the principals that may do everything: those of the cluster and those that this node was started with.
-func (c *Controller) superUsers(settings map[string]string) []string {
-	return append(config.SplitPrincipals(settings[config.SuperUsers]), config.SplitPrincipals(c.static[config.SuperUsers])...)
+func (sr *settingRules) superUsers(settings map[string]string) []string {
+	return append(config.SplitPrincipals(settings[config.SuperUsers]), config.SplitPrincipals(sr.static[config.SuperUsers])...)
 }
 
 // setSuperUsers adds and removes super users in the new cluster-wide broker settings, and proposes the settings that changed.
-func (c *Controller) setSuperUsers(d *draft, settings map[string]string, add, remove []string) error {
+func (sr *settingRules) setSuperUsers(d *draft, settings map[string]string, add, remove []string) error {
 	before := d.image().Config(metadata.ResourceBroker, "")
 	all := config.SplitPrincipals(settings[config.SuperUsers])
 	all = slices.DeleteFunc(all, func(p string) bool { return slices.Contains(remove, p) })
@@ -102,7 +102,7 @@ func (c *Controller) setSuperUsers(d *draft, settings map[string]string, add, re
 		delete(settings, config.SuperUsers)
 	}
 	closed := settings[config.AuthorizerClass] != "" && settings[config.AuthorizerAudit] != "true"
-	if closed && len(c.superUsers(settings)) == 0 && len(c.superUsers(before)) > 0 {
+	if closed && len(sr.superUsers(settings)) == 0 && len(sr.superUsers(before)) > 0 {
 		return refuse(ErrLastSuperUser, "The last super user cannot be removed: add another one first.")
 	}
 	if ev := difference(metadata.Resource{Type: metadata.ResourceBroker}, before, settings); ev != nil {

@@ -91,7 +91,7 @@ func TestChangeSecurityWithStaticSettings(t *testing.T) {
 	c := New(Options{Log: log, NodeID: 1, Static: map[string]string{config.SuperUsers: "User:ben;User:carl", config.AuthorizerAudit: "true"}})
 	ctx := metalog.WithAuthor(t.Context(), metadata.Author{Principal: "User:ben"})
 	expect(t, "enable", c.ChangeSecurity(ctx, SecurityChange{Mode: SecurityOn}), nil)
-	if config.BrokerBool(config.AuthorizerAudit, c.layers(log.Image(), "")) {
+	if config.BrokerBool(config.AuthorizerAudit, c.settings.layers(log.Image(), "")) {
 		t.Error("the node still only audits")
 	}
 	expect(t, "remove", c.ChangeSecurity(ctx, SecurityChange{Remove: []string{"User:carl"}}), ErrInvalidRequest)

@@ -8,11 +8,14 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
+// Store executes the operations on the object store: it commits heads, backups and sweeps.
+type Store struct{ *proposer }
+
 // ProposeStore commits the events that decide returns for the working image, all or none, and returns the offset of the last. It is for the
 // protocols of the store, whose decisions are pure functions. decide may run more than once. If it returns no events, ProposeStore still
 // returns only when the image that it saw is committed.
-func (c *Controller) ProposeStore(ctx context.Context, what string, decide func(im *metadata.Image) ([]metadata.Event, error)) (int64, error) {
-	return c.proposeAt(ctx, what, func(d *draft) error {
+func (st *Store) ProposeStore(ctx context.Context, what string, decide func(im *metadata.Image) ([]metadata.Event, error)) (int64, error) {
+	return st.proposeAt(ctx, what, func(d *draft) error {
 		if v := d.image().Cluster().MetadataVersion; v < metadata.StoreVersion {
 			return refuse(metadata.ErrVersion, "Backups and tiered topics are not available at metadata.version %d."+finalizeHint, v)
 		}
@@ -26,11 +29,11 @@ func (c *Controller) ProposeStore(ctx context.Context, what string, decide func(
 
 // CommitHeads commits the heads that a leader proposes, in one event per metadata.MaxHeadChanges (S1). The outcomes are those of
 // metadata.DecideHeads, in the order of the request. After an error all outcomes are unknown, and the leader retries the changes unchanged.
-func (c *Controller) CommitHeads(ctx context.Context, leader int32, changes []metadata.HeadChange) ([]error, error) {
+func (st *Store) CommitHeads(ctx context.Context, leader int32, changes []metadata.HeadChange) ([]error, error) {
 	results := make([]error, 0, len(changes))
 	for some := range slices.Chunk(changes, metadata.MaxHeadChanges) {
 		var outcomes []error
-		_, err := c.ProposeStore(ctx, "commit heads", func(im *metadata.Image) ([]metadata.Event, error) {
+		_, err := st.ProposeStore(ctx, "commit heads", func(im *metadata.Image) ([]metadata.Event, error) {
 			var ev *metadata.HeadsCommitted
 			if ev, outcomes = metadata.DecideHeads(im, leader, some); ev == nil {
 				return nil, nil
@@ -46,14 +49,14 @@ func (c *Controller) CommitHeads(ctx context.Context, leader int32, changes []me
 }
 
 // CreateStore records that the object owner was created in the store with the URL (S6). It succeeds if that is already recorded.
-func (c *Controller) CreateStore(ctx context.Context, url string) error {
+func (st *Store) CreateStore(ctx context.Context, url string) error {
 	if err := metadata.CheckStoreURL(url); err != nil {
 		return refuse(ErrInvalidRequest, "Cannot use the store: %s.", err)
 	}
-	_, err := c.ProposeStore(ctx, "create store", func(im *metadata.Image) ([]metadata.Event, error) {
+	_, err := st.ProposeStore(ctx, "create store", func(im *metadata.Image) ([]metadata.Event, error) {
 		switch s := im.Store(); {
 		case s == nil:
-			return []metadata.Event{&metadata.StoreCreated{URL: url, TimestampMs: c.nowMs()}}, nil
+			return []metadata.Event{&metadata.StoreCreated{URL: url, TimestampMs: st.nowMs()}}, nil
 		case s.URL != url:
 			return nil, refuse(ErrInvalidRequest, "The store of this cluster is %s, not %s.", s.URL, url)
 		}
@@ -63,8 +66,8 @@ func (c *Controller) CreateStore(ctx context.Context, url string) error {
 }
 
 // RecordSweep records a sweep, and the deleted topics that have no objects left (S10). Topics beyond metadata.MaxSweptTopics wait for the next.
-func (c *Controller) RecordSweep(ctx context.Context, sweep metadata.Sweep, cleared []uuid.UUID) error {
-	_, err := c.ProposeStore(ctx, "record sweep", func(im *metadata.Image) ([]metadata.Event, error) {
+func (st *Store) RecordSweep(ctx context.Context, sweep metadata.Sweep, cleared []uuid.UUID) error {
+	_, err := st.ProposeStore(ctx, "record sweep", func(im *metadata.Image) ([]metadata.Event, error) {
 		if im.Store() == nil {
 			return nil, errNoStore
 		}
@@ -88,9 +91,9 @@ var (
 )
 
 // CommitBackup commits a backup (S16), and succeeds if it is already committed. check, which may be nil, can refuse it for the working image.
-func (c *Controller) CommitBackup(ctx context.Context, b metadata.Backup, check func(im *metadata.Image) error) error {
-	_, err := c.ProposeStore(ctx, "commit backup", func(im *metadata.Image) ([]metadata.Event, error) {
-		events, err := metadata.DecideBackup(im, b, c.expiryMs())
+func (st *Store) CommitBackup(ctx context.Context, b metadata.Backup, check func(im *metadata.Image) error) error {
+	_, err := st.ProposeStore(ctx, "commit backup", func(im *metadata.Image) ([]metadata.Event, error) {
+		events, err := metadata.DecideBackup(im, b, st.expiryMs())
 		if err != nil {
 			return nil, refuse(ErrInvalidRequest, "Cannot commit backup %d: %s.", b.Number, err)
 		}
@@ -106,9 +109,9 @@ func (c *Controller) CommitBackup(ctx context.Context, b metadata.Backup, check 
 }
 
 // KeepBackup keeps a backup until a time in Unix milliseconds, whatever the retention. 0 leaves it to the retention again.
-func (c *Controller) KeepBackup(ctx context.Context, number, untilMs int64) error {
-	_, err := c.ProposeStore(ctx, "keep backup", func(im *metadata.Image) ([]metadata.Event, error) {
-		b, now, others := im.Backup(number), c.nowMs(), 0
+func (st *Store) KeepBackup(ctx context.Context, number, untilMs int64) error {
+	_, err := st.ProposeStore(ctx, "keep backup", func(im *metadata.Image) ([]metadata.Event, error) {
+		b, now, others := im.Backup(number), st.nowMs(), 0
 		for _, o := range im.Backups() {
 			if o != b && o.KeptUntilMs > now {
 				others++
@@ -131,9 +134,9 @@ func (c *Controller) KeepBackup(ctx context.Context, number, untilMs int64) erro
 
 // ExpireBackups removes the backups that are older than the retention, except kept ones and the newest complete one. It proposes
 // nothing if there are none.
-func (c *Controller) ExpireBackups(ctx context.Context, retentionMs int64) error {
-	return c.proposeIfNeeded(ctx, "expire backups", func(d *draft) error {
-		if ev := metadata.DecideExpiry(d.image(), c.expiryMs(), retentionMs); ev != nil {
+func (st *Store) ExpireBackups(ctx context.Context, retentionMs int64) error {
+	return st.proposeIfNeeded(ctx, "expire backups", func(d *draft) error {
+		if ev := metadata.DecideExpiry(d.image(), st.expiryMs(), retentionMs); ev != nil {
 			return d.add(ev)
 		}
 		return nil

@@ -9,7 +9,7 @@ import (
 
 // checkTiering refuses settings that contradict tiering (S5, S15). t is nil for a new topic. Internal topics never get here with settings of
 // users.
-func (c *Controller) checkTiering(im *metadata.Image, t *metadata.Topic, after map[string]string) error {
+func (sr *settingRules) checkTiering(im *metadata.Image, t *metadata.Topic, after map[string]string) error {
 	var before map[string]string
 	if t != nil {
 		before = im.Config(metadata.ResourceTopic, t.Name)
@@ -26,7 +26,7 @@ func (c *Controller) checkTiering(im *metadata.Image, t *metadata.Topic, after m
 	if im.Store() == nil {
 		return nil
 	}
-	l := c.layers(im, "")
+	l := sr.layers(im, "")
 	l.Topic = after
 	if err := config.CheckTiering(before, l); err != nil {
 		return complain(err)

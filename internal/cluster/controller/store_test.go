@@ -35,14 +35,14 @@ func commitHead(t *testing.T, c *Controller, name string, tiered bool, bytes int
 	p, next := topic.Partitions[0], c.Image().Head(topic.ID, 0).NextSequence()
 	change := metadata.HeadChange{TopicID: topic.ID, LeaderEpoch: p.LeaderEpoch, Sequence: next, End: next, Tiered: tiered, Bytes: bytes,
 		Manifest: metadata.ManifestRef{Sequence: next, Epoch: p.LeaderEpoch}}
-	expect(t, "commit a head", joined(c.CommitHeads(t.Context(), p.Leader, []metadata.HeadChange{change})), nil)
+	expect(t, "commit a head", joined(c.Store.CommitHeads(t.Context(), p.Leader, []metadata.HeadChange{change})), nil)
 }
 
 func TestTieringNeedsAStoreAndItsVersion(t *testing.T) {
 	now := int64(1)
 	old, _ := trashCluster(t, Limits{}, nil, &now)
 	mustCreate(t, old, topic("t", 1, 1, "remote.log.copy.disable", "true", "local.retention.ms", "-1", "remote.storage.enable", "false"))
-	expect(t, "a store", old.CreateStore(t.Context(), "/store"), metadata.ErrVersion)
+	expect(t, "a store", old.Store.CreateStore(t.Context(), "/store"), metadata.ErrVersion)
 	expect(t, "backup.enable", configure(t, old, "t", "backup.enable=false"), ErrInvalidConfig)
 	m, _ := mirrorCluster(t, 1)
 	mustCreate(t, m.Controller, topic("local", 1, 1))
@@ -52,9 +52,9 @@ func TestTieringNeedsAStoreAndItsVersion(t *testing.T) {
 		}
 	}
 	for range 2 {
-		expect(t, "the store", m.CreateStore(t.Context(), "/store"), nil)
+		expect(t, "the store", m.Store.CreateStore(t.Context(), "/store"), nil)
 	}
-	expect(t, "another store", m.CreateStore(t.Context(), "/other"), ErrInvalidRequest)
+	expect(t, "another store", m.Store.CreateStore(t.Context(), "/other"), ErrInvalidRequest)
 	r, err := m.CreateTopics(t.Context(), []NewTopic{topic("local1", 1, 1, "remote.storage.enable", "true"),
 		topic("local2", 1, 1, "remote.storage.enable", "true", "cleanup.policy", "compact")}, false)
 	expect(t, "a tiered topic", errors.Join(err, r[0].Err), nil)
@@ -63,7 +63,7 @@ func TestTieringNeedsAStoreAndItsVersion(t *testing.T) {
 
 func TestSettingsOfTiering(t *testing.T) {
 	c, _ := recorded(t, nil)
-	expect(t, "store", c.CreateStore(t.Context(), "/store"), nil)
+	expect(t, "store", c.Store.CreateStore(t.Context(), "/store"), nil)
 	mustCreate(t, c, topic("t", 1, 1, "retention.ms", "100"))
 	for _, s := range []struct{ topic, settings, want string }{ // want is a part of the refusal, or the policy afterwards
 		{"t", "local.retention.ms=10", "{true false false 100 -1} delete"},
@@ -91,8 +91,8 @@ func TestSettingsOfTiering(t *testing.T) {
 	} {
 		err := configure(t, c, s.topic, s.settings)
 		im := c.Image()
-		policy := im.StorePolicy(im.Topic("t"), c.layers(im, ""))
-		got := fmt.Sprint(policy, " ", config.TopicString(config.CleanupPolicy, c.layers(im, "t")))
+		policy := im.StorePolicy(im.Topic("t"), c.settings.layers(im, ""))
+		got := fmt.Sprint(policy, " ", config.TopicString(config.CleanupPolicy, c.settings.layers(im, "t")))
 		if err == nil && got != s.want || err != nil && (!errors.Is(err, ErrInvalidConfig) || !strings.Contains(err.Error(), s.want)) {
 			t.Fatalf("%s: %s, %v; want %s", s.settings, got, err, s.want)
 		}
@@ -107,7 +107,7 @@ func TestSettingsOfTiering(t *testing.T) {
 // Heads and backups between a change and its rollback neither stop it nor are undone (S10).
 func TestRollbackOfTiering(t *testing.T) {
 	c, _ := recorded(t, nil)
-	expect(t, "store", c.CreateStore(t.Context(), "/store"), nil)
+	expect(t, "store", c.Store.CreateStore(t.Context(), "/store"), nil)
 	for i, s := range []struct {
 		first, then string
 		want        metadata.UndoClass
@@ -125,14 +125,14 @@ func TestRollbackOfTiering(t *testing.T) {
 		expect(t, s.first, configure(t, c, name, s.first), nil)
 		r := Rollback{From: c.Image().Offset() + 1, To: -1, ValidateOnly: true, AllowLoss: true}
 		expect(t, s.then, configure(t, c, name, s.then), nil)
-		plan, err := c.Rollback(t.Context(), r)
+		plan, err := c.Rollbacks.Rollback(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		commitHead(t, c, name, false, 1)
-		expect(t, "backup", c.CommitBackup(t.Context(), metadata.Backup{Number: int64(i + 1)}, nil), nil)
+		expect(t, "backup", c.Store.CommitBackup(t.Context(), metadata.Backup{Number: int64(i + 1)}, nil), nil)
 		r.ValidateOnly, r.Digest, r.At = false, plan.Digest, plan.At
-		done, err := c.Rollback(t.Context(), r)
+		done, err := c.Rollbacks.Rollback(t.Context(), r)
 		if im := c.Image(); err != nil || len(done.Steps) != 1 || done.Steps[0].Class != s.want || im.HeadCount() != i+1 || len(im.Backups()) != i+1 {
 			t.Errorf("%s, then %s: %+v, %v", s.first, s.then, done, err)
 		}
@@ -142,9 +142,9 @@ func TestRollbackOfTiering(t *testing.T) {
 func TestTieredMirrorTopicKeepsItsPolicy(t *testing.T) {
 	m, _ := mirrorCluster(t, 1)
 	id := m.copy("t", nil)[0]
-	expect(t, "local settings", errors.Join(m.CreateStore(t.Context(), "/store"), configure(t, m.Controller, "t", "remote.storage.enable=true backup.enable=false")), nil)
+	expect(t, "local settings", errors.Join(m.Store.CreateStore(t.Context(), "/store"), configure(t, m.Controller, "t", "remote.storage.enable=true backup.enable=false")), nil)
 	for policy, retention := range map[string]string{"delete": "5", "compact,delete": "5", "compact": "-1", "": "-1"} {
-		skipped, err := m.ChangeMirrorSettings(t.Context(), id, map[string]string{"cleanup.policy": policy, "retention.ms": "5", "backup.enable": "true"})
+		skipped, err := m.Mirrors.ChangeMirrorSettings(t.Context(), id, map[string]string{"cleanup.policy": policy, "retention.ms": "5", "backup.enable": "true"})
 		got := m.Image().Config(metadata.ResourceTopic, "t")
 		if err != nil || (len(skipped) == 0) != (policy == "delete") || got["cleanup.policy"] != "delete" || got["retention.ms"] != retention || got["backup.enable"] != "false" {
 			t.Errorf("%q on the source: %v, %v, %v", policy, got, skipped, err)
@@ -155,8 +155,8 @@ func TestTieredMirrorTopicKeepsItsPolicy(t *testing.T) {
 func TestTombstonesWaitForTheSweep(t *testing.T) {
 	m, _ := mirrorCluster(t, 1)
 	c := m.Controller
-	c.limits.Tombstones = 4
-	expect(t, "store", c.CreateStore(t.Context(), "/store"), nil)
+	c.topics.limits.Tombstones = 4
+	expect(t, "store", c.Store.CreateStore(t.Context(), "/store"), nil)
 	var ids []uuid.UUID
 	for i, bytes := range []int64{30, 10, 20} {
 		name := fmt.Sprint("local", i)
@@ -177,26 +177,26 @@ func TestTombstonesWaitForTheSweep(t *testing.T) {
 	_, err = c.PurgeTopics(t.Context(), ids[2:])
 	expect(t, "delete", err, nil)
 	purge(ids[0], ids[2]) // over half of the limit
-	expect(t, "sweep", c.RecordSweep(t.Context(), metadata.Sweep{TimestampMs: 1}, ids[:2]), nil)
+	expect(t, "sweep", c.Store.RecordSweep(t.Context(), metadata.Sweep{TimestampMs: 1}, ids[:2]), nil)
 	purge(ids[2])
 }
 
 func TestKeepAndExpireBackups(t *testing.T) {
 	m, log := mirrorCluster(t, 1)
-	expect(t, "without a store", m.CommitBackup(t.Context(), metadata.Backup{Number: 1}, nil), ErrInvalidRequest)
-	expect(t, "store", m.CreateStore(t.Context(), "/store"), nil)
+	expect(t, "without a store", m.Store.CommitBackup(t.Context(), metadata.Backup{Number: 1}, nil), ErrInvalidRequest)
+	expect(t, "store", m.Store.CreateStore(t.Context(), "/store"), nil)
 	for _, n := range []int64{1, 2, 2, 3} {
-		expect(t, "commit", m.CommitBackup(t.Context(), metadata.Backup{Number: n, Complete: true}, nil), nil)
+		expect(t, "commit", m.Store.CommitBackup(t.Context(), metadata.Backup{Number: n, Complete: true}, nil), nil)
 	}
-	expect(t, "another with the number", m.CommitBackup(t.Context(), metadata.Backup{Number: 3, Random: 1}, nil), ErrInvalidRequest)
-	expect(t, "refused", m.CommitBackup(t.Context(), metadata.Backup{Number: 4}, func(*metadata.Image) error { return ErrNodeDown }), ErrNodeDown)
-	expect(t, "keep", m.KeepBackup(t.Context(), 1, 2000), nil)
+	expect(t, "another with the number", m.Store.CommitBackup(t.Context(), metadata.Backup{Number: 3, Random: 1}, nil), ErrInvalidRequest)
+	expect(t, "refused", m.Store.CommitBackup(t.Context(), metadata.Backup{Number: 4}, func(*metadata.Image) error { return ErrNodeDown }), ErrNodeDown)
+	expect(t, "keep", m.Store.KeepBackup(t.Context(), 1, 2000), nil)
 	before := log.proposals
 	for range 2 {
-		expect(t, "expire", m.ExpireBackups(t.Context(), 10), nil)
+		expect(t, "expire", m.Store.ExpireBackups(t.Context(), 10), nil)
 	}
 	if all := m.Image().Backups(); len(all) != 2 || all[0].Number != 1 || all[1].Number != 3 || log.proposals != before+1 {
 		t.Errorf("%v after %d proposals", all, log.proposals-before)
 	}
-	expect(t, "keep an expired one", m.KeepBackup(t.Context(), 2, 2000), ErrUnknownBackup)
+	expect(t, "keep an expired one", m.Store.KeepBackup(t.Context(), 2, 2000), ErrUnknownBackup)
 }

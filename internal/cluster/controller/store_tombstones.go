@@ -10,7 +10,7 @@ import (
 // purgeable returns at most maxPurge tombstones of topics that were deleted before a time. A tombstone stays while the store may have objects
 // of its topic (S10), unless more than half of Limits.Tombstones would remain. A store that is down for months would otherwise end up
 // preventing the deletion of topics. Those with the fewest stored bytes then go first, and no sweep deletes their objects.
-func (c *Controller) purgeable(im *metadata.Image, beforeMs int64) []*metadata.Tombstone {
+func (tr *topicRules) purgeable(im *metadata.Image, beforeMs int64) []*metadata.Tombstone {
 	var free, held []*metadata.Tombstone
 	for t := range im.Tombstones() {
 		switch {
@@ -21,7 +21,7 @@ func (c *Controller) purgeable(im *metadata.Image, beforeMs int64) []*metadata.T
 			free = append(free, t)
 		}
 	}
-	if over := im.TombstoneCount() - len(free) - c.limits.Tombstones/2; over > 0 {
+	if over := im.TombstoneCount() - len(free) - tr.limits.Tombstones/2; over > 0 {
 		slices.SortStableFunc(held, func(x, y *metadata.Tombstone) int {
 			return cmp.Or(cmp.Compare(x.StoredBytes, y.StoredBytes), cmp.Compare(x.DeletedMs, y.DeletedMs))
 		})

@@ -275,7 +275,7 @@ func TestCreatePartitions(t *testing.T) {
 
 func TestClusterBound(t *testing.T) {
 	c, _ := cluster(t, 1, nil)
-	c.limits.Partitions = 10
+	c.topics.limits.Partitions = 10
 	mustCreate(t, c, topic("a", 8, 1))
 	results, err := c.CreateTopics(t.Context(), []NewTopic{topic("b", 2, 1), topic("c", 1, 1)}, false)
 	if err != nil {

@@ -27,36 +27,36 @@ func clientPartitions(im *metadata.Image) int { return im.PartitionCount() - im.
 
 // trashDelay returns how long a deleted topic can be restored. It does not depend on which broker is the controller, unless they were
 // started with different values.
-func (c *Controller) trashDelay(im *metadata.Image) time.Duration {
+func (tr *topicRules) trashDelay(im *metadata.Image) time.Duration {
 	const longest = 100 * 365 * 24 * time.Hour // any value is valid; the sum with a time must not overflow
-	layers := c.layers(im, "")
+	layers := tr.settings.layers(im, "")
 	layers.Broker = nil
 	return time.Duration(min(config.BrokerInt(config.TopicDeleteDelayMs, layers), longest.Milliseconds())) * time.Millisecond
 }
 
 // discard deletes a topic for clients. It goes to the trash if the cluster has one and the topic fits (B7).
-func (c *Controller) discard(d *draft, t *metadata.Topic) error {
-	if !c.keepsDeleted(d.image(), t) {
-		return c.destroy(d, t)
+func (tr *topicRules) discard(d *draft, t *metadata.Topic) error {
+	if !tr.keepsDeleted(d.image(), t) {
+		return tr.destroy(d, t)
 	}
-	if err := c.trashTopic(d, t); err != nil {
+	if err := tr.trashTopic(d, t); err != nil {
 		return err
 	}
-	return c.shrinkTrash(d)
+	return tr.shrinkTrash(d)
 }
 
 // keepsDeleted reports whether a topic goes to the trash when it is deleted.
-func (c *Controller) keepsDeleted(im *metadata.Image, t *metadata.Topic) bool {
-	return im.Cluster().MetadataVersion >= trashVersion && c.trashDelay(im) > 0 && len(t.Partitions) <= c.limits.Trash
+func (tr *topicRules) keepsDeleted(im *metadata.Image, t *metadata.Topic) bool {
+	return im.Cluster().MetadataVersion >= trashVersion && tr.trashDelay(im) > 0 && len(t.Partitions) <= tr.limits.Trash
 }
 
 // trashTopic puts a topic in the trash. The caller calls shrinkTrash afterwards.
-func (c *Controller) trashTopic(d *draft, t *metadata.Topic) error {
-	return d.add(&metadata.TopicTrashed{Name: t.Name, TopicID: t.ID, TrashName: metadata.TrashName(t.ID), TimestampMs: c.nowMs()})
+func (tr *topicRules) trashTopic(d *draft, t *metadata.Topic) error {
+	return d.add(&metadata.TopicTrashed{Name: t.Name, TopicID: t.ID, TrashName: metadata.TrashName(t.ID), TimestampMs: tr.nowMs()})
 }
 
 // restoreTopic gives a topic in the trash a name again. The name must be free.
-func (c *Controller) restoreTopic(d *draft, t *metadata.Topic, name string) error {
+func (tr *topicRules) restoreTopic(d *draft, t *metadata.Topic, name string) error {
 	im := d.image()
 	if err := checkNewName(im, name, false); err != nil {
 		return err
@@ -71,24 +71,24 @@ func (c *Controller) restoreTopic(d *draft, t *metadata.Topic, name string) erro
 	if err := checkUnreserved(im, name, mirror); err != nil {
 		return err
 	}
-	if total := clientPartitions(im) + len(t.Partitions); total > c.limits.Partitions {
-		return c.refuseTooMany(len(t.Partitions), total)
+	if total := clientPartitions(im) + len(t.Partitions); total > tr.limits.Partitions {
+		return tr.refuseTooMany(len(t.Partitions), total)
 	}
-	return d.add(&metadata.TopicRestored{TopicID: t.ID, Name: name, TimestampMs: c.nowMs()})
+	return d.add(&metadata.TopicRestored{TopicID: t.ID, Name: name, TimestampMs: tr.nowMs()})
 }
 
 // shrinkTrash deletes the oldest topics permanently while the trash holds more partitions than Limits allows. It
 // then deletes a tenth more, so that a long list of deletions does not sort the trash each time.
-func (c *Controller) shrinkTrash(d *draft) error {
+func (tr *topicRules) shrinkTrash(d *draft) error {
 	size := d.image().TrashSize().Partitions
-	if size <= c.limits.Trash {
+	if size <= tr.limits.Trash {
 		return nil
 	}
 	for _, t := range oldestTrash(d.image()) {
-		if size <= c.limits.Trash-c.limits.Trash/10 || size <= len(t.Partitions) { // the newest stays
+		if size <= tr.limits.Trash-tr.limits.Trash/10 || size <= len(t.Partitions) { // the newest stays
 			break
 		}
-		if err := c.destroy(d, t); err != nil {
+		if err := tr.destroy(d, t); err != nil {
 			return err
 		}
 		size -= len(t.Partitions)
@@ -138,7 +138,7 @@ func (c *Controller) runTrash(ctx context.Context) {
 		if !c.leads.Load() || im.TrashSize().Topics == 0 {
 			continue
 		}
-		n, err := c.destroyTrash(ctx, expiredTrash(im, c.trashDelay(im), c.expiryMs()))
+		n, err := c.destroyTrash(ctx, expiredTrash(im, c.topics.trashDelay(im), c.expiryMs()))
 		c.report(n, err, "topics in the trash deleted permanently", "cannot delete topics in the trash permanently")
 		if time.Since(looked) >= trashDisksEvery {
 			looked = time.Now()
@@ -159,7 +159,7 @@ func (c *Controller) destroyTrash(ctx context.Context, topics []*metadata.Topic)
 				if t == nil || !t.InTrash() || t.TrashedOffset != was.TrashedOffset {
 					continue // restored, or deleted permanently by somebody else
 				}
-				if err := c.destroy(d, t); err != nil {
+				if err := c.topics.destroy(d, t); err != nil {
 					return err
 				}
 				done++

@@ -24,7 +24,7 @@ type TrashedTopic struct {
 // TrashDelay returns how long deleted topics can be restored, 0 if they are deleted permanently at once.
 func (c *Controller) TrashDelay() time.Duration {
 	if im := c.log.Image(); im.Cluster().MetadataVersion >= trashVersion {
-		return c.trashDelay(im)
+		return c.topics.trashDelay(im)
 	}
 	return 0
 }
@@ -39,7 +39,7 @@ func (c *Controller) DescribeTrash(ctx context.Context) ([]TrashedTopic, error) 
 	if im.TrashSize().Topics == 0 {
 		return nil, nil
 	}
-	disks, delay := c.readDisks(ctx, im), c.trashDelay(im).Milliseconds()
+	disks, delay := c.readDisks(ctx, im), c.topics.trashDelay(im).Milliseconds()
 	all := make([]TrashedTopic, 0, im.TrashSize().Topics)
 	crowded := crowdedTrash(im, disks, true) // in the same order
 	for _, t := range oldestTrash(im) {
@@ -99,14 +99,14 @@ func (c *Controller) RestoreTopic(ctx context.Context, r Restoration, validateOn
 				return refuse(ErrInvalidRequest, "Internal topic %s cannot be replaced.", now.Name)
 			}
 			out.Replaced = now
-			if err := c.trashTopic(d, now); err != nil {
+			if err := c.topics.trashTopic(d, now); err != nil {
 				return err
 			}
 		}
-		if err := c.restoreTopic(d, t, out.Name); err != nil {
+		if err := c.topics.restoreTopic(d, t, out.Name); err != nil {
 			return err
 		}
-		if err := c.shrinkTrash(d); err != nil {
+		if err := c.topics.shrinkTrash(d); err != nil {
 			return err
 		}
 		if validateOnly {
@@ -128,10 +128,10 @@ func (c *Controller) PurgeTopics(ctx context.Context, ids []uuid.UUID) ([]Delete
 		for _, id := range ids {
 			r := DeletedTopic{ID: id}
 			if t := d.image().TopicByID(id); t != nil && t.InTrash() {
-				r.Name, r.Err = t.FormerName, c.destroy(d, t)
+				r.Name, r.Err = t.FormerName, c.topics.destroy(d, t)
 			} else {
 				full := resolve(d.image(), TopicRef{ID: id})
-				r.Name, r.Err = full.Name, c.deleteTopic(d, TopicRef{ID: id}, full, c.destroy)
+				r.Name, r.Err = full.Name, c.topics.deleteTopic(d, TopicRef{ID: id}, full, c.topics.destroy)
 			}
 			results = append(results, r)
 		}

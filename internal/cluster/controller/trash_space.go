@@ -87,18 +87,18 @@ func (c *Controller) ForecastTrash(ctx context.Context, deleting []chronikapi.To
 	}
 	for _, ref := range deleting {
 		if t := d.image().ClientTopicByID(ref.ID); t != nil && !t.Internal {
-			if err := c.discard(d, t); err != nil {
+			if err := c.topics.discard(d, t); err != nil {
 				return nil, err
 			}
 		}
 	}
-	risks := c.trashRisks(im, d.image(), c.readDisks(ctx, im))
+	risks := c.topics.trashRisks(im, d.image(), c.readDisks(ctx, im))
 	return slices.SortedFunc(maps.Values(risks), func(a, b chronikapi.TrashRisk) int { return cmp.Compare(a.Name, b.Name) }), d.err
 }
 
 // trashRisks returns the topics that a change from before to after deletes permanently, at once or at the next look at the disks, and
 // those that it puts in the trash on a disk whose usage is unknown.
-func (c *Controller) trashRisks(before, after *metadata.Image, d *disks) map[uuid.UUID]chronikapi.TrashRisk {
+func (tr *topicRules) trashRisks(before, after *metadata.Image, d *disks) map[uuid.UUID]chronikapi.TrashRisk {
 	risks := map[uuid.UUID]chronikapi.TrashRisk{}
 	add := func(t *metadata.Topic, final bool, format string, args ...any) { // replaces a weaker risk
 		risks[t.ID] = chronikapi.TrashRisk{TopicID: t.ID, Name: t.Label(), Final: final, Reason: fmt.Sprintf(format, args...)}
@@ -119,13 +119,13 @@ func (c *Controller) trashRisks(before, after *metadata.Image, d *disks) map[uui
 	for _, t := range crowdedTrash(after, d, true) {
 		add(t, true, "this is final: "+crowded+", and needs the space", placement.DiskLimitPercent)
 	}
-	off := c.trashDelay(after) == 0
+	off := tr.trashDelay(after) == 0
 	for t := range before.Topics() {
 		switch now := after.TopicByID(t.ID); {
 		case off && (now == nil || now.InTrash()):
 			add(t, true, "this is final: topic.delete.delay.ms is 0")
 		case now == nil:
-			add(t, true, "this is final: the trash holds at most %d partitions", c.limits.Trash)
+			add(t, true, "this is final: the trash holds at most %d partitions", tr.limits.Trash)
 		}
 	}
 	return risks

@@ -139,7 +139,7 @@ func TestTrashExpires(t *testing.T) {
 		t.Fatalf("the trash has %+v, %v", all, err)
 	}
 	ms = 1500
-	old := expiredTrash(log.Image(), c.trashDelay(log.Image()), ms)
+	old := expiredTrash(log.Image(), c.topics.trashDelay(log.Image()), ms)
 	if n, err := c.destroyTrash(t.Context(), old); n != 1 || err != nil || inTrash(log.Image()) != "b c" || log.Image().Tombstone(all[0].ID).Name != "a" {
 		t.Errorf("%d deleted permanently, %v, the trash has %s", n, err, inTrash(log.Image()))
 	}

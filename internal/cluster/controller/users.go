@@ -81,7 +81,7 @@ func (c *Controller) alterUser(d *draft, name string, changes []CredentialChange
 	}
 	settings, principal := d.image().Config(metadata.ResourceBroker, ""), "User:"+name
 	if len(ev.Credentials) == 0 && slices.Contains(config.SplitPrincipals(settings[config.SuperUsers]), principal) {
-		if err := c.setSuperUsers(d, maps.Clone(settings), nil, []string{principal}); err != nil {
+		if err := c.settings.setSuperUsers(d, maps.Clone(settings), nil, []string{principal}); err != nil {
 			return err
 		}
 	}

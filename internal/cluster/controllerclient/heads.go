@@ -29,7 +29,7 @@ func (r *headRefusal) Unwrap() error {
 	return headRefusals[r.Reason]
 }
 
-// CommitHeads proposes heads and log starts of partitions that this node leads, once; see controller.Controller.CommitHeads for the
+// CommitHeads proposes heads and log starts of partitions that this node leads, once; see controller.Store.CommitHeads for the
 // results. Package heads repeats it until the outcomes are known.
 func (c *Client) CommitHeads(ctx context.Context, changes []metadata.HeadChange) (results []error, err error) {
 	self, err := c.registered()
@@ -39,7 +39,7 @@ func (c *Client) CommitHeads(ctx context.Context, changes []metadata.HeadChange)
 	err = c.do(ctx, &request{
 		method: peer.MethodHeads,
 		here: func(ctx context.Context) (err error) {
-			results, err = c.o.Controller.CommitHeads(ctx, self.ID, changes)
+			results, err = c.o.Controller.Store.CommitHeads(ctx, self.ID, changes)
 			return err
 		},
 		encode: func() ([]byte, error) { return json.Marshal(changes) },
@@ -72,7 +72,7 @@ func readHeadOutcomes(b []byte, n int) ([]error, error) {
 }
 
 func (c *Client) serveHeads(ctx context.Context, from *peer.Hello, changes []metadata.HeadChange) ([]*headRefusal, error) {
-	results, err := c.o.Controller.CommitHeads(ctx, from.Member.NodeID, changes)
+	results, err := c.o.Controller.Store.CommitHeads(ctx, from.Member.NodeID, changes)
 	if err != nil {
 		return nil, err
 	}

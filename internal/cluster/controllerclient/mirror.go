@@ -34,11 +34,11 @@ func (c *Client) ReportMirrors(ctx context.Context, halts []metadata.MirrorHaltR
 func (c *Client) recordMirrors(ctx context.Context, leader int32, req mirrorRequest) error {
 	var all []error
 	if len(req.CutOvers) > 0 {
-		results, err := c.o.Controller.CutOverPartitions(ctx, leader, req.CutOvers)
+		results, err := c.o.Controller.Mirrors.CutOverPartitions(ctx, leader, req.CutOvers)
 		all = append(append(all, err), results...)
 	}
 	if len(req.Halts) > 0 {
-		results, err := c.o.Controller.HaltMirrorPartitions(ctx, leader, req.Halts)
+		results, err := c.o.Controller.Mirrors.HaltMirrorPartitions(ctx, leader, req.Halts)
 		all = append(append(all, err), results...)
 	}
 	for _, err := range all {

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 )
 
-// Controller is the controller on this node; see controller.Controller.
+// Controller is the controller on this node; see controller.Store.
 type Controller interface {
 	Image() *metadata.Image
 	CommitBackup(ctx context.Context, b metadata.Backup, check func(*metadata.Image) error) error

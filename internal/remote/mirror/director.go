@@ -50,7 +50,7 @@ type Coordinators interface {
 // Options are the parts and settings of a Director.
 type Options struct {
 	NodeID     int32
-	Controller *controller.Controller
+	Controller *controller.Mirrors
 	Sources    *source.Pool
 	Mesh       peer.Calls
 	Leaders    Leaders

@@ -55,7 +55,7 @@ func run(t *testing.T, version int32, test func(r *rig)) {
 			return nil, ctx.Err()
 		}})
 		r.ctrl = newController(t, r, 1, version)
-		r.Director = New(Options{Controller: r.ctrl, Sources: pool, Leaders: r, Offsets: noGroups{}})
+		r.Director = New(Options{Controller: r.ctrl.Mirrors, Sources: pool, Leaders: r, Offsets: noGroups{}})
 		r.Lead(true, 1)
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
@@ -128,10 +128,10 @@ func (r *rig) reports(fn func(p *fetcher.Progress)) { r.with(func() { r.report =
 
 // mirror creates the mirror m with compacted topics of two partitions.
 func (r *rig) mirror(topics ...string) *metadata.Mirror {
-	m := must(r.ctrl.CreateMirror(r.t.Context(), metadata.Mirror{Name: "m", Bootstrap: []string{"127.0.0.1:1"}, SourceClusterID: "there"}, false))
+	m := must(r.ctrl.Mirrors.CreateMirror(r.t.Context(), metadata.Mirror{Name: "m", Bootstrap: []string{"127.0.0.1:1"}, SourceClusterID: "there"}, false))
 	for _, name := range topics {
 		topic := controller.NewMirrorTopic{Name: name, SourceEpochs: []int32{0, 0}, Configs: map[string]string{"cleanup.policy": "compact"}}
-		must(0, must(r.ctrl.CreateMirrorTopics(r.t.Context(), m.ID, []controller.NewMirrorTopic{topic}, false))[0].Err)
+		must(0, must(r.ctrl.Mirrors.CreateMirrorTopics(r.t.Context(), m.ID, []controller.NewMirrorTopic{topic}, false))[0].Err)
 	}
 	synctest.Wait()
 	return m
@@ -262,11 +262,11 @@ func TestPromotionHasAnAuthorAndCanBeAbandoned(t *testing.T) {
 		r.wantError("step 1 of an abandoned promotion", w.closeTopics(r.t.Context(), ids), controller.ErrMirrorState)
 
 		ask(2, false)
-		must(r.ctrl.PauseMirrorTopics(r.t.Context(), ids[1:]))
+		must(r.ctrl.Mirrors.PauseMirrorTopics(r.t.Context(), ids[1:]))
 		r.wantError("step 1 with a paused topic", w.closeTopics(r.t.Context(), ids), controller.ErrMirrorState)
 		r.want("the other topic", r.Image().Topic("a").MirrorState(), metadata.MirrorCopying)
 
-		must(r.ctrl.ResumeMirrorTopics(r.t.Context(), ids, false))
+		must(r.ctrl.Mirrors.ResumeMirrorTopics(r.t.Context(), ids, false))
 		r.wantError("step 1", w.closeTopics(r.t.Context(), ids), nil)
 		r.want("its author", r.authors[len(r.authors)-1], anna)
 		r.want("abandoning it too late", ask(2, true), chronikapi.CutOverClosing)

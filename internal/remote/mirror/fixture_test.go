@@ -79,7 +79,7 @@ func newCheckRig(t *testing.T) *checkRig {
 	r := &checkRig{t: t, ctrl: newController(t, &memoryLog{metadata.Empty()}, 3, metadata.MirrorVersion), disk: controller.Usage{Capacity: 1 << 30, Used: 1 << 29}}
 	for i := range int32(3) {
 		r.dirs[i] = t.TempDir()
-		r.checkers[i] = New(Options{NodeID: i + 1, Controller: r.ctrl, Mesh: r, Sources: source.NewPool(source.Options{Dir: r.dirs[i]}),
+		r.checkers[i] = New(Options{NodeID: i + 1, Controller: r.ctrl.Mirrors, Mesh: r, Sources: source.NewPool(source.Options{Dir: r.dirs[i]}),
 			Usage:         func(context.Context, int32) (controller.Usage, error) { return r.disk, nil },
 			MaxBatchBytes: 100_000, EnforcesACLs: func() bool { return false }, OpenWithoutACL: func() bool { return false }})
 		r.checkers[i].Serve()

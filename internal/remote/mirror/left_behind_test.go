@@ -32,8 +32,8 @@ func TestPromotionNamesWhatStaysBehind(t *testing.T) {
 func TestFailoverOfSomeTopicsWarnsOfTheACLs(t *testing.T) {
 	run(t, metadata.MirrorVersion, func(r *rig) {
 		ctx := r.t.Context()
-		m := must(r.ctrl.CreateMirror(ctx, metadata.Mirror{Name: "m", Bootstrap: []string{"127.0.0.1:1"}, SourceClusterID: "there", ACLs: true}, false))
-		must(r.ctrl.CreateMirrorTopics(ctx, m.ID, []controller.NewMirrorTopic{{Name: "a", SourceEpochs: []int32{0}}, {Name: "b", SourceEpochs: []int32{0}}}, false))
+		m := must(r.ctrl.Mirrors.CreateMirror(ctx, metadata.Mirror{Name: "m", Bootstrap: []string{"127.0.0.1:1"}, SourceClusterID: "there", ACLs: true}, false))
+		must(r.ctrl.Mirrors.CreateMirrorTopics(ctx, m.ID, []controller.NewMirrorTopic{{Name: "a", SourceEpochs: []int32{0}}, {Name: "b", SourceEpochs: []int32{0}}}, false))
 		warns := func(topics ...string) bool {
 			plan := must(r.CutOver(ctx, &chronikapi.CutOverMirrorRequest{Mirror: "m", Topics: topics, Failover: true, ValidateOnly: true}))
 			return slices.ContainsFunc(plan.Warnings, func(w string) bool { return strings.Contains(w, "no ACLs are copied") })

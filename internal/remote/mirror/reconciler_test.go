@@ -41,7 +41,7 @@ func newReconcilerRig(t *testing.T, m metadata.Mirror, topics ...string) *reconc
 	m.Name, m.Bootstrap, m.SourceClusterID = "m", r.fake.ListenAddrs(), "kfake"
 	pool := source.NewPool(source.Options{})
 	t.Cleanup(pool.Close)
-	r.reconciler = New(Options{Sources: pool, Controller: r.ctrl}).newReconciler(must(r.ctrl.CreateMirror(t.Context(), m, false)).ID)
+	r.reconciler = New(Options{Sources: pool, Controller: r.ctrl.Mirrors}).newReconciler(must(r.ctrl.Mirrors.CreateMirror(t.Context(), m, false)).ID)
 	return r
 }
 
@@ -91,8 +91,8 @@ func TestTopicsFollow(t *testing.T) {
 		t.Error("a pass without a difference writes events")
 	}
 	must(r.ctrl.DeleteTopics(ctx, []controller.TopicRef{{ID: r.topic("deleted").ID}}))
-	must(r.ctrl.PauseMirrorTopics(ctx, []uuid.UUID{r.topic("paused").ID}))
-	must(r.ctrl.CloseMirrorTopics(ctx, []uuid.UUID{r.topic("promoted").ID}, metadata.CutOverPromote))
+	must(r.ctrl.Mirrors.PauseMirrorTopics(ctx, []uuid.UUID{r.topic("paused").ID}))
+	must(r.ctrl.Mirrors.CloseMirrorTopics(ctx, []uuid.UUID{r.topic("promoted").ID}, metadata.CutOverPromote))
 	r.grow("a", "paused", "promoted")
 	must(r.admin.CreateTopic(ctx, 3, 1, nil, "new"))
 	if report := must(r.run(0)); len(report.Topics) != 1 || len(report.Settings) != 0 {
@@ -117,7 +117,7 @@ func TestRecreatedAndMissingTopics(t *testing.T) {
 	}
 	must(r.run(time.Hour)) // the minute starts again
 	r.wantTopics("again:1:recreated gone:1")
-	must(r.ctrl.RecopyMirrorTopics(ctx, r.mirror, []string{"again"}))
+	must(r.ctrl.Mirrors.RecopyMirrorTopics(ctx, r.mirror, []string{"again"}))
 	must(r.run(time.Minute))
 	r.wantTopics("again:2:5 gone:1:missing")
 }
@@ -190,7 +190,7 @@ func TestACLsFollow(t *testing.T) {
 	r.aclError = 0
 	r.wantACLs("a:anna a:own")
 
-	must(r.ctrl.CloseMirrorTopics(ctx, []uuid.UUID{r.topic("a").ID}, metadata.CutOverPromote))
+	must(r.ctrl.Mirrors.CloseMirrorTopics(ctx, []uuid.UUID{r.topic("a").ID}, metadata.CutOverPromote))
 	r.acls[0] = acl("a", "bert", allow)
 	r.wantACLs("a:anna a:own", "only on the source: allow User:bert", "only here: allow User:anna")
 }

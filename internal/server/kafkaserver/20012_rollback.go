@@ -26,7 +26,7 @@ func (s *Server) rollback(ctx context.Context, req *chronikapi.RollbackRequest) 
 	if x := s.authorAccess(ctx, req.Key()); x != nil {
 		r.Authorize = x.refuseStep
 	}
-	return s.deps.Controller.Rollback(ctx, r)
+	return s.deps.Controller.Rollbacks.Rollback(ctx, r)
 }
 
 func (s *Server) rollbackResponse(req *chronikapi.RollbackRequest, plan *controller.RollbackPlan, err error) kmsg.Response {

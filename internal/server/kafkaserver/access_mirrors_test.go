@@ -16,12 +16,12 @@ import (
 func serverWithMirror(t *testing.T) *Server {
 	s := adminServer(t, secured("User:root"))
 	s.upgrade(t)
-	m, err := s.deps.Controller.CreateMirror(t.Context(), metadata.Mirror{Name: "m", Bootstrap: []string{"127.0.0.1:1"}}, false)
+	m, err := s.deps.Controller.Mirrors.CreateMirror(t.Context(), metadata.Mirror{Name: "m", Bootstrap: []string{"127.0.0.1:1"}}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	topics := []controller.NewMirrorTopic{{Name: "orders", SourceEpochs: []int32{0}}, {Name: "secret", SourceEpochs: []int32{0}}}
-	if _, err := s.deps.Controller.CreateMirrorTopics(t.Context(), m.ID, topics, false); err != nil {
+	if _, err := s.deps.Controller.Mirrors.CreateMirrorTopics(t.Context(), m.ID, topics, false); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -30,13 +30,13 @@ func (s *stack) fiveRecords(t *testing.T) *replica.Replica {
 // offload leaves the offsets 3 and 4 on disk, and commits a head with the offsets 1 to 3. The server has no store to read them from.
 func (s *stack) offload(t *testing.T, r *replica.Replica) {
 	ctx, c := t.Context(), s.deps.Controller
-	if err := errors.Join(r.Log().AdvanceStart(3), c.FinalizeVersion(ctx, metadata.StoreVersion, false), c.CreateStore(ctx, "s3://bucket/prefix")); err != nil {
+	if err := errors.Join(r.Log().AdvanceStart(3), c.FinalizeVersion(ctx, metadata.StoreVersion, false), c.Store.CreateStore(ctx, "s3://bucket/prefix")); err != nil {
 		t.Fatal(err)
 	}
 	tiered := &metadata.ConfigChanged{Resource: metadata.ResourceTopic, Name: "t", Set: map[string]string{config.RemoteStorageEnable: "true"}}
-	_, err := c.ProposeStore(ctx, "tier", func(*metadata.Image) ([]metadata.Event, error) { return []metadata.Event{tiered}, nil })
+	_, err := c.Store.ProposeStore(ctx, "tier", func(*metadata.Image) ([]metadata.Event, error) { return []metadata.Event{tiered}, nil })
 	epoch := r.LeaderEpoch()
-	outcomes, commitErr := c.CommitHeads(ctx, 1, []metadata.HeadChange{{TopicID: r.ID().Topic, LeaderEpoch: epoch, Sequence: 1, LogStart: 1, End: 4,
+	outcomes, commitErr := c.Store.CommitHeads(ctx, 1, []metadata.HeadChange{{TopicID: r.ID().Topic, LeaderEpoch: epoch, Sequence: 1, LogStart: 1, End: 4,
 		EndEpoch: epoch, Tiered: true, Bytes: 1, Manifest: metadata.ManifestRef{Sequence: 1, Epoch: epoch, Size: 1}}})
 	if err = errors.Join(append(outcomes, err, commitErr)...); err != nil || !r.Tiered() {
 		t.Fatal("cannot tier: ", err)

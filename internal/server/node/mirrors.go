@@ -37,7 +37,7 @@ func (n *Node) buildMirrors() {
 	m.offsets.Serve()
 	m.fetcher = fetcher.New(fetcher.Options{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Mesh: n.mesh, Controller: n.client,
 		Sources: m.sources, MemoryBytes: int(fetcher.DefaultMemoryBytes * n.memory.Share), Logger: n.logger})
-	m.director = mirror.New(mirror.Options{NodeID: n.id.NodeID, Controller: n.controller, Sources: m.sources, Mesh: n.mesh, Leaders: m.fetcher,
+	m.director = mirror.New(mirror.Options{NodeID: n.id.NodeID, Controller: n.controller.Mirrors, Sources: m.sources, Mesh: n.mesh, Leaders: m.fetcher,
 		Offsets: m.offsets, Usage: n.broker.Usage, MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
 		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }, Speedup: m.speedup, Logger: n.logger})
 	m.director.Serve()

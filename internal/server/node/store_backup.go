@@ -19,7 +19,7 @@ func (n *Node) buildBackups() {
 	member := &backup.Member{Groups: n.groups, Led: n.ledPartitions,
 		HoldDeletes: func(longest time.Duration) backup.Hold { return n.replicas.HoldDeletes(longest) }}
 	nodes := &backup.Client{NodeID: n.id.NodeID, Member: member, Mesh: n.mesh}
-	o := backup.Options{NodeID: n.id.NodeID, Controller: n.controller, Nodes: nodes, Open: n.openObjectsAt, Interval: n.c.Store.BackupInterval,
+	o := backup.Options{NodeID: n.id.NodeID, Controller: n.controller.Store, Nodes: nodes, Open: n.openObjectsAt, Interval: n.c.Store.BackupInterval,
 		Retention: n.c.Store.BackupRetention, Speedup: n.remote.speedup, Clock: n.clock, Logger: n.logger,
 		Layers: func(im *metadata.Image, topic string) config.Layers {
 			return controller.Layers(im, n.static, n.id.NodeID, topic)

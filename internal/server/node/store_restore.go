@@ -20,11 +20,11 @@ type restores struct {
 // without [store] has them too, and says why it cannot go on.
 func (n *Node) buildRestores() {
 	x := &n.remote.restores
-	calls := &restore.Calls{NodeID: n.id.NodeID, Mesh: n.mesh, Meta: n.meta, Controller: n.controller, Groups: n.groups,
+	calls := &restore.Calls{NodeID: n.id.NodeID, Mesh: n.mesh, Meta: n.meta, Controller: n.controller.Restores, Groups: n.groups,
 		CreateOffsetsTopic: func(ctx context.Context) error { return n.kafka.CreateOffsetsTopic(ctx) }}
 	x.filler = restore.NewFiller(restore.FillerOptions{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Open: n.openObjectsAt,
 		Own: n.ownedStore, Report: calls.Report, MemoryShare: n.memory.Share, Logger: n.logger})
-	x.director = restore.NewDirector(restore.DirectorOptions{Controller: n.controller, Calls: calls, Open: n.openObjectsAt,
+	x.director = restore.NewDirector(restore.DirectorOptions{Controller: n.controller.Restores, Calls: calls, Open: n.openObjectsAt,
 		EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }, SetupError: n.storeSetupError, Logger: n.logger})
 	calls.Activity = x.filler.Activity
 	calls.Serve()

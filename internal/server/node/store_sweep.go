@@ -28,7 +28,7 @@ func (n *Node) buildSweeps() {
 	speedup := time.Duration(r.speedup)
 	lease, inventory := max(sweep.Lease/speedup, time.Second), catalog.Inventory{Store: r.objects, Cluster: n.id.ClusterID}
 	r.sweeps = sweep.NewRunner(&sweep.Sweeper{Store: r.objects, ClusterID: n.id.ClusterID, Owner: r.owner, Catalog: inventory,
-		Cluster: sweptCluster{n.controller, r.backups, r.owner.Prefix().Log}, NowMs: n.stampMs, ExpiryMs: n.expiryMs, Parallel: inParallel,
+		Cluster: sweptCluster{n.controller.Store, r.backups, r.owner.Prefix().Log}, NowMs: n.stampMs, ExpiryMs: n.expiryMs, Parallel: inParallel,
 		GraceMs: (sweep.Grace / speedup / speedup).Milliseconds(),
 		Lease: func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, lease)
@@ -39,7 +39,7 @@ func (n *Node) buildSweeps() {
 
 	// The second lease is for a request that was sent at the end of the first.
 	drain := func(ctx context.Context) error { return pause.For(ctx, 2*lease) }
-	r.claims = owner.NewClaimRunner(r.owner, owner.Claimer{Controller: n.controller, Catalog: inventory, Logs: r.logs, Drain: drain,
+	r.claims = owner.NewClaimRunner(r.owner, owner.Claimer{Controller: n.controller.Store, Catalog: inventory, Logs: r.logs, Drain: drain,
 		Parallel: inParallel, Random: rand.Uint64}, r.backups.Exclusively)
 }
 
@@ -52,7 +52,7 @@ func (n *Node) startSweeps() {
 
 // sweptCluster implements sweep.Cluster.
 type sweptCluster struct {
-	*controller.Controller
+	*controller.Store
 	backups *backup.Director
 	log     owner.Log
 }

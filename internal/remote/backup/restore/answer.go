@@ -68,7 +68,7 @@ func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupReques
 	here := steps.Here{Controller: d.o.Controller, FreeBytes: d.o.Controller.FreeBytes(ctx), EnforcesACLs: d.o.EnforcesACLs()}
 	p, err := steps.MakePlan(ctx, s, here, req.Cluster, selectorOf(req))
 	if err != nil {
-		return nil, refuse("Node %d cannot read the backups in %s: %v.", d.o.Controller.NodeID(), s, err)
+		return nil, refuse("Node %d cannot read the backups in %s: %v.", d.o.Calls.NodeID, s, err)
 	}
 	return p, nil
 }

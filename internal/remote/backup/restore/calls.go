@@ -25,7 +25,7 @@ type Calls struct {
 	NodeID     int32
 	Mesh       peer.Calls
 	Meta       *metalog.Log
-	Controller *controller.Controller
+	Controller *controller.Restores
 	Groups     *group.Coordinator
 	// CreateOffsetsTopic creates __consumer_offsets unless it exists.
 	CreateOffsetsTopic func(context.Context) error

@@ -21,7 +21,7 @@ const (
 
 // DirectorOptions are the parts of a Director.
 type DirectorOptions struct {
-	Controller *controller.Controller
+	Controller *controller.Restores
 	Calls      *Calls
 	// Open returns the store at a URL, reached with this node's endpoint and credentials.
 	Open         func(url string) (objstore.Store, error)

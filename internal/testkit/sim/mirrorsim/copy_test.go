@@ -55,7 +55,7 @@ func (c *copying) run(p *process) {
 	report := metadata.MirrorHaltReport{TopicID: d.part.id.Topic, Partition: d.part.id.Index, LeaderEpoch: d.epoch, Code: h.Code, Offset: h.Offset, Text: h.Text}
 	for ; ; p.sleep(200) {
 		tell(p, func() bool {
-			return succeeded(d.w.director.controller.HaltMirrorPartitions(background, d.node.id, []metadata.MirrorHaltReport{report}))
+			return succeeded(d.w.director.controller.Mirrors.HaltMirrorPartitions(background, d.node.id, []metadata.MirrorHaltReport{report}))
 		})
 	}
 }

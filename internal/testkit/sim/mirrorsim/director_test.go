@@ -153,7 +153,7 @@ func (d *director) partitions(p *process, only []uuid.UUID) []round.Partition {
 func (d *director) recordProgress(p *process) {
 	if t := d.Image().ClientTopic(tableTopic); t != nil {
 		for _, r := range d.reports(p, []uuid.UUID{t.ID}) {
-			_ = d.controller.RecordMirrorProgress(background, d.w.mirror, map[uuid.UUID]int64{t.ID: r.sinceMs}) // fails only if it is deposed
+			_ = d.controller.Mirrors.RecordMirrorProgress(background, d.w.mirror, map[uuid.UUID]int64{t.ID: r.sinceMs}) // fails only if it is deposed
 		}
 	}
 }

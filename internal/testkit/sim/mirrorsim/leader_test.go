@@ -280,6 +280,6 @@ func (d *leadership) reopen(p *process) {
 func (d *leadership) cutOverReport(offset int64, reopen bool) func() bool {
 	report := metadata.CutOverReport{TopicID: d.part.id.Topic, Partition: d.part.id.Index, LeaderEpoch: d.epoch, Offset: offset, Reopen: reopen}
 	return func() bool {
-		return succeeded(d.w.director.controller.CutOverPartitions(background, d.node.id, []metadata.CutOverReport{report}))
+		return succeeded(d.w.director.controller.Mirrors.CutOverPartitions(background, d.node.id, []metadata.CutOverReport{report}))
 	}
 }

@@ -63,7 +63,7 @@ func (o *operator) create() {
 	m := metadata.Mirror{Name: "m", Bootstrap: []string{"source:9092"}, SourceClusterID: sourceCluster, StartMs: w.startAtMs, ACLs: true}
 	w.ledger.firstACLs = w.source.acls
 	m.WriteDenies = slices.DeleteFunc(slices.Clone(w.source.acls), func(a metadata.ACL) bool { return !a.LocksOutWriters() })
-	w.mirror = must(w.director.controller.CreateMirror(background, m, false)).ID
+	w.mirror = must(w.director.controller.Mirrors.CreateMirror(background, m, false)).ID
 	w.director.start()
 }
 
@@ -78,26 +78,26 @@ func (o *operator) withTopic(do func(*metadata.Topic)) {
 func (o *operator) pause() {
 	o.withTopic(func(t *metadata.Topic) {
 		o.w.note("paused")
-		_, _ = o.w.director.controller.PauseMirrorTopics(background, []uuid.UUID{t.ID})
+		_, _ = o.w.director.controller.Mirrors.PauseMirrorTopics(background, []uuid.UUID{t.ID})
 		o.w.after(o.w.between(10, 5000), func() { o.resume(t, false) })
 	})
 }
 
 func (o *operator) resume(t *metadata.Topic, force bool) {
-	if succeeded(o.w.director.controller.ResumeMirrorTopics(background, []uuid.UUID{t.ID}, force)) && force {
+	if succeeded(o.w.director.controller.Mirrors.ResumeMirrorTopics(background, []uuid.UUID{t.ID}, force)) && force {
 		o.w.note("forced")
 	}
 }
 
 func (o *operator) recopy(t *metadata.Topic) {
-	if succeeded(o.w.director.controller.RecopyMirrorTopics(background, o.w.mirror, []string{t.Name})) {
+	if succeeded(o.w.director.controller.Mirrors.RecopyMirrorTopics(background, o.w.mirror, []string{t.Name})) {
 		o.w.note("recopied")
 		o.w.ledger.recopied = true
 	}
 }
 
 func (o *operator) abandon(t *metadata.Topic) {
-	if succeeded(o.w.director.controller.CloseMirrorTopics(background, []uuid.UUID{t.ID}, metadata.CutOverFailover)) {
+	if succeeded(o.w.director.controller.Mirrors.CloseMirrorTopics(background, []uuid.UUID{t.ID}, metadata.CutOverFailover)) {
 		o.w.note("failed over")
 	}
 }

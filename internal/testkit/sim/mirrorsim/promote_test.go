@@ -95,7 +95,7 @@ func (a *attempt) observe(p *process) {
 func (a *attempt) cutOver() error {
 	w := a.d.w
 	before := a.d.topics(a.ids)
-	results, err := a.d.controller.CloseMirrorTopics(background, a.ids, metadata.CutOverPromote)
+	results, err := a.d.controller.Mirrors.CloseMirrorTopics(background, a.ids, metadata.CutOverPromote)
 	for _, t := range before {
 		if now := w.image.ClientTopicByID(t.ID); a.d.deposed == nil && now != nil && !now.AwaitsCutOver() {
 			w.note("promoted")

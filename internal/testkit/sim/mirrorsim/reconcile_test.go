@@ -66,7 +66,7 @@ func (d *director) runReconcile(p *process) (unlisted error) {
 
 // applyPlan returns errors other than refusals.
 func (d *director) applyPlan(plan *reconcile.Plan) error {
-	c, w := d.controller, d.w
+	c, w := d.controller.Mirrors, d.w
 	var errs []error
 	note := func(err error) {
 		if _, refused := errors.AsType[*controller.Refusal](err); !refused {

@@ -158,7 +158,7 @@ func (n *node) commitHeads(some []*leadership) {
 
 func (n *node) Send(ctx context.Context, changes []metadata.HeadChange) ([]error, error) {
 	return ask(&n.w.schedule, func() ([]error, error) {
-		outcomes, err := n.c.term.controller.CommitHeads(ctx, n.id, changes)
+		outcomes, err := n.c.term.controller.Store.CommitHeads(ctx, n.id, changes)
 		for _, refusal := range outcomes {
 			n.w.noteIf(errors.Is(refusal, metadata.ErrHeadEpoch), "head of a deposed leader refused")
 			if errors.Is(refusal, metadata.ErrHeadInvalid) {

@@ -73,7 +73,7 @@ func (c *cluster) serve() {
 	w.sometimes(12, 800, 2000, c.runs, func() { c.rollBack(w.between(since, c.image.Offset()+1)) })
 	w.sometimes(20, 800, 2000, c.runs, func() {
 		if all := c.image.Backups(); len(all) > 0 && !c.rehearsed {
-			w.noteIf(c.term.controller.KeepBackup(background, pick(s, all...).Number, pick(s, 0, w.now+1500, catalog.Forever)) == nil, "backup kept")
+			w.noteIf(c.term.controller.Store.KeepBackup(background, pick(s, all...).Number, pick(s, 0, w.now+1500, catalog.Forever)) == nil, "backup kept")
 		}
 	})
 }
@@ -108,9 +108,9 @@ func (c *cluster) deleteOrRestoreTopic() {
 
 func (c *cluster) rollBack(from int64) {
 	r := controller.Rollback{From: from, To: -1, Only: []string{"topic/" + eventsTopic, "topic/" + tableTopic}, ValidateOnly: true, AllowLoss: true}
-	if plan, err := c.term.controller.Rollback(background, r); err == nil {
+	if plan, err := c.term.controller.Rollbacks.Rollback(background, r); err == nil {
 		r.ValidateOnly, r.Digest, r.At = false, plan.Digest, plan.At
-		plan, err = c.term.controller.Rollback(background, r)
+		plan, err = c.term.controller.Rollbacks.Rollback(background, r)
 		c.w.noteIf(err == nil && plan.Last >= 0, "rolled back")
 	}
 }
@@ -129,7 +129,7 @@ func (w *world) rehearse(c *cluster) *cluster {
 	var b *metadata.Backup
 	c.awaitBackup("a backup to keep", func() bool {
 		b = c.newestPublished()
-		return b != nil && c.term.controller.KeepBackup(background, b.Number, catalog.Forever) == nil
+		return b != nil && c.term.controller.Store.KeepBackup(background, b.Number, catalog.Forever) == nil
 	})
 	w.restore(&restoreOf{from: c, backup: w.savedBackup(c.id, catalog.IDOf(b))}).stop()
 	w.note("restore rehearsed")

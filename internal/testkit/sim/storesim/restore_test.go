@@ -35,7 +35,7 @@ func (w *world) restore(r *restoreOf) *cluster {
 		running, progress := c.image.Restore(), c.image.RestoreProgress()
 		if running != nil && (running.Failure != "" || progress.Failed > 0 && progress.Filling == 0) {
 			c.checkFailedRestore()
-			_ = c.term.controller.ResumeRestore(background, running.Cluster, running.Backup, true) // it is repeated
+			_ = c.term.controller.Restores.ResumeRestore(background, running.Cluster, running.Backup, true) // it is repeated
 		}
 		return running == nil
 	})
@@ -43,7 +43,7 @@ func (w *world) restore(r *restoreOf) *cluster {
 }
 
 func (c *cluster) beginRestore() {
-	here, r := restore.Here{Controller: c.term.controller}, c.source
+	here, r := restore.Here{Controller: c.term.controller.Restores}, c.source
 	plan, err := restore.MakePlan(background, c.store(), here, r.from.id, catalog.Selector{ID: r.backup.id.String()})
 	switch {
 	case err != nil || c.image.LastRestore() != nil:
@@ -58,7 +58,7 @@ func (c *cluster) beginRestore() {
 
 // direct stands for the director of a restore.
 func (t *term) direct() {
-	x := restore.Direction{Controller: t.controller, Nodes: t, Open: func(string) (objstore.Store, error) { return t.c.store(), nil }}
+	x := restore.Direction{Controller: t.controller.Restores, Nodes: t, Open: func(string) (objstore.Store, error) { return t.c.store(), nil }}
 	for t.Image().LastRestore() == nil || t.Image().Restore() != nil {
 		err := x.Step(background)
 		t.w.noteIf(errors.Is(err, errDeposed), "restore changes its controller")
@@ -94,7 +94,7 @@ func (d *leadership) fill() {
 		f := restore.Filling{Image: d.node.image, TopicID: d.part.folder.Topic, Log: filledLog{d}, From: c.store(), To: c.store(), Parallel: w.shuffled,
 			NowMs: w.nowMs, Random: w.rng.Uint64, Requests: 2, Blocks: 2, PageEntries: w.pageEntries,
 			Report: func(ctx context.Context, r metadata.FillReport) error {
-				return tell(&w.schedule, func() error { return c.term.controller.ReportFill(ctx, r) })
+				return tell(&w.schedule, func() error { return c.term.controller.Restores.ReportFill(ctx, r) })
 			}}
 		w.tracef("%s has filled: %v", d.replica, f.Run(background))
 	}

@@ -108,7 +108,7 @@ func (t *term) Confirm(ctx context.Context) error {
 func (t *term) keepOwner() {
 	p := t.c.prefix(t)
 	for t.Image().Store() == nil {
-		if p.Create(background) != nil || t.controller.CreateStore(background, p.Store.String()) != nil {
+		if p.Create(background) != nil || t.controller.Store.CreateStore(background, p.Store.String()) != nil {
 			t.w.sleep(30)
 		}
 	}
@@ -155,10 +155,12 @@ func (t *term) Settings(im *metadata.Image, topic *metadata.Topic) map[string]st
 }
 
 func (t *term) Commit(ctx context.Context, b metadata.Backup) error {
-	return t.controller.CommitBackup(ctx, b, nil)
+	return t.controller.Store.CommitBackup(ctx, b, nil)
 }
 
-func (t *term) Expire(ctx context.Context) error { return t.controller.ExpireBackups(ctx, t.w.keptMs) }
+func (t *term) Expire(ctx context.Context) error {
+	return t.controller.Store.ExpireBackups(ctx, t.w.keptMs)
+}
 
 // sweep sweeps, and then purges all tombstones that may go.
 func (t *term) sweep() error {
@@ -186,13 +188,13 @@ func (t *term) Still(ctx context.Context) (im *metadata.Image, err error) {
 }
 
 func (t *term) RecordSweep(ctx context.Context, s metadata.Sweep, cleared []uuid.UUID) error {
-	return t.controller.RecordSweep(ctx, s, cleared)
+	return t.controller.Store.RecordSweep(ctx, s, cleared)
 }
 
 // claim stands for owner.ClaimRunner.
 func (t *term) claim() (plan chronikapi.ClaimPlan, err error) {
 	w := t.w
-	claimer := owner.Claimer{Prefix: t.c.prefix(t), Controller: t.controller, Catalog: catalog.Inventory{Store: t.c.store(), Cluster: t.c.id}, Logs: t,
+	claimer := owner.Claimer{Prefix: t.c.prefix(t), Controller: t.controller.Store, Catalog: catalog.Inventory{Store: t.c.store(), Cluster: t.c.id}, Logs: t,
 		Parallel: w.shuffledAll, Random: w.rng.Uint64, Progress: func(string) {}, Probe: func(context.Context) error { return nil },
 		Drain: func(context.Context) error {
 			w.sleep(leaseMs + slowMs + lateMs)

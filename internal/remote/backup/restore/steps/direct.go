@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 )
 
-// Controller is what the steps use of *controller.Controller.
+// Controller is what the steps use of *controller.Restores.
 type Controller interface {
 	Image() *metadata.Image
 	RestoreAccess(ctx context.Context, old *metadata.Image) (notes []string, err error)

@@ -19,7 +19,7 @@ const namesShown = 5
 
 // Here is the cluster that a plan is for.
 type Here struct {
-	Controller *controller.Controller
+	Controller *controller.Restores
 	// FreeBytes is the free disk space of each node that has answered.
 	FreeBytes    []int64
 	EnforcesACLs bool
