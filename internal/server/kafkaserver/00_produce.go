@@ -101,7 +101,7 @@ func (s *Server) produce(r *request, body []byte) error {
 	p.began = time.Now()
 	p.nowMs = s.deps.Clock.StampMs(p.began)
 	p.pending.Store(1)
-	x := r.access(s)
+	x := r.access(s.guard)
 	if err := p.refuseAll(x); err != nil {
 		for i := range p.topics {
 			p.topics[i].label = string(p.topics[i].name)

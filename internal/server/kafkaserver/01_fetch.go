@@ -316,7 +316,7 @@ func (f *fetcher) sleepForRecords(ctx context.Context, deadline time.Time) bool 
 
 // resolveFetch finds the replica of each partition in an image.
 func (s *Server) resolveFetch(im *metadata.Image, r *request, f *fetcher) {
-	x := r.access(s)
+	x := r.access(s.guard)
 	for i := range f.parts {
 		p := &f.parts[i]
 		p.lookedEpoch = -1

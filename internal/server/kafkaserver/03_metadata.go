@@ -43,7 +43,7 @@ func (s *Server) handleMetadata(r *request, req *kmsg.MetadataRequest) kmsg.Resp
 	resp.ControllerID = s.controllerFor(r)
 	resp.AuthorizedOperations = operationsOmitted
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = r.access(s).clusterOperations()
+		resp.AuthorizedOperations = r.access(s.guard).clusterOperations()
 	}
 	if req.Topics == nil || r.version == 0 && len(req.Topics) == 0 {
 		for t := range im.ClientTopics() {
@@ -82,7 +82,7 @@ func (s *Server) autoCreate(r *request, req *kmsg.MetadataRequest) map[string]er
 	ctx, cancel := context.WithTimeout(r.ctx, autoCreateWait)
 	defer cancel()
 	outcome := make(map[string]error, len(missing))
-	results, err := s.createMissing(metalog.WithAuthor(ctx, authorOf(r, "")), missing)
+	results, err := s.creator.createMissing(metalog.WithAuthor(ctx, authorOf(r, "")), missing)
 	for _, name := range missing {
 		outcome[name] = err
 	}
@@ -93,8 +93,8 @@ func (s *Server) autoCreate(r *request, req *kmsg.MetadataRequest) map[string]er
 }
 
 // autoCreateEnabled returns the broker's auto.create.topics.enable.
-func (s *Server) autoCreateEnabled() bool {
-	return config.BrokerBool(config.AutoCreateTopics, s.brokerLayers(s.image()))
+func (v *clusterView) autoCreateEnabled() bool {
+	return config.BrokerBool(config.AutoCreateTopics, v.brokerLayers(v.image()))
 }
 
 // namedTopic describes one topic that the request identifies by name or by ID.
@@ -104,7 +104,7 @@ func (s *Server) namedTopic(r *request, im *metadata.Image, q *kmsg.MetadataRequ
 		t := kmsg.NewMetadataResponseTopic()
 		t.ErrorCode, t.Topic, t.TopicID, t.AuthorizedOperations = e.Code, q.Topic, id, operationsOmitted
 		if ops && e == kerr.UnknownTopicOrPartition {
-			t.AuthorizedOperations = r.access(s).operations(metadata.ACLTopic, *q.Topic)
+			t.AuthorizedOperations = r.access(s.guard).operations(metadata.ACLTopic, *q.Topic)
 		}
 		return t
 	}
@@ -161,7 +161,7 @@ func (s *Server) describeTopic(r *request, im *metadata.Image, t *metadata.Topic
 	rt := kmsg.NewMetadataResponseTopic()
 	rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &t.Name, t.ID, t.Internal, operationsOmitted
 	if ops {
-		rt.AuthorizedOperations = r.access(s).operations(metadata.ACLTopic, t.Name)
+		rt.AuthorizedOperations = r.access(s.guard).operations(metadata.ACLTopic, t.Name)
 	}
 	rt.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	leaderErrors := map[int32]int16{} // many partitions share a few leaders
@@ -211,11 +211,6 @@ func hideOffline(p *kmsg.MetadataResponseTopicPartition) {
 	if p.ErrorCode == 0 {
 		p.ErrorCode = kerr.ReplicaNotAvailable.Code
 	}
-}
-
-// leaderServes reports whether clients may be directed to a leader: it is live, and is not this node while it is isolated.
-func (s *Server) leaderServes(im *metadata.Image, id int32) bool {
-	return id != metadata.NoLeader && live(im, id) && !(id == s.deps.NodeID && s.cutOff())
 }
 
 // suspectWait bounds how long a response is delayed because a leader in it appears to have failed. A client that gets the old leader
@@ -309,7 +304,7 @@ func (s *Server) describeMetadataTopic(r *request, ops bool) kmsg.MetadataRespon
 	rt := kmsg.NewMetadataResponseTopic()
 	rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &name, metadata.MetadataTopicID, true, operationsOmitted
 	if ops {
-		rt.AuthorizedOperations = r.access(s).operations(metadata.ACLTopic, name)
+		rt.AuthorizedOperations = r.access(s.guard).operations(metadata.ACLTopic, name)
 	}
 	rp := kmsg.NewMetadataResponseTopicPartition()
 	rp.Leader, rp.LeaderEpoch = s.deps.NodeID, metadataTopicEpoch

@@ -12,15 +12,15 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.OffsetCommit, min: 2, max: 10}, (*Server).handleOffsetCommit)
+	register(&api{key: kmsg.OffsetCommit, min: 2, max: 10}, (*groupAPIs).handleOffsetCommit)
 }
 
 // maxRetention keeps the expiry time within the range of a timestamp.
 const maxRetention = 100 * 365 * 24 * time.Hour
 
 // handleOffsetCommit stores offsets. It responds once they are committed to the log.
-func (s *Server) handleOffsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
-	defer func(began time.Time) { s.latencies.commit.observe(time.Since(began)) }(time.Now())
+func (h *groupAPIs) handleOffsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
+	defer func(began time.Time) { h.commitLatency.observe(time.Since(began)) }(time.Now())
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	instance, err := instanceOf(req.InstanceID)
 	commit := group.CommitRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: instance, Generation: req.Generation, Retention: -1, Placed: r.placed,
@@ -31,7 +31,7 @@ func (s *Server) handleOffsetCommit(r *request, req *kmsg.OffsetCommitRequest) k
 	// Only existing partitions are passed to the coordinator; where[i] is the position of the i-th result in the response.
 	type place struct{ topic, partition int }
 	var where []place
-	im := s.image()
+	im := h.image()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if len(t.Partitions) == 0 {
@@ -62,7 +62,7 @@ func (s *Server) handleOffsetCommit(r *request, req *kmsg.OffsetCommitRequest) k
 	}
 	var results []error
 	if err == nil {
-		results, err = s.deps.Groups.Commit(r.ctx, commit)
+		results, err = h.groups.Commit(r.ctx, commit)
 	}
 	for i, w := range where {
 		code := commitCode(err, r.version)

@@ -9,12 +9,12 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.OffsetFetch, min: 1, max: 10}, (*Server).handleOffsetFetch)
+	register(&api{key: kmsg.OffsetFetch, min: 1, max: 10}, (*groupAPIs).handleOffsetFetch)
 }
 
 // handleOffsetFetch returns committed offsets. With RequireStable, an offset that an open transaction may change gets UNSTABLE_OFFSET_COMMIT, after
 // which clients retry (T18).
-func (s *Server) handleOffsetFetch(r *request, req *kmsg.OffsetFetchRequest) kmsg.Response {
+func (h *groupAPIs) handleOffsetFetch(r *request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 	if r.version >= 8 {
 		resp := kmsg.NewPtrOffsetFetchResponse()
 		seen := mentions{}
@@ -23,7 +23,7 @@ func (s *Server) handleOffsetFetch(r *request, req *kmsg.OffsetFetchRequest) kms
 				resp.Groups = append(resp.Groups, kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: kerr.InvalidRequest.Code})
 				continue
 			}
-			resp.Groups = append(resp.Groups, s.fetchGroupOffsets(r.ctx, r.version, &req.Groups[i], req.RequireStable))
+			resp.Groups = append(resp.Groups, h.fetchGroupOffsets(r.ctx, r.version, &req.Groups[i], req.RequireStable))
 		}
 		return resp
 	}
@@ -34,7 +34,7 @@ func (s *Server) handleOffsetFetch(r *request, req *kmsg.OffsetFetchRequest) kms
 			g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 		}
 	}
-	return flatOffsets(r.version, s.fetchGroupOffsets(r.ctx, r.version, &g, req.RequireStable), req)
+	return flatOffsets(r.version, h.fetchGroupOffsets(r.ctx, r.version, &g, req.RequireStable), req)
 }
 
 // flatOffsets converts a group's result to the format before version 8. Version 1 has no field for the group's error.
@@ -65,7 +65,7 @@ func flatOffsets(version int16, g kmsg.OffsetFetchResponseGroup, req *kmsg.Offse
 }
 
 // fetchGroupOffsets returns the offsets of one group. Null topics mean all topics. From version 10 on, topics are identified by ID.
-func (s *Server) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg.OffsetFetchRequestGroup,
+func (h *groupAPIs) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg.OffsetFetchRequestGroup,
 	requireStable bool) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = req.Group
@@ -76,12 +76,12 @@ func (s *Server) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg
 		}
 	}
 	if req.Topics == nil {
-		found, err := s.deps.Groups.FetchOffsetsAs(ctx, req.Group, by, nil)
+		found, err := h.groups.FetchOffsetsAs(ctx, req.Group, by, nil)
 		resp.ErrorCode = groupCode(err)
 		for _, t := range found {
 			out := offsetTopic(t, requireStable)
 			if version >= 10 {
-				topic := s.image().ClientTopic(t.Topic)
+				topic := h.image().ClientTopic(t.Topic)
 				if topic == nil {
 					continue // deleted, so it has no ID to identify it by
 				}
@@ -92,7 +92,7 @@ func (s *Server) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg
 		return resp
 	}
 	asked := make([]group.TopicPartitions, 0, len(req.Topics))
-	im := s.image()
+	im := h.image()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, unknown := groupedTopic(im, version >= 10, t.Topic, t.TopicID)
@@ -106,7 +106,7 @@ func (s *Server) fetchGroupOffsets(ctx context.Context, version int16, req *kmsg
 		}
 		asked = append(asked, ask)
 	}
-	found, err := s.deps.Groups.FetchOffsetsAs(ctx, req.Group, by, asked)
+	found, err := h.groups.FetchOffsetsAs(ctx, req.Group, by, asked)
 	if err != nil {
 		resp.ErrorCode, resp.Topics = groupCode(err), nil
 		return resp

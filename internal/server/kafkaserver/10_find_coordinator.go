@@ -17,7 +17,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.FindCoordinator, min: 0, max: 6}, (*Server).handleFindCoordinator)
+	register(&api{key: kmsg.FindCoordinator, min: 0, max: 6}, (*coordinatorFinder).handleFindCoordinator)
 }
 
 // Coordinator types in the protocol.
@@ -27,13 +27,21 @@ const (
 	coordinatorShare = 2
 )
 
+// coordinatorFinder serves FindCoordinator.
+type coordinatorFinder struct {
+	clusterView
+	creator *topicCreator
+	groups  *group.Coordinator
+	txns    *txn.Coordinator
+}
+
 // handleFindCoordinator returns the coordinator of a group, transaction or share partition. The first request for a group creates the internal topic and is
 // answered once the coordinator is ready, so that clients need not retry.
-func (s *Server) handleFindCoordinator(r *request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
+func (h *coordinatorFinder) handleFindCoordinator(r *request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	deadline := time.Now().Add(suspectWait) // for all keys together
 	if r.version < 4 {
-		c := s.findCoordinator(r, req.CoordinatorType, req.CoordinatorKey, deadline)
+		c := h.findCoordinator(r, req.CoordinatorType, req.CoordinatorKey, deadline)
 		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
 		if e := kerr.TypedErrorForCode(c.ErrorCode); c.ErrorMessage == nil || *c.ErrorMessage == "" {
 			text := "NONE" // Kafka's text for no error
@@ -45,13 +53,13 @@ func (s *Server) handleFindCoordinator(r *request, req *kmsg.FindCoordinatorRequ
 		return resp
 	}
 	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, s.findCoordinator(r, req.CoordinatorType, key, deadline))
+		resp.Coordinators = append(resp.Coordinators, h.findCoordinator(r, req.CoordinatorType, key, deadline))
 	}
 	return resp
 }
 
 // findCoordinator finds the coordinator for one key. It waits until deadline if the coordinator is about to change.
-func (s *Server) findCoordinator(r *request, kind int8, key string, deadline time.Time) kmsg.FindCoordinatorResponseCoordinator {
+func (h *coordinatorFinder) findCoordinator(r *request, kind int8, key string, deadline time.Time) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	empty := ""
 	c.Key, c.NodeID, c.Port, c.ErrorMessage = key, -1, -1, &empty
@@ -59,27 +67,27 @@ func (s *Server) findCoordinator(r *request, kind int8, key string, deadline tim
 	switch kind {
 	case coordinatorGroup:
 		var err error
-		if node, err = s.groupCoordinator(r.ctx, key, deadline); err != nil {
+		if node, err = h.groupCoordinator(r.ctx, key, deadline); err != nil {
 			c.ErrorCode, c.ErrorMessage = groupCode(err), errorText(err)
 			return c
 		}
 	case coordinatorTxn:
-		if !s.hasTransactions() { // InitProducerId on this node returns the error
-			node = s.deps.NodeID
+		if !h.hasTransactions() { // InitProducerId on this node returns the error
+			node = h.nodeID
 			break
 		}
 		var err error
-		if node, err = s.txnCoordinator(r.ctx, key, deadline); err != nil {
+		if node, err = h.txnCoordinator(r.ctx, key, deadline); err != nil {
 			c.ErrorCode, c.ErrorMessage = txnCode(err, fencedSince), errorText(err)
 			return c
 		}
 	case coordinatorShare:
 		partition, err := state.ParseKey(key)
-		if err != nil || !findsShareCoordinators(s.image(), r.version) {
+		if err != nil || !findsShareCoordinators(h.image(), r.version) {
 			c.ErrorCode = kerr.InvalidRequest.Code
 			return c
 		}
-		if node, err = s.shareCoordinator(r.ctx, partition, deadline); err != nil {
+		if node, err = h.shareCoordinator(r.ctx, partition, deadline); err != nil {
 			c.ErrorCode, c.ErrorMessage = groupCode(err), errorText(err)
 			return c
 		}
@@ -87,7 +95,7 @@ func (s *Server) findCoordinator(r *request, kind int8, key string, deadline tim
 		c.ErrorCode, c.ErrorMessage = kerr.InvalidRequest.Code, errorText(fmt.Errorf("unknown coordinator type %d", kind))
 		return c
 	}
-	e, ok := s.nodeEndpoint(node, r.listener())
+	e, ok := h.nodeEndpoint(node, r.listener())
 	if !ok {
 		c.ErrorCode, c.ErrorMessage = kerr.CoordinatorNotAvailable.Code, errorText(statelog.ErrNotAvailable)
 		return c
@@ -98,42 +106,37 @@ func (s *Server) findCoordinator(r *request, kind int8, key string, deadline tim
 
 // groupCoordinator returns the leader of the group's partition. If that is this node, it waits for a bounded time until the partition is
 // loaded, so that the client's next request need not be retried. If loading takes longer, those requests return an error.
-func (s *Server) groupCoordinator(ctx context.Context, id string, deadline time.Time) (node int32, err error) {
-	t, err := s.groupTopic(ctx)
+func (h *coordinatorFinder) groupCoordinator(ctx context.Context, id string, deadline time.Time) (node int32, err error) {
+	t, err := h.creator.groupTopic(ctx)
 	if err != nil {
 		return -1, err
 	}
-	n := s.deps.Groups.PartitionOf(id)
+	n := h.groups.PartitionOf(id)
 	if n < 0 || int(n) >= len(t.Partitions) {
 		return -1, statelog.ErrNotAvailable
 	}
-	leader, err := s.settledLeader(ctx, t, n, deadline)
+	leader, err := h.settledLeader(ctx, t, n, deadline)
 	if err != nil {
 		return -1, err
 	}
-	if leader == s.deps.NodeID {
-		if err := s.deps.Groups.Await(ctx, n); err != nil && !errors.Is(err, statelog.ErrLoading) {
+	if leader == h.nodeID {
+		if err := h.groups.Await(ctx, n); err != nil && !errors.Is(err, statelog.ErrLoading) {
 			return -1, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 		}
 	}
 	return leader, nil
 }
 
-// hasTransactions reports whether the cluster supports transactions. During an upgrade it does not yet.
-func (s *Server) hasTransactions() bool {
-	return s.image().Cluster().MetadataVersion >= txn.MetadataVersion
-}
-
 // txnCoordinator returns the leader of a transactional ID's partition, like groupCoordinator.
-func (s *Server) txnCoordinator(ctx context.Context, id string, deadline time.Time) (node int32, err error) {
-	t, err := s.internalTopic(ctx, txn.TopicName)
+func (h *coordinatorFinder) txnCoordinator(ctx context.Context, id string, deadline time.Time) (node int32, err error) {
+	t, err := h.creator.internalTopic(ctx, txn.TopicName)
 	if err != nil {
 		return -1, err
 	}
 	n := statelog.PartitionOf(id, int32(len(t.Partitions)))
-	leader, err := s.settledLeader(ctx, t, n, deadline)
-	if err == nil && leader == s.deps.NodeID {
-		if err := s.deps.Txns.Await(ctx, id); err != nil && !errors.Is(err, statelog.ErrLoading) {
+	leader, err := h.settledLeader(ctx, t, n, deadline)
+	if err == nil && leader == h.nodeID {
+		if err := h.txns.Await(ctx, id); err != nil && !errors.Is(err, statelog.ErrLoading) {
 			return -1, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 		}
 	}
@@ -142,47 +145,47 @@ func (s *Server) txnCoordinator(ctx context.Context, id string, deadline time.Ti
 
 // settledLeader returns the leader of a partition of an internal topic. If that broker appears to have failed, it waits until deadline for
 // a new leader: a client that gets the old one tries to connect in vain, and retries only after a backoff.
-func (s *Server) settledLeader(ctx context.Context, t *metadata.Topic, n int32, deadline time.Time) (int32, error) {
-	for im := s.image(); ; im = s.image() {
+func (h *coordinatorFinder) settledLeader(ctx context.Context, t *metadata.Topic, n int32, deadline time.Time) (int32, error) {
+	for im := h.image(); ; im = h.image() {
 		_, p := im.Partition(t.ID, n)
 		if p == nil {
 			return -1, statelog.ErrNotAvailable // deleted in the meantime
 		}
-		serves := s.leaderServes(im, p.Leader) && (p.Leader != s.deps.NodeID || s.confirmed()) // else another node may coordinate
-		settled := serves && !(s.forwards() && slices.Contains(s.deps.Cluster.Suspects(), p.Leader))
+		serves := h.leaderServes(im, p.Leader) && (p.Leader != h.nodeID || h.confirmed()) // else another node may coordinate
+		settled := serves && !(h.forwards() && slices.Contains(h.cluster.Suspects(), p.Leader))
 		switch {
 		case settled, serves && !time.Now().Before(deadline):
 			return p.Leader, nil
-		case ctx.Err() != nil || !s.forwards() || !time.Now().Before(deadline):
+		case ctx.Err() != nil || !h.forwards() || !time.Now().Before(deadline):
 			return -1, statelog.ErrNotAvailable
 		}
 		wait, cancel := context.WithTimeout(ctx, suspectPoll)
-		_ = s.deps.Meta.WaitApplied(wait, im.Offset()+1) // until the next image or the next check
+		_ = h.meta.WaitApplied(wait, im.Offset()+1) // until the next image or the next check
 		cancel()
 	}
 }
 
 // groupTopic returns the offsets topic, and creates it on first use.
-func (s *Server) groupTopic(ctx context.Context) (*metadata.Topic, error) {
-	return s.internalTopic(ctx, group.TopicName)
+func (tc *topicCreator) groupTopic(ctx context.Context) (*metadata.Topic, error) {
+	return tc.internalTopic(ctx, group.TopicName)
 }
 
 // internalTopic returns the topic in which a coordinator keeps its state, and creates it on first use.
-func (s *Server) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
-	if t := s.image().ClientTopic(name); t != nil {
+func (tc *topicCreator) internalTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	if t := tc.image().ClientTopic(name); t != nil {
 		return t, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, autoCreateWait)
 	defer cancel()
-	results, err := s.createMissing(ctx, []string{name})
+	results, err := tc.createMissing(ctx, []string{name})
 	if err == nil && len(results) == 1 {
 		err = results[0].Err
 	}
 	if err != nil {
-		s.log.Error("cannot create an internal topic", "topic", name, "error", err)
+		tc.log.Error("cannot create an internal topic", "topic", name, "error", err)
 		return nil, fmt.Errorf("%w: %w", statelog.ErrNotAvailable, err)
 	}
-	if t := s.image().ClientTopic(name); t != nil {
+	if t := tc.image().ClientTopic(name); t != nil {
 		return t, nil
 	}
 	return nil, statelog.ErrNotAvailable // created and deleted again in the meantime

@@ -11,11 +11,11 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.JoinGroup, min: 0, max: 9}, (*Server).handleJoinGroup)
+	register(&api{key: kmsg.JoinGroup, min: 0, max: 9}, (*groupAPIs).handleJoinGroup)
 }
 
 // handleJoinGroup waits until the next generation of the group begins.
-func (s *Server) handleJoinGroup(r *request, req *kmsg.JoinGroupRequest) kmsg.Response {
+func (h *groupAPIs) handleJoinGroup(r *request, req *kmsg.JoinGroupRequest) kmsg.Response {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Generation, resp.MemberID = -1, req.MemberID
 	instance, err := instanceOf(req.InstanceID)
@@ -41,7 +41,7 @@ func (s *Server) handleJoinGroup(r *request, req *kmsg.JoinGroupRequest) kmsg.Re
 		join.Protocols = append(join.Protocols, group.Protocol{Name: p.Name, Metadata: slices.Clone(p.Metadata)})
 	}
 	r.detach()
-	res, err := s.deps.Groups.Join(r.ctx, join)
+	res, err := h.groups.Join(r.ctx, join)
 	if errors.Is(err, consumer.ErrStaleConnection) {
 		r.conn.end(err)
 		return nil

@@ -6,15 +6,15 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.Heartbeat, min: 0, max: 4}, (*Server).handleHeartbeat)
+	register(&api{key: kmsg.Heartbeat, min: 0, max: 4}, (*groupAPIs).handleHeartbeat)
 }
 
 // handleHeartbeat renews a member's session.
-func (s *Server) handleHeartbeat(r *request, req *kmsg.HeartbeatRequest) kmsg.Response {
+func (h *groupAPIs) handleHeartbeat(r *request, req *kmsg.HeartbeatRequest) kmsg.Response {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	instance, err := instanceOf(req.InstanceID)
 	if err == nil {
-		err = s.deps.Groups.Heartbeat(r.ctx, group.HeartbeatRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: instance,
+		err = h.groups.Heartbeat(r.ctx, group.HeartbeatRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: instance,
 			Generation: req.Generation})
 	}
 	resp.ErrorCode = groupCode(err)

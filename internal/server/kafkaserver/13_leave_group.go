@@ -6,12 +6,12 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.LeaveGroup, min: 0, max: 5}, (*Server).handleLeaveGroup)
+	register(&api{key: kmsg.LeaveGroup, min: 0, max: 5}, (*groupAPIs).handleLeaveGroup)
 }
 
 // handleLeaveGroup removes members. Each member has its own error. Before version 3 there is one member, whose error is that of the
 // response.
-func (s *Server) handleLeaveGroup(r *request, req *kmsg.LeaveGroupRequest) kmsg.Response {
+func (h *groupAPIs) handleLeaveGroup(r *request, req *kmsg.LeaveGroupRequest) kmsg.Response {
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	asked := req.Members
 	if r.version < 3 {
@@ -28,7 +28,7 @@ func (s *Server) handleLeaveGroup(r *request, req *kmsg.LeaveGroupRequest) kmsg.
 		}
 		members = append(members, l)
 	}
-	results, err := s.deps.Groups.Leave(r.ctx, req.Group, members)
+	results, err := h.groups.Leave(r.ctx, req.Group, members)
 	if err != nil {
 		resp.ErrorCode = groupCode(err)
 		return resp

@@ -8,11 +8,11 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.SyncGroup, min: 0, max: 5}, (*Server).handleSyncGroup)
+	register(&api{key: kmsg.SyncGroup, min: 0, max: 5}, (*groupAPIs).handleSyncGroup)
 }
 
 // handleSyncGroup waits for the leader's assignment.
-func (s *Server) handleSyncGroup(r *request, req *kmsg.SyncGroupRequest) kmsg.Response {
+func (h *groupAPIs) handleSyncGroup(r *request, req *kmsg.SyncGroupRequest) kmsg.Response {
 	resp := kmsg.NewPtrSyncGroupResponse()
 	instance, err := instanceOf(req.InstanceID)
 	if err == nil && r.version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
@@ -28,7 +28,7 @@ func (s *Server) handleSyncGroup(r *request, req *kmsg.SyncGroupRequest) kmsg.Re
 		sync.Assignments = append(sync.Assignments, group.Assignment{MemberID: a.MemberID, Data: slices.Clone(a.MemberAssignment)})
 	}
 	r.detach()
-	res, err := s.deps.Groups.Sync(r.ctx, sync)
+	res, err := h.groups.Sync(r.ctx, sync)
 	if err != nil {
 		resp.ErrorCode = groupCode(err)
 		return resp

@@ -11,11 +11,11 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeGroups, min: 0, max: 6}, (*Server).handleDescribeGroups)
+	register(&api{key: kmsg.DescribeGroups, min: 0, max: 6}, (*groupAPIs).handleDescribeGroups)
 }
 
 // handleDescribeGroups describes groups and their members.
-func (s *Server) handleDescribeGroups(r *request, req *kmsg.DescribeGroupsRequest) kmsg.Response {
+func (h *groupAPIs) handleDescribeGroups(r *request, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	seen := mentions{}
 	for _, id := range req.Groups {
@@ -26,7 +26,7 @@ func (s *Server) handleDescribeGroups(r *request, req *kmsg.DescribeGroupsReques
 			resp.Groups = append(resp.Groups, g)
 			continue
 		}
-		d, err := s.deps.Groups.Describe(r.ctx, id)
+		d, err := h.groups.Describe(r.ctx, id)
 		switch {
 		case errors.Is(err, group.ErrGroupNotFound): // an error only from version 6 on
 			g.State = group.Dead.String()
@@ -39,7 +39,7 @@ func (s *Server) handleDescribeGroups(r *request, req *kmsg.DescribeGroupsReques
 			describeGroup(&g, d)
 		}
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-			g.AuthorizedOperations = r.access(s).operations(metadata.ACLGroup, id)
+			g.AuthorizedOperations = r.access(h.guard).operations(metadata.ACLGroup, id)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

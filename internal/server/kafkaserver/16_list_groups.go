@@ -8,13 +8,13 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ListGroups, min: 0, max: 5}, (*Server).handleListGroups)
+	register(&api{key: kmsg.ListGroups, min: 0, max: 5}, (*groupAPIs).handleListGroups)
 }
 
 // handleListGroups lists the groups that this broker coordinates, filtered by state and type. An empty filter matches all.
-func (s *Server) handleListGroups(_ *request, req *kmsg.ListGroupsRequest) kmsg.Response {
+func (h *groupAPIs) handleListGroups(_ *request, req *kmsg.ListGroupsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListGroupsResponse()
-	list, err := s.deps.Groups.List()
+	list, err := h.groups.List()
 	resp.ErrorCode = groupCode(err) // the groups loaded so far are listed nevertheless
 	for _, l := range list {
 		if !among(req.TypesFilter, l.Kind.String()) || !among(req.StatesFilter, l.State) {

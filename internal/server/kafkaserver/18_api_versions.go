@@ -38,11 +38,6 @@ func (f derivedFeature) at(metadataVersion int32) int32 {
 	return f.level
 }
 
-// finalized reports whether the cluster has reached a metadata.version.
-func (s *Server) finalized(metadataVersion int32) bool {
-	return s.image().Cluster().MetadataVersion >= metadataVersion
-}
-
 // softwareName is Kafka's rule for the name and version of client software (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 

@@ -11,11 +11,11 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.CreateTopics, min: 2, max: 7}, (*Server).createTopics, (*Server).createTopicsResponse)
+	registerAdmin(&api{key: kmsg.CreateTopics, min: 2, max: 7}, (*adminAPIs).createTopics, (*adminAPIs).createTopicsResponse)
 }
 
 // createTopics creates all topics of a request in one proposal.
-func (s *Server) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) (mutated[controller.TopicResult], error) {
+func (h *adminAPIs) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) (mutated[controller.TopicResult], error) {
 	if len(req.Topics) == 0 {
 		return mutated[controller.TopicResult]{}, nil
 	}
@@ -25,13 +25,13 @@ func (s *Server) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest
 	}
 	return quotaMutation[controller.NewTopic, controller.TopicResult]{items: topics, refusable: req.Version >= 6,
 		estimate: func(t *controller.NewTopic) (any, int) {
-			return t.Name, s.createdPartitions(t.Name, cmp.Or(len(t.Assignment), int(t.Partitions)))
+			return t.Name, h.createdPartitions(t.Name, cmp.Or(len(t.Assignment), int(t.Partitions)))
 		},
 		refuse: func(t *controller.NewTopic, err error) controller.TopicResult {
 			return controller.TopicResult{Name: t.Name, Err: err}
 		},
 		do: func(topics []controller.NewTopic) ([]controller.TopicResult, error) {
-			return s.deps.Controller.CreateTopics(ctx, topics, req.ValidateOnly)
+			return h.controller.CreateTopics(ctx, topics, req.ValidateOnly)
 		},
 		count: func(t *controller.TopicResult) int {
 			if t.Err != nil || req.ValidateOnly {
@@ -39,10 +39,10 @@ func (s *Server) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest
 			}
 			return int(t.Partitions)
 		},
-	}.run(ctx, s)
+	}.run(ctx, h.image(), h.limiter)
 }
 
-func (s *Server) createTopicsResponse(req *kmsg.CreateTopicsRequest, created mutated[controller.TopicResult], err error) kmsg.Response {
+func (h *adminAPIs) createTopicsResponse(req *kmsg.CreateTopicsRequest, created mutated[controller.TopicResult], err error) kmsg.Response {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	resp.ThrottleMillis = created.throttleMs
 	if err != nil {
@@ -51,8 +51,8 @@ func (s *Server) createTopicsResponse(req *kmsg.CreateTopicsRequest, created mut
 		}
 		return resp
 	}
-	im := s.image()
-	layers := s.layers(im, "")
+	im := h.image()
+	layers := h.layers(im, "")
 	for i := range created.results {
 		resp.Topics = append(resp.Topics, createdTopic(req.Version, im, layers, &created.results[i]))
 	}

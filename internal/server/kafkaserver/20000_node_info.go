@@ -13,34 +13,34 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.Key(chronikapi.NodeInfo), max: chronikapi.NewNodeInfoRequest().MaxVersion(), private: true}, (*Server).handleNodeInfo)
+	register(&api{key: kmsg.Key(chronikapi.NodeInfo), max: chronikapi.NewNodeInfoRequest().MaxVersion(), private: true}, (*nodeAPIs).handleNodeInfo)
 }
 
 // handleNodeInfo describes the state of this node.
-func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kmsg.Response {
+func (h *nodeAPIs) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.NodeInfoResponse)
-	st := s.deps.Meta.Status()
-	resp.ClusterID, resp.NodeID, resp.DiskID, resp.SoftwareVersion = s.deps.ClusterID, s.deps.NodeID, st.Self.DiskID, version.Version
-	resp.UptimeMs = s.uptime().Milliseconds()
-	resp.MirrorSpeedup, resp.StoreSpeedup = int32(s.deps.MirrorSpeedup), int32(s.deps.StoreSpeedup)
-	s.describeDisk(resp)
+	st := h.meta.Status()
+	resp.ClusterID, resp.NodeID, resp.DiskID, resp.SoftwareVersion = h.clusterID, h.nodeID, st.Self.DiskID, version.Version
+	resp.UptimeMs = h.uptime().Milliseconds()
+	resp.MirrorSpeedup, resp.StoreSpeedup = int32(h.mirrorSpeedup), int32(h.storeSpeedup)
+	h.describeDisk(resp)
 	describeMetadataLog(resp, &st)
-	im := s.image()
-	if s.deps.Certs != nil {
-		resp.Certificates = s.deps.Certs.State()
-		resp.CertificateEndsMs, resp.CertificateHosts = certs.FirstEnd(resp.Certificates), certs.Hosts(s.deps.Certs.Certificate())
+	im := h.image()
+	if h.certs != nil {
+		resp.Certificates = h.certs.State()
+		resp.CertificateEndsMs, resp.CertificateHosts = certs.FirstEnd(resp.Certificates), certs.Hosts(h.certs.Certificate())
 	}
 	resp.ImageOffset, resp.ImageHash = im.Offset(), im.Hash().Bytes()
 	resp.EntryOffset = chronikapi.None
-	if h, ok := s.entryHash(req.HashAt); ok {
-		resp.EntryOffset, resp.EntryHash = req.HashAt, h
+	if hash, ok := h.entryHash(req.HashAt); ok {
+		resp.EntryOffset, resp.EntryHash = req.HashAt, hash
 	}
-	resp.Leaders, resp.Replicas = countPartitions(im, s.deps.NodeID)
-	if s.deps.Peers != nil {
-		resp.Peers = s.deps.Peers()
+	resp.Leaders, resp.Replicas = countPartitions(im, h.nodeID)
+	if h.peers != nil {
+		resp.Peers = h.peers()
 	}
-	resp.Troubles, resp.Store = s.Troubles(), s.storeConfigured()
-	for _, d := range s.deps.Replicas.Damaged(chronikapi.MaxDamaged) {
+	resp.Troubles, resp.Store = h.troubles(), h.storeConfigured()
+	for _, d := range h.replicas.Damaged(chronikapi.MaxDamaged) {
 		x := chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error(),
 			Forbidden: d.Forbidden, NoDirectory: d.NoDirectory, NoDonor: d.NoDonor, NoRoom: d.NoRoom, Trimmable: d.Trimmable}
 		for _, r := range d.Ranges {
@@ -49,12 +49,12 @@ func (s *Server) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) kms
 		resp.Damaged = append(resp.Damaged, x)
 	}
 	if req.Outline {
-		resp.Outline = s.outlineFor(r, im, resp.Damaged)
+		resp.Outline = h.outlineFor(r, im, resp.Damaged)
 	}
-	if s.deps.Store.Pace().Pending > time.Second { // appends may hold the locks of the replicas until the disk responds
+	if h.store.Pace().Pending > time.Second { // appends may hold the locks of the replicas until the disk responds
 		return resp
 	}
-	for _, b := range s.deps.Replicas.Behind(chronikapi.MaxBehind) {
+	for _, b := range h.replicas.Behind(chronikapi.MaxBehind) {
 		resp.Behind = append(resp.Behind, chronikapi.BehindReplica{Topic: b.Topic, Partition: b.Partition.Partition, NodeID: b.Node, LeftBytes: b.Left, ForMs: b.For.Milliseconds()})
 	}
 	return resp
@@ -68,15 +68,15 @@ func (s *Server) Troubles() (all []chronikapi.Trouble) {
 	return all[:min(len(all), chronikapi.MaxTroubles)]
 }
 
-func (s *Server) uptime() time.Duration { return time.Since(s.deps.Started) }
+func (h *nodeAPIs) uptime() time.Duration { return time.Since(h.started) }
 
-func (s *Server) describeDisk(resp *chronikapi.NodeInfoResponse) {
-	resp.DataDir, resp.FreeBytes, resp.TotalBytes = s.deps.Config.DataDir, chronikapi.None, chronikapi.None
-	if free, total, err := vfs.OS.FreeSpace(s.deps.Config.DataDir); err == nil {
+func (h *nodeAPIs) describeDisk(resp *chronikapi.NodeInfoResponse) {
+	resp.DataDir, resp.FreeBytes, resp.TotalBytes = h.config.DataDir, chronikapi.None, chronikapi.None
+	if free, total, err := vfs.OS.FreeSpace(h.config.DataDir); err == nil {
 		resp.FreeBytes, resp.TotalBytes = int64(free), int64(total)
 	}
-	resp.DiskFull, resp.MinFreeBytes = s.deps.Store.NoSpace(), s.deps.Config.MinFreeBytes
-	resp.CompactionLacksBytes = s.deps.Store.CompactionLacks()
+	resp.DiskFull, resp.MinFreeBytes = h.store.NoSpace(), h.config.MinFreeBytes
+	resp.CompactionLacksBytes = h.store.CompactionLacks()
 }
 
 func describeMetadataLog(resp *chronikapi.NodeInfoResponse, st *metalog.Status) {
@@ -93,11 +93,11 @@ func describeMetadataLog(resp *chronikapi.NodeInfoResponse, st *metalog.Status) 
 }
 
 // entryHash returns the chain hash of a committed entry, and false if this node does not have the entry or hides its hash.
-func (s *Server) entryHash(offset int64) ([16]byte, bool) {
-	if offset < s.image().Cluster().HiddenBefore {
+func (h *nodeAPIs) entryHash(offset int64) ([16]byte, bool) {
+	if offset < h.image().Cluster().HiddenBefore {
 		return [16]byte{}, false
 	}
-	entries, _, err := s.deps.Meta.ReadEntries(offset, 1)
+	entries, _, err := h.meta.ReadEntries(offset, 1)
 	if err != nil || len(entries) == 0 {
 		return [16]byte{}, false
 	}

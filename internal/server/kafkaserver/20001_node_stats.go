@@ -11,14 +11,14 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.Key(chronikapi.NodeStats), private: true}, (*Server).handleNodeStats)
+	register(&api{key: kmsg.Key(chronikapi.NodeStats), private: true}, (*nodeAPIs).handleNodeStats)
 }
 
 // handleNodeStats returns this node's load and resource usage.
-func (s *Server) handleNodeStats(_ *request, req *chronikapi.NodeStatsRequest) kmsg.Response {
+func (h *nodeAPIs) handleNodeStats(_ *request, req *chronikapi.NodeStatsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.NodeStatsResponse)
-	st, wal := s.Stats(), s.deps.Store.Usage()
-	resp.NodeID, resp.UptimeMs = s.deps.NodeID, s.uptime().Milliseconds()
+	st, wal := h.stats(), h.store.Usage()
+	resp.NodeID, resp.UptimeMs = h.nodeID, h.uptime().Milliseconds()
 	resp.Connections, resp.BytesIn, resp.BytesOut = int64(st.Connections), st.BytesIn, st.BytesOut
 	resp.FrameBytes, resp.FetchBytes = st.FrameBytes, st.FetchBytes
 	for _, key := range slices.Sorted(maps.Keys(st.Requests)) {
@@ -27,9 +27,9 @@ func (s *Server) handleNodeStats(_ *request, req *chronikapi.NodeStatsRequest) k
 	resp.WALCommits, resp.WALRecords, resp.WALUsedBytes, resp.WALMaxBytes = int64(wal.Commits), int64(wal.Records), wal.UsedBytes, wal.MaxBytes
 	resp.PendingBytes, resp.RingBytes = wal.Pending, wal.RingBytes
 	resp.SyncP50Us, resp.SyncP99Us = chronikapi.None, chronikapi.None
-	resp.Latencies = s.Latencies()
-	if s.deps.SyncLatency != nil {
-		l := s.deps.SyncLatency()
+	resp.Latencies = h.latencies()
+	if h.syncLatency != nil {
+		l := h.syncLatency()
 		if p50, ok := l.Percentile(0.50); ok {
 			p99, _ := l.Percentile(0.99)
 			resp.SyncP50Us, resp.SyncP99Us = p50.Microseconds(), p99.Microseconds()

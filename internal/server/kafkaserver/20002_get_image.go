@@ -30,7 +30,7 @@ func (s *Server) getImage(r *request, body []byte) error {
 	}
 	c := r.conn
 	c.serving.Store(true)
-	buf, err := s.imageResponse(r, &req)
+	buf, err := s.node.imageResponse(r, &req)
 	c.serving.Store(false)
 	c.lastActive.Store(s.now.Load())
 	if err != nil {
@@ -40,18 +40,18 @@ func (s *Server) getImage(r *request, body []byte) error {
 	return nil
 }
 
-func (s *Server) imageResponse(r *request, req *chronikapi.GetImageRequest) (*buffer, error) {
+func (h *nodeAPIs) imageResponse(r *request, req *chronikapi.GetImageRequest) (*buffer, error) {
 	select {
-	case s.encodingImage <- struct{}{}:
-		defer func() { <-s.encodingImage }()
+	case h.encodingImage <- struct{}{}:
+		defer func() { <-h.encodingImage }()
 	case <-r.ctx.Done():
 		return nil, errPeerGone
 	}
 	a := apis[apiPlace(chronikapi.GetImage)]
 	resp := req.ResponseKind().(*chronikapi.GetImageResponse)
-	err := r.access(s).verdictOn(req).err
+	err := r.access(h.guard).verdictOn(req).err
 	if err == nil {
-		err = s.fillImage(resp, req.Offset)
+		err = h.fillImage(resp, req.Offset)
 	}
 	if err != nil {
 		resp = req.ResponseKind().(*chronikapi.GetImageResponse)
@@ -60,25 +60,25 @@ func (s *Server) imageResponse(r *request, req *chronikapi.GetImageRequest) (*bu
 		return encode(a, r, resp), nil
 	}
 	cost := int64(len(resp.Image))
-	if s.fetchBudget.take(r.ctx, cost) != nil {
+	if h.fetchBudget.take(r.ctx, cost) != nil {
 		return nil, errPeerGone
 	}
 	buf := encode(a, r, resp)
-	buf.taken, buf.cost = s.fetchBudget, cost
+	buf.taken, buf.cost = h.fetchBudget, cost
 	return buf, nil
 }
 
-func (s *Server) fillImage(resp *chronikapi.GetImageResponse, offset int64) error {
-	im, err := s.deps.Meta.ImageAt(offset)
+func (h *nodeAPIs) fillImage(resp *chronikapi.GetImageResponse, offset int64) error {
+	im, err := h.meta.ImageAt(offset)
 	if err != nil {
 		return err
 	}
-	return s.describeImage(resp, im)
+	return h.describeImage(resp, im)
 }
 
 // describeImage fills a response with what clients may see of an image.
-func (s *Server) describeImage(resp *chronikapi.GetImageResponse, im *metadata.Image) error {
-	if im.Offset() < s.image().Cluster().HiddenBefore {
+func (h *nodeAPIs) describeImage(resp *chronikapi.GetImageResponse, im *metadata.Image) error {
+	if im.Offset() < h.image().Cluster().HiddenBefore {
 		im = im.WithoutDigests()
 	}
 	shown, redacted := im.Redacted()

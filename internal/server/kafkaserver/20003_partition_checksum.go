@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.Key(chronikapi.PartitionChecksum), max: chronikapi.NewPartitionChecksumRequest().MaxVersion(), private: true}, (*Server).handlePartitionChecksum)
+	register(&api{key: kmsg.Key(chronikapi.PartitionChecksum), max: chronikapi.NewPartitionChecksumRequest().MaxVersion(), private: true}, (*nodeAPIs).handlePartitionChecksum)
 }
 
 // checksumBytes is roughly how much of a log one request reads. A client that has disconnected is detected between two requests.
@@ -17,22 +17,22 @@ const checksumBytes = 32 << 20
 
 // handlePartitionChecksum describes this node's own log of a partition, whether or not it leads. Checksums are computed one at a time, so
 // that any number of clients use at most one core and one disk reader.
-func (s *Server) handlePartitionChecksum(r *request, req *chronikapi.PartitionChecksumRequest) kmsg.Response {
+func (h *nodeAPIs) handlePartitionChecksum(r *request, req *chronikapi.PartitionChecksumRequest) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.PartitionChecksumResponse)
-	resp.NodeID = s.deps.NodeID
+	resp.NodeID = h.nodeID
 	fail := func(err error) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err), err.Error()
 		return resp
 	}
 	topic := uuid.UUID(req.TopicID)
-	t := s.image().TopicByID(topic)
+	t := h.image().TopicByID(topic)
 	if t == nil || t.Partition(req.Partition) == nil {
 		return fail(kerr.UnknownTopicID)
 	}
-	if !t.Partition(req.Partition).HasReplica(s.deps.NodeID) {
+	if !t.Partition(req.Partition).HasReplica(h.nodeID) {
 		return fail(kerr.ReplicaNotAvailable)
 	}
-	replica := s.deps.Replicas.Get(topic, req.Partition)
+	replica := h.replicas.Get(topic, req.Partition)
 	if replica == nil || replica.Log() == nil {
 		return fail(kerr.KafkaStorageError) // offline: its log could not be opened
 	}
@@ -46,15 +46,15 @@ func (s *Server) handlePartitionChecksum(r *request, req *chronikapi.PartitionCh
 		return resp
 	}
 	select {
-	case s.summing <- struct{}{}:
-		defer func() { <-s.summing }()
+	case h.summing <- struct{}{}:
+		defer func() { <-h.summing }()
 	case <-r.ctx.Done():
 		return nil
 	}
 	if req.Digest { // among gaps, only the checksum of a whole segment shows a wrong offset
 		replica.Survey()
 	}
-	if at, err := s.checksum(resp, req, l); err != nil {
+	if at, err := h.checksum(resp, req, l); err != nil {
 		replica.ReportCorrupt(at, err)
 		return fail(err)
 	}
@@ -62,7 +62,7 @@ func (s *Server) handlePartitionChecksum(r *request, req *chronikapi.PartitionCh
 }
 
 // checksum adds the requested checksum to the response. If it returns an error, at is the offset of the failed read.
-func (s *Server) checksum(resp *chronikapi.PartitionChecksumResponse, req *chronikapi.PartitionChecksumRequest, l *partition.Log) (at int64, err error) {
+func (h *nodeAPIs) checksum(resp *chronikapi.PartitionChecksumResponse, req *chronikapi.PartitionChecksumRequest, l *partition.Log) (at int64, err error) {
 	if req.Digest {
 		sum, records, next, err := l.DigestSome(req.From, req.To, checksumBytes)
 		if err != nil {

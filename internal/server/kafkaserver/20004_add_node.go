@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.AddNode), private: true, patience: 20 * time.Second}, (*Server).addNode, (*Server).addNodeResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.AddNode), private: true, patience: 20 * time.Second}, (*operatorAPIs).addNode, (*operatorAPIs).addNodeResponse)
 }
 
 // admission is a node that is admitted, or could be. err is the reason why it cannot.
@@ -39,7 +39,7 @@ func checkAddNode(x *access, req *chronikapi.AddNodeRequest) verdict {
 }
 
 // addNode admits a node, or gives it a new disk.
-func (s *Server) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a admission, err error) {
+func (h *operatorAPIs) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a admission, err error) {
 	endpoints := make([]metadata.Endpoint, len(req.Endpoints))
 	for i, e := range req.Endpoints {
 		endpoints[i] = metadata.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port}
@@ -47,7 +47,7 @@ func (s *Server) addNode(ctx context.Context, req *chronikapi.AddNodeRequest) (a
 	if len(endpoints) == 0 && req.ReplaceDisk {
 		endpoints = nil
 	}
-	c := s.deps.Controller
+	c := h.controller
 	if n := c.Image().Node(req.NodeID); n != nil {
 		a.former = n.DiskID
 	}
@@ -78,7 +78,7 @@ func acceptedLoss(req *chronikapi.AddNodeRequest) func(metadata.OnlyCopy) bool {
 	return func(c metadata.OnlyCopy) bool { return named[c] || req.AcceptListed && !c.Trashed }
 }
 
-func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, err error) kmsg.Response {
+func (h *operatorAPIs) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.AddNodeResponse)
 	if err == nil {
 		err = a.err
@@ -87,7 +87,7 @@ func (s *Server) addNodeResponse(req *chronikapi.AddNodeRequest, a admission, er
 	resp.Unreachable = errors.Is(err, controller.ErrNodeUnreachable)
 	resp.DiskID, resp.SoftwareVersion, resp.ClockAheadMs, resp.FormerDiskID = a.DiskID, a.Version, a.ClockAheadMs, a.former
 	resp.ReachedBy, resp.FreeBytes, resp.TotalBytes = a.ReachedBy, a.FreeBytes, a.TotalBytes
-	resp.Guarded, resp.Warning = true, a.Warning(s.image())
+	resp.Guarded, resp.Warning = true, a.Warning(h.image())
 	for _, c := range a.only {
 		resp.OnlyCopies = append(resp.OnlyCopies, chronikapi.OnlyCopy(c))
 	}

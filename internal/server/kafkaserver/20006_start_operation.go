@@ -13,17 +13,17 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.StartOperation), private: true, patience: 30 * time.Second}, (*Server).startOperation, (*Server).startOperationResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.StartOperation), private: true, patience: 30 * time.Second}, (*operatorAPIs).startOperation, (*operatorAPIs).startOperationResponse)
 }
 
 // startOperation plans an operation, and starts it unless only the plan is requested.
-func (s *Server) startOperation(ctx context.Context, req *chronikapi.StartOperationRequest) (controller.OperationPlan, error) {
-	return s.deps.Controller.StartOperation(ctx, controller.NewOperation{Kind: metadata.OperationKind(req.Kind), Node: req.NodeID, Force: req.Force,
+func (h *operatorAPIs) startOperation(ctx context.Context, req *chronikapi.StartOperationRequest) (controller.OperationPlan, error) {
+	return h.controller.StartOperation(ctx, controller.NewOperation{Kind: metadata.OperationKind(req.Kind), Node: req.NodeID, Force: req.Force,
 		AcceptLoss: req.AcceptLoss, Accepted: req.Accepted, WithoutTrash: req.WithoutTrash,
 		Reason: req.Reason, Author: metalog.AuthorOf(ctx).Bounded().Name()}, req.ValidateOnly)
 }
 
-func (s *Server) startOperationResponse(req *chronikapi.StartOperationRequest, plan controller.OperationPlan, err error) kmsg.Response {
+func (h *operatorAPIs) startOperationResponse(req *chronikapi.StartOperationRequest, plan controller.OperationPlan, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.StartOperationResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	resp.NodesNeeded = errors.Is(err, controller.ErrNodesNeeded)

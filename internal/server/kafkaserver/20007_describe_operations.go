@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeOperations), private: true}, (*Server).describeOperations, (*Server).describeOperationsResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeOperations), private: true}, (*operatorAPIs).describeOperations, (*operatorAPIs).describeOperationsResponse)
 }
 
 // operations are the operations of the cluster, and the progress of the running ones by their ids.
@@ -19,21 +19,21 @@ type operations struct {
 	running map[int64]controller.Progress
 }
 
-func (s *Server) describeOperations(ctx context.Context, _ *chronikapi.DescribeOperationsRequest) (o operations, _ error) {
-	o.all, o.running = s.deps.Controller.OperationProgress(ctx)
+func (h *operatorAPIs) describeOperations(ctx context.Context, _ *chronikapi.DescribeOperationsRequest) (o operations, _ error) {
+	o.all, o.running = h.controller.OperationProgress(ctx)
 	return o, nil
 }
 
-func (s *Server) describeOperationsResponse(req *chronikapi.DescribeOperationsRequest, o operations, err error) kmsg.Response {
+func (h *operatorAPIs) describeOperationsResponse(req *chronikapi.DescribeOperationsRequest, o operations, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DescribeOperationsResponse)
-	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), s.deps.Clock.Now().UnixMilli()
+	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), h.clock.Now().UnixMilli()
 	for _, op := range o.all {
 		if req.OperationID == 0 || req.OperationID == op.ID {
 			p := o.running[op.ID]
 			resp.Operations = append(resp.Operations, describeOperation(op, &p))
 		}
 	}
-	for n := range s.image().Nodes() {
+	for n := range h.image().Nodes() {
 		if err == nil && (n.Cordoned || n.Draining || n.Leaving) {
 			resp.Nodes = append(resp.Nodes, chronikapi.NodeState{NodeID: n.ID, Cordoned: n.Cordoned, Draining: n.Draining, Leaving: n.Leaving})
 		}

@@ -8,15 +8,15 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.CancelOperation), private: true}, (*Server).cancelOperation, (*Server).cancelOperationResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.CancelOperation), private: true}, (*operatorAPIs).cancelOperation, (*operatorAPIs).cancelOperationResponse)
 }
 
 // cancelOperation ends a running operation and undoes its moves.
-func (s *Server) cancelOperation(ctx context.Context, req *chronikapi.CancelOperationRequest) (struct{}, error) {
-	return struct{}{}, s.deps.Controller.CancelOperation(ctx, req.OperationID)
+func (h *operatorAPIs) cancelOperation(ctx context.Context, req *chronikapi.CancelOperationRequest) (struct{}, error) {
+	return struct{}{}, h.controller.CancelOperation(ctx, req.OperationID)
 }
 
-func (s *Server) cancelOperationResponse(req *chronikapi.CancelOperationRequest, _ struct{}, err error) kmsg.Response {
+func (h *operatorAPIs) cancelOperationResponse(req *chronikapi.CancelOperationRequest, _ struct{}, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.CancelOperationResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	return resp

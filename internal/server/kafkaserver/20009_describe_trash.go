@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeTrash), private: true}, (*Server).describeTrash, (*Server).describeTrashResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeTrash), private: true}, (*operatorAPIs).describeTrash, (*operatorAPIs).describeTrashResponse)
 }
 
 // trashReport is the content of the trash, and the forecast if one was requested.
@@ -20,23 +20,23 @@ type trashReport struct {
 }
 
 // describeTrash returns the deleted topics that can be restored.
-func (s *Server) describeTrash(ctx context.Context, req *chronikapi.DescribeTrashRequest) (r trashReport, err error) {
-	if r.topics, err = s.deps.Controller.DescribeTrash(ctx); err == nil && len(req.Deleting) > 0 {
-		r.risks, err = s.deps.Controller.ForecastTrash(ctx, req.Deleting, req.Restoring)
+func (h *operatorAPIs) describeTrash(ctx context.Context, req *chronikapi.DescribeTrashRequest) (r trashReport, err error) {
+	if r.topics, err = h.controller.DescribeTrash(ctx); err == nil && len(req.Deleting) > 0 {
+		r.risks, err = h.controller.ForecastTrash(ctx, req.Deleting, req.Restoring)
 	}
 	return r, err
 }
 
-func (s *Server) describeTrashResponse(req *chronikapi.DescribeTrashRequest, r trashReport, err error) kmsg.Response {
+func (h *operatorAPIs) describeTrashResponse(req *chronikapi.DescribeTrashRequest, r trashReport, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DescribeTrashResponse)
-	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), s.deps.Clock.Now().UnixMilli()
-	resp.DelayMs = s.deps.Controller.TrashDelay().Milliseconds()
+	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), h.clock.Now().UnixMilli()
+	resp.DelayMs = h.controller.TrashDelay().Milliseconds()
 	resp.Forecast, resp.Risks = err == nil && len(req.Deleting) > 0, r.risks
 	for i := range r.topics {
 		t := &r.topics[i]
 		out := chronikapi.TrashedTopic{TopicID: t.ID, Name: t.FormerName, DeletedMs: t.TrashedMs, DeletedOffset: t.TrashedOffset,
-			DeletedBy: s.authorOf(t.TrashedOffset), GoneMs: t.GoneMs,
-			Partitions: int32(len(t.Partitions)), Bytes: t.Bytes, StoredBytes: tieredBytes(s.deps.Controller.Image(), t.Topic)}
+			DeletedBy: h.authorOf(t.TrashedOffset), GoneMs: t.GoneMs,
+			Partitions: int32(len(t.Partitions)), Bytes: t.Bytes, StoredBytes: tieredBytes(h.controller.Image(), t.Topic)}
 		if now := t.Successor; now != nil {
 			out.SuccessorID, out.SuccessorMs, out.SuccessorPartitions = now.ID, now.CreatedMs, int32(len(now.Partitions))
 		}
@@ -56,8 +56,8 @@ func tieredBytes(im *metadata.Image, t *metadata.Topic) (total int64) {
 }
 
 // authorOf returns the author of a metadata change, or "" if the log no longer contains it or the cluster itself made the change.
-func (s *Server) authorOf(offset int64) string {
-	entries, _, err := s.deps.Meta.ReadEntries(offset, 1)
+func (h *operatorAPIs) authorOf(offset int64) string {
+	entries, _, err := h.meta.ReadEntries(offset, 1)
 	if err != nil || len(entries) == 0 {
 		return ""
 	}

@@ -9,15 +9,15 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.RestoreTopic), private: true}, (*Server).restoreTopic, (*Server).restoreTopicResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.RestoreTopic), private: true}, (*operatorAPIs).restoreTopic, (*operatorAPIs).restoreTopicResponse)
 }
 
 // restoreTopic restores a deleted topic.
-func (s *Server) restoreTopic(ctx context.Context, req *chronikapi.RestoreTopicRequest) (controller.RestoredTopic, error) {
-	return s.deps.Controller.RestoreTopic(ctx, controller.Restoration{ID: req.TopicID, Name: req.Name, Replace: req.Replace}, req.ValidateOnly)
+func (h *operatorAPIs) restoreTopic(ctx context.Context, req *chronikapi.RestoreTopicRequest) (controller.RestoredTopic, error) {
+	return h.controller.RestoreTopic(ctx, controller.Restoration{ID: req.TopicID, Name: req.Name, Replace: req.Replace}, req.ValidateOnly)
 }
 
-func (s *Server) restoreTopicResponse(req *chronikapi.RestoreTopicRequest, t controller.RestoredTopic, err error) kmsg.Response {
+func (h *operatorAPIs) restoreTopicResponse(req *chronikapi.RestoreTopicRequest, t controller.RestoredTopic, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.RestoreTopicResponse)
 	resp.ErrorCode, resp.ErrorMessage, resp.Name = errorCode(err), messageOf(err), t.Name
 	if t.Replaced != nil {

@@ -10,26 +10,26 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.PurgeTopics), private: true}, (*Server).purgeTopics, (*Server).purgeTopicsResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.PurgeTopics), private: true}, (*operatorAPIs).purgeTopics, (*operatorAPIs).purgeTopicsResponse)
 }
 
 // purgeTopics deletes topics permanently.
-func (s *Server) purgeTopics(ctx context.Context, req *chronikapi.PurgeTopicsRequest) ([]controller.DeletedTopic, error) {
+func (h *operatorAPIs) purgeTopics(ctx context.Context, req *chronikapi.PurgeTopicsRequest) ([]controller.DeletedTopic, error) {
 	refs := make([]controller.TopicRef, len(req.Topics))
 	for i := range req.Topics {
 		refs[i].ID = req.Topics[i].ID
 	}
-	purged, err := s.deletion(refs, true, func(refs []controller.TopicRef) ([]controller.DeletedTopic, error) {
+	purged, err := deletion(h.image(), refs, true, func(refs []controller.TopicRef) ([]controller.DeletedTopic, error) {
 		ids := make([]uuid.UUID, len(refs))
 		for i := range refs {
 			ids[i] = refs[i].ID
 		}
-		return s.deps.Controller.PurgeTopics(ctx, ids)
-	}).run(ctx, s)
+		return h.controller.PurgeTopics(ctx, ids)
+	}).run(ctx, h.image(), h.limiter)
 	return purged.results, err
 }
 
-func (s *Server) purgeTopicsResponse(req *chronikapi.PurgeTopicsRequest, topics []controller.DeletedTopic, err error) kmsg.Response {
+func (h *operatorAPIs) purgeTopicsResponse(req *chronikapi.PurgeTopicsRequest, topics []controller.DeletedTopic, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.PurgeTopicsResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	for _, t := range topics {

@@ -12,24 +12,24 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.Rollback), private: true, patience: 30 * time.Second}, (*Server).rollback, (*Server).rollbackResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.Rollback), private: true, patience: 30 * time.Second}, (*operatorAPIs).rollback, (*operatorAPIs).rollbackResponse)
 }
 
 // rollback undoes changes to the metadata, or plans it.
-func (s *Server) rollback(ctx context.Context, req *chronikapi.RollbackRequest) (*controller.RollbackPlan, error) {
+func (h *operatorAPIs) rollback(ctx context.Context, req *chronikapi.RollbackRequest) (*controller.RollbackPlan, error) {
 	var only []string
 	if req.Only != "" {
 		only = strings.Split(req.Only, ",")
 	}
 	r := controller.Rollback{From: req.From, To: req.To, By: req.By, Only: only, RecreateEmpty: req.RecreateEmpty,
 		ValidateOnly: req.ValidateOnly, AllowLoss: req.AllowLoss, Digest: req.Digest, At: req.At}
-	if x := s.authorAccess(ctx, req.Key()); x != nil {
+	if x := h.guard.authorAccess(ctx, req.Key()); x != nil {
 		r.Authorize = x.refuseStep
 	}
-	return s.deps.Controller.Rollbacks.Rollback(ctx, r)
+	return h.controller.Rollbacks.Rollback(ctx, r)
 }
 
-func (s *Server) rollbackResponse(req *chronikapi.RollbackRequest, plan *controller.RollbackPlan, err error) kmsg.Response {
+func (h *operatorAPIs) rollbackResponse(req *chronikapi.RollbackRequest, plan *controller.RollbackPlan, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.RollbackResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	resp.First, resp.Last = chronikapi.None, chronikapi.None

@@ -10,16 +10,16 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.ChangeSecurity), private: true}, (*Server).changeSecurity, (*Server).changeSecurityResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.ChangeSecurity), private: true}, (*operatorAPIs).changeSecurity, (*operatorAPIs).changeSecurityResponse)
 	mapErrors(errorMapping{controller.ErrNoSuperUser, kerr.PolicyViolation}, errorMapping{controller.ErrLastSuperUser, kerr.PolicyViolation})
 }
 
 // changeSecurity changes the cluster's authorization mode and super users.
-func (s *Server) changeSecurity(ctx context.Context, req *chronikapi.ChangeSecurityRequest) (struct{}, error) {
-	return struct{}{}, s.deps.Controller.ChangeSecurity(ctx, controller.SecurityChange{Mode: controller.SecurityMode(req.Mode), Add: req.Add, Remove: req.Remove})
+func (h *operatorAPIs) changeSecurity(ctx context.Context, req *chronikapi.ChangeSecurityRequest) (struct{}, error) {
+	return struct{}{}, h.controller.ChangeSecurity(ctx, controller.SecurityChange{Mode: controller.SecurityMode(req.Mode), Add: req.Add, Remove: req.Remove})
 }
 
-func (s *Server) changeSecurityResponse(req *chronikapi.ChangeSecurityRequest, _ struct{}, err error) kmsg.Response {
+func (h *operatorAPIs) changeSecurityResponse(req *chronikapi.ChangeSecurityRequest, _ struct{}, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.ChangeSecurityResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	return resp

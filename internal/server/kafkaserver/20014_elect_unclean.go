@@ -9,19 +9,19 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.ElectUnclean), private: true}, (*Server).electUnclean, (*Server).electUncleanResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.ElectUnclean), private: true}, (*operatorAPIs).electUnclean, (*operatorAPIs).electUncleanResponse)
 }
 
 // electUnclean plans unclean elections, or executes the plans that were shown.
-func (s *Server) electUnclean(ctx context.Context, req *chronikapi.ElectUncleanRequest) ([]controller.UncleanPlan, error) {
+func (h *operatorAPIs) electUnclean(ctx context.Context, req *chronikapi.ElectUncleanRequest) ([]controller.UncleanPlan, error) {
 	shown := make([]controller.PlannedElection, len(req.Partitions))
 	for i, p := range req.Partitions {
 		shown[i] = controller.PlannedElection{TopicPartition: controller.TopicPartition{Topic: p.Topic, Partition: p.Partition}, Digest: p.Digest}
 	}
-	return s.deps.Controller.ElectAsPlanned(ctx, shown, req.ValidateOnly)
+	return h.controller.ElectAsPlanned(ctx, shown, req.ValidateOnly)
 }
 
-func (s *Server) electUncleanResponse(req *chronikapi.ElectUncleanRequest, plans []controller.UncleanPlan, err error) kmsg.Response {
+func (h *operatorAPIs) electUncleanResponse(req *chronikapi.ElectUncleanRequest, plans []controller.UncleanPlan, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.ElectUncleanResponse)
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), messageOf(err)
 	for _, p := range plans {

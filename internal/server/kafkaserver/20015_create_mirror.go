@@ -9,13 +9,13 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.CreateMirror), private: true, patience: 55 * time.Second}, (*Server).createMirror, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.CreateMirror), private: true, patience: 55 * time.Second}, (*operatorAPIs).createMirror, mirrorResponse)
 }
 
 // createMirror checks a source, and creates a mirror of it.
-func (s *Server) createMirror(ctx context.Context, req *chronikapi.CreateMirrorRequest) (*chronikapi.CreateMirrorResponse, error) {
-	if s.deps.Mirrors == nil {
+func (h *operatorAPIs) createMirror(ctx context.Context, req *chronikapi.CreateMirrorRequest) (*chronikapi.CreateMirrorResponse, error) {
+	if h.mirrors == nil {
 		return nil, errNoMirrors
 	}
-	return s.deps.Mirrors.Create(ctx, req)
+	return h.mirrors.Create(ctx, req)
 }

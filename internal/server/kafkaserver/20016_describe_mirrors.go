@@ -8,13 +8,13 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeMirrors), private: true}, (*Server).describeMirrors, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeMirrors), private: true}, (*operatorAPIs).describeMirrors, mirrorResponse)
 }
 
 // describeMirrors returns the state of the mirrors.
-func (s *Server) describeMirrors(ctx context.Context, req *chronikapi.DescribeMirrorsRequest) (*chronikapi.DescribeMirrorsResponse, error) {
-	if s.deps.Mirrors == nil {
+func (h *operatorAPIs) describeMirrors(ctx context.Context, req *chronikapi.DescribeMirrorsRequest) (*chronikapi.DescribeMirrorsResponse, error) {
+	if h.mirrors == nil {
 		return nil, errNoMirrors
 	}
-	return s.deps.Mirrors.Describe(ctx, req)
+	return h.mirrors.Describe(ctx, req)
 }

@@ -9,13 +9,13 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.ChangeMirror), private: true, patience: 20 * time.Second}, (*Server).changeMirror, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.ChangeMirror), private: true, patience: 20 * time.Second}, (*operatorAPIs).changeMirror, mirrorResponse)
 }
 
 // changeMirror pauses, resumes or recopies topics of a mirror, or deletes it.
-func (s *Server) changeMirror(ctx context.Context, req *chronikapi.ChangeMirrorRequest) (*chronikapi.ChangeMirrorResponse, error) {
-	if s.deps.Mirrors == nil {
+func (h *operatorAPIs) changeMirror(ctx context.Context, req *chronikapi.ChangeMirrorRequest) (*chronikapi.ChangeMirrorResponse, error) {
+	if h.mirrors == nil {
 		return nil, errNoMirrors
 	}
-	return s.deps.Mirrors.Change(ctx, req)
+	return h.mirrors.Change(ctx, req)
 }

@@ -9,13 +9,13 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.CutOverMirror), private: true, patience: 20 * time.Second}, (*Server).cutOverMirror, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.CutOverMirror), private: true, patience: 20 * time.Second}, (*operatorAPIs).cutOverMirror, mirrorResponse)
 }
 
 // cutOverMirror plans, begins or reports a promotion or a failover.
-func (s *Server) cutOverMirror(ctx context.Context, req *chronikapi.CutOverMirrorRequest) (*chronikapi.CutOverMirrorResponse, error) {
-	if s.deps.Mirrors == nil {
+func (h *operatorAPIs) cutOverMirror(ctx context.Context, req *chronikapi.CutOverMirrorRequest) (*chronikapi.CutOverMirrorResponse, error) {
+	if h.mirrors == nil {
 		return nil, errNoMirrors
 	}
-	return s.deps.Mirrors.CutOver(ctx, req)
+	return h.mirrors.CutOver(ctx, req)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeBackups), private: true, patience: 20 * time.Second}, (*Server).describeBackups, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.DescribeBackups), private: true, patience: 20 * time.Second}, (*operatorAPIs).describeBackups, mirrorResponse)
 	mapErrors(errorMapping{backup.ErrRefused, kerr.InvalidRequest}, errorMapping{backup.ErrUnavailable, kerr.BrokerNotAvailable})
 }
 
@@ -25,9 +25,9 @@ type Backups interface {
 var errNoBackups = fmt.Errorf("%w: this server has no backups", kerr.UnsupportedVersion)
 
 // describeBackups lists the backups of this cluster, or those below a URL.
-func (s *Server) describeBackups(ctx context.Context, req *chronikapi.DescribeBackupsRequest) (*chronikapi.DescribeBackupsResponse, error) {
-	if s.deps.Backups == nil {
+func (h *operatorAPIs) describeBackups(ctx context.Context, req *chronikapi.DescribeBackupsRequest) (*chronikapi.DescribeBackupsResponse, error) {
+	if h.backups == nil {
 		return nil, errNoBackups
 	}
-	return s.deps.Backups.Describe(ctx, req)
+	return h.backups.Describe(ctx, req)
 }

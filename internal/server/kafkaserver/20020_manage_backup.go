@@ -9,13 +9,13 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.ManageBackup), private: true, patience: 20 * time.Second}, (*Server).manageBackup, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.ManageBackup), private: true, patience: 20 * time.Second}, (*operatorAPIs).manageBackup, mirrorResponse)
 }
 
 // manageBackup takes, keeps or verifies a backup.
-func (s *Server) manageBackup(ctx context.Context, req *chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
-	if s.deps.Backups == nil {
+func (h *operatorAPIs) manageBackup(ctx context.Context, req *chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
+	if h.backups == nil {
 		return nil, errNoBackups
 	}
-	return s.deps.Backups.Manage(ctx, req)
+	return h.backups.Manage(ctx, req)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.RestoreBackup), private: true, patience: 55 * time.Second}, (*Server).restoreBackup, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.RestoreBackup), private: true, patience: 55 * time.Second}, (*operatorAPIs).restoreBackup, mirrorResponse)
 }
 
 // Restores answers the requests about restores while this node is the controller; see restore.Director.
@@ -20,11 +20,11 @@ type Restores interface {
 }
 
 // restoreBackup plans, begins, describes, resumes or cancels the restore of a backup (S17).
-func (s *Server) restoreBackup(ctx context.Context, req *chronikapi.RestoreBackupRequest) (*chronikapi.RestoreBackupResponse, error) {
-	if s.deps.Restores == nil {
+func (h *operatorAPIs) restoreBackup(ctx context.Context, req *chronikapi.RestoreBackupRequest) (*chronikapi.RestoreBackupResponse, error) {
+	if h.restores == nil {
 		return nil, fmt.Errorf("%w: this server cannot restore backups", kerr.UnsupportedVersion)
 	}
-	return s.deps.Restores.Answer(ctx, req)
+	return h.restores.Answer(ctx, req)
 }
 
 // checkRestoreBackup requires a super user: a restore creates users and ACLs, and no ACL here covers another cluster's topics.

@@ -11,14 +11,14 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.Key(chronikapi.ClaimStore), private: true}, (*Server).claimStore, mirrorResponse)
+	registerAdmin(&api{key: kmsg.Key(chronikapi.ClaimStore), private: true}, (*operatorAPIs).claimStore, mirrorResponse)
 	mapErrors(errorMapping{owner.ErrClaimRefused, kerr.InvalidRequest})
 }
 
 // claimStore begins or reports a claim of the store, or its plan.
-func (s *Server) claimStore(ctx context.Context, req *chronikapi.ClaimStoreRequest) (*chronikapi.ClaimStoreResponse, error) {
-	if s.deps.Claims == nil {
+func (h *operatorAPIs) claimStore(ctx context.Context, req *chronikapi.ClaimStoreRequest) (*chronikapi.ClaimStoreResponse, error) {
+	if h.claims == nil {
 		return nil, fmt.Errorf("%w: the controller's node has no [store] section in its configuration", owner.ErrClaimRefused)
 	}
-	return s.deps.Claims.Claim(ctx, req)
+	return h.claims.Claim(ctx, req)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.Key(chronikapi.DescribeStore), private: true}, (*Server).handleDescribeStore)
+	register(&api{key: kmsg.Key(chronikapi.DescribeStore), private: true}, (*nodeAPIs).handleDescribeStore)
 }
 
 // StoreStatus describes the object store; see status.Monitor.
@@ -20,19 +20,19 @@ type StoreStatus interface {
 }
 
 // handleDescribeStore describes the object store, also without a controller.
-func (s *Server) handleDescribeStore(r *request, req *chronikapi.DescribeStoreRequest) kmsg.Response {
-	return s.describeStore(r.ctx, req)
+func (h *nodeAPIs) handleDescribeStore(r *request, req *chronikapi.DescribeStoreRequest) kmsg.Response {
+	return h.describeStore(r.ctx, req)
 }
 
-func (s *Server) describeStore(ctx context.Context, req *chronikapi.DescribeStoreRequest) *chronikapi.DescribeStoreResponse {
-	if s.deps.StoreStatus == nil {
+func (h *nodeAPIs) describeStore(ctx context.Context, req *chronikapi.DescribeStoreRequest) *chronikapi.DescribeStoreResponse {
+	if h.storeStatus == nil {
 		return &chronikapi.DescribeStoreResponse{Store: chronikapi.StoreStatus{State: chronikapi.StoreNone}}
 	}
-	return &chronikapi.DescribeStoreResponse{Store: s.deps.StoreStatus.Describe(ctx, req)}
+	return &chronikapi.DescribeStoreResponse{Store: h.storeStatus.Describe(ctx, req)}
 }
 
-func (s *Server) storeConfigured() bool {
-	return s.deps.StoreStatus != nil && s.deps.StoreStatus.Configured()
+func (h *nodeAPIs) storeConfigured() bool {
+	return h.storeStatus != nil && h.storeStatus.Configured()
 }
 
 // checkDescribeStore leaves out the topics that the client may not describe. Their problems stay, without names and details.

@@ -20,7 +20,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.Key(chronikapi.DiscardDamage), private: true}, (*Server).handleDiscardDamage)
+	register(&api{key: kmsg.Key(chronikapi.DiscardDamage), private: true}, (*nodeAPIs).handleDiscardDamage)
 	mapErrors(errorMapping{replica.ErrDiscardRefused, kerr.PolicyViolation}, errorMapping{replica.ErrPlanChanged, kerr.InvalidRequest},
 		errorMapping{partition.ErrNoDonor, kerr.KafkaStorageError})
 }
@@ -28,13 +28,13 @@ func init() {
 var outcomeNames = [...]string{core.OutcomeOpen: "open", core.OutcomeCommitted: "committed", core.OutcomeAborted: "aborted", core.OutcomeUnknown: "unknown"}
 
 // handleDiscardDamage plans or executes a discard in a partition that this node leads (F9).
-func (s *Server) handleDiscardDamage(r *request, req *chronikapi.DiscardDamageRequest) kmsg.Response {
+func (h *nodeAPIs) handleDiscardDamage(r *request, req *chronikapi.DiscardDamageRequest) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DiscardDamageResponse)
 	ctx, cancel := context.WithTimeout(r.ctx, time.Duration(req.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	im := s.image()
-	resp.Compacted = slices.Contains(config.TopicList(config.CleanupPolicy, s.layers(im, req.Topic)), "compact")
-	rep, err := discardingReplica(s.deps.Replicas, im, req)
+	im := h.image()
+	resp.Compacted = slices.Contains(config.TopicList(config.CleanupPolicy, h.layers(im, req.Topic)), "compact")
+	rep, err := discardingReplica(h.replicas, im, req)
 	switch {
 	case err != nil:
 	case req.ValidateOnly:
@@ -50,7 +50,7 @@ func (s *Server) handleDiscardDamage(r *request, req *chronikapi.DiscardDamageRe
 				Outcome: core.Outcome(slices.Index(outcomeNames[:], t.Outcome))})
 		}
 		// Logged first, because a discard that fails or is interrupted may have given up some of the ranges.
-		s.log.Warn("discard of damaged records requested", "principal", printable(r.principal()), "peer", r.host, "topic", req.Topic,
+		h.log.Warn("discard of damaged records requested", "principal", printable(r.principal()), "peer", r.host, "topic", req.Topic,
 			"partition", req.Partition, "offsets", offsetsText(req.Ranges))
 		resp.Plan, err = req.DiscardPlan, rep.Discard(ctx, plan)
 	}

@@ -9,18 +9,18 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.DeleteTopics, min: 1, max: 6}, (*Server).deleteTopics, (*Server).deleteTopicsResponse)
+	registerAdmin(&api{key: kmsg.DeleteTopics, min: 1, max: 6}, (*adminAPIs).deleteTopics, (*adminAPIs).deleteTopicsResponse)
 }
 
 // deleteTopics deletes topics by name or, from version 6 on, by ID.
-func (s *Server) deleteTopics(ctx context.Context, req *kmsg.DeleteTopicsRequest) (mutated[controller.DeletedTopic], error) {
+func (h *adminAPIs) deleteTopics(ctx context.Context, req *kmsg.DeleteTopicsRequest) (mutated[controller.DeletedTopic], error) {
 	refs := topicRefs(req)
 	if len(refs) == 0 {
 		return mutated[controller.DeletedTopic]{}, nil
 	}
-	return s.deletion(refs, req.Version >= 5, func(refs []controller.TopicRef) ([]controller.DeletedTopic, error) {
-		return s.deps.Controller.DeleteTopics(ctx, refs)
-	}).run(ctx, s)
+	return deletion(h.image(), refs, req.Version >= 5, func(refs []controller.TopicRef) ([]controller.DeletedTopic, error) {
+		return h.controller.DeleteTopics(ctx, refs)
+	}).run(ctx, h.image(), h.limiter)
 }
 
 func topicRefs(req *kmsg.DeleteTopicsRequest) []controller.TopicRef {
@@ -41,7 +41,7 @@ func topicRefs(req *kmsg.DeleteTopicsRequest) []controller.TopicRef {
 	return refs
 }
 
-func (s *Server) deleteTopicsResponse(req *kmsg.DeleteTopicsRequest, deleted mutated[controller.DeletedTopic], err error) kmsg.Response {
+func (h *adminAPIs) deleteTopicsResponse(req *kmsg.DeleteTopicsRequest, deleted mutated[controller.DeletedTopic], err error) kmsg.Response {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	resp.ThrottleMillis = deleted.throttleMs
 	results := deleted.results

@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.InitProducerID, min: 0, max: 5}, (*Server).handleInitProducerID)
+	register(&api{key: kmsg.InitProducerID, min: 0, max: 5}, (*txnAPIs).handleInitProducerID)
 }
 
 const (
@@ -33,20 +33,20 @@ func newProducerIDs() producerIDs { return producerIDs{turn: make(chan struct{},
 
 // handleInitProducerID gives an ID to an idempotent producer, or an ID and epoch to a producer with a transactional ID. Until the cluster has
 // transactions, a transactional ID gets a fatal error.
-func (s *Server) handleInitProducerID(r *request, req *kmsg.InitProducerIDRequest) kmsg.Response {
+func (h *txnAPIs) handleInitProducerID(r *request, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	switch {
 	case req.TransactionalID != nil && *req.TransactionalID == "":
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
-	case req.TransactionalID != nil && !s.hasTransactions():
+	case req.TransactionalID != nil && !h.hasTransactions():
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return resp
 	case r.version >= initKnown && (req.ProducerID < 0) != (req.ProducerEpoch < 0):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
-	case s.image().Restore() != nil: // S17
+	case h.image().Restore() != nil: // S17
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp
 	case req.TransactionalID != nil:
@@ -54,15 +54,15 @@ func (s *Server) handleInitProducerID(r *request, req *kmsg.InitProducerIDReques
 		if r.version >= initKnown {
 			init.ProducerID, init.Epoch = req.ProducerID, req.ProducerEpoch
 		}
-		p, err := s.deps.Txns.Init(r.ctx, init)
+		p, err := h.txns.Init(r.ctx, init)
 		if resp.ErrorCode = initCode(err, r.version); err == nil {
 			resp.ProducerID, resp.ProducerEpoch = p.ID, p.Epoch
 		}
 		return resp
 	}
-	id, err := s.NextProducerID(r.ctx)
+	id, err := h.nextProducerID(r.ctx)
 	if err != nil {
-		s.log.Warn("cannot allocate producer ids", "error", err)
+		h.log.Warn("cannot allocate producer ids", "error", err)
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code // all clients retry after this error
 		return resp
 	}

@@ -9,18 +9,18 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.AddPartitionsToTxn, min: 0, max: 5}, (*Server).handleAddPartitionsToTxn)
+	register(&api{key: kmsg.AddPartitionsToTxn, min: 0, max: 5}, (*txnAPIs).handleAddPartitionsToTxn)
 }
 
 // handleAddPartitionsToTxn adds partitions to transactions. Clients send a single transaction; from version 4 on, the request holds a list.
-func (s *Server) handleAddPartitionsToTxn(r *request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
+func (h *txnAPIs) handleAddPartitionsToTxn(r *request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.version < 4 {
 		t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 		for _, topic := range req.Topics {
 			t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic.Topic, Partitions: topic.Partitions})
 		}
-		for _, topic := range s.addToTxn(r, &t).Topics {
+		for _, topic := range h.addToTxn(r, &t).Topics {
 			out := kmsg.NewAddPartitionsToTxnResponseTopic()
 			out.Topic = topic.Topic
 			for _, p := range topic.Partitions {
@@ -31,16 +31,16 @@ func (s *Server) handleAddPartitionsToTxn(r *request, req *kmsg.AddPartitionsToT
 		return resp
 	}
 	for i := range req.Transactions {
-		resp.Transactions = append(resp.Transactions, s.addToTxn(r, &req.Transactions[i]))
+		resp.Transactions = append(resp.Transactions, h.addToTxn(r, &req.Transactions[i]))
 	}
 	return resp
 }
 
 // addToTxn adds partitions to one transaction, all or none of them, or verifies them.
-func (s *Server) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+func (h *txnAPIs) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
 	resp := kmsg.NewAddPartitionsToTxnResponseTransaction()
 	resp.TransactionalID = req.TransactionalID
-	im := s.image()
+	im := h.image()
 	add := txn.AddRequest{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Connection: r.conn.number}
 	refused, closing := false, false
 	for _, t := range req.Topics {
@@ -63,7 +63,7 @@ func (s *Server) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransac
 		one = func(int) error { return kerr.ConcurrentTransactions }
 	}
 	if !refused {
-		one = s.addOrVerify(r.ctx, &add, req.VerifyOnly)
+		one = h.addOrVerify(r.ctx, &add, req.VerifyOnly)
 	}
 	i := 0
 	for t := range resp.Topics {
@@ -78,13 +78,13 @@ func (s *Server) addToTxn(r *request, req *kmsg.AddPartitionsToTxnRequestTransac
 }
 
 // addOrVerify returns a function that gives the outcome for each partition of the request.
-func (s *Server) addOrVerify(ctx context.Context, add *txn.AddRequest, verifyOnly bool) func(i int) error {
+func (h *txnAPIs) addOrVerify(ctx context.Context, add *txn.AddRequest, verifyOnly bool) func(i int) error {
 	if verifyOnly {
 		return func(i int) error {
-			_, err := s.deps.Txns.Verify(ctx, add.ID, add.Producer, add.Partitions[i])
+			_, err := h.txns.Verify(ctx, add.ID, add.Producer, add.Partitions[i])
 			return err
 		}
 	}
-	_, err := s.deps.Txns.Add(ctx, *add)
+	_, err := h.txns.Add(ctx, *add)
 	return func(int) error { return err }
 }

@@ -8,17 +8,17 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.EndTxn, min: 0, max: 5}, (*Server).handleEndTxn)
+	register(&api{key: kmsg.EndTxn, min: 0, max: 5}, (*txnAPIs).handleEndTxn)
 }
 
 // endTxnV2 is the first version of clients that get a new epoch for each transaction (KIP-890).
 const endTxnV2 = 5
 
 // handleEndTxn commits or aborts a transaction.
-func (s *Server) handleEndTxn(r *request, req *kmsg.EndTxnRequest) kmsg.Response {
+func (h *txnAPIs) handleEndTxn(r *request, req *kmsg.EndTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrEndTxnResponse()
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	next, err := s.deps.Txns.End(r.ctx, txn.EndRequest{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+	next, err := h.txns.End(r.ctx, txn.EndRequest{ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		Commit: req.Commit, V2: r.version >= endTxnV2, Connection: r.conn.number})
 	switch {
 	case errors.Is(err, txn.ErrStaleConnection): // the request may belong to an earlier transaction; a live client tries again on a new connection

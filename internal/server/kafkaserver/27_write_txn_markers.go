@@ -11,27 +11,27 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.WriteTxnMarkers, min: 1, max: 2}, (*Server).handleWriteTxnMarkers)
+	register(&api{key: kmsg.WriteTxnMarkers, min: 1, max: 2}, (*txnAPIs).handleWriteTxnMarkers)
 }
 
 // handleWriteTxnMarkers ends transactions in partitions that this node leads. Brokers do this over another port; tools use this request to
 // abort a hanging transaction that its coordinator no longer tracks. Unlike Kafka, it refuses to end any other (T20).
-func (s *Server) handleWriteTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
+func (h *txnAPIs) handleWriteTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	for i := range req.Markers {
-		resp.Markers = append(resp.Markers, s.writeMarker(r, &req.Markers[i]))
+		resp.Markers = append(resp.Markers, h.writeMarker(r, &req.Markers[i]))
 	}
 	return resp
 }
 
-func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker) kmsg.WriteTxnMarkersResponseMarker {
+func (h *txnAPIs) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker) kmsg.WriteTxnMarkersResponseMarker {
 	resp := kmsg.NewWriteTxnMarkersResponseMarker()
 	resp.ProducerID = req.ProducerID
 	m := txn.Markers{Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		Marker: recordbatch.Marker{Commit: req.Committed, CoordinatorEpoch: req.CoordinatorEpoch, Started: -1}}
 	type place struct{ topic, partition int }
 	var where []place
-	im := s.image()
+	im := h.image()
 	for i, t := range req.Topics {
 		out := kmsg.NewWriteTxnMarkersResponseMarkerTopic()
 		out.Topic = t.Topic
@@ -42,7 +42,7 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 			switch {
 			case topic == nil || topic.Partition(n) == nil:
 				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
-			case s.deps.Replicas.Get(topic.ID, n) == nil:
+			case h.replicas.Get(topic.ID, n) == nil:
 				p.ErrorCode = errorCode(replica.ErrNotLeader)
 			case topic.Closes(n):
 				p.ErrorCode = errorCode(replica.ErrClosing)
@@ -57,19 +57,19 @@ func (s *Server) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker)
 		resp.Topics = append(resp.Topics, out)
 	}
 	producers := func(p txn.MarkerPartition) (txn.Producers, error) {
-		r, err := s.leaderOf(im.ClientTopicByID(p.Topic).Name, p.Partition, -1)
+		r, err := h.leaderOf(im.ClientTopicByID(p.Topic).Name, p.Partition, -1)
 		if err != nil {
 			return nil, err
 		}
 		return r.Log(), nil
 	}
 	var refused error
-	for i, err := range s.deps.TxnClient.EndHanging(r.ctx, s.deps.TxnEnds, &m, producers) {
+	for i, err := range h.txnClient.EndHanging(r.ctx, h.txnEnds, &m, producers) {
 		resp.Topics[where[i].topic].Partitions[where[i].partition].ErrorCode = errorCode(err)
 		refused = cmp.Or(refused, err)
 	}
 	if refused != nil { // the response has no field for the reason
-		s.log.Warn("transaction marker of a client refused", "principal", printable(r.principal()), "producer", req.ProducerID, "error", printable(refused.Error()))
+		h.log.Warn("transaction marker of a client refused", "principal", printable(r.principal()), "producer", req.ProducerID, "error", printable(refused.Error()))
 	}
 	return resp
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.TxnOffsetCommit, min: 0, max: 5}, (*Server).handleTxnOffsetCommit)
+	register(&api{key: kmsg.TxnOffsetCommit, min: 0, max: 5}, (*txnAPIs).handleTxnOffsetCommit)
 }
 
 const (
@@ -20,7 +20,7 @@ const (
 )
 
 // handleTxnOffsetCommit stores offsets that take effect when a transaction is committed.
-func (s *Server) handleTxnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+func (h *txnAPIs) handleTxnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	instance, err := instanceOf(req.InstanceID)
 	commit := group.CommitRequest{Group: req.Group, MemberID: req.MemberID, InstanceID: instance, Generation: req.Generation, Retention: -1}
@@ -29,7 +29,7 @@ func (s *Server) handleTxnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequ
 	}
 	type place struct{ topic, partition int }
 	var where []place
-	im := s.image()
+	im := h.image()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic := im.ClientTopic(t.Topic)
@@ -58,7 +58,7 @@ func (s *Server) handleTxnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequ
 	}
 	var results []error
 	if err == nil {
-		results, err = s.commitInTransaction(r, req, commit)
+		results, err = h.commitInTransaction(r, req, commit)
 	}
 	if errors.Is(err, group.ErrStaleConnection) { // as for EndTxn
 		r.conn.end(err)
@@ -74,14 +74,14 @@ func (s *Server) handleTxnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequ
 	return resp
 }
 
-func (s *Server) commitInTransaction(r *request, req *kmsg.TxnOffsetCommitRequest, commit group.CommitRequest) ([]error, error) {
+func (h *txnAPIs) commitInTransaction(r *request, req *kmsg.TxnOffsetCommitRequest, commit group.CommitRequest) ([]error, error) {
 	p := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
-	at := txn.Partition{Topic: group.TopicName, Partition: s.deps.Groups.PartitionOf(req.Group)}
-	started, err := s.deps.TxnClient.Begin(r.ctx, req.TransactionalID, p, at, r.version >= txnCommitBegins)
+	at := txn.Partition{Topic: group.TopicName, Partition: h.groups.PartitionOf(req.Group)}
+	started, err := h.txnClient.Begin(r.ctx, req.TransactionalID, p, at, r.version >= txnCommitBegins)
 	if err != nil {
 		return nil, err
 	}
-	return s.deps.Groups.CommitInTransaction(r.ctx, group.Transaction{ProducerID: p.ID, Epoch: p.Epoch, Started: started, Connection: r.conn.number}, commit)
+	return h.groups.CommitInTransaction(r.ctx, group.Transaction{ProducerID: p.ID, Epoch: p.Epoch, Started: started, Connection: r.conn.number}, commit)
 }
 
 func txnCommitCode(err error, version int16) int16 {

@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeACLs, min: 1, max: 3}, (*Server).handleDescribeACLs)
+	register(&api{key: kmsg.DescribeACLs, min: 1, max: 3}, (*adminAPIs).handleDescribeACLs)
 }
 
 // errNoAuthorizer is returned for ACL requests if there is no authorizer, because the ACLs would have no effect.
@@ -18,9 +18,9 @@ var errNoAuthorizer = errors.New("the cluster has no authorizer: chronikctl clus
 func init() { mapErrors(errorMapping{errNoAuthorizer, kerr.SecurityDisabled}) }
 
 // handleDescribeACLs lists the ACLs that match a filter.
-func (s *Server) handleDescribeACLs(_ *request, req *kmsg.DescribeACLsRequest) kmsg.Response {
+func (h *adminAPIs) handleDescribeACLs(_ *request, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	if s.authorizerAt(s.image()) == nil {
+	if h.guard.authorizerAt(h.image()) == nil {
 		resp.ErrorCode, resp.ErrorMessage = errorCode(errNoAuthorizer), errorText(errNoAuthorizer)
 		return resp
 	}
@@ -29,7 +29,7 @@ func (s *Server) handleDescribeACLs(_ *request, req *kmsg.DescribeACLsRequest) k
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err), errorText(err)
 		return resp
 	}
-	for set := range s.image().ACLs() {
+	for set := range h.image().ACLs() {
 		out := kmsg.NewDescribeACLsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ACLResourceType(codeOf(aclResources, set.Resource)), set.Name
 		out.ResourcePatternType = kmsg.ACLResourcePatternType(codeOf(aclPatterns, set.Type))

@@ -8,12 +8,12 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.CreateACLs, min: 1, max: 3}, (*Server).createACLs, (*Server).createACLsResponse)
+	registerAdmin(&api{key: kmsg.CreateACLs, min: 1, max: 3}, (*adminAPIs).createACLs, (*adminAPIs).createACLsResponse)
 }
 
 // createACLs adds ACLs in one proposal.
-func (s *Server) createACLs(ctx context.Context, req *kmsg.CreateACLsRequest) ([]error, error) {
-	if s.authorizerAt(s.image()) == nil {
+func (h *adminAPIs) createACLs(ctx context.Context, req *kmsg.CreateACLsRequest) ([]error, error) {
+	if h.guard.authorizerAt(h.image()) == nil {
 		return nil, errNoAuthorizer
 	}
 	acls := make([]metadata.ACL, len(req.Creations))
@@ -25,10 +25,10 @@ func (s *Server) createACLs(ctx context.Context, req *kmsg.CreateACLsRequest) ([
 				Permission: termOf(aclPermissions, int8(c.PermissionType))},
 		}
 	}
-	return s.deps.Controller.CreateACLs(ctx, acls)
+	return h.controller.CreateACLs(ctx, acls)
 }
 
-func (s *Server) createACLsResponse(req *kmsg.CreateACLsRequest, results []error, err error) kmsg.Response {
+func (h *adminAPIs) createACLsResponse(req *kmsg.CreateACLsRequest, results []error, err error) kmsg.Response {
 	resp := kmsg.NewPtrCreateACLsResponse()
 	for i := range req.Creations {
 		itemErr := err

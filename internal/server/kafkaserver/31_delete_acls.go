@@ -8,12 +8,12 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.DeleteACLs, min: 1, max: 3}, (*Server).deleteACLs, (*Server).deleteACLsResponse)
+	registerAdmin(&api{key: kmsg.DeleteACLs, min: 1, max: 3}, (*adminAPIs).deleteACLs, (*adminAPIs).deleteACLsResponse)
 }
 
 // deleteACLs removes all ACLs that match the filters of a request, in one proposal. Nothing is removed if one of the filters is invalid.
-func (s *Server) deleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) ([][]metadata.ACL, error) {
-	if s.authorizerAt(s.image()) == nil {
+func (h *adminAPIs) deleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) ([][]metadata.ACL, error) {
+	if h.guard.authorizerAt(h.image()) == nil {
 		return nil, errNoAuthorizer
 	}
 	filters := make([]func(metadata.ACL) bool, len(req.Filters))
@@ -25,10 +25,10 @@ func (s *Server) deleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) ([
 		}
 		filters[i] = filter.matches
 	}
-	return s.deps.Controller.DeleteACLs(ctx, filters)
+	return h.controller.DeleteACLs(ctx, filters)
 }
 
-func (s *Server) deleteACLsResponse(req *kmsg.DeleteACLsRequest, results [][]metadata.ACL, err error) kmsg.Response {
+func (h *adminAPIs) deleteACLsResponse(req *kmsg.DeleteACLsRequest, results [][]metadata.ACL, err error) kmsg.Response {
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	for i := range req.Filters {
 		out := kmsg.NewDeleteACLsResponseResult()

@@ -12,19 +12,19 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeConfigs, min: 1, max: 4}, (*Server).handleDescribeConfigs)
+	register(&api{key: kmsg.DescribeConfigs, min: 1, max: 4}, (*adminAPIs).handleDescribeConfigs)
 }
 
 // handleDescribeConfigs lists the settings of topics, groups and this broker, with their effective values and sources.
-func (s *Server) handleDescribeConfigs(_ *request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+func (h *adminAPIs) handleDescribeConfigs(_ *request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	im := s.image()
+	im := h.image()
 	for i := range req.Resources {
 		want := &req.Resources[i]
 		res := kmsg.NewDescribeConfigsResponseResource()
 		res.ResourceType, res.ResourceName = want.ResourceType, want.ResourceName
 		message := "" // Kafka sends an empty message rather than none
-		configs, err := s.describe(im, want)
+		configs, err := h.describe(im, want)
 		if err == nil {
 			res.Configs = present(configs, req)
 		} else if res.ErrorCode = errorCode(err); res.ErrorCode != kerr.UnknownTopicOrPartition.Code {
@@ -45,7 +45,7 @@ type described struct {
 	fixed   bool // cannot be changed at runtime
 }
 
-func (s *Server) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestResource) ([]described, error) {
+func (h *adminAPIs) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestResource) ([]described, error) {
 	var all []described
 	switch want.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
@@ -55,12 +55,12 @@ func (s *Server) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestR
 		if im.ClientTopic(want.ResourceName) == nil && want.ResourceName != metadata.MetadataTopic {
 			return nil, kerr.UnknownTopicOrPartition
 		}
-		all = describeTopic(im, s.layers(im, want.ResourceName))
+		all = describeTopic(im, h.layers(im, want.ResourceName))
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if err := controller.CheckGroupResource(im, want.ResourceName); err != nil {
 			return nil, err
 		}
-		all = describeGroupSettings(controller.GroupLayers(im, s.given, s.deps.NodeID, want.ResourceName))
+		all = describeGroupSettings(controller.GroupLayers(im, h.given, h.nodeID, want.ResourceName))
 	case kmsg.ConfigResourceTypeBroker:
 		if want.ResourceName == "" {
 			all = describeDefaults(im)
@@ -70,11 +70,11 @@ func (s *Server) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestR
 		if err != nil {
 			return nil, &controller.Refusal{Reason: controller.ErrInvalidRequest, Message: "Broker id must be an integer, but it is: " + want.ResourceName}
 		}
-		if int32(id) != s.deps.NodeID {
+		if int32(id) != h.nodeID {
 			return nil, &controller.Refusal{Reason: controller.ErrInvalidRequest, Message: "Unexpected broker id, expected " +
-				strconv.Itoa(int(s.deps.NodeID)) + " or empty string, but received " + want.ResourceName}
+				strconv.Itoa(int(h.nodeID)) + " or empty string, but received " + want.ResourceName}
 		}
-		all = describeBroker(s.shownLayers(im))
+		all = describeBroker(h.shownLayers(im))
 	default:
 		return nil, &controller.Refusal{Reason: controller.ErrInvalidRequest, Message: "Unsupported resource type: " + want.ResourceType.String()}
 	}

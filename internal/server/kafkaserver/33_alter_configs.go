@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.AlterConfigs, min: 0, max: 2}, (*Server).alterConfigs, (*Server).alterConfigsResponse)
+	registerAdmin(&api{key: kmsg.AlterConfigs, min: 0, max: 2}, (*adminAPIs).alterConfigs, (*adminAPIs).alterConfigsResponse)
 }
 
 // resourceTypes maps the resource types whose settings can be changed. Others are rejected by the controller.
@@ -29,7 +29,7 @@ func resourceOf(t kmsg.ConfigResourceType, name string) metadata.Resource {
 }
 
 // alterConfigs replaces all settings of resources.
-func (s *Server) alterConfigs(ctx context.Context, req *kmsg.AlterConfigsRequest) ([]error, error) {
+func (h *adminAPIs) alterConfigs(ctx context.Context, req *kmsg.AlterConfigsRequest) ([]error, error) {
 	if len(req.Resources) == 0 {
 		return nil, nil
 	}
@@ -41,10 +41,10 @@ func (s *Server) alterConfigs(ctx context.Context, req *kmsg.AlterConfigsRequest
 			changes[i].Changes = append(changes[i].Changes, controller.ConfigChange{Name: c.Name, Op: controller.OpSet, Value: c.Value})
 		}
 	}
-	return s.deps.Controller.AlterConfigs(ctx, changes, req.ValidateOnly)
+	return h.controller.AlterConfigs(ctx, changes, req.ValidateOnly)
 }
 
-func (s *Server) alterConfigsResponse(req *kmsg.AlterConfigsRequest, results []error, err error) kmsg.Response {
+func (h *adminAPIs) alterConfigsResponse(req *kmsg.AlterConfigsRequest, results []error, err error) kmsg.Response {
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for i := range req.Resources {
 		res := kmsg.NewAlterConfigsResponseResource()

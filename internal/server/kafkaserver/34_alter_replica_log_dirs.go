@@ -7,21 +7,21 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.AlterReplicaLogDirs, min: 1, max: 2}, (*Server).handleAlterReplicaLogDirs)
+	register(&api{key: kmsg.AlterReplicaLogDirs, min: 1, max: 2}, (*nodeAPIs).handleAlterReplicaLogDirs)
 }
 
 // handleAlterReplicaLogDirs confirms that replicas are in the data directory. Nothing moves, because there is no other one.
 // kafka-reassign-partitions.sh sends the request for plans that name directories, such as those that it prints for a rollback.
-func (s *Server) handleAlterReplicaLogDirs(_ *request, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
-	im := s.image()
+func (h *nodeAPIs) handleAlterReplicaLogDirs(_ *request, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
+	im := h.image()
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	resp.Topics = logDirResults(req, func(dir, topic string, partition int32) int16 {
 		switch t := im.ClientTopic(topic); {
-		case dir != s.deps.Config.DataDir:
+		case dir != h.config.DataDir:
 			return kerr.LogDirNotFound.Code
 		case t == nil || partition < 0 || int(partition) >= len(t.Partitions):
 			return kerr.UnknownTopicOrPartition.Code
-		case s.deps.Replicas.Get(t.ID, partition) == nil: // the tool retries until the reassignment has reached this broker
+		case h.replicas.Get(t.ID, partition) == nil: // the tool retries until the reassignment has reached this broker
 			return kerr.ReplicaNotAvailable.Code
 		}
 		return 0

@@ -10,21 +10,21 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeLogDirs, min: 1, max: 5}, (*Server).handleDescribeLogDirs)
+	register(&api{key: kmsg.DescribeLogDirs, min: 1, max: 5}, (*nodeAPIs).handleDescribeLogDirs)
 }
 
 // handleDescribeLogDirs lists the sizes of this broker's replicas in its data directory.
-func (s *Server) handleDescribeLogDirs(_ *request, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
+func (h *nodeAPIs) handleDescribeLogDirs(_ *request, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	im := s.image()
+	im := h.image()
 	dir := kmsg.NewDescribeLogDirsResponseDir()
-	dir.Dir = s.deps.Config.DataDir
+	dir.Dir = h.config.DataDir
 	if free, total, err := vfs.OS.FreeSpace(dir.Dir); err == nil {
 		dir.TotalBytes, dir.UsableBytes = int64(total), int64(free)
 	}
 	if req.Topics == nil {
 		for t := range im.ClientTopics() {
-			dir.Topics = s.addLogSizes(dir.Topics, t, nil)
+			dir.Topics = h.addLogSizes(dir.Topics, t, nil)
 		}
 	}
 	for _, named := range groupByTopic(req.Topics,
@@ -35,7 +35,7 @@ func (s *Server) handleDescribeLogDirs(_ *request, req *kmsg.DescribeLogDirsRequ
 			for i, p := range named.partitions {
 				wanted[i] = p.item
 			}
-			dir.Topics = s.addLogSizes(dir.Topics, t, wanted)
+			dir.Topics = h.addLogSizes(dir.Topics, t, wanted)
 		}
 	}
 	if chronikapi.HasStoreTag(&req.UnknownTags) && im.Store() != nil {
@@ -46,14 +46,14 @@ func (s *Server) handleDescribeLogDirs(_ *request, req *kmsg.DescribeLogDirsRequ
 }
 
 // addLogSizes adds this broker's replicas of one topic. If wanted is nil, it adds all partitions.
-func (s *Server) addLogSizes(topics []kmsg.DescribeLogDirsResponseDirTopic, t *metadata.Topic, wanted []int32) []kmsg.DescribeLogDirsResponseDirTopic {
+func (h *nodeAPIs) addLogSizes(topics []kmsg.DescribeLogDirsResponseDirTopic, t *metadata.Topic, wanted []int32) []kmsg.DescribeLogDirsResponseDirTopic {
 	answer := kmsg.NewDescribeLogDirsResponseDirTopic()
 	answer.Topic = t.Name
 	for n := range t.Partitions {
 		if wanted != nil && !slices.Contains(wanted, int32(n)) {
 			continue
 		}
-		replica := s.deps.Replicas.Get(t.ID, int32(n))
+		replica := h.replicas.Get(t.ID, int32(n))
 		if replica == nil || replica.Log() == nil {
 			continue
 		}

@@ -8,11 +8,11 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.CreatePartitions, min: 0, max: 3}, (*Server).createPartitions, (*Server).createPartitionsResponse)
+	registerAdmin(&api{key: kmsg.CreatePartitions, min: 0, max: 3}, (*adminAPIs).createPartitions, (*adminAPIs).createPartitionsResponse)
 }
 
 // createPartitions adds partitions to topics.
-func (s *Server) createPartitions(ctx context.Context, req *kmsg.CreatePartitionsRequest) (mutated[controller.ItemResult], error) {
+func (h *adminAPIs) createPartitions(ctx context.Context, req *kmsg.CreatePartitionsRequest) (mutated[controller.ItemResult], error) {
 	if len(req.Topics) == 0 {
 		return mutated[controller.ItemResult]{}, nil
 	}
@@ -27,7 +27,7 @@ func (s *Server) createPartitions(ctx context.Context, req *kmsg.CreatePartition
 			topics[i].Assignments[j] = a.Replicas
 		}
 	}
-	before, added := s.image(), map[string]int{}
+	before, added := h.image(), map[string]int{}
 	for _, t := range topics {
 		has := 1 // at least, if an earlier request is still creating the topic
 		if was := before.ClientTopic(t.Topic); was != nil {
@@ -41,7 +41,7 @@ func (s *Server) createPartitions(ctx context.Context, req *kmsg.CreatePartition
 			return controller.ItemResult{Name: t.Topic, Err: err}
 		},
 		do: func(topics []controller.NewPartitions) ([]controller.ItemResult, error) {
-			return s.deps.Controller.CreatePartitions(ctx, topics, req.ValidateOnly)
+			return h.controller.CreatePartitions(ctx, topics, req.ValidateOnly)
 		},
 		count: func(r *controller.ItemResult) int {
 			if r.Err != nil || req.ValidateOnly {
@@ -49,10 +49,10 @@ func (s *Server) createPartitions(ctx context.Context, req *kmsg.CreatePartition
 			}
 			return added[r.Name]
 		},
-	}.run(ctx, s)
+	}.run(ctx, h.image(), h.limiter)
 }
 
-func (s *Server) createPartitionsResponse(req *kmsg.CreatePartitionsRequest, created mutated[controller.ItemResult], err error) kmsg.Response {
+func (h *adminAPIs) createPartitionsResponse(req *kmsg.CreatePartitionsRequest, created mutated[controller.ItemResult], err error) kmsg.Response {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	resp.ThrottleMillis = created.throttleMs
 	results := created.results

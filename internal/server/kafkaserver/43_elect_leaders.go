@@ -9,12 +9,12 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.ElectLeaders, min: 0, max: 2}, (*Server).electLeaders, (*Server).electLeadersResponse)
+	registerAdmin(&api{key: kmsg.ElectLeaders, min: 0, max: 2}, (*adminAPIs).electLeaders, (*adminAPIs).electLeadersResponse)
 }
 
 // electLeaders elects preferred leaders, or unclean ones for partitions without a leader.
-func (s *Server) electLeaders(ctx context.Context, req *kmsg.ElectLeadersRequest) ([]controller.ElectionResult, error) {
-	return s.deps.Controller.ElectLeaders(ctx, electionOf(req), electedPartitions(req))
+func (h *adminAPIs) electLeaders(ctx context.Context, req *kmsg.ElectLeadersRequest) ([]controller.ElectionResult, error) {
+	return h.controller.ElectLeaders(ctx, electionOf(req), electedPartitions(req))
 }
 
 func electionOf(req *kmsg.ElectLeadersRequest) controller.Election {
@@ -38,7 +38,7 @@ func electedPartitions(req *kmsg.ElectLeadersRequest) []controller.TopicPartitio
 	return partitions
 }
 
-func (s *Server) electLeadersResponse(req *kmsg.ElectLeadersRequest, results []controller.ElectionResult, err error) kmsg.Response {
+func (h *adminAPIs) electLeadersResponse(req *kmsg.ElectLeadersRequest, results []controller.ElectionResult, err error) kmsg.Response {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	if kind := electionOf(req); kind != controller.ElectPreferred && kind != controller.ElectUnclean {
 		resp.ErrorCode = kerr.InvalidRequest.Code

@@ -8,12 +8,12 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1}, (*Server).incrementalAlterConfigs,
-		(*Server).incrementalAlterConfigsResponse)
+	registerAdmin(&api{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1}, (*adminAPIs).incrementalAlterConfigs,
+		(*adminAPIs).incrementalAlterConfigsResponse)
 }
 
 // incrementalAlterConfigs changes individual settings of resources.
-func (s *Server) incrementalAlterConfigs(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest) ([]error, error) {
+func (h *adminAPIs) incrementalAlterConfigs(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest) ([]error, error) {
 	if len(req.Resources) == 0 {
 		return nil, nil
 	}
@@ -25,10 +25,10 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, req *kmsg.Incremen
 			changes[i].Changes = append(changes[i].Changes, controller.ConfigChange{Name: c.Name, Op: controller.ConfigOp(c.Op), Value: c.Value})
 		}
 	}
-	return s.deps.Controller.IncrementalAlterConfigs(ctx, changes, req.ValidateOnly)
+	return h.controller.IncrementalAlterConfigs(ctx, changes, req.ValidateOnly)
 }
 
-func (s *Server) incrementalAlterConfigsResponse(req *kmsg.IncrementalAlterConfigsRequest, results []error, err error) kmsg.Response {
+func (h *adminAPIs) incrementalAlterConfigsResponse(req *kmsg.IncrementalAlterConfigsRequest, results []error, err error) kmsg.Response {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i := range req.Resources {
 		res := kmsg.NewIncrementalAlterConfigsResponseResource()

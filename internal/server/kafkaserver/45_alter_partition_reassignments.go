@@ -8,22 +8,22 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.AlterPartitionAssignments, min: 0, max: 1}, (*Server).reassignPartitions, (*Server).reassignPartitionsResponse)
+	registerAdmin(&api{key: kmsg.AlterPartitionAssignments, min: 0, max: 1}, (*adminAPIs).reassignPartitions, (*adminAPIs).reassignPartitionsResponse)
 }
 
 // reassignPartitions starts, changes and cancels reassignments, and returns an error for each partition in the order of the request. Null
 // replicas cancel.
-func (s *Server) reassignPartitions(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest) ([]error, error) {
+func (h *adminAPIs) reassignPartitions(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest) ([]error, error) {
 	var all []controller.Reassignment
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			all = append(all, controller.Reassignment{TopicPartition: controller.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Replicas: p.Replicas})
 		}
 	}
-	return s.deps.Controller.ReassignPartitions(ctx, all, req.Version >= 1 && !req.AllowReplicationFactorChange)
+	return h.controller.ReassignPartitions(ctx, all, req.Version >= 1 && !req.AllowReplicationFactorChange)
 }
 
-func (s *Server) reassignPartitionsResponse(req *kmsg.AlterPartitionAssignmentsRequest, errs []error, err error) kmsg.Response {
+func (h *adminAPIs) reassignPartitionsResponse(req *kmsg.AlterPartitionAssignmentsRequest, errs []error, err error) kmsg.Response {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	if err != nil {

@@ -6,14 +6,14 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ListPartitionReassignments, min: 0, max: 0}, (*Server).handleListPartitionReassignments)
+	register(&api{key: kmsg.ListPartitionReassignments, min: 0, max: 0}, (*adminAPIs).handleListPartitionReassignments)
 }
 
 // handleListPartitionReassignments lists the partitions that are being reassigned, optionally restricted to the requested ones. It omits
 // partitions that do not exist.
-func (s *Server) handleListPartitionReassignments(_ *request, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
+func (h *adminAPIs) handleListPartitionReassignments(_ *request, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
-	im := s.image()
+	im := h.image()
 	if req.Topics == nil {
 		for t := range im.ClientTopics() {
 			for n := range t.Partitions {

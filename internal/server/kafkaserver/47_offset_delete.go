@@ -7,15 +7,15 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.OffsetDelete, min: 0, max: 0}, (*Server).handleOffsetDelete)
+	register(&api{key: kmsg.OffsetDelete, min: 0, max: 0}, (*groupAPIs).handleOffsetDelete)
 }
 
 // handleOffsetDelete deletes committed offsets of topics to which the group is not subscribed.
-func (s *Server) handleOffsetDelete(r *request, req *kmsg.OffsetDeleteRequest) kmsg.Response {
+func (h *groupAPIs) handleOffsetDelete(r *request, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	var asked []group.TopicPartitions
 	var where [][]*int16 // the error codes in the response that belong to asked
-	im := s.image()
+	im := h.image()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if len(t.Partitions) == 0 {
@@ -42,7 +42,7 @@ func (s *Server) handleOffsetDelete(r *request, req *kmsg.OffsetDeleteRequest) k
 	if len(asked) == 0 && len(resp.Topics) > 0 {
 		return resp
 	}
-	results, err := s.deps.Groups.DeleteOffsets(r.ctx, req.Group, asked)
+	results, err := h.groups.DeleteOffsets(r.ctx, req.Group, asked)
 	if err != nil {
 		resp.ErrorCode, resp.Topics = groupCode(err), nil
 		return resp

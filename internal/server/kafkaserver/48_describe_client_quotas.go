@@ -13,18 +13,18 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeClientQuotas, min: 0, max: 1}, (*Server).handleDescribeClientQuotas)
+	register(&api{key: kmsg.DescribeClientQuotas, min: 0, max: 1}, (*adminAPIs).handleDescribeClientQuotas)
 }
 
 // handleDescribeClientQuotas lists the quotas of the entities that match all components of the request.
-func (s *Server) handleDescribeClientQuotas(_ *request, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
+func (h *adminAPIs) handleDescribeClientQuotas(_ *request, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if err := checkQuotaFilter(req.Components); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err), errorText(err)
 		return resp
 	}
 	resp.ErrorMessage, resp.Entries = kmsg.StringPtr(""), []kmsg.DescribeClientQuotasResponseEntry{} // null would mean an error
-	for e, quotas := range s.image().Quotas() {
+	for e, quotas := range h.image().Quotas() {
 		if !matchesQuota(&e, req) {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.AlterClientQuotas, min: 0, max: 1}, (*Server).alterClientQuotas, (*Server).alterClientQuotasResponse)
+	registerAdmin(&api{key: kmsg.AlterClientQuotas, min: 0, max: 1}, (*adminAPIs).alterClientQuotas, (*adminAPIs).alterClientQuotasResponse)
 }
 
 // Kafka's names for the parts of a quota's entity.
@@ -22,7 +22,7 @@ const (
 )
 
 // alterClientQuotas sets and removes quotas. For each entity it makes all changes or none.
-func (s *Server) alterClientQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) ([]error, error) {
+func (h *adminAPIs) alterClientQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) ([]error, error) {
 	errs := make([]error, len(req.Entries))
 	var changes []controller.ResourceChanges
 	var at []int // of each change in the request
@@ -46,7 +46,7 @@ func (s *Server) alterClientQuotas(ctx context.Context, req *kmsg.AlterClientQuo
 	if len(changes) == 0 {
 		return errs, nil
 	}
-	results, err := s.deps.Controller.IncrementalAlterConfigs(ctx, changes, req.ValidateOnly)
+	results, err := h.controller.IncrementalAlterConfigs(ctx, changes, req.ValidateOnly)
 	for i, e := range results {
 		errs[at[i]] = e
 	}
@@ -96,7 +96,7 @@ func partOf(e *metadata.QuotaEntity, name string) *string {
 	return nil
 }
 
-func (s *Server) alterClientQuotasResponse(req *kmsg.AlterClientQuotasRequest, errs []error, err error) kmsg.Response {
+func (h *adminAPIs) alterClientQuotasResponse(req *kmsg.AlterClientQuotasRequest, errs []error, err error) kmsg.Response {
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	for i := range req.Entries {
 		if errs != nil {

@@ -7,17 +7,17 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0}, (*Server).handleDescribeUserSCRAMCredentials)
+	register(&api{key: kmsg.DescribeUserSCRAMCredentials, min: 0, max: 0}, (*adminAPIs).handleDescribeUserSCRAMCredentials)
 }
 
 // scramMechanisms are the mechanisms by their number in requests.
 var scramMechanisms = map[int8]string{1: metadata.ScramSHA256, 2: metadata.ScramSHA512}
 
 // handleDescribeUserSCRAMCredentials lists the SCRAM credentials of the named users, or of all users.
-func (s *Server) handleDescribeUserSCRAMCredentials(_ *request, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+func (h *adminAPIs) handleDescribeUserSCRAMCredentials(_ *request, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string) // not null, as in Kafka
-	im := s.image()
+	im := h.image()
 	if len(req.Users) == 0 {
 		for u := range im.Users() {
 			resp.Results = append(resp.Results, describeUser(u))

@@ -12,7 +12,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0}, (*Server).alterUserSCRAMCredentials, (*Server).alterUserSCRAMCredentialsResponse)
+	registerAdmin(&api{key: kmsg.AlterUserSCRAMCredentials, min: 0, max: 0}, (*adminAPIs).alterUserSCRAMCredentials, (*adminAPIs).alterUserSCRAMCredentialsResponse)
 	mapErrors(
 		errorMapping{controller.ErrUnacceptableCredential, kerr.UnacceptableCredential},
 		errorMapping{controller.ErrUnknownCredential, kerr.ResourceNotFound},
@@ -22,7 +22,7 @@ func init() {
 }
 
 // alterUserSCRAMCredentials creates and deletes users, and changes their passwords.
-func (s *Server) alterUserSCRAMCredentials(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) ([]controller.ItemResult, error) {
+func (h *adminAPIs) alterUserSCRAMCredentials(ctx context.Context, req *kmsg.AlterUserSCRAMCredentialsRequest) ([]controller.ItemResult, error) {
 	var changes []controller.CredentialChange
 	for _, d := range req.Deletions {
 		changes = append(changes, controller.CredentialChange{User: d.Name, Mechanism: scramMechanisms[d.Mechanism]})
@@ -33,12 +33,12 @@ func (s *Server) alterUserSCRAMCredentials(ctx context.Context, req *kmsg.AlterU
 			Secret: authn.NewSecret(m, slices.Clone(u.Salt), u.SaltedPassword)}) // the request aliases its frame
 	}
 	if chronikapi.HasAllMechanisms(req) {
-		return s.deps.Controller.AlterUsers(ctx, changes)
+		return h.controller.AlterUsers(ctx, changes)
 	}
-	return s.deps.Controller.AlterCredentials(ctx, changes)
+	return h.controller.AlterCredentials(ctx, changes)
 }
 
-func (s *Server) alterUserSCRAMCredentialsResponse(req *kmsg.AlterUserSCRAMCredentialsRequest, results []controller.ItemResult, err error) kmsg.Response {
+func (h *adminAPIs) alterUserSCRAMCredentialsResponse(req *kmsg.AlterUserSCRAMCredentialsRequest, results []controller.ItemResult, err error) kmsg.Response {
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	add := func(user string, err error) {
 		r := kmsg.NewAlterUserSCRAMCredentialsResponseResult()

@@ -13,7 +13,7 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.DescribeQuorum, min: 0, max: 2, patience: quorumWait}, (*Server).quorum, (*Server).describeQuorumResponse)
+	registerAdmin(&api{key: kmsg.DescribeQuorum, min: 0, max: 2, patience: quorumWait}, (*adminAPIs).quorum, (*adminAPIs).describeQuorumResponse)
 }
 
 // kafkaMetadataTopic is the name that Kafka's tools use for the metadata log.
@@ -23,19 +23,19 @@ const kafkaMetadataTopic = "__cluster_metadata"
 const quorumWait = time.Second
 
 // quorum returns the leader's view of the metadata log.
-func (s *Server) quorum(context.Context, *kmsg.DescribeQuorumRequest) (metalog.Status, error) {
-	return s.deps.Meta.Status(), nil
+func (h *adminAPIs) quorum(context.Context, *kmsg.DescribeQuorumRequest) (metalog.Status, error) {
+	return h.meta.Status(), nil
 }
 
 // describeQuorumResponse reports the voters and observers of the metadata log from the view of its leader. If that is not reachable, it
 // reports what this node knows, so that an operator sees which voters are missing.
-func (s *Server) describeQuorumResponse(req *kmsg.DescribeQuorumRequest, status metalog.Status, err error) kmsg.Response {
+func (h *adminAPIs) describeQuorumResponse(req *kmsg.DescribeQuorumRequest, status metalog.Status, err error) kmsg.Response {
 	var denied *denial
 	switch {
 	case errors.As(err, &denied):
 		return refusal(req, err)
 	case err != nil:
-		status = s.deps.Meta.Status()
+		status = h.meta.Status()
 	}
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	none := ""
@@ -50,7 +50,7 @@ func (s *Server) describeQuorumResponse(req *kmsg.DescribeQuorumRequest, status 
 				answer.ErrorCode, answer.ErrorMessage = kerr.UnknownTopicOrPartition.Code, errorText(kerr.UnknownTopicOrPartition)
 			} else {
 				describeLog(&answer, &status)
-				resp.Nodes = s.quorumNodes(&status)
+				resp.Nodes = h.quorumNodes(&status)
 			}
 			t.Partitions = append(t.Partitions, answer)
 		}
@@ -106,8 +106,8 @@ func orUnknown(ms int64) int64 {
 }
 
 // quorumNodes returns the addresses of the metadata log's members.
-func (s *Server) quorumNodes(st *metalog.Status) []kmsg.DescribeQuorumResponseNode {
-	im := s.image()
+func (h *adminAPIs) quorumNodes(st *metalog.Status) []kmsg.DescribeQuorumResponseNode {
+	im := h.image()
 	var nodes []kmsg.DescribeQuorumResponseNode
 	add := func(m metalog.Member) {
 		b := im.Broker(m.NodeID)

@@ -11,13 +11,13 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.UpdateFeatures, min: 0, max: 2}, (*Server).updateFeatures, (*Server).updateFeaturesResponse)
+	registerAdmin(&api{key: kmsg.UpdateFeatures, min: 0, max: 2}, (*adminAPIs).updateFeatures, (*adminAPIs).updateFeaturesResponse)
 }
 
 // updateFeatures finalizes the metadata.version, which can only increase. Other features are accepted only at the level that they will have
 // afterwards. As in Kafka, if one update is refused, nothing changes: finalizing cannot be undone.
-func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (struct{}, error) {
-	version, finalize := s.image().Cluster().MetadataVersion, false
+func (h *adminAPIs) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (struct{}, error) {
+	version, finalize := h.image().Cluster().MetadataVersion, false
 	for _, f := range req.FeatureUpdates {
 		if f.Feature == metadata.VersionFeature {
 			version, finalize = int32(f.MaxVersionLevel), true
@@ -41,7 +41,7 @@ func (s *Server) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesReq
 	if !finalize {
 		return struct{}{}, nil
 	}
-	return struct{}{}, s.deps.Controller.FinalizeVersion(ctx, version, req.ValidateOnly)
+	return struct{}{}, h.controller.FinalizeVersion(ctx, version, req.ValidateOnly)
 }
 
 // refuseFeature returns a refusal that ends with the command that finalizes an upgrade.
@@ -50,7 +50,7 @@ func refuseFeature(format string, args ...any) error {
 	return &controller.Refusal{Reason: controller.ErrInvalidVersion, Message: fmt.Sprintf(format, args...) + next}
 }
 
-func (s *Server) updateFeaturesResponse(req *kmsg.UpdateFeaturesRequest, _ struct{}, err error) kmsg.Response {
+func (h *adminAPIs) updateFeaturesResponse(req *kmsg.UpdateFeaturesRequest, _ struct{}, err error) kmsg.Response {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), refusalText(err)
 	if err != nil {

@@ -38,7 +38,7 @@ func (s *Server) handleDescribeCluster(r *request, req *kmsg.DescribeClusterRequ
 		resp.Brokers = append(resp.Brokers, answer)
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = r.access(s).clusterOperations()
+		resp.ClusterAuthorizedOperations = r.access(s.guard).clusterOperations()
 	}
 	if chronikapi.AsksVisibility(req) {
 		chronikapi.SetVisibility(resp, s.visibility(r))

@@ -10,15 +10,15 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.UnregisterBroker, min: 0, max: 0}, (*Server).unregisterBroker, (*Server).unregisterBrokerResponse)
+	registerAdmin(&api{key: kmsg.UnregisterBroker, min: 0, max: 0}, (*adminAPIs).unregisterBroker, (*adminAPIs).unregisterBrokerResponse)
 }
 
 // unregisterBroker removes a node without replicas from the cluster.
-func (s *Server) unregisterBroker(ctx context.Context, req *kmsg.UnregisterBrokerRequest) (struct{}, error) {
-	return struct{}{}, s.deps.Controller.UnregisterBroker(ctx, req.BrokerID)
+func (h *adminAPIs) unregisterBroker(ctx context.Context, req *kmsg.UnregisterBrokerRequest) (struct{}, error) {
+	return struct{}{}, h.controller.UnregisterBroker(ctx, req.BrokerID)
 }
 
-func (s *Server) unregisterBrokerResponse(_ *kmsg.UnregisterBrokerRequest, _ struct{}, err error) kmsg.Response {
+func (h *adminAPIs) unregisterBrokerResponse(_ *kmsg.UnregisterBrokerRequest, _ struct{}, err error) kmsg.Response {
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), refusalText(err)
 	if errors.Is(err, controller.ErrUnknownNode) {

@@ -6,11 +6,11 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeTransactions, min: 0, max: 0}, (*Server).handleDescribeTransactions)
+	register(&api{key: kmsg.DescribeTransactions, min: 0, max: 0}, (*txnAPIs).handleDescribeTransactions)
 }
 
 // handleDescribeTransactions returns the state of transactional ids that this node coordinates.
-func (s *Server) handleDescribeTransactions(r *request, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+func (h *txnAPIs) handleDescribeTransactions(r *request, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	seen := mentions{}
 	for _, id := range req.TransactionalIDs {
@@ -21,7 +21,7 @@ func (s *Server) handleDescribeTransactions(r *request, req *kmsg.DescribeTransa
 			resp.TransactionStates = append(resp.TransactionStates, out)
 			continue
 		}
-		d, err := s.deps.Txns.Describe(r.ctx, id)
+		d, err := h.txns.Describe(r.ctx, id)
 		if err != nil {
 			out.ErrorCode = txnCode(err, fencedSince)
 			resp.TransactionStates = append(resp.TransactionStates, out)

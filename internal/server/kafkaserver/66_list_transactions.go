@@ -10,11 +10,11 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ListTransactions, min: 0, max: 2}, (*Server).handleListTransactions)
+	register(&api{key: kmsg.ListTransactions, min: 0, max: 2}, (*txnAPIs).handleListTransactions)
 }
 
 // handleListTransactions lists the transactional ids that this node coordinates.
-func (s *Server) handleListTransactions(r *request, req *kmsg.ListTransactionsRequest) kmsg.Response {
+func (h *txnAPIs) handleListTransactions(r *request, req *kmsg.ListTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	var pattern *regexp.Regexp
 	if req.TransactionalIDPattern != nil && *req.TransactionalIDPattern != "" {
@@ -29,11 +29,11 @@ func (s *Server) handleListTransactions(r *request, req *kmsg.ListTransactionsRe
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
 	}
-	all, err := s.deps.Txns.List()
+	all, err := h.txns.List()
 	if resp.ErrorCode = errorCode(err); err != nil {
 		return resp
 	}
-	nowMs := s.deps.Clock.Now().UnixMilli()
+	nowMs := h.clock.Now().UnixMilli()
 	for i := range all {
 		d := &all[i]
 		switch {

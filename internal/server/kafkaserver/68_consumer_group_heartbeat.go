@@ -16,13 +16,13 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, since: metadata.ConsumerGroupVersion}, (*Server).handleConsumerGroupHeartbeat)
+	register(&api{key: kmsg.ConsumerGroupHeartbeat, min: 0, max: 1, since: metadata.ConsumerGroupVersion}, (*groupAPIs).handleConsumerGroupHeartbeat)
 }
 
 // handleConsumerGroupHeartbeat lets a member join a consumer group, stay in it or leave it, and tells it its partitions (KIP-848).
-func (s *Server) handleConsumerGroupHeartbeat(r *request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
+func (h *groupAPIs) handleConsumerGroupHeartbeat(r *request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	res, err := s.deps.Groups.ConsumerHeartbeat(r.ctx, &group.ConsumerHeartbeat{Group: req.Group, Access: s.topicsSeenBy(r),
+	res, err := h.groups.ConsumerHeartbeat(r.ctx, &group.ConsumerHeartbeat{Group: req.Group, Access: h.topicsSeenBy(r),
 		HeartbeatRequest: consumer.HeartbeatRequest{MemberID: req.MemberID, AssignID: r.version == 0, Epoch: req.MemberEpoch,
 			InstanceID: req.InstanceID, Rack: req.RackID, RebalanceTimeoutMs: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames,
 			Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor, Owned: ownedPartitions(req.Topics),
@@ -61,10 +61,10 @@ func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) map[uuid.
 }
 
 // topicsSeenBy returns a group.ConsumerHeartbeat.Access for the client of a request.
-func (s *Server) topicsSeenBy(r *request) func() func(topic string) bool {
+func (h *groupAPIs) topicsSeenBy(r *request) func() func(topic string) bool {
 	key, client := r.key, authz.Client{Principal: r.principal(), Aliases: r.aliases(), Host: r.host}
 	return func() func(string) bool {
-		x := s.accessFor(key, client)
+		x := h.guard.accessFor(key, client)
 		return func(topic string) bool { return x.sees(metadata.OpDescribe, metadata.ACLTopic, topic) }
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ConsumerGroupDescribe, min: 0, max: 1, since: metadata.ConsumerGroupVersion}, (*Server).handleConsumerGroupDescribe)
+	register(&api{key: kmsg.ConsumerGroupDescribe, min: 0, max: 1, since: metadata.ConsumerGroupVersion}, (*groupAPIs).handleConsumerGroupDescribe)
 }
 
 // Values of MemberType (KIP-1099).
@@ -25,13 +25,13 @@ const (
 )
 
 // handleConsumerGroupDescribe describes consumer groups and their members. A group that is named twice is described once.
-func (s *Server) handleConsumerGroupDescribe(r *request, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
+func (h *groupAPIs) handleConsumerGroupDescribe(r *request, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	x := r.access(s)
+	x := r.access(h.guard)
 	for _, id := range distinct(req.Groups) {
 		g := kmsg.NewConsumerGroupDescribeResponseGroup()
-		d, err := s.deps.Groups.DescribeConsumer(r.ctx, id)
-		members := describeConsumers(s.image(), d.Members)
+		d, err := h.groups.DescribeConsumer(r.ctx, id)
+		members := describeConsumers(h.image(), d.Members)
 		switch {
 		case errors.Is(err, group.ErrInvalidGroupID), groupCode(err) == kerr.NotCoordinator.Code: // Kafka sends no message
 			g.ErrorCode = groupCode(err)

@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ListConfigResources, min: 0, max: 1}, (*Server).handleListConfigResources)
+	register(&api{key: kmsg.ListConfigResources, min: 0, max: 1}, (*adminAPIs).handleListConfigResources)
 }
 
 // listedTypes are the supported resource types. Loggers and client metrics have no settings, so none of them are listed.
@@ -18,7 +18,7 @@ var listedTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigRes
 
 // handleListConfigResources lists the topics, the brokers and the groups that have settings.
 // Version 0 requests only client metrics, of which there are none.
-func (s *Server) handleListConfigResources(r *request, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
+func (h *adminAPIs) handleListConfigResources(r *request, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	if r.version == 0 {
 		return resp
@@ -37,7 +37,7 @@ func (s *Server) handleListConfigResources(r *request, req *kmsg.ListConfigResou
 		c.Name, c.Type = name, int8(t)
 		resp.ConfigResources = append(resp.ConfigResources, c)
 	}
-	im := s.image()
+	im := h.image()
 	if wants(kmsg.ConfigResourceTypeTopic) {
 		for t := range im.ClientTopics() {
 			add(t.Name, kmsg.ConfigResourceTypeTopic)

@@ -19,7 +19,7 @@ func (s *Server) handleDescribeTopicPartitions(r *request, req *kmsg.DescribeTop
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	im := s.image()
 	limit := int(config.BrokerInt(config.RequestPartitionLimit, s.layers(im, "")))
-	page := topicPage{s: s, listener: r.listener(), access: r.access(s), im: im, resp: resp, left: min(max(int(req.ResponsePartitionLimit), 1), limit)}
+	page := topicPage{s: s, listener: r.listener(), access: r.access(s.guard), im: im, resp: resp, left: min(max(int(req.ResponsePartitionLimit), 1), limit)}
 	if req.Cursor != nil {
 		if req.Cursor.Partition < 0 {
 			return describeTopicsRefused(resp, req)

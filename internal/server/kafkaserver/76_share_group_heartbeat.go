@@ -14,13 +14,13 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, since: metadata.ShareGroupVersion}, (*Server).handleShareGroupHeartbeat)
+	register(&api{key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, since: metadata.ShareGroupVersion}, (*groupAPIs).handleShareGroupHeartbeat)
 }
 
 // handleShareGroupHeartbeat lets a member join, stay in or leave a share group, and returns its assignment when that changes.
-func (s *Server) handleShareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.Response {
+func (h *groupAPIs) handleShareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.Response {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-	if resp.ErrorCode, resp.ErrorMessage = s.shareGroupsOff(); resp.ErrorCode != 0 {
+	if resp.ErrorCode, resp.ErrorMessage = h.shareGroupsOff(); resp.ErrorCode != 0 {
 		return resp
 	}
 	if req.MemberID == "" { // Kafka sends no message
@@ -28,7 +28,7 @@ func (s *Server) handleShareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeart
 		return resp
 	}
 	client := clientOf(r)
-	result, err := s.deps.Groups.ShareHeartbeat(r.ctx, req.GroupID, &share.HeartbeatRequest{MemberID: req.MemberID, Epoch: req.MemberEpoch,
+	result, err := h.groups.ShareHeartbeat(r.ctx, req.GroupID, &share.HeartbeatRequest{MemberID: req.MemberID, Epoch: req.MemberEpoch,
 		Rack: req.RackID, Topics: req.SubscribedTopicNames, ClientID: client.ID, ClientHost: client.Host})
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupCode(err), errorText(err)

@@ -11,33 +11,33 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.ShareGroupDescribe, min: 1, max: 1, since: metadata.ShareGroupVersion}, (*Server).handleShareGroupDescribe)
+	register(&api{key: kmsg.ShareGroupDescribe, min: 1, max: 1, since: metadata.ShareGroupVersion}, (*groupAPIs).handleShareGroupDescribe)
 }
 
 // handleShareGroupDescribe describes share groups and their members.
-func (s *Server) handleShareGroupDescribe(r *request, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
+func (h *groupAPIs) handleShareGroupDescribe(r *request, req *kmsg.ShareGroupDescribeRequest) kmsg.Response {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	seen := mentions{}
 	for _, id := range req.GroupIDs {
 		if seen.exceeded(id) {
 			continue
 		}
-		g := s.describeShareGroup(r, id)
+		g := h.describeShareGroup(r, id)
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-			g.AuthorizedOperations = r.access(s).operations(metadata.ACLGroup, id)
+			g.AuthorizedOperations = r.access(h.guard).operations(metadata.ACLGroup, id)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp
 }
 
-func (s *Server) describeShareGroup(r *request, id string) kmsg.ShareGroupDescribeResponseGroup {
+func (h *groupAPIs) describeShareGroup(r *request, id string) kmsg.ShareGroupDescribeResponseGroup {
 	g := kmsg.NewShareGroupDescribeResponseGroup()
 	g.GroupID = id
-	if g.ErrorCode, g.ErrorMessage = s.shareGroupsOff(); g.ErrorCode != 0 {
+	if g.ErrorCode, g.ErrorMessage = h.shareGroupsOff(); g.ErrorCode != 0 {
 		return g
 	}
-	d, err := s.deps.Groups.DescribeShareGroup(r.ctx, id)
+	d, err := h.groups.DescribeShareGroup(r.ctx, id)
 	if err != nil {
 		if g.ErrorCode = groupCode(err); !errors.Is(err, group.ErrInvalidGroupID) { // for which Kafka sends no message
 			g.ErrorMessage = errorText(err)
@@ -45,7 +45,7 @@ func (s *Server) describeShareGroup(r *request, id string) kmsg.ShareGroupDescri
 		return g
 	}
 	g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = d.State, d.Epoch, d.AssignmentEpoch, share.Assignor
-	im := s.image()
+	im := h.image()
 	for i := range d.Members {
 		g.Members = append(g.Members, describeShareMember(im, &d.Members[i]))
 	}

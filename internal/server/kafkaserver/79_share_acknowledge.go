@@ -76,7 +76,7 @@ func (s *Server) shareCaller(r *request, group, member *string, epoch int32) (sh
 	if group == nil || member == nil {
 		return share.Caller{}, fmt.Errorf("%w: the group id or the member id is null", share.ErrInvalidRequest)
 	}
-	if err := r.access(s).refuse(metadata.OpRead, metadata.ACLGroup, *group); err != nil {
+	if err := r.access(s.guard).refuse(metadata.OpRead, metadata.ACLGroup, *group); err != nil {
 		return share.Caller{}, err
 	}
 	return share.Caller{Group: *group, Member: *member, Principal: r.principal(), Epoch: epoch, Conn: r.ctx, Refuse: s.topicRefuser(r)}, nil
@@ -92,7 +92,7 @@ func (s *Server) topicRefuser(r *request) func(uuid.UUID) error {
 	return func(id uuid.UUID) error {
 		if now := s.image(); now != im || id != topic {
 			im, topic, refusal = now, id, nil
-			if x := r.access(s); x != nil {
+			if x := r.access(s.guard); x != nil {
 				refusal = x.refuseFetch(&fetchPart{fetchWant: fetchWant{partKey: partKey{id: id}}})
 			}
 		}

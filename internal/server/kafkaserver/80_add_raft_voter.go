@@ -11,16 +11,16 @@ import (
 )
 
 func init() {
-	registerAdmin(&api{key: kmsg.AddRaftVoter, min: 0, max: 0}, (*Server).addRaftVoter, (*Server).addRaftVoterResponse)
+	registerAdmin(&api{key: kmsg.AddRaftVoter, min: 0, max: 0}, (*adminAPIs).addRaftVoter, (*adminAPIs).addRaftVoterResponse)
 }
 
 // addRaftVoter admits a node that is waiting to join. In Kafka the node would become a voter at once; here the cluster chooses the voters,
 // and the node is an observer until more voters are needed.
-func (s *Server) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) (struct{}, error) {
-	if err := s.sameCluster(req.ClusterID); err != nil {
+func (h *adminAPIs) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) (struct{}, error) {
+	if err := h.sameCluster(req.ClusterID); err != nil {
 		return struct{}{}, err
 	}
-	return struct{}{}, s.deps.Controller.AddVoter(ctx, metadata.Voter{NodeID: req.VoterID, DiskID: req.VoterDirectoryID}, voterEndpoints(req.Listeners))
+	return struct{}{}, h.controller.AddVoter(ctx, metadata.Voter{NodeID: req.VoterID, DiskID: req.VoterDirectoryID}, voterEndpoints(req.Listeners))
 }
 
 // voterEndpoints converts the listeners of a new voter. Kafka's controller listener corresponds to the wal port.
@@ -38,16 +38,16 @@ func voterEndpoints(listeners []kmsg.AddRaftVoterRequestListener) []metadata.End
 	return all
 }
 
-func (s *Server) addRaftVoterResponse(_ *kmsg.AddRaftVoterRequest, _ struct{}, err error) kmsg.Response {
+func (h *adminAPIs) addRaftVoterResponse(_ *kmsg.AddRaftVoterRequest, _ struct{}, err error) kmsg.Response {
 	resp := kmsg.NewPtrAddRaftVoterResponse()
 	resp.ErrorCode, resp.ErrorMessage = errorCode(err), refusalText(err)
 	return resp
 }
 
 // sameCluster returns an error if a request is for another cluster. Requests without a cluster id are accepted.
-func (s *Server) sameCluster(id *string) error {
-	if id != nil && *id != s.deps.ClusterID {
-		return &controller.Refusal{Reason: kerr.InconsistentClusterID, Message: "This is cluster " + s.deps.ClusterID + "."}
+func (h *adminAPIs) sameCluster(id *string) error {
+	if id != nil && *id != h.clusterID {
+		return &controller.Refusal{Reason: kerr.InconsistentClusterID, Message: "This is cluster " + h.clusterID + "."}
 	}
 	return nil
 }

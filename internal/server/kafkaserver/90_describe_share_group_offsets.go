@@ -23,22 +23,22 @@ const (
 )
 
 func init() {
-	register(&api{key: kmsg.DescribeShareGroupOffsets, min: 0, max: 1, since: metadata.ShareGroupVersion}, (*Server).handleDescribeShareGroupOffsets)
+	register(&api{key: kmsg.DescribeShareGroupOffsets, min: 0, max: 1, since: metadata.ShareGroupVersion}, (*groupAPIs).handleDescribeShareGroupOffsets)
 }
 
 // handleDescribeShareGroupOffsets returns the start offsets of share groups and, from version 1 on, their lag.
-func (s *Server) handleDescribeShareGroupOffsets(r *request, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
+func (h *groupAPIs) handleDescribeShareGroupOffsets(r *request, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
-	im := s.image()
+	im := h.image()
 	ends := sync.OnceValue(func() map[uuid.UUID][]broker.Offsets {
-		if r.version == 0 || s.deps.Offsets == nil {
+		if r.version == 0 || h.offsets == nil {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(r.ctx, endsWithin)
 		defer cancel()
-		ends, err := s.deps.Offsets(ctx, im)
+		ends, err := h.offsets(ctx, im)
 		if err != nil {
-			s.log.Debug("end offsets for the lag of share groups are not known", "error", err)
+			h.log.Debug("end offsets for the lag of share groups are not known", "error", err)
 		}
 		return ends
 	})
@@ -46,13 +46,13 @@ func (s *Server) handleDescribeShareGroupOffsets(r *request, req *kmsg.DescribeS
 	for i := range req.Groups {
 		asked, g := &req.Groups[i], kmsg.NewDescribeShareGroupOffsetsResponseGroup()
 		g.GroupID = asked.GroupID
-		switch g.ErrorCode, g.ErrorMessage = s.shareGroupsOff(); {
+		switch g.ErrorCode, g.ErrorMessage = h.shareGroupsOff(); {
 		case g.ErrorCode != 0:
 		case seen.exceeded(g.GroupID):
 			g.ErrorCode, g.ErrorMessage = kerr.InvalidRequest.Code, errorText(errMentions)
 		default:
 			var err error
-			if g.Topics, err = s.shareGroupOffsets(r.ctx, im, asked, ends); err != nil {
+			if g.Topics, err = h.shareGroupOffsets(r.ctx, im, asked, ends); err != nil {
 				g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(err)
 			}
 		}
@@ -62,13 +62,13 @@ func (s *Server) handleDescribeShareGroupOffsets(r *request, req *kmsg.DescribeS
 }
 
 // shareGroupOffsets returns the offsets of one group. Null topics mean all that have state.
-func (s *Server) shareGroupOffsets(ctx context.Context, im *metadata.Image, asked *kmsg.DescribeShareGroupOffsetsRequestGroup,
+func (h *groupAPIs) shareGroupOffsets(ctx context.Context, im *metadata.Image, asked *kmsg.DescribeShareGroupOffsetsRequestGroup,
 	ends func() map[uuid.UUID][]broker.Offsets) ([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic, error) {
 	named := map[string]bool{}
 	for _, t := range asked.Topics {
 		named[t.Topic] = true
 	}
-	found, err := s.deps.Groups.ShareOffsets(ctx, asked.GroupID, func(id uuid.UUID) bool {
+	found, err := h.groups.ShareOffsets(ctx, asked.GroupID, func(id uuid.UUID) bool {
 		t := im.ClientTopicByID(id)
 		return t != nil && (asked.Topics == nil || named[t.Name])
 	})

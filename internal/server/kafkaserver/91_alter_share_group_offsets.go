@@ -12,18 +12,18 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.AlterShareGroupOffsets, min: 0, max: 0, since: metadata.ShareGroupVersion}, (*Server).handleAlterShareGroupOffsets)
+	register(&api{key: kmsg.AlterShareGroupOffsets, min: 0, max: 0, since: metadata.ShareGroupVersion}, (*groupAPIs).handleAlterShareGroupOffsets)
 }
 
 // handleAlterShareGroupOffsets sets the start offsets of a share group without members, and creates the group if necessary.
-func (s *Server) handleAlterShareGroupOffsets(r *request, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
+func (h *groupAPIs) handleAlterShareGroupOffsets(r *request, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
-	if resp.ErrorCode, resp.ErrorMessage = s.shareGroupsOff(); resp.ErrorCode != 0 {
+	if resp.ErrorCode, resp.ErrorMessage = h.shareGroupsOff(); resp.ErrorCode != 0 {
 		return resp
 	}
 	var resets []share.Reset
 	offsets := map[uuid.UUID]map[int32]int64{}
-	im := s.image()
+	im := h.image()
 	for _, t := range req.Topics {
 		topic, out := im.ClientTopic(t.Topic), kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
 		if topic != nil {
@@ -43,7 +43,7 @@ func (s *Server) handleAlterShareGroupOffsets(r *request, req *kmsg.AlterShareGr
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if err := s.deps.Groups.ResetShareOffsets(r.ctx, req.GroupID, resets); err != nil {
+	if err := h.groups.ResetShareOffsets(r.ctx, req.GroupID, resets); err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = groupCode(err), errorText(err), nil
 	}
 	return resp

@@ -10,23 +10,23 @@ import (
 )
 
 func init() {
-	register(&api{key: kmsg.DeleteShareGroupOffsets, min: 0, max: 0, since: metadata.ShareGroupVersion}, (*Server).handleDeleteShareGroupOffsets)
+	register(&api{key: kmsg.DeleteShareGroupOffsets, min: 0, max: 0, since: metadata.ShareGroupVersion}, (*groupAPIs).handleDeleteShareGroupOffsets)
 }
 
 // handleDeleteShareGroupOffsets deletes the state that a share group without members has in topics.
-func (s *Server) handleDeleteShareGroupOffsets(r *request, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
+func (h *groupAPIs) handleDeleteShareGroupOffsets(r *request, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	if resp.ErrorCode, resp.ErrorMessage = s.shareGroupsOff(); resp.ErrorCode != 0 {
+	if resp.ErrorCode, resp.ErrorMessage = h.shareGroupsOff(); resp.ErrorCode != 0 {
 		return resp
 	}
 	var ids []uuid.UUID
-	im := s.image()
+	im := h.image()
 	for _, t := range req.Topics {
 		if topic := im.ClientTopic(t.Topic); topic != nil {
 			ids = append(ids, topic.ID)
 		}
 	}
-	deleted, err := s.deps.Groups.DeleteShareOffsets(r.ctx, req.GroupID, distinct(ids))
+	deleted, err := h.groups.DeleteShareOffsets(r.ctx, req.GroupID, distinct(ids))
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupCode(err), errorText(err)
 		return resp

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"strings"
+	"sync/atomic"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
@@ -13,9 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// guard gives each request its access, and logs denials.
+type guard struct {
+	clusterView
+	now     *atomic.Int64 // the server's coarse clock
+	policy  atomic.Pointer[policy]
+	audit   audit
+	denials logGate
+}
+
 // access makes the authorization decisions for the client of a request. A nil access allows everything: there is no authorizer.
 type access struct {
-	s          *Server
+	guard      *guard
 	authorizer *authz.Authorizer
 	im         *metadata.Image
 	client     authz.Client
@@ -30,13 +40,13 @@ type policy struct {
 }
 
 // authorizerAt returns the authorizer configured by the settings of this node and of the cluster, nil for none.
-func (s *Server) authorizerAt(im *metadata.Image) *authz.Authorizer {
-	p := s.policy.Load()
+func (g *guard) authorizerAt(im *metadata.Image) *authz.Authorizer {
+	p := g.policy.Load()
 	if p == nil || p.im != im {
-		l := s.brokerLayers(im)
+		l := g.brokerLayers(im)
 		p = &policy{im, newAuthorizer(l), overriddenSecurity(l)}
-		if old := s.policy.Swap(p); p.overridden != "" && (old == nil || old.overridden != p.overridden) {
-			s.log.Warn("the cluster overrides security settings of this node", "settings", p.overridden, "next", "chronikctl cluster security status")
+		if old := g.policy.Swap(p); p.overridden != "" && (old == nil || old.overridden != p.overridden) {
+			g.log.Warn("the cluster overrides security settings of this node", "settings", p.overridden, "next", "chronikctl cluster security status")
 		}
 	}
 	return p.authorizer
@@ -70,23 +80,23 @@ func enforces(a *authz.Authorizer) bool { return a != nil && !a.Audit }
 
 // Closed reports whether authorization is enforced and there is no super user to grant permissions.
 func (s *Server) Closed() bool {
-	a := s.authorizerAt(s.image())
+	a := s.guard.authorizerAt(s.image())
 	return enforces(a) && len(a.SuperUsers) == 1 // the admin socket
 }
 
 // accessFor returns the access of a client to one request, nil without an authorizer.
-func (s *Server) accessFor(key int16, c authz.Client) *access {
-	im := s.image()
-	a := s.authorizerAt(im)
+func (g *guard) accessFor(key int16, c authz.Client) *access {
+	im := g.image()
+	a := g.authorizerAt(im)
 	if a == nil {
 		return nil
 	}
-	return &access{s: s, authorizer: a, im: im, client: c, key: key}
+	return &access{guard: g, authorizer: a, im: im, client: c, key: key}
 }
 
 // access returns what the request's client may do.
-func (r *request) access(s *Server) *access {
-	return s.accessFor(r.key, authz.Client{Principal: r.principal(), Aliases: r.aliases(), Host: r.host})
+func (r *request) access(g *guard) *access {
+	return g.accessFor(r.key, authz.Client{Principal: r.principal(), Aliases: r.aliases(), Host: r.host})
 }
 
 // sees reports whether the client may use a resource that it did not name. Resources that it may not use are omitted from the response.
@@ -106,11 +116,11 @@ func (x *access) refuse(op metadata.ACLOperation, t metadata.ACLResource, name s
 	}
 	d := &denial{x.client.Principal, op, t, name}
 	if x.authorizer.Audit {
-		x.s.audit.add(x, d)
+		x.guard.audit.add(x, d)
 		return nil
 	}
-	if x.s.denials.allow(x.s.now.Load()) {
-		x.s.log.Warn("access denied", "principal", printable(d.principal), "peer", x.client.Host, "api", chronikapi.Name(x.key), "operation", string(op),
+	if x.guard.denials.allow(x.guard.now.Load()) {
+		x.guard.log.Warn("access denied", "principal", printable(d.principal), "peer", x.client.Host, "api", chronikapi.Name(x.key), "operation", string(op),
 			"resource", string(t), "name", printable(name))
 	}
 	return d

@@ -18,9 +18,9 @@ import (
 // the Kafka requests that would have the same effect.
 
 // authorAccess returns what the client may do for whom the controller executes a request.
-func (s *Server) authorAccess(ctx context.Context, key int16) *access {
+func (g *guard) authorAccess(ctx context.Context, key int16) *access {
 	by := metalog.AuthorOf(ctx)
-	return s.accessFor(key, authz.Client{Principal: by.Principal, Host: by.Address})
+	return g.accessFor(key, authz.Client{Principal: by.Principal, Host: by.Address})
 }
 
 // unnamed replaces the name in the denial for a topic that a request identifies by ID, unless the client may know the name.

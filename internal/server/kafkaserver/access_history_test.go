@@ -35,7 +35,7 @@ func (s *Server) grant(t *testing.T, rights string) string {
 }
 
 func (s *Server) verdictFor(principal string, req kmsg.Request) verdict {
-	return s.accessFor(req.Key(), authz.Client{Principal: principal, Host: "10.0.0.1"}).verdictOn(req)
+	return s.guard.accessFor(req.Key(), authz.Client{Principal: principal, Host: "10.0.0.1"}).verdictOn(req)
 }
 
 func (s *Server) createFor(t *testing.T, name string) uuid.UUID {
@@ -170,7 +170,7 @@ func TestDeniedMetadataLog(t *testing.T) {
 			t.Errorf("%T is allowed", req)
 		}
 	}
-	if s.accessFor(int16(kmsg.Fetch), authz.Client{Principal: who}).refuse(metadata.OpRead, metadata.ACLTopic, metadata.MetadataTopic) == nil {
+	if s.guard.accessFor(int16(kmsg.Fetch), authz.Client{Principal: who}).refuse(metadata.OpRead, metadata.ACLTopic, metadata.MetadataTopic) == nil {
 		t.Error("the fetch is allowed")
 	}
 	if err := s.verdictFor(who, chronikapi.NewNodeInfoRequest()).err; err != nil {
@@ -219,18 +219,18 @@ func testRollbackNeedsTheRightsOfItsSteps(t *testing.T) {
 		}
 		req := &chronikapi.RollbackRequest{From: s.image().Offset() + 1, To: -1, AllowLoss: true, RecreateEmpty: true, ValidateOnly: true}
 		tt.change()
-		plan, err := s.rollback(clientContext(t, enough), req)
+		plan, err := s.operator.rollback(clientContext(t, enough), req)
 		if err != nil || len(plan.Steps) != 1 || plan.Steps[0].Kind == metadata.UndoNothing {
 			t.Fatalf("%s: plan %+v: %v", tt.name, plan, err)
 		}
 		req.Digest, req.At = plan.Digest, plan.At
 		hash := s.image().Hash()
 		for _, req.ValidateOnly = range []bool{true, false} {
-			if _, err := s.rollback(clientContext(t, short), req); !errors.As(err, new(*denial)) || s.image().Hash() != hash {
+			if _, err := s.operator.rollback(clientContext(t, short), req); !errors.As(err, new(*denial)) || s.image().Hash() != hash {
 				t.Errorf("%s, only the plan: %v: %v", tt.name, req.ValidateOnly, err)
 			}
 		}
-		if _, err := s.rollback(clientContext(t, enough), req); err != nil || s.image().Hash() == hash {
+		if _, err := s.operator.rollback(clientContext(t, enough), req); err != nil || s.image().Hash() == hash {
 			t.Errorf("%s with %s: %v", tt.name, tt.enough, err)
 		}
 	}

@@ -32,7 +32,7 @@ func checkCreateMirror(x *access, _ kmsg.Request) verdict {
 		return verdict{}
 	}
 	if x.authorizer.Audit {
-		x.s.audit.add(x, &denial{x.client.Principal, metadata.OpAll, cluster.Type, cluster.Name})
+		x.guard.audit.add(x, &denial{x.client.Principal, metadata.OpAll, cluster.Type, cluster.Name})
 		return verdict{}
 	}
 	return verdict{err: &noSuperUser{x.client.Principal}}

@@ -28,7 +28,7 @@ func serverWithMirror(t *testing.T) *Server {
 }
 
 func (s *Server) mirrorVerdict(principal string, req kmsg.Request) verdict {
-	return s.accessFor(req.Key(), authz.Client{Principal: principal, Host: "10.0.0.1"}).verdictOn(req)
+	return s.guard.accessFor(req.Key(), authz.Client{Principal: principal, Host: "10.0.0.1"}).verdictOn(req)
 }
 
 func TestMirrorChangesNeedRightsOnTopics(t *testing.T) {

@@ -17,7 +17,7 @@ func TestShareGroupsHideTopics(t *testing.T) {
 	s.allow(t, "User:anna", metadata.OpRead, metadata.ACLGroup, "g")
 	s.allow(t, "User:anna", metadata.OpDescribe, metadata.ACLTopic, "open")
 	check := func(req kmsg.Request) verdict {
-		return s.accessFor(req.Key(), authz.Client{Principal: "User:anna"}).verdictOn(req)
+		return s.guard.accessFor(req.Key(), authz.Client{Principal: "User:anna"}).verdictOn(req)
 	}
 	for topic, want := range map[string]*kerr.Error{"open": nil, "secret": kerr.TopicAuthorizationFailed} {
 		v := check(&kmsg.ShareGroupHeartbeatRequest{GroupID: "g", SubscribedTopicNames: []string{"open", topic}})

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,7 +117,7 @@ func checked(t *testing.T, s *Server, a *api, version int16, principal string, r
 			t.Fatal(err)
 		}
 	}
-	v := s.accessFor(req.Key(), authz.Client{Principal: principal, Host: "10.0.0.1"}).verdictOn(req)
+	v := s.guard.accessFor(req.Key(), authz.Client{Principal: principal, Host: "10.0.0.1"}).verdictOn(req)
 	resp := refused(&v)
 	allowed = resp == nil
 	if allowed {
@@ -370,7 +371,7 @@ func TestClusterSecurity(t *testing.T) {
 		t.Error("a topic was not created")
 	}
 	for _, d := range []denial{{metadata.Anonymous, metadata.OpWrite, metadata.ACLTopic, "orders"}, {metadata.Anonymous, metadata.OpCreate, metadata.ACLTopic, "new"}} {
-		if _, noted := s.audit.seen[d]; !noted {
+		if _, noted := s.guard.audit.seen[d]; !noted {
 			t.Errorf("%v was not noted", &d)
 		}
 	}
@@ -397,9 +398,9 @@ func TestDenialsNameTheAPI(t *testing.T) {
 		}
 		for _, audit := range []bool{false, true} {
 			var log strings.Builder
-			s := &Server{log: slog.New(slog.NewTextHandler(&log, nil))}
-			s.now.Store(time.Now().UnixNano())
-			x := access{s: s, authorizer: &authz.Authorizer{Audit: audit}, im: metadata.Empty(), key: int16(a.key)}
+			g := &guard{clusterView: clusterView{log: slog.New(slog.NewTextHandler(&log, nil))}, now: new(atomic.Int64)}
+			g.now.Store(time.Now().UnixNano())
+			x := access{guard: g, authorizer: &authz.Authorizer{Audit: audit}, im: metadata.Empty(), key: int16(a.key)}
 			_ = x.refuse(metadata.OpAlter, metadata.ACLCluster, metadata.ClusterResource)
 			if line := log.String(); !strings.Contains(line, "api=") || strings.Contains(line, "api=Unknown") {
 				t.Errorf("key %d: %q", a.key, line)

@@ -35,7 +35,7 @@ func checkMetadata(x *access, req *kmsg.MetadataRequest) verdict {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		return visible(metadata.OpDescribe, metadata.ACLTopic, items{to: "Topics", key: "Topic"})(x, req)
 	}
-	creates := req.AllowAutoTopicCreation && x.s.autoCreateEnabled()
+	creates := req.AllowAutoTopicCreation && x.guard.autoCreateEnabled()
 	var refused []kmsg.MetadataResponseTopic
 	req.Topics = slices.DeleteFunc(req.Topics, func(q kmsg.MetadataRequestTopic) bool {
 		name := ""

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,17 +42,12 @@ func (s *Server) controllerFor(r *request) int32 {
 	return s.controllerID()
 }
 
-// layers returns the configuration layers of a topic's settings, or of this broker's for "".
-func (s *Server) layers(im *metadata.Image, topic string) config.Layers {
-	return controller.Layers(im, s.given, s.deps.NodeID, topic)
-}
-
 // shownLayers returns the layers of this broker's settings including the listeners, which are known only after they have been bound.
-func (s *Server) shownLayers(im *metadata.Image) config.Layers {
-	l := s.layers(im, "")
+func (h *adminAPIs) shownLayers(im *metadata.Image) config.Layers {
+	l := h.layers(im, "")
 	l.Static = maps.Clone(l.Static)
 	l.Static["process.roles"] = "broker,controller"
-	if b := im.Broker(s.deps.NodeID); b != nil {
+	if b := im.Broker(h.nodeID); b != nil {
 		var addresses []string
 		for _, e := range b.ClientEndpoints() {
 			addresses = append(addresses, e.Listener+"://"+net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))

@@ -37,7 +37,7 @@ func (c *adminCall) refusal(v *verdict) kmsg.Response {
 // registerAdmin registers an API whose requests are executed by the controller. It is called from the init function of the API's file:
 //
 //	func init() {
-//		registerAdmin(&api{key: kmsg.CreateTopics, min: 2, max: 7}, (*Server).createTopics, (*Server).createTopicsResponse)
+//		registerAdmin(&api{key: kmsg.CreateTopics, min: 2, max: 7}, (*adminAPIs).createTopics, (*adminAPIs).createTopicsResponse)
 //	}
 //
 // The first method executes a request. It runs on the node that leads the metadata log, whichever node has received the request, and may
@@ -51,13 +51,14 @@ func (c *adminCall) refusal(v *verdict) kmsg.Response {
 func registerAdmin[Q any, P interface {
 	*Q
 	kmsg.Request
-}, R any](a *api, apply func(*Server, context.Context, P) (R, error), render func(s *Server, req P, results R, err error) kmsg.Response) {
+}, H, R any](a *api, apply func(H, context.Context, P) (R, error), render func(h H, req P, results R, err error) kmsg.Response) {
 	a.admin = func(s *Server, version int16, body []byte) (*adminCall, error) {
 		req := P(new(Q))
 		req.SetVersion(version)
 		if err := wire.DecodeRequest(req, body); err != nil {
 			return nil, err
 		}
+		h := handlers[H](s)
 		var results R
 		return &adminCall{
 			req:      req,
@@ -65,13 +66,13 @@ func registerAdmin[Q any, P interface {
 			reason:   chronikapi.ReasonOf(req),
 			readOnly: readOnly(req),
 			apply: func(ctx context.Context) error {
-				r, err := apply(s, ctx, req)
+				r, err := apply(h, ctx, req)
 				if err == nil {
 					results = r
 				}
 				return err
 			},
-			render: func(err error) kmsg.Response { return render(s, req, results, err) },
+			render: func(err error) kmsg.Response { return render(h, req, results, err) },
 		}, nil
 	}
 	add(a)

@@ -19,7 +19,7 @@ type audit struct {
 }
 
 func (a *audit) add(x *access, d *denial) {
-	now := x.s.now.Load()
+	now := x.guard.now.Load()
 	a.mu.Lock()
 	last, known := a.seen[*d]
 	if known && now-last < int64(auditEvery) {
@@ -31,6 +31,6 @@ func (a *audit) add(x *access, d *denial) {
 	}
 	a.seen[*d] = now
 	a.mu.Unlock()
-	x.s.log.Warn("access would be denied", "principal", printable(d.principal), "peer", x.client.Host, "api", chronikapi.Name(x.key), "operation", string(d.op),
+	x.guard.log.Warn("access would be denied", "principal", printable(d.principal), "peer", x.client.Host, "api", chronikapi.Name(x.key), "operation", string(d.op),
 		"resource", string(d.resource), "name", printable(d.name))
 }

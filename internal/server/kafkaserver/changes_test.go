@@ -140,10 +140,10 @@ func testPipelinedCommitsShareSyncs(t *testing.T) {
 	const commits = 20
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
-	s.deps.Groups = newGroups(t, s.Server)
+	s.startGroups(t)
 	c := s.dial(t)
 	c.ask(8, commitOf(s.Server, 8, "g", "", -1, "t", 0)) // the coordinator has loaded the group
-	log := s.replica(group.TopicName, s.deps.Groups.PartitionOf("g"))
+	log := s.replica(group.TopicName, s.group.groups.PartitionOf("g"))
 	open := s.disk.shut()
 	end, first := log.End(), c.corr+1
 	for i := range int64(commits) {

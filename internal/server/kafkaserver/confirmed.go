@@ -21,7 +21,7 @@ const (
 )
 
 // confirmed reports whether it is certain that no other node leads a partition that this node leads according to its metadata.
-func (s *Server) confirmed() bool { return !s.forwards() || s.deps.Cluster.Confirmed() }
+func (v *clusterView) confirmed() bool { return !v.forwards() || v.cluster.Confirmed() }
 
 // stillLeads reports whether this node still leads a partition in the given epoch, and no other node can lead it yet. Call it after reading
 // the log; epoch is the leader epoch from before the read.

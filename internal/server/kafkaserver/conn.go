@@ -85,7 +85,7 @@ type software struct{ name, version string }
 
 func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 	c := &conn{s: s, host: host, listener: l.Name, number: s.accepted.Add(1), began: s.now.Load(), gone: make(chan struct{})}
-	c.beganOpen = !enforces(s.authorizerAt(s.image()))
+	c.beganOpen = !enforces(s.guard.authorizerAt(s.image()))
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	t, err := transport.New(nc, l.TLS, transport.Owner{Context: c.ctx, PrincipalsOf: s.principalsOf, Spoke: func() { c.spoke.Store(true) }})
 	if err != nil {

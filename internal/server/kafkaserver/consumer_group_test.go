@@ -53,7 +53,7 @@ func TestConsumerGroupsHideTopics(t *testing.T) {
 	settings := secured("User:root")
 	settings["offsets.topic.num.partitions"], settings["offsets.topic.replication.factor"] = "1", "1"
 	s := adminServer(t, settings)
-	s.deps.Groups = newGroups(t, s)
+	s.startGroups(t)
 	for _, topic := range []string{"open", "secret"} {
 		s.allow(t, metadata.Anonymous, metadata.OpCreate, metadata.ACLTopic, topic)
 		createTopic(t, s, topic, 1)
@@ -76,7 +76,7 @@ func TestConsumerGroupsHideTopics(t *testing.T) {
 	wantCode(t, "describe", describeConsumerGroup(t, s, "g").ErrorCode, nil)
 
 	other := &request{ctx: t.Context(), key: int16(kmsg.ConsumerGroupHeartbeat), version: 1}
-	s.handleConsumerGroupHeartbeat(other, firstHeartbeat("h", "b", "secret")) // as if another user had passed the check
+	s.group.handleConsumerGroupHeartbeat(other, firstHeartbeat("h", "b", "secret")) // as if another user had passed the check
 	d := describeConsumerGroup(t, s, "h")
 	if wantCode(t, "describe with a hidden topic", d.ErrorCode, kerr.TopicAuthorizationFailed); len(d.Members) > 0 {
 		t.Fatalf("members: %+v", d.Members)

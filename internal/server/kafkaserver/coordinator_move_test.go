@@ -20,7 +20,7 @@ func testCoordinatorThatSeemsDead(t *testing.T) {
 	topic := s.image().Topic("t")
 	look := func(within time.Duration) (int32, time.Duration, error) {
 		began := time.Now()
-		node, err := s.settledLeader(t.Context(), topic, 0, began.Add(within))
+		node, err := s.finder.settledLeader(t.Context(), topic, 0, began.Add(within))
 		return node, time.Since(began), err
 	}
 	if node, took, err := look(5 * time.Second); node != 2 || err != nil || took > 2*time.Second {

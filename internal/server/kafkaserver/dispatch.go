@@ -40,7 +40,7 @@ type api struct {
 	serveMin int16
 	// private keys are served and listed only to clients whose software name starts with "chronik"; for others they are unknown keys.
 	private bool
-	// since is the first metadata.version in which the key is advertised. Before, its handler refuses requests: see Server.finalized.
+	// since is the first metadata.version in which the key is advertised. Before, its handler refuses requests: see clusterView.finalized.
 	since int32
 	// patience bounds requests to the controller without a timeout of their own. 0 means controllerWait.
 	patience time.Duration
@@ -62,9 +62,9 @@ type api struct {
 // apis is filled by init functions and not modified afterwards.
 var apis [apiPlaces]*api
 
-// register makes h the handler of an API. It is called from the init function of the API's file:
+// register makes a method of one of the types in handlers.go the handler of an API. It is called from the init function of the API's file:
 //
-//	func init() { register(&api{key: kmsg.Heartbeat, min: 0, max: 4}, (*Server).handleHeartbeat) }
+//	func init() { register(&api{key: kmsg.Heartbeat, min: 0, max: 4}, (*groupAPIs).handleHeartbeat) }
 //
 // The handler owns the decoded request. Byte slices in it alias the frame and are invalid after the handler returns; strings are copies.
 // The handler returns the response, whose version the caller sets, or nil to send nothing. It runs in the connection's goroutine and may
@@ -72,18 +72,18 @@ var apis [apiPlaces]*api
 func register[Q any, P interface {
 	*Q
 	kmsg.Request
-}](a *api, h func(s *Server, r *request, req P) kmsg.Response) {
+}, H any](a *api, handle func(h H, r *request, req P) kmsg.Response) {
 	a.handle = func(s *Server, r *request, body []byte) (kmsg.Response, error) {
 		req := P(new(Q))
 		req.SetVersion(r.version)
 		if err := wire.DecodeRequest(req, body); err != nil {
 			return nil, err
 		}
-		v := r.access(s).verdictOn(req)
+		v := r.access(s.guard).verdictOn(req)
 		if resp := v.response(req); resp != nil {
 			return resp, nil
 		}
-		return v.complete(h(s, r, req)), nil
+		return v.complete(handle(handlers[H](s), r, req)), nil
 	}
 	add(a)
 }

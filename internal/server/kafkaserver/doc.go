@@ -20,7 +20,8 @@
 // FetchBytes, fetch sessions by their number. When a budget runs short, memory is reclaimed from clients that make no progress. Clients
 // that make progress are never disconnected by a time limit.
 //
-// Files: server.go (listeners, limits, Shutdown), not_ready.go (clients that connect before the node serves), conn.go (the reader), slot.go
+// Files: server.go (listeners, limits, Shutdown), handlers.go (the types that serve the APIs), view.go (what all of them know),
+// not_ready.go (clients that connect before the node serves), conn.go (the reader), slot.go
 // (ordered responses, the writer), janitor.go (timeouts), evict.go (idle connections at the limit), frame.go (input checks; those of
 // bodies are in package wire), login*.go (authentication with SASL), pending.go (connections that have not authenticated),
 // principal.go (the names of a client with a certificate),
@@ -33,11 +34,12 @@
 // quota.go and quota_mutations.go (quotas), stats*.go, latency.go, mentions.go (repeated names), outline.go (a part of NodeInfo), survey.go (the same facts for other nodes),
 // and NN_*.go, one per API key.
 //
-// To add an API: write NN_name.go with a handler `func (s *Server) handleX(r *request, req *kmsg.XRequest) kmsg.Response`, register it
-// in its init function as register shows, run go generate in package wire, say in access_table.go what it requires, and map new domain errors with mapErrors.
+// To add an API: write NN_name.go with a handler `handleX(r *request, req *kmsg.XRequest) kmsg.Response` on the type in handlers.go that
+// has its subject, register it in its init function as register shows, run go generate in package wire, say in access_table.go what it
+// requires, and map new domain errors with mapErrors.
 //
 // To add an API that the controller answers (one that changes metadata): write the operation as a method of controller.Controller, or of
-// the component that executes it, and NN_name.go with two methods that registerAdmin combines. One calls the operation and returns its
-// results; it runs on the controller. The other one builds the response from the results or the error. Forwarding, retries, timeouts and
-// unknown outcomes need no code.
+// the component that executes it, and NN_name.go with two methods of adminAPIs or operatorAPIs that registerAdmin combines. One calls the
+// operation and returns its results; it runs on the controller. The other one builds the response from the results or the error.
+// Forwarding, retries, timeouts and unknown outcomes need no code.
 package kafkaserver

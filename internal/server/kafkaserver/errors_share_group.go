@@ -23,8 +23,8 @@ func init() {
 }
 
 // shareGroupsOff returns an error code and message while the metadata.version has no share groups, and otherwise 0 and nil.
-func (s *Server) shareGroupsOff() (int16, *string) {
-	if s.finalized(metadata.ShareGroupVersion) {
+func (h *groupAPIs) shareGroupsOff() (int16, *string) {
+	if h.finalized(metadata.ShareGroupVersion) {
 		return 0, nil
 	}
 	return kerr.UnsupportedVersion.Code, errorText(fmt.Errorf("share groups need metadata.version %d", metadata.ShareGroupVersion))

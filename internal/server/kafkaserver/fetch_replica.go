@@ -43,9 +43,6 @@ func (p *fetchPart) checkRole(s *Server, q *fetchQuery) error {
 	return nil
 }
 
-// cutOff reports whether this node has been without a controller for so long that others may lead its partitions.
-func (s *Server) cutOff() bool { return s.forwards() && s.deps.Cluster.Isolated() }
-
 // checkPosition returns nil if the log contains the client's fetch offset and shares the client's history up to it. If the histories
 // diverge, it settles the response and returns true.
 func (p *fetchPart) checkPosition(log *partition.Log, hw, start int64) (diverged bool, err error) {

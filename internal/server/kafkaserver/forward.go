@@ -30,9 +30,6 @@ type Cluster interface {
 	Confirmed() bool
 }
 
-// forwards reports whether there are other nodes that may be the controller.
-func (s *Server) forwards() bool { return s.deps.Cluster != nil }
-
 // Clients' permissions are checked by the node that receives a request and again by the controller, for the same client.
 
 // throughController executes a client's request on the controller and returns the response. An error closes the connection.
@@ -41,7 +38,7 @@ func (s *Server) throughController(a *api, r *request, body []byte) (*buffer, er
 	if err != nil {
 		return nil, err
 	}
-	v := r.access(s).verdictOn(call.req)
+	v := r.access(s.guard).verdictOn(call.req)
 	if resp := call.refusal(&v); resp != nil {
 		return encode(a, r, resp), nil
 	}
@@ -105,7 +102,7 @@ func (s *Server) ServeForwarded(ctx context.Context, payload []byte) ([]byte, er
 	}
 	switch f.kind {
 	case forwardCreate, forwardAuthored:
-		return s.serveForwardedCreation(ctx, f)
+		return s.creator.serveForwardedCreation(ctx, f)
 	case forwardProducerIDs:
 		return s.serveForwardedProducerIDs(ctx, f)
 	}
@@ -122,7 +119,7 @@ func (s *Server) ServeForwarded(ctx context.Context, payload []byte) ([]byte, er
 		return nil, errors.Join(controllerclient.ErrNotServed, err)
 	}
 	by := f.author(call.reason)
-	v := s.accessFor(f.key, authz.Client{Principal: by.Principal, Host: by.Address}).verdictOn(call.req)
+	v := s.guard.accessFor(f.key, authz.Client{Principal: by.Principal, Host: by.Address}).verdictOn(call.req)
 	resp := call.refusal(&v)
 	if resp == nil {
 		if err = call.apply(metalog.WithAuthor(ctx, by)); controllerclient.NothingDone(err) {

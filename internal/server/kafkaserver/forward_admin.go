@@ -8,20 +8,30 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/authz"
+	"github.com/chronik-io/chronik/internal/security/quota"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // This file contains the requests that the server itself sends to the controller.
 
+// topicCreator creates topics on first use: those of clients, and those of the coordinators.
+type topicCreator struct {
+	clusterView
+	guard      *guard
+	controller *controller.Controller
+	client     *controllerclient.Client
+	limiter    *quota.Limiter
+}
+
 // createMissing creates topics with default settings on the controller, on behalf of the author of ctx.
-func (s *Server) createMissing(ctx context.Context, names []string) (results []controller.TopicResult, err error) {
-	err = s.deps.Client.Admin(ctx, &controllerclient.AdminRequest{
+func (tc *topicCreator) createMissing(ctx context.Context, names []string) (results []controller.TopicResult, err error) {
+	err = tc.client.Admin(ctx, &controllerclient.AdminRequest{
 		Here: func(ctx context.Context) (err error) {
-			results, err = s.autoCreateHere(ctx, names)
+			results, err = tc.autoCreateHere(ctx, names)
 			return err
 		},
 		Encode: func() []byte {
-			if by := metalog.AuthorOf(ctx); !by.IsCluster() && s.image().NamesAuthors() {
+			if by := metalog.AuthorOf(ctx); !by.IsCluster() && tc.image().NamesAuthors() {
 				return appendAuthoredCreation(nil, by, names)
 			}
 			return appendForwardedCreation(nil, names)
@@ -37,12 +47,12 @@ func (s *Server) createMissing(ctx context.Context, names []string) (results []c
 	return results, nil
 }
 
-func (s *Server) serveForwardedCreation(ctx context.Context, f *forwarded) ([]byte, error) {
+func (tc *topicCreator) serveForwardedCreation(ctx context.Context, f *forwarded) ([]byte, error) {
 	var refused []controller.TopicResult
 	if f.kind == forwardAuthored {
 		by := f.author("")
 		ctx = metalog.WithAuthor(ctx, by)
-		x := s.accessFor(int16(kmsg.Metadata), authz.Client{Principal: by.Principal, Host: by.Address})
+		x := tc.guard.accessFor(int16(kmsg.Metadata), authz.Client{Principal: by.Principal, Host: by.Address})
 		f.names = slices.DeleteFunc(f.names, func(name string) bool {
 			err := x.refuseCreation(name)
 			if err != nil {
@@ -54,7 +64,7 @@ func (s *Server) serveForwardedCreation(ctx context.Context, f *forwarded) ([]by
 	if len(f.names) == 0 {
 		return appendCreated(nil, refused), nil
 	}
-	results, err := s.autoCreateHere(ctx, f.names)
+	results, err := tc.autoCreateHere(ctx, f.names)
 	if err != nil {
 		return nil, err
 	}

@@ -23,12 +23,13 @@ import (
 func groupServer(t *testing.T) *Server {
 	t.Helper()
 	s := adminServer(t, map[string]string{"offsets.topic.num.partitions": "3", "offsets.topic.replication.factor": "1"})
-	s.deps.Groups = newGroups(t, s)
+	s.startGroups(t)
 	createTopic(t, s, "t", 2)
 	return s
 }
 
-func newGroups(t *testing.T, s *Server) *group.Coordinator {
+// startGroups gives the server a new group coordinator.
+func (s *Server) startGroups(t *testing.T) {
 	t.Helper()
 	c := group.New(group.Config{Image: s.image, Logger: slog.New(slog.DiscardHandler)},
 		storage.Log{Topic: group.TopicName, Metadata: s.deps.Meta, Replicas: s.deps.Replicas, Store: s.deps.Store, Confirmed: s.confirmed})
@@ -41,7 +42,7 @@ func newGroups(t *testing.T, s *Server) *group.Coordinator {
 			t.Error(err)
 		}
 	})
-	topic, err := s.groupTopic(t.Context())
+	topic, err := s.creator.groupTopic(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,7 @@ func newGroups(t *testing.T, s *Server) *group.Coordinator {
 	for n := range topic.Partitions {
 		c.Elected(int32(n), topic.Partitions[n].LeaderEpoch)
 	}
-	return c
+	s.group.groups, s.txn.groups, s.finder.groups = c, c, c
 }
 
 func wantCode(t *testing.T, what string, got int16, want *kerr.Error) {
@@ -272,7 +273,7 @@ func TestOffsetsSurviveTheCoordinator(t *testing.T) {
 	s := groupServer(t)
 	ask[*kmsg.OffsetCommitResponse](t, s, 8, commitOf(s, 8, "g", "", -1, "t", 0, 1))
 	member, generation := oneMember(t, s, "live")
-	s.deps.Groups = newGroups(t, s) // a new coordinator on the same log
+	s.startGroups(t) // a new coordinator on the same log
 	if found := fetchedOffsets(t, s, 8, "g", true); found != "[0 5 note] [1 6 note]" {
 		t.Errorf("%s", found)
 	}
@@ -348,7 +349,7 @@ func TestJoinEndsWithItsRequest(t *testing.T) {
 	defer cancel()
 	req := joinOf("g", "")
 	req.SetVersion(3)
-	got := s.handleJoinGroup(&request{ctx: ctx, key: 11, version: 3}, req).(*kmsg.JoinGroupResponse) // waits for the first member
+	got := s.group.handleJoinGroup(&request{ctx: ctx, key: 11, version: 3}, req).(*kmsg.JoinGroupResponse) // waits for the first member
 	wantCode(t, "join", got.ErrorCode, kerr.CoordinatorNotAvailable)
 }
 

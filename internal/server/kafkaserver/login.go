@@ -165,7 +165,7 @@ func (s *Server) endOldLogins(before *metadata.Image) *metadata.Image {
 	if im == before && !withdrawn {
 		return im
 	}
-	users, secured := withdrawn || !im.SameUsers(before), enforces(s.authorizerAt(im)) && !enforces(newAuthorizer(s.brokerLayers(before)))
+	users, secured := withdrawn || !im.SameUsers(before), enforces(s.guard.authorizerAt(im)) && !enforces(newAuthorizer(s.brokerLayers(before)))
 	if !users && !secured {
 		return im
 	}

@@ -12,7 +12,8 @@ import (
 // A small request must not make the node build the description of a large group or transaction again and again.
 func TestRepeatedNamesAreRefused(t *testing.T) {
 	s := newStack(t, Limits{})
-	s.deps.Groups, s.deps.Txns = newGroups(t, s.Server), txn.New(txn.Options{})
+	s.startGroups(t)
+	s.txn.txns = txn.New(txn.Options{})
 	c := s.dial(t)
 	names := append(slices.Repeat([]string{"a"}, maxMentions+1), "b")
 	fetch := &kmsg.OffsetFetchRequest{}

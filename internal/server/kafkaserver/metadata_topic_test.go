@@ -51,7 +51,7 @@ func TestPasswordsCannotBeGuessed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var image chronikapi.GetImageResponse
-	if err := s.fillImage(&image, math.MaxInt64); err != nil {
+	if err := s.node.fillImage(&image, math.MaxInt64); err != nil {
 		t.Fatal(err)
 	}
 	for _, text := range append(derived, "secrets", "nonce") {
@@ -64,7 +64,7 @@ func TestPasswordsCannotBeGuessed(t *testing.T) {
 		t.Fatal(err, hiddenBefore)
 	}
 	for _, e := range entries {
-		_, reported := s.entryHash(e.Offset)
+		_, reported := s.node.entryHash(e.Offset)
 		public := e.Offset >= hiddenBefore
 		if bytes.Contains(shown, []byte(hex.EncodeToString(e.Hash[:]))) != public || reported != public {
 			t.Errorf("the hash of entry %d must be shown: %v", e.Offset, public)
@@ -78,7 +78,7 @@ func TestPasswordsCannotBeGuessed(t *testing.T) {
 	if err != nil || bytes.Contains(batch, hash[:]) {
 		t.Errorf("clients see the hash of an old image: %v", err)
 	}
-	if err := s.describeImage(&image, before); err != nil || image.Hash == hash || bytes.Contains(image.Image, []byte(derived[0])) {
+	if err := s.node.describeImage(&image, before); err != nil || image.Hash == hash || bytes.Contains(image.Image, []byte(derived[0])) {
 		t.Errorf("clients see an old image as it is: %v", err)
 	}
 }

@@ -26,7 +26,7 @@ func init() {
 }
 
 // mirrorResponse returns the director's response to a request, or one that has only the error.
-func mirrorResponse[Q kmsg.Request, R kmsg.Response](_ *Server, req Q, resp R, err error) kmsg.Response {
+func mirrorResponse[Q kmsg.Request, R kmsg.Response](_ *operatorAPIs, req Q, resp R, err error) kmsg.Response {
 	if err == nil {
 		resp.SetVersion(req.GetVersion())
 		return resp
@@ -40,15 +40,15 @@ func mirrorResponse[Q kmsg.Request, R kmsg.Response](_ *Server, req Q, resp R, e
 
 // CreateOffsetsTopic creates __consumer_offsets unless it exists.
 func (s *Server) CreateOffsetsTopic(ctx context.Context) error {
-	_, err := s.groupTopic(ctx)
+	_, err := s.creator.groupTopic(ctx)
 	return err
 }
 
 // EnforcesACLs reports whether there is an authorizer that does more than log its decisions.
-func (s *Server) EnforcesACLs() bool { return enforces(s.authorizerAt(s.image())) }
+func (s *Server) EnforcesACLs() bool { return enforces(s.guard.authorizerAt(s.image())) }
 
 // OpenWithoutACL reports whether this node has an authorizer that allows what no ACL mentions.
 func (s *Server) OpenWithoutACL() bool {
-	a := s.authorizerAt(s.image())
+	a := s.guard.authorizerAt(s.image())
 	return a != nil && a.OpenWithoutACL
 }

@@ -165,7 +165,7 @@ func TestPartitionChecksum(t *testing.T) {
 	if got := c.ask(0, req).(*chronikapi.PartitionChecksumResponse); got.ErrorCode != kerr.UnknownTopicID.Code {
 		t.Errorf("a topic that is not there: %+v", got)
 	}
-	if len(s.summing) != 0 {
+	if len(s.node.summing) != 0 {
 		t.Error("the place for one checksum at a time is not given back")
 	}
 }

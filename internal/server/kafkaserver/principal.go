@@ -41,7 +41,7 @@ func (s *Server) principalsOf(c *x509.Certificate) ([]string, error) {
 // granted reports whether a principal is a super user, or is named by an ACL that allows something or by a quota.
 func (s *Server) granted(principal string) bool {
 	im := s.image()
-	if a := s.authorizerAt(im); a != nil && slices.Contains(a.SuperUsers, principal) {
+	if a := s.guard.authorizerAt(im); a != nil && slices.Contains(a.SuperUsers, principal) {
 		return true
 	}
 	for set := range im.ACLs() {

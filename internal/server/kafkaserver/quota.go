@@ -32,16 +32,16 @@ func (r *request) quotas(s *Server) *quota.Client {
 	}
 	q, now := &r.conn.quotas, s.now.Load()
 	if now >= q.until || q.clientID != r.clientName() {
-		*q = clientQuotas{s.quotasOf(im, r.principal(), r.clientName()), r.clientName(), now + int64(quotasFresh)}
+		*q = clientQuotas{quotasOf(s.limiter, im, r.principal(), r.clientName()), r.clientName(), now + int64(quotasFresh)}
 	}
 	return q.buckets
 }
 
-func (s *Server) quotasOf(im *metadata.Image, principal, clientID string) *quota.Client {
+func quotasOf(limiter *quota.Limiter, im *metadata.Image, principal, clientID string) *quota.Client {
 	if principal == metadata.AdminSocket {
 		return nil
 	}
-	return s.limiter.Client(im, strings.TrimPrefix(principal, "User:"), clientID, time.Now())
+	return limiter.Client(im, strings.TrimPrefix(principal, "User:"), clientID, time.Now())
 }
 
 // throttle stops reading from the connection for a time, which it returns in milliseconds. Any goroutine may call it.

@@ -53,10 +53,10 @@ type quotaMutation[I, R any] struct {
 
 // run executes the request and counts its partitions. As in Kafka, it admits item after item until the client is over its quota, and refuses
 // the rest.
-func (m quotaMutation[I, R]) run(ctx context.Context, s *Server) (mutated[R], error) {
+func (m quotaMutation[I, R]) run(ctx context.Context, im *metadata.Image, limiter *quota.Limiter) (mutated[R], error) {
 	var q *quota.Client
 	if by := metalog.AuthorOf(ctx); !by.IsCluster() {
-		q = s.quotasOf(s.image(), by.Principal, by.ClientID)
+		q = quotasOf(limiter, im, by.Principal, by.ClientID)
 	}
 	if q == nil {
 		results, err := m.do(m.items)
@@ -102,30 +102,30 @@ func (m quotaMutation[I, R]) admit(q *quota.Client) (admitted []I, refused []R, 
 }
 
 // createdPartitions estimates the partitions of a new topic, for which a request has given a number or controller.Default.
-func (s *Server) createdPartitions(name string, given int) int {
-	switch im := s.image(); {
+func (v *clusterView) createdPartitions(name string, given int) int {
+	switch im := v.image(); {
 	case im.ClientTopic(name) != nil:
 		return 0
 	case given == controller.Default:
-		return int(config.BrokerInt(config.NumPartitions, s.brokerLayers(im)))
+		return int(config.BrokerInt(config.NumPartitions, v.brokerLayers(im)))
 	}
 	return given
 }
 
 // autoCreateHere creates missing topics on this node, which is the controller. The cluster's own topics are free.
-func (s *Server) autoCreateHere(ctx context.Context, names []string) ([]controller.TopicResult, error) {
+func (tc *topicCreator) autoCreateHere(ctx context.Context, names []string) ([]controller.TopicResult, error) {
 	created, err := quotaMutation[string, controller.TopicResult]{items: names, refusable: true,
 		estimate: func(name *string) (any, int) {
 			if reservedName(*name) {
 				return *name, 0
 			}
-			return *name, s.createdPartitions(*name, controller.Default)
+			return *name, tc.createdPartitions(*name, controller.Default)
 		},
 		refuse: func(name *string, err error) controller.TopicResult {
 			return controller.TopicResult{Name: *name, Err: err}
 		},
 		do: func(names []string) ([]controller.TopicResult, error) {
-			return s.deps.Controller.AutoCreateTopics(ctx, names)
+			return tc.controller.AutoCreateTopics(ctx, names)
 		},
 		count: func(t *controller.TopicResult) int {
 			if t.Err != nil || t.ReplicationFactor == 0 || reservedName(t.Name) { // a topic that existed has no replication factor here
@@ -133,13 +133,12 @@ func (s *Server) autoCreateHere(ctx context.Context, names []string) ([]controll
 			}
 			return int(t.Partitions)
 		},
-	}.run(ctx, s)
+	}.run(ctx, tc.image(), tc.limiter)
 	return created.results, err
 }
 
 // deletion returns the mutation that deletes topics with do. Those in the trash have been counted already.
-func (s *Server) deletion(refs []controller.TopicRef, refusable bool, do func([]controller.TopicRef) ([]controller.DeletedTopic, error)) quotaMutation[controller.TopicRef, controller.DeletedTopic] {
-	before := s.image()
+func deletion(before *metadata.Image, refs []controller.TopicRef, refusable bool, do func([]controller.TopicRef) ([]controller.DeletedTopic, error)) quotaMutation[controller.TopicRef, controller.DeletedTopic] {
 	partitions := func(t *metadata.Topic) int {
 		if t == nil {
 			return 0

@@ -122,41 +122,45 @@ type Limits struct {
 
 // Server serves the Kafka protocol. Create it with New, run it with Serve, stop it with Shutdown.
 type Server struct {
+	clusterView
 	deps   Deps
 	limits Limits
-	log    *slog.Logger
-	given  map[string]string // the Kafka settings this node was started with
+
+	// The parts; see handlers.go.
+	guard    *guard
+	creator  *topicCreator
+	finder   *coordinatorFinder
+	group    *groupAPIs
+	txn      *txnAPIs
+	admin    *adminAPIs
+	operator *operatorAPIs
+	node     *nodeAPIs
 
 	ctx    context.Context // done when the server stops
 	cancel context.CancelFunc
 
-	accepted      atomic.Uint64 // connections so far
-	now           atomic.Int64  // coarse clock in nanoseconds, set by the janitor
-	frameBudget   *byteBudget
-	largeBudget   *byteBudget
-	chunkBudget   *byteBudget
-	fetchBudget   *byteBudget
-	shared        *sharedCache // records that several consumers read
-	validator     validator
-	recompressor  recompressor
-	sessions      *fetchSessions
-	fetchMax      int64                 // fetch.max.bytes
-	names         config.PrincipalRules // of clients with certificates
-	policy        atomic.Pointer[policy]
-	audit         audit
-	rackAware     bool          // replica.selector.class: consumers are directed to a replica in their rack
-	encodingImage chan struct{} // bound 1: held while an image is encoded for a client
-	summing       chan struct{} // bound 1: held while a partition's checksum is computed for a client
-	stats         counters
-	latencies     latencies
-	producerIDs   producerIDs
-	authn         *authn.Authenticator
-	limiter       *quota.Limiter
-	ready         readyConns
-	readErrors    logGate
-	refusals      logGate  // of clients that do not speak the protocol of their listener
-	denials       logGate  // of operations that clients may not use
-	suspects      suspects // partitions whose fetches are not streamed
+	accepted     atomic.Uint64 // connections so far
+	now          atomic.Int64  // coarse clock in nanoseconds, set by the janitor
+	frameBudget  *byteBudget
+	largeBudget  *byteBudget
+	chunkBudget  *byteBudget
+	fetchBudget  *byteBudget
+	shared       *sharedCache // records that several consumers read
+	validator    validator
+	recompressor recompressor
+	sessions     *fetchSessions
+	fetchMax     int64                 // fetch.max.bytes
+	names        config.PrincipalRules // of clients with certificates
+	rackAware    bool                  // replica.selector.class: consumers are directed to a replica in their rack
+	stats        counters
+	latencies    latencies
+	producerIDs  producerIDs
+	authn        *authn.Authenticator
+	limiter      *quota.Limiter
+	ready        readyConns
+	readErrors   logGate
+	refusals     logGate  // of clients that do not speak the protocol of their listener
+	suspects     suspects // partitions whose fetches are not streamed
 
 	admission sync.Mutex // held while a connection is admitted; taken before mu; guards noneIdle
 	noneIdle  int64      // when makeRoom last found no idle connection
@@ -172,14 +176,6 @@ type Server struct {
 	wg       sync.WaitGroup // connections, and the reader of the provider's keys
 }
 
-// image returns the committed metadata image, from which requests are answered.
-func (s *Server) image() *metadata.Image { return s.deps.Meta.Image() }
-
-// brokerLayers returns the configuration layers of this broker's settings.
-func (s *Server) brokerLayers(im *metadata.Image) config.Layers {
-	return controller.Layers(im, s.given, s.deps.NodeID, "")
-}
-
 // ErrServerClosed is returned by Serve after Shutdown.
 var ErrServerClosed = errors.New("kafka server closed")
 
@@ -192,14 +188,15 @@ func New(d Deps, l Limits) (*Server, error) {
 	if d.Started.IsZero() {
 		d.Started = time.Now()
 	}
-	s := &Server{encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1), deps: d, limits: l, log: d.Logger,
-		given:       d.Config.StaticKafka(),
+	s := &Server{deps: d, limits: l,
+		clusterView: clusterView{nodeID: d.NodeID, meta: d.Meta, cluster: d.Cluster, given: d.Config.StaticKafka(), log: d.Logger},
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
 		sessions: newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))
 	s.limiter = quota.New()
+	s.buildParts()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))
 	var err error

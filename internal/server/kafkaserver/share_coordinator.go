@@ -18,19 +18,19 @@ func findsShareCoordinators(im *metadata.Image, version int16) bool {
 }
 
 // shareCoordinator returns the leader of the partition of __share_group_state that holds a share partition.
-func (s *Server) shareCoordinator(ctx context.Context, key state.Key, deadline time.Time) (node int32, err error) {
-	t, err := s.internalTopic(ctx, state.TopicName)
+func (h *coordinatorFinder) shareCoordinator(ctx context.Context, key state.Key, deadline time.Time) (node int32, err error) {
+	t, err := h.creator.internalTopic(ctx, state.TopicName)
 	if err == nil {
 		err = state.CheckTopic(t)
 	}
 	if err != nil {
 		return -1, err
 	}
-	return s.settledLeader(ctx, t, statelog.PartitionOf(key.String(), int32(len(t.Partitions))), deadline)
+	return h.settledLeader(ctx, t, statelog.PartitionOf(key.String(), int32(len(t.Partitions))), deadline)
 }
 
 // CreateShareStateTopic creates __share_group_state unless it exists.
 func (s *Server) CreateShareStateTopic(ctx context.Context) error {
-	_, err := s.internalTopic(ctx, state.TopicName)
+	_, err := s.creator.internalTopic(ctx, state.TopicName)
 	return err
 }

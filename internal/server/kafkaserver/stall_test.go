@@ -261,7 +261,7 @@ func TestWaitingMembersHoldNoFrames(t *testing.T) { virtual(t, testWaitingMember
 
 func testWaitingMembersHoldNoFrames(t *testing.T) {
 	s := newStack(t, Limits{ChunkBytes: 4 * readChunkBytes})
-	s.deps.Groups = newGroups(t, s.Server)
+	s.startGroups(t)
 	join := joinOf("g", "")
 	join.Protocols[0].Metadata = make([]byte, 20_000)
 	if code := s.dial(t).ask(3, join).(*kmsg.JoinGroupResponse).ErrorCode; code != 0 {

@@ -44,14 +44,18 @@ func (k *kept[T]) get(read func() (T, error)) (T, error) {
 // Witness answers the questions of nodes that survey the cluster. It says what the server would tell chronikctl status, without counting
 // as a client.
 type Witness struct {
-	s                 *Server
+	node              *nodeAPIs
+	operator          *operatorAPIs
+	txns              *txn.Coordinator
 	transactions      kept[[]survey.Transaction] // reads every transactional id
 	operations, trash kept[*survey.Answer]       // read the size of every replica
 	store             kept[*survey.Answer]       // asks every node
 }
 
 // NewWitness returns the witness of a server.
-func NewWitness(s *Server) *Witness { return &Witness{s: s} }
+func NewWitness(s *Server) *Witness {
+	return &Witness{node: s.node, operator: s.operator, txns: s.deps.Txns}
+}
 
 // Answer answers a question. It may block for as long as the node's disk does.
 func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer, error) {
@@ -59,7 +63,7 @@ func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer
 	case survey.State:
 		return w.state(), nil
 	case survey.Entry:
-		if hash, ok := w.s.entryHash(q.Offset); ok {
+		if hash, ok := w.node.entryHash(q.Offset); ok {
 			return &survey.Answer{EntryHash: hash[:]}, nil
 		}
 		return &survey.Answer{}, nil
@@ -69,12 +73,12 @@ func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer
 		return w.trash.get(func() (*survey.Answer, error) { return w.readTrash(ctx) })
 	case survey.Store:
 		return w.store.get(func() (*survey.Answer, error) {
-			resp := w.s.describeStore(ctx, &chronikapi.DescribeStoreRequest{})
+			resp := w.node.describeStore(ctx, &chronikapi.DescribeStoreRequest{})
 			resp.Store.Topics = nil // no finding needs them
 			return &survey.Answer{Store: resp.AppendTo(nil)}, ctx.Err()
 		})
 	case survey.Mirrors:
-		resp, err := w.s.describeMirrors(ctx, &chronikapi.DescribeMirrorsRequest{})
+		resp, err := w.operator.describeMirrors(ctx, &chronikapi.DescribeMirrorsRequest{})
 		if err != nil {
 			return nil, err
 		}
@@ -86,14 +90,14 @@ func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer
 func (w *Witness) state() *survey.Answer {
 	req := chronikapi.NewNodeInfoRequest()
 	req.SetVersion(survey.InfoVersion)
-	info := w.s.handleNodeInfo(nil, req) // only an outline depends on the client
+	info := w.node.handleNodeInfo(nil, req) // only an outline depends on the client
 	open, err := w.transactions.get(w.readTransactions)
 	return &survey.Answer{Info: info.AppendTo(nil), LatestVersion: metadata.LatestVersion, Members: w.members(), Transactions: open, Loading: err != nil}
 }
 
 func (w *Witness) members() (all []survey.Member) {
 	var log kmsg.DescribeQuorumResponseTopicPartition
-	status := w.s.deps.Meta.Status()
+	status := w.node.meta.Status()
 	describeLog(&log, &status)
 	for _, m := range log.CurrentVoters {
 		all = append(all, survey.Member{Node: m.ReplicaID, Voter: true, End: m.LogEndOffset})
@@ -106,8 +110,8 @@ func (w *Witness) members() (all []survey.Member) {
 
 // readTransactions returns the oldest open transactions, and an error if some could not be read.
 func (w *Witness) readTransactions() (open []survey.Transaction, _ error) {
-	all, err := w.s.deps.Txns.List()
-	nowMs := w.s.deps.Clock.Now().UnixMilli()
+	all, err := w.txns.List()
+	nowMs := w.operator.clock.Now().UnixMilli()
 	for i := range all {
 		if t := &all[i]; t.State == txn.Ongoing || t.State == txn.PrepareCommit || t.State == txn.PrepareAbort {
 			open = append(open, survey.Transaction{ID: t.ID, OpenMs: nowMs - t.StartedMs})
@@ -118,16 +122,16 @@ func (w *Witness) readTransactions() (open []survey.Transaction, _ error) {
 }
 
 func (w *Witness) readOperations(ctx context.Context) (*survey.Answer, error) {
-	if w.s.deps.Meta.Status().Role != metalog.RoleLeader {
+	if w.node.meta.Status().Role != metalog.RoleLeader {
 		return nil, metalog.ErrNotController
 	}
 	req := &chronikapi.DescribeOperationsRequest{}
-	all, err := w.s.describeOperations(ctx, req)
-	return &survey.Answer{Operations: w.s.describeOperationsResponse(req, all, err).AppendTo(nil)}, cmp.Or(err, ctx.Err())
+	all, err := w.operator.describeOperations(ctx, req)
+	return &survey.Answer{Operations: w.operator.describeOperationsResponse(req, all, err).AppendTo(nil)}, cmp.Or(err, ctx.Err())
 }
 
 func (w *Witness) readTrash(ctx context.Context) (*survey.Answer, error) {
-	topics, err := w.s.deps.Controller.DescribeTrash(ctx)
+	topics, err := w.operator.controller.DescribeTrash(ctx)
 	a := &survey.Answer{}
 	for i := range topics {
 		a.TrashBytes += max(0, topics[i].Bytes)

@@ -41,18 +41,18 @@ type endpoint struct {
 }
 
 // nodeEndpoint returns a live node's address for the clients of a listener.
-func (s *Server) nodeEndpoint(id int32, listener string) (endpoint, bool) {
-	b := s.image().Broker(id)
+func (v *clusterView) nodeEndpoint(id int32, listener string) (endpoint, bool) {
+	b := v.image().Broker(id)
 	if b == nil || b.Fenced {
 		return endpoint{}, false
 	}
-	return s.brokerEndpoint(b, listener)
+	return v.brokerEndpoint(b, listener)
 }
 
 // brokerEndpoint returns a registered broker's address for the clients of a listener. Clients of the admin socket reach only this node.
-func (s *Server) brokerEndpoint(b *metadata.Broker, listener string) (endpoint, bool) {
+func (v *clusterView) brokerEndpoint(b *metadata.Broker, listener string) (endpoint, bool) {
 	e, ok := b.Endpoint(listener)
-	if listener == AdminListener && b.ID == s.deps.NodeID {
+	if listener == AdminListener && b.ID == v.nodeID {
 		e, ok = metadata.Endpoint{Host: "admin.sock", Port: 9092}, true // clients connect to the socket, whatever the address says
 	}
 	if !ok {

@@ -8,7 +8,7 @@ import (
 
 // visibility returns what the lists of topics, groups and transactions may leave out for the client of a request.
 func (s *Server) visibility(r *request) chronikapi.Visibility {
-	x, im := r.access(s), s.image()
+	x, im := r.access(s.guard), s.image()
 	return chronikapi.Visibility{
 		TopicsFiltered:       !x.seesEveryName(metadata.ACLTopic),
 		GroupsFiltered:       !x.sees(metadata.OpDescribe, metadata.ACLCluster, metadata.ClusterResource) && !x.seesEveryName(metadata.ACLGroup),
