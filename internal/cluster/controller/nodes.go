@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -273,10 +274,8 @@ func (c *Controller) RemoveNode(ctx context.Context, id int32) error {
 		return err
 	}
 	for {
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, votersInterval/10) != nil {
 			return refuse(ErrNodeLeaves, "Node %d is leaving and has not been removed yet.", id)
-		case <-time.After(votersInterval / 10):
 		}
 		if c.log.Image().Node(id) == nil {
 			return nil

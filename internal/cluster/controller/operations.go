@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // planAttempts bounds how often planning is attempted when nodes or operations change concurrently or a broker's disk usage is missing.
@@ -74,12 +75,8 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 		}
 		disks := c.readDisks(ctx, im)
 		plan, err := planOperation(im, disks, &r)
-		if errors.Is(err, ErrNodeUnreachable) && attempt < planAttempts-1 { // such as a node that has just joined
-			select {
-			case <-time.After(usageRetry):
-				continue
-			case <-ctx.Done():
-			}
+		if errors.Is(err, ErrNodeUnreachable) && attempt < planAttempts-1 && pause.For(ctx, usageRetry) == nil {
+			continue // such as a node that has just joined
 		}
 		if err != nil || dryRun || plan.Needless {
 			return plan, err

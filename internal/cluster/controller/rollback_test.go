@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -37,14 +38,11 @@ func recorded(t testing.TB, static map[string]string) (*Controller, *metalog.Log
 	log.Claimed(log.Status().Ballot.Term+1, log.SelfBallot())
 	c := New(Options{Log: log, History: log, NodeID: 1, Static: static})
 	r := Registration{BrokerID: 1, Incarnation: uuid.New(), DiskID: self.DiskID, Endpoints: []metadata.Endpoint{{Listener: metadata.ListenerKafka, Host: "h", Port: 1}}}
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
-		if _, err = c.RegisterBroker(t.Context(), r); err == nil {
-			return c, log
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+	poll.Until(t, 30*time.Second, "the registration", func() error {
+		_, err := c.RegisterBroker(t.Context(), r)
+		return err
+	})
+	return c, log
 }
 
 func as(ctx context.Context, name string) context.Context {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -57,7 +58,7 @@ func runSearches(ctx context.Context, timeout time.Duration, searches []func(con
 		running.Go(func() {
 			failed := search(ctx)
 			if <-slots; failed {
-				paused.Do(func() { pause(ctx, searchPause) })
+				paused.Do(func() { _ = pause.For(ctx, searchPause) })
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/share"
 	"github.com/chronik-io/chronik/internal/coordinator/share/queue"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/security/quota"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,7 +53,7 @@ func (s *Server) shareFetch(r *request, body []byte) error {
 		f.result, refusal = s.deps.Shares.Fetch(r.ctx, &f.ask)
 	}
 	if errors.Is(refusal, share.ErrSessionLimit) { // as in Kafka: clients ask again at once
-		pause(r.ctx, f.ask.MaxWait)
+		_ = pause.For(r.ctx, f.ask.MaxWait)
 		f.result.Waited = time.Since(began)
 	}
 	c.serving.Store(false)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -97,13 +98,10 @@ func TestPipelinedChangesShareSyncs(t *testing.T) {
 	for i := range changes {
 		c.send(c.frame(4, createRequest(fmt.Sprint("t", i), 1, 1)))
 	}
-	for deadline := time.Now().Add(hangGuard); s.deps.Meta.End() < end+changes; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			open()
-			t.Fatalf("%d of %d changes are in the log", s.deps.Meta.End()-end, changes)
-		}
-	}
-	open()
+	func() {
+		defer open()
+		poll.True(t, hangGuard, "all changes in the log", func() bool { return s.deps.Meta.End() >= end+changes })
+	}()
 	for i := range int32(changes) {
 		resp, _ := c.answer(4, createRequest("", 1, 1), i+1)
 		if r := resp.(*kmsg.CreateTopicsResponse).Topics[0]; r.ErrorCode != 0 || r.Topic != fmt.Sprint("t", i) {
@@ -122,15 +120,9 @@ func testChangesOfAGoneClientEnd(t *testing.T) {
 	c := s.dial(t)
 	end := s.deps.Meta.End()
 	c.send(append(c.frame(4, createRequest("t", 1, 1)), c.frame(9, kmsg.NewPtrMetadataRequest())...))
-	for s.deps.Meta.End() == end {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the change in the log", func() bool { return s.deps.Meta.End() != end })
 	_ = c.c.Close()
-	for deadline := time.Now().Add(20 * time.Second); s.Stats().Connections > 0; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the connection is still there")
-		}
-	}
+	poll.True(t, 20*time.Second, "the end of the connection", func() bool { return s.Stats().Connections == 0 })
 }
 
 // Offset commits overlap in the same way, and later requests see the last one.
@@ -154,13 +146,10 @@ func testPipelinedCommitsShareSyncs(t *testing.T) {
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
 	c.send(c.frame(5, fetch))
-	for deadline := time.Now().Add(4 * time.Second); log.End() < end+commits; time.Sleep(time.Millisecond) { // a commit fails after 5 s
-		if time.Now().After(deadline) {
-			open()
-			t.Fatalf("%d of %d commits are in the log", log.End()-end, commits)
-		}
-	}
-	open()
+	func() {
+		defer open()
+		poll.True(t, 4*time.Second, "all commits in the log", func() bool { return log.End() >= end+commits }) // a commit fails after 5 s
+	}()
 	for i := range int32(commits) {
 		resp, _ := c.answer(8, kmsg.NewPtrOffsetCommitRequest(), first+i)
 		wantCode(t, "commit", resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, nil)

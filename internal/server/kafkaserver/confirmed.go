@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -42,7 +43,7 @@ func (s *Server) asLeader(ctx context.Context, deadline time.Time, topic string,
 		if err = look(r); s.stillLeads(r, epoch) {
 			return err
 		}
-		if !time.Now().Before(deadline) || !pause(ctx, confirmPoll) {
+		if !time.Now().Before(deadline) || pause.For(ctx, confirmPoll) != nil {
 			return replica.ErrNotLeader
 		}
 	}
@@ -57,14 +58,4 @@ func (s *Server) refusal(r *replica.Replica, epoch int32, err error) error {
 		return replica.ErrNotLeader
 	}
 	return err
-}
-
-// pause waits for d. It returns false if ctx is done first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -91,9 +93,7 @@ func testProduceIsAnsweredAfterSync(t *testing.T) {
 		open := s.disk.shut()
 		req := produceRequest("t", acks, map[int32][]byte{0: records(2, 10)})
 		c.send(c.frame(9, req))
-		for s.replica("t", 0).End() == before {
-			time.Sleep(time.Millisecond)
-		}
+		poll.True(t, hangGuard, "the append", func() bool { return s.replica("t", 0).End() != before })
 		if b, err := c.read(100 * time.Millisecond); err == nil {
 			t.Fatalf("acks %d: answered before the sync: %x", acks, b)
 		}
@@ -123,9 +123,7 @@ func testPendingProduceFailsWhenTopicGoes(t *testing.T) {
 	req := produceRequest("t", -1, map[int32][]byte{0: records(1, 10)})
 	c.send(c.frame(9, req))
 	rep := s.replica("t", 0)
-	for rep.End() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the append", func() bool { return rep.End() != 0 })
 	s.deps.Replicas.Apply(nil, s.image(), deletionOf(s.image().Topic("t")))
 	resp, _ := c.answer(9, req, c.corr)
 	if p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
@@ -239,9 +237,7 @@ func testSlowReaderHurtsOnlyItself(t *testing.T) {
 			}
 		}
 	}()
-	for s.Stats().FetchBytes == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "a response that holds memory", func() bool { return s.Stats().FetchBytes != 0 })
 	end := time.Now().Add(15 * time.Second)
 	for s.Stats().Connections > 1 && time.Now().Before(end) {
 		began := time.Now()
@@ -327,11 +323,12 @@ func TestEndOfStreamWithLastRequest(t *testing.T) {
 		}
 		c.answer(3, apiVersionsRequest(), c.corr)
 	}
-	for end := time.Now().Add(hangGuard); s.Stats().Connections > 0; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d connections are left", s.Stats().Connections)
+	poll.Until(t, hangGuard, "the end of all connections", func() error {
+		if s.Stats().Connections > 0 {
+			return fmt.Errorf("%d connections are left", s.Stats().Connections)
 		}
-	}
+		return nil
+	})
 }
 
 // A client that disconnects while it waits for records does not hold its connection until the wait ends.
@@ -342,11 +339,7 @@ func TestLongPollOfGoneClientEnds(t *testing.T) {
 	c.send(c.frame(12, fetchRequest("t", 600_000, map[int32]int64{0: 0})))
 	time.Sleep(50 * time.Millisecond)
 	_ = c.c.Close()
-	for end := time.Now().Add(hangGuard); s.Stats().Connections > 0; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the connection is still there")
-		}
-	}
+	poll.True(t, hangGuard, "the end of the connection", func() bool { return s.Stats().Connections == 0 })
 }
 
 // Connections beyond the limits are closed. Closed connections make room for new ones.
@@ -361,11 +354,7 @@ func TestConnectionLimits(t *testing.T) {
 		}
 		s.dial(t).closed(hangGuard)
 		_ = all[0].c.Close()
-		for end := time.Now().Add(hangGuard); s.Stats().Connections > 2; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal("a closed connection still counts")
-			}
-		}
+		poll.True(t, hangGuard, "a closed connection to stop counting", func() bool { return s.Stats().Connections <= 2 })
 		s.dial(t).ask(3, apiVersionsRequest())
 	}
 }
@@ -420,11 +409,12 @@ func testFramesOfMoreThanHalfTheBudget(t *testing.T) {
 		binary.BigEndian.PutUint16(frame[6:], 9) // a Produce of version 9 with an invalid end: the connection is closed once it has been read
 		c.send(frame)
 		c.closed(10 * time.Second)
-		for end := time.Now().Add(5 * time.Second); s.Stats().FrameBytes > 0; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%d bytes are held after a frame of %d", s.Stats().FrameBytes, size)
+		poll.Until(t, 5*time.Second, "the release of the frame", func() error {
+			if s.Stats().FrameBytes > 0 {
+				return fmt.Errorf("%d bytes are held after a frame of %d", s.Stats().FrameBytes, size)
 			}
-		}
+			return nil
+		})
 	}
 }
 
@@ -434,14 +424,12 @@ func TestShutdownAnswersWhatWasAccepted(t *testing.T) { virtual(t, testShutdownA
 func testShutdownAnswersWhatWasAccepted(t *testing.T) {
 	s := newStack(t, Limits{})
 	s.topic(t, "t", 1)
-	poll, c := s.dial(t), s.dial(t)
-	poll.send(poll.frame(12, fetchRequest("t", 60_000, map[int32]int64{0: 0})))
+	polling, c := s.dial(t), s.dial(t)
+	polling.send(polling.frame(12, fetchRequest("t", 60_000, map[int32]int64{0: 0})))
 	open := s.disk.shut()
 	req := produceRequest("t", -1, map[int32][]byte{0: records(1, 10)})
 	c.send(c.frame(9, req))
-	for s.replica("t", 0).End() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the append", func() bool { return s.replica("t", 0).End() != 0 })
 	done := make(chan error, 1)
 	began := time.Now()
 	go func() { done <- s.Shutdown(t.Context()) }()

@@ -2,9 +2,9 @@ package kafkaserver
 
 import (
 	"testing"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -65,11 +65,12 @@ func TestConsumerGroupsHideTopics(t *testing.T) {
 	all := firstHeartbeat("g", "a")
 	all.SubscribedTopicRegex = kmsg.StringPtr(".*")
 	var got *kmsg.ConsumerGroupHeartbeatResponse
-	for began := time.Now(); got == nil || len(got.Assignment.Topics) == 0; time.Sleep(time.Millisecond) {
-		if got = ask[*kmsg.ConsumerGroupHeartbeatResponse](t, s, 1, all); got.ErrorCode != 0 || time.Since(began) > hangGuard {
+	poll.True(t, hangGuard, "an assignment", func() bool {
+		if got = ask[*kmsg.ConsumerGroupHeartbeatResponse](t, s, 1, all); got.ErrorCode != 0 {
 			t.Fatalf("by regular expression: %+v", got)
 		}
-	}
+		return len(got.Assignment.Topics) > 0
+	})
 	if topics := got.Assignment.Topics; len(topics) != 1 || topics[0].TopicID != s.image().Topic("open").ID {
 		t.Fatalf("by regular expression: %+v", topics)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // FindCoordinator does not return a broker that appears to have failed while a new leader is expected, and waits no longer than its limit.
@@ -49,9 +50,7 @@ func TestProducerIDsWithoutController(t *testing.T) { virtual(t, testProducerIDs
 func testProducerIDsWithoutController(t *testing.T) {
 	tr := newTrio(t)
 	s := tr.nodes[1]
-	for s.image().Broker(s.id) == nil {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the registration", func() bool { return s.image().Broker(s.id) != nil })
 	s.off.Store(true)
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan error, 1)
@@ -59,9 +58,7 @@ func testProducerIDsWithoutController(t *testing.T) {
 		_, err := s.NextProducerID(ctx)
 		first <- err
 	}()
-	for len(s.producerIDs.turn) == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "a request for a block of IDs", func() bool { return len(s.producerIDs.turn) != 0 })
 	impatient, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer stop()
 	began := time.Now()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -38,11 +39,7 @@ func TestFarDamageIsRemembered(t *testing.T) {
 // knowsDamage waits until the replica is reported as corrupt.
 func (s *stack) knowsDamage(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(hangGuard); s.replica("orders", 0).Damaged() == nil; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the damage was forgotten")
-		}
-	}
+	poll.True(t, hangGuard, "the record of the damage", func() bool { return s.replica("orders", 0).Damaged() != nil })
 }
 
 const damagedAt = 18 << 20

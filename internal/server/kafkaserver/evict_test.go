@@ -4,6 +4,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // At the limit of connections, a new client takes the place of the connection that has been idle for longest. Connections with a request in
@@ -22,27 +24,19 @@ func testIdleConnectionsMakeRoom(t *testing.T) {
 		conns[c.nc.(net.Conn).RemoteAddr().String()] = c
 	}
 	of := func(c *client) *conn { return conns[c.c.LocalAddr().String()] }
-	until := func(what string, done func() bool) {
-		t.Helper()
-		for end := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal(what)
-			}
-		}
-	}
 	s.dial(t).closed(5 * time.Second) // none has been idle for long enough
 
 	fetch := fetchRequest("t", 600_000, map[int32]int64{0: 0})
 	polling.send(polling.frame(12, fetch))
 	produce := sending.frame(9, produceRequest("t", -1, map[int32][]byte{0: records(1, 1000)}))
 	sending.send(produce[:500])
-	until("the requests do not arrive", func() bool { return of(polling).busy() && of(sending).busy() })
+	poll.True(t, 10*time.Second, "the requests", func() bool { return of(polling).busy() && of(sending).busy() })
 	age := func(c *client, by time.Duration) { of(c).lastActive.Store(s.now.Load() - int64(by)) }
 	age(idle, time.Minute)
 	age(idler, 2*time.Minute)
 	age(polling, 3*time.Minute)
 	age(sending, 3*time.Minute)
-	until("the long poll is not noticed", func() bool { return of(polling).lastBusy.Load() != 0 })
+	poll.True(t, 10*time.Second, "the long poll to be noticed", func() bool { return of(polling).lastBusy.Load() != 0 })
 
 	s.dial(t).ask(3, apiVersionsRequest())
 	idler.closed(5 * time.Second)

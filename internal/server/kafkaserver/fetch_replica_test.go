@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,11 +64,7 @@ func (n *trioNode) put(name string, epoch int32, batches int) {
 			n.trio.t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(hangGuard); log.DurableEnd() < log.End(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			n.trio.t.Fatal("not durable")
-		}
-	}
+	poll.True(n.trio.t, hangGuard, "durable records", func() bool { return log.DurableEnd() >= log.End() })
 }
 
 // fetchAt returns a fetch request for partition 0 that does not wait.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/storage/readcache"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -45,9 +45,7 @@ func (s *stack) commit(t *testing.T, batch []byte) {
 	if _, err := r.Log().AppendReplicated(r.LeaderEpoch(), batch, time.Now().UnixMilli()); err != nil {
 		t.Fatal(err)
 	}
-	for r.Log().DurableEnd() < r.End() {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "durable records", func() bool { return r.Log().DurableEnd() >= r.End() })
 	r.Log().SetHighWatermark(r.End())
 }
 
@@ -202,11 +200,7 @@ func compactTopic(t *testing.T, s *stack) error {
 	defer cancel()
 	l := s.replica("t", 0).Log()
 	l.SetCleanGoal(8, 0)
-	for end := time.Now().Add(hangGuard); l.CleanPoints().Clean < 8; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			return errors.New("not compacted")
-		}
-	}
+	poll.True(t, hangGuard, "compaction", func() bool { return l.CleanPoints().Clean >= 8 })
 	return nil
 }
 

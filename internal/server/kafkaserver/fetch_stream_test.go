@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -30,12 +32,7 @@ func (s *stack) fill(t *testing.T, topic string, n int32, sizes ...int) {
 			t.Fatal(err)
 		}
 	}
-	for end := time.Now().Add(hangGuard); r.HighWatermark() < r.End(); {
-		if time.Now().After(end) {
-			t.Fatal("not committed")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the commit", func() bool { return r.HighWatermark() >= r.End() })
 }
 
 // log returns all records of a partition.
@@ -58,11 +55,12 @@ func (s *stack) log(t *testing.T, topic string, n int32) []byte {
 
 func (s *stack) noFetchMemory(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(hangGuard); s.Stats().FetchBytes != 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d bytes of fetch memory kept", s.Stats().FetchBytes)
+	poll.Until(t, hangGuard, "the release of memory", func() error {
+		if s.Stats().FetchBytes != 0 {
+			return fmt.Errorf("%d bytes of fetch memory kept", s.Stats().FetchBytes)
 		}
-	}
+		return nil
+	})
 }
 
 // A streamed response equals kmsg's encoding of the same values in every version, with batches smaller and larger than a piece, and with
@@ -198,11 +196,7 @@ func TestStreamedFetchToSlowAndLostReaders(t *testing.T) {
 		t.Error("not the log's bytes")
 	}
 	s.noFetchMemory(t)
-	for end := time.Now().Add(hangGuard); s.Stats().Connections > 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the lost connection is still there")
-		}
-	}
+	poll.True(t, hangGuard, "the end of the lost connection", func() bool { return s.Stats().Connections <= 1 })
 }
 
 // Deleting records of a response that is being sent closes the connection. The data sent until then is correct.
@@ -277,9 +271,7 @@ func TestFetchWhileCompacted(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for r.HighWatermark() < r.End() {
-			time.Sleep(time.Millisecond)
-		}
+		poll.True(t, hangGuard, "the commit", func() bool { return r.HighWatermark() >= r.End() })
 		r.Log().SetCleanGoal(r.End()-1, 0) // the cleaner works in the background
 		c := s.dial(t)
 		found := map[string]int64{}
@@ -302,10 +294,11 @@ func TestFetchWhileCompacted(t *testing.T) {
 			t.Fatalf("round %d: last offsets %v, expected %v", round, found, last)
 		}
 	}
-	for end := time.Now().Add(hangGuard); r.Log().CleanPoints().Clean < r.End()-1; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("cleaned to %+v of %d", r.Log().CleanPoints(), r.End())
+	poll.Until(t, hangGuard, "compaction", func() error {
+		if r.Log().CleanPoints().Clean < r.End()-1 {
+			return fmt.Errorf("cleaned to %+v of %d", r.Log().CleanPoints(), r.End())
 		}
-	}
+		return nil
+	})
 	s.noFetchMemory(t)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -245,13 +246,12 @@ func (tr *trio) lead(id int32, term uint64) {
 	tr.t.Helper()
 	n := tr.nodes[id-1]
 	n.meta.Claimed(term, n.meta.SelfBallot())
-	deadline := time.Now().Add(hangGuard)
-	for n.meta.Status().Role != metalog.RoleLeader {
-		if time.Now().After(deadline) {
-			tr.t.Fatalf("node %d does not lead: %+v", id, n.meta.Status())
+	poll.Until(tr.t, hangGuard, "the election", func() error {
+		if n.meta.Status().Role != metalog.RoleLeader {
+			return fmt.Errorf("node %d does not lead: %+v", id, n.meta.Status())
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func (tr *trio) dial(id int32) *client { return tr.nodes[id-1].dial(tr.t) }

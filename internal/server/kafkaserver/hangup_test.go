@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/server/transport"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // After Shutdown a client that did not read its idle connection cannot write to it either: a request that the kernel accepted would be lost,
@@ -22,14 +23,10 @@ func TestShutdownResetsIdleConnections(t *testing.T) {
 	s := newStack(t, Limits{})
 	idle, unread := s.dial(t), s.dial(t)
 	idle.ask(3, apiVersionsRequest())
+	poll.True(t, hangGuard, "the count", func() bool { return s.Stats().BytesOut > 0 }) // counted after the write, so the client may have the response already
 	sent := s.Stats().BytesOut
-	for ; sent == 0; sent = s.Stats().BytesOut { // counted after the write, so the client may have the response already
-		time.Sleep(time.Millisecond)
-	}
 	unread.send(unread.frame(3, apiVersionsRequest()))
-	for s.Stats().BytesOut < 2*sent {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the second response", func() bool { return s.Stats().BytesOut >= 2*sent })
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -163,11 +164,7 @@ func testNotEnoughReplicas(t *testing.T) {
 	req := l.produceAt(9, "u", -1)
 	req.TimeoutMillis = 30_000
 	c.send(c.frame(9, req))
-	for deadline := time.Now().Add(10 * time.Second); l.replica("u", 0).Log().End() < 5; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("not appended")
-		}
-	}
+	poll.True(t, 10*time.Second, "the append", func() bool { return l.replica("u", 0).Log().End() >= 5 })
 	since, topic := time.Now(), l.image().Topic("u")
 	tr.propose(&metadata.UpdateISR{Name: "u", TopicID: topic.ID, ISR: []int32{1}, BrokerEpochs: []int64{l.image().Broker(1).Epoch}, LeaderEpoch: 0,
 		PartitionEpoch: topic.Partitions[0].PartitionEpoch + 1})
@@ -399,9 +396,7 @@ func testShutdownWaitsForTheLeaderHint(t *testing.T) {
 	away.deps.Replicas.SetIsolated(true)
 	c, req := tr.dial(2), away.produceAt(10, "t", -1)
 	c.send(c.frame(10, req))
-	for away.Stats().Requests[req.Key()] == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the request", func() bool { return away.Stats().Requests[req.Key()] != 0 })
 	done := make(chan error, 1)
 	go func() { done <- away.Shutdown(t.Context()) }()
 	time.Sleep(100 * time.Millisecond)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/server/transport"
@@ -99,10 +100,7 @@ func (c *conn) authenticate(message []byte) (answer []byte, err error) {
 	}
 	if err != nil {
 		c.s.stats.failedSASL.Add(1)
-		select { // all failures take equally long
-		case <-time.After(time.Until(began.Add(c.s.limits.LoginFailureDelay))):
-		case <-c.ctx.Done():
-		}
+		_ = pause.For(c.ctx, time.Until(began.Add(c.s.limits.LoginFailureDelay))) // all failures take equally long
 		return nil, err
 	}
 	return answer, nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -130,11 +131,11 @@ func testRefusedLogin(t *testing.T) {
 	if len(texts) != 1 {
 		t.Errorf("different answers: %v", texts)
 	}
-	for counted := 1; counted > 0; time.Sleep(time.Millisecond) { // connections that have ended do not count
+	poll.True(t, hangGuard, "no pending connections", func() bool { // connections that have ended do not count
 		s.mu.Lock()
-		counted = len(s.pending.byHost)
-		s.mu.Unlock()
-	}
+		defer s.mu.Unlock()
+		return len(s.pending.byHost) == 0
+	})
 }
 
 // login authenticates a client with PLAIN.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/security/quota"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -81,12 +82,8 @@ func (c *conn) pause() {
 	c.serving.Store(true)
 	defer c.serving.Store(false)
 	for until := c.throttledUntil.Load(); until != 0; until = c.throttledUntil.Load() {
-		if d := time.Until(time.Unix(0, until)); d > 0 {
-			select {
-			case <-time.After(d):
-			case <-c.ctx.Done():
-				return
-			}
+		if d := time.Until(time.Unix(0, until)); d > 0 && pause.For(c.ctx, d) != nil {
+			return
 		}
 		c.throttledUntil.CompareAndSwap(until, 0)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/security/authn"
@@ -244,12 +245,12 @@ func (s *Server) Serve(listeners ...Listener) error {
 
 // accept runs the accept loop of one listener.
 func (s *Server) accept(l *Listener) error {
-	var pause time.Duration
+	var backoff time.Duration
 	for {
 		nc, err := l.Net.Accept()
 		switch {
 		case err == nil:
-			pause = 0
+			backoff = 0
 			s.start(l, nc)
 		case s.ctx.Err() != nil:
 			return ErrServerClosed
@@ -257,12 +258,9 @@ func (s *Server) accept(l *Listener) error {
 			return fmt.Errorf("accept on %s: %w", l.Net.Addr(), err)
 		default:
 			// Out of descriptors, or the connection was reset while queued: retry with a backoff.
-			pause = min(max(2*pause, time.Millisecond), time.Second)
-			s.log.Warn("accept failed", "listener", l.Name, "error", err, "retry_ms", pause.Milliseconds())
-			select {
-			case <-time.After(pause):
-			case <-s.ctx.Done():
-			}
+			backoff = min(max(2*backoff, time.Millisecond), time.Second)
+			s.log.Warn("accept failed", "listener", l.Name, "error", err, "retry_ms", backoff.Milliseconds())
+			_ = pause.For(s.ctx, backoff)
 		}
 	}
 }

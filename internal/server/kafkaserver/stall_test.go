@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/server/transport"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -133,11 +134,12 @@ func TestStalledConsumersFillNoSocketBuffers(t *testing.T) {
 		}
 		return n
 	}
-	for end := time.Now().Add(hangGuard); blocked() < stalled; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d of %d responses wait for their clients", blocked(), stalled)
+	poll.Until(t, hangGuard, "blocked responses", func() error {
+		if blocked() < stalled {
+			return fmt.Errorf("%d of %d responses wait for their clients", blocked(), stalled)
 		}
-	}
+		return nil
+	})
 	if n := s.Stats().BytesOut / stalled; n > 2*transport.UnsentBytes {
 		t.Errorf("%d bytes written to a client that does not read", n)
 	}
@@ -163,11 +165,12 @@ func testUnreadAnswersAreBounded(t *testing.T) {
 			t.Fatalf("%d of %d topics", n, len(req.Topics))
 		}
 	}
-	for end := time.Now().Add(soon); s.Stats().FetchBytes > budget; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d bytes held, budget %d", s.Stats().FetchBytes, budget)
+	poll.Until(t, soon, "the budget", func() error {
+		if s.Stats().FetchBytes > budget {
+			return fmt.Errorf("%d bytes held, budget %d", s.Stats().FetchBytes, budget)
 		}
-	}
+		return nil
+	})
 	if n := s.Stats().Connections; n > stalled {
 		t.Errorf("none of %d clients that do not read was cut off", stalled)
 	}
@@ -274,9 +277,10 @@ func testWaitingMembersHoldNoFrames(t *testing.T) {
 	time.Sleep(100 * time.Millisecond)
 	s.dial(t).askSoon(3, apiVersionsRequest())
 	// A buffer is released only after the response is written. The members wait much longer than soon.
-	for end := time.Now().Add(soon); s.Stats().FrameBytes != 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d bytes of frames held by members that wait", s.Stats().FrameBytes)
+	poll.Until(t, soon, "the release of frames", func() error {
+		if s.Stats().FrameBytes != 0 {
+			return fmt.Errorf("%d bytes of frames held by members that wait", s.Stats().FrameBytes)
 		}
-	}
+		return nil
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -109,9 +110,7 @@ func exchange(t *testing.T, s *stack, c *client) {
 	fetch := fetchRequest("t", 0, map[int32]int64{0: 0})
 	frames := append(c.frame(12, fetch), c.frame(12, fetch)...)
 	c.send(append(frames, c.frame(3, apiVersionsRequest())...))
-	for s.blockedResponses() == 0 { // the client does not read yet
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "a blocked response", func() bool { return s.blockedResponses() != 0 }) // the client does not read yet
 	for i := range 2 {
 		if b, err := c.read(hangGuard); err != nil || len(b) < batches*size {
 			t.Fatalf("fetch %d: %d bytes, %v", i, len(b), err)
@@ -243,15 +242,11 @@ func TestProbeOfTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for s.stats.accepted.Load() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the connection", func() bool { return s.stats.accepted.Load() != 0 })
 	if err := nc.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for len(s.connections(nil)) > 0 {
-		time.Sleep(time.Millisecond)
-	}
+	poll.True(t, hangGuard, "the end of the connection", func() bool { return len(s.connections(nil)) <= 0 })
 	time.Sleep(10 * time.Millisecond) // the log follows
 	if s.refusals.last.Load() != 0 {
 		t.Error("a probe was logged as a refused client")
