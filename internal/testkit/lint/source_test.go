@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -79,6 +80,53 @@ func TestFilesAndFunctionsStaySmall(t *testing.T) {
 			}
 		}
 	})
+}
+
+// methodCeilings bound the methods of the central types, with those of the types that they embed from their own packages. A new feature
+// gets a type of its own, which receives only what it uses.
+var methodCeilings = []struct {
+	dir, name string
+	most      int
+}{
+	{"server/kafkaserver", "Server", 130},
+	{"cluster/controller", "Controller", 115},
+	{"storage/partition", "Log", 244},
+}
+
+func TestCentralTypesStaySmall(t *testing.T) {
+	for _, c := range methodCeilings {
+		n := countMethods(t, filepath.Join("../..", c.dir), c.name)
+		t.Logf("%s.%s has %d methods", c.dir, c.name, n)
+		if n == 0 || n > c.most {
+			t.Errorf("%s.%s must have 1 to %d methods", c.dir, c.name, c.most)
+		}
+	}
+}
+
+// countMethods returns the size of the method set of a type outside tests. Imports are not resolved, which is fast.
+func countMethods(t *testing.T, dir, name string) int {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	fset := token.NewFileSet()
+	var files []*ast.File
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	pkg, _ := (&types.Config{IgnoreFuncBodies: true, Error: func(error) {}}).Check(dir, fset, files, nil) // it reports the imports
+	found := pkg.Scope().Lookup(name)
+	if found == nil {
+		t.Fatalf("%s has no type %s", dir, name)
+	}
+	return types.NewMethodSet(types.NewPointer(found.Type())).Len()
 }
 
 func TestNoUnfinishedWork(t *testing.T) {
