@@ -26,10 +26,13 @@ KILLS    ?= 50
 FAULTS   ?= 100
 
 # All targets but race compile with the same settings, so that they share Go's build cache. Each other set would compile everything again.
+# Compiling is most of a first `make test`. Debug information and the compiler's garbage collection are a third of it, and `make lint` runs vet.
+# With -trimpath, clones share the cache too.
 export CGO_ENABLED := 0
+export GOFLAGS := -trimpath -vet=off -gcflags=all=-dwarf=false '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB' $(shell $(GO) env GOFLAGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall dist run test test-all soak scorecards promises test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-clients-store test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build install uninstall dist run test test-all soak scorecards promises goflags test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-clients-store test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -67,19 +70,22 @@ scorecards: ## the tests must find every seeded mistake; CHRONIK_SLOW_BUGS=1 add
 promises: test-tools ## the data and the interfaces of the last release still work
 	$(GOTEST) ./tests/promises
 
+goflags:
+	@echo "$$GOFLAGS"
+
 test-programs:
 	scripts/need.sh curl fish gcc groff kcat tmux zsh
 
 test-tools:
-	$(GO) build -o $(BIN)/test/ ./cmd/...
+	$(GO) build -ldflags -w -o $(BIN)/test/ ./cmd/...
 
 race: test-tools ## the internal packages under the race detector
-	@CGO_ENABLED=1 $(GOTEST) -race -vet=off -p 3 -skip '$(SKIPPED)' $(RACE)
+	@CGO_ENABLED=1 $(GOTEST) -race -p 3 -skip '$(SKIPPED)' $(RACE)
 
 lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
 	$(GO) vet -tags deploy,kafka,seaweed ./...
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags deploy,kafka,seaweed ./...
+	GOGC=400 GOMEMLIMIT=4GiB $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags deploy,kafka,seaweed ./...
 	scripts/lint-scripts.sh
 
 vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev, or else a dated snapshot of it
