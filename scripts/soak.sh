@@ -11,18 +11,18 @@ waiting=(vulnerabilities crash nemesis torture disks conformance releases client
 alone=(counts hosts tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
-step_scorecards() { CHRONIK_SLOW_BUGS=1 nice -n 19 make scorecards TESTFLAGS=-v; }
-step_fuzz() { nice -n 19 make fuzz FUZZTIME="${FUZZTIME:-10s}"; }
+step_scorecards() { CHRONIK_SLOW_BUGS=1 make scorecards TESTFLAGS=-v; }
+step_fuzz() { make fuzz FUZZTIME="${FUZZTIME:-10s}"; }
 
 step_platforms() {
-  CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 nice -n 19 go build ./cmd/... &&
-    CGO_ENABLED=0 GOOS=windows GOARCH=amd64 nice -n 19 go build ./cmd/chronikctl ./cmd/chronik-bench ./cmd/chronik-top
+  CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build ./cmd/... &&
+    CGO_ENABLED=0 GOOS=windows GOARCH=amd64 go build ./cmd/chronikctl ./cmd/chronik-bench ./cmd/chronik-top
 }
 
 step_sim() {
   export CHRONIK_FROM=$((RANDOM * 32768 + RANDOM))
   echo "seeds from CHRONIK_FROM=$CHRONIK_FROM"
-  nice -n 19 make sim TXN_SEEDS="${TXN_SEEDS:-500}"
+  make sim TXN_SEEDS="${TXN_SEEDS:-500}"
 }
 
 step_crash() { CHRONIK_KILL_TIME=60s go test -count=1 -v -timeout 10m -run '^TestKillNineLosesNothing$' ./tests/crash; }
@@ -69,8 +69,6 @@ step_cluster() {
 select_steps "${computing[*]} ${waiting[*]} ${alone[*]}" "$@"
 make test-programs build test-tools
 export CHRONIK_TEST_TOOLS=$PWD/bin/test
-# A pipeline instead of a background job, so that Ctrl-C ends both sides. The output of the first is printed when both have ended.
-{ run_steps "${computing[@]}" >"$results/output" 2>&1; } | run_steps "${waiting[@]}"
-cat "$results/output"
+run_beside "${computing[*]}" "${waiting[*]}"
 run_steps "${alone[@]}"
 report

@@ -3,6 +3,9 @@
 
 # With CI set, a test whose prerequisite is missing fails instead of skipping.
 export CI=true CGO_ENABLED=0 MAKEFLAGS=--no-print-directory
+# Scripts that call go share the build cache with make.
+GOFLAGS=$(make goflags)
+export GOFLAGS
 # These select a part of a test or another server, so one that is left in the caller's shell would hide checks.
 unset CHRONIK_SEED CHRONIK_SEEDS CHRONIK_FROM CHRONIK_BUG CHRONIK_PROFILE CHRONIK_SPEED CHRONIK_BOOTSTRAP KILLS FRAMEWORKS SERVER PROBE SKIP TESTFLAGS RACE_IN
 
@@ -39,6 +42,19 @@ run_steps() {
     set -e
     echo "$code $((SECONDS - began))" >"$results/$name"
   done
+}
+
+# run_beside COMPUTING WAITING: runs two lists of steps at once, the first at the lowest priority. Its output is printed when both have ended.
+# A pipeline instead of a background job, so that Ctrl-C ends both sides.
+run_beside() {
+  local first second
+  read -ra first <<<"$1"
+  read -ra second <<<"$2"
+  {
+    renice -n 19 -p "$BASHPID" >/dev/null
+    run_steps "${first[@]}" >"$results/output" 2>&1
+  } | run_steps "${second[@]}"
+  cat "$results/output"
 }
 
 # report: prints a line for each selected step, and fails unless all of them ran and passed.

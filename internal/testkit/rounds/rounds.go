@@ -1,4 +1,4 @@
-// Package rounds scales randomized tests: make test runs a part of their seeds, and make test-all, which CI uses, runs all.
+// Package rounds scales randomized tests: make test and the gate run a quarter of their seeds; make test-all and the soak run all.
 package rounds
 
 import "testing"
