@@ -11,15 +11,16 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/format"
 	"go/parser"
 	"go/token"
 	"go/types"
 	"log"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -95,8 +96,15 @@ func handledKeys(dir string) ([]int16, error) {
 
 // methods returns the bodies of a package's methods, by names such as "*FetchRequest.AppendTo".
 func methods(importPath string) (map[string]*ast.BlockStmt, error) {
-	p, err := build.Import(importPath, "", 0)
+	out, err := exec.Command("go", "list", "-json=Dir,GoFiles", importPath).Output() // go/build fails in a program built with -trimpath
 	if err != nil {
+		return nil, fmt.Errorf("go list %s: %w", importPath, err)
+	}
+	var p struct {
+		Dir     string
+		GoFiles []string
+	}
+	if err := json.Unmarshal(out, &p); err != nil {
 		return nil, err
 	}
 	bodies := map[string]*ast.BlockStmt{}
