@@ -24,6 +24,9 @@ func Retry(ctx context.Context, attempt func() error) error {
 		if err == nil {
 			return nil
 		}
+		if f, ok := err.(final); ok {
+			return f.error
+		}
 		if last == nil || !errors.Is(err, context.DeadlineExceeded) {
 			last = err
 		}
@@ -33,12 +36,27 @@ func Retry(ctx context.Context, attempt func() error) error {
 	}
 }
 
+type final struct{ error }
+
+// FinalIf returns err for an attempt to return. If stop is true, Retry makes no further attempt, and returns err.
+func FinalIf(err error, stop bool) error {
+	if err != nil && stop {
+		return final{err}
+	}
+	return err
+}
+
+// Within is Retry for at most the given time.
+func Within(ctx context.Context, within time.Duration, attempt func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	return Retry(ctx, attempt)
+}
+
 // Until fails the test unless attempt succeeds within the time. It also works in a cleanup function.
 func Until(t testing.TB, within time.Duration, what string, attempt func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), within)
-	defer cancel()
-	if err := Retry(ctx, attempt); err != nil {
+	if err := Within(context.Background(), within, attempt); err != nil {
 		t.Fatalf("waiting for %s: %v", what, err)
 	}
 }
@@ -48,10 +66,19 @@ var errFalse = errors.New("the condition is false")
 // True is Until for a condition that has nothing to report.
 func True(t testing.TB, within time.Duration, what string, ok func() bool) {
 	t.Helper()
-	Until(t, within, what, func() error {
+	Until(t, within, what, attemptOf(ok))
+}
+
+// Reached is Within for a condition that has nothing to report.
+func Reached(ctx context.Context, within time.Duration, ok func() bool) bool {
+	return Within(ctx, within, attemptOf(ok)) == nil
+}
+
+func attemptOf(ok func() bool) func() error {
+	return func() error {
 		if !ok() {
 			return errFalse
 		}
 		return nil
-	})
+	}
 }

@@ -26,3 +26,10 @@ func TestRetryReportsTheLastUsefulError(t *testing.T) {
 		}
 	})
 }
+
+func TestAFinalErrorEndsTheAttempts(t *testing.T) {
+	calls := 0
+	if err := Within(t.Context(), time.Minute, func() error { calls++; return FinalIf(io.EOF, calls == 3) }); err != io.EOF || calls != 3 {
+		t.Errorf("after %d attempts: %v", calls, err)
+	}
+}
