@@ -24,11 +24,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 func client(t *testing.T, s *testcluster.Server, o ...kgo.Opt) *kgo.Client {
 	t.Helper()

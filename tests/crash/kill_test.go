@@ -28,11 +28,7 @@ const (
 	groupName  = "reader"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // budget returns the number of kills and the time at which to stop.
 func budget(t *testing.T) (kills int, until time.Time) {

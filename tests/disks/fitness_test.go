@@ -11,13 +11,7 @@ import (
 // awaitOutput repeats a command until it succeeds and prints the text.
 func (r *rig) awaitOutput(line, text string) {
 	r.t.Helper()
-	r.await(text, func() error {
-		out, err := r.try(line)
-		if err == nil && !strings.Contains(out, text) {
-			return fmt.Errorf("chronikctl %s:\n%s", line, out)
-		}
-		return err
-	})
+	r.await(text, func() error { _, err := r.Expect(r.t.Context(), 0, line, text); return err })
 }
 
 // awaitLeading waits until a node leads that many partitions of a topic.

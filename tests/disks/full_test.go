@@ -2,7 +2,6 @@ package disks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,12 +47,7 @@ func (r *rig) commitLarge(group int) error {
 // awaitStatusText waits until the status contains a text.
 func (r *rig) awaitStatusText(text string) {
 	r.t.Helper()
-	r.await(text, func() error {
-		if out, _ := r.try("status"); !strings.Contains(out, text) {
-			return errors.New(out)
-		}
-		return nil
-	})
+	r.await(text, func() error { _, err := r.Expect(r.t.Context(), testcluster.AnyCode, "status", text); return err })
 }
 
 // exhaust takes every free byte of a node that has its ballast.

@@ -32,11 +32,7 @@ const quickUpkeep = `
 "group.initial.rebalance.delay.ms" = 0
 `
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // setup describes a cluster.
 type setup struct {
@@ -123,13 +119,7 @@ func (r *rig) awaitHealthy() {
 }
 
 // try runs chronikctl, and returns its output. Any exit code but 0 is an error.
-func (r *rig) try(line string) (string, error) {
-	out, code := r.Ctl(r.t.Context(), line)
-	if code != 0 {
-		return out, fmt.Errorf("chronikctl %s: exit code %d\n%s", line, code, out)
-	}
-	return out, nil
-}
+func (r *rig) try(line string) (string, error) { return r.Expect(r.t.Context(), 0, line) }
 
 // do is like try, but an error ends the test.
 func (r *rig) do(line string) string {

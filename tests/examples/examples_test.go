@@ -30,11 +30,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // late lists the commands whose examples run after those of all others, in this order, because they change the nodes.
 var late = []string{"chronikctl cluster cordon", "chronikctl cluster uncordon", "chronikctl cluster add-node", "chronikctl partition move", "chronikctl cluster rebalance", "chronikctl cluster drain",

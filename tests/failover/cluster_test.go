@@ -21,11 +21,7 @@ const (
 	mostPatience = time.Minute // for what takes a second on an idle machine
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // TestFailover runs all parts one after the other on the same cluster.
 func TestFailover(t *testing.T) {

@@ -2,14 +2,10 @@ package failover
 
 import (
 	"context"
-	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // producerGone checks that chronikctl finds the transaction of a producer that is gone, and that consumers continue when it is aborted.
@@ -34,17 +30,17 @@ func producerGone(t *testing.T, c *rig) {
 		t.Fatalf("%d records were read beyond an open transaction", n)
 	}
 
-	ctl := func(args ...string) string {
-		out, err := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), append(args, "--bootstrap", strings.Join(c.Addresses(), ","))...).CombinedOutput()
+	ctl := func(line string) string {
+		out, err := c.Expect(t.Context(), 0, line)
 		if err != nil {
-			t.Fatalf("chronikctl %s: %v\n%s", strings.Join(args, " "), err, out)
+			t.Fatal(err)
 		}
-		return string(out)
+		return out
 	}
-	if out := ctl("txn", "list", "--hanging=1s", "--output", "name"); out != "transaction/"+id+"\n" {
+	if out := ctl("txn list --hanging=1s --output name"); out != "transaction/"+id+"\n" {
 		t.Fatalf("txn list --hanging: %s", out)
 	}
-	ctl("txn", "abort", id, "--yes")
+	ctl("txn abort --yes " + id)
 	ctx, cancel = context.WithTimeout(t.Context(), mostPatience)
 	defer cancel()
 	if r := reader.PollFetches(ctx).Records(); len(r) != 1 || string(r[0].Value) != "after" {

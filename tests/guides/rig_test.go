@@ -21,11 +21,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 const (
 	// patience bounds every wait. No test needs it when it passes.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -26,11 +25,7 @@ const (
 	askEvery  = 250 * time.Millisecond
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // rig is a cluster whose nodes are connected through proxies. Its methods take node ids.
 type rig struct {

@@ -23,11 +23,7 @@ const (
 	leastPerOneRound = 20 // acknowledged changes; with fewer the run proves nothing
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // run is the state of one run of the test.
 type run struct {

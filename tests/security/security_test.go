@@ -20,11 +20,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // authority creates the certificates of n nodes and of the client anna.
 func authority(t *testing.T, n int) string {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"reflect"
 	"strings"
 	"testing"
@@ -19,11 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 const group, topic = "workers", "jobs"
 
@@ -243,8 +237,8 @@ func TestLifeOfAShareGroup(t *testing.T) {
 	}
 	r.await(m, 0)
 	r.expectOffsets("")
-	if out, err := exec.CommandContext(r.ctx, testcluster.Tool(t, "chronikctl"), "topic", "restore", topic, "--yes", "-b", strings.Join(r.cluster.Addresses(), ",")).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	if _, err := r.cluster.Expect(r.ctx, 0, "topic restore --yes "+topic); err != nil {
+		t.Fatal(err)
 	}
 	r.await(m, 4)
 	r.expectOffsets("4/6 4/6 4/6 0/0")

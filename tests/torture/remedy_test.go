@@ -52,10 +52,8 @@ func (r *run) untilRemedied(ctx context.Context, f Fault) (*Outcome, error) {
 
 // ctl runs chronikctl. Any exit code but 0 is an error.
 func (r *run) ctl(ctx context.Context, line string) error {
-	if out, code := r.cluster.Ctl(ctx, line); code != 0 {
-		return fmt.Errorf("chronikctl %s: exit code %d\n%s", line, code, out)
-	}
-	return nil
+	_, err := r.cluster.Expect(ctx, 0, line)
+	return err
 }
 
 // newScratch creates a topic, and writes until each founder has about that many bytes of it in sealed segments.

@@ -56,11 +56,7 @@ func rack(node int) string { return fmt.Sprintf("\"broker.rack\" = %q\n", rackOf
 
 func rackOf(node int) string { return fmt.Sprintf("rack%d", node+1) }
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 // run is one run of the test.
 type run struct {

@@ -112,7 +112,13 @@ func Binary(t testing.TB) string {
 	return Tool(t, "chronik-server")
 }
 
-// Cleanup removes the built binaries. Call it at the end of TestMain.
+// Main is the TestMain of a package that starts servers.
+func Main(m *testing.M) {
+	m.Run()
+	Cleanup()
+}
+
+// Cleanup removes the built binaries.
 func Cleanup() {
 	if dir, err := buildDir(); err == nil {
 		_ = os.RemoveAll(dir) // leftovers are in the temporary directory

@@ -27,11 +27,7 @@ import (
 
 const patience = 2 * time.Minute
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
 func TestPromtool(t *testing.T) {
 	t.Parallel()
