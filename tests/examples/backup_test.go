@@ -21,7 +21,7 @@ func ofBackup(e example) bool {
 
 func TestBackupExamples(t *testing.T) {
 	if testing.Short() {
-		t.Skip("tests/backup runs the commands")
+		t.Skip("tests/store runs the commands")
 	}
 	old, store := startWithStore(t)
 	old.must("chronikctl topic create orders; seq 100 | chronikctl produce orders; chronikctl backup now")

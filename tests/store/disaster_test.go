@@ -1,13 +1,11 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"net/http"
 	"os"
 	"os/exec"
-	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,22 +18,11 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
-// background runs a command until the returned function is called.
-func (r *rig) background(line string) (end func()) {
-	ctx, cancel := context.WithCancel(r.ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		r.Ctl(ctx, line) // the nodes are killed meanwhile
-	}()
-	return func() { cancel(); <-done }
-}
-
 // allIsLost kills all nodes during uploads, loses all disks, and kills all nodes of the new cluster during the restore.
 func allIsLost(r *rig, nodes int) {
-	r.found(nodes, 2*time.Second)
-	r.create("events", 4, tiered)
-	r.create("orders", 4, "")
+	r.foundOnServer(nodes, 2*time.Second)
+	r.create("events", 4, tiered...)
+	r.create("orders", 4)
 	for range 3 {
 		r.write("events", 200)
 		r.write("orders", 200)
@@ -43,7 +30,7 @@ func allIsLost(r *rig, nodes int) {
 	}
 	r.write("orders", 1000)
 	var end func()
-	r.killAtChunk(2, func() { end = r.background("backup now") })
+	r.killAtChunk(2, func() { _, end = r.background("backup now") })
 	end()
 	r.startAll()
 	r.write("events", 1000)
@@ -58,13 +45,13 @@ func allIsLost(r *rig, nodes int) {
 	r.write("orders", 10)
 	r.offload("events")
 	r.eachNode(func(s *testcluster.Server) error { s.Kill(); return os.RemoveAll(s.Dir) })
-	old := r.folder()
+	old := strings.TrimSuffix(r.list("", "/owner")[0].Name, "owner")
 
-	r.found(nodes, 2*time.Second)
+	r.foundOnServer(nodes, 2*time.Second)
 	r.ends = saved
 	r.await(0, "backup restore --dry-run", "2 topics")
 	defer r.unchanged(old)()
-	r.killAtChunk(5, func() { end = r.background("backup restore --yes") })
+	r.killAtChunk(5, func() { _, end = r.background("backup restore --yes") })
 	end()
 	r.startAll()
 	r.want(0, "backup restore --timeout 1m", "Restored backup")
@@ -90,8 +77,8 @@ func allIsLost(r *rig, nodes int) {
 // killedAfterAnswers kills all nodes as soon as they have acknowledged DeleteRecords on a tiered topic, or `backup keep`. The store refuses
 // all requests meanwhile, so only the disks can remember.
 func killedAfterAnswers(r *rig, nodes int) {
-	r.found(nodes, time.Hour)
-	r.create("events", 1, tiered)
+	r.foundOnServer(nodes, time.Hour)
+	r.create("events", 1, tiered...)
 	r.write("events", 20)
 	r.offload("events")
 	r.want(0, "backup now")
@@ -110,13 +97,10 @@ func killedAfterAnswers(r *rig, nodes int) {
 	for _, start := range []int64{5, 25} { // among the records that only the store has, and among those that only the disks have
 		killAfter(func() {
 			r.write("events", 10)
-			r.until("delete records", func() error {
-				deleted, err := r.admin.DeleteRecords(r.ctx, kadm.Offsets{"events": {0: {Topic: "events", At: start}}})
-				return errors.Join(err, deleted.Error())
-			})
+			r.until("the deletion", func() error { return r.deleteRecords("events", start) })
 		})
 		var starts kadm.ListedOffsets
-		r.until("list the log start", func() (err error) {
+		r.until("the log start", func() (err error) {
 			if starts, err = r.admin.ListStartOffsets(r.ctx, "events"); err == nil && len(starts["events"]) == 0 {
 				return errors.New("the partition is not listed")
 			}
@@ -129,7 +113,7 @@ func killedAfterAnswers(r *rig, nodes int) {
 	}
 
 	killAfter(func() { r.await(0, "backup keep 1", "is kept until") })
-	for _, from := range []string{"", " --from s3://" + r.bucket + "/" + path.Base(r.Name())} {
+	for _, from := range []string{"", " --from " + r.url()} {
 		r.await(0, "backup list 1 -o json"+from, `"keptUntilReleased": true`)
 	}
 	r.await(0, "backup now", "is complete")
@@ -140,8 +124,8 @@ func killedAfterAnswers(r *rig, nodes int) {
 // manyPartitions reads more partitions from the store than a node downloads at once (S12).
 func manyPartitions(r *rig, nodes int) {
 	const partitions = 200
-	r.found(nodes, time.Hour)
-	r.create("wide", partitions, tiered)
+	r.foundOnServer(nodes, time.Hour)
+	r.create("wide", partitions, tiered...)
 	for range 2 {
 		r.write("wide", 30)
 		r.offload("wide")
@@ -162,8 +146,8 @@ func manyPartitions(r *rig, nodes int) {
 
 // oldCopy starts a cluster from earlier copies of its disks, which lack the newest heads and backups (S6).
 func oldCopy(r *rig, nodes int) {
-	r.found(nodes, time.Second)
-	r.create("events", 2, tiered)
+	r.foundOnServer(nodes, time.Second)
+	r.create("events", 2, tiered...)
 	r.write("events", 10)
 	r.offload("events")
 	r.want(0, "backup now")
@@ -182,8 +166,7 @@ func oldCopy(r *rig, nodes int) {
 			return os.Rename(s.Dir+from, s.Dir)
 		})
 		r.startAll()
-		r.client = r.connect() // the former one knows later epochs
-		r.admin = kadm.NewClient(r.client)
+		r.reconnect()
 	}
 
 	r.proxy.set(func(_ http.ResponseWriter, req *http.Request) bool {

@@ -12,6 +12,6 @@ import (
 func TestSeaweedScenarios(t *testing.T) {
 	weed := reals3.Start(t)
 	for _, s := range scenarios {
-		t.Run(s.name, func(t *testing.T) { s.run(newRig(t, server{weed.Endpoint, weed.Pause, weed.Resume}), 3) })
+		t.Run(s.name, func(t *testing.T) { s.run(onServer(t, server{weed.Endpoint, weed.Pause, weed.Resume}), 3) })
 	}
 }

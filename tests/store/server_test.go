@@ -21,9 +21,9 @@ import (
 )
 
 // offloaded starts a cluster whose topic "events" has its first ten records only in the store.
-func (r *rig) offloaded(nodes, partitions int, sweepEvery time.Duration) {
-	r.found(nodes, sweepEvery)
-	r.create("events", partitions, tiered)
+func (r *rig) offloaded(nodes int, partitions int32, sweepEvery time.Duration) {
+	r.foundOnServer(nodes, sweepEvery)
+	r.create("events", partitions, tiered...)
 	r.write("events", 10)
 	r.offload("events")
 	r.want(0, "backup now")
@@ -36,12 +36,12 @@ func longListing(r *rig, nodes int) {
 	r.killAll()
 	folder, first, _, _ := object.ParseName(r.list("", ".chunk")[0].Name)
 	foreign := folder.String() + "notes.txt"
-	r.must(r.objects.Put(r.ctx, foreign, []byte("not Chronik's")))
+	r.must(r.store.Put(r.ctx, foreign, []byte("not Chronik's")))
 	var puts errgroup.Group
 	puts.SetLimit(8)
 	for i := range uint64(orphans) {
 		puts.Go(func() error {
-			return r.objects.Put(r.ctx, folder.Name(object.ID{Sequence: first.Sequence, Epoch: first.Epoch, Random: i}, object.KindChunk), []byte("orphan"))
+			return r.store.Put(r.ctx, folder.Name(object.ID{Sequence: first.Sequence, Epoch: first.Epoch, Random: i}, object.KindChunk), []byte("orphan"))
 		})
 	}
 	r.must(puts.Wait())
@@ -56,9 +56,9 @@ func longListing(r *rig, nodes int) {
 		return true
 	})
 	r.startAll()
-	r.until("sweep", func() error {
+	r.until("the sweep", func() error {
 		last := folder.Name(object.ID{Sequence: first.Sequence, Epoch: first.Epoch, Random: orphans - 1}, object.KindChunk)
-		if _, _, err := r.objects.Read(r.ctx, last, 100); !errors.Is(err, objstore.ErrNotFound) { // listings would compete with the sweep
+		if _, _, err := r.store.Read(r.ctx, last, 100); !errors.Is(err, objstore.ErrNotFound) { // listings would compete with the sweep
 			return errors.Join(errors.New("the last orphan is left"), err)
 		}
 		if left := slices.DeleteFunc(r.list(folder.String(), ""), func(o objstore.Object) bool { return o.Size != int64(len("orphan")) }); len(left) > 0 {
@@ -79,14 +79,15 @@ func pausedServer(r *rig, nodes int) {
 	r.server.pause()
 	defer r.server.resume()
 	waiting := r.connect(kgo.ConsumeTopics("events"), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()))
-	defer r.background("backup now")()
+	_, cancel := r.background("backup now")
+	defer cancel()
 	for _, s := range r.Nodes { // one of them is the controller
 		s.Kill()
 		r.write("events", 10)
 		r.onDisk("events", 10)
 		s.Restart()
 		r.await(0, "topic list")
-		r.until("wait for the replicas", r.inSync)
+		r.until("the replicas", r.inSync)
 	}
 	r.eachNode((*testcluster.Server).Stop)
 	r.startAll()
@@ -108,18 +109,6 @@ func pausedServer(r *rig, nodes int) {
 	r.read("events", 0)
 	r.await(0, "backup now", "is complete")
 	r.want(0, "backup verify --read-all", "Intact")
-}
-
-func (r *rig) inSync() error {
-	topics, err := r.admin.ListTopics(r.ctx)
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if len(p.ISR) < len(p.Replicas) {
-				return fmt.Errorf("%s-%d has the ISR %v", p.Topic, p.Partition, p.ISR)
-			}
-		}
-	}
-	return err
 }
 
 // changedKeys gives a running cluster keys that the server refuses, and then good ones again.
@@ -158,11 +147,11 @@ func damagedChunk(r *rig, nodes int) {
 	r.want(0, "config set topic/events local.retention.ms=86400000 --yes")
 	r.write("events", 10)
 	name := r.list("", ".chunk")[0].Name
-	intact, _, err := r.objects.Read(r.ctx, name, 1<<20)
+	intact, _, err := r.store.Read(r.ctx, name, 1<<20)
 	r.must(err)
 	damaged := slices.Clone(intact)
 	damaged[len(damaged)/2] ^= 1
-	r.must(r.objects.Put(r.ctx, name, damaged))
+	r.must(r.store.Put(r.ctx, name, damaged))
 
 	r.want(cli.ExitNo, "backup verify --read-all", "events/0, offsets 0 to", "damaged")
 	c := r.connect(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"events": {0: kgo.NewOffset().At(0)}}), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
@@ -174,7 +163,7 @@ func damagedChunk(r *rig, nodes int) {
 	r.logged("missing or damaged", "events", name)
 	r.onDisk("events", 10)
 
-	r.must(r.objects.Put(r.ctx, name, intact))
+	r.must(r.store.Put(r.ctx, name, intact))
 	r.want(0, "backup verify --read-all", "Intact")
 	r.read("events", 0)
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
@@ -10,13 +11,13 @@ import (
 
 // unusable starts a cluster whose store cannot be used. It must serve clients, and name the cause.
 func (r *rig) unusable(nodes int, cause ...string) {
-	r.found(nodes, time.Hour)
-	r.create("orders", 1, "")
+	r.foundOnServer(nodes, time.Hour)
+	r.create("orders", 1)
 	r.write("orders", 10)
 	r.logged(cause...)
 	r.want(cli.ExitFailed, "backup now", cause...)
 	r.want(cli.ExitFailed, "backup verify", cause...)
-	r.want(cli.ExitFailed, "topic create events"+tiered, "store")
+	r.want(cli.ExitFailed, "topic create events -c "+strings.Join(tiered, " -c "), "store")
 	r.onDisk("orders", 0)
 	if left := r.list("", ""); len(left) > 1 { // a probe may be running
 		r.Errorf("the store has %v", left)
@@ -31,7 +32,7 @@ func wrongKeys(r *rig, nodes int) {
 }
 
 func missingBucket(r *rig, nodes int) {
-	r.bucket = "misspelled"
+	r.bucket.name = "misspelled"
 	r.unusable(nodes, "create the bucket misspelled")
 }
 

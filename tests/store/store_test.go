@@ -1,19 +1,11 @@
 package store
 
 import (
-	"os"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/remote/objstore"
-	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
 )
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	testcluster.Cleanup()
-	os.Exit(code)
-}
 
 // scenarios get the number of nodes. Those that are quick run in make test, with one node.
 var scenarios = []struct {
@@ -36,6 +28,7 @@ var scenarios = []struct {
 }
 
 func TestWithMock(t *testing.T) {
+	t.Parallel()
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			nodes := 3
@@ -46,7 +39,7 @@ func TestWithMock(t *testing.T) {
 			}
 			t.Parallel()
 			f := objstore.NewFaulty(objstore.NewMem())
-			s.run(newRig(t, server{teststore.Serve(t, f).Endpoint, func() { f.Always(objstore.Fault{Hang: true}) }, f.Heal}), nodes)
+			s.run(onServer(t, server{teststore.Serve(t, f).Endpoint, func() { f.Always(objstore.Fault{Hang: true}) }, f.Heal}), nodes)
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package restore
+package store
 
 import (
 	"context"
@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // end asks the only node for the end of a topic's partition 0, as a consumer (-1) or a tool (-2).
@@ -49,40 +50,33 @@ func (r *rig) first(o ...kgo.Opt) chan int64 {
 }
 
 func TestClientsWaitForADownloadThatIsKilled(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes 12 backups, and kills a node")
-	}
+	long(t, "takes 12 backups, and kills a node")
 	const chunks = 12
 	mem := objstore.NewMem()
 	faulty := objstore.NewFaulty(mem)
 	server := teststore.Serve(t, faulty)
-	old := startRig(t, 1, "", testcluster.Options{Config: config, Env: server.Env("")})
+	old := startForRestore(t, setup{env: server.Env("")})
 	old.create("orders", 1)
 	old.setPassword("anna", "annas-password")
 	old.shareStart("workers", "orders", 0)
 	var want []string
 	for i := range chunks {
 		want = append(want, fmt.Sprintf("%d=v%d", i, i))
-		if old.write(old.client, "orders", 0, fmt.Sprint("v", i)); i == 5 {
+		if old.put(old.client, "orders", 0, fmt.Sprint("v", i)); i == 5 {
 			old.shareStart("workers", "orders", 5)
 		}
-		old.ctl("backup now")
+		old.want(0, "backup now")
 	}
 	old.killAll()
 	stored := slices.DeleteFunc(mem.Names(), func(name string) bool { return !strings.HasSuffix(name, ".chunk") })
 	faulty.Inject(func(_ objstore.Op, name string) objstore.Fault { return objstore.Fault{Hang: name == stored[chunks-1]} })
 
 	login := testcluster.FreeAddress(t)
-	r := startRig(t, 1, "", testcluster.Options{Env: server.Env(""), NodeConfig: func(int) string {
-		return config + `listeners = "PLAINTEXT://KAFKA,SASL_PLAINTEXT://` + login + "\"\n"
+	r := startForRestore(t, setup{env: server.Env(""), nodeConfig: func(int) string {
+		return `listeners = "PLAINTEXT://KAFKA,SASL_PLAINTEXT://` + login + "\"\n"
 	}})
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_, _ = r.try("backup", "restore", "--yes") // it may give up when the node is killed
-	}()
-	r.until("the log has some of the records", func() error {
+	ended, _ := r.background("backup restore --yes") // it may give up when the node is killed
+	r.until("some of the records", func() error {
 		if end, err := r.end("orders", -2); err != nil || end == 0 {
 			return errors.Join(err, errors.New("none"))
 		}
@@ -94,8 +88,8 @@ func TestClientsWaitForADownloadThatIsKilled(t *testing.T) {
 	if _, err := r.admin.CreateTopic(r.ctx, 1, 1, nil, "other"); !kerr.IsRetriable(err) {
 		t.Errorf("a new topic: %v", err)
 	}
-	r.refused("topic create other", "being restored")
-	r.ctl("topic describe orders")
+	r.want(cli.ExitUnreachable, "topic create other", "being restored")
+	r.want(0, "topic describe orders")
 	at := func(o kgo.Offset) kgo.Opt {
 		return kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {0: o}})
 	}
@@ -115,7 +109,7 @@ func TestClientsWaitForADownloadThatIsKilled(t *testing.T) {
 	r.Nodes[0].Kill()
 	faulty.Heal()
 	r.Nodes[0].Restart()
-	r.ctl("backup restore", "Restored backup")
+	r.want(0, "backup restore", "Restored backup")
 	<-ended
 	r.must(<-committed)
 	for want, reader := range readers {

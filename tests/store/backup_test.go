@@ -1,7 +1,6 @@
-package backup
+package store
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,24 +10,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 func TestTakeKeepVerifyAndRepair(t *testing.T) {
 	t.Parallel()
-	r := startWithDir(t, 3, 0)
-	cl := r.client()
+	r := start(t, setup{nodes: 3})
 	r.want(0, "topic create orders -p 3")
 	r.want(0, "topic create scratch -c backup.enable=false")
-	r.produce(cl, "orders", 0, 10)
-	r.produce(cl, "orders", 2, 5)
-	r.produce(cl, "scratch", 0, 5)
+	r.produce(r.client, "orders", 0, 10)
+	r.produce(r.client, "orders", 2, 5)
+	r.produce(r.client, "scratch", 0, 5)
 	r.want(0, "group seek billing orders --to end --yes")
 	r.want(0, "backup now --reason rehearsal", "Backup 1 of", "is complete: 1 topic, 1 group", "1 topic with backup.enable=false")
 	if got, want := r.newest(), map[string]int64{"orders/0": 10, "orders/2": 5, "billing orders/0": 10, "billing orders/2": 5}; !maps.Equal(got, want) {
@@ -51,69 +50,57 @@ func TestTakeKeepVerifyAndRepair(t *testing.T) {
 	}
 	r.want(cli.ExitFailed, "backup keep 7", "There is no backup 7")
 	r.want(0, "backup list", "complete")
-	r.want(0, "backup list -o csv --from "+r.store.String(), "complete")
-	r.want(0, "backup verify --read-all --from "+r.store.String(), "Intact")
+	r.want(0, "backup list -o csv --from "+r.dir, "complete")
+	r.want(0, "backup verify --read-all --from "+r.dir, "Intact")
 
-	flipped := r.files("topics/*/0/*.chunk")[0]
+	flipped := r.chunks("orders", 0)[0]
 	data, err := os.ReadFile(flipped)
 	r.must(err)
 	data[70] ^= 1
 	r.must(os.WriteFile(flipped, data, 0o600))
 	r.want(0, "backup verify", "Intact")
-	r.must(os.Remove(r.files("topics/*/2/*.chunk")[0]))
+	r.must(os.Remove(r.chunks("orders", 2)[0]))
 	r.want(cli.ExitNo, "backup verify --read-all", "Damaged: 2 objects", "orders/0, offsets 0 to 9: object is damaged", "orders/2, offsets 0 to 4: missing",
 		"the next backup uploads the partition again")
 	r.want(0, "backup now", "Backup 2 of")
 	r.want(0, "backup verify --read-all", "Intact")
 	r.want(cli.ExitNo, "backup verify 1 -o json", "later backups do not need it")
 
-	r.must(os.Remove(r.files("*owner")[0]))
+	r.must(os.Remove(filepath.Join(r.folder(), "owner")))
 	r.want(cli.ExitFailed, "backup now", "owner is missing", "chronikctl store claim")
 	r.want(0, "backup list", "the last attempt has failed")
 }
 
 func TestScheduleAndExpiry(t *testing.T) {
 	t.Parallel()
-	r := startWithDir(t, 1, time.Second, "CHRONIK_STORE_BACKUP_RETENTION=1s")
-	r.await("backup list", "backups begin with the first topic")
+	r := start(t, setup{backupEvery: time.Second, env: []string{"CHRONIK_STORE_BACKUP_RETENTION=1s"}})
+	r.await(anyCode, "backup list", "backups begin with the first topic")
 	r.want(0, "topic create orders")
 	var kept int
-	r.until(func() bool {
-		out, _ := r.try("backup keep --for 1h -o name")
-		_, err := fmt.Sscanf(out, "backup/%d", &kept)
-		return err == nil
-	}, func() string { return "no backup was taken" })
-	r.until(func() bool { _, all := r.listed(); return len(all) >= kept+2 }, func() string { return "no further backups were taken" })
-	r.await(fmt.Sprint("backup list ", kept+1), "it may have expired")
+	_, err := fmt.Sscanf(r.await(0, "backup keep --for 1h -o name", "backup/"), "backup/%d", &kept)
+	r.must(err)
+	poll.True(t, patience, "further backups", func() bool { _, all := r.listed(); return len(all) >= kept+2 })
+	r.await(anyCode, fmt.Sprint("backup list ", kept+1), "it may have expired")
 	r.want(0, fmt.Sprint("backup list ", kept), "is complete")
 }
 
 // The producer's transaction keeps the first attempt in step 3 until its controller is gone.
 func TestBackupWaitsForTransactionsAndOutlastsItsController(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it kills nodes")
-	}
-	t.Parallel()
-	r := startWithDir(t, 3, 0, "CHRONIK_TEST_STORE_SPEEDUP=5") // step 3 may take 2 minutes
+	long(t, "it kills nodes")
+	r := start(t, setup{nodes: 3, speedup: 5}) // step 3 may take 2 minutes
 	r.want(0, "topic create orders -r 3")
-	txn := r.client(kgo.TransactionalID("t"), kgo.TransactionTimeout(time.Minute))
-	r.must(txn.BeginTransaction())
+	txn := r.transaction("t", kgo.TransactionTimeout(time.Minute))
 	r.produce(txn, "orders", 0, 1)
-	r.produce(r.client(), "orders", 0, 3)
-	result := make(chan string, 1)
-	go func() {
-		out, _ := r.try("backup now")
-		result <- out
-	}()
-	r.await("backup list", "orders/0: the transaction of producer")
-	admin := kadm.NewClient(r.client())
+	r.produce(r.client, "orders", 0, 3)
+	result, _ := r.background("backup now")
+	r.await(anyCode, "backup list", "orders/0: the transaction of producer")
 	for _, s := range r.Nodes { // one of them is the controller
 		s.Kill()
 		s.Restart()
-		r.until(func() bool {
-			m, err := admin.Metadata(r.ctx, "orders")
+		poll.True(t, patience, "the node to catch up", func() bool {
+			m, err := r.admin.Metadata(r.ctx, "orders")
 			return err == nil && len(m.Topics["orders"].Partitions[0].ISR) == 3
-		}, func() string { return "the node has not caught up" })
+		})
 	}
 	r.must(txn.EndTransaction(r.ctx, kgo.TryCommit))
 	if out := <-result; !strings.Contains(out, "is complete") {
@@ -125,17 +112,13 @@ func TestBackupWaitsForTransactionsAndOutlastsItsController(t *testing.T) {
 }
 
 func TestPartitionWithoutLeaderMakesBackupIncomplete(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits 5 s for a leader")
-	}
-	t.Parallel()
-	r := startWithDir(t, 3, 0)
-	cl := r.client()
+	long(t, "it waits 5 s for a leader")
+	r := start(t, setup{nodes: 3})
 	r.want(0, "topic create single -r 1")
-	r.produce(cl, "single", 0, 3)
+	r.produce(r.client, "single", 0, 3)
 	r.want(0, "backup now")
-	r.produce(cl, "single", 0, 3)
-	topics, err := kadm.NewClient(cl).ListTopics(r.ctx, "single")
+	r.produce(r.client, "single", 0, 3)
+	topics, err := r.admin.ListTopics(r.ctx, "single")
 	r.must(err)
 	r.Nodes[topics["single"].Partitions[0].Leader-1].Kill()
 	r.want(cli.ExitPartial, "backup now", "is incomplete", "single/0: it has no leader")
@@ -148,7 +131,8 @@ func TestPartitionWithoutLeaderMakesBackupIncomplete(t *testing.T) {
 
 func TestMessagesWithoutAStore(t *testing.T) {
 	t.Parallel()
-	r := start(t, 1, nil, nil)
+	r := newRig(t, patience)
+	r.Cluster = testcluster.StartCluster(t, 1, testcluster.Options{})
 	for _, line := range []string{"backup now", "backup list", "backup keep", "backup verify"} {
 		r.want(cli.ExitFailed, line, "The cluster has no store")
 	}
@@ -161,7 +145,7 @@ func TestMessagesWithoutAStore(t *testing.T) {
 func TestWrongCredentials(t *testing.T) {
 	t.Parallel()
 	server := teststore.Serve(t, objstore.NewMem())
-	r := start(t, 1, nil, append(server.Env(""), teststore.Intervals(0, time.Hour, 50)...))
+	r := start(t, setup{env: server.Env("")})
 	r.want(0, "topic create orders")
 	r.want(0, "backup now")
 	server.Intercept(func(w http.ResponseWriter, _ *http.Request, _ http.HandlerFunc) {
@@ -175,28 +159,16 @@ func TestWrongCredentials(t *testing.T) {
 
 // An open transaction keeps the backup in step 3 (S16).
 func TestDeleteRecordsWaitsForTheBackup(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for a deletion that must not happen")
-	}
-	t.Parallel()
-	r := startWithDir(t, 1, 0, "CHRONIK_TEST_STORE_SPEEDUP=5")
-	cl, txn := r.client(), r.client(kgo.TransactionalID("t"), kgo.TransactionTimeout(time.Minute))
+	long(t, "it waits for a deletion that must not happen")
+	r := start(t, setup{speedup: 5})
 	r.want(0, "topic create orders")
-	r.produce(cl, "orders", 0, 3)
-	r.must(txn.BeginTransaction())
+	r.produce(r.client, "orders", 0, 3)
+	txn := r.transaction("t", kgo.TransactionTimeout(time.Minute))
 	r.produce(txn, "orders", 0, 1)
-	taken, deleted := make(chan string, 1), make(chan error, 1)
-	go func() {
-		out, _ := r.try("backup now")
-		taken <- out
-	}()
-	r.await("backup list", "orders/0: the transaction of producer")
-	go func() {
-		var start kadm.Offsets
-		start.AddOffset("orders", 0, 2, -1)
-		results, err := kadm.NewClient(cl).DeleteRecords(r.ctx, start)
-		deleted <- errors.Join(err, results.Error())
-	}()
+	taken, _ := r.background("backup now")
+	r.await(anyCode, "backup list", "orders/0: the transaction of producer")
+	deleted := make(chan error, 1)
+	go func() { deleted <- r.deleteRecords("orders", 2) }()
 	select {
 	case err := <-deleted:
 		t.Fatalf("the deletion has not waited: %v", err)
@@ -222,19 +194,19 @@ func TestDeleteRecordsWaitsForTheBackup(t *testing.T) {
 
 func TestVerifyDoesNotTakeAnEmptyMountPointForDamage(t *testing.T) {
 	t.Parallel()
-	r := startWithDir(t, 1, 0)
-	r.await("store status", "No complete backup yet") // the store is set up
+	r := start(t, setup{})
+	r.await(anyCode, "store status", "No complete backup yet") // the store is set up
 	r.want(0, "topic create orders -p 1")
-	r.produce(r.client(), "orders", 0, 10)
+	r.produce(r.client, "orders", 0, 10)
 	r.want(0, "backup now")
-	folder, aside := filepath.Dir(r.files("owner")[0]), filepath.Join(t.TempDir(), "aside")
+	folder, aside := r.folder(), filepath.Join(t.TempDir(), "aside")
 	r.must(os.Rename(folder, aside))
 	r.want(cli.ExitFailed, "backup verify", "the directory is not mounted")
-	if out, _ := r.try("store status"); strings.Contains(out, "damage") {
+	if out, _ := r.Ctl(r.ctx, "store status"); strings.Contains(out, "damage") {
 		t.Errorf("the status reports damage:\n%s", out)
 	}
 	r.must(os.Rename(aside, folder))
 
-	r.must(os.Remove(r.files("owner")[0]))
+	r.must(os.Remove(filepath.Join(folder, "owner")))
 	r.want(0, "backup verify --read-all", "Intact")
 }

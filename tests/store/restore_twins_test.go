@@ -1,4 +1,4 @@
-package restore
+package store
 
 import (
 	"os"
@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // rewound stops a cluster of one node while fn changes its disk and its folder in the store.
@@ -23,23 +25,17 @@ func (r *rig) copyInto(to, from string) {
 
 // Two copies of a cluster and of its store each take a backup 2. The stores are then merged and claimed.
 func TestBackupsWithTheSameNumber(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("restarts a cluster three times, and starts two more")
-	}
-	old, saved := newRig(t, 1, nil, ""), t.TempDir()
+	long(t, "restarts a cluster three times, and starts two more")
+	old, saved := startForRestore(t, setup{}), t.TempDir()
 	take := func(value string) (id string) {
-		old.write(old.client, "orders", 0, value)
-		_, id, _ = strings.Cut(old.ctl("backup now -o json"), `"id": "`)
+		old.put(old.client, "orders", 0, value)
+		_, id, _ = strings.Cut(old.want(0, "backup now -o json"), `"id": "`)
 		id, _, _ = strings.Cut(id, `"`)
 		return id
 	}
 	old.create("orders", 1)
-	old.write(old.client, "orders", 0, "a")
-	old.until("the first backup follows the first topic", func() error {
-		_, err := old.try("backup", "verify", "1")
-		return err
-	})
+	old.put(old.client, "orders", 0, "a")
+	old.await(0, "backup verify 1") // it follows the first topic
 	old.rewound(func(disk, folder string) {
 		old.copyInto(filepath.Join(saved, "disk"), disk)
 		old.copyInto(filepath.Join(saved, "store"), folder)
@@ -53,29 +49,29 @@ func TestBackupsWithTheSameNumber(t *testing.T) {
 	})
 	second := take("c")
 	old.rewound(func(_, folder string) { old.copyInto(folder, filepath.Join(saved, "other")) })
-	old.ctl("store claim --yes", "Backup 3, the newest complete one of the adopted")
+	old.want(0, "store claim --yes", "Backup 3, the newest complete one of the adopted")
 
-	from := " --from " + old.store
-	old.ctl("backup list", first, second, "renumbered")
-	old.ctl("backup list"+from, first, second)
+	from := " --from " + old.dir
+	old.want(0, "backup list", first, second, "renumbered")
+	old.want(0, "backup list"+from, first, second)
 	for _, command := range []string{"backup keep 2", "backup verify 2", "backup verify 2" + from, "backup verify" + from} {
-		old.refused(command, "Give an id", first, second)
+		old.want(cli.ExitFailed, command, "Give an id", first, second)
 	}
-	old.ctl("backup keep --for 1h", "Backup 2 of")
-	old.ctl("backup keep "+second, "Backup 2 of")
-	old.ctl("backup keep "+first, "Backup 3 of")
-	old.ctl("backup verify 3", "Intact", first)
+	old.want(0, "backup keep --for 1h", "Backup 2 of")
+	old.want(0, "backup keep "+second, "Backup 2 of")
+	old.want(0, "backup keep "+first, "Backup 3 of")
+	old.want(0, "backup verify 3", "Intact", first)
 	for _, id := range []string{first, second} {
-		old.ctl("backup verify -o json "+id+from, id)
+		old.want(0, "backup verify -o json "+id+from, id)
 	}
 	old.killAll()
 
 	for id, want := range map[string]string{first: "0=a 1=b 2=new", second: "0=a 1=c 2=new"} {
-		r := newRig(t, 1, nil, "")
-		r.refused("backup restore --yes"+from, "Give an id", first, second)
-		r.refused("backup restore 2 --yes"+from, "Give an id", first, second)
-		r.refused("backup restore 3 --yes"+from, "needs its id")
-		r.ctl("backup restore --yes "+id+from, "Restored backup 2")
+		r := startForRestore(t, setup{})
+		r.want(cli.ExitFailed, "backup restore --yes"+from, "Give an id", first, second)
+		r.want(cli.ExitFailed, "backup restore 2 --yes"+from, "Give an id", first, second)
+		r.want(cli.ExitFailed, "backup restore 3 --yes"+from, "needs its id")
+		r.want(0, "backup restore --yes "+id+from, "Restored backup 2")
 		r.has("orders", 0, want)
 		r.killAll()
 	}

@@ -1,4 +1,4 @@
-package tiered
+package store
 
 import (
 	"errors"
@@ -16,14 +16,12 @@ import (
 
 // DeleteRecords needs no store (S8). Each node leads one partition, so two of them ask the controller on another node.
 func TestDeleteRecordsWithoutTheStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster; packages replica and heads test the same rules on virtual time")
-	}
-	r := newRig(t, 3)
+	long(t, "starts a cluster; packages replica and heads test the same rules on virtual time")
+	r := startInRacks(t, 3)
 	topic := r.topic("deleted", 3)
 	topic.write(r.client, 10, 100, true)
 	topic.offload()
-	r.must(os.Rename(r.store, r.store+".away"))
+	r.must(os.Rename(r.dir, r.dir+".away"))
 	topic.write(r.client, 10, 100, true)
 	if start := topic.producedStart(); start != 0 {
 		t.Errorf("Produce reports the log start %d", start)
@@ -39,8 +37,8 @@ func TestDeleteRecordsWithoutTheStore(t *testing.T) {
 	if start := topic.producedStart(); start != 4 {
 		t.Errorf("Produce reports the log start %d", start)
 	}
-	r.cluster.Nodes[topic.leader()-1].Kill()
-	r.until("the next leaders have the log starts", func() error {
+	r.Nodes[topic.leader()-1].Kill()
+	r.until("the next leaders", func() error {
 		starts, err := r.admin.ListStartOffsets(r.ctx, topic.name)
 		if err = errors.Join(err, starts.Error()); err != nil {
 			return err
@@ -52,7 +50,7 @@ func TestDeleteRecordsWithoutTheStore(t *testing.T) {
 		})
 		return nil
 	})
-	r.must(os.Rename(r.store+".away", r.store))
+	r.must(os.Rename(r.dir+".away", r.dir))
 	topic.offload()
 	topic.expect(topic.consumer())
 }
@@ -76,33 +74,31 @@ func (t *topic) producedStart() int64 {
 
 // The store has records that the new leader lacks, and two transactions span their end (S11).
 func TestUncleanLeaderContinuesAfterTheStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("stops nodes; package replica tests the same rules on virtual time")
-	}
-	r := newRig(t, 3)
+	long(t, "stops nodes; package replica tests the same rules on virtual time")
+	r := startInRacks(t, 3)
 	topic := r.topic("unclean", 1)
 	moved, err := r.admin.AlterPartitionAssignments(r.ctx, kadm.AlterPartitionAssignmentsReq{topic.name: {0: {1, 2}}})
 	r.must(errors.Join(err, moved.Error()))
-	ctl(r, "config", "set", "topic/"+topic.name, "min.insync.replicas=1")
+	r.want(0, "config set topic/"+topic.name+" min.insync.replicas=1")
 	topic.awaitISR(2)
 	aborted, committed, open := r.transaction("aborted"), r.transaction("committed"), r.transaction("open")
 	topic.write(aborted, 2, 100, false)
 	topic.write(committed, 2, 100, true)
-	r.must(r.cluster.Nodes[1].Stop())
+	r.must(r.Nodes[1].Stop())
 	topic.awaitISR(1)
 	topic.write(r.client, 5, 100, true)
 	topic.write(open, 1, 100, false) // the stored end cannot pass it
 	r.must(errors.Join(aborted.EndTransaction(r.ctx, kgo.TryAbort), committed.EndTransaction(r.ctx, kgo.TryCommit)))
-	r.until("the records are stored", func() error {
+	r.until("the upload", func() error {
 		if end := topic.list(earliestPending).Offset; end != 9 {
 			return fmt.Errorf("stored end %d", end)
 		}
 		return nil
 	})
 
-	r.cluster.Nodes[0].Kill()
-	r.cluster.Nodes[1].Restart()
-	r.until("node 2 is elected", func() error {
+	r.Nodes[0].Kill()
+	r.Nodes[1].Restart()
+	r.until("the election of node 2", func() error {
 		elected, err := r.admin.ElectLeaders(r.ctx, kadm.ElectLiveReplica, kadm.TopicsSet{topic.name: {0: {}}})
 		return errors.Join(err, elected[topic.name][0].Err)
 	})
@@ -114,24 +110,17 @@ func TestUncleanLeaderContinuesAfterTheStore(t *testing.T) {
 	}
 	topic.expect(topic.consumer())
 
-	r.cluster.Nodes[0].Restart()
+	r.Nodes[0].Restart()
 	topic.awaitISR(2)
-	r.must(r.cluster.Nodes[1].Stop())
+	r.must(r.Nodes[1].Stop())
 	topic.write(r.client, 2, 100, true)
 	topic.offload()
 	topic.expect(topic.consumer())
 }
 
-// transaction returns a producer that has begun a transaction.
-func (r *rig) transaction(id string) *kgo.Client {
-	producer := r.connect(kgo.TransactionalID(id))
-	r.must(producer.BeginTransaction())
-	return producer
-}
-
 // awaitISR waits until partition 0 has two replicas, of which n are in sync.
 func (t *topic) awaitISR(n int) {
-	t.until("the ISR changes", func() error {
+	t.until("the ISR to change", func() error {
 		topics, err := t.admin.ListTopics(t.ctx, t.name)
 		if p := topics[t.name].Partitions[0]; err == nil && (len(p.Replicas) != 2 || len(p.ISR) != n) {
 			err = fmt.Errorf("replicas %v, ISR %v", p.Replicas, p.ISR)

@@ -1,11 +1,10 @@
-package tiered
+package store
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,14 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 func TestReads(t *testing.T) {
-	r := newRig(t, 3)
+	t.Parallel()
+	r := startInRacks(t, 3)
 	for name, test := range map[string]func(*rig){
-		"all kinds of records": allKindsOfRecords, "offsets": offsets, "many partitions": manyPartitions, "lost objects": lostObjects,
+		"all kinds of records": allKindsOfRecords, "offsets": offsets, "many partitions": manyAtOnce, "lost objects": lostObjects,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -57,7 +55,7 @@ func allKindsOfRecords(r *rig) {
 			r.Errorf("version %d: error %d, %d bytes, log start %d", version, p.ErrorCode, len(p.RecordBatches), p.LogStartOffset)
 		}
 	}
-	r.until("the follower refuses", func() error {
+	r.until("the follower to refuse", func() error {
 		p := t.fetch(follower, 12, 0, 0)[0]
 		if p.ErrorCode == 0 {
 			return errors.New("it still has the records")
@@ -71,7 +69,7 @@ func allKindsOfRecords(r *rig) {
 }
 
 func shareGroup(t *topic) {
-	ctl(t.rig, "config", "set", "group/workers", "share.auto.offset.reset=by_duration:PT2H", "share.isolation.level=read_committed")
+	t.want(0, "config set group/workers share.auto.offset.reset=by_duration:PT2H share.isolation.level=read_committed")
 	consumer := t.connect(kgo.ShareGroup("workers"), kgo.ConsumeTopics(t.name), kgo.ShareMaxRecords(50))
 	left := map[[2]int64][]byte{}
 	for _, r := range slices.Concat(t.written...) {
@@ -88,15 +86,6 @@ func shareGroup(t *topic) {
 			delete(left, at)
 		}
 	}
-}
-
-func ctl(r *rig, args ...string) string {
-	cmd := exec.CommandContext(r.ctx, testcluster.Tool(r, "chronikctl"), append([]string{"-b", r.cluster.Nodes[0].Kafka}, args...)...)
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		r.Fatalf("%v: %v: %s", args, err, out)
-	}
-	return string(out)
 }
 
 func offsets(r *rig) {
@@ -127,21 +116,18 @@ func offsets(r *rig) {
 	}
 	check(0)
 
-	var cut kadm.Offsets
-	cut.AddOffset(t.name, 0, 37, -1)
-	deleted, err := r.admin.DeleteRecords(r.ctx, cut)
-	r.must(errors.Join(err, deleted.Error()))
+	r.must(r.deleteRecords(t.name, 37))
 	t.written[0] = t.written[0][37:]
 	check(37)
 	if p := t.fetch(t.leader(), 12, 36, 0)[0]; p.ErrorCode != kerr.OffsetOutOfRange.Code {
 		r.Errorf("a deleted offset: error %d", p.ErrorCode)
 	}
-	if out := ctl(r, "consume", t.name, "--from-beginning", "-o", ":end"); strings.Count(out, "\n") < 83 || !strings.Contains(out, string(t.written[0][0].Value)) {
+	if out := r.want(0, "consume "+t.name+" --from-beginning -o :end"); strings.Count(out, "\n") < 83 || !strings.Contains(out, string(t.written[0][0].Value)) {
 		r.Errorf("consume printed:\n%s", out)
 	}
 }
 
-func manyPartitions(r *rig) {
+func manyAtOnce(r *rig) {
 	n := int32(200)
 	if testing.Short() {
 		n = 20
@@ -164,7 +150,7 @@ func manyPartitions(r *rig) {
 // expectStuck checks that reads from the store fail with errors that clients retry.
 func (t *topic) expectStuck() {
 	for version, want := range map[int16]*kerr.Error{5: kerr.NotLeaderForPartition, 13: kerr.KafkaStorageError} {
-		t.until("a fetch fails", func() error {
+		t.until("a fetch to fail", func() error {
 			began := time.Now()
 			p := t.fetch(t.leader(), version, 0, 0)[0]
 			if len(p.RecordBatches) > 0 || p.ErrorCode != 0 && p.ErrorCode != want.Code || time.Since(began) < 400*time.Millisecond {
@@ -188,7 +174,7 @@ func lostObjects(r *rig) {
 	t := r.topic("lost", 1)
 	t.write(r.client, 20, 100, true)
 	t.offload()
-	path := t.firstChunk()
+	path := t.chunks(t.name, 0)[0]
 	intact, err := os.ReadFile(path)
 	r.must(err)
 	r.must(os.Remove(path))
@@ -198,7 +184,7 @@ func lostObjects(r *rig) {
 	damaged[100] ^= 1
 	r.must(os.WriteFile(path, damaged, 0o600))
 	t.expectStuck()
-	node := r.cluster.Nodes[t.leader()-1]
+	node := r.Nodes[t.leader()-1]
 	if log := node.Log(); !strings.Contains(log, "stored records are missing or damaged") || !strings.Contains(log, filepath.Base(path)) {
 		r.Errorf("the log names no object:\n%s", log)
 	}
@@ -207,39 +193,38 @@ func lostObjects(r *rig) {
 }
 
 func TestOutageAndNewLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts a node, and adds one")
-	}
-	r := newRig(t, 3)
+	long(t, "restarts a node, and adds one")
+	r := startInRacks(t, 3)
 	old, recent := r.topic("old", 1), r.topic("recent", 1)
 	old.write(r.client, 400, 50_000, true)
 	old.offload()
 	recent.keepLocal()
 	recent.write(r.client, 1, 100, true)
 
-	r.must(os.Rename(r.store, r.store+".away"))
+	r.must(os.Rename(r.dir, r.dir+".away"))
 	consumer := old.consumer()
 	old.expectStuck()
-	r.until("a follower or the leader has the recent record", func() error {
+	r.until("the recent record", func() error {
 		if parts := old.fetch(old.leader(), 13, 0, time.Hour, recent); len(parts[1].RecordBatches) == 0 {
 			return fmt.Errorf("error %d", parts[1].ErrorCode)
 		}
 		return nil
 	})
-	first := r.cluster.Nodes[old.leader()-1]
+	first := r.Nodes[old.leader()-1]
 	r.must(first.Stop())
 	first.Restart()
-	r.must(os.Rename(r.store+".away", r.store))
+	r.must(os.Rename(r.dir+".away", r.dir))
 	old.keepLocal()
 	old.write(r.client, 5, 100, true)
 	old.expect(consumer)
 
-	added, ready := r.cluster.Join()
-	ctl(r, "cluster", "add-node", "4", "--kafka", added.Kafka, "--wal", added.WAL, "--raft", added.Raft, "--no-rebalance", "--yes", "--wait")
+	added, ready := r.Prepare(), make(chan error, 1) // not among the nodes that chronikctl is given
+	go func() { ready <- added.TryRestart() }()
+	r.want(0, "cluster add-node 4 --kafka "+added.Kafka+" --wal "+added.WAL+" --raft "+added.Raft+" --no-rebalance --yes --wait")
 	r.must(<-ready)
 	var move kadm.AlterPartitionAssignmentsReq
 	move.Assign(old.name, 0, []int32{4})
-	r.until("move the partition", func() error {
+	r.until("the partition to move", func() error {
 		if old.leader() == 4 {
 			return nil
 		}
