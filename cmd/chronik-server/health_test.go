@@ -2,32 +2,32 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
 // awaitHealth runs the command health until it exits with a code and prints a text.
 func awaitHealth(t *testing.T, env []string, code int, text string, flags ...string) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	poll.Until(t, 30*time.Second, "the command health", func() error {
 		cmd := exec.Command(testcluster.Binary(t), append([]string{"health"}, flags...)...)
 		cmd.Env = append(os.Environ(), env...)
 		out, err := cmd.CombinedOutput()
 		if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 			t.Fatal(err)
 		}
-		if cmd.ProcessState.ExitCode() == code && strings.Contains(string(out), text) {
-			return
+		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), text) {
+			return fmt.Errorf("%v: %s\nwant exit code %d and %q", err, out, code, text)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("health: %v: %s\nwant exit code %d and %q", err, out, code, text)
-		}
-	}
+		return nil
+	})
 }
 
 func TestHealthFollowsTheNode(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -107,16 +108,7 @@ func TestThreeNodesOfAComposeFileFoundTheirCluster(t *testing.T) {
 	}
 	s := &testcluster.Server{Kafka: network + "2:19092"}
 	admin, ctx := kadm.NewClient(client(t, s)), within(t, time.Minute)
-	for {
-		_, err := admin.CreateTopic(ctx, 1, 3, nil, "t")
-		if err == nil {
-			break
-		}
-		if ctx.Err() != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	poll.Until(t, time.Minute, "a topic", func() error { _, err := admin.CreateTopic(ctx, 1, 3, nil, "t"); return err })
 	produce(t, s, "t", 0, 10)
 	consume(t, s, "t", 10)
 	if id := clusterID(t, s); id != "q1Sh-9_ISia_zwGINzRvyQ" {

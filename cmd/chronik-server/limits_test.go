@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -62,22 +63,18 @@ func TestFewDescriptors(t *testing.T) {
 	for range 2 {
 		writeTo(func(int32) int32 { return partitions })
 	}
-	deadline := time.Now().Add(30 * time.Second)
-	for segments := 0; segments <= partitions; {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d segments of %d partitions", segments, partitions+1)
-		}
+	poll.Until(t, 30*time.Second, "the segments", func() error {
 		select {
 		case <-s.Exited():
 			t.Fatal("the server has ended")
-		case <-time.After(50 * time.Millisecond):
+		default:
 		}
 		found, err := filepath.Glob(filepath.Join(s.Dir, "topics", "*", "*", "*.log"))
-		if err != nil {
-			t.Fatal(err)
+		if err == nil && len(found) <= partitions {
+			err = fmt.Errorf("%d segments of %d partitions", len(found), partitions+1)
 		}
-		segments = len(found)
-	}
+		return err
+	})
 	produce(t, s, "t", 0, 1)
 	consume(t, s, "t", 1)
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // message is one record as all libraries know it.
@@ -347,14 +349,13 @@ func TestGroupRebalances(t *testing.T) {
 func members(t *testing.T, group string, want []int) {
 	t.Helper()
 	a := admin(t)
-	var got []int
-	for deadline := time.Now().Add(40 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	poll.Until(t, 40*time.Second, "the members of "+group, func() error {
 		described, err := a.DescribeGroups(within(t, 30*time.Second), group)
 		if err != nil {
 			t.Fatal(err)
 		}
 		g := described[group]
-		got = nil
+		var got []int
 		for _, m := range g.Members {
 			if as, ok := m.Assigned.AsConsumer(); ok {
 				n := 0
@@ -366,8 +367,8 @@ func members(t *testing.T, group string, want []int) {
 		}
 		slices.Sort(got)
 		if slices.Equal(got, want) && (g.State == "Stable" || len(want) == 0) {
-			return
+			return nil
 		}
-	}
-	t.Fatalf("group %s has members with %v partitions, want %v", group, got, want)
+		return fmt.Errorf("they have %v partitions, want %v", got, want)
+	})
 }

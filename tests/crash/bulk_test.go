@@ -1,7 +1,9 @@
 package crash
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -68,16 +71,14 @@ func (l *load) startBulk(seed uint64) *bulk {
 func (b *bulk) killWhilePlacing(moment time.Duration) {
 	b.on.Store(true)
 	defer b.on.Store(false)
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		placed, err := b.server.Metric("chronik_placed_bytes_total")
-		if placed > 0 {
-			b.kills++
-			break
+	if err := poll.Within(b.t.Context(), 30*time.Second, func() error {
+		if placed, err := b.server.Metric("chronik_placed_bytes_total"); placed <= 0 {
+			return cmp.Or(err, errors.New("no bytes are placed"))
 		}
-		if time.Now().After(deadline) {
-			b.t.Errorf("the server does not place: %v", err)
-			break
-		}
+		b.kills++
+		return nil
+	}); err != nil {
+		b.t.Errorf("the server does not place: %v", err)
 	}
 	time.Sleep(moment)
 	b.server.Kill()

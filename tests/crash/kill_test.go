@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -256,9 +257,7 @@ func TestKillNineLosesNothing(t *testing.T) {
 	for killed < kills && time.Now().Before(until) && !t.Failed() {
 		time.Sleep(time.Duration(50+rng.IntN(600)) * time.Millisecond)
 		// A busy machine needs longer for enough records. This round may have two kills.
-		for deadline := time.Now().Add(30 * time.Second); l.ledger.Acked() < leastAcked(killed+2) && time.Now().Before(deadline); {
-			time.Sleep(10 * time.Millisecond)
-		}
+		poll.Reached(t.Context(), 30*time.Second, func() bool { return l.ledger.Acked() >= leastAcked(killed+2) })
 		if bulk.bytes.Load() < mostBulk && (killed == 0 || rng.IntN(2) == 0) {
 			bulk.killWhilePlacing(time.Duration(rng.IntN(120)) * time.Millisecond)
 		} else {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -102,15 +103,7 @@ func mount(t *testing.T, path, kind string, size int64) {
 // await repeats check until it succeeds.
 func (r *rig) await(what string, check func() error) {
 	r.t.Helper()
-	for deadline := time.Now().Add(within); ; time.Sleep(300 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			r.t.Fatalf("wait for %s: %v", what, err)
-		}
-	}
+	poll.Until(r.t, within, what, check)
 }
 
 func (r *rig) awaitHealthy() {

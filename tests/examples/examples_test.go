@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl"
@@ -186,11 +187,10 @@ func (r *rig) prepare(command string) {
 		offsets.AddOffset(topic, 0, 1, -1)
 	}
 	for _, group := range []string{"billing", "billing-2"} {
-		err := admin.CommitAllOffsets(ctx, group, offsets)
-		for ; errors.Is(err, kerr.UnknownMemberID) && ctx.Err() == nil; time.Sleep(time.Second) {
-			err = admin.CommitAllOffsets(ctx, group, offsets) // a consumer that was interrupted while it joined stays a member until its session ends
-		}
-		if err != nil {
+		if err := poll.Retry(ctx, func() error {
+			err := admin.CommitAllOffsets(ctx, group, offsets) // a consumer that was interrupted while it joined stays a member until its session ends
+			return poll.FinalIf(err, !errors.Is(err, kerr.UnknownMemberID))
+		}); err != nil {
 			r.t.Fatal(err)
 		}
 	}

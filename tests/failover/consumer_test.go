@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -218,7 +219,7 @@ type writer struct {
 	acked  atomic.Int64
 }
 
-func (c *rig) write(t *testing.T, topic string, partitions int32, pause time.Duration) *writer {
+func (c *rig) write(t *testing.T, topic string, partitions int32, every time.Duration) *writer {
 	t.Helper()
 	w := &writer{ledger: testcluster.NewLedger()}
 	w.kafka = c.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
@@ -239,10 +240,7 @@ func (c *rig) write(t *testing.T, topic string, partitions int32, pause time.Dur
 					w.acked.Add(1)
 				})
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			}
+			pause.For(ctx, every)
 		}
 	})
 	t.Cleanup(w.stop)

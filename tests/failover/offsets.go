@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // place identifies a partition of a topic.
@@ -90,10 +92,7 @@ func (o *Offsets) Watch(ctx context.Context, connect func() *kgo.Client) {
 			o.wrong = append(o.wrong, fmt.Errorf("fetch offsets: %w", err))
 			o.mu.Unlock()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
+		pause.For(ctx, 50*time.Millisecond)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/testkit/guide"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
 )
@@ -86,13 +87,7 @@ func (r *reader) must(err error) {
 
 func (r *reader) eventually(check func() error) {
 	r.Helper()
-	ctx := r.ctx()
-	for err := check(); err != nil; err = check() {
-		if ctx.Err() != nil {
-			r.Fatal(err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	poll.Until(r, patience, "the cluster", check)
 }
 
 // try types a command, agrees if it asks, and compares the terminal with the chapter.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/stopwatch"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
@@ -83,17 +84,11 @@ func (r *rig) delaySyncs(id int32, by time.Duration) *testcluster.Tracer {
 // retry repeats a step until it succeeds.
 func (r *rig) retry(what string, step func(context.Context) error) {
 	r.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(askEvery) {
+	poll.Until(r.t, patience, what, func() error {
 		ctx, cancel := context.WithTimeout(r.t.Context(), askWithin)
-		err := step(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			r.t.Fatalf("waited %v for %s: %v", patience, what, err)
-		}
-	}
+		defer cancel()
+		return step(ctx)
+	})
 }
 
 // await returns the first status that meets a condition.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -89,15 +90,7 @@ func (s *side) must(err error) {
 // eventually waits until check returns nil.
 func (s *side) eventually(what string, check func() error) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatalf("%s: %v", what, err)
-		}
-	}
+	poll.Until(s.t, patience, what, check)
 }
 
 // createTopic creates a topic with settings of the form name=value.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -90,14 +91,14 @@ func TestFailover(t *testing.T) {
 			wg.Go(func() {
 				for ctx.Err() == nil {
 					if int(victim.Load()) == s.node {
-						_ = sleep(ctx, 5*time.Millisecond) // the loop condition handles the error
+						_ = pause.For(ctx, 5*time.Millisecond) // the loop condition handles the error
 						continue
 					}
 					asked := time.Now()
 					if s.change(ctx) == nil {
 						progress.Ack(asked)
 					}
-					_ = sleep(ctx, 2*time.Millisecond) // the loop condition handles the error
+					_ = pause.For(ctx, 2*time.Millisecond) // the loop condition handles the error
 				}
 			})
 		}
@@ -192,13 +193,13 @@ func killController(ctx context.Context, t *testing.T, c *testcluster.Cluster, o
 	if _, err := o.AwaitAll(ctx, settleWithin); err != nil {
 		t.Fatal(err)
 	}
-	_ = sleep(ctx, steadyBefore+time.Duration(rand.Int64N(int64(300*time.Millisecond))))
+	_ = pause.For(ctx, steadyBefore+time.Duration(rand.Int64N(int64(300*time.Millisecond))))
 	leader := o.Controller(ctx)
 	if leader < 0 {
 		t.Fatal("no controller")
 	}
 	victim.Store(int64(leader))
-	_ = sleep(ctx, 100*time.Millisecond) // time for its clients to pause
+	_ = pause.For(ctx, 100*time.Millisecond) // time for its clients to pause
 	at := time.Now()
 	before := p.LongestGap(at.Add(-time.Second), at)
 	c.Nodes[leader].Kill()
@@ -207,7 +208,7 @@ func killController(ctx context.Context, t *testing.T, c *testcluster.Cluster, o
 	if _, err := p.AwaitAsked(within, time.Now()); err != nil {
 		t.Fatalf("kill of node %d: %v; %s", leader+1, err, positions(o.Infos(ctx)))
 	}
-	_ = sleep(ctx, measuredAfter)
+	_ = pause.For(ctx, measuredAfter)
 	gap := p.LongestGap(at, time.Now())
 	if gap > aimFailover { // log the reason
 		for i, s := range c.Nodes {

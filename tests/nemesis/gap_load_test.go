@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -103,7 +105,7 @@ func (l *gapLoad) write(ctx context.Context, p int32) {
 		l.ledger.Ack(r)
 		l.each[p].Ack(asked)
 		l.all.Ack(asked)
-		_ = sleep(ctx, gapRest) // the loop condition handles the error
+		_ = pause.For(ctx, gapRest) // the loop condition handles the error
 	}
 }
 
@@ -131,32 +133,31 @@ func (l *gapLoad) leaders(ctx context.Context) (leaders []int32, whole, preferre
 }
 
 // settle waits until all replicas are in sync and the preferred leaders lead, and returns the leaders.
-func (l *gapLoad) settle(ctx context.Context) ([]int32, error) {
-	for {
-		leaders, whole, preferred, err := l.leaders(ctx)
-		if err == nil && whole && preferred {
-			return leaders, nil
+func (l *gapLoad) settle(ctx context.Context) (leaders []int32, err error) {
+	err = poll.Retry(ctx, func() (err error) {
+		var whole, preferred bool
+		if leaders, whole, preferred, err = l.leaders(ctx); err == nil && whole && preferred {
+			return nil
 		}
 		if err == nil && whole {
-			_, err = l.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, l.partitions()) // the loop checks the result
+			_, err = l.admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, l.partitions()) // the next attempt checks the result
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
-			return nil, fmt.Errorf("replicas not in sync or not led by the preferred leaders: leaders %v, in sync %v, %w",
-				leaders, whole, errors.Join(err, ctx.Err()))
-		}
-	}
+		return errors.Join(err, fmt.Errorf("replicas not in sync or not led by the preferred leaders: leaders %v, in sync %v", leaders, whole))
+	})
+	return leaders, err
 }
 
 // awaitWhole waits until all replicas are in sync, as an operator does during a rolling restart.
 func (l *gapLoad) awaitWhole(ctx context.Context, t *testing.T) {
 	t.Helper()
-	for {
-		if _, whole, _, err := l.leaders(ctx); err == nil && whole {
-			return
+	if err := poll.Retry(ctx, func() error {
+		_, whole, _, err := l.leaders(ctx)
+		if err == nil && !whole {
+			err = errors.New("not all replicas in sync")
 		}
-		if err := sleep(ctx, 50*time.Millisecond); err != nil {
-			t.Fatalf("not all replicas in sync: %v", err)
-		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -237,7 +238,7 @@ func (m *metadataAge) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, _ kgo.BrokerE
 
 // awaitAge waits until the client may request metadata without delay.
 func (m *metadataAge) awaitAge(ctx context.Context) {
-	for time.Since(time.UnixMilli(m.at.Load())) < gapMetadataAge && sleep(ctx, 50*time.Millisecond) == nil {
+	for time.Since(time.UnixMilli(m.at.Load())) < gapMetadataAge && pause.For(ctx, 50*time.Millisecond) == nil {
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -135,7 +136,7 @@ func (l *gapLoad) readBack(c *testcluster.Cluster, o *Observer) string {
 // oneGap waits until all replicas are in sync, injects the fault, waits for recovery, and returns the measured gaps.
 func oneGap(t *testing.T, c *testcluster.Cluster, o *Observer, l, hasty *gapLoad, f *gapFault) gaps {
 	t.Helper()
-	_ = sleep(t.Context(), time.Duration(number(t, "CHRONIK_GAP_CALM", 0))*time.Second)
+	_ = pause.For(t.Context(), time.Duration(number(t, "CHRONIK_GAP_CALM", 0))*time.Second)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*gapWithin)
 	defer cancel()
 	if _, err := o.AwaitAll(ctx, gapWithin); err != nil {
@@ -150,7 +151,7 @@ func oneGap(t *testing.T, c *testcluster.Cluster, o *Observer, l, hasty *gapLoad
 			t.Fatal(err)
 		}
 	}
-	_ = sleep(ctx, gapSteady+time.Duration(rand.Int64N(int64(300*time.Millisecond))))
+	_ = pause.For(ctx, gapSteady+time.Duration(rand.Int64N(int64(300*time.Millisecond))))
 	l.asked.awaitAge(ctx)
 	controller := o.Controller(ctx)
 	if controller < 0 {
@@ -176,7 +177,7 @@ func oneGap(t *testing.T, c *testcluster.Cluster, o *Observer, l, hasty *gapLoad
 	if err := l.awaitAll(ctx, time.Now()); err != nil {
 		t.Fatalf("%s of node %v: %v; %s", f.name, victims, err, positions(o.Infos(ctx)))
 	}
-	_ = sleep(ctx, gapMeasured)
+	_ = pause.For(ctx, gapMeasured)
 	g := l.gaps(at, time.Now(), victims, leaders)
 	if hasty != nil {
 		if err := hasty.awaitAll(ctx, at.Add(f.hold)); err != nil {
@@ -219,7 +220,7 @@ func gapDamage(ctx context.Context, t *testing.T, s *testcluster.Server, f *gapF
 			t.Fatal(err)
 		}
 	}
-	_ = sleep(ctx, f.hold)
+	_ = pause.For(ctx, f.hold)
 	if f.damage == Pause {
 		if err := s.Cont(); err != nil {
 			t.Fatal(err)

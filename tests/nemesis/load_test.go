@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -90,7 +92,7 @@ func (l *metadataLoad) start(generation int) *history {
 				if o.result == nothing {
 					wait = 50 * time.Millisecond
 				}
-				_ = sleep(ctx, wait) // the loop condition handles the error
+				_ = pause.For(ctx, wait) // the loop condition handles the error
 			}
 		})
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -64,7 +66,7 @@ func (r *memberRun) change(ctx context.Context) {
 			r.acked, r.count = n, r.count+1
 			r.mu.Unlock()
 		}
-		_ = sleep(ctx, 10*time.Millisecond)
+		_ = pause.For(ctx, 10*time.Millisecond)
 	}
 }
 
@@ -78,7 +80,7 @@ func (r *memberRun) enoughChanges() bool {
 // killController kills the controller after a random time, and restarts it. It does not await the node that is being removed, which may by
 // then have to be added again.
 func (r *memberRun) killController(ctx context.Context, o *Observer, removed int) error {
-	if err := sleep(ctx, time.Duration(r.rng.IntN(1500))*time.Millisecond); err != nil {
+	if err := pause.For(ctx, time.Duration(r.rng.IntN(1500))*time.Millisecond); err != nil {
 		return err
 	}
 	i := o.Controller(ctx)
@@ -87,7 +89,7 @@ func (r *memberRun) killController(ctx context.Context, o *Observer, removed int
 	}
 	s := r.cluster.Nodes[r.members[i]]
 	s.Kill()
-	_ = sleep(ctx, time.Duration(r.rng.IntN(1000))*time.Millisecond)
+	_ = pause.For(ctx, time.Duration(r.rng.IntN(1000))*time.Millisecond)
 	if r.members[i] == removed {
 		go func() { _ = s.TryRestart() }()
 		return nil
@@ -105,11 +107,7 @@ func (r *memberRun) step(what string, removed int, request func(ctx context.Cont
 	defer o.Close()
 	killed := make(chan error, 1)
 	go func() { killed <- r.killController(ctx, o, removed) }()
-	err := request(ctx)
-	for err != nil && ctx.Err() == nil {
-		_ = sleep(ctx, 100*time.Millisecond)
-		err = request(ctx)
-	}
+	err := poll.Retry(ctx, func() error { return request(ctx) })
 	if kill := <-killed; err != nil || kill != nil {
 		r.t.Fatalf("%s: %v; restart of the controller: %v", what, err, kill)
 	}
@@ -173,30 +171,27 @@ func (r *memberRun) remove(at int) {
 }
 
 // settle waits until all members have equal images with the given number of voters.
-func (r *memberRun) settle(voters int) *metadata.Image {
+func (r *memberRun) settle(voters int) (im *metadata.Image) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), stepWithin)
 	defer cancel()
 	o := r.observer()
 	defer o.Close()
 	began := time.Now()
-	for {
+	poll.Until(r.t, stepWithin, fmt.Sprint(voters, " voters"), func() (err error) {
 		infos := o.Infos(ctx)
 		for i, in := range infos {
 			if in == nil {
 				continue
 			}
-			im, err := o.Image(ctx, i, in.ImageOffset)
-			if err != nil || len(im.Voters()) != voters {
-				continue
+			if im, err = o.Image(ctx, i, in.ImageOffset); err == nil && len(im.Voters()) == voters {
+				return nil
 			}
-			r.t.Logf("%d voters after another %v", voters, time.Since(began).Round(time.Millisecond))
-			return im
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
-			r.t.Fatalf("%d nodes do not get %d voters: %s", len(r.members), voters, positions(infos))
-		}
-	}
+		return fmt.Errorf("%d nodes: %s", len(r.members), positions(infos))
+	})
+	r.t.Logf("%d voters after another %v", voters, time.Since(began).Round(time.Millisecond))
+	return im
 }
 
 // TestMembersChangeUnderKills grows a cluster from three nodes to five and shrinks it again, the last time by its controller. Each step is
@@ -226,9 +221,7 @@ func TestMembersChangeUnderKills(t *testing.T) {
 	r.remove(max(at, 0))
 	r.settle(3)
 
-	for deadline := time.Now().Add(stepWithin); !r.enoughChanges() && time.Now().Before(deadline); {
-		time.Sleep(watchEvery)
-	}
+	poll.Reached(t.Context(), stepWithin, r.enoughChanges)
 	stop()
 	changes.Wait()
 	within, cancel := context.WithTimeout(context.Background(), stepWithin)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -80,7 +82,7 @@ func (r *run) round(ctx context.Context, f Fault) {
 		r.t.Fatalf("%s: %v; %s", f.Kind(), err, positions(r.observer.Infos(ctx)))
 	}
 	if out.Majority {
-		if sleep(ctx, afterRecovery) == nil {
+		if pause.For(ctx, afterRecovery) == nil {
 			r.gaps[f.Kind()] = append(r.gaps[f.Kind()], r.load.progress.LongestGap(out.Began, time.Now()))
 		}
 	} else {
@@ -109,9 +111,7 @@ func TestMetadataUnderFaults(t *testing.T) {
 			r.round(ctx, schedule.Next())
 		}
 		// A busy machine needs longer for enough changes.
-		for deadline := time.Now().Add(time.Minute); r.load.progress.Count() < leastPerOneRound*min(n, rounds) && time.Now().Before(deadline); {
-			time.Sleep(watchEvery)
-		}
+		poll.Reached(ctx, time.Minute, func() bool { return r.load.progress.Count() >= leastPerOneRound*min(n, rounds) })
 		r.load.stop()
 		r.settle(generation, h)
 		t.Logf("round %d: %d changes acknowledged, %d histories checked", min(n, rounds), r.load.progress.Count(), r.tally.keys)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -40,7 +41,7 @@ type Outcome struct {
 
 // Do waits for f.Before, injects the fault, holds it, and heals it. It returns when all processes are ready again.
 func (n *Nemesis) Do(ctx context.Context, f Fault) (*Outcome, error) {
-	if err := sleep(ctx, f.Before); err != nil {
+	if err := pause.For(ctx, f.Before); err != nil {
 		return nil, err
 	}
 	out := &Outcome{Fault: f, Victims: n.victims(ctx, &f)}
@@ -64,7 +65,7 @@ func (n *Nemesis) Do(ctx context.Context, f Fault) (*Outcome, error) {
 		}
 		return nil
 	}))
-	if err := sleep(ctx, f.Hold); err != nil {
+	if err := pause.For(ctx, f.Hold); err != nil {
 		errs = append(errs, err)
 	}
 	out.Healing = time.Now()
@@ -135,13 +136,4 @@ func (n *Nemesis) victims(ctx context.Context, f *Fault) []int {
 		return []int{one, other}
 	}
 	return append([]int{leader}, followers...)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

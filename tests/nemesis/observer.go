@@ -12,6 +12,8 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -129,7 +131,7 @@ func (o *Observer) Controller(ctx context.Context) int {
 func (o *Observer) Watch(ctx context.Context, every time.Duration) {
 	for ctx.Err() == nil {
 		o.Infos(ctx)
-		_ = sleep(ctx, every) // the loop condition handles the error
+		_ = pause.For(ctx, every) // the loop condition handles the error
 	}
 }
 
@@ -150,7 +152,7 @@ func (o *Observer) Settle(ctx context.Context, quiet time.Duration) ([]*metadata
 			}
 			since, at = time.Now(), -1
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := pause.For(ctx, 20*time.Millisecond); err != nil {
 			return nil, fmt.Errorf("nodes did not settle: %s: %w", positions(infos), err)
 		}
 	}
@@ -219,15 +221,14 @@ func (o *Observer) Image(ctx context.Context, node int, offset int64) (*metadata
 func (o *Observer) AwaitAll(ctx context.Context, within time.Duration) (leader int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	for {
-		infos := o.Infos(ctx)
-		if leader, ok := agreed(infos); ok {
-			return leader, nil
+	err = poll.Retry(ctx, func() error {
+		infos, ok := o.Infos(ctx), false
+		if leader, ok = agreed(infos); !ok {
+			return fmt.Errorf("nodes did not agree on a leader: %s", positions(infos))
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
-			return -1, fmt.Errorf("nodes did not agree on a leader: %s: %w", positions(infos), err)
-		}
-	}
+		return nil
+	})
+	return leader, err
 }
 
 func agreed(infos []*chronikapi.NodeInfoResponse) (leader int32, ok bool) {

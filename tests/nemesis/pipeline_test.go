@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -30,7 +32,7 @@ type counter struct {
 
 // run counts until ctx is done, and connects again when its node was killed.
 func (c *counter) run(ctx context.Context) {
-	for sleep(ctx, 10*time.Millisecond) == nil {
+	for pause.For(ctx, 10*time.Millisecond) == nil {
 		if conn, err := net.Dial("tcp", c.address); err == nil {
 			stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 			_ = c.count(conn) // the connection has ended
@@ -113,10 +115,9 @@ func loggedValues(ctx context.Context, t *testing.T, address string, last int64)
 // awaitAcks waits until each counter has had more changes acknowledged than it can have in flight.
 func awaitAcks(ctx context.Context, t *testing.T, counters ...*counter) {
 	for _, c := range counters {
-		for enough := c.acked.Load() + 200; c.acked.Load() < enough; {
-			if sleep(ctx, time.Millisecond) != nil {
-				t.Fatalf("%s makes no progress", c.topic)
-			}
+		enough := c.acked.Load() + 200
+		if !poll.Reached(ctx, 10*time.Minute, func() bool { return c.acked.Load() >= enough }) {
+			t.Fatalf("%s makes no progress", c.topic)
 		}
 	}
 }

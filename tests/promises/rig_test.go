@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -205,11 +206,5 @@ func (r *rig) decode(line string, into any) {
 
 func (r *rig) eventually(f func() error) {
 	r.t.Helper()
-	deadline := time.Now().Add(patience)
-	for err := f(); err != nil; err = f() {
-		if time.Now().After(deadline) {
-			r.t.Fatal(err)
-		}
-		time.Sleep(150 * time.Millisecond)
-	}
+	poll.Until(r.t, patience, "the cluster", f)
 }

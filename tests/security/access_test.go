@@ -3,6 +3,7 @@ package security
 import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -102,18 +104,16 @@ func startBroker(t *testing.T) *broker {
 }
 
 // retry sends a request as the super user until it succeeds.
-func (b *broker) retry(req kmsg.Request) kmsg.Response {
+func (b *broker) retry(req kmsg.Request) (resp kmsg.Response) {
 	b.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		resp, err := ask(b.root, req)
-		must(b.t, err)
-		if !strings.Contains(summary(resp), "ErrorCode") {
-			return resp
+	poll.Until(b.t, time.Minute, fmt.Sprintf("%T", req), func() (err error) {
+		resp, err = ask(b.root, req)
+		if must(b.t, err); strings.Contains(summary(resp), "ErrorCode") {
+			return errors.New(summary(resp))
 		}
-		if time.Now().After(deadline) {
-			b.t.Fatalf("%T: %s", req, summary(resp))
-		}
-	}
+		return nil
+	})
+	return resp
 }
 
 // createUser creates a user with the password "secret" and the rights that its name says.
@@ -164,11 +164,9 @@ func (b *broker) joinGroups() {
 	consumer.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for _, join := range []kmsg.Request{consumer, with(shareBeat, member).request(kmsg.ShareGroupHeartbeat, 1)} {
 		assigned := func(field string) bool { return strings.HasSuffix(field, ".TopicID=ID") }
-		for deadline := time.Now().Add(time.Minute); !slices.ContainsFunc(flatten("", reflect.ValueOf(b.retry(join))), assigned); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				b.t.Fatalf("%T: no assignment", join)
-			}
-		}
+		poll.True(b.t, time.Minute, fmt.Sprintf("the assignment of %T", join), func() bool {
+			return slices.ContainsFunc(flatten("", reflect.ValueOf(b.retry(join))), assigned)
+		})
 	}
 }
 

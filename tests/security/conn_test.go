@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // ask sends a request in the version that it has and returns the response. Unlike a client library, it never retries.
@@ -61,11 +63,7 @@ func awaitApplied(t *testing.T, dirs ...string) {
 		conns, newest = append(conns, nc), max(newest, offset(nc))
 	}
 	for i, nc := range conns {
-		for deadline := time.Now().Add(30 * time.Second); offset(nc) < newest; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("the node in %s has not applied offset %d", dirs[i], newest)
-			}
-		}
+		poll.True(t, 30*time.Second, fmt.Sprintf("offset %d in %s", newest, dirs[i]), func() bool { return offset(nc) >= newest })
 	}
 }
 

@@ -2,6 +2,7 @@ package security
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -9,21 +10,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // eventually repeats a command until it has an exit code and an output.
 func (c *company) eventually(t *testing.T, user, line string, code int, want string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		o := c.run(t, user, line)
-		if o.code == code && regexp.MustCompile(want).MatchString(o.out+o.err) {
-			return
+	poll.Until(t, time.Minute, line+" as "+user, func() error {
+		if o := c.run(t, user, line); o.code != code || !regexp.MustCompile(want).MatchString(o.out+o.err) {
+			return fmt.Errorf("want %s and exit code %d: %v", want, code, o)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s as %s: want %s and exit code %d: %v", line, user, want, code, o)
-		}
-	}
+		return nil
+	})
 }
 
 // The tools show and change consumer and share groups for a user with few rights, and after a node was killed.

@@ -15,25 +15,25 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // settles repeats a command of chronikctl until it has an exit code and its output matches a pattern, and returns the output.
-func settles(t *testing.T, flags []string, line string, code int, want string) string {
+func settles(t *testing.T, flags []string, line string, code int, want string) (printed string) {
 	t.Helper()
 	home := t.TempDir()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+	poll.Until(t, time.Minute, "chronikctl "+line, func() error {
 		cmd := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), append(strings.Fields(line), flags...)...)
 		cmd.Env = append(os.Environ(), "HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home)
 		out, err := cmd.CombinedOutput()
-		if cmd.ProcessState.ExitCode() == code && regexp.MustCompile(want).Match(out) {
-			return string(out)
+		if printed = string(out); cmd.ProcessState.ExitCode() != code || !regexp.MustCompile(want).Match(out) {
+			return fmt.Errorf("%s\nerror %v; want exit code %d and a match of %s", out, err, code, want)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("$ chronikctl %s\n%s\nerror %v; want exit code %d and a match of %s", line, out, err, code, want)
-		}
-	}
+		return nil
+	})
+	return printed
 }
 
 // anna may describe and alter the cluster, but no topic. Her verdicts are about all topics, and she gives up no disk unknowingly.

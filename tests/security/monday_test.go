@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
@@ -109,17 +110,14 @@ func (m *machines) start(id int) {
 }
 
 // awaits returns the first match in the log of a node.
-func (m *machines) awaits(id int, pattern string) []string {
+func (m *machines) awaits(id int, pattern string) (found []string) {
 	m.t.Helper()
 	re := regexp.MustCompile(pattern)
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		if found := re.FindStringSubmatch(m.logs[id-1].String()); found != nil {
-			return found
-		}
-		if time.Now().After(deadline) {
-			m.t.Fatalf("the log of node %d has no match of %s", id, pattern)
-		}
-	}
+	poll.True(m.t, 30*time.Second, fmt.Sprintf("node %d to log %s", id, pattern), func() bool {
+		found = re.FindStringSubmatch(m.logs[id-1].String())
+		return found != nil
+	})
+	return found
 }
 
 // Three machines get TLS from the start. Nobody can use the cluster until there is a super user, whose creation the log suggests.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -76,11 +77,9 @@ func TestWhatIsHiddenOrDown(t *testing.T) {
 	member.Close()
 
 	must(t, c.Nodes[2].Stop())
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(c.run(t, "root", "topic list app-there").out, "offline"); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the partition on node 3 is not offline")
-		}
-	}
+	poll.True(t, time.Minute, "the partition on node 3 to go offline", func() bool {
+		return strings.Contains(c.run(t, "root", "topic list app-there").out, "offline")
+	})
 	c.expect(t, "root", "txn list --hanging=0s", cli.ExitPartial, `- .*Unknown`)
 	c.expect(t, "root", "txn abort --yes --producer "+producer, cli.ExitUnreachable, `__transaction_state has no leader`)
 	resp, err := (&kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: pid, ProducerEpoch: epoch,

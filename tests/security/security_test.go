@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -119,11 +120,7 @@ func TestCluster(t *testing.T) {
 	before := written.Load()
 	c.Nodes[0].Kill() // the connections to the new process use the new certificates
 	c.Nodes[0].Restart()
-	for deadline := time.Now().Add(20 * time.Second); written.Load() < before+20; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("no records after the certificates were replaced")
-		}
-	}
+	poll.True(t, 20*time.Second, "records after the certificates were replaced", func() bool { return written.Load() >= before+20 })
 	stop()
 	if err := <-done; err != nil {
 		t.Errorf("produce while certificates were replaced: %v", err)
@@ -133,11 +130,7 @@ func TestCluster(t *testing.T) {
 // await waits for a line in a node's log.
 func await(t *testing.T, text string, s *testcluster.Server) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !strings.Contains(s.Log(), text); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the log has no %q", text)
-		}
-	}
+	poll.True(t, 20*time.Second, "the log line "+text, func() bool { return strings.Contains(s.Log(), text) })
 }
 
 // A running cluster gets TLS between its nodes in two rounds of restarts: first the ports accept both, then only TLS. Clients continue.
@@ -222,25 +215,19 @@ func TestRevoke(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(30 * time.Second); ben.Ping(t.Context()) == nil; time.Sleep(100 * time.Millisecond) { // each node reloads on its own
-		if time.Now().After(deadline) {
-			t.Fatal("a client with a revoked certificate is still answered")
-		}
-	}
+	// Each node reloads on its own.
+	poll.True(t, 30*time.Second, "the refusal of a revoked client", func() bool { return ben.Ping(t.Context()) != nil })
 	await(t, "certificate is revoked: CN=ben", c.Nodes[0])
 	await(t, "certificate is revoked: CN=node3", c.Nodes[0])
 	if err := produce(t.Context(), anna); err != nil { // two nodes are enough
 		t.Errorf("the other client: %v", err)
 	}
 	renew(t, dir, 3, 10) // a new certificate brings the node back
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		cmd := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), "-b", "unix:"+c.Nodes[0].Dir+"/admin.sock", "cluster", "status")
-		out, err := cmd.CombinedOutput()
-		if err == nil {
-			break
+	poll.Until(t, 30*time.Second, "a healthy cluster", func() error {
+		out, err := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), "-b", "unix:"+c.Nodes[0].Dir+"/admin.sock", "cluster", "status").CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w:\n%s", err, out)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the cluster is not healthy after the node has a new certificate:\n%s", out)
-		}
-	}
+		return nil
+	})
 }

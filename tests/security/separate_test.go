@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/textfile"
 )
@@ -41,21 +42,15 @@ func TestSeparateAuthorities(t *testing.T) {
 	must(t, os.WriteFile(saved, []byte(textfile.Mark+string(trusted)+string(trusted[:100])), 0o600))
 	awaitStatus := func(want ...string) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+		poll.Until(t, time.Minute, "the status", func() error {
 			out, err := exec.CommandContext(t.Context(), testcluster.Tool(t, "chronikctl"), "-b", c.Addresses()[0], "--ca", saved, "--cert", filepath.Join(apps, "anna.crt"), "status").CombinedOutput()
-			missing := 0
 			for _, text := range want {
 				if !strings.Contains(string(out), text) {
-					missing++
+					return fmt.Errorf("it does not show %q: %v\n%s", text, err, out)
 				}
 			}
-			if missing == 0 {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("status does not show %q: %v\n%s", want, err, out)
-			}
-		}
+			return nil
+		})
 	}
 	awaitStatus("HEALTHY", "warning: "+saved+", line ")
 	for _, ext := range []string{".crt", ".key"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -56,11 +57,7 @@ func TestUsers(t *testing.T) {
 		t.Error("a wrong password was accepted")
 	}
 	ctl(c.Nodes[2], "new secret\n", "user", "passwd", "anna", "--password-file", "-")
-	for deadline := time.Now().Add(30 * time.Second); accepted(anna); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("a client with the old password continued")
-		}
-	}
+	poll.True(t, 30*time.Second, "the refusal of the old password", func() bool { return !accepted(anna) })
 	for _, node := range c.Nodes {
 		node.Kill()
 		node.Restart()

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -45,11 +46,8 @@ func newRig(t *testing.T) *rig {
 // until repeats an attempt until it succeeds.
 func (r *rig) until(what string, attempt func() error) {
 	r.Helper()
-	for err := attempt(); err != nil; err = attempt() {
-		if r.ctx.Err() != nil {
-			r.Fatalf("%s: %v", what, err)
-		}
-		time.Sleep(20 * time.Millisecond)
+	if err := poll.Retry(r.ctx, attempt); err != nil {
+		r.Fatalf("%s: %v", what, err)
 	}
 }
 

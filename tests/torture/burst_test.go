@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -38,7 +40,7 @@ func (l *load) burst() {
 		large[i] = byte(r.Uint32())
 	}
 	l.done.Go(func() {
-		for i, n := 0, 0; l.ctx.Err() == nil; sleep(l.ctx, burstEvery) {
+		for i, n := 0, 0; l.ctx.Err() == nil; pause.For(l.ctx, burstEvery) {
 			if l.unanswered.Load() > 4*mostUnanswered {
 				continue
 			}
@@ -91,15 +93,10 @@ func (l *load) remove(name string) {
 	admin := kadm.NewClient(l.client())
 	ctx, cancel := context.WithTimeout(l.ctx, removeWithin)
 	defer cancel()
-	for {
+	if err := poll.Retry(ctx, func() error {
 		_, err := admin.DeleteTopic(ctx, name)
-		if err == nil || errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return
-		}
-		if ctx.Err() != nil {
-			l.t.Errorf("topic %s cannot be deleted: %v", name, err)
-			return
-		}
-		sleep(ctx, 100*time.Millisecond)
+		return poll.FinalIf(err, errors.Is(err, kerr.UnknownTopicOrPartition))
+	}); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		l.t.Errorf("topic %s cannot be deleted: %v", name, err)
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -147,15 +149,10 @@ func (o *operator) change(ctx context.Context, next change) {
 
 // insist repeats a change until the cluster has answered.
 func (o *operator) insist(ctx context.Context, next change) error {
-	for {
-		within, cancel := context.WithTimeout(ctx, askWithin)
-		err := next.do(o, within)
-		cancel()
-		if err == nil || ctx.Err() != nil || cli.ExitCode(err) != cli.ExitUnreachable && !errors.Is(err, context.DeadlineExceeded) {
-			return err
-		}
-		sleep(ctx, 200*time.Millisecond)
-	}
+	return until(ctx, "ask for a change", func(ctx context.Context) error {
+		err := next.do(o, ctx)
+		return poll.FinalIf(err, cli.ExitCode(err) != cli.ExitUnreachable && !errors.Is(err, context.DeadlineExceeded))
+	})
 }
 
 func (o *operator) start(ctx context.Context, kind string, node int32) error {
@@ -219,7 +216,7 @@ func (o *operator) reassignAndCancel(ctx context.Context) error {
 	if err := o.reassign(ctx); err != nil {
 		return err
 	}
-	sleep(ctx, time.Duration(o.r.IntN(300))*time.Millisecond)
+	pause.For(ctx, time.Duration(o.r.IntN(300))*time.Millisecond)
 	all := map[int32][]int32{}
 	for p := range int32(partitions) {
 		all[p] = nil
@@ -270,32 +267,27 @@ func (o *operator) finish(ctx context.Context, founders bool) error {
 	<-o.ended
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()
-	for what := ""; ; sleep(ctx, 200*time.Millisecond) {
-		if ctx.Err() != nil {
-			return fmt.Errorf("an operation is stuck: %s", what)
-		}
+	return poll.Retry(ctx, func() error {
 		running, err := o.running(ctx)
 		switch {
 		case err != nil:
-			what = err.Error()
+			return err
 		case len(running) > 0:
-			what = fmt.Sprintf("%+v", running)
 			for i := range running {
 				if running[i].Kind == "drain" {
 					_ = o.c.CancelOperation(ctx, running[i].ID) // it is asked for again
 				}
 			}
+			return fmt.Errorf("an operation is stuck: %+v", running)
 		case !o.runs || !founders:
 			return nil
-		default:
-			err := o.start(ctx, "remove-node", extra)
-			if errors.Is(err, kerr.VoterNotFound) { // it has left
-				o.runs = false
-				return wipe(o.nodes[extra-1])
-			}
-			what = fmt.Sprint("remove-node: ", err)
 		}
-	}
+		if err := o.start(ctx, "remove-node", extra); !errors.Is(err, kerr.VoterNotFound) { // otherwise it has left
+			return fmt.Errorf("remove-node is stuck: %v", err)
+		}
+		o.runs = false
+		return poll.FinalIf(wipe(o.nodes[extra-1]), true)
+	})
 }
 
 // running returns the operations that run, and one for reassignments that do not belong to any.

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -101,7 +103,7 @@ func (l *load) commit() {
 // last acknowledged one.
 func (l *load) raise(c *kgo.Client, group string) {
 	acked := int64(-1)
-	for n := int64(0); l.ctx.Err() == nil; sleep(l.ctx, commitEvery) {
+	for n := int64(0); l.ctx.Err() == nil; pause.For(l.ctx, commitEvery) {
 		if !l.sending.Load() {
 			continue
 		}
@@ -124,7 +126,7 @@ func (l *load) raise(c *kgo.Client, group string) {
 
 // expect fetches a group's offset, retrying until it gets an answer, and verifies that it is at least least.
 func (l *load) expect(c *kgo.Client, group string, least int64) {
-	for ; l.ctx.Err() == nil; sleep(l.ctx, commitEvery) {
+	for ; l.ctx.Err() == nil; pause.For(l.ctx, commitEvery) {
 		at, code, ok := l.offsetFetch(c, group)
 		if !ok || code != 0 && kerr.IsRetriable(kerr.ErrorForCode(code)) {
 			continue

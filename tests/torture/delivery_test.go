@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // This file checks the share group of queue_test.go.
@@ -99,14 +101,15 @@ func (r *run) checkQueue(ctx context.Context, records []*kgo.Record) {
 	}
 	admin := kadm.NewClient(r.load.client())
 	var err error
-	for deadline := time.Now().Add(drainedWithin); starts != ends && time.Now().Before(deadline) && ctx.Err() == nil; sleep(ctx, 50*time.Millisecond) {
+	poll.Reached(ctx, drainedWithin, func() bool {
 		var all kadm.DescribedShareGroupsOffsets
 		all, err = admin.DescribeShareGroupOffsets(ctx, queueGroup)
 		err = errors.Join(err, all[queueGroup].Err)
 		for p, o := range all[queueGroup].Offsets[topic] {
 			starts[p], err = max(0, o.StartOffset), errors.Join(err, o.Err)
 		}
-	}
+		return starts == ends
+	})
 	wrong := r.load.deliveries.check(starts, ends)
 	for _, what := range wrong[:min(len(wrong), 10)] {
 		r.t.Errorf("share group: %s", what)

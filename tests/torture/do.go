@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -70,9 +71,9 @@ func (o *Outcome) Majority() bool {
 
 // Do waits for f.Before, injects the fault, holds it, and ends it. It returns when all processes are ready and the network is repaired.
 func (m *Tormentor) Do(ctx context.Context, f Fault) (*Outcome, error) {
-	sleep(ctx, f.Before)
+	pause.For(ctx, f.Before)
 	out := &Outcome{Fault: f, Victims: m.victims(ctx, &f)}
-	out.hold = func() error { sleep(ctx, f.Hold); return nil }
+	out.hold = func() error { pause.For(ctx, f.Hold); return nil }
 	if f.Damage == Bridge {
 		out.Peers = []int{m.otherFounder(&f, out.Victims[0])}
 	}
@@ -122,7 +123,7 @@ func (m *Tormentor) damage(ctx context.Context, out *Outcome) error {
 	case KillDistant:
 		defer m.cluster.Net.Heal()
 		m.spread()
-		sleep(ctx, measureFor)
+		pause.For(ctx, measureFor)
 		out.Began = time.Now()
 	}
 	err := m.each(out, func(v int) error { return m.hit(f.Damage, m.node(v)) })
@@ -192,7 +193,7 @@ func (m *Tormentor) roll(ctx context.Context, out *Outcome) error {
 		if err := s.TryRestart(); err != nil {
 			return fmt.Errorf("start node %d: %w", v+1, err)
 		}
-		sleep(ctx, out.Fault.Hold)
+		pause.For(ctx, out.Fault.Hold)
 	}
 	return nil
 }
@@ -317,11 +318,4 @@ func (m *Tormentor) victims(ctx context.Context, f *Fault) []int {
 		all = append(all, (first+i*step)%n)
 	}
 	return all
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -143,7 +144,7 @@ func (r *run) recoverFromFlips(ctx context.Context, out *Outcome, s *scratch, lo
 	if printed, code := r.cluster.Ctl(ctx, "partition verify"); code != exitDamaged {
 		r.t.Logf("partition verify ends with %d, so the nodes must have found the damage first:\n%s", code, printed)
 	}
-	sleep(ctx, out.Fault.Hold/4) // so that kills meet each step of a repair
+	pause.For(ctx, out.Fault.Hold/4) // so that kills meet each step of a repair
 	if err := r.killVictims(out); err != nil {
 		return err
 	}

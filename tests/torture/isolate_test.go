@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
 )
 
@@ -157,11 +158,11 @@ func (x *isolation) isolate(round int) (leaders, coordinators int) {
 		if time.Since(began) > succeedWithin {
 			t.Fatalf("round %d: nobody has succeeded node %d in %d partitions\n%s", round, victim, len(before), x.state())
 		}
-		sleep(ctx, 5*time.Millisecond)
+		pause.For(ctx, 5*time.Millisecond)
 	}
 	succeeded := time.Since(began)
 	rng := rand.New(rand.NewPCG(x.load.seed, 6000+uint64(round)))
-	sleep(ctx, staleFor+time.Duration(rng.Int64N(int64(staleFor))))
+	pause.For(ctx, staleFor+time.Duration(rng.Int64N(int64(staleFor))))
 	x.cluster.Net.Heal()
 	t.Logf("round %d: node %d (the controller: %v) isolated with %d leaders and %d coordinators; succeeded in all after %v", round, victim,
 		controls, len(led[victim]), groups[victim], succeeded.Round(time.Millisecond))
@@ -174,7 +175,7 @@ func (x *isolation) produce() {
 	c := l.producer()
 	l.done.Go(func() {
 		var open [isolatedPartitions]atomic.Int32
-		for ; l.ctx.Err() == nil; sleep(l.ctx, produceEvery) {
+		for ; l.ctx.Err() == nil; pause.For(l.ctx, produceEvery) {
 			for p := range int32(isolatedPartitions) {
 				if open[p].Load() > 3 {
 					continue
@@ -206,7 +207,7 @@ func (x *isolation) commit(g int) {
 	l.done.Go(func() {
 		for n := 0; l.ctx.Err() == nil; n++ {
 			group := fmt.Sprintf("isolated-%d-%d", g, n)
-			for at := int64(0); l.ctx.Err() == nil; sleep(l.ctx, commitEvery) {
+			for at := int64(0); l.ctx.Err() == nil; pause.For(l.ctx, commitEvery) {
 				code, ok := l.offsetCommit(c, group, at)
 				if !ok || code == kerr.RequestTimedOut.Code {
 					break
@@ -229,7 +230,7 @@ func (x *isolation) ask(node int) {
 		l.done.Go(func() {
 			for i := 0; l.ctx.Err() == nil; i++ {
 				do(i)
-				sleep(l.ctx, every)
+				pause.For(l.ctx, every)
 			}
 		})
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/tests/nemesis"
 )
@@ -80,18 +82,15 @@ func newLoad(t *testing.T, c *testcluster.Cluster, seed uint64, s *store) *load 
 }
 
 // create creates a topic, and returns its id.
-func (l *load) create(name string, partitions int32) [16]byte {
+func (l *load) create(name string, partitions int32) (id [16]byte) {
 	l.t.Helper()
 	admin := kadm.NewClient(l.client())
-	for deadline := time.Now().Add(answerWithin); ; sleep(l.ctx, 100*time.Millisecond) {
+	poll.Until(l.t, answerWithin, "the topic "+name, func() error {
 		created, err := admin.CreateTopic(l.ctx, partitions, 3, l.store.settings(name), name)
-		if err == nil {
-			return created.ID
-		}
-		if l.store == nil || time.Now().After(deadline) { // tiering is refused until the cluster has set up its store
-			l.t.Fatal(err)
-		}
-	}
+		id = created.ID
+		return poll.FinalIf(err, l.store == nil) // tiering is refused until the cluster has set up its store
+	})
+	return id
 }
 
 // options returns the options of all clients, and the given ones.
@@ -201,7 +200,7 @@ func (l *load) write(name string, id uint64, o ...kgo.Opt) {
 	l.done.Go(func() {
 		var next [partitions]int
 		var open [partitions]atomic.Int64
-		for ; l.ctx.Err() == nil; sleep(l.ctx, perRecord) {
+		for ; l.ctx.Err() == nil; pause.For(l.ctx, perRecord) {
 			p := r.Int32N(partitions)
 			if open[p].Load() >= mostUnanswered {
 				continue
@@ -231,7 +230,7 @@ func (l *load) writeAuto() {
 	r := rand.New(rand.NewPCG(l.seed, 2000))
 	next := map[string]int{}
 	l.done.Go(func() {
-		for ; l.ctx.Err() == nil; sleep(l.ctx, autoEvery) {
+		for ; l.ctx.Err() == nil; pause.For(l.ctx, autoEvery) {
 			if l.unanswered.Load() > 4*mostUnanswered {
 				continue
 			}
@@ -264,14 +263,12 @@ func (l *load) topics() map[string]int32 {
 
 // await waits until all records are answered.
 func (l *load) await() error {
-	for deadline := time.Now().Add(answerWithin); l.unanswered.Load() > 0; sleep(l.ctx, 20*time.Millisecond) {
-		if time.Now().After(deadline) {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return fmt.Errorf("%d records are not answered within %v: %v", l.unanswered.Load(), answerWithin, l.waiting)
-		}
+	if poll.Reached(context.Background(), answerWithin, func() bool { return l.unanswered.Load() <= 0 }) {
+		return nil
 	}
-	return nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return fmt.Errorf("%d records are not answered within %v: %v", l.unanswered.Load(), answerWithin, l.waiting)
 }
 
 // end stops all clients.

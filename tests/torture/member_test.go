@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // This file adds a group of the consumer protocol (KIP-848) to the load. Its members send heartbeats themselves, because the checks need to know until
@@ -135,7 +138,7 @@ func (l *load) joinGroup() {
 				m := &member{load: l, client: c, random: r, id: fmt.Sprintf("member-%d.%d", slot, life)}
 				end := time.Now().Add(time.Duration(r.Int64N(int64(longestVisit))))
 				for l.ctx.Err() == nil && (slot == 0 || time.Now().Before(end) || !l.sending.Load()) && m.beat() {
-					sleep(l.ctx, memberBeat)
+					pause.For(l.ctx, memberBeat)
 				}
 				if r.IntN(4) > 0 { // otherwise it vanishes, and keeps its partitions for the rest of its session
 					l.ownership.remove(m.id)
@@ -226,16 +229,9 @@ func (m *member) assign(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) {
 // checkMembers waits until the group has converged, and reports what was wrong since the last rest.
 func (r *run) checkMembers(ctx context.Context) {
 	o := &r.load.ownership
-	for deadline := time.Now().Add(convergeWithin); ; sleep(ctx, 50*time.Millisecond) {
-		err := o.converged(time.Now())
-		if err == nil {
-			break
-		}
-		if time.Now().After(deadline) || ctx.Err() != nil {
-			described, describeErr := kadm.NewClient(r.load.client()).DescribeConsumerGroups(ctx, memberGroup)
-			r.t.Errorf("%v\n%+v %v\n%s", err, described, describeErr, r.state())
-			break
-		}
+	if err := poll.Within(ctx, convergeWithin, func() error { return o.converged(time.Now()) }); err != nil {
+		described, describeErr := kadm.NewClient(r.load.client()).DescribeConsumerGroups(ctx, memberGroup)
+		r.t.Errorf("%v\n%+v %v\n%s", err, described, describeErr, r.state())
 	}
 	wrong := o.violations()
 	for _, what := range wrong[:min(len(wrong), 10)] {

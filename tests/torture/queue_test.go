@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // This file adds a share group (KIP-932) on the main topic to the load; delivery_test.go checks it. One member is franz-go's share consumer, which is
@@ -41,7 +43,7 @@ func (l *load) share() {
 	for node := int32(1); node <= extra; node++ {
 		f := &fetcher{load: l, client: l.client(), node: node, random: rand.New(rand.NewPCG(l.seed, 9000+uint64(node)))}
 		l.done.Go(func() {
-			for ; l.ctx.Err() == nil; sleep(l.ctx, queuePause) {
+			for ; l.ctx.Err() == nil; pause.For(l.ctx, queuePause) {
 				f.fetch()
 			}
 		})
@@ -92,7 +94,7 @@ func (l *load) shareWithLibrary(r *rand.Rand) {
 	defer c.Close()
 	life, cancel := context.WithTimeout(x.ctx, shortestLife+time.Duration(r.Int64N(int64(longestVisit))))
 	defer cancel()
-	for ; life.Err() == nil; sleep(life, queuePause) {
+	for ; life.Err() == nil; pause.For(life, queuePause) {
 		var finished []*kgo.Record
 		c.PollFetches(life).EachRecord(func(record *kgo.Record) {
 			l.deliveries.deliver(record.Partition, record.Offset, began)
@@ -150,7 +152,7 @@ func (f *fetcher) fetch() {
 	resp, err := req.RequestWith(ctx, brokerOf(f.client, f.node))
 	if err != nil || resp.ErrorCode != 0 {
 		f.epoch = 0
-		sleep(ctx, 3*queuePause)
+		pause.For(ctx, 3*queuePause)
 		return
 	}
 	f.epoch++

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -106,7 +107,7 @@ func (r *run) overflow(ctx context.Context, out *Outcome) (err error) {
 	if err := r.tormentor.each(out, func(v int) error { return fill(r.cluster.Nodes[v].Dir) }); err != nil {
 		return err
 	}
-	sleep(ctx, out.Fault.Hold)
+	pause.For(ctx, out.Fault.Hold)
 	if err := r.killVictims(out); err != nil {
 		return err
 	}
@@ -144,7 +145,7 @@ var remedy = regexp.MustCompile(`(?m)chronikctl ((?:topic trim TOPIC|topic delet
 // to the operator, it takes s. The victims of a fault with kills are killed after the first command.
 func (r *run) followStatus(ctx context.Context, out *Outcome, s *scratch) error {
 	var last, refused error
-	for done := false; ctx.Err() == nil; sleep(ctx, 500*time.Millisecond) {
+	for done := false; ctx.Err() == nil; pause.For(ctx, 500*time.Millisecond) {
 		status, err := r.awaitStatus(ctx, "any status", func(*health.Status) bool { return true })
 		if err != nil {
 			return errors.Join(err, last, refused)

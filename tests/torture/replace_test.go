@@ -13,26 +13,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
 // until repeats a step until it returns nil, whatever its errors are. It returns the last one when ctx ends.
 func until(ctx context.Context, what string, step func(ctx context.Context) error) error {
-	var last error
-	for ctx.Err() == nil {
+	if err := poll.Retry(ctx, func() error {
 		within, cancel := context.WithTimeout(ctx, askWithin)
-		err := step(within)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if last == nil || !errors.Is(err, context.DeadlineExceeded) {
-			last = err
-		}
-		sleep(ctx, 200*time.Millisecond)
+		defer cancel()
+		return step(within)
+	}); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
 	}
-	return fmt.Errorf("%s: %w", what, errors.Join(ctx.Err(), last))
+	return nil
 }
 
 // wipe kills a node and deletes its data. The directory stays, because it may be a mount point.

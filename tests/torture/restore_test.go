@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -46,14 +46,11 @@ func (x *restored) restore() {
 	s.flaky(1)
 	defer s.faulty.Deliver(x.ctx)
 	defer s.faulty.Heal()
-	for ; ; sleep(x.ctx, 200*time.Millisecond) {
-		out, code := x.nodes.Ctl(x.ctx, fmt.Sprintf("backup restore %d --cluster=%s --yes", x.backup.ID.Number, x.backup.Cluster))
-		if code == 0 {
-			return
-		}
-		if x.t.Logf("restore: exit code %d\n%s", code, out); x.ctx.Err() != nil || strings.Contains(out, "has failed") {
-			x.t.FailNow()
-		}
+	if err := poll.Retry(x.ctx, func() error {
+		out, err := x.nodes.Expect(x.ctx, 0, fmt.Sprintf("backup restore %d --cluster=%s --yes", x.backup.ID.Number, x.backup.Cluster))
+		return poll.FinalIf(err, strings.Contains(out, "has failed"))
+	}); err != nil {
+		x.t.Fatal(err)
 	}
 }
 

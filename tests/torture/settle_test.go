@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/wal"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
@@ -286,7 +287,7 @@ func (r *run) short(ctx context.Context) (lacking []string) {
 
 // awaitFull waits until all replicas are in sync and returns the time elapsed since the given time.
 func (r *run) awaitFull(ctx context.Context, since time.Time) (time.Duration, error) {
-	for deadline := time.Now().Add(fullWithin); ; sleep(ctx, 50*time.Millisecond) {
+	for deadline := time.Now().Add(fullWithin); ; pause.For(ctx, 50*time.Millisecond) {
 		lacking := r.short(ctx)
 		if len(lacking) == 0 {
 			return time.Since(since), nil

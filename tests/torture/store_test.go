@@ -15,7 +15,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -148,7 +150,7 @@ func (s *store) flaky(seed uint64) {
 // may follow a sweep.
 func (l *load) harassStore() {
 	s, r := l.store, rand.New(rand.NewPCG(l.seed, 11000))
-	spell := func() { sleep(l.ctx, longestSpell/8+time.Duration(r.Int64N(int64(longestSpell*7/8)))) }
+	spell := func() { pause.For(l.ctx, longestSpell/8+time.Duration(r.Int64N(int64(longestSpell*7/8)))) }
 	for n := r.IntN(4); ; n++ {
 		spell()
 		spell()
@@ -212,14 +214,8 @@ func (r *run) awaitStoreFaults() {
 		return
 	}
 	now := time.Now()
-	for deadline := now.Add(spellsWithin); !r.t.Failed(); time.Sleep(200 * time.Millisecond) {
-		unseen := s.unseen()
-		if len(unseen) == 0 && r.keepNewest(now) {
-			return
-		}
-		if time.Now().After(deadline) {
-			r.t.Errorf("no backup is complete, or these faults of the store have not occurred: %v", unseen)
-		}
+	if !poll.Reached(r.t.Context(), spellsWithin, func() bool { return r.t.Failed() || len(s.unseen()) == 0 && r.keepNewest(now) }) {
+		r.t.Errorf("no backup is complete, or these faults of the store have not occurred: %v", s.unseen())
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // This file adds a compacted topic to the load. At rest, it must contain the final value of each key and no deleted key.
@@ -44,7 +46,7 @@ func (l *load) writeTable() {
 	r := rand.New(rand.NewPCG(l.seed, 3000))
 	l.table.values = map[string]string{}
 	l.done.Go(func() {
-		for ; l.ctx.Err() == nil; sleep(l.ctx, tableEvery) {
+		for ; l.ctx.Err() == nil; pause.For(l.ctx, tableEvery) {
 			if l.unanswered.Load() > 4*mostUnanswered {
 				continue
 			}

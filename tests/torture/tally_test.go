@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -196,10 +197,8 @@ func (r *run) checkTransfers(ctx context.Context) []*kgo.Record {
 	sent := x.sent
 	x.mu.Unlock()
 	for i, w := range x.watchers {
-		for deadline := time.Now().Add(transferredWithin); w.missing(sent) > 0; sleep(ctx, 50*time.Millisecond) {
-			if time.Now().After(deadline) || ctx.Err() != nil {
-				t.Fatalf("%d copies of %d records do not reach consumer %d of committed records; %s\n%s", w.missing(sent), sent, i, r.stable(l.ctx), r.state())
-			}
+		if !poll.Reached(ctx, transferredWithin, func() bool { return w.missing(sent) <= 0 }) {
+			t.Fatalf("%d copies of %d records do not reach consumer %d of committed records; %s\n%s", w.missing(sent), sent, i, r.stable(l.ctx), r.state())
 		}
 	}
 	later := newTally()

@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/pause"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/rounds"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/tests/nemesis"
@@ -172,7 +174,7 @@ func (r *run) round(ctx context.Context, f Fault) {
 	r.outages.ended(f.Damage, back)
 	line := fmt.Sprintf("fault %d: %s %v, held %v; all acknowledge after %v", r.faults, f.Kind(), victims(out), f.Hold.Round(time.Millisecond), back.Round(time.Millisecond))
 	if out.Majority() {
-		sleep(ctx, afterRecovery)
+		pause.For(ctx, afterRecovery)
 		longest := time.Duration(0)
 		for _, acks := range r.load.acks {
 			longest = max(longest, acks.LongestGap(out.Began, time.Now()))
@@ -284,10 +286,7 @@ func torture(t *testing.T, seed uint64, s *store) *run {
 		}
 	}
 	// On a busy machine a few short faults may be over before all clients have started to work.
-	for deadline := time.Now().Add(ackWithin); !r.enoughDone(r.load.ledger.Acked()) && !t.Failed() && time.Now().Before(deadline); {
-		time.Sleep(50 * time.Millisecond)
-		r.notePlaced()
-	}
+	poll.Reached(t.Context(), ackWithin, func() bool { r.notePlaced(); return r.enoughDone(r.load.ledger.Acked()) || t.Failed() })
 	r.awaitStoreFaults()
 	if r.faults%settleEvery != 0 || t.Failed() {
 		r.settle()

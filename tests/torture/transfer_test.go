@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // This file adds transactions to the load. The instances of an application consume one topic as a group and write each record twice to another
@@ -54,7 +56,7 @@ func (l *load) transfer() {
 func (l *load) writeInput() {
 	c := l.producer()
 	l.done.Go(func() {
-		for ; l.ctx.Err() == nil; sleep(l.ctx, transferEvery) {
+		for ; l.ctx.Err() == nil; pause.For(l.ctx, transferEvery) {
 			if l.unanswered.Load() > 4*mostUnanswered {
 				continue
 			}
@@ -191,7 +193,7 @@ func (x *instance) work(l *load, r *rand.Rand) error {
 		l.transfers.begin(name)
 		err := x.copy(name, records)
 		if r.IntN(4) == 0 {
-			sleep(x.ctx, time.Duration(r.IntN(400))*time.Millisecond)
+			pause.For(x.ctx, time.Duration(r.IntN(400))*time.Millisecond)
 		}
 		commit := err == nil && r.IntN(5) > 0
 		if commit {

@@ -68,10 +68,11 @@ var siblings = map[string][]string{
 	"mirrorcheck": {"cli", "health", "metaclient"},
 	"selfcheck":   {"cli", "health", "metaclient"},
 
-	"sim":       {"mutation"},
-	"realkafka": {"testcluster"},
-	"reals3":    {"prerequisite", "testcluster", "teststore"},
-	"guide":     {"prerequisite", "testcluster"},
+	"sim":         {"mutation"},
+	"testcluster": {"poll"},
+	"realkafka":   {"poll", "testcluster"},
+	"reals3":      {"poll", "prerequisite", "testcluster", "teststore"},
+	"guide":       {"prerequisite", "testcluster"},
 }
 
 // notForTools lists what the tools must not reach into: they speak Kafka's protocol and share only pure packages. The exceptions are for the

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 const (
@@ -64,16 +66,14 @@ func (p *process) end(s os.Signal) {
 // await waits until ready returns nil.
 func (p *process) await(t testing.TB, ready func() error) {
 	t.Helper()
-	deadline := time.After(startTimeout)
-	for err := ready(); err != nil; err = ready() {
+	poll.Until(t, startTimeout, filepath.Base(p.log), func() error {
 		select {
 		case <-p.exited:
 			t.Fatalf("%s: the process exited: %v", filepath.Base(p.log), p.cmd.ProcessState)
-		case <-deadline:
-			t.Fatalf("%s: not ready after %v: %v", filepath.Base(p.log), startTimeout, err)
-		case <-time.After(100 * time.Millisecond):
+		default:
 		}
-	}
+		return ready()
+	})
 }
 
 func listens(address string) error {

@@ -23,6 +23,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/chronik-io/chronik/internal/remote/objstore/s3"
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
@@ -139,24 +140,21 @@ func (s *Server) await() {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	store := s.Client().Open(teststore.Bucket, "")
-	for {
+	poll.Until(s.t, startTimeout, "SeaweedFS to accept writes", func() error {
+		select {
+		case <-s.exited:
+			s.t.Fatalf("SeaweedFS has ended: %v", s.cmd.ProcessState)
+		default:
+		}
 		err := admin.MakeBucket(ctx, teststore.Bucket, minio.MakeBucketOptions{})
 		if err == nil || strings.HasPrefix(minio.ToErrorResponse(err).Code, "BucketAlready") {
 			err = store.Put(ctx, "ready", make([]byte, 1<<20)) // too large to be kept in the filer, without a volume
 		}
-		if err == nil {
-			if err = store.Delete(ctx, "ready"); err == nil {
-				return
-			}
+		if err != nil {
+			return err
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-s.exited:
-			s.t.Fatalf("SeaweedFS has ended: %v", s.cmd.ProcessState)
-		case <-ctx.Done():
-			s.t.Fatalf("SeaweedFS accepts no writes after %v: %v", startTimeout, err)
-		}
-	}
+		return store.Delete(ctx, "ready")
+	})
 }
 
 // Pause suspends the process until Resume, so that requests hang.

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // Metric returns the value of a metric without labels.
@@ -18,4 +21,19 @@ func (s *Server) Metric(name string) (float64, error) {
 	}
 	value, _, _ := strings.Cut(rest, "\n")
 	return strconv.ParseFloat(value, 64)
+}
+
+// AwaitMetrics waits until one scrape has all lines, and returns it.
+func (s *Server) AwaitMetrics(within time.Duration, lines ...string) (body string) {
+	s.t.Helper()
+	poll.Until(s.t, within, "metrics", func() (err error) {
+		_, body, err = s.Get("/metrics")
+		for _, line := range lines {
+			if err == nil && !strings.Contains(body, "\n"+line+"\n") {
+				err = fmt.Errorf("no %s in:\n%s", line, body)
+			}
+		}
+		return err
+	})
+	return body
 }

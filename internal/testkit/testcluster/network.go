@@ -2,12 +2,15 @@ package testcluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // Port identifies one of a node's ports for other nodes.
@@ -99,11 +102,9 @@ func (n *Network) up(t testing.TB, node int) {
 		if p.listeners[port] != nil || n.closed {
 			continue
 		}
-		l, err := net.Listen("tcp", p.front[port])
-		for i := 0; err != nil && i < 100; i++ { // a child process holds the previous listener between fork and exec
-			time.Sleep(20 * time.Millisecond)
-			l, err = net.Listen("tcp", p.front[port])
-		}
+		var l net.Listener
+		// A child process holds the previous listener between fork and exec.
+		err := poll.Within(context.Background(), 2*time.Second, func() (err error) { l, err = net.Listen("tcp", p.front[port]); return err })
 		if err != nil {
 			t.Errorf("proxy of node %d: %v", node+1, err)
 			return

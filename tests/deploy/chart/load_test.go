@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/tests/nemesis"
 )
@@ -125,9 +126,8 @@ func (l *load) finish() {
 	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
 	defer cancel()
 	// A Service gets its name back a moment after its pods are healthy.
-	for c := l.client(); c.Ping(ctx) != nil && ctx.Err() == nil; {
-		time.Sleep(100 * time.Millisecond)
-	}
+	c := l.client()
+	check(l.t, poll.Retry(ctx, func() error { return c.Ping(ctx) }))
 	records, err := testcluster.ReadAll(ctx, l.seed, topic, partitions, l.options...)
 	check(l.t, err)
 	v := l.ledger.Check(records)

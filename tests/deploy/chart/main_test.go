@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -77,13 +78,5 @@ func refused(t *testing.T, cmd *exec.Cmd, says string) {
 // eventually waits until try succeeds. It gives up when the test has failed in the background.
 func eventually(t *testing.T, what string, try func() error) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(300 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if t.Failed() || time.Now().After(end) {
-			t.Fatalf("waiting for %s: %v", what, err)
-		}
-	}
+	poll.Until(t, patience, what, func() error { return poll.FinalIf(try(), t.Failed()) })
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // patience is how long anything may take.
@@ -119,19 +122,17 @@ func (c *container) exec(command ...string) (string, int) {
 // await runs a command in the container until it exits with a code and prints a text.
 func (c *container) await(code int, text string, command ...string) {
 	c.t.Helper()
-	var out string
-	var got int
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	poll.Until(c.t, patience, c.hostname, func() error {
 		select {
 		case <-c.exited:
 			c.t.Fatalf("%s has ended: %v", c.hostname, c.cmd.ProcessState)
-		case <-time.After(200 * time.Millisecond):
+		case <-time.After(200 * time.Millisecond): // the container may still be starting
 		}
-		if out, got = c.exec(command...); got == code && strings.Contains(out, text) {
-			return
+		if out, got := c.exec(command...); got != code || !strings.Contains(out, text) {
+			return fmt.Errorf("%s exits with %d, want %d and %q:\n%s", command, got, code, text, out)
 		}
-	}
-	c.t.Fatalf("%s in %s exits with %d, want %d and %q:\n%s", command, c.hostname, got, code, text, out)
+		return nil
+	})
 }
 
 // awaitHealth waits for a result of the image's health check.

@@ -11,10 +11,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -73,18 +75,16 @@ type sample struct {
 // await returns the result of a query as soon as it has a number.
 func (s *server) await(t *testing.T, within time.Duration, expr string) []sample {
 	t.Helper()
-	for deadline := time.Now().Add(within); ; time.Sleep(time.Second) {
-		var data struct{ Result []sample }
+	var data struct{ Result []sample }
+	poll.Until(t, within, expr, func() error {
+		data.Result = nil
 		err := s.get("query", url.Values{"query": {expr}}, &data)
-		for _, x := range data.Result {
-			if x.Value[1] != "NaN" {
-				return data.Result
-			}
+		if !slices.ContainsFunc(data.Result, func(x sample) bool { return x.Value[1] != "NaN" }) {
+			return fmt.Errorf("no data: %v, %v", data.Result, err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no data for %s: %v, %v", expr, data.Result, err)
-		}
-	}
+		return nil
+	})
+	return data.Result
 }
 
 // requireHealthyRules fails if a rule could not be evaluated.
