@@ -119,7 +119,17 @@ func TestUnsafeRecoverFromANodeThatLacksHeads(t *testing.T) {
 	r.must(err)
 	survivor.Restart()
 	r.await(0, "store claim --yes", "The cluster owns")
-	r.offloadValues("e")
-	r.expectValues("a", "b", "c", "d", "e")
+	// A node that cannot compare its clock with another expires nothing by time for five minutes. So "e" leaves the disk by size, which
+	// needs more records after it.
+	r.want(0, "config set topic/t local.retention.bytes=0 --yes")
+	want := []string{"a", "b", "c", "d", "e"}
+	r.appendValues("e")
+	end := r.ends["t"][0]
+	r.localStarts("t", func(starts []int64) bool {
+		r.appendValues("more")
+		want = append(want, "more")
+		return starts[0] >= end
+	})
+	r.expectValues(want...)
 	r.await(0, "backup verify 1 --read-all", "Intact")
 }
