@@ -2,6 +2,7 @@ package share_test
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -129,8 +130,8 @@ func (c *coordinator) heartbeat(r *share.HeartbeatRequest) (share.HeartbeatResul
 	if c.g.Members() > 0 && c == w.leader {
 		w.lastUse = number
 	}
-	for id, partitions := range result.Assignment {
-		t := w.topic(id)
+	for _, id := range slices.SortedFunc(maps.Keys(result.Assignment), func(a, b uuid.UUID) int { return slices.Compare(a[:], b[:]) }) {
+		t, partitions := w.topic(id), result.Assignment[id]
 		if r.Topics != nil && !slices.Contains(r.Topics, t.Name) {
 			w.fail("E2: %s subscribes to %v, and is assigned %s", r.MemberID, r.Topics, t.Name)
 		}

@@ -249,6 +249,8 @@ func TestSeeds(t *testing.T) {
 	seeds.Range{Seeds: 200, Situations: situations, Enough: 200}.Check(t, simulate)
 }
 
+func TestASeedRepeatsItself(t *testing.T) { seeds.MustRepeat(t, simulate, 20) }
+
 // TestScorecard checks that each rule has a seeded mistake, and that the simulation finds all of them. Their names begin with the rule.
 func TestScorecard(t *testing.T) {
 	if !mutation.Compiled() {
