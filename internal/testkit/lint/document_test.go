@@ -11,9 +11,9 @@ import (
 // packageRow finds the first cell of a row in the table of packages.
 var packageRow = regexp.MustCompile("(?m)^\\| (`[a-z0-9/]+`(?:, `[a-z0-9/]+`)*) \\|")
 
-// TestArchitectureListsEveryPackage checks the table in which a newcomer looks for the right package.
-func TestArchitectureListsEveryPackage(t *testing.T) {
-	text, err := os.ReadFile("../../../ARCHITECTURE.md")
+// TestEveryPackageIsListed checks the table in which a newcomer looks for the right package.
+func TestEveryPackageIsListed(t *testing.T) {
+	text, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 			name = strings.Trim(name, "`")
 			listed[name] = true
 			if _, err := os.Stat(filepath.Join("../..", name)); err != nil {
-				t.Errorf("ARCHITECTURE.md lists a package that does not exist: %v", err)
+				t.Errorf("internal/README.md lists a package that does not exist: %v", err)
 			}
 		}
 	}
@@ -35,7 +35,7 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 			name = layers[layer] + "/" + name
 		}
 		if layer >= 0 && !listed[name] {
-			t.Errorf("ARCHITECTURE.md does not list internal/%s in its table of packages", name)
+			t.Errorf("internal/README.md does not list internal/%s in its table of packages", name)
 		}
 	}
 }
