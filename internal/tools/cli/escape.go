@@ -31,16 +31,23 @@ func PrintableLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-var ownColour = regexp.MustCompile("\x1b\\[(?:[012]|3[123])m")
+var (
+	ownColour = regexp.MustCompile("\x1b\\[(?:[012]|3[123])m")
+	anyColour = regexp.MustCompile("\x1b\\[[0-9;]*m")
+)
 
-// screen is like PrintableLines, but keeps the colours that the style may have added.
-func (s Style) screen(text string) string {
+// screen is like PrintableLines, but keeps the colours that the style may have added, or all of a painted text.
+func (s Style) screen(text string, painted bool) string {
 	if !s.on {
 		return PrintableLines(text)
 	}
+	colour := ownColour
+	if painted {
+		colour = anyColour
+	}
 	var b strings.Builder
 	from := 0
-	for _, at := range ownColour.FindAllStringIndex(text, -1) {
+	for _, at := range colour.FindAllStringIndex(text, -1) {
 		b.WriteString(PrintableLines(text[from:at[0]]))
 		b.WriteString(text[at[0]:at[1]])
 		from = at[1]

@@ -98,6 +98,8 @@ type View struct {
 	Names   []string
 	// Text replaces the table in human formats, for results that are more than one table.
 	Text func(w io.Writer, st Style) error
+	// Painted keeps every colour in Text, not only those of Style. Text must then pass names through Printable itself.
+	Painted bool
 }
 
 // Print writes a view to standard output in the selected format. Commands in a text get the flags of the connection.
@@ -138,7 +140,7 @@ func Write(w io.Writer, f Format, st Style, v View) error {
 		if v.Text != nil {
 			var b strings.Builder
 			err := v.Text(&b, st)
-			_, failed := io.WriteString(w, st.screen(b.String()))
+			_, failed := io.WriteString(w, st.screen(b.String(), v.Painted))
 			return cmp.Or(err, failed)
 		}
 		err = v.Table.Write(w, st, f == Wide)

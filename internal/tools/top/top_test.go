@@ -656,6 +656,10 @@ func TestOnceOfARecording(t *testing.T) {
 	if code != cli.ExitNo || !strings.Contains(text, "DEGRADED") || !strings.Contains(text, "node 3") {
 		t.Errorf("exit code %d, want 10 for a cluster that is not healthy\n%s%s", code, text, errOut)
 	}
+	_, painted, _ := runTool(t, "--once", "--replay", path, "--speed", "0", "--color", "always")
+	if !strings.Contains(painted, "\x1b[38;") || strings.Contains(painted, "·[") {
+		t.Errorf("the colours are printed as text:\n%q", painted)
+	}
 }
 
 func TestUsage(t *testing.T) {
