@@ -7,10 +7,11 @@ export CI=true CGO_ENABLED=0 MAKEFLAGS=--no-print-directory
 GOFLAGS=$(make goflags)
 export GOFLAGS
 # These select a part of a test or another server, so one that is left in the caller's shell would hide checks.
-unset CHRONIK_SEED CHRONIK_SEEDS CHRONIK_FROM CHRONIK_BUG CHRONIK_PROFILE CHRONIK_SPEED CHRONIK_BOOTSTRAP KILLS FRAMEWORKS SERVER PROBE SKIP TESTFLAGS RACE_IN
+unset CHRONIK_SEED CHRONIK_SEEDS CHRONIK_FROM CHRONIK_BUG CHRONIK_RECORD CHRONIK_SCALE CHRONIK_PROFILE CHRONIK_SPEED CHRONIK_BOOTSTRAP KILLS FRAMEWORKS SERVER PROBE SKIP TESTFLAGS RACE_IN
 
 results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
+export CHRONIK_LEFT_OUT=$results/left-out
 
 # select_steps KNOWN [NAME...]: sets `selected` to the names, or to all of KNOWN without any.
 select_steps() {
@@ -57,9 +58,10 @@ run_beside() {
   cat "$results/output"
 }
 
-# report: prints a line for each selected step, and fails unless all of them ran and passed.
+# report: prints the checks that tests have left out and a line for each selected step, and fails unless all of them ran and passed.
 report() {
   local name code seconds verdict failed=0
+  [ ! -f "$CHRONIK_LEFT_OUT" ] || { printf '\n== not checked in this run\n' && sort -u "$CHRONIK_LEFT_OUT"; }
   echo
   for name in "${selected[@]}"; do
     code=none seconds=0 verdict=ok

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 )
 
 func TestMirrorMutationsApply(t *testing.T) {
@@ -16,7 +17,8 @@ func TestMirrorMutationsApply(t *testing.T) {
 // TestMirrorScorecard breaks the rules of mirrors that this package implements, and that package mirrorsim only models.
 func TestMirrorScorecard(t *testing.T) {
 	if os.Getenv("CHRONIK_SLOW_BUGS") == "" {
-		t.Skip("builds the package once more: set CHRONIK_SLOW_BUGS=1, as the soak does")
+		rounds.Leave(t, "builds the package once more, so it is left to the soak, or to CHRONIK_SLOW_BUGS=1")
+		t.SkipNow()
 	}
 	if !mutation.Compiled() {
 		mutation.RunOwn(t, "../partition")

@@ -68,7 +68,7 @@ var siblings = map[string][]string{
 	"mirrorcheck": {"cli", "health", "metaclient"},
 	"selfcheck":   {"cli", "health", "metaclient"},
 
-	"sim":         {"mutation"},
+	"sim":         {"mutation", "rounds"},
 	"testcluster": {"poll"},
 	"realkafka":   {"poll", "testcluster"},
 	"reals3":      {"poll", "prerequisite", "testcluster", "teststore"},

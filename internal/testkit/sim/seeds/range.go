@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 )
 
 // Range is the seeds of a test, and what they must reach.
@@ -54,7 +56,7 @@ func (r Range) Check(t testing.TB, sim Sim) {
 		}
 	}
 	if len(left) > 0 {
-		t.Logf("%d of %d situations are left to the soak, or to CHRONIK_SEEDS=%d with all profiles: %q", len(left), len(r.Situations), r.Enough*cost, left)
+		rounds.Leave(t, "%d of %d situations are left to the soak, or to CHRONIK_SEEDS=%d with all profiles: %q", len(left), len(r.Situations), r.Enough*cost, left)
 	}
 }
 

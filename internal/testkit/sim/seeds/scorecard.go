@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/testkit/mutation"
+	"github.com/chronik-io/chronik/internal/testkit/rounds"
 )
 
 // worthRecording is the length of a search from which its result is kept as a known seed.
@@ -79,17 +80,21 @@ func MustFind(t testing.TB, sim Sim, mistakes []Mistake) {
 		t.Skipf("CHRONIK_BUG=%s is not on this scorecard", only)
 	}
 	known, record := readKnown(t, path), ""
+	var left []string
 	for _, m := range mistakes {
 		switch {
 		case !chosen(m):
 		case m.Slow && !Thorough():
-			t.Logf("%-3s %-36s is left to the soak, or to CHRONIK_SLOW_BUGS=1", m.Rule, m.Name)
+			left = append(left, m.Name)
 		default:
 			m.find(t, sim, known)
 		}
 		if seed, ok := known[m.Name]; ok {
 			record += fmt.Sprintln(m.Name, seed)
 		}
+	}
+	if len(left) > 0 {
+		rounds.Leave(t, "%d of %d mistakes are left to the soak, or to CHRONIK_SLOW_BUGS=1: %v", len(left), len(mistakes), left)
 	}
 	if os.Getenv("CHRONIK_RECORD") != "" && record != "" {
 		if err := errors.Join(os.MkdirAll("testdata", 0o755), os.WriteFile(path, []byte(record), 0o644)); err != nil {

@@ -20,7 +20,7 @@ func (r *report) Errorf(format string, args ...any) { r.Logf("ERROR "+format, ar
 // expect runs a test with only the given variables. It must report want, and fail exactly if want begins with ERROR.
 func expect(t *testing.T, variables, want string, test func(testing.TB)) {
 	t.Helper()
-	for _, name := range strings.Fields("SEED SEEDS FROM PROFILE STEPS BUG SLOW_BUGS SCALE RECORD") {
+	for _, name := range strings.Fields("SEED SEEDS FROM PROFILE STEPS BUG SLOW_BUGS SCALE RECORD LEFT_OUT") {
 		t.Setenv("CHRONIK_"+name, "")
 	}
 	for _, variable := range strings.Fields(variables) {
