@@ -79,8 +79,9 @@ test-programs:
 test-tools:
 	$(GO) build -ldflags -w -o $(BIN)/test/ ./cmd/...
 
+# By default the detector maps its memory anew for every large allocation, which doubles the time of tests with buffers.
 race: test-tools ## the internal packages under the race detector
-	@CGO_ENABLED=1 $(GOTEST) -race -p 3 -skip '$(SKIPPED)' $(RACE)
+	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=268435456 $$GORACE" $(GOTEST) -race -p 3 -skip '$(SKIPPED)' $(RACE)
 
 lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
