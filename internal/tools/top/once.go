@@ -143,7 +143,7 @@ func (c *collector) complete(s screen) bool {
 	return topics && log
 }
 
-// printOnce prints one snapshot, either as on the screen but without colour, or as a document.
+// printOnce prints one snapshot, either as on the screen or as a document.
 func printOnce(app *cli.App, out *cli.Output, m *model) error {
 	return app.Print(out, cli.View{Kind: "TopSnapshot", Doc: newOnceDoc(m.snap), Painted: true, Text: func(w io.Writer, _ cli.Style) error {
 		_, err := io.WriteString(w, trimBlankEnd(m.render())+"\n")

@@ -72,7 +72,7 @@ func ShowStatus[T any](ctx context.Context, app *cli.App, out *cli.Output, w Wat
 			if cli.ExitCode(err) != cli.ExitUnreachable {
 				return false, err
 			}
-			app.Hintf("%v; trying again", err)
+			app.Hintf("%s; trying again", err.Error())
 			return false, nil
 		})
 	}
