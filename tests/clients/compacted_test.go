@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // TestCompactedTopic verifies that each library reads a compacted topic to its end, across gaps in the offsets, and gets the latest value of
@@ -51,7 +49,11 @@ func TestCompactedTopic(t *testing.T) {
 		}
 		return n
 	}
-	poll.True(t, 30*time.Second, "compaction", func() bool { return left() <= 5*keys })
+	for deadline := time.Now().Add(30 * time.Second); left() > 5*keys; time.Sleep(300 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the topic is not compacted")
+		}
+	}
 	put("end", "1")
 	eachLibrary(t, func(t *testing.T, l library) {
 		c := l.newConsumer(t, bootstrap(t), topic+"-"+l.name, topic)

@@ -16,8 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // Two members of a consumer group or share group get all records between them.
@@ -182,12 +180,16 @@ func (g *workingGroup) visitUntil(done <-chan struct{}) {
 
 // await calls try until it succeeds. The time suffices for the session of a member that could not leave.
 func (g *workingGroup) await(try func(ctx context.Context) error) {
-	if err := poll.Within(context.Background(), 2*patience, func() error {
+	for deadline := time.Now().Add(2 * patience); ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		return poll.FinalIf(try(ctx), g.t.Failed())
-	}); err != nil {
-		g.t.Errorf("%s: %v", g.name, err)
+		err := try(ctx)
+		if cancel(); err == nil {
+			return
+		}
+		if time.Now().After(deadline) || g.t.Failed() {
+			g.t.Errorf("%s: %v", g.name, err)
+			return
+		}
 	}
 }
 

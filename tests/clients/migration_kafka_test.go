@@ -5,7 +5,6 @@ package clients
 import (
 	"context"
 	"io"
-	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -14,8 +13,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // kafkaNode is the source of a test's migrations.
@@ -46,17 +43,19 @@ func startKafka(t *testing.T) *kafkaNode {
 		}
 	})
 	a := connectTo(t, k.address, franz).admin
-	ctx := within(t, 3*patience)
-	poll.Until(t, 3*patience, "Kafka", func() error {
+	for ctx := within(t, 3*patience); ; {
+		// This also starts the group coordinator. While it loads, no mirror can be created.
+		if _, err := a.FetchOffsets(ctx, "nobody"); err == nil {
+			return k
+		}
 		select {
 		case <-exited:
 			t.Fatal("Kafka has ended")
-		default:
+		case <-ctx.Done():
+			t.Fatal("Kafka does not answer")
+		case <-time.After(200 * time.Millisecond):
 		}
-		_, err := a.FetchOffsets(ctx, "nobody") // this also starts the group coordinator; while it loads, no mirror can be created
-		return err
-	})
-	return k
+	}
 }
 
 func listen(t *testing.T) net.Listener {

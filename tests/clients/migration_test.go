@@ -19,8 +19,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // This file has what the tests of run.sh's suite "migration" share: one application's topics on both clusters, their mirror, and the checker.
@@ -99,8 +97,14 @@ func (m *migration) must(err error) {
 // await repeats try until it succeeds. It ends the test if that takes too long, or if the application has failed.
 func (m *migration) await(what string, try func() error) {
 	m.t.Helper()
-	if err := poll.Within(context.Background(), 5*patience, func() error { return poll.FinalIf(try(), m.t.Failed()) }); err != nil {
-		m.t.Fatalf("waiting for %s: %v\n%s", what, err, m.explain())
+	for deadline := time.Now().Add(5 * patience); ; time.Sleep(500 * time.Millisecond) {
+		err := try()
+		if err == nil {
+			return
+		}
+		if m.t.Failed() || time.Now().After(deadline) {
+			m.t.Fatalf("waiting for %s: %v\n%s", what, err, m.explain())
+		}
 	}
 }
 

@@ -15,8 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // message is one record as all libraries know it.
@@ -349,13 +347,14 @@ func TestGroupRebalances(t *testing.T) {
 func members(t *testing.T, group string, want []int) {
 	t.Helper()
 	a := admin(t)
-	poll.Until(t, 40*time.Second, "the members of "+group, func() error {
+	var got []int
+	for deadline := time.Now().Add(40 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		described, err := a.DescribeGroups(within(t, 30*time.Second), group)
 		if err != nil {
 			t.Fatal(err)
 		}
 		g := described[group]
-		var got []int
+		got = nil
 		for _, m := range g.Members {
 			if as, ok := m.Assigned.AsConsumer(); ok {
 				n := 0
@@ -367,8 +366,8 @@ func members(t *testing.T, group string, want []int) {
 		}
 		slices.Sort(got)
 		if slices.Equal(got, want) && (g.State == "Stable" || len(want) == 0) {
-			return nil
+			return
 		}
-		return fmt.Errorf("they have %v partitions, want %v", got, want)
-	})
+	}
+	t.Fatalf("group %s has members with %v partitions, want %v", group, got, want)
 }

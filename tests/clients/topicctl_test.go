@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go"
-
-	"github.com/chronik-io/chronik/internal/testkit/poll"
 )
 
 // TestTopicctlRequests sends the requests of topicctl apply and rebalance with the library that topicctl uses. It creates a topic, changes a
@@ -115,16 +113,14 @@ func brokerIDs(brokers []kafka.Broker) (ids []int) {
 // await polls the metadata until a partition exists and is as wanted.
 func (c topicctl) await(partition int, what string, ok func(kafka.Partition) bool) {
 	c.t.Helper()
-	if err := poll.Retry(c.ctx, func() error {
+	for ; c.ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		m, err := c.Metadata(c.ctx, &kafka.MetadataRequest{Topics: []string{c.topic}})
 		c.must(err)
-		if all := m.Topics[0].Partitions; partition >= len(all) || !ok(all[partition]) {
-			return fmt.Errorf("the partitions are %+v", all)
+		if all := m.Topics[0].Partitions; partition < len(all) && ok(all[partition]) {
+			return
 		}
-		return nil
-	}); err != nil {
-		c.t.Fatalf("waiting for %s: %v", what, err)
 	}
+	c.t.Fatalf("timed out waiting for %s", what)
 }
 
 // awaitReplicas waits until a partition has these replicas in this order, all of them in sync.
@@ -163,19 +159,20 @@ func (c topicctl) alter(kind kafka.ResourceType, name string, op kafka.ConfigOpe
 func (c topicctl) awaitSettings(kind kafka.ResourceType, name string, want map[string]string) {
 	c.t.Helper()
 	const sourceCluster, sourceStatic, sourceDefault = 3, 4, 5
-	poll.Until(c.t, 30*time.Second, "the settings of "+name, func() error {
+	got := map[string]string{}
+	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		resp, err := c.DescribeConfigs(c.ctx, &kafka.DescribeConfigsRequest{Resources: []kafka.DescribeConfigRequestResource{{ResourceType: kind, ResourceName: name}}})
 		c.must(err)
 		c.must(resp.Resources[0].Error)
-		got := map[string]string{}
+		clear(got)
 		for _, e := range resp.Resources[0].ConfigEntries {
 			if e.ConfigSource != sourceCluster && e.ConfigSource != sourceStatic && e.ConfigSource != sourceDefault {
 				got[e.ConfigName] = e.ConfigValue
 			}
 		}
 		if maps.Equal(got, want) {
-			return nil
+			return
 		}
-		return fmt.Errorf("got %v, want %v", got, want)
-	})
+	}
+	c.t.Fatalf("%s has the settings %v, want %v", name, got, want)
 }
