@@ -198,13 +198,16 @@ func TestHealth(t *testing.T) {
 func TestIdleMemory(t *testing.T) {
 	s := testcluster.Start(t, testcluster.Options{})
 	time.Sleep(time.Second)
-	rss, err := s.RSS()
-	if err != nil {
-		prerequisite.Missing(t, "the resident memory is unknown: %v", err)
-	}
-	t.Logf("idle: %.1f MiB resident", float64(rss)/(1<<20))
-	if rss > 40<<20 {
-		t.Errorf("idle server holds %d bytes", rss)
+	// RssFile is the mapped part of the program. It varies by megabytes with the size of the pieces in which the kernel has cached the file.
+	for field, most := range map[string]int64{"RssAnon": 11 << 20, "RssFile": 40 << 20} {
+		bytes, err := s.Memory(field)
+		if err != nil {
+			prerequisite.Missing(t, "the resident memory is unknown: %v", err)
+		}
+		t.Logf("idle: %s is %.1f MiB", field, float64(bytes)/(1<<20))
+		if bytes > most {
+			t.Errorf("%s of an idle server is %d bytes, want at most %d", field, bytes, most)
+		}
 	}
 }
 

@@ -46,7 +46,7 @@ func TestFlood(t *testing.T) {
 					took = append(took, login())
 				}
 				slices.Sort(took)
-				rss, _ := s.RSS() // 0 where it is unknown
+				rss, _ := s.Memory("VmRSS") // 0 where it is unknown
 				t.Logf("%s: median login %v, slowest %v, %d MiB resident", when, took[len(took)/2], slices.Max(took), rss>>20)
 			}
 			measure("before")

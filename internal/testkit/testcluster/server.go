@@ -314,19 +314,19 @@ func (s *Server) Get(path string) (status int, body string, err error) {
 	return resp.StatusCode, string(b), err
 }
 
-// RSS returns the resident memory of the process in bytes.
-func (s *Server) RSS() (int64, error) {
+// Memory returns the bytes of a field in /proc/PID/status, such as VmRSS.
+func (s *Server) Memory(field string) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid()))
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			kb, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
 			return kb << 10, err
 		}
 	}
-	return 0, errors.New("no VmRSS")
+	return 0, errors.New("no " + field)
 }
 
 // logTail is a writer that keeps the end of the output.
