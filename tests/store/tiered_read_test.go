@@ -49,7 +49,8 @@ func allKindsOfRecords(r *rig) {
 	leader := t.leader()
 	follower := leader%3 + 1
 	t.expect(t.consumer())
-	t.expect(t.consumer(kgo.FetchMaxPartitionBytes(1), kgo.Rack(fmt.Sprint("rack", follower)))) // each batch has its own list of aborted transactions
+	near := t.consumer(kgo.FetchMaxPartitionBytes(1), kgo.Rack(fmt.Sprint("rack", follower))) // each batch has its own list of aborted transactions
+	t.expect(near)
 	for _, version := range []int16{4, 6, 11, 12, 18} {
 		if p := t.fetch(leader, version, 0, time.Minute)[0]; p.ErrorCode != 0 || len(p.RecordBatches) == 0 || version > 4 && p.LogStartOffset != 0 {
 			r.Errorf("version %d: error %d, %d bytes, log start %d", version, p.ErrorCode, len(p.RecordBatches), p.LogStartOffset)
@@ -65,6 +66,9 @@ func allKindsOfRecords(r *rig) {
 		}
 		return nil
 	})
+	// The consumer now reads from the follower, and has to return to the leader for what is only in the store.
+	near.SetOffsets(map[string]map[int32]kgo.EpochOffset{t.name: {0: {Epoch: -1}, 1: {Epoch: -1}}})
+	t.expect(near)
 	shareGroup(t)
 }
 

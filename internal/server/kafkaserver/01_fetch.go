@@ -417,7 +417,7 @@ func (p *fetchPart) look(s *Server, q *fetchQuery) {
 	knowsEnd := p.knowsEnd() // before the high watermark is read, which may advance meanwhile
 	hw, local, leaderEpoch := log.HighWatermark(), log.Start(), p.replica.LeaderEpoch()
 	start := p.replica.LogStart() // after the local start: the head that lets records leave the disk is visible first
-	if p.offset < local && p.belowDisk(s, hw, start) {
+	if p.offset < local && p.belowDisk(s, q, hw, start) {
 		return
 	}
 	if p.lookedEpoch >= 0 && p.lookedEpoch == leaderEpoch && p.hw == hw && p.logStart == start {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -34,10 +35,16 @@ type storedReads struct {
 }
 
 // belowDisk handles an offset below the local start. It returns false if that is simply out of range.
-func (p *fetchPart) belowDisk(s *Server, hw, start int64) bool {
+func (p *fetchPart) belowDisk(s *Server, q *fetchQuery, hw, start int64) bool {
 	switch {
 	case p.follows && s.image().Store() != nil: // its metadata may not show yet that the topic is tiered
-		p.settle(-1, -1, replica.ErrNotLeader)
+		if s.rackAware && q.rack != "" && p.state.Leader != metadata.NoLeader && p.state.Leader != s.deps.NodeID {
+			// franz-go stays with a preferred replica after an error, for up to 30 minutes, unless the leader epoch changes.
+			p.settle(hw, -1, nil)
+			p.preferred = p.state.Leader
+		} else {
+			p.settle(-1, -1, replica.ErrNotLeader)
+		}
 	case p.offset >= start:
 		// The client's last epoch is not checked: stored records are never truncated, and the lineage on disk begins after them.
 		p.settle(hw, start, nil)
