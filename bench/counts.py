@@ -4,6 +4,7 @@
 Counts depend little on the machine, but the calls include heartbeats, so they rise on a busy one. side-by-side.py takes the same counts beside Kafka."""
 import argparse
 import dataclasses
+import os
 import sys
 import tempfile
 import time
@@ -11,11 +12,13 @@ from collections.abc import Callable
 from typing import Any
 
 import clusters
+import disk
 
 Report = dict[str, Any]  # of chronik-bench
 
 FORWARDED = "--mode metadata --ops alter --forwarded --concurrency 64 --clients 1 --partitions 3"
 MOST_DISK_BYTES = 1.25  # per record byte and replica
+MOST_SMALL_DISK_BYTES = 2.5  # the same for the first 600,000 records in small batches
 MOST_CALLS = 8  # per forwarded change
 MOST_MEMORY_MIB = 200
 IDLE_BYTES = 1 << 20  # idle nodes write less in a second
@@ -41,10 +44,11 @@ def operations(report: Report) -> int:
     return sum(report["result"][k] for k in ("records", "late", "discarded"))
 
 
-def disk_bytes(cluster: clusters.Cluster, before: Usage, report: Report) -> float:
+def disk_bytes(cluster: clusters.Cluster, before: Usage, report: Report, device_before: int | None = None) -> float:
     """Returns the bytes written for each byte of a record's value and each replica. The topic must still exist.
 
-    It waits until the nodes stop writing. Records that are then only in a write-ahead log count as if they had been copied to their segments."""
+    It waits until the nodes stop writing. Records that are then only in a write-ahead log count as if they had been copied to their segments.
+    With device_before it counts at the device: the nodes are charged for whole folios of the page cache, even for a small write."""
     after = Usage.of(cluster)
     for _ in range(30):
         time.sleep(1)
@@ -52,7 +56,7 @@ def disk_bytes(cluster: clusters.Cluster, before: Usage, report: Report) -> floa
         if after.written_bytes - earlier.written_bytes < IDLE_BYTES:
             break
     values: int = operations(report) * report["load"]["messageSize"] * report["load"]["replicas"]
-    written = after.written_bytes - before.written_bytes
+    written = after.written_bytes - before.written_bytes if device_before is None else disk.written_bytes(cluster.work) - device_before
     if written < values / 2:
         sys.exit(f"{cluster.name}: Linux does not count the writes to {cluster.work}: choose a folder on a disk with --work")
     return (written + max(0, values - (after.segment_bytes - before.segment_bytes))) / values
@@ -92,8 +96,16 @@ def check_bulk(a: argparse.Namespace, cluster: clusters.Cluster, bench: Callable
     return check("disk bytes per record byte and replica", disk_bytes(cluster, before, report), MOST_DISK_BYTES, report) and memory
 
 
+def check_small(_: argparse.Namespace, cluster: clusters.Cluster, bench: Callable[[str], Report]) -> bool:
+    """Needs new nodes, because it counts the zeros with which their write-ahead logs grow."""
+    os.sync()
+    before, device = Usage.of(cluster), disk.written_bytes(cluster.work)
+    report = bench("--concurrency 128 --partitions 3 --messages 600000 --keep-topic")
+    return check("device bytes per record byte and replica, in small batches", disk_bytes(cluster, before, report, device), MOST_SMALL_DISK_BYTES, report)
+
+
 def main() -> None:
-    checks = {"calls": check_calls, "bulk": check_bulk}
+    checks = {"small": check_small, "calls": check_calls, "bulk": check_bulk}
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--only", choices=checks, help="take only these counts")
     p.add_argument("--records", type=int, default=2_000_000, help="records of 1 KiB to write in bulk")

@@ -26,10 +26,20 @@ def sync_rate(folder: str, seconds: float) -> float:
 
 
 def busy_seconds(folder: str) -> float:
-    """Returns for how long the disk has had requests, discards included. It is 0 for a file system without a block device of its own."""
+    """Returns for how long the disk has had requests, discards included."""
+    return statistic(folder, 9) / 1000
+
+
+def written_bytes(folder: str) -> int:
+    """Returns what all processes and the file system have written to the disk."""
+    return statistic(folder, 6) * 512
+
+
+def statistic(folder: str, field: int) -> int:
+    """Returns a field of the disk's statistics. It is 0 for a file system without a block device of its own."""
     device = os.stat(folder).st_dev
     try:
         with open(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat") as f:
-            return int(f.read().split()[9]) / 1000
+            return int(f.read().split()[field])
     except FileNotFoundError:
         return 0

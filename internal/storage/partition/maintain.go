@@ -134,12 +134,12 @@ func (s *Store) failed(err error) {
 	}
 }
 
-// recycle frees the oldest slots while too much of the WAL is in use, each at most once per round. It stops when all
-// but one slot's worth is above high watermarks, because it would only copy those batches again and again.
+// recycle frees the oldest slots while that is cheap or too much of the WAL is in use, each at most once per round. It stops
+// when all but one slot's worth is above high watermarks, because it would only copy those batches again and again.
 func (s *Store) recycle() error {
 	for range s.wal.Slots() {
 		u := s.wal.Usage()
-		if u.UsedBytes < s.recycleFrom() {
+		if u.UsedBytes < s.recycleFrom() && !s.cheapToRecycle() {
 			return nil
 		}
 		if most := u.UsedBytes - s.opts.WAL.SlotBytes + s.placing.inViews.Load(); s.uncommitted.Load() > most && s.UncommittedBytes() > most {

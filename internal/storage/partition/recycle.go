@@ -13,7 +13,33 @@ const (
 	minCarryBytes = 512
 	// stateAttempts limits how often a State is rebuilt because the log changed while its batches were read.
 	stateAttempts = 8
+	// leastState is about the size of a State of an empty log.
+	leastState = 128
+	// cheapShare is the inverse of the part of a slot that States may take if it is recycled early.
+	cheapShare = 64
+	// cheapLooks is how often the logs are searched for that while one slot is written.
+	cheapLooks = 16
 )
+
+// cheapToRecycle reports whether the oldest slot can be freed with a few States and no segment write. Reusing it then saves
+// filling a new file with zeros. The newest sealed slot is never cheap, because tails stay in the WAL for most of a slot.
+func (s *Store) cheapToRecycle() bool {
+	slots := s.wal.Slots()
+	active := slots[len(slots)-1]
+	step := active.FirstSeq*cheapLooks + uint64(active.Bytes*cheapLooks/s.opts.WAL.SlotBytes)
+	if len(slots) < 3 || s.costlyAt.Load() == step {
+		return false
+	}
+	last, limit, left := slots[0].LastSeq, s.carryLimit(), s.opts.WAL.SlotBytes/cheapShare
+	for _, l := range s.needing(last) {
+		tail := l.tailBytes(last)
+		if left -= min(tail, limit) + max(l.stateBytes.Load(), leastState); tail > limit || left < 0 {
+			s.costlyAt.Store(step)
+			return false
+		}
+	}
+	return true
+}
 
 // recycleOldest frees the oldest WAL slot if it is sealed. First, every partition that needs records in it is written
 // to segments or gets a new State, in as few commits as possible. It reports whether a slot was freed.

@@ -108,7 +108,6 @@ func (s *Store) recycleFrom() int64 {
 // worthRecycling reports whether a tight disk gains from freeing the slots up to sequence last. What is not in segments by now is
 // appended to the WAL again, and must leave room for drops. written is set if there was space for all segment writes.
 func (s *Store) worthRecycling(last uint64, written bool) bool {
-	const leastState = 128
 	cost, limit := int64(0), s.carryLimit()
 	for _, l := range s.needing(last) {
 		l.mu.Lock()

@@ -46,6 +46,8 @@ type Store struct {
 	uncommitted atomic.Int64 // bytes above the high watermarks; too high for a log until it is counted again
 	noSpace     atomic.Bool  // free space is below the low-water mark, or a write found the disk full
 
+	costlyAt atomic.Uint64 // where the WAL was being written when cheapToRecycle last refused
+
 	space   spaceState
 	placing placing
 
