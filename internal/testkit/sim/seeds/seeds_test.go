@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// report stands in for a test, and keeps what it is told.
+// report stands in for a test, and records its messages.
 type report struct {
 	testing.TB
 	text string
