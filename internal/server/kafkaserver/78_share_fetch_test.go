@@ -520,6 +520,33 @@ func testShareLeaders(t *testing.T) {
 	next.member("a").want("0:1-1x2 0:3-9x1")
 }
 
+// A client that knows the new leader must not be sent back to the old one by a node that has yet to hear of the change.
+func TestShareHintsAreNotStale(t *testing.T) { virtual(t, testShareHintsAreNotStale) }
+
+func testShareHintsAreNotStale(t *testing.T) {
+	tr := newTrio(t)
+	tr.nodes[0].upgrade(t)
+	tr.nodes[0].deps.Client.Serve()
+	tr.topicOn("t", 2, 3)
+	behind := tr.nodes[2]
+	m := withShares(t, behind.stack, share.Options{}).member("a")
+	hint := func() int32 {
+		m.want("0:NOT_LEADER_OR_FOLLOWER")
+		return m.last.Topics[0].Partitions[0].CurrentLeader.LeaderID
+	}
+	if got := hint(); got != 2 {
+		t.Errorf("a node that is up to date names leader %d, want 2", got)
+	}
+	behind.off.Store(true)
+	change := &metadata.SetLeader{Name: "t", TopicID: behind.image().Topic("t").ID, Leader: 3, ISR: []int32{3}, LeaderEpoch: 1, PartitionEpoch: 1}
+	if _, err := tr.nodes[0].meta.Propose(t.Context(), func(*metadata.Image) ([]metadata.Event, error) { return []metadata.Event{change}, nil }); err != nil {
+		t.Fatal(err)
+	}
+	if got := hint(); got != -1 {
+		t.Errorf("a node that is behind names leader %d", got)
+	}
+}
+
 func testShareQuota(t *testing.T) {
 	r := newShareRig(t, 1)
 	r.fill(t, "t", 0, 700_000, 700_000, 700_000)

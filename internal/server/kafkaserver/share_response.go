@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 
@@ -45,13 +46,25 @@ func shareErrorText(err error) *string {
 
 // shareHints collects the leaders that a response names.
 type shareHints struct {
-	s     *Server
-	nodes []int32
+	s               *Server
+	nodes           []int32
+	asked, caughtUp bool
 }
 
-// leader returns the CurrentLeader of a partition with an error code, or -1 twice. Clients move to any node that they find there.
+// fresh reports whether this node has the controller's metadata. The controller is asked once per response, also while the node stops.
+func (h *shareHints) fresh() bool {
+	if !h.asked {
+		ctx, cancel := context.WithTimeout(context.Background(), leadershipWait)
+		defer cancel()
+		h.asked, h.caughtUp = true, h.s.deps.Client.CatchUp(ctx) == nil
+	}
+	return h.caughtUp
+}
+
+// leader returns the CurrentLeader of a partition with an error code, or -1 twice. Clients move to any node that they find there:
+// franz-go ignores the epoch, and stays with a dead node until the leader changes again. So only fresh metadata names a leader.
 func (h *shareHints) leader(id share.TopicPartition, code int16) (node, epoch int32) {
-	if code != kerr.NotLeaderForPartition.Code {
+	if code != kerr.NotLeaderForPartition.Code || !h.fresh() {
 		return -1, -1
 	}
 	node, epoch, known := h.s.currentLeader(id.Topic, id.Partition)
