@@ -568,8 +568,8 @@ func TestReportWithoutReadingBack(t *testing.T) {
 	})
 	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(), "--verify", "--messages", "200")
 	last := Verdict{}
-	if n := len(rep.Verdicts); n > 0 {
-		last = rep.Verdicts[n-1]
+	if n := len(rep.Verdicts); n > 1 {
+		last = rep.Verdicts[n-2] // before that on the machine
 	}
 	if code != cli.ExitDenied || rep.Result.Records == 0 || !last.Bad || !strings.Contains(last.Text, "NOT READ BACK") || !strings.Contains(errOut, "TOPIC_AUTHORIZATION_FAILED") {
 		t.Errorf("exit code %d, %+v, %+v, %s", code, rep.Result, rep.Verdicts, errOut)

@@ -223,17 +223,19 @@ func notes(before, after *resultSet) []string {
 		out = append(out, "all runs of one set were before those of the other: alternate them, or a change of the machine looks like one of the cluster")
 	}
 	for _, s := range []*resultSet{before, after} {
-		broken, failed, saturated, unsteady := 0, 0, 0, 0
+		broken, failed, saturated, unsteady, disturbed := 0, 0, 0, 0, 0
 		for _, r := range s.reports {
 			broken += count(r.broken())
 			failed += count(r.failed())
 			saturated += count(r.verdictIsBad(verdictClient))
 			unsteady += count(r.verdictIsBad(verdictSteady))
+			disturbed += count(r.verdictIsBad(verdictMachine))
 		}
 		for _, n := range []struct {
 			runs int
 			text string
-		}{{broken, "lost or damaged records, or did not recover from a fault"}, {failed, "had failures or did not finish"}, {saturated, "were limited by the client, not by the cluster"}, {unsteady, "were not steady"}} {
+		}{{broken, "lost or damaged records, or did not recover from a fault"}, {failed, "had failures or did not finish"}, {saturated, "were limited by the client, not by the cluster"}, {unsteady, "were not steady"},
+			{disturbed, "were disturbed by steal time or other programs"}} {
 			if n.runs > 0 {
 				out = append(out, fmt.Sprintf("%s: %d of %s %s", s.name, n.runs, cli.Plural(len(s.reports), "run"), n.text))
 			}

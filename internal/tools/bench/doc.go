@@ -26,8 +26,8 @@
 // mixed.go, failover.go.
 // Groups: group.go (flags, cleaning up), group_join.go, group_read.go (members that read; mode queue), group_backlog.go (mode consume), and for
 // mode rebalance: rebalance.go, rebalance_view.go (what the members see together), member.go, member_classic.go.
-// Measurements: recorder.go, ring.go, sampler.go, histogramlog.go, environment.go, usage.go, system_*.go. Integrity: payload.go, integrity.go (the
-// check), verify.go (reading back), compacted.go.
+// Measurements: recorder.go, ring.go, sampler.go, histogramlog.go, environment.go, usage.go, system_*.go, machine*.go (steal time and other
+// load). Integrity: payload.go, integrity.go (the check), verify.go (reading back), compacted.go.
 // Results: report.go, report_text.go, output.go (formats), output_bench.go, page.go and chart.go (HTML), resultset.go (saved reports), compare.go,
 // compare_text.go, sweep.go. The package stats has the significance test.
 package bench

@@ -55,7 +55,7 @@ func (r *run) readEnvironment(ctx context.Context) Environment {
 	if err != nil {
 		return e
 	}
-	e.Cluster, e.Brokers = m.Cluster, len(m.Brokers)
+	e.Cluster, e.Brokers, r.brokers = m.Cluster, len(m.Brokers), m.Brokers
 	for i, b := range m.Brokers {
 		e.RTTMs = max(e.RTTMs, r.roundTrip(ctx, b.NodeID))
 		if i > 0 {

@@ -25,6 +25,7 @@ const (
 	verdictIntegrity = "integrity"
 	verdictFailover  = "failover"
 	verdictGroup     = "group"
+	verdictMachine   = "machine"
 )
 
 // Report is the result of a run, with the kind BenchReport.
@@ -50,6 +51,7 @@ type Report struct {
 	Distribution []Percentile `json:"distribution,omitempty"`
 	Group        *Group       `json:"group,omitempty"`     // mode queue, and mode consume with a group
 	Rebalance    *Rebalance   `json:"rebalance,omitempty"` // mode rebalance
+	Machine      *Machine     `json:"machine,omitempty"`
 
 	histograms []byte // of all intervals, as a log; nil unless it is written
 	failedAcks int64
@@ -205,6 +207,12 @@ func (rep *Report) measure(r *run, s *sampler, u usageBetween) {
 
 // conclude adds the verdicts.
 func (rep *Report) conclude(o *Options) {
+	rep.judgeLoad(o)
+	rep.Verdicts = append(rep.Verdicts, rep.Machine.verdict(rep.Usage.Cores))
+}
+
+// judgeLoad sets the verdicts on the client, the cluster and the records.
+func (rep *Report) judgeLoad(o *Options) {
 	rep.Verdicts = []Verdict{rep.saturation()}
 	switch o.Mode {
 	case modeFailover: // throughput is not expected to be steady

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -20,6 +21,8 @@ type run struct {
 	meta  *metaclient.Client
 	clock clock
 	id    uint64
+
+	brokers kadm.BrokerDetails // at the start
 
 	topic        string
 	ownTopic     bool
@@ -111,6 +114,7 @@ func execute(ctx context.Context, app *cli.App, o *Options) (*Report, error) {
 
 // load runs the measured part.
 func (r *run) load(ctx context.Context, rep *Report) error {
+	machine := r.watchMachine(ctx)
 	begin := r.clock.now()
 	r.window.start.Store(begin + int64(r.o.Warmup))
 	r.window.end.Store(begin + int64(r.o.Warmup+r.o.Duration))
@@ -150,6 +154,7 @@ func (r *run) load(ctx context.Context, rep *Report) error {
 	s.finish()
 	progress.Clear()
 	r.window.end.Store(min(r.window.end.Load(), ended)) // --messages may have ended the load early
+	rep.Machine = machine()
 	started.report(rep)
 	rep.measure(r, s, between(before, after))
 	return err
