@@ -59,6 +59,12 @@ func start(t *testing.T, s setup) *rig {
 	for i := 1; i <= s.nodes && s.fileSystem != ""; i++ {
 		mount(t, filepath.Join(dir, fmt.Sprint("node", i)), s.fileSystem, s.diskBytes)
 	}
+	return startIn(t, dir, s)
+}
+
+// startIn is start for disks that are prepared in dir, as node1 and so on.
+func startIn(t *testing.T, dir string, s setup) *rig {
+	t.Helper()
 	c := testcluster.StartCluster(t, s.nodes, testcluster.Options{Dir: dir, Config: s.top + quickUpkeep + s.kafka + "\n"})
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(250_000), kgo.MetadataMinAge(100*time.Millisecond),

@@ -91,7 +91,7 @@ func RequireEmpty(fsys vfs.FS, dir string) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("read %s: %w", filepath.Join(dir, sub), err)
 		}
-		if len(entries) > 0 { // includes copies of the identity, which are written after it
+		if slices.ContainsFunc(entries, fromNode) { // includes copies of the identity, which are written after it
 			return fmt.Errorf("%w: %s holds data, but %s is missing: restore the file, or start on an empty directory",
 				ErrIdentity, filepath.Join(dir, sub), filepath.Join(dir, IdentityFile))
 		}
@@ -125,7 +125,8 @@ func checkCopy(fsys vfs.FS, dir string, id Identity) error {
 		return err
 	}
 	if id.Boot > 0 {
-		return fmt.Errorf("%w: %s is missing, along with the directory's contents: restore it, or start on an empty data directory",
+		return fmt.Errorf("%w: %s is missing, along with the directory's contents: if it is on a disk of its own, mount that disk; "+
+			"otherwise restore it, or start on an empty data directory",
 			ErrIdentity, filepath.Join(dir, IdentityFile))
 	}
 	entries, err := fsys.ReadDir(dir)
@@ -147,5 +148,8 @@ func checkCopy(fsys vfs.FS, dir string, id Identity) error {
 
 // holdsData reports whether a directory contains more than a complete or partly written identity.
 func holdsData(entries []fs.DirEntry) bool {
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !strings.HasPrefix(e.Name(), IdentityFile) })
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return fromNode(e) && !strings.HasPrefix(e.Name(), IdentityFile) })
 }
+
+// fromNode reports whether a node may have written an entry. A subdirectory that is the root of a new file system has lost+found.
+func fromNode(e fs.DirEntry) bool { return e.Name() != "lost+found" }

@@ -38,7 +38,7 @@ func (n *Node) openStore() error {
 		Dir:          n.c.DataDir,
 		WAL:          wal.Options{MaxBytes: n.c.WALBytes, RingBytes: n.memory.WALRing, MaxPendingBytes: n.memory.WALPending, OnFatal: n.fatal, Logger: n.logger.With("log", "wal")},
 		MinFreeBytes: uint64(n.c.MinFreeBytes),
-		CopyOnWrite:  vfs.CopiesOnWrite(n.c.DataDir),
+		CopyOnWrite:  vfs.CopiesOnWrite(n.c.DataDir) || vfs.CopiesOnWrite(filepath.Join(n.c.DataDir, datadir.WAL)),
 		Logger:       n.logger, MaxOpenSegments: n.fds.Segments,
 		RetentionInterval: n.duration(config.RetentionCheckMs),
 		Now:               n.clock.Now,

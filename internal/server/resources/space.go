@@ -3,9 +3,11 @@ package resources
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -39,8 +41,12 @@ func (d *DiskSpace) Free() (uint64, bool) {
 
 // checkFileSystem warns of a file system on which the node cannot keep its promises.
 func (d *DiskSpace) checkFileSystem() {
-	if kind, risk, err := vfs.Unfit(d.dir); err == nil && risk != "" { // Run logs the same error
-		d.logger.Warn("the file system is unfit for production; use ext4 or XFS", "dir", d.dir, "file_system", kind, "risk", risk)
+	warned := ""
+	for _, dir := range []string{d.dir, filepath.Join(d.dir, datadir.WAL)} { // which may be on a disk of its own
+		if kind, risk, err := vfs.Unfit(dir); err == nil && risk != "" && kind != warned { // Run and the WAL report the same errors
+			d.logger.Warn("the file system is unfit for production; use ext4 or XFS", "dir", dir, "file_system", kind, "risk", risk)
+			warned = kind
+		}
 	}
 }
 
