@@ -83,11 +83,12 @@ test-tools:
 race: test-tools ## the internal packages under the race detector
 	@CGO_ENABLED=1 GORACE="clear_shadow_mmap_threshold=268435456 $$GORACE" $(GOTEST) -race -p 3 -skip '$(SKIPPED)' $(RACE)
 
-lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts
+lint: ## gofmt, go vet, staticcheck; ShellCheck, Ruff and mypy for new scripts; the tests of bench/
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these'; exit 1; }
 	$(GO) vet -tags deploy,kafka,seaweed ./...
 	GOGC=400 GOMEMLIMIT=4GiB $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags deploy,kafka,seaweed ./...
 	scripts/lint-scripts.sh
+	python3 -B -m unittest discover -q -s bench
 
 vulnerabilities: ## known ones in the code that is used; asks vuln.go.dev, or else a dated snapshot of it
 	scripts/vulnerabilities.sh
@@ -159,7 +160,7 @@ gap: ## time without an ack at acks=all when a broker is killed, stopped or shut
 bench: build ## the micro-benchmarks of the storage and metadata packages
 	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/meta/metadata
 
-bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/reference/performance.md: ARGS='--table main --rounds 3'
+bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/reference/performance.md: ARGS='--rounds 3'
 	bench/run.sh $(ARGS)
 
 completions: build ## regenerate completions/

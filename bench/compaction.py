@@ -3,7 +3,7 @@
 
 10 million records of 1 KiB with a million keys are written to one partition. Then the topic becomes a compacted one. Meanwhile a producer writes
 to another topic. Prints a table: time to clean, memory of the process before and at most, and the p99 latency of the producer before and meanwhile."""
-import argparse, os, sys, tempfile, threading, time
+import argparse, glob, os, sys, tempfile, threading, time
 
 import clusters
 
@@ -26,6 +26,33 @@ def size(folder):
 def resident(cluster):
     with open(f"/proc/{cluster.processes[1].pid}/status") as f:
         return next(int(line.split()[1]) for line in f if line.startswith("VmRSS")) / 1024
+
+
+def seconds(tools, cluster, records=1_000_000, keys=100_000, segment=32 << 20):
+    """Returns how long a running cluster takes to compact one partition with one replica. Its cleaner looks for work every 100 ms meanwhile."""
+
+    def folders():
+        return {os.path.dirname(path) for path in glob.glob(os.path.join(glob.escape(cluster.work), cluster.segments), recursive=True)}
+
+    topic, others = f"compaction-{os.urandom(4).hex()}", folders()
+    tools.ctl("config", "set", "cluster", "log.cleaner.backoff.ms=100", "--yes")
+    tools.ctl("topic", "create", topic, "-p", "1", "-r", "1", "-c", f"segment.bytes={segment}")
+    try:
+        tools.bench("--topic", topic, "--async", "--keyed", "--keys", str(keys), "--messages", str(records), "--duration", "2m")
+        os.sync()
+        new, goal = folders() - others, keys * 1100 + 3 * segment  # the newest record of each key, and what is not cleaned yet
+        if sum(map(size, new)) < 2 * goal:
+            sys.exit(f"{cluster.name}: cannot find the segments of {topic}")
+        tools.ctl("config", "set", f"topic/{topic}", "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "--yes")
+        begin = time.monotonic()
+        while sum(map(size, new)) > goal:
+            if time.monotonic() - begin > 60:
+                sys.exit(f"{cluster.name}: not compacted after a minute")
+            time.sleep(0.05)
+        return time.monotonic() - begin
+    finally:
+        tools.ctl("topic", "delete", topic, "--now", "--yes")
+        tools.ctl("config", "unset", "cluster", "log.cleaner.backoff.ms", "--yes")
 
 
 def measure(a, cluster):

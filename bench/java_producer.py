@@ -5,7 +5,7 @@ import threading
 
 import clusters
 
-WARMUP_SECONDS = 5  # of each new JVM
+WARMUP_SECONDS = 4  # of each new JVM
 INTERVAL = re.compile(r"(\d+) records sent, ([\d.]+) records/sec")
 
 

@@ -15,6 +15,7 @@ import uuid
 from typing import Any
 
 VERSION = "3.0.12"
+BACKOFF_MS = 100  # the default of retry_backoff_ms
 METADATA = 3  # the key of the API
 ENVIRONMENT = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), ".venv", f"kafka-python-{VERSION}")
 
@@ -55,13 +56,13 @@ def time_metadata(result: Result) -> None:
     protocol.send_request, protocol.receive_bytes = send_request, receive_bytes
 
 
-def produce(address: str, topics: int) -> Result:
+def produce(address: str, topics: int, backoff_ms: int) -> Result:
     """Does the work. It needs the Python of ENVIRONMENT."""
     prefix = f"python-{uuid.uuid4().hex[:8]}-"
     result = Result([f"{prefix}{i}" for i in range(topics)])
     time_metadata(result)
     begin, cpu = time.monotonic(), time.process_time()
-    producer = importlib.import_module("kafka").KafkaProducer(bootstrap_servers=address.split(","), acks=1)
+    producer = importlib.import_module("kafka").KafkaProducer(bootstrap_servers=address.split(","), acks=1, retry_backoff_ms=backoff_ms)
     futures = [producer.send(topic, b"record") for topic in result.topics]
     producer.flush()
     result.seconds, result.client_cpu_seconds = time.monotonic() - begin, time.process_time() - cpu
@@ -81,9 +82,10 @@ def install() -> str:
     return python
 
 
-def measure(address: str, topics: int) -> Result | None:
+def measure(address: str, topics: int, backoff_ms: int = BACKOFF_MS) -> Result | None:
     """Runs the producer in a process of its own. If that fails, it has printed why, and the result is None."""
-    out = subprocess.run([install(), os.path.abspath(__file__), address, "--topics", str(topics), "--produce"], stdout=subprocess.PIPE, check=False)
+    command = [install(), os.path.abspath(__file__), address, "--topics", str(topics), "--backoff-ms", str(backoff_ms), "--produce"]
+    out = subprocess.run(command, stdout=subprocess.PIPE, check=False)
     return None if out.returncode else Result(**json.loads(out.stdout))
 
 
@@ -91,11 +93,12 @@ def main() -> None:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("address", metavar="HOST:PORT")
     p.add_argument("--topics", type=int, default=1000)
+    p.add_argument("--backoff-ms", type=int, default=BACKOFF_MS, help="the pause between two Metadata requests")
     p.add_argument("--produce", action="store_true", help=argparse.SUPPRESS)
     a = p.parse_args()
     if a.produce:
-        print(json.dumps(dataclasses.asdict(produce(a.address, a.topics))))
-    elif result := measure(a.address, a.topics):
+        print(json.dumps(dataclasses.asdict(produce(a.address, a.topics, a.backoff_ms))))
+    elif result := measure(a.address, a.topics, a.backoff_ms):
         print(f"{result}; the client computed for {result.client_cpu_seconds:.1f} s")
     else:
         sys.exit(1)

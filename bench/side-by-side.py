@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures clusters with the same work in turn, and writes tables with medians and ratios.
+"""Measures clusters with the same work in turn, and writes a table with medians and ratios.
 
     bench/side-by-side.py                                   starts three nodes of Chronik and of Apache Kafka on this machine
     bench/side-by-side.py NAME=HOST:PORT NAME=HOST:PORT     measures clusters that run already; the first is compared with the others
@@ -7,61 +7,85 @@
 Each cluster is warmed until its throughput no longer rises, because a JVM needs minutes for that on a slow machine. The order alternates from round
 to round. Client and clusters share the machine, so only ratios within one run mean something. KAFKA_HOME is an unpacked release of Kafka; without
 it, Maven loads one. The reports of all runs stay in --results, for chronik-bench compare.
-"""
-import argparse, collections, contextlib, itertools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
 
-import clusters, counts, disk, java_producer, python_topics
+A round in which either run was disturbed (quiet.py) is discarded and replaced. Each row is saved when it is complete: --only with --append measures
+rows again, and --report writes the table without measuring. The exit code is 1 if a row has a failure, or no undisturbed round.
+"""
+import argparse, collections, concurrent.futures, contextlib, itertools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
+
+import clusters, compaction, counts, disk, java_producer, python_topics, quiet
 
 BACKLOG = "--topic side-by-side-backlog"  # written once, and read by several rows
 FILL = f"{BACKLOG} --messages 500000 --async --keyed --create-topic"
 TOPIC = "side-by-side"  # of the runs whose topic this script deletes
 # These rows are measured in ways of their own.
 BULK = "async 1 KiB"
+BESIDE = "1,000 records/s beside a bulk writer"
 JAVA = "Java producer, default settings"
-PYTHON = "kafka-python, a record to each of 1,000 new topics"
-COLD = "consume from disk"  # only for clusters that are started here
-WORK = [  # name, figure (sum: the p50 of each operation, added), arguments of chronik-bench
-    ("128 synchronous, keyed, 1 client", "throughput", "--concurrency 128 --keyed"),
-    ("128 synchronous, unkeyed, 1 client", "throughput", "--concurrency 128"),
-    ("128 synchronous, 3 partitions", "throughput", "--concurrency 128 --partitions 3"),
-    ("128 clients", "throughput", "--concurrency 128 --clients 128 --keyed"),
+PYTHON = "kafka-python, 1,000 new topics: waiting for Metadata"  # minutes on Kafka, so only for the first cluster
+COLD = "consume from disk"
+COMPACTION = "compaction of a million records"
+IDLE = "context switches of an idle node"
+KILL = "kill -9 of a node"
+MAIN = "128 synchronous, 3 partitions"
+ALTER = "setting changes, 64-way"
+ONLY_OWN = (COLD, COMPACTION, IDLE, KILL)  # for clusters that are started here
+SLOW = (IDLE, KILL, PYTHON)  # a third of the rounds, and no first round
+NO_RATIO = (ALTER,)  # each broker of Kafka forwards changes over one connection, one at a time, however many clients it has
+TABLE = [  # name, figure (sum: the p50 of each operation, added), arguments of chronik-bench
+    (IDLE, "switches", None),  # first, while the nodes have no topics
+    (MAIN, "throughput", "--concurrency 128 --partitions 3"),
     ("1 synchronous", "p50", "--concurrency 1"),
-    (BULK, "throughput", "--async"),
-    (JAVA, "throughput", None),
-    ("async 100 B", "throughput", "--async --message-size 100"),
-    ("consume from memory", "throughput", f"--mode consume {BACKLOG}"),
-    ("16 consumers of one topic", "throughput", f"--mode consume {BACKLOG} --fan-out --clients 16"),
-    (COLD, "throughput", f"--mode consume {BACKLOG} --messages 500000"),
     ("end to end at 5,000/s", "p99", "--mode e2e --rate 5000"),
     ("transactions of 10 records, 64 clients", "throughput", "--mode transactions --clients 64"),
-    ("kill -9 of a node", "gap", "--mode failover"),  # only for clusters that are started here
-    ("alter config, 64-way", "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
+    (BULK, "throughput", "--async"),
+    ("async, 100 partitions, batches of 16 KiB", "throughput", "--async --partitions 100 --batch-bytes 16384"),
+    ("async JSON, lz4", "throughput", "--async --payload json --compression lz4"),
+    ("async JSON, zstd", "throughput", "--async --payload json --compression zstd"),
+    (BESIDE, "p99", "--rate 1000"),
+    (JAVA, "throughput", None),
+    ("consume from memory", "throughput", f"--mode consume {BACKLOG}"),
+    (COLD, "throughput", f"--mode consume {BACKLOG} --messages 500000"),
+    (COMPACTION, "seconds", None),
+    (ALTER, "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
+    # Deleting many partitions keeps Kafka busy, and a killed JVM is cold, so these come last.
+    ("create topic, one by one", "p50", "--mode metadata --ops create --concurrency 1 --partitions 3"),
+    (KILL, "gap", "--mode failover"),
+    (PYTHON, "seconds", None),
+]
+MORE = [  # only with --only. Kafka serves each connection in turn, so rows with many requests on few connections say little about it.
+    ("128 synchronous, keyed, 1 client", "throughput", "--concurrency 128 --keyed"),
+    ("128 synchronous, unkeyed, 1 client", "throughput", "--concurrency 128"),
+    ("128 clients", "throughput", "--concurrency 128 --clients 128 --keyed"),
+    ("async 100 B", "throughput", "--async --message-size 100"),
+    ("16 consumers of one topic", "throughput", f"--mode consume {BACKLOG} --fan-out --clients 16"),
     ("alter config, 64-way, forwarded", "throughput", counts.FORWARDED),
     ("alter config, 100 topics a request", "throughput", "--mode metadata --ops alter --concurrency 8 --alter-topics 100"),
-    # The rest creates many partitions. Deleting them keeps Kafka busy for minutes, so they come last.
-    ("create topic, one by one", "p50", "--mode metadata --ops create --concurrency 1 --partitions 3"),
     ("create topic and see its leaders on every broker, one by one", "sum", "--mode metadata --ops create,visible --concurrency 1 --partitions 3"),
     ("create topic, 64-way", "throughput", "--mode metadata --ops create --concurrency 64 --partitions 3"),
     ("create topic, 64-way on one connection", "throughput", "--mode metadata --ops create --concurrency 64 --clients 1 --partitions 3"),
     ("128 synchronous, keyed, 1,000 partitions", "throughput", "--concurrency 128 --keyed --partitions 1000 --warmup 10s"),
-    (PYTHON, "time", None),
 ]
-MAIN = re.compile(r"128 synchronous, (keyed, 1 client|3 partitions)|async 1 KiB|Java|consume from memory|16 consumers|alter config|kafka-python")
-TABLES = {"main": [w for w in WORK if MAIN.match(w[0])], "more": [w for w in WORK if not MAIN.match(w[0])]}  # in the order of the document
+WORK = TABLE + MORE
 CPU = "nodes' CPU per record", "{:.2f} µs", counts.cpu_microseconds
 COUNTS = {  # the rows below a row, for clusters that are started here: title, format, function
+    MAIN: [CPU],
     BULK: [("memory of a node afterwards", "{:,.0f} MiB", counts.memory_mib), ("disk bytes per record byte and replica", "{:.2f}", counts.disk_bytes)],
+    BESIDE: [("the bulk writer", "{:,.0f}/s", lambda _, __, report: report["bulk"])],
     "consume from memory": [CPU],
     "16 consumers of one topic": [CPU],
     "alter config, 64-way, forwarded": [("read and write calls per change", "{:.1f}", counts.calls)],
 }
-FAILOVER = 25  # seconds of a run in which a node is killed: Kafka may need more than 10 to notice
+FORMATS = {"throughput": "{:,.0f}/s", "switches": "{:,.0f}/s", "seconds": "{:.1f} s", "gap": "{:,.0f} ms"}  # the others are latencies
+FAILOVER = {"Chronik": 7, "Kafka": 18}  # seconds of a run in which a node is killed after 2: Kafka may need more than 10 to notice
+IDLE_STEP = 0.5  # seconds for which the clusters must be idle
 IDLE_CORES = 0.4  # the clusters together use less when they have nothing to do
 IDLE_DISK = 0.1  # share of the time in which their disk is busy then
-FIRST_ROUND = 3  # seconds of the runs that only warm a kind of work
-DISK_RUN = 4  # seconds for which the disk alone is measured
+FIRST_ROUND = 2  # seconds of the runs that only warm a kind of work
+DISK_RUN = 2  # seconds for which the disk alone is measured
 # Otherwise Kafka deletes the files of a run a minute later, during a run of the other cluster.
 KAFKA_SETTINGS = ["log.segment.delete.delay.ms=1000"]
+CHRONIK_WARM = 10  # seconds of warming at most for a Chronik that is started here: it only has to fill its write-ahead log
 NOTHING = "nothing was measured"
 DAMAGE = ("lost", "duplicated", "reordered", "corrupt")
 TITLES = {"p50": ", p50", "p99": ", p99", "gap": ": longest time without an acknowledgement of a partition"}
@@ -91,24 +115,27 @@ def flaw(report):
     return "" if report["result"]["recordsPerSecond"] else report["result"].get("errors", NOTHING)
 
 
-def warm(a, name, address):
+def warm(a, name, address, most):
     """Runs a mix of work until three runs in a row have not been faster than the best one before them by 3 %. Returns a sentence about it."""
     rates, begin = [], time.monotonic()
-    while time.monotonic() - begin < a.warm:
-        if len(rates) > 3 and max(rates[-3:]) < 1.03 * max(rates[:-3]):
+    others = itertools.cycle(arguments for row, _, arguments in TABLE if arguments and row not in (MAIN, BESIDE, KILL) and BACKLOG not in arguments)
+    while time.monotonic() - begin < most:
+        if len(rates) > 9 and max(rates[-3:]) < 1.03 * max(rates[:-3]):
             return f"{name} stopped getting faster after {time.monotonic() - begin:.0f} s of load."
-        report, why = bench(a, address, "--concurrency 128 --keyed", 10)
+        report, why = bench(a, address, "--concurrency 128 --partitions 3", min(8, most))
         if not report:
             sys.exit(f"{name}: {why}")
-        bench(a, address, "--mode metadata --ops create --concurrency 4", 1)
+        bench(a, address, next(others), 1)
         rates.append(report["result"]["recordsPerSecond"])
         say(f"{name}: warming, {rates[-1]:,.0f}/s")
-    return f"**{name} was still getting faster after {a.warm:.0f} s of load**, so its figures may be too low."
+    if most < a.warm:
+        return f"{name} was warmed for {time.monotonic() - begin:.0f} s."
+    return f"**{name} may still have been getting faster after {most:.0f} s of load**, so its figures may be too low."
 
 
 def chronik_bench_rows(only):
-    """Returns the rows of chronik-bench that match a regular expression and kill no node."""
-    return [(name, figure, arguments) for name, figure, arguments in WORK if re.search(only, name) and arguments and figure != "gap"]
+    """Returns the rows of chronik-bench that match a regular expression, kill no node and need no second client."""
+    return [(name, figure, arguments) for name, figure, arguments in WORK if re.search(only, name) and arguments and name not in (KILL, BESIDE)]
 
 
 def settle(a, cluster):
@@ -124,11 +151,11 @@ def settle(a, cluster):
 def await_idle(a, own, most_bytes=None):
     """Waits until the clusters and their disk have finished what earlier runs left to do, such as deleting topics, or it would slow down the
     next run. most_bytes is the size to which their segments must shrink."""
-    for _ in range(a.idle if own else 0):
+    for _ in range(int(a.idle / IDLE_STEP) if own else 0):
         deleted = most_bytes is None or sum(c.segment_bytes() for c in own) <= most_bytes
         cpu, busy = sum(c.cpu() for c in own), disk.busy_seconds(own[0].work)
-        time.sleep(1)
-        if deleted and sum(c.cpu() for c in own) - cpu < IDLE_CORES and disk.busy_seconds(own[0].work) - busy < IDLE_DISK:
+        time.sleep(IDLE_STEP)
+        if deleted and sum(c.cpu() for c in own) - cpu < IDLE_CORES * IDLE_STEP and disk.busy_seconds(own[0].work) - busy < IDLE_DISK * IDLE_STEP:
             return
 
 
@@ -151,13 +178,15 @@ def topic(a, address):
 
 def kill(a, cluster):
     """Measures a cluster while the node that leads most partitions is killed. Then all nodes are in service again."""
-    report, why = bench(a, cluster.addresses, "--mode failover", FAILOVER, "--fault-after", "5s", "--fault", f"kill -9 $(cat {shlex.quote(cluster.work)}/node$CHRONIK_BENCH_NODE.pid)")
+    report, why = bench(a, cluster.addresses, "--mode failover", FAILOVER[cluster.name], "--fault-after", "2s", "--fault", f"kill -9 $(cat {shlex.quote(cluster.work)}/node$CHRONIK_BENCH_NODE.pid)")
     cluster.revive()
     settle(a, cluster)
     return report, why
 
 
 def value(report, figure):
+    if "value" in report:
+        return report["value"]
     if figure == "gap":
         return report["failover"]["gapMs"] if report.get("failover") else 0
     if figure == "throughput":
@@ -172,7 +201,7 @@ def cell(reports, whys, figure, arguments):
     if not reports:
         return f"**did not finish**: {whys[-1]}"
     v = statistics.median(value(r, figure) for r in reports)
-    text = f"{v:,.0f}/s" if figure == "throughput" else f"{v:.2f} ms"
+    text = FORMATS.get(figure, "{:.2f} ms").format(v)
     if figure == "throughput" and arguments and not re.search("async|consume|alter-topics", arguments):
         text += " (p50 {:.2f}, p99 {:.1f} ms)".format(*(statistics.median(value(r, f) for r in reports) for f in ("p50", "p99")))
     failed = sum(r["result"]["failed"] for r in reports)
@@ -207,24 +236,55 @@ def sync_times(folder):
     return times[250], times[495]
 
 
+def plain(figure, why=""):
+    """Returns a figure that is not from chronik-bench in the form of its report."""
+    return (None if why else {"value": figure, "result": {"recordsPerSecond": figure, "failed": 0}, "verdicts": []}), why
+
+
+def beside_bulk(a, address, arguments, seconds):
+    """Measures a producer while another one writes as fast as it can, from a second before until after its end."""
+    with concurrent.futures.ThreadPoolExecutor() as pool, topic(a, address) as small, topic(a, address) as large:
+        bulk = pool.submit(bench, a, address, f"--async --topic {large}", seconds + 1.5)
+        time.sleep(1)
+        report, why = bench(a, address, f"{arguments} --topic {small}", seconds)
+        other, other_why = bulk.result()
+    if why := why or other_why or flaw(other):
+        return None, why
+    return report | {"bulk": other["result"]["recordsPerSecond"]}, ""
+
+
 def counted(a, name, address, cluster, arguments, seconds):
     """Runs chronik-bench, and adds the counts of the row to its report."""
     before = cluster and counts.Usage.of(cluster)
-    report, why = bench(a, address, arguments if "--mode" in arguments else arguments + " --verify", seconds)
+    arguments += "" if "--mode" in arguments else " --verify"
+    report, why = (beside_bulk if name == BESIDE else bench)(a, address, arguments, seconds)
     if cluster and report and not flaw(report):
         report["counts"] = {title: count(cluster, before, report) for title, _, count in COUNTS.get(name, ())}
     return report, why
 
 
+def python_row(a, address):
+    result = python_topics.measure(address, 1000, backoff_ms=1)
+    if not result:
+        return None, "the producer failed"
+    ctl(a, address, "topic", "delete", *result.topics, "--now", "--yes")
+    return plain(result.waiting_seconds)
+
+
 def run(a, row, address, cluster, seconds):
     """Returns the report of one run, or the reason why there is none. cluster is None unless it was started here."""
-    name, figure, arguments = row
-    if figure == "gap":
+    name, _, arguments = row
+    if name == KILL:
         return kill(a, cluster)
+    if name == IDLE:
+        return plain(counts.idle_switches(cluster))
+    if name == COMPACTION:
+        return plain(compaction.seconds(clusters.Tools(a.bin, cluster), cluster))
+    if name == PYTHON:
+        return python_row(a, address)
     if name == JAVA:
         with topic(a, address) as own:
-            rate, why = java_producer.measure(address, own, seconds)
-        return (None if why else {"load": {}, "result": {"recordsPerSecond": rate, "failed": 0}, "verdicts": []}), why
+            return plain(*java_producer.measure(address, own, seconds))
     if name == BULK:
         with topic(a, address) as own:
             return counted(a, name, address, cluster, f"{arguments} --topic {own}", seconds)
@@ -233,108 +293,150 @@ def run(a, row, address, cluster, seconds):
     return counted(a, name, address, cluster, arguments, seconds)
 
 
-def line(*cells):
-    text = "| " + " | ".join(cells) + " |"
-    say(text)
-    return text
+def reason(error):
+    """Returns an error as one line that fits into a cell."""
+    return " ".join(str(error).replace("|", "/").split())[-200:] or type(error).__name__
 
 
-def count_lines(name, reports, disk_rates):
-    """Returns the lines below that of a row. reports has a list for each cluster."""
+def watched(a, row, name, address, own, seconds):
+    """Returns the report of a run, why it must not be used, and what disturbed it. A run that fails does not end the script."""
+    os.sync()  # or this run would pay for what the previous one left in the page cache
+    size, before = sum(c.segment_bytes() for c in own.values()), quiet.Sample.now()
+    try:
+        report, why = run(a, row, address, own.get(name), seconds)
+    except (Exception, SystemExit) as error:
+        report, why = None, reason(error)
+    disturbed = quiet.disturbance(before, quiet.Sample.now(), bool(own))
+    why = why or flaw(report)
+    say(f"  {name}: {why or format(value(report, row[1]), ',.2f')}{disturbed and ', disturbed: ' + disturbed}")
+    await_idle(a, list(own.values()), size + (256 << 20))
+    return report, why and reason(why), disturbed
 
-    def medians(title, form, count):
-        values = [statistics.median([count(r) for r in some] or [0]) for some in reports]
-        ratios = [f"{values[0] / v:.2f}" if values[0] and v else "-" for v in values[1:]]
-        return line(f"↳ {title}", *(form.format(v) if v else "-" for v in values), *ratios)
 
-    lines = [medians(title, form, lambda r: r["counts"][title]) for title, form, _ in COUNTS.get(name, ())]
-    if disk_rates:
-        rate = statistics.median(disk_rates)
-        lines.append(medians(f"share of the {rate / 1e6:,.0f} MB/s that the disk syncs", "{:.0%}", lambda r: r["result"]["mibPerSecond"] * 2**20 * r["load"]["replicas"] / rate))
+def count_lines(name, reports):
+    """Returns the cells of the lines below that of a row. reports has a list for each cluster."""
+    lines = []
+    for title, form, _ in COUNTS.get(name, ()):
+        values = [statistics.median([r["counts"][title] for r in some] or [0]) for some in reports]
+        lines.append([f"↳ {title}", *(form.format(v) if v else "-" for v in values), *(f"{values[0] / v:.2f}" if values[0] and v else "-" for v in values[1:]), ""])
     return lines
 
 
-def measure_row(a, names, row, own, checked, any_report):
-    """Measures a row on all clusters in turn, and returns its lines. It adds what was read back to checked."""
+def folder_of(a, name):
+    return os.path.join(a.results, re.sub(r"\W+", "-", name))
+
+
+def measure_row(a, names, row, own, spare):
+    """Measures a row on all clusters in turn, and returns what the table needs of it."""
     name, figure, arguments = row
-    folder = os.path.join(a.results, re.sub(r"\W+", "-", name))
-    shutil.rmtree(folder, ignore_errors=True)
-    os.makedirs(folder)
-    reports, whys, disk_rates, all_own = {n: [] for n, _ in names}, {n: [] for n, _ in names}, [], list(own.values())
-    seconds = a.bulk_seconds if name == BULK else a.seconds
-    for i in range(1 if figure == "gap" or name == JAVA else 0, a.rounds + 1):  # the first round only warms this kind of work
-        for n, address in names if i % 2 else reversed(names):
-            os.sync()  # or this run would pay for what the previous one left in the page cache
-            size = sum(c.segment_bytes() for c in all_own)
-            report, why = run(a, row, address, own.get(n), seconds if i else min(seconds, FIRST_ROUND))
-            await_idle(a, all_own, size + (256 << 20))
+    measured = names[:1] if name == PYTHON else names
+    whys, checked = {n: [] for n, _ in names}, collections.Counter()
+
+    def pair(i):
+        reports, disturbed = {}, False
+        for n, address in measured if i % 2 else reversed(measured):
+            if i == 0 and n in own and n == "Chronik":  # the first round only warms this kind of work, for a JVM
+                continue
+            report, why, by = watched(a, row, n, address, own, a.seconds if i else min(a.seconds, FIRST_ROUND))
+            disturbed = disturbed or bool(by)
             if report and arguments and BACKLOG not in arguments:  # which is read many times, and not compared with what was acknowledged
                 checked.update({k: report["integrity"][k] for k in ("read",) + DAMAGE})
-            why = why or flaw(report)
-            if why and (i or why != NOTHING):  # the first round may be too short for a cold cluster
+            if why and (i or why != NOTHING):  # also of discarded pairs; the first round may be too short for a cold cluster
                 whys[n].append(why)
-            if why or i == 0:
-                continue
-            reports[n].append(report)
-            if arguments:
-                any_report[n] = report
-            with open(os.path.join(folder, f"{n}-{i}.json"), "w") as f:
+            if not why:
+                reports[n] = report
+        return reports, disturbed
+
+    if name not in SLOW + (JAVA, COMPACTION):
+        pair(0)
+    kept, discarded = quiet.pairs(pair, max(1, a.rounds // 3) if name in SLOW else a.rounds, spare)
+    reports = {n: [p[n] for p in kept or discarded if n in p] for n, _ in names}
+    for n, some in reports.items():
+        for i, report in enumerate(some, 1):
+            with open(os.path.join(folder_of(a, name), f"{n}-{i}.json"), "w") as f:
                 json.dump(report, f)
-        if name == BULK and own and i:
-            disk_rates.append(disk.sync_rate(all_own[0].work, min(seconds, DISK_RUN)))
-            await_idle(a, all_own)
     medians = {n: statistics.median([value(r, figure) for r in rs] or [0]) for n, rs in reports.items()}
-    cells = [cell(reports[n], whys[n], figure, arguments) for n, _ in names] + [ratio(a, folder, names[0][0], n, figure, medians) for n, _ in names[1:]]
-    return [line(name + TITLES.get(figure, ""), *cells)] + (count_lines(name, reports.values(), disk_rates) if own else [])
+    cells = [cell(reports[n], whys[n], figure, arguments) if (n, address) in measured else "-" for n, address in names]
+    cells += ["-" if name in NO_RATIO else ratio(a, folder_of(a, name), names[0][0], n, figure, medians) for n, _ in names[1:]]
+    rounds = str(len(kept)) + (f", {len(discarded)} discarded" if discarded else "") if kept else f"**{len(discarded)}, all disturbed**"
+    return {"lines": [[name + TITLES.get(figure, ""), *cells, rounds]] + (count_lines(name, reports.values()) if own else []), "checked": checked,
+            "discarded": len(discarded), "good": bool(kept) and not any(whys.values()) and not any(r["result"]["failed"] for rs in reports.values() for r in rs)}
 
 
-def measure_python(a, names):
-    """Returns the line of the row PYTHON. It takes minutes, which are mostly the client's, so it runs once, and only on the first cluster."""
-    address = names[0][1]
-    result = python_topics.measure(address, 1000)
-    text = line(PYTHON, str(result or "**did not finish**"), *["-"] * (2 * len(names) - 2))
-    if result:
-        ctl(a, address, "topic", "delete", *result.topics, "--now", "--yes")
-    return text
-
-
-def measure(a, names, rows, own):
-    """Measures rows. It returns the lines of the table, what was read back, and a report of each cluster."""
-    first = names[0][0]
-    lines = ["| " + " | ".join(["work"] + [n for n, _ in names] + [f"{first} / {n}" for n, _ in names[1:]]) + " |", "|---|" + "---|" * (2 * len(names) - 1)]
-    checked, any_report = collections.Counter(), {}
+def measure(a, names, rows, own, setting):
+    """Measures rows, and saves each with the setting, which describes machine and method. It reports whether all went well."""
+    spare, good = quiet.Spare(a.spare), True
     for reads, some in itertools.groupby(rows, lambda row: BACKLOG in (row[2] or "")):
         for _, address in names if reads else ():
-            bench(a, address, FILL, 600)
+            bench(a, address, FILL, 600)  # if it fails, so do the rows
         await_idle(a, list(own.values()) if reads else ())
         for row in some:
-            lines += [measure_python(a, names)] if row[0] == PYTHON else measure_row(a, names, row, own, checked, any_report)
+            say(f"{time.strftime('%X')} {row[0]}")
+            shutil.rmtree(folder_of(a, row[0]), ignore_errors=True)
+            os.makedirs(folder_of(a, row[0]))
+            try:
+                for c in own.values():
+                    c.revive()
+                result = measure_row(a, names, row, own, spare)
+            except (Exception, SystemExit) as error:
+                result = {"lines": [[row[0], f"**did not finish**: {reason(error)}"]], "checked": {}, "discarded": 0, "good": False}
+            with open(os.path.join(folder_of(a, row[0]), "row"), "w") as f:
+                json.dump(result | setting, f)
+            say("\n".join(map(line, result["lines"])))
+            good = good and result["good"]
         for _, address in names if reads else ():
-            ctl(a, address, "topic", "delete", BACKLOG.split()[1], "--now", "--yes")
-    return lines, checked, any_report
+            try:
+                ctl(a, address, "topic", "delete", BACKLOG.split()[1], "--now", "--yes")
+            except SystemExit as error:
+                say(str(error))
+    return good
 
 
-def environment(a, names, reports, sync, load, idle, rows):
-    if not reports:  # chronik-bench describes the machine, and has not run
-        return []
-    e = next(iter(reports.values()))["environment"]
-    servers = "; ".join(f"{n}: {reports[n]['environment']['server']}, {reports[n]['environment']['brokers']} nodes" for n, _ in names if n in reports)
-    text = [f"`{shlex.join(['bench/side-by-side.py'] + sys.argv[1:])}`. {servers}.",
-            f"{e['cpu']}, {e['cores']} cores, {e['memoryBytes'] / 2**30:.1f} GiB, Linux {e['kernel']}, load average {load:.1f} before the start.",
-            "Overwriting 4 KiB with fdatasync took {:.2f} ms (p50) and {:.2f} ms (p99).".format(*sync)]
-    if idle:
-        text.append("The clusters share the machine with the client. While idle they used " + " and ".join(f"{v:.2f} cores ({n})" for n, v in idle.items()) + ".")
-    method = f"Medians of {a.rounds} runs" if a.rounds > 1 else "One run"
-    test = "Ratios have 95 % confidence intervals" if a.rounds > 3 else "These are too few runs for a significance test"
-    bulk = f" ({BULK}: {a.bulk_seconds:g} s)" if any(row[0] == BULK for row in rows) else ""
-    text.append(f"{method} of {a.seconds:g} s{bulk} for each figure. {test}; bold ratios are worse.")
-    return text
+def describe(a, names, sync, warmed):
+    """Returns the setting of the rows that are measured now."""
+    environments = {}
+    for n, address in names:
+        report, why = bench(a, address, "--messages 1", 1)
+        environments[n] = report["environment"] if report else sys.exit(f"{n}: {why}")
+    e = environments[names[0][0]]
+    test = "Ratios have 95 % confidence intervals" if a.rounds > 3 else "These are too few for a significance test"
+    return {"names": [n for n, _ in names], "servers": "; ".join(f"{e['server']}, {e['brokers']} nodes" for e in environments.values()) + ".",
+            "method": "\n".join([f"`{shlex.join(['bench/side-by-side.py'] + sys.argv[1:])}`", f"on {e['cpu']}, {e['cores']} cores, {e['memoryBytes'] / 2**30:.1f} GiB, Linux {e['kernel']}.",
+                                 sync, *warmed, f"Figures are medians of runs of {a.seconds:g} s. {test}; bold ratios are worse."])}
+
+
+def line(cells):
+    return "| " + " | ".join(cells) + " |"
+
+
+def table(a, rows):
+    """Returns the table of the rows that are saved in --results."""
+    saved, lines, checked = [], [], collections.Counter()
+    for name, figure, _ in sorted(rows, key=lambda row: row[0] == IDLE):
+        try:
+            with open(os.path.join(folder_of(a, name), "row")) as f:
+                saved.append(json.load(f))
+        except FileNotFoundError:
+            lines.append([name + TITLES.get(figure, ""), "not measured", "not measured"])
+            continue
+        lines += saved[-1]["lines"]
+        checked.update(saved[-1]["checked"])
+    names = saved[0]["names"] if saved else ["Chronik", "Kafka"]
+    head = ["work", *names, *(f"{names[0]} / {n}" for n in names[1:]), "rounds"]
+    text = "\n".join([line(head), "|---" * len(head) + "|", *(line(cells + [""] * (len(head) - len(cells))) for cells in lines)]) + "\n"
+    if not saved:
+        return text
+    servers, methods = (list(dict.fromkeys(row[key] for row in saved)) for key in ("servers", "method"))
+    text = "\n".join(["**The rows are from different builds.**"] * (len(servers) > 1) + servers + methods) + "\n\n" + text
+    rule = f"steal time above {quiet.MOST_STEAL * 100:g} % or other load above {quiet.MOST_OTHER_CORES:g} cores"
+    return (text + f"\nRounds discarded for {rule}: {sum(row['discarded'] for row in saved)}.\n"
+            + f"{checked['read']:,} acknowledged records were read back: " + ", ".join(f"{k} {checked[k]:,}" for k in DAMAGE) + ".\n")
 
 
 @contextlib.contextmanager
 def running(own):
     """Runs clusters for as long as the block lasts."""
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     say("starting three nodes each of " + " and ".join(c.name for c in own))
     try:
         for c in own:
@@ -347,18 +449,19 @@ def running(own):
             c.stop()
 
 
-def main():
+def options():
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("--only", default="", metavar="REGEXP", help="measure only these rows (--list shows all)")
-    p.add_argument("--table", choices=TABLES, help="measure only this table")
+    p.add_argument("--only", default="", metavar="REGEXP", help="measure only these rows, also some that are not in the table (--list shows all)")
+    p.add_argument("--append", action="store_true", help="keep the other rows in --results, and write the whole table")
+    p.add_argument("--report", action="store_true", help="measure nothing, and write the table from --results")
     p.add_argument("--list", action="store_true", help="list the rows")
     p.add_argument("--rounds", type=int, default=5, help="runs of each row on each cluster; 4 are needed for a significance test")
-    p.add_argument("--seconds", type=float, default=10, help="measured time of a run")
-    p.add_argument("--bulk-seconds", type=float, help=f"that of the row {BULK}, which needs up to 0.5 GB of disk for each second (default: three times --seconds)")
+    p.add_argument("--seconds", type=float, default=10, help="measured time of a run; bulk rows need up to 0.5 GB of disk for each second")
     p.add_argument("--warmup", type=float, default=2, help="time before that in each run")
     p.add_argument("--warm", type=float, default=900, help="seconds after which warming a cluster ends in any case; 0 for clusters that are warm")
     p.add_argument("--idle", type=int, default=60, help="seconds to wait at most after each run until the clusters are idle")
-    p.add_argument("--write", metavar="FILE", help="replace the tables that were measured in this document, such as docs/reference/performance.md")
+    p.add_argument("--spare", type=float, default=900, help="seconds in all for rounds that replace disturbed ones")
+    p.add_argument("--write", metavar="FILE", help="replace the table in this document, such as docs/reference/performance.md")
     p.add_argument("--results", default="dist/side-by-side", metavar="DIR", help="where the reports of all runs are kept")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--work", help="folder for the data of both clusters (default: the system's temporary folder)")
@@ -367,57 +470,62 @@ def main():
     p.add_argument("--replication-factor", type=int, default=0, help="of every topic (default: 3 for clusters started here, else that of the cluster)")
     p.add_argument("clusters", nargs="*", metavar="NAME=HOST:PORT")
     a = p.parse_args()
-    a.bulk_seconds = a.bulk_seconds or 3 * a.seconds
-    tables = {table: [w for w in rows if re.search(a.only, w[0])] for table, rows in TABLES.items() if a.table in (None, table)}
-    if a.list or not any(tables.values()):
-        print("\n".join(f"{table}: {w[0]}" for table, rows in TABLES.items() for w in rows))
+    if a.rounds < 1 or a.seconds <= 0:
+        p.error("--rounds and --seconds must be above 0")
+    return a
+
+
+def main():
+    a = options()
+    rows = [w for w in (WORK if a.only else TABLE) if re.search(a.only, w[0]) and not (a.clusters and w[0] in ONLY_OWN)]
+    if a.list or not rows:
+        print("\n".join(w[0] + ("" if w in TABLE else " (not in the table)") for w in WORK))
         sys.exit(0 if a.list else f"--only {a.only}: no row matches; all rows are above")
-    if any(w[0] == PYTHON for rows in tables.values() for w in rows):
+    good = a.report or start(a, rows)
+    whole = a.append or a.report or not a.only  # some rows must not replace the whole table
+    text = table(a, TABLE if a.append or a.report else rows)
+    if a.write and whole:
+        write(a.write, text)
+    else:
+        print(text)
+    sys.exit(0 if good else 1)
+
+
+def start(a, rows):
+    """Measures rows, on new clusters unless some are given. It reports whether all went well."""
+    if any(w[0] == PYTHON for w in rows):
         python_topics.install()  # fails now instead of at the end
-    load = os.getloadavg()[0]
+    for w in () if a.only or a.append else WORK:  # or a run that is interrupted would leave rows of an earlier one
+        shutil.rmtree(folder_of(a, w[0]), ignore_errors=True)
     with tempfile.TemporaryDirectory(prefix="side-by-side-", dir=a.work) as work:
+        sync = "Overwriting 4 KiB with fdatasync took {:.2f} ms (p50) and {:.2f} ms (p99)".format(*sync_times(work))
+        sync += f", and three writers synced {disk.sync_rate(work, DISK_RUN) / 1e6:,.0f} MB/s."
         if a.clusters:
-            compare(a, [tuple(c.split("=", 1)) for c in a.clusters], tables, sync_times(work), load)
-            return
+            return compare(a, [tuple(c.split("=", 1)) for c in a.clusters], rows, sync + " Other load was not judged, only steal time.", {})
         a.replication_factor = a.replication_factor or 3
-        sync = sync_times(work)
         own = [clusters.Chronik(work, a.base, a.bin), clusters.Kafka(work, a.base + 100, KAFKA_SETTINGS + a.kafka_setting)]
         with running(own):
-            compare(a, [(c.name, c.addresses) for c in own], tables, sync, load, own)
+            return compare(a, [(c.name, c.addresses) for c in own], rows, sync, {c.name: c for c in own})
 
 
-def compare(a, names, tables, sync, load, own=()):
-    for c in own:
+def compare(a, names, rows, sync, own):
+    for c in own.values():
         settle(a, c)
-    warmed = [warm(a, n, address) for n, address in names if a.warm]
-    before = [c.cpu() for c in own]
-    time.sleep(5 if own else 0)
-    idle = {c.name: (c.cpu() - b) / 5 for c, b in zip(own, before)}
-    for table, rows in tables.items():
-        rows = [r for r in rows if own or r[1] != "gap" and r[0] != COLD]
-        if not rows:
-            continue
-        lines, checked, reports = measure(a, names, rows, {c.name: c for c in own})
-        if not reports and any(arguments for _, _, arguments in rows):
-            sys.exit(NOTHING)
-        result = "{:,} acknowledged records were read back: ".format(checked["read"]) + ", ".join(f"{k} {checked[k]:,}" for k in DAMAGE) + "."
-        text = "\n".join(environment(a, names, reports, sync, load, idle, rows) + warmed) + "\n\n" + "\n".join(lines) + "\n\n" + result + "\n"
-        if a.write and not a.only:  # some rows must not replace the whole table
-            write(a.write, table, text)
-        else:
-            print(text)
+    warmed = [warm(a, n, address, min(a.warm, CHRONIK_WARM) if own and n == "Chronik" else a.warm) for n, address in names if a.warm]
+    setting = describe(a, names, sync, warmed)
+    await_idle(a, list(own.values()))
+    return measure(a, names, rows, own, setting)
 
 
-def write(path, table, text):
-    """Replaces a table in a document, which has each of TABLES between BEGIN and END."""
+def write(path, text):
+    """Replaces the table in a document, which has it between BEGIN and END."""
     with open(path) as f:
         document = f.read()
-    places = list(re.finditer(f"{re.escape(BEGIN)}\n(.*?){re.escape(END)}", document, re.DOTALL))
-    if len(places) != len(TABLES):
-        sys.exit(f"{path} must have the lines {BEGIN} and {END} {len(TABLES)} times; the table is:\n{text}")
-    start, end = places[list(TABLES).index(table)].span(1)
+    place = re.search(f"{re.escape(BEGIN)}\n(.*?){re.escape(END)}", document, re.DOTALL)
+    if not place:
+        sys.exit(f"{path} must have the lines {BEGIN} and {END}; the table is:\n{text}")
     with open(path, "w") as f:
-        f.write(document[:start] + text + document[end:])
+        f.write(document[:place.start(1)] + text + document[place.end(1):])
 
 
 if __name__ == "__main__":

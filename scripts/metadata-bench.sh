@@ -27,7 +27,7 @@ ready() { # waits until node $1 serves, and prints the milliseconds that it says
 addr=$(bootstrap $((base + 1)))
 BASE_PORT=$((base + 1)) SETTINGS=$'replication_factor = 1\nmin_insync_replicas = 1' tests/cluster/start.sh >/dev/null
 "$bin/chronikctl" -b "$addr" cluster status || true
-bench/side-by-side.py --bin "$bin" --only 'create topic|config' --replication-factor 1 --rounds "${ROUNDS:-3}" --seconds "${EACH:-5}" --warmup 2 --warm "${WARM:-0}" "chronik=$addr" "$@"
+bench/side-by-side.py --bin "$bin" --only 'create topic|config|setting changes' --replication-factor 1 --rounds "${ROUNDS:-3}" --seconds "${EACH:-5}" --warmup 2 --warm "${WARM:-0}" "chronik=$addr" "$@"
 "$bin/chronik-bench" -q -b "$addr" --mode metadata --ops create --partitions 3 --replication-factor 1 --concurrency 64 --messages "$topics" \
   --duration 10m --warmup 0s --keep-topic -o json >"$work/create.json"
 python3 - "$work/create.json" <<'P'
