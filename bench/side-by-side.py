@@ -39,7 +39,7 @@ TABLE = [  # name, figure (sum: the p50 of each operation, added), arguments of 
     ("end to end at 5,000/s", "p99", "--mode e2e --rate 5000"),
     ("transactions of 10 records, 64 clients", "throughput", "--mode transactions --clients 64"),
     (BULK, "throughput", "--async"),
-    ("async, 100 partitions, batches of 16 KiB", "throughput", "--async --partitions 100 --batch-bytes 16384"),
+    ("async, 100 partitions, batches of 16 KiB", "throughput", "--async --partitions 100 --batch-bytes 16384 --warmup 4s"),  # Kafka needs seconds for new partitions
     ("async JSON, lz4", "throughput", "--async --payload json --compression lz4"),
     ("async JSON, zstd", "throughput", "--async --payload json --compression zstd"),
     (BESIDE, "p99", "--rate 1000"),
