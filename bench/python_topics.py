@@ -62,7 +62,8 @@ def produce(address: str, topics: int, backoff_ms: int) -> Result:
     result = Result([f"{prefix}{i}" for i in range(topics)])
     time_metadata(result)
     begin, cpu = time.monotonic(), time.process_time()
-    producer = importlib.import_module("kafka").KafkaProducer(bootstrap_servers=address.split(","), acks=1, retry_backoff_ms=backoff_ms)
+    producer = importlib.import_module("kafka").KafkaProducer(bootstrap_servers=address.split(","), acks=1)
+    producer._metadata.config["retry_backoff_ms"] = backoff_ms  # this version does not pass the producer's setting on
     futures = [producer.send(topic, b"record") for topic in result.topics]
     producer.flush()
     result.seconds, result.client_cpu_seconds = time.monotonic() - begin, time.process_time() - cpu
