@@ -1,4 +1,4 @@
-// Package pause is the sleep that a context can end. It has no state.
+// Package pause has the sleep that a context can end, and tickers that share their wake-ups (tick.go).
 package pause
 
 import (
