@@ -26,7 +26,7 @@
 //
 //	protocol.go   the types of package core that callers need
 //	log.go        the methods of Log
-//	owner.go      the goroutine that steps the core; propose.go appends proposals
+//	owner.go      the goroutine that steps the core; propose.go appends proposals; ticker.go
 //	series.go     proposals that share a commit
 //	applier.go    the goroutine that applies entries (apply.go) and calls subscribers
 //	handshake.go  from which processes of other members messages are accepted

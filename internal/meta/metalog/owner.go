@@ -46,8 +46,8 @@ const drainMost = 1024
 
 func (o *owner) run() {
 	l := o.l
-	tick := time.NewTicker(l.o.TickEvery)
-	defer tick.Stop()
+	tick := newTicker(l.o.TickEvery)
+	defer tick.timer.Stop()
 	defer o.fail(fmt.Errorf("%w: %w", ErrUnknownOutcome, ErrClosed))
 	o.flush()
 	for o.core.Halted() == nil {
@@ -62,12 +62,17 @@ func (o *owner) run() {
 			o.persisted()
 		case p := <-o.proposals():
 			o.proposeAll(p)
-		case <-tick.C:
+		case <-tick.timer.C:
+			o.core.Skip(tick.slept())
 			o.tick()
+			tick.next(o.core.Settled())
 		}
 		o.drain()
 		o.proposeAll(o.rest)
 		o.flush()
+		if tick.resting && !o.core.Settled() {
+			tick.next(false)
+		}
 	}
 	l.halt(o.core.Halted())
 }
@@ -105,7 +110,7 @@ func (o *owner) proposals() <-chan *proposal {
 
 func (o *owner) tick() {
 	o.core.Tick()
-	if o.ticks++; o.ticks%64 == 0 && o.l.storage.wal.Usage().NoSpace {
+	if o.ticks++; o.ticks%16 == 0 && o.l.storage.wal.Usage().NoSpace {
 		o.sinceImage = o.imageThreshold() // an image lets old files be recycled
 	}
 }

@@ -269,6 +269,17 @@ func (c *Consensus) Tick() {
 	}
 }
 
+// Settled reports whether ticks only cause heartbeats: this member does not try to lead, or all members answer and have the whole log,
+// which is committed. The owner may then Skip ticks.
+func (c *Consensus) Settled() bool {
+	l := c.lead
+	return l == nil || l.phase == RoleLeader && c.commit == c.log.End() &&
+		!slices.ContainsFunc(l.progress, func(p progress) bool { return p.probing || p.match < c.commit })
+}
+
+// Skip advances the core's clock without sending anything.
+func (c *Consensus) Skip(ticks int64) { c.ticks += ticks }
+
 // repeat probes a member that does not answer, and sends the others an empty Append when nothing else was sent.
 func (c *Consensus) repeat(p *progress) {
 	if c.ticks-p.sentTick < c.cfg.ResendTicks {
