@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/session"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -135,7 +136,7 @@ func (b *Broker) Enter(ctx context.Context) error {
 
 // Run sends heartbeats and maintains the lease.
 func (b *Broker) Run(ctx context.Context) error {
-	tick := time.NewTicker(session.HeartbeatEvery)
+	tick := pause.NewTicker(session.HeartbeatEvery)
 	defer tick.Stop()
 	var running sync.WaitGroup
 	defer running.Wait() // heartbeats in flight end with ctx

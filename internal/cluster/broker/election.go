@@ -55,13 +55,14 @@ func (d *Detector) WatchLeader(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { w.observe(ctx, &running) })
-	tick := time.NewTicker(watchEvery)
+	tick := pause.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-d.o.Suspected:
+			d.members.Load().Probe()
 		case <-tick.C:
 		}
 		if len(d.o.Log.Status().Voters.Members) > 1 {
@@ -73,7 +74,7 @@ func (d *Detector) WatchLeader(ctx context.Context) error {
 
 // observe measures the round trips and notices pauses of this process. It never waits for another node, so such a wait is no pause.
 func (w *leaderWatch) observe(ctx context.Context, running *sync.WaitGroup) {
-	tick := time.NewTicker(watchEvery)
+	tick := pause.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
 		w.tick(time.Now())

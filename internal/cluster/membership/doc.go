@@ -18,12 +18,13 @@
 //  9. A candidate has no leader: one that it learned of during its own campaign is cleared before the next vote request.
 //  10. A banned member (Ban) neither votes nor leads here: no connection to it is opened or kept.
 //  11. A member that returns receives the entries that it lacks with the next dial, without Raft's backoff.
+//  12. A commit index that a member has accepted is repeated once a second. No entry and no new commit index waits for that.
 //
 // Concurrency: all methods of Membership are safe for concurrent use. OnClaim runs on Raft's FSM goroutine and must return quickly.
 //
 // Files: membership.go (open, claim, close), lead.go (immediate elections, leadership transfer), align.go and follow.go (members that join and leave),
 // fsm.go (members and claim), store.go (bbolt), found.go (its first entry), check.go (its damage), reserve_*.go (its space on a full disk),
 // entry.go (its encoding), transport.go (the wrapper), redial.go (replication to a member that is down),
-// stream.go (connections and their
+// probes.go (repeated commit indexes), stream.go (connections and their
 // handshake), bans.go (banned members), recover.go (a stopped member continues alone), logger.go (Raft's log lines).
 package membership

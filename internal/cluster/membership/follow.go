@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // alignEvery is the interval at which Raft's configuration is aligned with the voters of the metadata log. While they differ, the loss of a
@@ -22,18 +23,15 @@ type MetadataLog interface {
 // Follow keeps Raft's configuration equal to the nodes and voters of the metadata log while this node leads that log. It returns when ctx is
 // done. address returns the raft address of a node; for reachable see Align.
 func (m *Membership) Follow(ctx context.Context, log MetadataLog, address func(im *metadata.Image, node int32) string, reachable func(Member) bool) error {
-	tick := time.NewTicker(alignEvery)
-	defer tick.Stop()
-	logged := ""
+	logged, every := "", alignEvery
 	for {
-		select {
-		case <-ctx.Done():
+		if pause.For(ctx, pause.UntilTick(every)) != nil {
 			return nil
-		case <-tick.C:
 		}
-		if !leadsWithMembers(ctx, log) {
+		if every = 2 * alignEvery; !leadsWithMembers(ctx, log) { // the other timers of a follower wake it at that interval
 			continue
 		}
+		every = alignEvery
 		done, err := false, error(nil)
 		for !done && err == nil && ctx.Err() == nil {
 			done, err = m.Align(membersOf(log.Image(), address), reachable)

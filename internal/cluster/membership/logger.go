@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,7 +43,7 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	case hclog.Error:
 		to = slog.LevelWarn
 	}
-	if to > slog.LevelDebug && s.repeats(msg, args) {
+	if to > slog.LevelDebug && (slices.Contains(args, any(errProbeDropped)) || s.repeats(msg, args)) {
 		to = slog.LevelDebug
 	}
 	if s.logger.Enabled(context.Background(), to) {

@@ -165,7 +165,7 @@ func (m *Membership) newRaft(config *raft.Config, snapshots raft.SnapshotStore) 
 			panic(cause)
 		}
 	}()
-	return raft.NewRaft(config, m.fsm, m.store, m.store, snapshots, m.transport)
+	return raft.NewRaft(config, m.fsm, probedStore{m.store, m.transport.probes}, m.store, snapshots, m.transport)
 }
 
 func raftConfig(id raft.ServerID) *raft.Config {

@@ -23,8 +23,17 @@ const (
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.leadership.sends(req.Term)
 	heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
+	accepted, held := t.probes.hold(id, req, t.stop)
+	if held && !t.replicatesTo(id, to) {
+		return errProbeDropped // from a former leader, it would postpone the election
+	}
 	for {
 		err := t.Transport.AppendEntries(id, to, req, resp)
+		if err == nil && resp.Success {
+			accepted()
+		} else if err != nil && heartbeat {
+			t.probes.release() // the server may be restarting
+		}
 		if err == nil || heartbeat {
 			return err
 		}

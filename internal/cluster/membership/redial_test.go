@@ -22,14 +22,17 @@ type inMemory struct {
 	claims  chan Claim
 }
 
-// wire counts the requests that replicate entries and fail.
+// wire counts the requests that replicate entries, and those of them that fail.
 type wire struct {
 	*raft.InmemTransport
-	failed atomic.Int64
+	sent, failed atomic.Int64
 }
 
 func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := w.InmemTransport.AppendEntries(id, to, req, resp)
+	if req.PrevLogEntry > 0 {
+		w.sent.Add(1)
+	}
 	if err != nil && req.PrevLogEntry > 0 {
 		w.failed.Add(1)
 	}

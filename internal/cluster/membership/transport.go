@@ -31,6 +31,7 @@ type transport struct {
 	// asked is the highest term in which another server has requested a vote.
 	asked      atomic.Uint64
 	leadership leadership
+	probes     *probes
 	stop       chan struct{}
 	once       sync.Once
 	done       sync.WaitGroup
@@ -52,7 +53,7 @@ func newNetworkTransport(o Options, logger hclog.Logger) raft.Transport {
 }
 
 func newTransport(inner raft.Transport) *transport {
-	t := &transport{Transport: inner, rpcs: make(chan raft.RPC), stop: make(chan struct{})}
+	t := &transport{Transport: inner, rpcs: make(chan raft.RPC), probes: newProbes(), stop: make(chan struct{})}
 	t.done.Go(t.pump)
 	return t
 }
