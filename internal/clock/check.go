@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -46,7 +47,7 @@ func (c *Clock) Wake() {
 
 // Run repeats Check until ctx ends.
 func (c *Clock) Run(ctx context.Context) error {
-	tick := time.NewTicker(checkEvery)
+	tick := pause.NewTicker(checkEvery)
 	defer tick.Stop()
 	for {
 		select {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -53,7 +54,7 @@ type presence struct {
 
 // runOutages ends outages while this node is the controller.
 func (c *Controller) runOutages(ctx context.Context) {
-	tick := time.NewTicker(outagesEvery)
+	tick := pause.NewTicker(outagesEvery)
 	defer tick.Stop()
 	o := Outages{After: UncleanAfter}
 	for {

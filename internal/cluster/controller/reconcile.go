@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -329,7 +330,7 @@ func isRunning(o *metadata.Operation) bool { return o.State == metadata.Operatio
 
 // runOperations works towards the goals of the running operations until ctx is done.
 func (c *Controller) runOperations(ctx context.Context) {
-	tick := time.NewTicker(stepEvery)
+	tick := pause.NewTicker(stepEvery)
 	defer tick.Stop()
 	failed := ""
 	for {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -125,7 +126,7 @@ func (c *Controller) freeDisks(ctx context.Context) (int, error) {
 
 // runTrash deletes topics in the trash permanently, while this node is the controller.
 func (c *Controller) runTrash(ctx context.Context) {
-	tick := time.NewTicker(trashEvery)
+	tick := pause.NewTicker(trashEvery)
 	defer tick.Stop()
 	var looked time.Time // when the disks were last compared
 	for {

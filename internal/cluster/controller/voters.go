@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // Quorum is the metadata log as a set of voters; *metalog.Log is one.
@@ -273,7 +274,7 @@ func nodeIDs(voters []metadata.Voter) []int32 {
 
 // runMembers runs keepMembers until ctx is done.
 func (c *Controller) runMembers(ctx context.Context) {
-	tick := time.NewTicker(votersInterval)
+	tick := pause.NewTicker(votersInterval)
 	defer tick.Stop()
 	var m members
 	for {

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 var (
@@ -90,7 +92,7 @@ func (c *conn) serve(ctx context.Context) error {
 }
 
 func (c *conn) write() error {
-	tick := time.NewTicker(pingEvery)
+	tick := pause.NewTicker(pingEvery)
 	defer tick.Stop()
 	var batch []outgoing
 	var bufs net.Buffers

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -244,7 +245,7 @@ func (r *Replica) verify(ctx context.Context, asked time.Time) error {
 
 // runRepairs checks reported damage and rebuilds damaged followers, one at a time.
 func (s *Set) runRepairs(ctx context.Context) {
-	t := time.NewTicker(faultEvery)
+	t := pause.NewTicker(faultEvery)
 	defer t.Stop()
 	for {
 		select {

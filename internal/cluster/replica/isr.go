@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -36,7 +37,7 @@ func (s *Set) runISR(ctx context.Context) {
 	if s.o.ChangeISR == nil {
 		return
 	}
-	t := time.NewTicker(isrEvery)
+	t := pause.NewTicker(isrEvery)
 	defer t.Stop()
 	last := time.Now()
 	var calmUntil time.Time

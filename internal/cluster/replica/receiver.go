@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -247,9 +248,9 @@ func (v *receiver) answer(ctx context.Context) error {
 	var reached []reachedOf
 	var buf, ack []byte
 	acked, credited := uint64(0), int64(0)
-	var alive <-chan time.Time
+	var alive <-chan struct{}
 	if v.intake != nil {
-		t := time.NewTicker(aliveEvery)
+		t := pause.NewTicker(aliveEvery)
 		defer t.Stop()
 		alive = t.C
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // This file writes pushes to a catch-up stream: large parts, the most urgent copy first, as far as the follower and
@@ -59,7 +60,7 @@ func (q *copyQueue) remove(i int) {
 
 // pushCopies writes pushes to a catch-up stream until it ends.
 func (s *sender) pushCopies(ctx context.Context, stream peer.Stream, x *session) error {
-	ping := time.NewTicker(pingEvery)
+	ping := pause.NewTicker(pingEvery)
 	defer ping.Stop()
 	report := time.NewTicker(reportEvery)
 	defer report.Stop()

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // This file writes pushes to a live stream.
 
 // push writes pushes until the stream ends.
 func (s *sender) push(ctx context.Context, stream peer.Stream, x *session) error {
-	ping := time.NewTicker(pingEvery)
+	ping := pause.NewTicker(pingEvery)
 	defer ping.Stop()
 	marks := time.NewTimer(time.Hour)
 	defer marks.Stop()

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -520,7 +521,7 @@ func (s *Set) runRetries(ctx context.Context) { every(ctx, sweepPeriod, s.retryO
 
 // every calls fn once per period until ctx is done.
 func every(ctx context.Context, period time.Duration, fn func()) {
-	t := time.NewTicker(period)
+	t := pause.NewTicker(period)
 	defer t.Stop()
 	for {
 		select {

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // proposeWithin bounds the proposal that fences or unfences a broker.
@@ -59,6 +60,7 @@ type Sessions struct {
 	c       *controller.Controller
 	applied *applied
 	started time.Time
+	began   chan struct{} // wakes Run when this node begins to lead; holds one signal
 
 	mu    sync.Mutex // guards the rest
 	leads bool
@@ -77,7 +79,7 @@ func NewSessions(o SessionsOptions) *Sessions {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Sessions{o: o, c: o.Controller, applied: newApplied(), started: time.Now().Add(-time.Hour),
-		core: newSessions(o.Controller.NodeID())}
+		began: make(chan struct{}, 1), core: newSessions(o.Controller.NodeID())}
 }
 
 // now returns the time for the core. It is never near zero.
@@ -90,6 +92,10 @@ func (s *Sessions) Lead(leads bool, _ uint64) {
 	s.leads = leads && !s.ended
 	if !s.leads {
 		return
+	}
+	select {
+	case s.began <- struct{}{}:
+	default:
 	}
 	var former int32
 	var silent time.Duration
@@ -120,16 +126,21 @@ func (s *Sessions) Follow(_, cur *metadata.Image, d *metadata.Delta) {
 // Run checks the sessions while this node leads, until ctx is done. It does not block on proposals, which run
 // on their own goroutines.
 func (s *Sessions) Run(ctx context.Context) error {
-	tick := time.NewTicker(TickEvery)
-	defer tick.Stop()
 	defer s.end()
 	for {
+		var tick <-chan time.Time
+		s.mu.Lock()
+		if s.leads {
+			tick = time.After(pause.UntilTick(TickEvery))
+		}
+		s.mu.Unlock()
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-s.began:
+		case <-tick:
+			s.look(ctx)
 		}
-		s.look(ctx)
 	}
 }
 

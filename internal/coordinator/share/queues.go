@@ -90,7 +90,7 @@ func New(o Options) *Queues {
 
 // Run evicts idle sessions and share partitions until ctx is done. Then it drops all of them.
 func (q *Queues) Run(ctx context.Context) error {
-	t := time.NewTicker(sweepEvery)
+	t := pause.NewTicker(sweepEvery)
 	defer t.Stop()
 	for {
 		select {

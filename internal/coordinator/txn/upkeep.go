@@ -3,10 +3,12 @@ package txn
 import (
 	"context"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 func (c *Coordinator) runUpkeep(ctx context.Context) {
-	ticker := time.NewTicker(c.o.UpkeepEvery)
+	ticker := pause.NewTicker(c.o.UpkeepEvery)
 	defer ticker.Stop()
 	for {
 		select {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
 
@@ -60,7 +61,7 @@ func (b *Ballast) Run(ctx context.Context, minFree uint64) error {
 		failed = err != nil
 		select {
 		case <-ctx.Done():
-		case <-time.After(ballastPeriod):
+		case <-time.After(pause.UntilTick(ballastPeriod)):
 		}
 	}
 	return nil

@@ -7,13 +7,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/server/transport"
 )
 
 // janitor updates the coarse clock, reclaims memory for waiters, and closes connections that are idle or whose disconnect the reader has
 // not detected. One pass per second over all connections costs less than a timer per request.
 func (s *Server) janitor(ctx context.Context) {
-	t := time.NewTicker(clockPeriod)
+	t := pause.NewTicker(clockPeriod)
 	defer t.Stop()
 	var conns []*conn
 	users := s.image()

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 // The live heap is small. Most allocations are responses that become garbage immediately, and without a memory limit the runtime keeps the
@@ -60,7 +62,7 @@ func (m Memory) Watch(ctx context.Context) error {
 	}
 	adapt := os.Getenv("GOMEMLIMIT") == ""
 	var allocated uint64
-	tick := time.NewTicker(memoryPeriod)
+	tick := pause.NewTicker(memoryPeriod)
 	defer tick.Stop()
 	for {
 		select {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -62,7 +64,7 @@ func (s *Store) deferClean(l *Log) {
 
 // runCleaner cleans logs, one at a time, until ctx ends.
 func (s *Store) runCleaner(ctx context.Context) {
-	retry := time.NewTicker(cleanRetry)
+	retry := pause.NewTicker(cleanRetry)
 	defer retry.Stop()
 	var complainedAt time.Time
 	for {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/chronik-io/chronik/internal/pause"
 )
 
 const (
@@ -59,7 +61,7 @@ func (s *Store) Run(ctx context.Context) error {
 				return nil
 			}
 		}
-		timer.Reset(tick)
+		timer.Reset(pause.UntilTick(tick))
 	}
 }
 
