@@ -3,7 +3,9 @@
 
 Counts depend little on the machine, but the calls include heartbeats, so they rise on a busy one. side-by-side.py takes the same counts beside Kafka."""
 import argparse
+import contextlib
 import dataclasses
+import glob
 import os
 import sys
 import tempfile
@@ -21,6 +23,7 @@ MOST_DISK_BYTES = 1.25  # per record byte and replica
 MOST_SMALL_DISK_BYTES = 2.5  # the same for the first 600,000 records in small batches
 MOST_CALLS = 8  # per forwarded change
 MOST_MEMORY_MIB = 200
+MOST_IDLE_SWITCHES = 450  # per second, of the busiest node
 IDLE_BYTES = 1 << 20  # idle nodes write less in a second
 
 
@@ -77,6 +80,24 @@ def memory_mib(cluster: clusters.Cluster, *_: object) -> float:
     return float(max(cluster.proc("status", "VmRSS"))) / 1024
 
 
+def idle_switches(cluster: clusters.Cluster, seconds: float = 5) -> float:
+    """Returns the context switches per second of the node that has the most, over all its threads. No client may be at work."""
+
+    def switches(pid: int) -> int:
+        total = 0
+        for path in glob.glob(f"/proc/{pid}/task/*/status"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(path) as f:  # a thread may end
+                total += sum(int(line.split()[1]) for line in f if "ctxt_switches:" in line)
+        if total == 0:
+            sys.exit(f"{cluster.name}: Linux reports no context switches for process {pid}")
+        return total
+
+    before = {p.pid: switches(p.pid) for p in cluster.processes.values()}
+    began = time.monotonic()
+    time.sleep(seconds)
+    return max(switches(pid) - n for pid, n in before.items()) / (time.monotonic() - began)
+
+
 def check(name: str, value: float, most: float, report: Report) -> bool:
     good = value <= most
     print(f"{'ok' if good else 'not ok'}: {name}: {value:.2f}, at most {most:g} (at {report['result']['recordsPerSecond']:,.0f}/s)", flush=True)
@@ -104,8 +125,14 @@ def check_small(_: argparse.Namespace, cluster: clusters.Cluster, bench: Callabl
     return check("device bytes per record byte and replica, in small batches", disk_bytes(cluster, before, report, device), MOST_SMALL_DISK_BYTES, report)
 
 
+def check_idle(_: argparse.Namespace, cluster: clusters.Cluster, bench: Callable[[str], Report]) -> bool:
+    report = bench("--partitions 12 --messages 1000 --keep-topic")
+    time.sleep(5)  # the nodes write their segments
+    return check("context switches per second of an idle node", idle_switches(cluster), MOST_IDLE_SWITCHES, report)
+
+
 def main() -> None:
-    checks = {"small": check_small, "calls": check_calls, "bulk": check_bulk}
+    checks = {"small": check_small, "idle": check_idle, "calls": check_calls, "bulk": check_bulk}
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--only", choices=checks, help="take only these counts")
     p.add_argument("--records", type=int, default=2_000_000, help="records of 1 KiB to write in bulk")
