@@ -34,6 +34,7 @@ type cleanRun struct {
 	seeds  keySeeds
 	latest map[keyHash]int64              // latest offset below clean of each key with records from offset from on
 	aborts map[int64][]AbortedTransaction // by producer, in [from, clean); nil until a transaction is found
+	live   liveOffsets                    // those in latest; set by rewrite
 	pace   pacer
 	list   []*segment.Segment // of the log, since the last replacement
 	in     []byte             // batches that are read
@@ -134,6 +135,9 @@ func (r *cleanRun) survives(rec recordbatch.Record) bool {
 	if rec.Key == nil || rec.Value == nil && rec.Offset < r.purge {
 		return false
 	}
+	if r.live.lacks(rec.Offset) {
+		return false
+	}
 	latest, ok := r.latest[r.seeds.hash(rec.Key)]
 	return !ok || rec.Offset >= latest
 }
@@ -193,6 +197,7 @@ func (r *cleanRun) rewrite() error {
 	if err != nil {
 		return err
 	}
+	r.live = newLiveOffsets(r.from, r.clean, r.latest)
 	limit := min(r.cfg.SegmentBytes, segment.MaxBytes)
 	for len(segs) > 0 {
 		if r.list, err = r.l.segments(); err != nil {

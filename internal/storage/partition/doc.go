@@ -47,7 +47,7 @@
 // the start of a tiered log), local_retention.go, redate.go, spanning.go (markers of stored transactions), segments.go (the
 // list of segments), read_segment.go (reads within one), aborted.go and aborted_rebuild.go (their aborted transactions),
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
-// clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
+// clean_live.go (which offsets may survive), clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
 // damage.go (damaged ranges), damage_scan.go (finding them), damage_hints.go (again after a start), severity.go (which errors are fatal),
 // mend.go (replacing damage), mend_segment.go, mend_active.go, mend_loss.go (planning a discard),
 // gap.go, snapshot.go (reads while segments are replaced), digest.go. Package segment has the files of one segment. README.md
