@@ -2,6 +2,8 @@ package metalog
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog/core"
@@ -27,6 +29,42 @@ type applyItem struct {
 	epoch      uint64
 	save       *core.ImageMeta
 	p          *proposal
+}
+
+// changesOnlySettings reports whether the item is a prepared image that differs from the one before in settings alone.
+func (it *applyItem) changesOnlySettings() bool {
+	if it.delta == nil || len(it.delta.Configs) == 0 {
+		return false
+	}
+	rest := *it.delta
+	rest.Configs = nil
+	return rest.Empty()
+}
+
+// joinSettings makes the first item apply the changes of settings that directly follow its own and end at or before commit. Subscribers
+// then run once for all of them, as on a follower. The other items only finish their proposals.
+func joinSettings(items []applyItem, commit int64) {
+	n := 0
+	for n < len(items) && items[n].end <= commit && items[n].changesOnlySettings() {
+		n++
+	}
+	if n < 2 {
+		return
+	}
+	first := &items[0]
+	configs := first.delta.Configs
+	for i := 1; i < n; i++ {
+		it := &items[i]
+		first.image, configs = it.image, append(configs, it.delta.Configs...)
+		it.old, it.image, it.delta = nil, nil, nil
+	}
+	slices.SortFunc(configs, func(x, y metadata.Resource) int {
+		if x == y {
+			return 0 // without building the keys
+		}
+		return strings.Compare(x.Key(), y.Key())
+	})
+	first.delta.Configs = slices.Compact(configs)
 }
 
 // applier is the goroutine that replaces the image and calls the subscribers.

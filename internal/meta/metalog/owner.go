@@ -209,6 +209,7 @@ func (o *owner) handOver() {
 	}
 	for {
 		if len(o.inflight) > 0 && o.inflight[0].from == o.handed && o.inflight[0].end <= to {
+			joinSettings(o.inflight, to)
 			o.give(o.inflight[0])
 			o.handed = o.inflight[0].end
 			o.inflight = o.inflight[1:]
