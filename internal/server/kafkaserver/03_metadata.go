@@ -51,6 +51,7 @@ func (s *Server) handleMetadata(r *request, req *kmsg.MetadataRequest) kmsg.Resp
 		}
 		resp.Topics = append(resp.Topics, s.describeMetadataTopic(r, req.IncludeTopicAuthorizedOperations))
 	}
+	resp.Topics = slices.Grow(resp.Topics, len(req.Topics))
 	for i := range req.Topics {
 		resp.Topics = append(resp.Topics, s.namedTopic(r, im, &req.Topics[i], req.IncludeTopicAuthorizedOperations, created))
 	}
@@ -283,6 +284,9 @@ func (s *Server) leadersOf(im *metadata.Image, req *kmsg.MetadataRequest) (leade
 		return leaders
 	}
 	for _, q := range req.Topics {
+		if len(leaders) == most {
+			break
+		}
 		if q.Topic != nil {
 			add(im.ClientTopic(*q.Topic))
 		} else {
