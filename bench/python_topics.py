@@ -24,7 +24,7 @@ ENVIRONMENT = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__fil
 class Result:
     topics: list[str]
     seconds: float = 0
-    waiting_seconds: float = 0  # from each Metadata request until its response has arrived: the share of the cluster
+    waiting_seconds: float = 0  # from each Metadata request until its response has arrived: the share of the cluster, and the client's time to build each request
     client_cpu_seconds: float = 0
     metadata_requests: int = 0
 

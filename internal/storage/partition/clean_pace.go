@@ -2,8 +2,8 @@ package partition
 
 import "time"
 
-// pacer throttles the cleaner (K11). It limits disk traffic, and lets the cleaner run at most half of the time while
-// records are appended. It stops the cleaner while the WAL fills up, because producers then wait for segments to be
+// pacer throttles the cleaner (K11). It limits disk traffic. While records are appended, a step of shortPause or more is followed by
+// a pause of the same length. It stops the cleaner while the WAL fills up, because producers then wait for segments to be
 // written.
 type pacer struct {
 	s       *Store
@@ -16,7 +16,7 @@ const (
 	// pausePercent is the share of the WAL in use above which the cleaner pauses.
 	pausePercent = 60
 	pauseStep    = 50 * time.Millisecond
-	// shortPause is the shortest time that the cleaner sleeps. Shorter ones add up first.
+	// shortPause is the shortest time that the cleaner sleeps. Shorter waits for the disk limit add up first.
 	shortPause = 5 * time.Millisecond
 )
 

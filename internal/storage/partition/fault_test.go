@@ -324,9 +324,12 @@ func TestIdlePartitionIsSmall(t *testing.T) {
 	}
 	f.settle()
 	logs := f.s.All()
-	used := f.s.wal.Usage().DiskBytes
-	runtime.GC()
-	runtime.ReadMemStats(&after)
+	used := int64(-1)
+	for used != f.s.wal.Usage().DiskBytes { // the WAL may still be filling a file, which is in memory too
+		used = f.s.wal.Usage().DiskBytes
+		runtime.GC()
+		runtime.ReadMemStats(&after)
+	}
 	each := (int64(after.HeapAlloc) - int64(before.HeapAlloc) - used) / n
 	t.Logf("%d bytes for each of %d partitions", each, len(logs))
 	if each > 1500 {
