@@ -40,6 +40,15 @@ class Sample:
         return Sample(time.monotonic(), sum(machine) / rate, machine[7] / rate, sum(n for pid, n in ticks.items() if pid not in own) / rate)
 
 
+def sees_everything(proc: str = "/proc") -> bool:
+    """Reports whether all processes are visible. In a container, or with hidepid, the kernel's first thread is not."""
+    try:
+        with open(f"{proc}/2/stat", errors="replace") as f:
+            return bool(int(f.read().rsplit(")", 1)[1].split()[6]) & KERNEL_THREAD)
+    except OSError:
+        return False
+
+
 def disturbance(before: Sample, after: Sample, own_clusters: bool = True) -> str:
     """Returns what disturbed a run, or "". Clusters that the script has not started would count as other load, so then only steal time does."""
     steal = (after.steal - before.steal) / max(after.total - before.total, 0.01)

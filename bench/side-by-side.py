@@ -500,8 +500,10 @@ def start(a, rows):
     with tempfile.TemporaryDirectory(prefix="side-by-side-", dir=a.work) as work:
         sync = "Overwriting 4 KiB with fdatasync took {:.2f} ms (p50) and {:.2f} ms (p99)".format(*sync_times(work))
         sync += f", and three writers synced {disk.sync_rate(work, DISK_RUN) / 1e6:,.0f} MB/s."
+        if a.clusters or not quiet.sees_everything():
+            sync += " Other load was not judged, only steal time."
         if a.clusters:
-            return compare(a, [tuple(c.split("=", 1)) for c in a.clusters], rows, sync + " Other load was not judged, only steal time.", {})
+            return compare(a, [tuple(c.split("=", 1)) for c in a.clusters], rows, sync, {})
         a.replication_factor = a.replication_factor or 3
         own = [clusters.Chronik(work, a.base, a.bin), clusters.Kafka(work, a.base + 100, KAFKA_SETTINGS + a.kafka_setting)]
         with running(own):

@@ -132,7 +132,9 @@ func checkCopy(fsys vfs.FS, dir string, id Identity) error {
 	entries, err := fsys.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := fsys.MkdirAll(dir, 0o700); err != nil {
+		if err := fsys.MkdirAll(dir, 0o700); errors.Is(err, fs.ErrExist) {
+			return fmt.Errorf("%w: %s is a link to a missing directory: mount that disk", ErrIdentity, dir)
+		} else if err != nil {
 			return fmt.Errorf("create %s: %w", dir, err)
 		}
 		if err := fsys.SyncDir(filepath.Dir(dir)); err != nil {

@@ -25,3 +25,13 @@ func TestNewFileSystemAsSubdirectory(t *testing.T) {
 		t.Errorf("without the disk: %v", err)
 	}
 }
+
+func TestNewNodeWithALinkToAMissingDisk(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Symlink(filepath.Join(dir, "unmounted", WAL), filepath.Join(dir, WAL)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(vfs.OS, dir, 1, ""); !errors.Is(err, ErrIdentity) || !strings.Contains(err.Error(), "mount that disk") {
+		t.Errorf("without the disk: %v", err)
+	}
+}
