@@ -22,12 +22,12 @@ const (
 )
 
 // cheapToRecycle reports whether the oldest slot can be freed with a few States and no segment write. Reusing it then saves
-// filling a new file with zeros.
+// filling a new file with zeros. The newest sealed slot is never cheap, because tails stay in the WAL for most of a slot.
 func (s *Store) cheapToRecycle() bool {
 	slots := s.wal.Slots()
 	active := slots[len(slots)-1]
 	step := active.FirstSeq*cheapLooks + uint64(active.Bytes*cheapLooks/s.opts.WAL.SlotBytes)
-	if len(slots) < 2 || s.costlyAt.Load() == step {
+	if len(slots) < 3 || s.costlyAt.Load() == step {
 		return false
 	}
 	last, limit, left := slots[0].LastSeq, s.carryLimit(), s.opts.WAL.SlotBytes/cheapShare

@@ -53,25 +53,3 @@ func TestWALGrowsOnlyIfRecyclingIsCostly(t *testing.T) {
 		})
 	}
 }
-
-// The WAL begins to fill its next file when half of the active one is written. By then the previous one must be free.
-func TestOneBusyLogFreesThePreviousSlotInTime(t *testing.T) {
-	const slot, batch = 6 * turnBytes, 128 << 10
-	f := newFixture(t, vfs.NewMem(), func(o *StoreOptions) { o.WAL.SlotBytes, o.WAL.MaxBytes, o.WAL.RingBytes = slot, 16*slot, 1<<20 })
-	l := f.create(testID(1, 0))
-	var want []byte
-	for i := range 2 * slot / batch {
-		b := leaderBatch(int64(i), 1, 1, batch)
-		f.replicate(l, 1, b)
-		want = append(want, b...)
-		f.settle(l)
-		if err := f.maintain(false); err != nil {
-			t.Fatal(err)
-		}
-		if slots := f.s.wal.Slots(); len(slots) > 1 && slots[len(slots)-1].Bytes > slot/2 {
-			t.Fatalf("batch %d: %d slots are in use, and the active one is half full", i, len(slots))
-		}
-	}
-	f.reopen()
-	f.mustRead(f.s.Get(l.ID()), want)
-}

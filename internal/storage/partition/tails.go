@@ -28,9 +28,6 @@ func (s *Store) materializeReady() error {
 		return nil
 	}
 	err := s.writeLargeTails()
-	if err == nil || isDamage(err) {
-		err = worse(err, s.writeSome(s.longTails(), func(l *Log) int64 { return max(l.committedTail()-turnBytes, turnBytes) }))
-	}
 	if err != nil && !isDamage(err) {
 		return err
 	}
@@ -65,26 +62,6 @@ func (s *Store) writeLargeTails() (damage error) {
 		}
 		damage = worse(damage, err)
 	}
-}
-
-// longTails returns the logs that have enough for two turns. Waiting longer would save them no sync, and would keep the previous
-// slot in use until a new one has to be filled with zeros.
-func (s *Store) longTails() []*Log {
-	s.mu.Lock()
-	logs := slices.Clone(s.ready)
-	s.mu.Unlock()
-	return slices.DeleteFunc(logs, func(l *Log) bool { return l.committedTail() < 2*turnBytes })
-}
-
-// committedTail returns the committed bytes of the log in the WAL, or 0 if they cannot be written.
-func (l *Log) committedTail() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.damaged != nil || l.usable() != nil {
-		return 0
-	}
-	l.countUncommitted()
-	return l.viewBytes - l.uncommitted
 }
 
 // excess returns by how many bytes the committed tails exceed their share of a WAL slot, or allBytes if their index is too large.
