@@ -22,6 +22,7 @@
 //
 // # Files
 //
+//	racks.go      the rule for racks
 //	placement.go  Assign
 //	plan.go       Plan, its input and the order of moves
 //	image.go      partitions of a metadata image as input

@@ -24,3 +24,12 @@ func Partitions(im *metadata.Image, size func(topic uuid.UUID, partition int32) 
 	}
 	return all
 }
+
+// RacksOf returns the racks of the registered brokers.
+func RacksOf(im *metadata.Image) Racks {
+	racks := make(Racks, im.BrokerCount())
+	for b := range im.Brokers() {
+		racks[b.ID] = b.Rack
+	}
+	return racks
+}
