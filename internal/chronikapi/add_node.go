@@ -89,6 +89,9 @@ type AddNodeResponse struct {
 	Guarded    bool
 	// Warning says why the node could not serve partitions, if that is known.
 	Warning string
+	// Rack is its broker.rack. RackKnown is false if the node or the controller is older.
+	Rack      string
+	RackKnown bool
 }
 
 func (r *AddNodeResponse) fields(w *wire) {
@@ -113,5 +116,7 @@ func (r *AddNodeResponse) fields(w *wire) {
 		func(w *wire) { list(w, &r.OnlyCopies, func(w *wire, c *OnlyCopy) { c.fields(w) }) },
 		func(w *wire) { w.bool(&r.Guarded) },
 		func(w *wire) { w.string(&r.Warning) },
+		func(w *wire) { w.string(&r.Rack) },
+		func(w *wire) { w.bool(&r.RackKnown) },
 	)
 }

@@ -92,6 +92,8 @@ type DescribeOperationsResponse struct {
 	Operations []Operation
 	// Nodes are those that are cordoned, drained or removed.
 	Nodes []NodeState
+	// Healing has an entry for each member that is down and not leaving, sorted by id. Earlier releases send none.
+	Healing []Healing
 }
 
 func (r *DescribeOperationsResponse) fields(w *wire) {
@@ -105,4 +107,5 @@ func (r *DescribeOperationsResponse) fields(w *wire) {
 		w.bool(&n.Draining)
 		w.bool(&n.Leaving)
 	})
+	w.tagged(func(w *wire) { list(w, &r.Healing, func(w *wire, h *Healing) { h.fields(w) }) })
 }

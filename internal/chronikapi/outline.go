@@ -34,6 +34,9 @@ type OutlinePartition struct {
 type OutlineBroker struct {
 	NodeID int32
 	Fenced bool
+	// Rack is its broker.rack. RackKnown is false if the answering node is older.
+	Rack      string
+	RackKnown bool
 }
 
 func (o *Outline) fields(w *wire) {
@@ -55,5 +58,6 @@ func (o *Outline) fields(w *wire) {
 	list(w, &o.Brokers, func(w *wire, b *OutlineBroker) {
 		w.i32(&b.NodeID)
 		w.bool(&b.Fenced)
+		w.tagged(func(w *wire) { w.string(&b.Rack) }, func(w *wire) { w.bool(&b.RackKnown) })
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -32,6 +33,7 @@ const (
 	GroupMaxSessionTimeoutMs      = "group.max.session.timeout.ms"
 	GroupMaxSize                  = "group.max.size"
 	GroupMinSessionTimeoutMs      = "group.min.session.timeout.ms"
+	HealingDelayMs                = "healing.delay.ms"
 	LeaderImbalanceInterval       = "leader.imbalance.check.interval.seconds"
 	LeaderThrottledRate           = "leader.replication.throttled.rate"
 	Listeners                     = "listeners"
@@ -96,7 +98,7 @@ var brokerSettings = sorted(groupBrokerSettings(), []Setting{
 	boolean(AutoCreateTopics, true, "Whether topics are created automatically on first use.").readOnly(),
 	boolean(AutoLeaderRebalance, true, "Whether leadership returns to the preferred replicas automatically.").readOnly(),
 	number("broker.id", TypeInt, -1, -1, "The id of this broker, from node_id.").derived(),
-	word(BrokerRack, "", nil, "The rack of this broker. Replicas are spread over racks.").null().checked(notEmpty).readOnly(),
+	word(BrokerRack, "", nil, "The rack of this broker. Replicas and voters are spread over racks where nodes allow it; chronikctl status checks that.").null().checked(notEmpty).readOnly(),
 	topicDefault("compression.gzip.level"),
 	topicDefault("compression.lz4.level"),
 	topicDefault("compression.type"),
@@ -112,6 +114,7 @@ var brokerSettings = sorted(groupBrokerSettings(), []Setting{
 	number(GroupMaxSessionTimeoutMs, TypeInt, 1800000, 1, "The maximum session timeout of a group member.").readOnly(),
 	number(GroupMaxSize, TypeInt, math.MaxInt32, 1, "The maximum number of members of a group.").readOnly(),
 	number(GroupMinSessionTimeoutMs, TypeInt, 6000, 1, "The minimum session timeout of a group member.").readOnly(),
+	number(HealingDelayMs, TypeLong, -1, -1, "How long a node must be down until its replicas are rebuilt on other nodes; -1 for never. A new cluster sets 1800000. Only the value for all brokers counts.").checked(checkHealingDelay).allowing("-1, or at least 10000").onlyClusterWide(),
 	number(LeaderImbalanceInterval, TypeLong, 300, 1, "How often the controller checks the balance of leaderships. A restarted broker gets its leaderships back at the second check.").atMost(86400).readOnly(),
 	number(LeaderThrottledRate, TypeLong, math.MaxInt64, 0, "Bytes per second that a broker sends to replicas that are out of sync, for the partitions in leader.replication.throttled.replicas.").deferred(throttles),
 	word(ListenerProtocols, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", nil, "The protocols of listeners whose names are not protocols, such as INTERNAL:PLAINTEXT,EXTERNAL:SSL.").readOnly(),
@@ -213,6 +216,16 @@ func SplitPrincipals(v string) []string {
 func bothRoles(v string) error {
 	if len(SplitList(v)) == 1 {
 		return errors.New("every node is both a broker and a possible controller; [[peers]] lists the first voters")
+	}
+	return nil
+}
+
+// FirstHealingDelayMs is the healing.delay.ms with which a cluster is founded, and which is suggested to older ones.
+const FirstHealingDelayMs = "1800000"
+
+func checkHealingDelay(v string) error {
+	if ms, _ := strconv.ParseInt(v, 10, 64); ms != -1 && ms < 10_000 {
+		return errors.New("it must be -1 or at least 10000")
 	}
 	return nil
 }

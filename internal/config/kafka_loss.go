@@ -66,7 +66,7 @@ var losses = map[string]Loss{
 	// These decide how new records are accepted, stored and copied.
 	CompressionType: {}, CompressionGzipLevel: {}, CompressionLz4Level: {}, CompressionZstdLevel: {}, IndexIntervalBytes: {}, MaxMessageBytes: {},
 	MessageTimestampType: {}, MessageTimestampAfterMax: {}, MessageTimestampBeforeMax: {}, ProducerIDExpirationMs: {},
-	LeaderThrottledRate: {}, LeaderThrottledReplicas: {}, FollowerThrottledRate: {}, FollowerThrottledReplicas: {},
+	LeaderThrottledRate: {}, LeaderThrottledReplicas: {}, FollowerThrottledRate: {}, FollowerThrottledReplicas: {}, HealingDelayMs: {},
 	// Records that a group skips or gives up stay in the topic.
 	ConsumerAssignmentIntervalMs: {}, ConsumerHeartbeatIntervalMs: {}, ConsumerSessionTimeoutMs: {}, ShareAssignmentIntervalMs: {},
 	ShareAutoOffsetReset: {}, ShareDeliveryCountLimit: {}, ShareHeartbeatIntervalMs: {}, ShareIsolationLevel: {}, ShareLockDurationMs: {},

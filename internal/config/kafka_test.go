@@ -81,7 +81,7 @@ func TestTopicDefaultsAreKafkas(t *testing.T) {
 }
 
 // ownSettings are broker settings that Kafka does not have, or does not list because its authorizer reads them or they are only set at run time.
-var ownSettings = map[string]bool{TokenKeysCA: true, TopicDeleteDelayMs: true, SuperUsers: true, AllowWithoutACL: true, AuthorizerAudit: true,
+var ownSettings = map[string]bool{TokenKeysCA: true, TopicDeleteDelayMs: true, HealingDelayMs: true, SuperUsers: true, AllowWithoutACL: true, AuthorizerAudit: true,
 	"follower.replication.throttled.rate": true, "leader.replication.throttled.rate": true, "replica.alter.log.dirs.io.max.bytes.per.second": true}
 
 // TestBrokerSettingsAreKafkas checks that every broker setting exists in Kafka and has the same default.

@@ -23,6 +23,8 @@ const (
 	OperationDrain OperationKind = "drain"
 	// OperationRepair restores the replication factor of all partitions, such as after a disk was replaced.
 	OperationRepair OperationKind = "repair"
+	// OperationHeal rebuilds the replicas of a dead node on other nodes. Only the controller starts it, and the node stays a member.
+	OperationHeal OperationKind = "heal"
 )
 
 // OperationState is the state of an operation.
@@ -42,7 +44,7 @@ type Operation struct {
 	// ID numbers the operations of a cluster from 1.
 	ID   int64         `json:"id"`
 	Kind OperationKind `json:"kind"`
-	// Node is the node that the operation removes or drains, -1 for none.
+	// Node is the node that the operation removes, drains or heals, -1 for none.
 	Node int32 `json:"node"`
 	// Author identifies who started the operation; see Author.Name.
 	Author string `json:"author"`
@@ -79,8 +81,14 @@ type OperationEnded struct {
 	TimestampMs int64          `json:"timestampMs"`
 }
 
-func (*OperationStarted) since() int32 { return 1 }
-func (*OperationEnded) since() int32   { return 1 }
+func (e *OperationStarted) since() int32 {
+	if e.Kind == OperationHeal {
+		return HealingVersion
+	}
+	return 1
+}
+
+func (*OperationEnded) since() int32 { return 1 }
 
 // Operations returns the running operations and the recently ended ones, sorted by id. The slice is read-only.
 func (im *Image) Operations() []*Operation { return im.operations }
@@ -113,7 +121,7 @@ func (e *OperationStarted) apply(b *Batch) error {
 		return fmt.Errorf("the next operation is %d", next)
 	}
 	switch e.Kind {
-	case OperationRebalance, OperationRemoveNode, OperationDrain, OperationRepair:
+	case OperationRebalance, OperationRemoveNode, OperationDrain, OperationRepair, OperationHeal:
 	default:
 		return fmt.Errorf("%w: kind of operation %q", ErrUnknownEvent, e.Kind)
 	}

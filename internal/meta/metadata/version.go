@@ -49,6 +49,9 @@ const RepairVersion int32 = 5
 // and restored topics remember their former names (F12). Scripts for earlier builds do not expect that refusal.
 const LossVersion int32 = 5
 
+// HealingVersion is the first metadata.version with the operation heal and the setting healing.delay.ms. Earlier builds know neither.
+const HealingVersion int32 = 5
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 
