@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/pause"
@@ -24,14 +26,18 @@ const (
 	caughtUpWithin = 10 * time.Second
 	// voterDeadAfter is the silence after which an observer replaces a voter. Restarts take less.
 	voterDeadAfter = time.Minute
+	// swapAfter is how long an observer has to be ready before it takes a vote from another rack.
+	swapAfter = 10 * time.Second
 )
 
 // candidate describes a node for the selection of voters.
 type candidate struct {
 	member  metadata.Voter
+	rack    string
 	leaving bool // it is removed as soon as it is no voter
 	ready   bool // it answers and has the whole log
 	dead    bool // it has not answered for a long time
+	steady  bool // it has been ready and in service for swapAfter, and its removal has not started
 }
 
 // targetVoters returns how many voters a cluster has in the steady state: 1, 3 or 5.
@@ -52,9 +58,11 @@ func targetVoters(nodes int) int {
 // A dead voter is not a reason for fewer voters: it is replaced, or stays. Two are added at a time, so that
 // the number is odd again soon. Leaving voters are replaced before they go, dead ones after it: each step then
 // needs as few running voters as possible.
+//
+// While all voters answer, a steady observer is added if that spreads them better over racks (Z1). The next step removes the surplus.
 func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate) (next []metadata.Voter, resign bool) {
 	stay, observers := 0, 0
-	var ready []metadata.Voter // observers that can become voters
+	var ready, steady []metadata.Voter // observers that can become voters
 	states := make(map[metadata.Voter]candidate, len(nodes))
 	for _, n := range nodes {
 		states[n.member] = n
@@ -71,21 +79,30 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 		if n.ready {
 			ready = append(ready, n.member)
 		}
+		if n.steady {
+			steady = append(steady, n.member)
+		}
 	}
 	target := targetVoters(stay)
 	gone := slices.IndexFunc(voters, func(v metadata.Voter) bool { n, ok := states[v]; return !ok || n.leaving })
 	dead := slices.IndexFunc(voters, func(v metadata.Voter) bool { return states[v].dead })
 	missing := target - len(voters)
+	// A swap ends only if the added voter is then a surplus, which it is not while a fifth one is expected.
+	maySwap := len(steady) > 0 && (missing == 0 || missing == 2 && observers == 1) &&
+		!slices.ContainsFunc(voters, func(v metadata.Voter) bool { return !states[v].ready })
+	racks := spreadOf(nodes)
 	remove := -1
 	switch {
 	case gone >= 0 && states[voters[gone]].dead && len(ready) > 0:
 		remove = gone
 	case missing < 0, missing == 1 && len(voters) == 4 && observers == 0: // the fifth voter has died on the way
-		remove = surplusVoter(self, voters, states)
+		remove = surplusVoter(self, voters, states, racks)
 	case gone >= 0 && len(ready) > 0, missing%2 == 1 && len(ready) > 0, missing > 0 && len(ready) > 1:
-		return append(slices.Clone(voters), ready[0]), false
+		return append(slices.Clone(voters), racks.promoted(voters, ready)), false
 	case missing%2 == 0 && dead >= 0 && len(ready) > 0:
 		remove = dead
+	case maySwap && racks.improves(self, voters, racks.promoted(voters, steady)):
+		return append(slices.Clone(voters), racks.promoted(voters, steady)), false
 	}
 	if remove < 0 {
 		return nil, false
@@ -96,9 +113,9 @@ func nextVoters(self metadata.Voter, voters []metadata.Voter, nodes []candidate)
 	return slices.Delete(slices.Clone(voters), remove, remove+1), false
 }
 
-// surplusVoter returns the index of the voter that goes first when there are too many: one that leaves, else one that does not answer, else the
-// one with the highest id. A voter that answers stays for as long as the others need it for a majority.
-func surplusVoter(self metadata.Voter, voters []metadata.Voter, states map[metadata.Voter]candidate) int {
+// surplusVoter returns the index of the voter that goes first when there are too many: one that leaves, else one that does not answer, else one
+// of the rack with the most voters. A voter that answers stays for as long as the others need it for a majority.
+func surplusVoter(self metadata.Voter, voters []metadata.Voter, states map[metadata.Voter]candidate, racks spread) int {
 	answers := func(v metadata.Voter) bool { return v == self || states[v].ready }
 	leaves := func(v metadata.Voter) bool { n, ok := states[v]; return !ok || n.leaving }
 	answering := 0
@@ -118,11 +135,7 @@ func surplusVoter(self metadata.Voter, voters []metadata.Voter, states map[metad
 			return i
 		}
 	}
-	last := len(voters) - 1
-	if voters[last] == self {
-		last--
-	}
-	return last
+	return racks.demoted(self, voters)
 }
 
 // awaitedObserver returns a node that is down and would have to take the vote of a leaving one, if no other can.
@@ -149,7 +162,8 @@ func awaitedObserver(im *metadata.Image, leaving int32) (id int32, ok bool) {
 // members tracks the members of the metadata log while this node is the controller.
 type members struct {
 	silentSince map[metadata.Voter]time.Time
-	said        string // the last refusal that was logged
+	readySince  map[metadata.Voter]time.Time // of the members that were ready and in service at the last check
+	said        string                       // the last refusal that was logged
 }
 
 // candidates returns the nodes of an image with their states.
@@ -158,8 +172,9 @@ func (m *members) candidates(im *metadata.Image, st *metalog.Status, now time.Ti
 		m.silentSince = map[metadata.Voter]time.Time{}
 	}
 	var all []candidate
+	racks, readySince := placement.RacksOf(im), map[metadata.Voter]time.Time{}
 	for n := range im.Nodes() {
-		c := candidate{member: n.Member(), leaving: n.Leaving && !holdsReplicas(im, n.ID), ready: n.Member() == st.Self}
+		c := candidate{member: n.Member(), rack: racks[n.ID], leaving: n.Leaving && !holdsReplicas(im, n.ID), ready: n.Member() == st.Self}
 		for _, f := range st.Followers {
 			if f.Member != c.member {
 				continue
@@ -174,8 +189,13 @@ func (m *members) candidates(im *metadata.Image, st *metalog.Status, now time.Ti
 				c.dead = now.Sub(since) > voterDeadAfter
 			}
 		}
+		if c.ready && im.InService(n.ID) && !n.Leaving {
+			readySince[c.member] = cmp.Or(m.readySince[c.member], now)
+			c.steady = now.Sub(readySince[c.member]) >= swapAfter
+		}
 		all = append(all, c)
 	}
+	m.readySince = readySince
 	return all
 }
 
@@ -228,7 +248,8 @@ func (c *Controller) AddVoter(ctx context.Context, v metadata.Voter, endpoints [
 }
 
 // RemoveVoter demotes a voter to an observer after another observer has taken its place. The disk id may be zero. It succeeds if the node
-// is already an observer: if the controller itself is to be removed, the next one completes the request.
+// is already an observer: if the controller itself is to be removed, the next one completes the request. It refuses a change that a swap
+// would undo (Z1).
 func (c *Controller) RemoveVoter(ctx context.Context, v metadata.Voter) error {
 	if c.quorum == nil {
 		return refuse(ErrInvalidRequest, "The voters of this cluster cannot change.")
@@ -242,15 +263,30 @@ func (c *Controller) RemoveVoter(ctx context.Context, v metadata.Voter) error {
 	if i < 0 {
 		return refuse(ErrUnknownNode, "Node %d is not a voter.", v.NodeID)
 	}
-	if len(voters)%2 == 1 { // else its successor votes already
-		var m members
-		nodes := m.candidates(im, &st, c.now())
-		ready := slices.IndexFunc(nodes, func(n candidate) bool { return n.ready && !n.leaving && !slices.Contains(voters, n.member) })
-		if ready < 0 {
+	var m members
+	nodes := m.candidates(im, &st, c.now())
+	racks, rest := spreadOf(nodes), slices.Delete(slices.Clone(voters), i, i+1)
+	promotes := len(voters)%2 == 1 // else its successor votes already
+	if promotes {
+		var ready []metadata.Voter
+		for _, n := range nodes {
+			if n.ready && !n.leaving && !slices.Contains(voters, n.member) {
+				ready = append(ready, n.member)
+			}
+		}
+		if len(ready) == 0 {
 			return refuse(ErrInvalidRequest, "Node %d is one of %d voters, and no observer can take its place. To remove the node from the cluster: "+
 				"chronikctl cluster remove-node %d", v.NodeID, len(voters), v.NodeID)
 		}
-		voters = append(voters, nodes[ready].member)
+		next := racks.promoted(rest, ready)
+		voters, rest = append(voters, next), append(rest, next)
+	}
+	if _, stays := m.readySince[voters[i]]; stays && racks.improves(st.Self, rest, voters[i]) {
+		return refuse(ErrInvalidRequest, "Node %d would get its vote back, because the voters are spread over racks and no observer can take its "+
+			"place in rack %q. Add a node there, or remove this one from the cluster: chronikctl cluster remove-node %d",
+			v.NodeID, racks.racks[v.NodeID], v.NodeID)
+	}
+	if promotes {
 		if _, err := c.quorum.ChangeVoters(ctx, voters); err != nil {
 			return err
 		}
@@ -259,7 +295,7 @@ func (c *Controller) RemoveVoter(ctx context.Context, v metadata.Voter) error {
 		c.stepDown(ctx)
 		return metalog.ErrNotController // the next controller does the rest
 	}
-	_, err := c.quorum.ChangeVoters(ctx, slices.Delete(voters, i, i+1))
+	_, err := c.quorum.ChangeVoters(ctx, rest)
 	return err
 }
 

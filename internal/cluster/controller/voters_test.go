@@ -16,7 +16,7 @@ func member(id int) metadata.Voter {
 }
 
 // steps applies nextVoters until it has nothing to do, and returns the sets of voters on the way. nodes lists ids with a state: "4" is
-// ready, "4-" leaves, "4!" is dead, "4?" is neither ready nor dead.
+// ready, "4-" leaves, "4!" is dead, "4?" is neither ready nor dead, "4~" is ready but not steady. "4a" is in rack a.
 func steps(t *testing.T, voters, nodes string) string {
 	t.Helper()
 	var set []metadata.Voter
@@ -27,6 +27,7 @@ func steps(t *testing.T, voters, nodes string) string {
 	for _, f := range strings.Fields(nodes) {
 		c := candidate{member: member(int(f[0] - '0')), leaving: strings.Contains(f, "-"), dead: strings.Contains(f, "!")}
 		c.ready = !c.dead && !strings.Contains(f, "?")
+		c.steady, c.rack = c.ready && !strings.Contains(f, "~"), strings.Trim(f[1:], "-!?~")
 		all = append(all, c)
 	}
 	out := ""
