@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/pause"
@@ -82,14 +83,16 @@ func (b *Broker) announceStop(ctx context.Context) error {
 // handOverAll hands over every partition that another replica can lead, until none is left or ctx is done.
 func (b *Broker) handOverAll(ctx context.Context) {
 	for ctx.Err() == nil {
-		moves := b.o.Replicas.Leaderships(b.o.Log.Image())
+		im := b.o.Log.Image()
+		moves := b.o.Replicas.Leaderships(im)
 		if len(moves) == 0 {
 			return
 		}
 		began := time.Now()
+		controller.ChooseSuccessors(im, moves)
 		failed := 0
 		var last error
-		for _, err := range b.o.Replicas.HandOver(ctx, moves) {
+		for _, err := range b.o.Replicas.HandOverToAny(ctx, moves) {
 			if err != nil {
 				failed, last = failed+1, err
 			}

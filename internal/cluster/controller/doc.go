@@ -56,6 +56,7 @@
 //	fitness.go        which brokers can serve a partition, and hand-overs by the others; conditions.go: what their heartbeats say
 //	usage.go          the sizes of disks and replicas, and the planner's input
 //	failover.go       changes of ISRs and leaders when a broker registers, fails or stops: pure decisions
+//	successors.go     which replica leads next
 //	many_partitions.go  proposals that change thousands of partitions
 //	rebalance.go      when leaderships move back to preferred leaders
 //	nodes.go          nodes that join and leave, and disks that are replaced
@@ -63,7 +64,7 @@
 //	finalize.go       the metadata.version after an upgrade
 //	abandon.go        partitions that only a removed node has; lost_disks.go is for several nodes at once
 //	estimate.go       how long an operation takes
-//	voters.go         which nodes vote on the metadata log
+//	voters.go         which nodes vote on the metadata log; voters_racks.go: how they are spread over racks
 //	restore.go        the phases of the restore of a backup; restore_topics.go, restore_access.go: what it creates
 //	mirrors.go        mirrors that are created and deleted; mirror_guards.go: what users may not do to their topics and names
 //	mirror_topics.go  the topics and partitions that a mirror creates; mirror_settings.go, mirror_acls.go: what else it copies

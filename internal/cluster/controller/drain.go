@@ -32,8 +32,7 @@ func decideDrain(im *metadata.Image, fit Fitness) []metadata.HandOver {
 	if avoid == nil {
 		return nil
 	}
-	return moveLeaders(im, fit, func(f Fitness, p *metadata.Partition) (int32, bool) {
-		to, ok := f.successor(im, p, avoid)
-		return to, ok && slices.Contains(avoid, p.Leader)
+	return moveLeaders(im, fit, func(_ Fitness, p *metadata.Partition) bool {
+		return slices.Contains(avoid, p.Leader) && slices.ContainsFunc(p.ISR, func(id int32) bool { return im.InService(id) && !slices.Contains(avoid, id) })
 	})
 }

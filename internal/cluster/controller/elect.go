@@ -126,7 +126,7 @@ func elect(d *draft, sizes *disks, kind Election, tp TopicPartition) (*metadata.
 	}
 	if b := im.Broker(p.Leader); b != nil && !b.Fenced {
 		fit := sizes.fit.of(im, t)
-		if _, back := fit.relief(im, p, preferred, retiring(im)); back {
+		if fit.relieved(im, p, preferred, retiring(im)) {
 			return nil, refuse(ErrPreferredLeaderNotUp, "The preferred leader, broker %d, cannot serve the partition: %s.", preferred, fit[preferred].reason())
 		}
 		return &metadata.HandOver{TopicID: t.ID, Partition: tp.Partition, LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: preferred}, nil

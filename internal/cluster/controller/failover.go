@@ -16,19 +16,19 @@ type transition struct {
 	leader int32
 	isr    []int32
 	elr    []int32
-	avoid  []int32 // brokers that lead only what no other can; see retiring
-	fit    Fitness // for the topic; where it is nil, relieve corrects the choice
+	next   *successors // shared by the batch
+	fit    Fitness     // for the topic; where it is nil, relieve corrects the choice
 }
 
 // transitions returns a transition for each matching partition, with its current state.
 func transitions(im *metadata.Image, match func(p *metadata.Partition) bool) []*transition {
 	var found []*transition
-	avoid := retiring(im)
+	next := newSuccessors(im)
 	for t := range im.Topics() {
 		for n, p := range t.Partitions {
 			if match(p) {
 				found = append(found, &transition{im: im, topic: t, n: int32(n), old: p, min: im.MinISR(t.Name, len(p.OriginalReplicas())), leader: p.Leader,
-					isr: p.ISR, elr: p.ELR, avoid: avoid})
+					isr: p.ISR, elr: p.ELR, next: next})
 			}
 		}
 	}
@@ -63,11 +63,9 @@ func (x *transition) lose(id int32) {
 	x.isr = isr
 }
 
-// elect chooses a new leader, other than gone, if the current one cannot lead. It prefers fit replicas, in the order of the
-// assignment. Eligible leader replicas can lead only when the ISR is empty, because its members may have more
-// records.
+// elect chooses a new leader, other than gone, if the current one cannot lead. See successors for its choice. Eligible
+// leader replicas can lead only when the ISR is empty, because its members may have more records.
 func (x *transition) elect(gone int32) {
-	may := func(id int32) bool { return id != gone && x.im.InService(id) }
 	keeps := x.leader != metadata.NoLeader && x.leader != gone && slices.Contains(x.isr, x.leader)
 	if keeps && !x.im.Broker(x.leader).Fenced {
 		return
@@ -76,10 +74,7 @@ func (x *transition) elect(gone int32) {
 	if len(x.isr) == 0 {
 		from = x.elr
 	}
-	for _, id := range lastOf(x.fit.ranked(x.old.Replicas), x.avoid) {
-		if !may(id) || !slices.Contains(from, id) {
-			continue
-		}
+	if id, ok := x.next.choose(x.old, from, gone, x.fit); ok {
 		x.leader = id
 		if len(x.isr) == 0 {
 			x.isr, x.elr = []int32{id}, without(x.elr, id)
@@ -235,12 +230,11 @@ func DecideResign(im *metadata.Image, id int32, epoch int64, leave bool) ([]meta
 			if !leave {
 				continue
 			}
-			candidates := lastOf(x.old.Replicas, x.avoid)
-			i := slices.IndexFunc(candidates, func(o int32) bool { return o != id && x.old.InISR(o) && im.InService(o) })
-			if i < 0 {
+			to, ok := x.next.choose(x.old, x.isr, id, nil)
+			if !ok {
 				continue
 			}
-			x.leader = candidates[i]
+			x.leader = to
 		}
 		if x.leader != metadata.NoLeader && len(x.isr) > x.min {
 			x.drop(id)

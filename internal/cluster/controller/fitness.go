@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,32 +54,12 @@ func (f Fitness) of(im *metadata.Image, t *metadata.Topic) Fitness {
 	return f.with(im.Config(metadata.ResourceTopic, t.Name))
 }
 
-// ranked returns the replicas with the fittest first. The order is otherwise preserved.
-func (f Fitness) ranked(replicas []int32) []int32 {
-	if len(f) == 0 {
-		return replicas
-	}
-	return slices.SortedStableFunc(slices.Values(replicas), func(a, b int32) int { return cmp.Compare(f[a], f[b]) })
-}
-
-// successor returns the fittest in-sync replica in service that is not in avoid, and false if there is none.
-func (f Fitness) successor(im *metadata.Image, p *metadata.Partition, avoid []int32) (int32, bool) {
-	for _, id := range f.ranked(p.Replicas) {
-		if p.InISR(id) && im.InService(id) && !slices.Contains(avoid, id) {
-			return id, true
-		}
-	}
-	return 0, false
-}
-
-// relief returns the replica to which a leader has to hand a partition over, and false if it keeps it. Each such hand-over lowers the
-// leader's rank, so they end.
-func (f Fitness) relief(im *metadata.Image, p *metadata.Partition, leader int32, avoid []int32) (int32, bool) {
-	if f[leader]&unfit == 0 {
-		return 0, false
-	}
-	to, ok := f.successor(im, p, avoid)
-	return to, ok && f[to]&unfit < f[leader]&unfit
+// relieved reports whether a leader has to hand a partition over, because a fitter in-sync replica in service is not in avoid. Each such
+// hand-over lowers the leader's rank, so they end.
+func (f Fitness) relieved(im *metadata.Image, p *metadata.Partition, leader int32, avoid []int32) bool {
+	return f[leader]&unfit != 0 && slices.ContainsFunc(p.ISR, func(id int32) bool {
+		return f[id]&unfit < f[leader]&unfit && im.InService(id) && !slices.Contains(avoid, id)
+	})
 }
 
 // stranding returns the brokers without the store if they are enough to get all replicas of a tiered partition, which nobody could then
@@ -121,27 +100,13 @@ func (c *Controller) relieve(ctx context.Context) {
 	}
 	im := c.log.Image()
 	avoid, moved := retiring(im), 0
-	moves := moveLeaders(im, fit, func(f Fitness, p *metadata.Partition) (int32, bool) { return f.relief(im, p, p.Leader, avoid) })
+	moves := moveLeaders(im, fit, func(f Fitness, p *metadata.Partition) bool { return f.relieved(im, p, p.Leader, avoid) })
 	for _, err := range c.handOver(ctx, moves) {
 		if err == nil {
 			moved++
 		}
 	}
 	c.report(moved, nil, "leaderships moved off brokers with full disks or without the store", "")
-}
-
-// moveLeaders returns a hand-over for each partition for which next, given the fitness for its topic, returns a broker.
-func moveLeaders(im *metadata.Image, fit Fitness, next func(Fitness, *metadata.Partition) (int32, bool)) []metadata.HandOver {
-	var moves []metadata.HandOver
-	for t := range im.Topics() {
-		f := fit.of(im, t)
-		for n, p := range t.Partitions {
-			if to, ok := next(f, p); ok {
-				moves = append(moves, metadata.HandOver{TopicID: t.ID, Partition: int32(n), LeaderEpoch: p.LeaderEpoch, From: p.Leader, To: to})
-			}
-		}
-	}
-	return moves
 }
 
 // Warning says why a node that waits to join could not serve partitions, or returns "".

@@ -53,21 +53,33 @@ func (s *Set) Leaderships(im *metadata.Image) []metadata.HandOver {
 // for each: nil if another node leads. It returns when all outcomes are known or ctx is done; by then no
 // appends are held. It processes handOverBatch partitions at a time.
 func (s *Set) HandOver(ctx context.Context, moves []metadata.HandOver) []error {
+	return s.handOver(ctx, moves, (*core.Leader).HandOver)
+}
+
+// HandOverToAny is HandOver with targets that are only preferred: another replica leads if the target is slow or cannot lead.
+func (s *Set) HandOverToAny(ctx context.Context, moves []metadata.HandOver) []error {
+	return s.handOver(ctx, moves, (*core.Leader).HandOverToAny)
+}
+
+// handOverStart is the method that starts a hand-over.
+type handOverStart func(c *core.Leader, to int32, nowMs int64) bool
+
+func (s *Set) handOver(ctx context.Context, moves []metadata.HandOver, start handOverStart) []error {
 	results := make([]error, 0, len(moves))
 	for some := range slices.Chunk(moves, handOverBatch) {
-		results = append(results, s.handOverSome(ctx, some)...)
+		results = append(results, s.handOverSome(ctx, some, start)...)
 	}
 	return results
 }
 
-func (s *Set) handOverSome(ctx context.Context, moves []metadata.HandOver) []error {
+func (s *Set) handOverSome(ctx context.Context, moves []metadata.HandOver, start handOverStart) []error {
 	results := make([]error, len(moves))
 	open := make([]int, 0, len(moves))
 	began := time.Now()
 	s.gather.Store(true)
 	defer s.gather.Store(false)
 	for i := range moves {
-		if results[i] = s.beginHandOver(&moves[i]); results[i] == nil {
+		if results[i] = s.beginHandOver(&moves[i], start); results[i] == nil {
 			open = append(open, i)
 		}
 	}
@@ -109,7 +121,7 @@ func (s *Set) handOverDue(m *metadata.HandOver) bool {
 	return r.leading == nil || !r.leading.HandingOver() || r.leading.HandOverDue(s.nowMs())
 }
 
-func (s *Set) beginHandOver(m *metadata.HandOver) error {
+func (s *Set) beginHandOver(m *metadata.HandOver, start handOverStart) error {
 	r := s.Get(m.TopicID, m.Partition)
 	if r == nil {
 		return ErrNotLeader
@@ -121,7 +133,7 @@ func (s *Set) beginHandOver(m *metadata.HandOver) error {
 	switch {
 	case r.leading == nil || !r.leads.Load() || r.leading.Epoch() != m.LeaderEpoch:
 		err = ErrNotLeader
-	case !r.leading.HandOver(m.To, now):
+	case !start(r.leading, m.To, now):
 		err = errNoSuccessor
 	default:
 		own = r.stepHandOver(now)

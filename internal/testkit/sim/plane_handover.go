@@ -15,7 +15,11 @@ func (w *plane) handOver(r *preplica) {
 	if w.rng.IntN(2) == 0 {
 		to = int32(w.rng.IntN(len(w.machines)))
 	}
-	if r.leading.HandOver(to, w.now) {
+	start := r.leading.HandOver
+	if to == replicacore.AnyReplica && w.now%2 == 0 {
+		to, start = int32(w.now/2%int64(len(w.machines))), r.leading.HandOverToAny
+	}
+	if start(to, w.now) {
 		w.trace("node %d hands partition %d over to %d", r.m.id, r.p, to)
 		w.stepHandOver(r)
 	}

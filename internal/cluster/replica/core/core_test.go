@@ -226,6 +226,27 @@ func TestHandOverLeavesSlowTarget(t *testing.T) {
 	}
 }
 
+// The preferred target leads if it has everything, even if another replica was faster. It does not delay the hand-over.
+func TestHandOverToPreferredTarget(t *testing.T) {
+	v := testView(1, 0)
+	v.ISR, v.Members = []int32{1, 2, 3}, append(v.Members, Member{ID: 3, BrokerEpoch: 3, Nonce: 3})
+	for match, want := range map[int64]int32{9: 2, 10: 3} {
+		c := NewLeader(1, v, &testLineage{end: 10, epoch: 1}, 10, 0, 0)
+		c.Connected(2, 2, 0, 0)
+		c.Connected(3, 3, 0, 0)
+		c.follower(2).match, c.follower(3).match = 10, 5
+		if !c.HandOverToAny(3, 0) {
+			t.Fatal("no hand-over")
+		}
+		c.StepHandOver(1, c.StepHandOver(1, false))
+		c.follower(3).match = match
+		c.StepHandOver(2, true)
+		if due := c.HandOverDue(1 + settleMs); c.handOver.to != want || !due {
+			t.Errorf("the preferred target has %d of 10 records: goes to %d, due %v", match, c.handOver.to, due)
+		}
+	}
+}
+
 // What was verified in the leader epoch is acknowledged: another batch of the same leader there is a contradiction, also above the high
 // watermark.
 func TestVerifiedRecordsAreNotTruncated(t *testing.T) {

@@ -28,6 +28,7 @@ const AnyReplica int32 = -1
 type handOver struct {
 	to     int32
 	any    bool  // the leader chose the target, and may choose another until it is proposed
+	prefer int32 // with any: the target whenever it has reached end; AnyReplica for none
 	end    int64 // the end that the target must reach to complete the stage
 	heldMs int64 // when the second stage began; 0 if it has not
 	had    int64 // the target's end when it was proposed
@@ -46,7 +47,16 @@ func (c *Leader) HandOver(to int32, nowMs int64) bool {
 	if c.resign || c.unusable || c.Yielding() || !c.mayLead(to) {
 		return false
 	}
-	c.handOver = &handOver{to: to, any: choose, end: c.log.End()}
+	c.handOver = &handOver{to: to, any: choose, prefer: AnyReplica, end: c.log.End()}
+	return true
+}
+
+// HandOverToAny is HandOver to AnyReplica, but the preferred replica becomes the target if it keeps up (Z5).
+func (c *Leader) HandOverToAny(prefer int32, nowMs int64) bool {
+	if !c.HandOver(AnyReplica, nowMs) {
+		return false
+	}
+	c.handOver.prefer = prefer
 	return true
 }
 
@@ -86,11 +96,14 @@ func (c *Leader) successor(nowMs int64) int32 {
 }
 
 // retarget chooses another replica for a hand-over whose target lacks records that this one has. Otherwise a slow target
-// could cause the loss of records that another replica has.
+// could cause the loss of records that another replica has. It returns to the preferred replica when that has caught up.
 func (c *Leader) retarget() {
 	h := c.handOver
-	if c.mayLead(h.to) && c.counted(h.to) >= h.end {
-		return
+	for _, id := range [...]int32{h.prefer, h.to} {
+		if c.mayLead(id) && c.counted(id) >= h.end {
+			h.to = id
+			return
+		}
 	}
 	for i := range c.followers {
 		if id := c.followers[i].id; c.mayLead(id) && c.counted(id) >= h.end {
