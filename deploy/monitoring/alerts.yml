@@ -401,6 +401,20 @@ groups:
         annotations:
           summary: 'Topics of {{ $labels.chronik_cluster }} fail as soon as one node is away.'
           runbook_url: docs/reference/alerts.md#chroniktopicstoleratenofailure
+      - alert: ChronikRackMustNotFail
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"rack-holds-quorum|rack-holds-partitions|rack-missing"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The loss of one rack can stop partitions of {{ $labels.chronik_cluster }}.'
+          runbook_url: docs/reference/alerts.md#chronikrackmustnotfail
+      - alert: ChronikNodeHealed
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="node-healed"}) > 0
+        for: 1h
+        labels: {severity: info}
+        annotations:
+          summary: 'A node of {{ $labels.chronik_cluster }} is back after a heal, and lacks its share of the replicas.'
+          runbook_url: docs/reference/alerts.md#chroniknodehealed
 
       # The monitoring itself
       - alert: ChronikTargetDown

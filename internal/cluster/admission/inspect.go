@@ -34,7 +34,7 @@ func Inspect(mesh *peer.Mesh) func(ctx context.Context, node int32, address stri
 		h := &in.Hello
 		a := controller.Applicant{NodeID: h.Member.NodeID, DiskID: h.Member.DiskID, ClusterID: h.ClusterID, Version: h.Version,
 			MetadataVersion: h.MetadataMax, ClockAheadMs: in.ClockAheadMs, Advertised: h.Endpoints, FreeBytes: h.FreeBytes, TotalBytes: h.TotalBytes,
-			DiskFull: h.DiskFull, StoreURL: h.StoreURL}
+			DiskFull: h.DiskFull, StoreURL: h.StoreURL, Rack: h.Rack}
 		if in.Foreign {
 			a.ClusterID = h.Joins
 		}

@@ -41,6 +41,8 @@ type Applicant struct {
 	DiskFull              bool
 	// StoreURL is its store.url, "" for none, and nil if its release does not report it.
 	StoreURL *string
+	// Rack is its broker.rack, likewise.
+	Rack *string
 	// ReachedBy are the other nodes that reach it at its wal address, and UnreachedBy those that do not.
 	ReachedBy, UnreachedBy []int32
 }

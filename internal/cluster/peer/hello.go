@@ -83,9 +83,10 @@ type Hello struct {
 	Joins string `json:"joins,omitempty"`
 	// Marks is nil while Founding, and for a process of a release that cannot move.
 	Marks *Marks `json:"marks,omitempty"`
-	// DiskFull and StoreURL describe a process that waits to join; see controller.Applicant.
+	// DiskFull, StoreURL and Rack describe a process that waits to join; see controller.Applicant.
 	DiskFull bool    `json:"diskFull,omitempty"`
 	StoreURL *string `json:"storeUrl,omitempty"`
+	Rack     *string `json:"rack,omitempty"`
 }
 
 // Marks show that a process runs on the original disk of its node, not on a copy that was taken while the node ran (H2).

@@ -29,7 +29,7 @@ func Of(im *metadata.Image, v View, damaged []chronikapi.DamagedReplica) chronik
 	o := chronikapi.Outline{Present: true}
 	for b := range im.Brokers() {
 		if !v.Broker(b) {
-			o.Brokers = append(o.Brokers, chronikapi.OutlineBroker{NodeID: b.ID, Fenced: b.Fenced})
+			o.Brokers = append(o.Brokers, chronikapi.OutlineBroker{NodeID: b.ID, Fenced: b.Fenced, Rack: b.Rack, RackKnown: true})
 		}
 	}
 	type replica struct {

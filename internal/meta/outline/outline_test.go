@@ -41,7 +41,7 @@ func TestOutlineHasWhatTheViewLacks(t *testing.T) {
 		"no settings": {true, false, true, []chronikapi.OutlineTopic{{Name: "payroll", MinISR: 2}}, nil},
 		"no topic":    {false, true, true, []chronikapi.OutlineTopic{{Hidden: true, MinISR: 2, Partitions: partitions}}, nil},
 		"no address": {true, true, false, []chronikapi.OutlineTopic{{Name: "payroll", MinISR: 2, Partitions: partitions}},
-			[]chronikapi.OutlineBroker{{NodeID: 2, Fenced: true}}},
+			[]chronikapi.OutlineBroker{{NodeID: 2, Fenced: true, RackKnown: true}}},
 	} {
 		o := Of(image(t), View{Topic: func(string) bool { return c.topic }, Settings: func(string) bool { return c.settings },
 			Broker: func(*metadata.Broker) bool { return c.broker }}, []chronikapi.DamagedReplica{{Topic: "payroll", Error: "a bit has flipped"}})

@@ -88,6 +88,9 @@ func (h *operatorAPIs) addNodeResponse(req *chronikapi.AddNodeRequest, a admissi
 	resp.DiskID, resp.SoftwareVersion, resp.ClockAheadMs, resp.FormerDiskID = a.DiskID, a.Version, a.ClockAheadMs, a.former
 	resp.ReachedBy, resp.FreeBytes, resp.TotalBytes = a.ReachedBy, a.FreeBytes, a.TotalBytes
 	resp.Guarded, resp.Warning = true, a.Warning(h.image())
+	if a.Rack != nil {
+		resp.Rack, resp.RackKnown = *a.Rack, true
+	}
 	for _, c := range a.only {
 		resp.OnlyCopies = append(resp.OnlyCopies, chronikapi.OnlyCopy(c))
 	}

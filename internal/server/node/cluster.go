@@ -53,7 +53,7 @@ func (n *Node) found(ctx context.Context) error {
 		return err
 	}
 	hello := &peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true,
-		Joins: n.c.ClusterID}
+		Joins: n.c.ClusterID, Rack: new(n.c.Kafka["broker.rack"])}
 	if free, total, err := n.disk.FreeSpace(n.c.DataDir); err == nil {
 		hello.FreeBytes, hello.TotalBytes, hello.DiskFull = int64(free), int64(total), int64(free) < n.c.MinFreeBytes
 	}

@@ -10,8 +10,12 @@ import (
 
 // advise sets the next step of each finding.
 func advise(s *Status) {
+	next := make([]string, len(s.Findings)) // the steps of some findings use what others were added with
 	for i := range s.Findings {
-		s.Findings[i].Next = nextStep(s, &s.Findings[i])
+		next[i] = nextStep(s, &s.Findings[i])
+	}
+	for i := range s.Findings {
+		s.Findings[i].Next = next[i]
 	}
 }
 
@@ -21,7 +25,15 @@ func nextStep(s *Status, f *Finding) string {
 		return f.Next // see store_findings.go
 	}
 	switch f.Code {
-	case NodeUnreachable, NodeFenced, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
+	case NodeFenced:
+		next := restoreNode(s, f.Nodes[0])
+		if f.Next == "" && !s.has(NoQuorum, NoController) { // it does not run, and a removal can start
+			next += fmt.Sprintf("\nif it will not come back: chronikctl cluster remove-node %d --force", f.Nodes[0])
+		}
+		return next
+	case NodeHealed, RackHoldsQuorum, RackHoldsPartitions, RackMissing:
+		return f.Next // see heal.go and rack_findings.go
+	case NodeUnreachable, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])
 	case NodeStalled, NodeSlow, LinkBroken:
 		return f.Next // see trouble.go and link.go
@@ -115,9 +127,8 @@ func nextStep(s *Status, f *Finding) string {
 
 // restoreNode returns how to bring back a node that is down, wiped or rejected.
 func restoreNode(s *Status, id int32) string {
-	noQuorum := slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Code == NoQuorum })
 	switch {
-	case s.Finding(NodeWiped, id) != nil && noQuorum:
+	case s.Finding(NodeWiped, id) != nil && s.has(NoQuorum):
 		return fmt.Sprintf("is the disk of node %d mounted? It cannot be replaced without a majority of the voters", id)
 	case s.Finding(NodeDiskLost, id) != nil:
 		return fmt.Sprintf("start node %d on an empty directory and run: chronikctl cluster replace-disk %d\nor remove it: chronikctl cluster remove-node %d --force", id, id, id)

@@ -21,6 +21,7 @@ type Facts struct {
 	Partitions []Partition
 	Operations []Operation            // in ascending order of their ids; nil if the cluster has none, or does not report them
 	Apart      []chronikapi.NodeState // the nodes that are cordoned, drained or removed
+	Healing    []chronikapi.Healing   // the controller's decisions on the nodes that are down
 	MinISR     map[string]int         // min.insync.replicas by topic; nil if it is not readable
 	// Gap is set if Partitions may be incomplete.
 	Gap *Gap

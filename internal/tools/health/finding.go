@@ -30,6 +30,7 @@ const (
 	NodeStalled         Code = "node-stalled"          // it makes no progress, and is not fenced
 	NodeSlow            Code = "node-slow"             // it delays the partitions that it has replicas of
 	LinkBroken          Code = "link-broken"           // nodes run, and cannot reach each other
+	NodeHealed          Code = "node-healed"           // it is back, and its replicas were rebuilt on other nodes
 	NodeDiskFull        Code = "node-disk-full"
 	CompactionNoSpace   Code = "compaction-no-space" // the cleaner of a node waits for free space
 	TrashOnFullDisk     Code = "trash-on-full-disk"  // deleted topics use space on a disk that is nearly full
@@ -55,6 +56,10 @@ const (
 
 	MinISRNeedsAll Code = "min-isr-needs-all" // acks=all fails as soon as one replica is away
 	SingleReplica  Code = "single-replica"
+
+	RackHoldsQuorum     Code = "rack-holds-quorum"     // the voters outside a rack are no majority
+	RackHoldsPartitions Code = "rack-holds-partitions" // another placement would keep min.insync.replicas without any one rack
+	RackMissing         Code = "rack-missing"          // only some nodes have a rack
 
 	TransactionOpen Code = "transaction-open" // read_committed consumers have been waiting for its end for a long time
 
@@ -132,12 +137,18 @@ type StrictTopic struct {
 	Replicas int
 }
 
-// NeedsAction reports whether the finding is more than a note. Those about mirrors and the store are, although the cluster is healthy.
+// NeedsAction reports whether the finding is more than a note. Those about mirrors, the store and racks are, although the cluster is healthy.
 func (f *Finding) NeedsAction() bool {
-	return f.Severity != Healthy || f.Mirror != "" || f.Store && f.Code != RestoreRunning
+	return f.Severity != Healthy || f.Mirror != "" || f.Store && f.Code != RestoreRunning ||
+		f.Code == RackHoldsQuorum || f.Code == RackHoldsPartitions || f.Code == RackMissing
 }
 
 func (s *Status) add(f Finding) { s.Findings = append(s.Findings, f) }
+
+// has reports whether there is a finding with one of the codes.
+func (s *Status) has(codes ...Code) bool {
+	return slices.ContainsFunc(s.Findings, func(f Finding) bool { return slices.Contains(codes, f.Code) })
+}
 
 // Finding returns the first finding with a code that is about a node, or nil.
 func (s *Status) Finding(code Code, node int32) *Finding {

@@ -8,7 +8,7 @@ import (
 
 // Judge derives the status of a cluster from what was read from it.
 func Judge(f *Facts) *Status {
-	s := &Status{ClusterID: f.ClusterID, Controller: f.Controller, Quorum: f.Quorum, Findings: []Finding{}, HashOffset: -1, Tolerates: -1}
+	s := &Status{ClusterID: f.ClusterID, Controller: f.Controller, Quorum: f.Quorum, Findings: []Finding{}, HashOffset: -1, Tolerates: -1, minISR: f.MinISR}
 	s.Counts.Topics, s.Counts.Partitions = f.Topics, len(f.Partitions)
 	f.consultWitnesses()
 	if f.Quorum != nil {
@@ -34,6 +34,7 @@ func Judge(f *Facts) *Status {
 	partitions.report(s, f)
 	s.judgeBehind(f)
 	s.judgeOperations(f)
+	s.judgeHealed(f)
 	s.judgeMoves(f)
 	s.judgeTransactions(f)
 	s.judgeMirrors(f)
@@ -53,6 +54,7 @@ func Judge(f *Facts) *Status {
 	if s.State != Unavailable {
 		s.judgeRedundancy(f)
 	}
+	s.judgeRacks()
 	advise(s)
 	return s
 }

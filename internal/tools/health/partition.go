@@ -40,6 +40,7 @@ type troubled struct {
 	offline, underReplicated, underMinISR, unreadable, repairing []partitionName
 	offlineNodes                                                 map[int32]bool // nodes that are not up and hold replicas of offline partitions
 	stranded                                                     bool           // an offline partition has no in-sync replica that is up
+	impaired                                                     bool           // the leader of an under-replicated partition is full or damaged
 }
 
 // assess fills in the partitions and their counts.
@@ -114,6 +115,7 @@ func (t *troubled) add(f *Facts, p *Partition, name partitionName) {
 		t.underMinISR = append(t.underMinISR, name)
 	case p.UnderReplicated:
 		t.underReplicated = append(t.underReplicated, name)
+		t.impaired = t.impaired || p.LeaderFull || slices.Contains(p.Damaged, p.Leader)
 	}
 }
 
@@ -140,6 +142,10 @@ func (t *troubled) report(s *Status, f *Facts) {
 		}
 	}
 	away, strict := f.underMinISR(s.AllPartitions())
+	lagging := "a replica that is not in sync"
+	if !t.impaired && !slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Severity == Unavailable }) { // such as no quorum
+		lagging += ", but no outage"
+	}
 	for _, r := range []struct {
 		code       Code
 		severity   State
@@ -152,7 +158,7 @@ func (t *troubled) report(s *Status, f *Facts) {
 		{PartitionUnderMinISR, Unavailable, t.underMinISR, "fewer live replicas than min.insync.replicas, acks=all is refused", away, strict},
 		{PartitionUnreadable, Unavailable, t.unreadable, "damaged data on its leader, damaged records cannot be read", nil, nil},
 		{PartitionRepairing, Degraded, t.repairing, "a damaged replica, which is being rebuilt", nil, nil},
-		{PartitionUnderReplicated, Degraded, t.underReplicated, "a replica that is not in sync, but no outage", down, nil},
+		{PartitionUnderReplicated, Degraded, t.underReplicated, lagging, down, nil},
 	} {
 		if n := len(r.partitions); n > 0 {
 			verb := "partitions have"

@@ -25,12 +25,16 @@ type Status struct {
 	Mirrors []MirrorSummary `json:"mirrors,omitempty"`
 	// Store is nil if the cluster has none, or does not report it.
 	Store *StoreSummary `json:"store,omitempty"`
+	// Racks is nil unless the nodes are in two racks or more, or may be.
+	Racks []Rack `json:"racks,omitempty"`
 
 	// Partitions are those that the user may describe, without the metadata log's, by topic and number. Hidden are the others.
 	Partitions []Partition `json:"-"`
 	Hidden     []Partition `json:"-"`
 	// Gap is set if there may be further partitions.
 	Gap *Gap `json:"-"`
+
+	minISR map[string]int // as configured, by topic
 }
 
 // Partition is the state of a partition: what the metadata says, and what Assess derives from it.
@@ -121,6 +125,8 @@ type Node struct {
 	Running bool `json:"running,omitempty"`
 	// Unlisted is set if the node has no address on the tool's listener. Its state is what other nodes report.
 	Unlisted bool `json:"unlisted,omitempty"`
+	// RackKnown is set if Rack is from the registration of a node without an Address.
+	RackKnown bool `json:"-"`
 	// FinalizedVersion is the cluster's metadata.version as the node knows it, and LatestVersion the highest that it supports.
 	FinalizedVersion int32 `json:"-"`
 	LatestVersion    int32 `json:"-"`

@@ -93,7 +93,7 @@ func (s *Status) addFenced(f *Facts, x *faults, id int32) {
 		why, finding.Next = "it runs, but is not in service", fmt.Sprintf("wait if it is starting or stopping; otherwise read the log of node %d", id)
 	}
 	delete(x.nodes, id)
-	finding.Text = fmt.Sprintf("node %d is fenced: %s", id, why)
+	finding.Text = fmt.Sprintf("node %d is fenced: %s%s", id, why, f.healing(id))
 	s.add(finding)
 }
 

@@ -79,7 +79,7 @@ func (f *Facts) AddOutlines() bool {
 func (f *Facts) addUnlisted(brokers []chronikapi.OutlineBroker) {
 	for _, b := range brokers {
 		if n := f.Node(b.NodeID); n.State == Missing {
-			n.Unlisted, n.State = true, Unreachable
+			n.Unlisted, n.State, n.Rack, n.RackKnown = true, Unreachable, b.Rack, b.RackKnown
 			if b.Fenced {
 				n.State = Fenced
 			}

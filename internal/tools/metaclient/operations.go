@@ -199,7 +199,7 @@ func (c *Client) readOperations(ctx context.Context, f *health.Facts) {
 	for i := range resp.Operations {
 		f.Operations = append(f.Operations, health.NewOperation(&resp.Operations[i], resp.NowMs))
 	}
-	f.Apart = resp.Nodes
+	f.Apart, f.Healing = resp.Nodes, resp.Healing
 }
 
 // readReassignments returns the replicas that reassignments are adding, by topic and partition.

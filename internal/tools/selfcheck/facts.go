@@ -30,7 +30,12 @@ func (c *check) newest() report {
 // addNodes adds the registered nodes. One without a report is unlisted: the others say whether it runs.
 func (c *check) addNodes() {
 	for b := range c.image.Brokers() {
-		if n := c.facts.Node(b.ID); b.Fenced {
+		n := c.facts.Node(b.ID)
+		n.Rack, n.RackKnown = b.Rack, true
+		if apart := c.image.Node(b.ID); apart != nil {
+			n.Cordoned, n.Leaving = apart.Cordoned, apart.Leaving
+		}
+		if b.Fenced {
 			n.State = health.Fenced
 		} else {
 			n.State, n.Unlisted = health.Unreachable, true

@@ -172,14 +172,17 @@ func (c *check) askController(ctx context.Context, subject survey.Subject) *surv
 	return c.ask(ctx, survey.Question{Subject: subject}, id)[id]
 }
 
-// readOperations reads the progress of operations, if one is running.
+// readOperations reads the progress of operations, if one is running. The image has those that have ended.
 func (c *check) readOperations(ctx context.Context) {
 	if !slices.ContainsFunc(c.image.Operations(), func(o *metadata.Operation) bool { return o.State == metadata.OperationRunning }) {
+		for _, o := range c.image.Operations() {
+			c.facts.Operations = append(c.facts.Operations, health.Operation{ID: o.ID, Kind: string(o.Kind), Node: o.Node, State: string(o.State), Detail: o.Detail})
+		}
 		return
 	}
 	var resp chronikapi.DescribeOperationsResponse
 	if a := c.askController(ctx, survey.Operations); a == nil || resp.ReadFrom(a.Operations) != nil {
-		c.unread = append(c.unread, health.OperationBlocked, health.OperationStalled)
+		c.unread = append(c.unread, health.OperationBlocked, health.OperationStalled, health.NodeHealed)
 		return
 	}
 	for i := range resp.Operations {

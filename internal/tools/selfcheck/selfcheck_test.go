@@ -121,7 +121,7 @@ func TestVerdicts(t *testing.T) {
 		"long transaction":                {nil, func(f *fake) { f.answers[2].Transactions = []survey.Transaction{{OpenMs: 400_000}} }, "HEALTHY transaction-open"},
 		"coordinator loads":               {nil, func(f *fake) { f.answers[2].Loading = true }, "HEALTHY transaction-open?"},
 		"blocked operation":               {rebalance, func(f *fake) { f.answers[1].Operations = blocked.AppendTo(nil) }, "HEALTHY operation-blocked"},
-		"unread operation":                {rebalance, func(*fake) {}, "HEALTHY operation-blocked? operation-stalled?"},
+		"unread operation":                {rebalance, func(*fake) {}, "HEALTHY node-healed? operation-blocked? operation-stalled?"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake(t, 10, c.events...)
@@ -157,5 +157,15 @@ func BenchmarkJudge20000Partitions(b *testing.B) {
 		if v := Judge(b.Context(), f); v.State != string(health.Healthy) {
 			b.Fatal(describe(v))
 		}
+	}
+}
+
+func TestRacksAreJudged(t *testing.T) {
+	var events []metadata.Event
+	for i, rack := range []string{"a", "b", ""} {
+		events = append(events, &metadata.BrokerRegistered{BrokerID: int32(i + 1), BrokerEpoch: int64(i + 5), Incarnation: uuid.UUID{7}, DiskID: uuid.UUID{byte(i + 1)}, Rack: rack})
+	}
+	if got, want := describe(Judge(t.Context(), newFake(t, 10, events...))), "HEALTHY rack-holds-quorum rack-missing"; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -12,7 +12,7 @@ var nodeCodes = []health.Code{
 	health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused, health.NodeDiskLost,
 	health.NodeLagging, health.NodeMetadataDamaged, health.NodeStalled, health.NodeSlow, health.LinkBroken, health.ClockWrong, health.ExpiryWaits, health.NodeDiskFull,
 	health.CertificateEnds, health.CertificateNotLoaded, health.CertificateUnfit, health.CertificateForeignList,
-	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled,
+	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled, health.NodeHealed,
 }
 
 // mirrorCodes need the controller's answer.
@@ -35,6 +35,7 @@ var Codes = slices.Concat(nodeCodes, mirrorCodes, storeCodes, []health.Code{
 	health.ViewPartial, health.UpgradeUnfinalized, health.TrashOnFullDisk, health.MetadataDiverged, health.NoController, health.NoQuorum,
 	health.PartitionOffline, health.PartitionUnderMinISR, health.PartitionUnreadable, health.PartitionRepairing, health.PartitionUnderReplicated,
 	health.MinISRNeedsAll, health.SingleReplica, health.TransactionOpen, health.OperationBlocked, health.OperationStalled,
+	health.RackHoldsQuorum, health.RackHoldsPartitions, health.RackMissing,
 })
 
 // verdictOf counts the findings of a status. A code whose facts are unread is left out, unless it was found anyway.

@@ -56,3 +56,16 @@ func TestLongFindingsAreReadable(t *testing.T) {
 		t.Errorf("w returns to screen %d", m.screen)
 	}
 }
+
+func TestRacksAndAHealAreShown(t *testing.T) {
+	m := testModel(80, 24)
+	m.snap.Status.Racks = []health.Rack{{Name: "a", MayFail: true}, {Name: "b\x1b[2J", Reasons: []string{"no voter"}}}
+	m.snap.Status.Operations = []health.Operation{{ID: 7, Kind: "heal", Node: 3, State: "running", Moving: 4}}
+	wantOnScreen(t, m, "must not fail")
+	wantOnScreen(t, m, "healing node 3")
+	if strings.Contains(m.render(), "\x1b[2J") {
+		t.Error("the name of a rack reaches the terminal as it is")
+	}
+	wantOnScreen(t, press(m, "2"), "must not fail")
+	wantOnScreen(t, m, "heal 3")
+}

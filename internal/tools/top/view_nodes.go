@@ -113,7 +113,7 @@ func (m *model) nodesView(t theme, width, height int) []string {
 	if st == nil {
 		return m.noStatus(t)
 	}
-	below := append(m.nodeDetails(t, width), m.operations(t, width, max(3, height/3))...)
+	below := slices.Concat(m.racks(t, width), m.nodeDetails(t, width), m.operations(t, width, max(3, height/3)))
 	if len(below) > height-4 {
 		below = below[:max(0, height-4)]
 	}
@@ -148,6 +148,9 @@ func (m *model) nodeDetails(t theme, width int) []string {
 		return nil
 	}
 	facts := slices.DeleteFunc([]string{n.Role, n.Address}, func(s string) bool { return s == "" })
+	if n.Rack != "" {
+		facts = append(facts, "rack "+n.Rack)
+	}
 	if n.CertificateDays > 0 {
 		facts = slices.Insert(facts, 0, "certificate valid for "+cli.Plural(n.CertificateDays, "day"))
 	}
@@ -201,6 +204,33 @@ func (m *model) operations(t theme, width, height int) []string {
 			{cli.Bytes(o.BytesPerSecond) + "/s", t.plain}, {left, t.title}, {count(o.Moving), t.plain}, {count(o.Waiting), t.plain}, stalled})
 	}
 	return append(out, t.table(operationTable, rows, width, -1)...)
+}
+
+// racks says in one line whether any rack may fail. An image of the past does not tell.
+func (m *model) racks(t theme, width int) []string {
+	s := m.snap.Status
+	switch {
+	case m.asOf >= 0 || len(s.Racks) == 0:
+		return nil
+	case s.AnyRackMayFail():
+		return []string{t.dim.Render(cut(" "+printable(s.RackLine()), width))}
+	}
+	return []string{t.warn.Render(cut(" "+t.glyphs.warn+" "+printable(s.RackLine()), width))}
+}
+
+// heals shows the progress of a running heal, which no operator has started.
+func (m *model) heals(t theme, width int) (out []string) {
+	for _, o := range m.snap.Status.Operations {
+		if !o.Heals() {
+			continue
+		}
+		text := fmt.Sprintf(" healing node %d: %s of %s copied, %s moving, %s waiting", o.Node, cli.Bytes(o.DoneBytes), cli.Bytes(o.PlannedBytes), count(o.Moving), count(o.Waiting))
+		if o.LeftMs > 0 {
+			text += ", " + cli.Age(o.Left()) + " left"
+		}
+		out = append(out, t.accent.Render(cut(text, width)))
+	}
+	return out
 }
 
 // nodeCommand returns the command for the selected node: the one that follows its operation, or that checks whether it can be restarted.

@@ -29,7 +29,7 @@ func (m *model) overview(t theme, width, height int) []string {
 	if height >= roomy {
 		gap = []string{""}
 	}
-	out := m.summary(t, width, height >= roomy)
+	out := slices.Concat(m.summary(t, width, height >= roomy), m.racks(t, width), m.heals(t, width))
 	if findings := m.findings(t, width, max(2, height/4)); len(findings) > 0 {
 		out = slices.Concat(out, gap, findings)
 	}

@@ -600,6 +600,30 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikTopicsTolerateNoFailure",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikRackMustNotFail
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="rack-holds-quorum"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 69m, exp_samples: []}
+      - expr: *firing
+        eval_time: 71m
+        exp_samples:
+          - {labels: '{alertname="ChronikRackMustNotFail",chronik_cluster="a"}', value: 1}
+
+  - name: ChronikNodeHealed
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="node-healed"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 69m, exp_samples: []}
+      - expr: *firing
+        eval_time: 71m
+        exp_samples:
+          - {labels: '{alertname="ChronikNodeHealed",chronik_cluster="a"}', value: 1}
+
   - name: ChronikTargetDown
     interval: 1m
     input_series:

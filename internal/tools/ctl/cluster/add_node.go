@@ -114,6 +114,7 @@ func addNode(ctx context.Context, app *cli.App, c *metaclient.Client, o *addNode
 	app.Hintf("node %d found: empty disk %s, version %s, clock %d ms off, reached by %s", req.NodeID, shortDisk(found.DiskID), found.SoftwareVersion,
 		max(found.ClockAheadMs, -found.ClockAheadMs), reached)
 	warnOfOtherAddresses(app, req, found.Advertised)
+	warnOfRack(ctx, app, c, req.NodeID, found)
 	plan := fmt.Sprintf("plan: node %d joins as an observer of the metadata", req.NodeID)
 	if !o.noRebalance {
 		plan += expectedShare(ctx, app, c)
@@ -159,6 +160,23 @@ func warnOfOtherAddresses(app *cli.App, req *chronikapi.AddNodeRequest, advertis
 			app.Hintf("▲ node %d advertises %s, which will be used instead of --%s %s. To change it, set advertise.%s and restart the node",
 				req.NodeID, cli.Printable(addressOf(own[0])), e.Listener, addressOf(given), e.Listener)
 		}
+	}
+}
+
+// warnOfRack warns if the rack of a new node does not fit those of the others (Z4).
+func warnOfRack(ctx context.Context, app *cli.App, c *metaclient.Client, id int32, found *chronikapi.AddNodeResponse) {
+	ctx, cancel := app.WithTimeout(ctx)
+	defer cancel()
+	s, err := c.Status(ctx)
+	switch {
+	case err != nil:
+		app.Hintf("▲ the rack of node %d was not checked: %s", id, metaclient.Cause(err))
+	case found.RackKnown:
+		if warning := s.JoinWarning(id, found.Rack); warning != "" {
+			app.Hintf("▲ %s", cli.Printable(warning))
+		}
+	case len(s.NodeRacks().Names()) > 0:
+		app.Hintf("▲ the rack of node %d was not checked: it or the controller runs an earlier release", id)
 	}
 }
 

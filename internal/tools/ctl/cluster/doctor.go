@@ -21,6 +21,7 @@ const (
 	checkNote    = "note"    // worth knowing; nothing is wrong
 	checkProblem = "problem" // should be fixed
 	checkSkipped = "skipped" // the cluster does not report what the check needs
+	checkOmitted = ""        // it does not apply to this cluster, and is not listed
 )
 
 // diagnosis is the result of one check. Check is a stable code.

@@ -35,6 +35,7 @@ var doctorChecks = []struct {
 	{"setting-without-effect", true, checkSettings},
 	{"profile-readable", false, checkProfileFile},
 	{"test-speedup", true, checkSpeedups},
+	{"rack-tolerance", true, checkRacks},
 }
 
 // judge returns a diagnosis with the given result if there is evidence, and with the result ok otherwise.
@@ -108,6 +109,21 @@ func checkSpeedups(x *examination) diagnosis {
 		}
 	}
 	return judgePart(known, checkProblem, "remove the variable from the environment of the node, and restart it", found)
+}
+
+// checkRacks says whether any one rack may fail now. What can be done about it is in the findings.
+func checkRacks(x *examination) diagnosis {
+	s := x.status
+	d := diagnosis{Result: checkSkipped, Evidence: []string{s.RackLine()}}
+	switch {
+	case len(s.Racks) == 0:
+		return diagnosis{Result: checkOmitted}
+	case s.AnyRackMayFail():
+		d.Result = checkOK
+	case slices.ContainsFunc(s.Racks, func(r health.Rack) bool { return !r.MayFail && !r.Unknown }):
+		d.Result, d.Next = checkNote, "chronikctl status"
+	}
+	return d
 }
 
 // lowDisk is the free share of a disk below which it is reported.

@@ -87,7 +87,7 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 			if !hasProgress(&o) {
 				copied = none
 			}
-		case o.State == "done" && o.Kind == "rebalance" && o.Detail != "": // it has left out a node
+		case o.State == "done" && (o.Kind == "rebalance" || o.Heals()) && o.Detail != "": // it has left out a node, or partitions
 			state, copied, rate = cli.Cell{Text: "partly done", Level: cli.LevelWarn}, none, none
 		case !o.Running() && o.State != "done": // how far it got is not recorded
 			copied, rate = none, none
@@ -218,7 +218,7 @@ func operationCancelCommand(app *cli.App) *cobra.Command {
 		Use: "cancel ID", Short: "End an operation and undo the moves in progress",
 		Long: `End an operation and undo the moves in progress.
 
-Partitions that have moved already stay where they are. A node that was leaving or drained is used as before.`,
+Partitions that have moved already stay where they are. A node that was leaving or drained is used as before. Cancelling a heal cordons its node.`,
 		Example: "  chronikctl operation cancel 12",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: command.CompleteOperations(app, true),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -245,6 +245,9 @@ func cancelOperation(parent context.Context, app *cli.App, c *metaclient.Client,
 		app.Hintf("plan: no more replicas are added; a node with a new disk still copies those that it had")
 	case o.Moving > 0:
 		app.Hintf("plan: %s back to the previous nodes", moving(o.Moving, "partition"))
+	}
+	if o.Heals() {
+		app.Hintf("plan: node %d is cordoned, so that healing does not start again. To undo that: chronikctl cluster uncordon %d", o.Node, o.Node)
 	}
 	proceed, err := app.Confirm(change, fmt.Sprintf("Cancel operation %d (%s)?", o.ID, o.Name()), "")
 	if err != nil {

@@ -36,3 +36,12 @@ func TestUpgradePlanNamesAnUnknownRelease(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestDoctorPassesOnlyRacksThatMayFail(t *testing.T) {
+	spare := health.Rack{MayFail: true}
+	for want, racks := range map[string][]health.Rack{checkOmitted: nil, checkOK: {spare, spare}, checkSkipped: {spare, {Unknown: true}}, checkNote: {{}, {Unknown: true}}} {
+		if got := checkRacks(&examination{status: &health.Status{Racks: racks}}).Result; got != want {
+			t.Errorf("%+v: %q, want %q", racks, got, want)
+		}
+	}
+}

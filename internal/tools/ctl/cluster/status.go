@@ -33,7 +33,7 @@ func NewStatusCommand(app *cli.App) *cobra.Command {
 
 HEALTHY: all nodes and replicas are available. DEGRADED: all partitions are available, but redundancy is reduced. UNAVAILABLE: some
 partitions or the metadata are unavailable. UNKNOWN: only a part of the cluster could be read, and nothing is wrong with that part.
-The verdict includes topics that the user may not describe, without their names.
+The verdict includes topics that the user may not describe, without their names. With several racks, a line says whether any one may fail.
 The exit code is 0 if healthy, 10 if not, 3 if no node could be reached, and 4 if access is denied.
 
 --can-stop ID answers only whether the cluster can spare a node, for example for a restart: all partitions keep a leader and enough in-sync
@@ -181,7 +181,13 @@ func statusView(s *health.Status) cli.View {
 func writeStatus(w io.Writer, st cli.Style, s *health.Status, wide bool) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s   cluster %s   %s\n", st.Bold(st.Mark(command.StateLevels[s.State], string(s.State))), command.OrDash(s.ClusterID), tolerance(s))
-	b.WriteString(st.Dim(countLine(s)) + "\n\n")
+	b.WriteString(st.Dim(countLine(s)) + "\n")
+	if line := cli.Printable(s.RackLine()); s.AnyRackMayFail() {
+		b.WriteString(st.Dim(line) + "\n")
+	} else if line != "" {
+		b.WriteString(st.Mark(cli.LevelWarn, line) + "\n")
+	}
+	b.WriteString("\n")
 	if err := nodeGrid(s).Write(&b, st, wide); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -98,6 +99,10 @@ func finalizeUpgrade(parent context.Context, app *cli.App, c *metaclient.Client,
 				return err
 			}
 			text = fmt.Sprintf("● finalized metadata.version %d", version)
+			if now < metadata.HealingVersion {
+				on := cli.Ctl("config set", "cluster", config.HealingDelayMs+"="+config.FirstHealingDelayMs).String()
+				defer app.Hintf("to rebuild the replicas of a node that stays down: %s", on)
+			}
 		}
 	}
 	type doc struct {

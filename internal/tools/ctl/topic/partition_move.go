@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -145,7 +146,8 @@ func movePartitions(parent context.Context, app *cli.App, c *metaclient.Client, 
 	return command.PartlyFailed(failed, len(rows), code)
 }
 
-// checkMoves refuses moves to or from unknown nodes, and those that would fill a disk. It warns of nodes that should get no replicas.
+// checkMoves refuses moves to or from unknown nodes, and those that would fill a disk. It warns of nodes that should get no replicas,
+// and of partitions that will depend on one rack.
 func checkMoves(ctx context.Context, app *cli.App, c *metaclient.Client, o *moveOptions, rows []moveRow) error {
 	if o.cancel {
 		return nil
@@ -157,7 +159,7 @@ func checkMoves(ctx context.Context, app *cli.App, c *metaclient.Client, o *move
 	if err := c.RequireNodes(ctx, ids...); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.added()) > 0 }) {
+	if !slices.ContainsFunc(rows, func(r moveRow) bool { return len(r.added()) > 0 || len(r.To) < len(r.From) }) {
 		return nil
 	}
 	s, err := statusAfterMoves(ctx, c)
@@ -173,7 +175,19 @@ func checkMoves(ctx context.Context, app *cli.App, c *metaclient.Client, o *move
 			app.Hintf("▲ node %d is cordoned, and gets replicas nevertheless", n.ID)
 		}
 	}
+	if warning := s.RackWarning(rackMoves(rows, 0)); warning != "" {
+		app.Hintf("▲ %s", cli.Printable(warning))
+	}
 	return checkDiskLimit(s, rows)
+}
+
+// rackMoves returns moves as RackWarning takes them. minISR is 0 if it does not change.
+func rackMoves(rows []moveRow, minISR int) []health.Move {
+	moves := make([]health.Move, len(rows))
+	for i, r := range rows {
+		moves[i] = health.Move{Topic: r.Topic, From: r.From, To: r.To, MinISR: minISR}
+	}
+	return moves
 }
 
 // confirmMoves shows the moves and asks whether to start them, unless the flags decide that.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -96,6 +97,17 @@ type topicChange struct {
 	factor     int // the new number of replicas, 0 for no change
 	moves      []moveRow
 	configs    []settings.ConfigChange
+	racks      string // a warning about the moves
+}
+
+// minISR returns the new min.insync.replicas, 0 if it does not change or is not known.
+func (ch *topicChange) minISR() (n int) {
+	for _, c := range ch.configs {
+		if c.Name == "min.insync.replicas" && c.To != nil {
+			n, _ = strconv.Atoi(*c.To) // the cluster has accepted it
+		}
+	}
+	return n
 }
 
 func (ch *topicChange) none() bool {
@@ -160,6 +172,9 @@ func alterTopics(parent context.Context, app *cli.App, o *alterOptions, names []
 		configs = append(configs, ch.configs...)
 		if !o.change.Yes && !o.change.DryRun {
 			app.Hintf("  - topic %s: %s", ch.topic.Topic, ch.text())
+		}
+		if ch.racks != "" {
+			app.Hintf("▲ topic %s: %s", ch.topic.Topic, cli.Printable(ch.racks))
 		}
 		if word == "" && slices.ContainsFunc(ch.configs, func(r settings.ConfigChange) bool { return r.DeletesRecords() }) {
 			app.Hintf("the records that %s no longer keeps will be deleted", ch.topic.Topic)
@@ -250,6 +265,7 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 			if ch.moves, err = planFactor(ctx, c, status, ch.topic, o.replication); err != nil {
 				return nil, err
 			}
+			ch.racks = status.RackWarning(rackMoves(ch.moves, ch.minISR()))
 		}
 		plan[i] = ch
 	}
