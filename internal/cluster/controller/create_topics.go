@@ -47,7 +47,7 @@ type TopicResult struct {
 	ReplicationFactor int32
 	Configs           map[string]string
 	Err               error
-	// Warning names a broker that gets replicas although it cannot serve them (F10).
+	// Warning names a broker that gets replicas although it cannot serve them (F10), or is cordoned.
 	Warning string
 }
 
@@ -59,6 +59,8 @@ type topicRules struct {
 	nowMs    func() int64
 	newID    func() uuid.UUID
 	fitness  func() Fitness
+
+	nearlyFull nearlyFull
 }
 
 // CreateTopics creates topics in one proposal. The results are in the order of the request, one for each
@@ -204,11 +206,10 @@ func (tr *topicRules) planTopic(im *metadata.Image, t *NewTopic, internal bool, 
 		return nil, err
 	}
 	var parts []metadata.PartitionState
-	fit := tr.fitness().with(configs)
 	if len(t.Assignment) > 0 {
 		parts, err = manualPartitions(im, t)
 	} else {
-		parts, err = tr.placedPartitions(im, t, fit)
+		parts, err = tr.placedPartitions(im, t, configs)
 	}
 	if err != nil {
 		return nil, err
@@ -217,7 +218,10 @@ func (tr *topicRules) planTopic(im *metadata.Image, t *NewTopic, internal bool, 
 		return nil, tr.refuseTooMany(len(parts), total)
 	}
 	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = tr.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
-	r.Warning = fit.warning(parts)
+	r.Warning = tr.fitness().with(configs).warning(parts)
+	if r.Warning == "" && len(t.Assignment) == 0 {
+		r.Warning = cordonWarning(im, parts)
+	}
 	return &metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: tr.nowMs(),
 		Partitions: parts, Configs: configs}, nil
 }
@@ -270,7 +274,7 @@ func checkTopicConfigs(configs map[string]string) error {
 	return nil
 }
 
-func (tr *topicRules) placedPartitions(im *metadata.Image, t *NewTopic, fit Fitness) ([]metadata.PartitionState, error) {
+func (tr *topicRules) placedPartitions(im *metadata.Image, t *NewTopic, configs map[string]string) ([]metadata.PartitionState, error) {
 	if t.ReplicationFactor < Default || t.ReplicationFactor == 0 {
 		return nil, refuse(ErrInvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	}
@@ -287,16 +291,21 @@ func (tr *topicRules) placedPartitions(im *metadata.Image, t *NewTopic, fit Fitn
 	if partitions > int64(tr.limits.PartitionsPerTopic) {
 		return nil, tr.refuseTooMany(int(partitions), clientPartitions(im)+int(partitions))
 	}
-	return place(im, int(partitions), int(replicas), fit)
+	return tr.place(im, int(partitions), int(replicas), configs)
 }
 
-// place assigns replicas automatically. New partitions start with their live replicas in the ISR.
-func place(im *metadata.Image, partitions, replicas int, fit Fitness) ([]metadata.PartitionState, error) {
-	brokers := brokersFor(im, replicas)
+// place assigns the replicas of a topic with the given settings automatically. New partitions start with their live replicas in the ISR.
+func (tr *topicRules) place(im *metadata.Image, partitions, replicas int, configs map[string]string) ([]metadata.PartitionState, error) {
+	brokers, fit := brokersFor(im), tr.fitness().with(configs)
 	for i := range brokers {
-		brokers[i].Rank = int(fit[brokers[i].ID] & unfit)
+		b := &brokers[i]
+		b.Rank, b.NearlyFull = int(fit[b.ID]&unfit), tr.nearlyFull.has(b.ID)
 	}
-	lists, err := placement.Assign(brokers, partitions, replicas, im.PartitionCount())
+	minISR, err := strconv.Atoi(configs[config.MinInsyncReplicas])
+	if err != nil { // the topic has none of its own
+		minISR = im.MinISR("", replicas)
+	}
+	lists, err := placement.Assign(brokers, partitions, replicas, im.PartitionCount(), minISR)
 	switch {
 	case errors.Is(err, placement.ErrTooFewBrokers):
 		return nil, refuse(ErrInvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be "+
@@ -313,29 +322,25 @@ func place(im *metadata.Image, partitions, replicas int, fit Fitness) ([]metadat
 	return parts, nil
 }
 
-// brokersFor returns the brokers that may get replicas of a new partition. It excludes leaving brokers, and includes cordoned ones only if
-// too few others are in service.
-func brokersFor(im *metadata.Image, replicas int) []placement.Broker {
+// brokersFor returns the brokers that may get replicas of a new partition: all that are not leaving.
+func brokersFor(im *metadata.Image) []placement.Broker {
 	brokers := make([]placement.Broker, 0, im.BrokerCount())
-	var cordoned []placement.Broker
-	live := 0
 	for b := range im.Brokers() {
-		c, n := placement.Broker{ID: b.ID, Rack: b.Rack, Live: im.InService(b.ID)}, im.Node(b.ID)
-		switch {
-		case n != nil && n.Leaving:
-		case n != nil && n.Cordoned:
-			cordoned = append(cordoned, c)
-		default:
-			brokers = append(brokers, c)
-			if c.Live {
-				live++
-			}
+		if n := im.Node(b.ID); n == nil || !n.Leaving {
+			brokers = append(brokers, placement.Broker{ID: b.ID, Rack: b.Rack, Live: im.InService(b.ID), Cordoned: n != nil && n.Cordoned})
 		}
 	}
-	if live < replicas {
-		brokers = append(brokers, cordoned...)
-	}
 	return brokers
+}
+
+// cordonWarning names a cordoned node with a replica of new partitions, or returns "".
+func cordonWarning(im *metadata.Image, parts []metadata.PartitionState) string {
+	for n := range im.Nodes() {
+		if n.Cordoned && slices.ContainsFunc(parts, func(p metadata.PartitionState) bool { return slices.Contains(p.Replicas, n.ID) }) {
+			return fmt.Sprintf("node %d gets replicas although it is cordoned: the other nodes are too few, or in too few racks", n.ID)
+		}
+	}
+	return ""
 }
 
 // newPartition returns a partition whose leader is the first live replica.

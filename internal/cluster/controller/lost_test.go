@@ -127,10 +127,11 @@ func TestLatestReplica(t *testing.T) {
 func TestCancelKeepsTheMovesOfUsers(t *testing.T) {
 	w := newWorld(t, 3)
 	w.topic("t", 24, 2, 8*gib)
-	w.topic("mine", 1, 1, 8*gib)
 	w.addNode(4)
 	w.start(metadata.OperationRebalance, -1)
 	w.step()
+	// Created now, so that the rebalance has not made the user's move already.
+	mustCreate(t, w.c, NewTopic{Name: "mine", Partitions: Default, ReplicationFactor: Default, Assignment: []Assignment{{0, []int32{1}}}})
 	errs, err := w.c.ReassignPartitions(t.Context(), []Reassignment{{TopicPartition{"mine", 0}, []int32{4}}}, false)
 	expect(t, "a user moves a partition", err, nil)
 	expect(t, "a user moves a partition", errs[0], nil)

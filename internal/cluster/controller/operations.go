@@ -199,7 +199,8 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 	moves, report := planMoves(next, d, goal)
 	if unmet := report.Unmet; unmet != nil && goal != placement.Rebalance {
 		// If all nodes of a partition are down, the removal of the first one must be able to start, or none of them could ever leave.
-		if waits := goal == placement.Vacate && !im.InService(r.Node) && unmet.OnlyAwaits(); !waits {
+		// The same holds for the nodes of a rack (Z3).
+		if waits := goal == placement.Vacate && (!im.InService(r.Node) && unmet.OnlyAwaits() || unmet.OnlyAbsent()); !waits {
 			return plan, refusePlan(im, unmet)
 		}
 	}

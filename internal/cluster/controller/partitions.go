@@ -91,7 +91,7 @@ func (tr *topicRules) planPartitions(im *metadata.Image, t *metadata.Topic, n *N
 	var parts []metadata.PartitionState
 	var err error
 	if n.Assignments == nil {
-		parts, err = place(im, more, replicas, tr.fitness().of(im, t))
+		parts, err = tr.place(im, more, replicas, im.Config(metadata.ResourceTopic, t.Name))
 	} else {
 		parts, err = assignedPartitions(im, n.Assignments, int32(have), more, replicas)
 	}

@@ -78,7 +78,7 @@ func (rs *Restores) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metada
 	old := t.Topic
 	replicas := len(old.Partitions[0].TargetReplicas())
 	configs, skipped := rs.restoredSettings(im, t)
-	n := NewTopic{Name: old.Name, Partitions: int32(len(old.Partitions)), ReplicationFactor: int32(max(min(replicas, len(brokersFor(im, replicas))), 1))}
+	n := NewTopic{Name: old.Name, Partitions: int32(len(old.Partitions)), ReplicationFactor: int32(max(min(replicas, len(brokersFor(im))), 1))}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		n.Configs = append(n.Configs, ConfigValue{name, new(configs[name])})
 	}

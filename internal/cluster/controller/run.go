@@ -25,6 +25,7 @@ const (
 func (c *Controller) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+	running.Go(func() { c.topics.nearlyFull.run(ctx, c) })
 	running.Go(func() { c.runEndings(ctx) })
 	running.Go(func() { c.runOperations(ctx) })
 	running.Go(func() { c.runTrash(ctx) })

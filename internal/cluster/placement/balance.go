@@ -72,12 +72,12 @@ func (s *state) may(i, a, b int) bool {
 	return h.balanced() && !p.busy && p.movable() && !p.has(b) && h.fits(p.size) && s.sharing(p, b, a) <= s.sharing(p, a, none)
 }
 
-// balance improves racks, then bytes, then replicas, none at the cost of an earlier one, until no single move helps. The result depends
-// only on the state, so a second run finds nothing to do.
+// balance improves racks, then full disks, bytes and replicas, none at the cost of an earlier one, until no single move helps. The result
+// depends only on the state, so a second run finds nothing to do.
 func (s *state) balance() {
 	for {
 		s.share = s.shares(0, 0)
-		if !s.spread() && !s.level(s.bytesOf, s.pickBytes) && !s.level(s.replicasOf, s.pickReplica) {
+		if !s.spread() && !s.relieve() && !s.level(s.bytesOf, s.pickBytes) && !s.level(s.replicasOf, s.pickReplica) {
 			break
 		}
 	}
@@ -111,6 +111,20 @@ func (s *state) spread() bool {
 					break
 				}
 			}
+		}
+	}
+	return moved
+}
+
+// relieve moves replicas away from disks above the limit, as far as racks and the other disks allow (Z3).
+func (s *state) relieve() (moved bool) {
+	for a := range s.hosts {
+		for h := &s.hosts[a]; h.open() && h.ahead() > 0; moved = true {
+			i, b := s.evict(a, h.ahead())
+			if i == none {
+				break
+			}
+			s.move(i, a, b)
 		}
 	}
 	return moved

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -12,8 +13,10 @@ import (
 func Partitions(im *metadata.Image, size func(topic uuid.UUID, partition int32) int64) []Partition {
 	all := make([]Partition, 0, im.PartitionCount())
 	for t := range im.Topics() {
+		minISR := im.MinISR(t.Name, math.MaxInt)
 		for n, p := range t.Partitions {
 			in := Partition{Topic: t.Name, Number: int32(n), Internal: t.Internal, Replicas: p.Replicas, Removing: p.Removing, Size: size(t.ID, int32(n))}
+			in.BelowMinISR = len(p.ISR) < min(minISR, len(p.Replicas)-len(p.Adding))
 			for _, id := range p.Adding {
 				if !slices.Contains(p.ISR, id) {
 					in.Copying = append(in.Copying, id)

@@ -52,26 +52,78 @@ func (s *state) replace(i, a int, r *Refusal) *Refusal {
 	p := &s.parts[i]
 	b := none
 	if a == none || len(p.replicas) <= p.factor || !s.spare(p, a) {
-		b = s.choose(p, a)
-		if p.movable() && b != none && !s.hosts[b].fits(p.size) && s.makeRoom(p) {
-			b = s.choose(p, a)
+		keep := s.keepsRack(p, a)
+		b = s.choose(p, a, keep)
+		if p.movable() && b != none && !s.hosts[b].fits(p.size) && s.makeRoom(p, a, keep) {
+			b = s.choose(p, a, keep)
 		}
 		if !p.movable() || b == none || !s.hosts[b].fits(p.size) {
 			if r == nil {
-				r = &Refusal{Goal: s.goal, holders: map[int32]bool{}}
+				r = &Refusal{Goal: s.goal, holders: map[int32]bool{}, keepers: map[int32]bool{}}
 			}
-			if r.add(p, b) {
-				s.hosts[b].refused += p.size
-			}
+			s.refuse(r, p, a, b, keep)
 			return r
 		}
 	}
+	s.substitute(i, a, b)
+	return r
+}
+
+// substitute moves a replica like move, and chooses another preferred leader if it was that one.
+func (s *state) substitute(i, a, b int) {
+	p := &s.parts[i]
 	led := a != none && p.replicas[0] == a
 	s.move(i, a, b)
 	if led {
 		s.elect(p)
 	}
-	return r
+}
+
+// keepsRack reports whether the replica of p on host a may move only to a rack that has no other: it is alone in its rack, and such a host
+// stays in the cluster, even if it is down, cordoned or full now (Z3).
+func (s *state) keepsRack(p *part, a int) bool {
+	if a == none || p.BelowMinISR || len(p.replicas) == 1 || s.sharing(p, a, none) > 0 {
+		return false
+	}
+	for b := range s.hosts {
+		if s.keeper(p, a, b) {
+			return true
+		}
+	}
+	return false
+}
+
+// keeper reports whether host b stays, and would be alone in its rack with the replica of p from host a.
+func (s *state) keeper(p *part, a, b int) bool {
+	return !s.hosts[b].Leaving && !p.has(b) && s.sharing(p, b, a) == 0
+}
+
+// refuse records why the replica of p on host a has no replacement. b is the best host, or none.
+func (s *state) refuse(r *Refusal, p *part, a, b int, keep bool) {
+	forRack := false
+	if other := s.choose(p, a, false); keep && p.movable() && other != none {
+		forRack = s.hosts[other].fits(p.size)
+		if forRack && r.waiting != p.Partition {
+			r.waiting = p.Partition
+			r.ForRack++
+		}
+		absent := false
+		for h := range s.hosts {
+			if forRack && s.keeper(p, a, h) && !s.hosts[h].open() {
+				r.keepers[s.hosts[h].ID], absent = true, true
+			}
+		}
+		if absent {
+			return
+		}
+		if b == none {
+			b = other
+		}
+	}
+	if r.add(p, b) {
+		s.hosts[b].refused += p.size
+		r.noRoom = r.noRoom || !forRack
+	}
 }
 
 // spare reports whether a live replica with all data remains without the one on host a.
@@ -82,10 +134,13 @@ func (s *state) spare(p *part, a int) bool {
 }
 
 // choose returns the best host for a new replica of a partition instead of the one on host a, or none if every open host has a replica. It
-// returns a host without enough space only if no host has enough.
-func (s *state) choose(p *part, a int) int {
+// returns a host without enough space only if no host has enough. With keep, it considers only hosts that keep the number of racks.
+func (s *state) choose(p *part, a int, keep bool) int {
 	best := none
 	for b := range s.hosts {
+		if keep && !s.keeper(p, a, b) {
+			continue
+		}
 		if s.hosts[b].open() && !p.has(b) && (best == none || s.better(p, a, b, best)) {
 			best = b
 		}
@@ -101,11 +156,13 @@ func (s *state) better(p *part, a, b, c int) bool {
 	} else if !fits {
 		return x.excess() < y.excess()
 	}
-	if x.Cordoned != y.Cordoned {
-		return y.Cordoned
+	u, v := s.sharing(p, b, a), s.sharing(p, c, a)
+	if single := a != none && len(p.replicas) == 1; !single && (u == 0) != (v == 0) { // a rack counts before a cordon
+		return u == 0
 	}
 	return cmp.Or(
-		cmp.Compare(s.sharing(p, b, a), s.sharing(p, c, a)),
+		cmp.Compare(bit(x.Cordoned), bit(y.Cordoned)),
+		cmp.Compare(u, v),
 		cmp.Compare(max(0, x.Bytes+p.size-s.share[b].bytes.most), max(0, y.Bytes+p.size-s.share[c].bytes.most)),
 		cmp.Compare(int64(x.Replicas)-s.share[b].replicas.most, int64(y.Replicas)-s.share[c].replicas.most),
 		cmp.Compare(x.Bytes, y.Bytes),
@@ -142,11 +199,11 @@ func (s *state) lead(p *part, h int) {
 }
 
 // makeRoom moves other partitions away from a host that has no replica of p, so that p fits there now or in the next stage. It reports
-// whether it fits now, and changes nothing if no host can get enough room.
-func (s *state) makeRoom(p *part) bool {
+// whether it fits now, and changes nothing if no host can get enough room. a and keep are as for choose.
+func (s *state) makeRoom(p *part, a int, keep bool) bool {
 	var hosts []int
 	for b := range s.hosts {
-		if h := &s.hosts[b]; h.open() && !p.has(b) && p.size <= h.limit {
+		if h := &s.hosts[b]; h.open() && !p.has(b) && p.size <= h.limit && (!keep || s.keeper(p, a, b)) {
 			hosts = append(hosts, b)
 		}
 	}

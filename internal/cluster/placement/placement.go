@@ -20,51 +20,67 @@ var (
 // Broker is a candidate for replicas.
 type Broker struct {
 	ID   int32
-	Rack string // "" for none; all brokers without a rack count as one rack
+	Rack string // "" for none; see Racks
 	Live bool
+	// Cordoned brokers get new replicas only if too few others are live, or if a partition would otherwise lack a rack.
+	Cordoned bool
 	// Rank is 0 for a broker that can serve the partitions, and higher the less it can (F10). Only Assign reads it.
 	Rank int
+	// NearlyFull is set if the disk is known to be above DiskLimitPercent. Only Assign reads it.
+	NearlyFull bool
 }
 
 // node is a broker with the replicas that this call has assigned to it.
 type node struct {
 	Broker
+	rack     *rack
 	turn     int // position in the rotation, which breaks ties
 	replicas int
 	leaders  int
 	taken    bool // has a replica of the current partition
+	unracked bool // leads last, because it has no rack and every replica could have one of its own
+	follows  bool // leads last, because leading would put more replicas on its nearly full disk
+}
+
+// rack describes the brokers of one rack.
+type rack struct {
+	live, roomy bool // one of them is live; one is live and not nearly full
+	taken       int  // replicas of the current partition
 }
 
 // Assign returns the replicas of the given number of new partitions, the leader first. start is the position in the rotation: callers that
-// create one partition per call increase it, so that these partitions are spread too.
-func Assign(brokers []Broker, partitions, replicas, start int) ([][]int32, error) {
+// create one partition per call increase it, so that these partitions are spread too. minISR is their min.insync.replicas.
+func Assign(brokers []Broker, partitions, replicas, start, minISR int) ([][]int32, error) {
 	if partitions < 1 || replicas < 1 || start < 0 {
 		return nil, fmt.Errorf("assign %d partitions of %d replicas: %w", partitions, replicas, ErrArgument)
 	}
 	if len(brokers) < replicas {
 		return nil, fmt.Errorf("assign %d replicas to %d brokers: %w", replicas, len(brokers), ErrTooFewBrokers)
 	}
-	nodes := candidates(brokers, replicas)
-	if len(nodes) == 0 {
+	nodes, ring := candidates(brokers, replicas)
+	if ring == 0 {
 		return nil, fmt.Errorf("assign %d replicas: %w", replicas, ErrNoLiveBroker)
 	}
 	lists := make([][]int32, partitions)
 	backing := make([]int32, 0, partitions*replicas)
-	racks := make(map[string]int)
 	for p := range lists {
-		clear(racks)
 		for i := range nodes {
-			nodes[i].taken = false
+			nodes[i].taken, nodes[i].rack.taken = false, 0
 		}
-		first := len(backing)
+		first, spare := len(backing), replicas-max(2, minISR) // spare replicas may be down for the sake of a rack
+		leader := chooseLeader(nodes, start+p, ring)
+		leader.leaders++
 		for r := range replicas {
-			n := choose(nodes, racks, r == 0, start+p)
+			n := leader
+			if r > 0 {
+				n = chooseFollower(nodes, leader, (start+p)/ring, ring, spare > 0)
+			}
+			if !n.Live {
+				spare--
+			}
 			n.taken = true
 			n.replicas++
-			if r == 0 {
-				n.leaders++
-			}
-			racks[n.Rack]++
+			n.rack.taken++
 			backing = append(backing, n.ID)
 		}
 		lists[p] = backing[first:len(backing):len(backing)]
@@ -72,30 +88,40 @@ func Assign(brokers []Broker, partitions, replicas, start int) ([][]int32, error
 	return lists, nil
 }
 
-// candidates returns the live brokers, plus as many others as are needed, in an order that alternates racks. It returns nothing if no
-// broker is live.
-func candidates(brokers []Broker, replicas int) []node {
-	sorted := slices.SortedFunc(slices.Values(brokers), func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
-	var live, down []Broker
-	for _, b := range sorted {
-		if b.Live {
-			live = append(live, b)
-		} else {
-			down = append(down, b)
+// reluctance orders brokers by their state: live ones first, and cordoned ones after those that are not.
+func (b *Broker) reluctance() int { return 2*bit(!b.Live) + bit(b.Cordoned) }
+
+func bit(set bool) int {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// candidates returns the brokers by their reluctance, and within it in an order that alternates racks. The first ring of them take turns
+// as leaders; ring is 0 if no broker is live.
+func candidates(brokers []Broker, replicas int) (nodes []node, ring int) {
+	var classes [4][]Broker
+	racks := map[string]*rack{}
+	for _, b := range slices.SortedFunc(slices.Values(brokers), func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) }) {
+		classes[b.reluctance()] = append(classes[b.reluctance()], b)
+		r := cmp.Or(racks[b.Rack], &rack{})
+		r.live, r.roomy = r.live || b.Live, r.roomy || b.Live && !b.NearlyFull
+		racks[b.Rack] = r
+	}
+	named := 0 // racks with a live broker
+	for name, r := range racks {
+		named += bit(name != "" && r.live)
+	}
+	for _, class := range classes {
+		for _, b := range alternate(class) {
+			r := racks[b.Rack]
+			needed := replicas >= len(classes[0]) || replicas >= len(racks) && !r.roomy // it gets its replicas, leader or not
+			nodes = append(nodes, node{Broker: b, rack: r, turn: len(nodes), unracked: b.Rack == "" && replicas > 1 && replicas <= named,
+				follows: b.NearlyFull && (replicas == 1 || !needed)})
 		}
 	}
-	if len(live) == 0 {
-		return nil
-	}
-	chosen := alternate(live)
-	if missing := replicas - len(chosen); missing > 0 {
-		chosen = append(chosen, alternate(down)[:missing]...)
-	}
-	nodes := make([]node, len(chosen))
-	for i, b := range chosen {
-		nodes[i] = node{Broker: b, turn: i}
-	}
-	return nodes
+	return nodes, cmp.Or(len(classes[0]), len(classes[1]))
 }
 
 // alternate orders brokers so that neighbours are in different racks where possible: the first of each rack, then the second, and so on.
@@ -120,35 +146,49 @@ func alternate(brokers []Broker) []Broker {
 	return out
 }
 
-// choose returns the best broker for the next replica. A leader goes to the live broker that leads the fewest partitions, a follower to the
-// rack with the fewest replicas of this partition. Ties go to the broker with the fewest replicas, then to the next in the rotation.
-// The rank counts before the numbers of leaders and replicas, but after the rack.
-func choose(nodes []node, racks map[string]int, leader bool, turn int) *node {
-	var best *node
-	better := func(a, b *node) bool {
-		if leader {
-			if a.Live != b.Live {
-				return a.Live
-			}
-			if a.Rank == b.Rank && a.leaders != b.leaders {
-				return a.leaders < b.leaders
-			}
-		} else if racks[a.Rack] != racks[b.Rack] {
-			return racks[a.Rack] < racks[b.Rack]
+// chooseLeader returns the fittest broker that leads the fewest partitions. Ties go to the one with the fewest replicas, then to the next in
+// the rotation.
+func chooseLeader(nodes []node, turn, ring int) *node {
+	return lowest(nodes[:ring], func(n *node) cost {
+		return cost{bit(n.unracked), n.Rank, bit(n.follows), n.leaders, n.replicas, (n.turn - turn%ring + ring) % ring}
+	})
+}
+
+// chooseFollower returns a broker that adds a rack to the current partition, if there is one. With mayBeDown, that can be a broker of a rack
+// that is down. Ties depend on the distance from the leader in the rotation, in an order that changes with each round: so a round loads all
+// brokers alike, and the partitions of one leader have different followers (Z5).
+func chooseFollower(nodes []node, leader *node, round, ring int, mayBeDown bool) *node {
+	return lowest(nodes, func(n *node) cost {
+		crowded := crowding(n.Rack, n.rack.taken)
+		adds := crowded == 0 && (n.Live || mayBeDown && !n.rack.live)
+		tie := (n.turn - leader.turn + ring) % ring
+		if round > 0 {
+			tie = scramble(round, tie)
 		}
-		if a.Rank != b.Rank {
-			return a.Rank < b.Rank
-		}
-		if a.replicas != b.replicas {
-			return a.replicas < b.replicas
-		}
-		n := len(nodes)
-		return (a.turn-turn%n+n)%n < (b.turn-turn%n+n)%n
-	}
+		return cost{bit(!adds), n.reluctance(), crowded, n.Rank, bit(n.NearlyFull), n.replicas, tie}
+	})
+}
+
+// cost lists the reasons against a broker, the most important first.
+type cost [7]int
+
+// lowest returns the first broker with the lowest cost that has no replica of the current partition.
+func lowest(nodes []node, of func(*node) cost) (best *node) {
+	var least cost
 	for i := range nodes {
-		if n := &nodes[i]; !n.taken && (best == nil || better(n, best)) {
-			best = n
+		if n := &nodes[i]; !n.taken {
+			if c := of(n); best == nil || slices.Compare(c[:], least[:]) < 0 {
+				best, least = n, c
+			}
 		}
 	}
 	return best
+}
+
+// scramble hashes two numbers with the finalizer of SplitMix64.
+func scramble(a, b int) int {
+	x := uint64(a)<<32 + uint64(b)
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return int(x >> 33)
 }

@@ -22,7 +22,7 @@ func TestProperties(t *testing.T) {
 			}
 		}
 		partitions, rf, start := 1+rng.IntN(40), 1+rng.IntN(n), rng.IntN(1000)
-		lists, err := Assign(brokers, partitions, rf, start)
+		lists, err := Assign(brokers, partitions, rf, start, rf)
 		if live == 0 {
 			if !errors.Is(err, ErrNoLiveBroker) {
 				t.Fatalf("no broker is live: %v", err)
@@ -35,7 +35,7 @@ func TestProperties(t *testing.T) {
 		check(t, brokers, lists, rf, live, racks)
 		shuffled := slices.Clone(brokers)
 		rng.Shuffle(n, func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
-		again, _ := Assign(shuffled, partitions, rf, start)
+		again, _ := Assign(shuffled, partitions, rf, start, rf)
 		for p := range lists {
 			if !slices.Equal(lists[p], again[p]) {
 				t.Fatalf("the order of the brokers changes partition %d: %v, %v", p, lists[p], again[p])
@@ -94,10 +94,10 @@ func check(t *testing.T, brokers []Broker, lists [][]int32, rf, live int, racks 
 }
 
 func TestSinglePartitionsSpread(t *testing.T) {
-	brokers := []Broker{{1, "a", true, 0}, {2, "b", true, 0}, {3, "c", true, 0}}
+	brokers := []Broker{{ID: 1, Rack: "a", Live: true}, {ID: 2, Rack: "b", Live: true}, {ID: 3, Rack: "c", Live: true}}
 	leaders := map[int32]int{}
 	for start := range 30 {
-		lists, err := Assign(brokers, 1, 2, start)
+		lists, err := Assign(brokers, 1, 2, start, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,15 +111,15 @@ func TestSinglePartitionsSpread(t *testing.T) {
 }
 
 func TestErrors(t *testing.T) {
-	one := []Broker{{1, "", true, 0}}
+	one := []Broker{{ID: 1, Rack: "", Live: true}}
 	tests := []struct {
 		brokers              []Broker
 		partitions, replicas int
 		want                 error
 	}{{one, 1, 2, ErrTooFewBrokers}, {one, 0, 1, ErrArgument}, {one, 1, 0, ErrArgument}, {nil, 1, 1, ErrTooFewBrokers},
-		{[]Broker{{1, "", false, 0}}, 1, 1, ErrNoLiveBroker}, {one, 1, 1, nil}}
+		{[]Broker{{ID: 1, Rack: "", Live: false}}, 1, 1, ErrNoLiveBroker}, {one, 1, 1, nil}}
 	for _, tt := range tests {
-		if _, err := Assign(tt.brokers, tt.partitions, tt.replicas, 0); !errors.Is(err, tt.want) {
+		if _, err := Assign(tt.brokers, tt.partitions, tt.replicas, 0, 1); !errors.Is(err, tt.want) {
 			t.Errorf("%+v: %v", tt, err)
 		}
 	}

@@ -19,13 +19,13 @@ const (
 	Restore
 	// Rebalance evens out bytes, replicas and preferred leaders, as after a node was added.
 	Rebalance
+	// Heal moves replicas away from one dead node where that is safe. It is the goal of PlanHeal, and not for Plan.
+	Heal
 )
 
 // Node describes a node for planning.
 type Node struct {
 	Broker
-	// Cordoned nodes get new replicas only if there is no other way.
-	Cordoned bool
 	// Leaving nodes get no replicas.
 	Leaving bool
 	// Capacity and Used are bytes of the disk. A capacity of 0 is unknown, and the node gets no replicas.
@@ -45,6 +45,10 @@ type Partition struct {
 	Factor int
 	// Size is the size of one replica in bytes, or negative if it is unknown. Partitions of unknown size are not moved.
 	Size int64
+	// BelowMinISR is set if fewer replicas are in sync than min.insync.replicas. Such a partition does not wait to keep a rack.
+	BelowMinISR bool
+	// Hold is the reason why PlanHeal must skip the partition, "" if the caller has none.
+	Hold string
 }
 
 // Cluster is the input of a plan. Replicas on nodes that are not in Nodes are treated as if their node were down and leaving.

@@ -23,8 +23,8 @@ func randomCluster(rng *rand.Rand) Cluster {
 	racks := 1 + rng.IntN(3)
 	full := rng.IntN(3) == 0 // disks with little free space
 	for i := range n {
-		node := Node{Broker: Broker{ID: int32(i + 1), Rack: string(rune('a' + rng.IntN(racks))), Live: rng.IntN(8) > 0},
-			Cordoned: rng.IntN(8) == 0, Leaving: rng.IntN(5) == 0, Capacity: int64(2+rng.IntN(2)) * 1000 * gib}
+		node := Node{Broker: Broker{ID: int32(i + 1), Rack: string(rune('a' + rng.IntN(racks))), Live: rng.IntN(8) > 0,
+			Cordoned: rng.IntN(8) == 0}, Leaving: rng.IntN(5) == 0, Capacity: int64(2+rng.IntN(2)) * 1000 * gib}
 		if rng.IntN(20) == 0 {
 			node.Capacity = 0
 		}
@@ -268,7 +268,7 @@ func even(nodes, partitions, replicas int, size int64) Cluster {
 		brokers = append(brokers, Broker{ID: int32(i + 1), Live: true})
 		c.Nodes = append(c.Nodes, Node{Broker: brokers[i], Capacity: 2000 * gib})
 	}
-	lists, err := Assign(brokers, partitions, replicas, 0)
+	lists, err := Assign(brokers, partitions, replicas, 0, 1)
 	if err != nil {
 		panic(err)
 	}

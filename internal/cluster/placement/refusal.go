@@ -28,7 +28,14 @@ type Refusal struct {
 	Awaited []int32
 	// Unsized is the number of partitions whose size is not known yet.
 	Unsized int
+	// ForRack is the number of partitions that could move only by giving up a rack. The nodes that would keep it are in Full, or in Absent
+	// if they are down or have not reported their disks.
+	ForRack int
+	Absent  []int32
 
+	waiting *Partition     // the last partition in ForRack
+	keepers map[int32]bool // the nodes for Absent
+	noRoom  bool           // a replica fits nowhere, in whichever rack
 	last    *Partition     // the last partition added, which counts once
 	holders map[int32]bool // the nodes of the lost partitions
 }
@@ -91,6 +98,9 @@ func (s *state) explain(r *Refusal) {
 		default:
 			r.Remaining++
 		}
+		if r.keepers[h.ID] {
+			r.Absent = append(r.Absent, h.ID)
+		}
 		if h.refused > 0 {
 			r.Full = append(r.Full, FullDisk{h.ID, percent(h.disk+h.arriving+h.refused, h.Capacity)})
 			r.MissingBytes += h.excess()
@@ -107,9 +117,16 @@ func (s *state) explain(r *Refusal) {
 	slices.Sort(r.Lost)
 }
 
-// OnlyAwaits reports whether the only cause is that partitions wait for a node that is down and stays.
+// OnlyAwaits reports whether the only cause is that partitions wait for a node that stays: one that is down and has their records, or one
+// that would keep their racks.
 func (r *Refusal) OnlyAwaits() bool {
-	return len(r.Awaited) > 0 && !slices.Contains(r.Leaving, r.Awaited[0]) && len(r.TooFewNodes)+len(r.Full)+r.Unsized == 0
+	awaited := len(r.Awaited) > 0 && !slices.Contains(r.Leaving, r.Awaited[0])
+	return (awaited || len(r.Lost) == 0) && len(r.TooFewNodes)+r.Unsized == 0 && !r.noRoom
+}
+
+// OnlyAbsent reports whether the only cause is that partitions wait for the nodes in Absent.
+func (r *Refusal) OnlyAbsent() bool {
+	return len(r.Lost)+len(r.TooFewNodes)+len(r.Full)+r.Unsized == 0
 }
 
 var exceedsLimit = fmt.Sprintf("would exceed %d %%", DiskLimitPercent)
@@ -140,6 +157,9 @@ func (r *Refusal) Error() string {
 		}
 		add("the %s of %s %s (%s); free %s, or add a node", disks, nodes(ids), exceedsLimit, strings.Join(shares, ", "), size(r.MissingBytes))
 	}
+	if r.ForRack > 0 {
+		add("%s a rack by moving now; %s", count(r.ForRack, "partition would lose", "partitions would lose"), r.keep())
+	}
 	if len(r.Lost) > 0 {
 		add("%s no in-sync replica to copy from: %s; %s", count(len(r.Lost), "partition has", "partitions have"), list(r.Lost, 5), r.source())
 	}
@@ -147,6 +167,18 @@ func (r *Refusal) Error() string {
 		add("the size of %s is not known yet; try again in a minute", count(r.Unsized, "partition", "partitions"))
 	}
 	return r.subject() + ": " + strings.Join(causes, "; ")
+}
+
+// keep returns advice on how to move the partitions that wait for a rack.
+func (r *Refusal) keep() string {
+	if len(r.Absent) == 0 {
+		return "a new node must be in a rack that they need"
+	}
+	down := slices.DeleteFunc(slices.Clone(r.Absent), func(id int32) bool { return !slices.Contains(r.Down, id) })
+	if len(down) == 0 {
+		return "they wait for the disk usage of " + nodes(r.Absent)
+	}
+	return fmt.Sprintf("start %s, add a node to that rack, or give the rack up: chronikctl cluster remove-node %d --force", nodes(down), down[0])
 }
 
 func (r *Refusal) subject() string {

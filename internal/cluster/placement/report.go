@@ -1,6 +1,10 @@
 package placement
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Load is what a node holds.
 type Load struct {
@@ -34,6 +38,26 @@ type Report struct {
 	OnCordoned int
 	// Unmet is what the plan cannot do, or nil.
 	Unmet *Refusal
+	// Overfull are the disks that a rebalance leaves above DiskLimitPercent. It does not wait for them.
+	Overfull []FullDisk
+	// Skipped are the partitions that a heal leaves on its node, sorted.
+	Skipped []Skip
+}
+
+// Shortfall describes Unmet and Overfull, or returns "" if there is neither.
+func (r *Report) Shortfall() string {
+	var causes, disks []string
+	if r.Unmet != nil {
+		causes = append(causes, r.Unmet.Error())
+	}
+	for _, f := range r.Overfull {
+		disks = append(disks, fmt.Sprintf("node %d (%d %%)", f.Node, f.Percent))
+	}
+	if len(disks) > 0 {
+		causes = append(causes, fmt.Sprintf("%s above %d %%: %s; no further replica can move without losing a rack or filling another disk; "+
+			"free space, or add a node", count(len(disks), "disk stays", "disks stay"), DiskLimitPercent, list(disks, 5)))
+	}
+	return strings.Join(causes, "; ")
 }
 
 // Fullest returns the node whose disk gets the fullest while the plan runs. It returns false if no capacity is known.
@@ -82,10 +106,13 @@ func (s *state) finish(r *Report) {
 		n := &r.Nodes[i]
 		n.After = s.hosts[i].Load
 		r.LeastCopy += max(0, n.After.Bytes-n.Before.Bytes)
+		if h := &s.hosts[i]; s.goal == Rebalance && h.open() && h.ahead() > 0 {
+			r.Overfull = append(r.Overfull, FullDisk{h.ID, percent(h.limit+h.ahead(), h.Capacity)})
+		}
 	}
 	racks := map[int]bool{}
 	for i := range s.hosts {
-		if s.hosts[i].open() {
+		if !s.hosts[i].Leaving && s.hosts[i].Rack != "" {
 			racks[s.hosts[i].rack] = true
 		}
 	}
@@ -93,11 +120,11 @@ func (s *state) finish(r *Report) {
 		p := &s.parts[i]
 		used := 0 // racks
 		for j, h := range p.replicas {
-			if !slices.ContainsFunc(p.replicas[:j], func(g int) bool { return s.hosts[g].rack == s.hosts[h].rack }) {
+			if s.hosts[h].Rack != "" && !slices.ContainsFunc(p.replicas[:j], func(g int) bool { return s.hosts[g].rack == s.hosts[h].rack }) {
 				used++
 			}
 		}
-		if used < min(len(p.replicas), len(racks)) {
+		if len(p.replicas) > 1 && used < min(len(p.replicas), len(racks)) {
 			r.SharedRacks++
 		}
 	}

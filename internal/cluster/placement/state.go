@@ -202,7 +202,7 @@ func (s *state) move(i, a, b int) {
 	}
 }
 
-// sharing returns how many replicas of a partition are in the rack of host h, apart from those on h itself and on host except.
+// sharing is Racks.Crowding for host h among the replicas of a partition, apart from the one on host except.
 func (s *state) sharing(p *part, h, except int) int {
 	n := 0
 	for _, r := range p.replicas {
@@ -210,5 +210,5 @@ func (s *state) sharing(p *part, h, except int) int {
 			n++
 		}
 	}
-	return n
+	return crowding(s.hosts[h].Rack, n)
 }

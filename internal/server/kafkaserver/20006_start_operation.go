@@ -31,9 +31,7 @@ func (h *operatorAPIs) startOperationResponse(req *chronikapi.StartOperationRequ
 	resp.Replicas, resp.Bytes = int32(plan.Replicas), plan.Copy
 	resp.Lost, resp.EstimateMs = plan.Lost, plan.Estimate.Milliseconds()
 	resp.SharedRacks, resp.OnCordoned = int32(plan.SharedRacks), int32(plan.OnCordoned)
-	if plan.Unmet != nil {
-		resp.Unmet = plan.Unmet.Error()
-	}
+	resp.Unmet = plan.Shortfall()
 	for _, n := range plan.Nodes {
 		resp.Nodes = append(resp.Nodes, chronikapi.NodePlan{NodeID: n.ID, DiskBytes: n.Capacity, PeakBytes: n.Peak,
 			ReplicasBefore: int32(n.Before.Replicas), LeadersBefore: int32(n.Before.Leaders), BytesBefore: n.Before.Bytes,

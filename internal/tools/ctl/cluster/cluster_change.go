@@ -193,6 +193,9 @@ func startChange(ctx context.Context, app *cli.App, o *changeOptions, ch *change
 		ch.warn(ctx, app, c)
 	}
 	if plan.Needless && ch.needless != "" {
+		if plan.Unmet != "" {
+			return printStart(app, &o.out, ch, plan, "nothing can move now: "+plan.Unmet)
+		}
 		return printStart(app, &o.out, ch, plan, ch.needless)
 	}
 	lines := ch.plan(plan)

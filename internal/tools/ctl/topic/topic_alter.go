@@ -301,10 +301,14 @@ func planFactor(ctx context.Context, c *metaclient.Client, s *health.Status, t k
 func planReplicas(s *health.Status, t kadm.TopicDetail, factor int, sizes map[command.PartitionID]int64) ([]moveRow, error) {
 	load, added, nodes := map[int32]int{}, map[int32]int64{}, map[int32]*health.Node{}
 	var open []int32
+	racks, uncordoned := placement.Racks{}, 0
 	for i, n := range s.Nodes {
-		nodes[n.ID] = &s.Nodes[i]
-		if n.State == health.Up && (n.Address != "" || n.Unlisted) && !n.Cordoned && !n.Leaving {
+		nodes[n.ID], racks[n.ID] = &s.Nodes[i], n.Rack
+		if n.State == health.Up && (n.Address != "" || n.Unlisted) && !n.Leaving {
 			open = append(open, n.ID)
+			if !n.Cordoned {
+				uncordoned++
+			}
 		}
 	}
 	for i := range s.Partitions {
@@ -317,25 +321,19 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int, sizes map[co
 			load[id]++
 		}
 	}
-	if factor > len(open) {
-		return nil, cli.Failf("%s are not possible: only %s can get replicas", cli.Plural(factor, "replica"), cli.Plural(len(open), "node")).WithNext("chronikctl status")
+	if factor > uncordoned {
+		return nil, cli.Failf("%s are not possible: only %s can get replicas", cli.Plural(factor, "replica"), cli.Plural(uncordoned, "node")).WithNext("chronikctl status")
 	}
 	var rows []moveRow
 	for _, p := range t.Partitions.Sorted() {
 		to, size := slices.Clone(p.Replicas), sizes[command.PartitionID{Topic: t.Topic, Partition: p.Partition}]
 		for len(to) > factor {
-			last := len(to) - 1
-			for i := last; i > 0; i-- { // replicas that are not in sync go first
-				if !slices.Contains(p.ISR, to[i]) {
-					last = i
-					break
-				}
-			}
+			last := surplusReplica(to, p.ISR, racks, factor)
 			load[to[last]]--
 			to = slices.Delete(to, last, last+1)
 		}
 		for len(to) < factor {
-			best := bestNode(open, to, nodes, load, func(id int32) int64 { return added[id] + size })
+			best := bestNode(open, to, racks, nodes, load, func(id int32) int64 { return added[id] + size })
 			load[best]++
 			added[best] += size
 			to = append(to, best)
@@ -349,19 +347,38 @@ func planReplicas(s *health.Status, t kadm.TopicDetail, factor int, sizes map[co
 	return rows, nil
 }
 
-// bestNode returns the open node for another replica: one with room for the bytes that it would get, then in the rack with the fewest of the
-// replicas, then with the lowest load.
-func bestNode(open, replicas []int32, nodes map[int32]*health.Node, load map[int32]int, bytes func(id int32) int64) int32 {
-	excess := func(id int32) float64 { return max(0, PercentWith(nodes[id], bytes(id))-placement.DiskLimitPercent) }
-	shared := func(id int32) (n int) {
-		for _, other := range replicas {
-			if nodes[other] != nil && nodes[other].Rack == nodes[id].Rack {
-				n++
-			}
+// surplusReplica returns the index of the replica to drop on the way to a factor: one in the most crowded rack (Z3), then one that is not in
+// sync, then the last.
+func surplusReplica(replicas, isr []int32, racks placement.Racks, factor int) (at int) {
+	most := -1
+	for i, id := range replicas {
+		rank := 0
+		if factor > 1 {
+			rank = 2 * racks.Crowding(id, replicas)
 		}
-		return n
+		if !slices.Contains(isr, id) {
+			rank++
+		}
+		if rank >= most {
+			at, most = i, rank
+		}
 	}
-	others := slices.DeleteFunc(slices.Clone(open), func(id int32) bool { return slices.Contains(replicas, id) })
+	return at
+}
+
+// bestNode returns the open node for another replica: one with room for the bytes that it would get, then in the rack with the fewest of the
+// replicas, then with the lowest load. A cordoned node is taken only if it alone adds a rack.
+func bestNode(open, replicas []int32, racks placement.Racks, nodes map[int32]*health.Node, load map[int32]int, bytes func(id int32) int64) int32 {
+	excess := func(id int32) float64 { return max(0, PercentWith(nodes[id], bytes(id))-placement.DiskLimitPercent) }
+	shared := func(id int32) int {
+		if nodes[id].Cordoned {
+			return 1
+		}
+		return 2 * racks.Crowding(id, replicas)
+	}
+	others := slices.DeleteFunc(slices.Clone(open), func(id int32) bool {
+		return slices.Contains(replicas, id) || nodes[id].Cordoned && racks.Crowding(id, replicas) > 0
+	})
 	return slices.MinFunc(others, func(a, b int32) int {
 		return cmp.Or(cmp.Compare(excess(a), excess(b)), cmp.Compare(shared(a), shared(b)), cmp.Compare(load[a], load[b]), cmp.Compare(a, b))
 	})

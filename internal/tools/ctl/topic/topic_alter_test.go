@@ -2,10 +2,13 @@ package topic
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
@@ -47,5 +50,31 @@ func TestReplicasAreChosen(t *testing.T) {
 	s.Partitions = []health.Partition{{Topic: "t", Replicas: []int32{1, 2}, Adding: []int32{2}}}
 	if rows, err := planReplicas(s, kadm.TopicDetail{Topic: "t"}, 2, nil); err == nil {
 		t.Errorf("a partition that moves from node 1 to 2 counts as one with 2 replicas: %v", rows)
+	}
+}
+
+// Another replication factor keeps as many racks as it can, and adds those of cordoned nodes too.
+func TestAnotherFactorKeepsRacks(t *testing.T) {
+	for seed := range uint64(2000) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		s, racks := &health.Status{}, placement.Racks{}
+		var p kadm.PartitionDetail
+		for id := range int32(7) {
+			racks[id] = []string{"a", "b", "c", "d", ""}[rng.IntN(5)]
+			s.Nodes = append(s.Nodes, health.Node{ID: id, Rack: racks[id], State: health.Up, Address: "h:1", Cordoned: id < 2})
+		}
+		for _, id := range rng.Perm(7)[:1+rng.IntN(5)] {
+			p.Replicas = append(p.Replicas, int32(id))
+		}
+		p.ISR = slices.DeleteFunc(slices.Clone(p.Replicas), func(int32) bool { return rng.IntN(4) == 0 })
+		factor := 2 + rng.IntN(4)
+		rows, err := planReplicas(s, kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: p}}, factor, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := min(factor, len(racks.Names()), racks.Count(p.Replicas)+max(0, factor-len(p.Replicas)))
+		if factor != len(p.Replicas) && (len(rows[0].To) != factor || racks.Count(rows[0].To) != want) {
+			t.Fatalf("seed %d: %v -> %v, want %d of the racks %v", seed, p.Replicas, rows[0].To, want, racks)
+		}
 	}
 }
