@@ -79,6 +79,7 @@ type rig struct {
 	bin, dir string
 	env      []string
 	nodeEnv  []string // for the nodes that start founds
+	racks    bool     // each node has a rack of its own
 }
 
 func newRig(t *testing.T, bin string) *rig {
@@ -98,8 +99,11 @@ func (r *rig) setenv(name, value string) { r.env = append(r.env, name+"="+value)
 
 // start founds a cluster with the settings that a release of this metadata.version knows. From version 3 on, users log in at $LOGIN.
 func (r *rig) start(nodes, version int) {
-	config := func(int) string {
+	config := func(node int) string {
 		text := "wal_max_bytes = 268435456\n[kafka]\ngroup.initial.rebalance.delay.ms = 0\noffsets.topic.num.partitions = 3\n"
+		if r.racks {
+			text += fmt.Sprintf("broker.rack = 'r%d'\n", node)
+		}
 		if version >= 2 {
 			text += "transaction.state.log.num.partitions = 3\nlog.cleaner.backoff.ms = 200\n"
 		}

@@ -13,7 +13,7 @@ import (
 // scenarios run in parallel, each on nodes of its own. Their names and command lines are part of the lists: add lines, and edit none.
 var scenarios = map[string]func(*script){
 	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership, "mirrors": mirrors,
-	"backups": backups, "damaged-backup": damagedBackup,
+	"backups": backups, "damaged-backup": damagedBackup, "racks": racks,
 }
 
 func topics(s *script) {
@@ -204,6 +204,17 @@ func nodeDown(s *script) {
 	s.run(`chronik-top --once -o json`)
 	s.eachNode(kill)
 	s.inEachFormat(`chronikctl unsafe-recover --dir "$DATA" --dry-run -o $O`)
+}
+
+func racks(s *script) {
+	s.racks = true
+	s.start(3, 2)
+	s.must("chronikctl topic create t -p 3")
+	s.await("chronikctl status | grep 'any one may fail'")
+	s.run(`chronikctl status -o json`)
+	s.must("chronikctl topic create lone -p 1 -r 1")
+	s.await("chronikctl status | grep 'must not fail' && chronikctl status")
+	s.run(`chronikctl status -o json`)
 }
 
 func membership(s *script) {
