@@ -60,7 +60,7 @@ func TestDisksTrashAndPlacement(t *testing.T) {
 		}
 	}
 	r.await("a crowded disk", func() error { // the node may give space back at first
-		r.leave(r.Nodes[2], 110*mib)
+		r.Nodes[2].Leave(110 * mib)
 		if out := r.do("topic delete large --dry-run"); !strings.Contains(out, "large: this is final") {
 			return fmt.Errorf("the plan: %s", out)
 		}
@@ -73,7 +73,7 @@ func TestDisksTrashAndPlacement(t *testing.T) {
 		t.Fatal(out)
 	}
 	r.await("the end of the large topic", func() error {
-		r.leave(r.Nodes[2], 110*mib)
+		r.Nodes[2].Leave(110 * mib)
 		if out := r.do("topic list --trash"); strings.Contains(out, "large") {
 			return fmt.Errorf("the trash: %s", out)
 		}
@@ -81,7 +81,7 @@ func TestDisksTrashAndPlacement(t *testing.T) {
 	})
 	r.do("topic restore small --yes")
 
-	r.leave(r.Nodes[2], 50*mib)
+	r.Nodes[2].Leave(50 * mib)
 	r.awaitOutput("topic create everywhere --dry-run", "node 3 gets replicas although its disk is full")
 	r.do("topic create events -p 6 -r 1")
 	r.awaitLeading(3, "events", 0)

@@ -56,11 +56,11 @@ func (r *rig) exhaust(s *testcluster.Server) {
 	r.await("the ballast", func() error {
 		info, err := os.Stat(filepath.Join(s.Dir, datadir.BallastFile))
 		if err == nil && info.Size() < 16*mib {
-			err = fmt.Errorf("it has %d bytes, and %d are free", info.Size(), r.free(s))
+			err = fmt.Errorf("it has %d bytes, and %d are free", info.Size(), s.Free())
 		}
 		return err
 	})
-	r.leave(s, 0)
+	s.Leave(0)
 }
 
 // awaitWritable waits for a healthy cluster that takes records.
@@ -76,12 +76,12 @@ func TestDisksCommitsReuseSpace(t *testing.T) {
 			r := start(t, setup{nodes: 1, fileSystem: kind, diskBytes: 700 * mib})
 			r.do(fmt.Sprint("topic create orders -p ", commitPartitions))
 			r.stock("logs", "", 100*mib)
-			r.leave(r.Nodes[0], 250*mib)
+			r.Nodes[0].Leave(250 * mib)
 			r.awaitStatusText("its disk is full")
 			for i := range 10 * reserveBytes / (commitPartitions * commitMetadata) {
 				r.await(fmt.Sprint("commit ", i), func() error { return r.commitLarge(i % 50) })
 			}
-			t.Logf("%d MiB are free", r.free(r.Nodes[0])/mib)
+			t.Logf("%d MiB are free", r.Nodes[0].Free()/mib)
 		})
 	}
 }
@@ -92,7 +92,7 @@ func TestDisksCommitsLeaveTheReserve(t *testing.T) {
 	r.do(fmt.Sprint("topic create orders -p ", commitPartitions))
 	r.stock("logs", "", 200*mib)
 	r.await("a commit", func() error { return r.commitLarge(0) })
-	r.leave(r.Nodes[0], 50*mib)
+	r.Nodes[0].Leave(50 * mib)
 	var err error
 	for group := 1; err == nil; group++ {
 		err = r.commitLarge(group)
@@ -118,7 +118,7 @@ func TestDisksWayOutOfZeroBytes(t *testing.T) {
 				r.stock(topic, "", 200*mib)
 				r.exhaust(node)
 				node.Kill()
-				r.leave(node, 0)
+				node.Leave(0)
 				node.Restart()
 				if s.nodes > 1 { // it falls behind
 					r.await("a write", func() error { return r.write(topic, nil, 10, 100_000, 10*time.Second) })
@@ -130,7 +130,7 @@ func TestDisksWayOutOfZeroBytes(t *testing.T) {
 				}
 				r.do(strings.Replace(command, "TOPIC", topic, 1) + " --yes")
 				r.awaitWritable("kept")
-				if err := os.Remove(filepath.Join(node.Dir, "other")); err != nil {
+				if err := os.Remove(filepath.Join(node.Dir, testcluster.OtherFile)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -145,10 +145,10 @@ func TestDisksCompactionFreesAFullDisk(t *testing.T) {
 	r := start(t, setup{nodes: 1, fileSystem: "ext4", diskBytes: 700 * mib})
 	node := r.Nodes[0]
 	r.stock("prices", "-c cleanup.policy=compact -c min.compaction.lag.ms=3600000", 150*mib)
-	r.leave(node, 20*mib)
+	node.Leave(20 * mib)
 	r.do("config set prices min.compaction.lag.ms=0 --yes")
 	r.awaitStatusText("cannot compact")
-	other := filepath.Join(node.Dir, "other")
+	other := filepath.Join(node.Dir, testcluster.OtherFile)
 	info, err := os.Stat(other)
 	if err == nil {
 		err = os.Truncate(other, info.Size()-100*mib) // less than the segment
@@ -157,7 +157,7 @@ func TestDisksCompactionFreesAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.await("compaction", func() error {
-		if free := r.free(node); free < 200*mib {
+		if free := node.Free(); free < 200*mib {
 			return fmt.Errorf("%d MiB are free", free/mib)
 		}
 		return nil

@@ -5,10 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
@@ -16,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/testkit/poll"
-	"github.com/chronik-io/chronik/internal/testkit/prerequisite"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -57,7 +53,7 @@ func start(t *testing.T, s setup) *rig {
 	}
 	dir := t.TempDir()
 	for i := 1; i <= s.nodes && s.fileSystem != ""; i++ {
-		mount(t, filepath.Join(dir, fmt.Sprint("node", i)), s.fileSystem, s.diskBytes)
+		testcluster.Mount(t, filepath.Join(dir, fmt.Sprint("node", i)), s.fileSystem, s.diskBytes)
 	}
 	return startIn(t, dir, s)
 }
@@ -76,34 +72,6 @@ func startIn(t *testing.T, dir string, s setup) *rig {
 	r := &rig{Cluster: c, t: t, client: client}
 	r.awaitHealthy()
 	return r
-}
-
-// mount puts a new file system at path until the test ends.
-func mount(t *testing.T, path, kind string, size int64) {
-	t.Helper()
-	if err := os.Mkdir(path, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	image := path + ".img"
-	create, attach := []string{"truncate", "-s", fmt.Sprint(size), image}, []string{"mount", "-o", "loop", image, path}
-	steps, known := map[string][][]string{
-		"tmpfs": {{"mount", "-t", "tmpfs", "-o", fmt.Sprint("size=", size), "tmpfs", path}},
-		"ext4":  {create, {"mkfs.ext4", "-q", "-m", "0", image}, attach}, // without blocks that only root may use
-		"btrfs": {create, {"mkfs.btrfs", "-q", image}, attach},
-	}[kind]
-	if !known {
-		t.Fatalf("unknown file system %q", kind)
-	}
-	for _, step := range steps {
-		if out, err := exec.Command(step[0], step[1:]...).CombinedOutput(); err != nil {
-			prerequisite.Missing(t, "%v: %v: %s", step, err, out)
-		}
-	}
-	t.Cleanup(func() {
-		if out, err := exec.Command("umount", "-l", path).CombinedOutput(); err != nil {
-			t.Errorf("unmount %s: %v: %s", path, err, out)
-		}
-	})
 }
 
 // await repeats check until it succeeds.
@@ -149,33 +117,4 @@ func (r *rig) segments(s *testcluster.Server, topic string) []string {
 		r.t.Fatalf("describe %s: %v", topic, err)
 	}
 	return s.Segments(uuid.UUID(topics[topic].ID), 0)
-}
-
-// free returns the free bytes of a node's disk.
-func (r *rig) free(s *testcluster.Server) int64 {
-	r.t.Helper()
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(s.Dir, &st); err != nil {
-		r.t.Fatal(err)
-	}
-	return int64(st.Bavail) * int64(st.Bsize)
-}
-
-// leave lets another program's file grow until at most that many bytes are free on a node's disk, or nothing more can be written.
-func (r *rig) leave(s *testcluster.Server, free int64) {
-	r.t.Helper()
-	f, err := os.OpenFile(filepath.Join(s.Dir, "other"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	defer f.Close()
-	block := make([]byte, 16*mib)
-	for excess := r.free(s) - free; excess > 0 && len(block) > 0; excess = r.free(s) - free {
-		_, err := f.Write(block[:min(excess, int64(len(block)))])
-		if err = errors.Join(err, f.Sync()); errors.Is(err, syscall.ENOSPC) {
-			block = block[:len(block)/16]
-		} else if err != nil {
-			r.t.Fatal(err)
-		}
-	}
 }

@@ -14,7 +14,7 @@ func TestDisksStatusNamesTheTrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.do("topic delete old --yes")
-	r.leave(r.Nodes[0], 850*mib)
+	r.Nodes[0].Leave(850 * mib)
 	const remedy = "topic delete --trash --all"
 	r.await("the advice to empty the trash", func() error {
 		if out, err := r.try("status"); err == nil || !strings.Contains(out, remedy) {

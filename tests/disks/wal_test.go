@@ -21,12 +21,12 @@ func TestDisksWALOnItsOwnDisk(t *testing.T) {
 	}
 	for name, prepare := range map[string]func(t *testing.T, wal string) ownDisk{
 		"mount": func(t *testing.T, wal string) ownDisk {
-			mount(t, wal, "ext4", 512*mib) // with lost+found
+			testcluster.Mount(t, wal, "ext4", 512*mib) // with lost+found
 			return ownDisk{[]string{"umount", wal}, []string{"mount", "-o", "loop", wal + ".img", wal}}
 		},
 		"link": func(t *testing.T, wal string) ownDisk {
 			disk := filepath.Join(t.TempDir(), "disk")
-			mount(t, disk, "ext4", 512*mib)
+			testcluster.Mount(t, disk, "ext4", 512*mib)
 			command(t, "mkdir", filepath.Join(disk, "wal"))
 			command(t, "ln", "-s", filepath.Join(disk, "wal"), wal)
 			return ownDisk{[]string{"umount", disk}, []string{"mount", "-o", "loop", disk + ".img", disk}}
@@ -72,7 +72,7 @@ func TestDisksUnfitDiskOfWALIsReported(t *testing.T) {
 	dir := t.TempDir()
 	wal := filepath.Join(dir, "node1", "wal")
 	command(t, "mkdir", "-m", "700", filepath.Dir(wal))
-	mount(t, wal, "tmpfs", 512*mib)
+	testcluster.Mount(t, wal, "tmpfs", 512*mib)
 	r := startIn(t, dir, setup{nodes: 1})
 	r.await("the warning", func() error {
 		if !r.Logged("unfit for production", "file_system=tmpfs") {

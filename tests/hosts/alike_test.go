@@ -104,7 +104,7 @@ func (r *rig) wantNothingMoved(fault func(context.Context)) {
 	if answers == 0 {
 		t.Error("no node has answered during the fault")
 	}
-	t.Logf("the slowest acknowledgement took %v", r.load.longestGap(began))
+	t.Logf("the slowest acknowledgement took %v", r.load.LongestGap(began))
 	r.awaitAcks()
 	watch() // the nodes do not recover at the same moment, which must not move anything either
 	r.wantSameLeaders(before, r.awaitHealthy())

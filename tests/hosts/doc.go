@@ -9,5 +9,5 @@
 // They need no root: the nodes are connected through proxies, and strace delays their syncs.
 // The limit of 10 s for an outage applies with CHRONIK_SPEED=1, and a generous one always.
 //
-// Files: rig_test.go (the cluster and its checks), load_test.go (producers), fault_test.go (single faults), alike_test.go (all nodes alike).
+// Files: rig_test.go (the cluster and its checks), fault_test.go (single faults), alike_test.go (all nodes alike).
 package hosts

@@ -55,7 +55,7 @@ func TestHostsLeaderBehindAOneWayFirewallIsReplaced(t *testing.T) {
 	r.awaitBlame(victim, chronikapi.TroubleNoMetadata, leadsNothing(victim))
 	r.awaitWritable(began)
 	r.awaitProbe(victim, "/readyz", http.StatusServiceUnavailable)
-	r.load.check(r.node(controller).Kafka)
+	r.load.Check(r.node(controller).Kafka)
 	r.Net.Heal()
 	r.finish()
 }
@@ -113,7 +113,7 @@ func TestHostsSlowFollowerLeavesTheISR(t *testing.T) {
 			return true
 		})
 	}
-	stopwatch.Limit(t, "the slowest acknowledgement without the follower", r.load.longestGap(left), perSync)
+	stopwatch.Limit(t, "the slowest acknowledgement without the follower", r.load.LongestGap(left), perSync)
 	slow.Detach()
 	r.finish()
 }
@@ -143,8 +143,8 @@ func TestHostsTwoVotersOfFourNodesServeAfterAPowerCut(t *testing.T) {
 		r.awaitBlame(id, "", leadsNothing(id))
 	}
 	r.awaitAcks()
-	t.Logf("all partitions acknowledge after %v", r.load.longestGap(began))
-	r.load.check(r.node(voters[1]).Kafka)
+	t.Logf("all partitions acknowledge after %v", r.load.LongestGap(began))
+	r.load.Check(r.node(voters[1]).Kafka)
 	r.restart(off...)
 	r.finish()
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/tests/nemesis"
 )
 
 const (
@@ -24,6 +25,8 @@ const (
 	patience  = time.Minute      // for anything, on a busy machine
 	askWithin = 10 * time.Second
 	askEvery  = 250 * time.Millisecond
+
+	writeEvery = 50 * time.Millisecond
 )
 
 func TestMain(m *testing.M) { testcluster.Main(m) }
@@ -33,7 +36,7 @@ type rig struct {
 	*testcluster.Cluster
 	t    *testing.T
 	tool *metaclient.Client
-	load *load
+	load *nemesis.Writers
 }
 
 // parallel marks a test that starts a cluster.
@@ -60,7 +63,7 @@ func start(t *testing.T, founders int) *rig {
 		t.Fatal(err)
 	}
 	t.Cleanup(tool.Close)
-	r.tool, r.load = tool, newLoad(t, r.Addresses())
+	r.tool, r.load = tool, nemesis.NewWriters(t, r.Addresses(), writeEvery)
 	return r
 }
 
@@ -140,7 +143,7 @@ func (r *rig) create(name string, replicas ...[]int32) {
 		}
 		return nil // an earlier attempt has succeeded
 	})
-	r.load.write(name, int32(len(replicas)))
+	r.load.Write(name, int32(len(replicas)))
 }
 
 // rotations returns lists of replicas in which each node is the first once.
@@ -165,7 +168,7 @@ func (r *rig) serve(replicas ...[]int32) *health.Status {
 // awaitAcks waits until each partition has acknowledged a record that is sent from now on.
 func (r *rig) awaitAcks() {
 	r.t.Helper()
-	if err := r.load.await(time.Now()); err != nil {
+	if err := r.load.Await(time.Now()); err != nil {
 		r.await("a status", func(s *health.Status) bool {
 			r.t.Logf("%s\n%+v", testcluster.Describe(s), s.Partitions)
 			return true
@@ -178,7 +181,7 @@ func (r *rig) awaitAcks() {
 func (r *rig) awaitWritable(began time.Time) {
 	r.t.Helper()
 	r.awaitAcks()
-	stopwatch.Limit(r.t, "the longest outage", r.load.longestGap(began), promised)
+	stopwatch.Limit(r.t, "the longest outage", r.load.LongestGap(began), promised)
 }
 
 // awaitBlame waits until the status names a node with a cause, or with any if it is empty, and another condition is met.
@@ -222,5 +225,5 @@ func (r *rig) finish() {
 	r.t.Helper()
 	r.awaitHealthy()
 	r.awaitAcks()
-	r.load.check(r.Nodes[0].Kafka)
+	r.load.Check(r.Nodes[0].Kafka)
 }

@@ -23,5 +23,6 @@
 // use.
 //
 // Files: fault.go (faults and their schedule), nemesis.go (injects them), progress.go (acknowledgements and gaps), observer.go (state of
-// the nodes). Tests: load_test.go, history_test.go, model_test.go, settle_test.go, metadata_test.go, failover_test.go.
+// the nodes), writers.go (a light, checked load of records). Tests: load_test.go, history_test.go, model_test.go, settle_test.go,
+// metadata_test.go, failover_test.go.
 package nemesis

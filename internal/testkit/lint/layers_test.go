@@ -69,7 +69,7 @@ var siblings = map[string][]string{
 	"selfcheck":   {"cli", "health", "metaclient"},
 
 	"sim":         {"mutation", "rounds"},
-	"testcluster": {"poll"},
+	"testcluster": {"poll", "prerequisite"},
 	"realkafka":   {"poll", "testcluster"},
 	"reals3":      {"poll", "prerequisite", "testcluster", "teststore"},
 	"guide":       {"prerequisite", "testcluster"},
