@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
 waiting=(vulnerabilities crash nemesis torture disks conformance releases clients clients-killed frameworks changes mirrors store store-clients migration packages container chart prometheus race)
-alone=(counts hosts tests cluster)
+alone=(counts hosts zones tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 make scorecards TESTFLAGS=-v; }
@@ -30,6 +30,7 @@ step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
 step_torture() { make torture DURATION="${DURATION:-60s}"; }
 step_disks() { scripts/need.sh mkfs.ext4=e2fsprogs mkfs.btrfs=btrfs-progs strace && go test -count=1 -v -timeout 30m ./tests/disks; }
 step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
+step_zones() { CHRONIK_SPEED=1 go test -count=1 -v -timeout 30m -parallel 3 -run '^TestZones' ./tests/zones; }
 step_counts() { bench/counts.py; }
 step_conformance() { make conformance; }
 step_clients() { tests/clients/run.sh python java transactions groups console sasl registry; }
@@ -55,7 +56,7 @@ step_releases() {
 
 # Without the tests that are parts of their own.
 step_tests() {
-  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestHosts.*|TestDisks.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestHosts.*|TestZones.*|TestDisks.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 }
 
 step_cluster() {
