@@ -89,6 +89,13 @@ func (s *state) spread() bool {
 	if !slices.ContainsFunc(s.hosts, func(h host) bool { return h.rack > 0 }) {
 		return false // there is only one rack
 	}
+	byRack := make([][]int, s.known) // the hosts that may get replicas
+	for b := range s.known {
+		if h := &s.hosts[b]; h.balanced() {
+			byRack[h.rack] = append(byRack[h.rack], b)
+		}
+	}
+	byRack = slices.DeleteFunc(byRack, func(hosts []int) bool { return hosts == nil })
 	moved := false
 	for i := range s.parts {
 		for again := true; again; {
@@ -100,9 +107,14 @@ func (s *state) spread() bool {
 					continue
 				}
 				best := none
-				for b := range s.hosts {
-					if s.sharing(p, b, a) < shared && s.may(i, a, b) && (best == none || s.better(p, a, b, best)) {
-						best = b
+				for _, hosts := range byRack {
+					for _, b := range hosts {
+						if !p.has(b) && s.sharing(p, b, a) >= shared {
+							break // no host of this rack is better
+						}
+						if s.may(i, a, b) && (best == none || s.better(p, a, b, best)) {
+							best = b
+						}
 					}
 				}
 				if best != none {

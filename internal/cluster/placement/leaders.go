@@ -58,16 +58,16 @@ func (s *state) leaderChain(edges [][]int) []int {
 			previous[h] = none
 		}
 		previous[from] = from
-		best := from
-		for queue := []int{from}; len(queue) > 0; queue = queue[1:] {
+		best, fewest := from, s.hosts[order[len(order)-1]].Leaders
+		for queue := []int{from}; len(queue) > 0 && s.hosts[best].Leaders > fewest; queue = queue[1:] {
 			a := queue[0]
-			if s.hosts[a].Leaders < s.hosts[best].Leaders {
-				best = a
-			}
 			for _, b := range order {
 				if previous[b] == none && s.leads(&edges[a*n+b], a) {
 					previous[b] = a
 					queue = append(queue, b)
+					if s.hosts[b].Leaders < s.hosts[best].Leaders {
+						best = b
+					}
 				}
 			}
 		}

@@ -257,14 +257,18 @@ func TestRebalanceRelievesDisks(t *testing.T) {
 // BenchmarkLargeCluster plans for 100 nodes in three racks with 100,000 partitions. Bytes are all allocations, and so above the peak.
 func BenchmarkLargeCluster(b *testing.B) {
 	letters := strings.Repeat("abc", 34)[:100]
-	base, rng := zoned(letters, 100_000, 0), rand.New(rand.NewPCG(1, 1))
-	for i := range base.Partitions {
-		p := &base.Partitions[i]
-		p.Size = int64(rng.ExpFloat64() * 200 * (1 << 20))
-		for _, id := range p.Replicas {
-			base.Nodes[id-1].Used += p.Size
+	sized := func(letters string) Cluster {
+		c, rng := zoned(letters, 100_000, 0), rand.New(rand.NewPCG(1, 1))
+		for i := range c.Partitions {
+			p := &c.Partitions[i]
+			p.Size = int64(rng.ExpFloat64() * 200 * (1 << 20))
+			for _, id := range p.Replicas {
+				c.Nodes[id-1].Used += p.Size
+			}
 		}
+		return c
 	}
+	base := sized(letters)
 	plan := func(name string, change func(*Cluster), plan func(Cluster) ([]Move, Report)) {
 		b.Run(name, func(b *testing.B) {
 			c := Cluster{slices.Clone(base.Nodes), base.Partitions}
@@ -286,6 +290,14 @@ func BenchmarkLargeCluster(b *testing.B) {
 	plan("join", func(c *Cluster) {
 		c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: 101, Rack: "b", Live: true}, Capacity: 2000 * gib})
 	}, rebalance)
+	base = sized(strings.Repeat("ab", 33))
+	for _, racks := range []string{"a", strings.Repeat("c", 34)} {
+		plan("two racks, join "+racks[:1], func(c *Cluster) {
+			for _, rack := range racks {
+				c.Nodes = append(c.Nodes, Node{Broker: Broker{ID: int32(len(c.Nodes) + 1), Rack: string(rack), Live: true}, Capacity: 2000 * gib})
+			}
+		}, rebalance)
+	}
 	b.Run("assign", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
