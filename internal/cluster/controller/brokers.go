@@ -49,7 +49,7 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 		if n := im.Node(r.BrokerID); n != nil && n.Draining && !isRegistered(im, &r) { // a drain ends with the next start
 			evs = append(evs, endDrain(im, n.ID, c.nowMs())...)
 		}
-		return slices.Concat(evs, c.settings.firstMinISR(im, r.BrokerID), c.firstSecurity(im)), nil
+		return slices.Concat(evs, c.settings.firstMinISR(im, r.BrokerID), c.settings.firstHealing(im), c.firstSecurity(im)), nil
 	})
 	return epoch, err
 }

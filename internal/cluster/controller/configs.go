@@ -195,6 +195,9 @@ func checkCompaction(im *metadata.Image, configs map[string]string) error {
 // checkFinalized refuses values that nodes of an earlier release would refuse or misread, as long as there can be such nodes.
 func checkFinalized(im *metadata.Image, r metadata.Resource, values map[string]string) error {
 	v := im.Cluster().MetadataVersion
+	if _, set := values[config.HealingDelayMs]; set && v < metadata.HealingVersion {
+		return refuse(ErrInvalidConfig, "%s is not available at metadata.version %d."+finalizeHint, config.HealingDelayMs, v)
+	}
 	if v >= metadata.EffectiveSettingsVersion {
 		return nil
 	}

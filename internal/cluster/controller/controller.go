@@ -73,6 +73,7 @@ type Controller struct {
 	Store     *Store
 	Restores  *Restores
 	Rollbacks *Rollbacks
+	Healing   *Healing
 
 	*proposer
 	settings *settingRules
@@ -126,6 +127,7 @@ func New(o Options) *Controller {
 	c.topics = &topicRules{settings: c.settings, limits: limits, nowMs: p.nowMs, newID: o.NewID, fitness: c.fitness}
 	c.Mirrors = &Mirrors{proposer: p, settings: c.settings, topics: c.topics, newID: o.NewID}
 	c.Store = &Store{p}
+	c.Healing = newHealing(p, c.settings, o.Logger, c.readDisks)
 	c.Restores = &Restores{proposer: p, settings: c.settings, topics: c.topics, readDisks: c.readDisks, alterUser: c.alterUser,
 		createACLs: c.CreateACLs, alterConfigs: c.IncrementalAlterConfigs}
 	c.Rollbacks = &Rollbacks{proposer: p, settings: c.settings, topics: c.topics, history: o.History, readDisks: c.readDisks}

@@ -5,7 +5,7 @@
 // metadata log. Its closure reads the working image, which includes all earlier proposals, and returns events
 // or a refusal. Two requests can therefore never both create the same topic, and no lock is needed.
 //
-// Controller has the operations on topics, settings, users, brokers and nodes, and the background work. Mirrors, Store, Restores and
+// Controller has the operations on topics, settings, users, brokers and nodes, and the background work. Healing, Mirrors, Store, Restores and
 // Rollbacks have those of one feature each; a new feature gets such a type. None of them sees the Controller. They share the proposer,
 // and the decisions of settingRules and topicRules.
 //
@@ -51,6 +51,7 @@
 //	reassign_decide.go  how a reassignment starts, changes its target and ends: pure decisions
 //	operations.go     operations: how they are planned, started and cancelled
 //	reconcile.go      the next step of the running operations: a pure decision, and the loop that takes it
+//	heal.go           when the replicas of a dead node are rebuilt; heal_attendance.go: since when nodes are down; heal_step.go: the steps
 //	progress.go       how far operations are, and what makes no progress
 //	drain.go          leaderships that move off nodes that are drained or leave
 //	fitness.go        which brokers can serve a partition, and hand-overs by the others; conditions.go: what their heartbeats say

@@ -22,11 +22,11 @@ func startTime(moves int) (d time.Duration) {
 }
 
 // copyTime returns how long the copying of a plan will take. It uses the rate of the last operation that copied at least tellingBytes,
-// or else applies assumedRate to the node that receives the most data.
+// or else applies assumedRate to the node that receives the most data. A heal does not count, because it may end early.
 func copyTime(im *metadata.Image, plan *OperationPlan) time.Duration {
 	bytes, rate := plan.Copy, int64(0)
 	for _, o := range im.Operations() {
-		if ms := o.EndedMs - o.StartedMs; o.State == metadata.OperationDone && o.PlannedBytes >= tellingBytes && ms > 0 {
+		if ms := o.EndedMs - o.StartedMs; o.State == metadata.OperationDone && o.Kind != metadata.OperationHeal && o.PlannedBytes >= tellingBytes && ms > 0 {
 			rate = o.PlannedBytes / ms * 1000
 		}
 	}

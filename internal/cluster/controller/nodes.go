@@ -211,7 +211,7 @@ func decideReplacement(im *metadata.Image, id int32, old uuid.UUID, accepted fun
 		x.lose(id)
 		x.elect(id)
 	}
-	return append(events(xs), ev), nil
+	return append(append(events(xs), endHeal(im, id, ev.TimestampMs)...), ev), nil
 }
 
 // NodeState is the administrative state of a node, as set by an operator.

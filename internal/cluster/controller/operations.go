@@ -321,6 +321,8 @@ func checkOperation(im *metadata.Image, r *NewOperation) error {
 			return nil
 		}
 	case metadata.OperationRemoveNode, metadata.OperationDrain:
+	case metadata.OperationHeal:
+		return refuse(ErrInvalidRequest, "Only the controller starts a heal, after healing.delay.ms.")
 	default:
 		return refuse(ErrInvalidRequest, "Unknown kind of operation %q.", r.Kind)
 	}
@@ -345,9 +347,23 @@ func OperationName(kind metadata.OperationKind, node int32) string {
 }
 
 // CancelOperation ends a running operation. The moves that it has started are cancelled as well, and nodes get their former states back.
+// The node of a heal is cordoned, so that healing does not start again.
 func (c *Controller) CancelOperation(ctx context.Context, id int64) error {
+	return c.cancel(ctx, cancellation{id: id})
+}
+
+// cancellation is a request to cancel an operation.
+type cancellation struct {
+	id     int64
+	detail string
+	// uncordoned leaves the node of a heal as it is.
+	uncordoned bool
+}
+
+func (c *Controller) cancel(ctx context.Context, r cancellation) error {
+	id := r.id
 	var undo []TopicPartition
-	return c.proposeParts(ctx, "cancel operation", func(im *metadata.Image) ([]metadata.Event, error) {
+	err := c.proposeParts(ctx, "cancel operation", func(im *metadata.Image) ([]metadata.Event, error) {
 		var evs []metadata.Event
 		o := im.Operation(id)
 		switch {
@@ -355,7 +371,10 @@ func (c *Controller) CancelOperation(ctx context.Context, id int64) error {
 			return nil, refuse(ErrUnknownOperation, "There is no operation %d.", id)
 		case isRunning(o):
 			undo = movesOf(im, o)
-			evs = append(nodeFlags(im, o.Kind, o.Node, false), &metadata.OperationEnded{ID: id, State: metadata.OperationCancelled, TimestampMs: c.nowMs()})
+			evs = append(nodeFlags(im, o.Kind, o.Node, false), &metadata.OperationEnded{ID: id, State: metadata.OperationCancelled, Detail: r.detail, TimestampMs: c.nowMs()})
+			if n := im.Node(o.Node); o.Kind == metadata.OperationHeal && n != nil && !r.uncordoned {
+				evs = append(evs, &metadata.NodeChanged{NodeID: n.ID, Cordoned: true, Draining: n.Draining, Leaving: n.Leaving})
+			}
 		case undo == nil:
 			return nil, refuse(ErrOperationEnded, "Operation %d has ended: %s.", id, o.State)
 		}
@@ -372,13 +391,17 @@ func (c *Controller) CancelOperation(ctx context.Context, id int64) error {
 		}
 		return evs, nil
 	})
+	if err == nil {
+		c.logger.Info("operation ended", "operation", id, "state", metadata.OperationCancelled, "detail", r.detail)
+	}
+	return err
 }
 
 // movesOf returns the reassignments in progress that serve only the given operation. A rebalance decides about all replicas, so that
 // reassignments which no other operation needs count as its own. Those that a user has started belong to no operation; below plannedVersion
 // they cannot be distinguished.
 func movesOf(im *metadata.Image, o *metadata.Operation) []TopicPartition {
-	moves := []TopicPartition{}
+	moves, heal := []TopicPartition{}, runningHeal(im)
 	restores := slices.ContainsFunc(im.Operations(), func(o *metadata.Operation) bool { return isRunning(o) && o.Kind == metadata.OperationRepair })
 	for t := range im.Topics() {
 		for n, p := range t.Partitions {
@@ -387,6 +410,7 @@ func movesOf(im *metadata.Image, o *metadata.Operation) []TopicPartition {
 			}
 			vacates := slices.ContainsFunc(p.Removing, func(id int32) bool { n := im.Node(id); return n != nil && n.Leaving })
 			adds := restores && len(p.TargetReplicas()) > len(p.OriginalReplicas())
+			healed := heal != nil && heals(p, heal.Node)
 			own := false
 			switch o.Kind {
 			case metadata.OperationRemoveNode:
@@ -394,7 +418,9 @@ func movesOf(im *metadata.Image, o *metadata.Operation) []TopicPartition {
 			case metadata.OperationRepair:
 				own = adds
 			case metadata.OperationRebalance:
-				own = !vacates && !adds
+				own = !vacates && !adds && !healed
+			case metadata.OperationHeal:
+				own = healed
 			}
 			if own {
 				moves = append(moves, TopicPartition{t.Name, int32(n)})

@@ -361,7 +361,7 @@ func TestCancelDuringAStep(t *testing.T) {
 	w.topic("t", 12, 3, gib)
 	w.start(metadata.OperationRemoveNode, 3)
 	im := w.log.Image()
-	s := decideStep(im, w.c.readDisks(t.Context(), im), w.c.nowMs())
+	s := decideStep(im, w.c.readDisks(t.Context(), im), healState{}, w.c.nowMs())
 	expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil)
 	expect(t, "commit", w.c.propose(t.Context(), "step", s.commit), nil)
 	if started := reassigning(w.log.Image()); started || len(s.moves) == 0 {
@@ -442,7 +442,7 @@ func TestCancelDuringTheLastStep(t *testing.T) {
 	w.addNode(4)
 	w.start(metadata.OperationRebalance, -1)
 	w.until("the last step", func(im *metadata.Image) bool {
-		return len(decideStep(im, w.c.readDisks(t.Context(), im), w.c.nowMs()).ended) > 0
+		return len(decideStep(im, w.c.readDisks(t.Context(), im), healState{}, w.c.nowMs()).ended) > 0
 	})
 	var logged strings.Builder
 	cancel := sync.OnceFunc(func() { expect(t, "cancel", w.c.CancelOperation(t.Context(), 1), nil) })

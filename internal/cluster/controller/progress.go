@@ -93,7 +93,7 @@ func (c *Controller) OperationProgress(ctx context.Context) ([]*metadata.Operati
 	}
 	d := c.readDisks(ctx, im)
 	c.copies.observe(im, d, c.now())
-	s := decideStep(im, d, c.nowMs())
+	s := decideStep(im, d, c.Healing.state(im), c.nowMs())
 	for _, o := range im.Operations() {
 		if isRunning(o) {
 			running[o.ID] = c.progress(im, d, &s, o)
@@ -122,11 +122,13 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 		return p
 	}
 	first := s.planned
-	if first >= 0 && first != goal { // the step may not have planned this goal, because another one comes first
+	if first >= 0 && first != goal && goal != placement.Heal { // the step may not have planned this goal, because another one comes first
 		s = new(emptyStep())
 		s.plan(im, d, goal)
 	}
-	if refusal := s.blocked[goal]; refusal != nil {
+	if goal == placement.Heal {
+		p.Blocked = s.heal.note
+	} else if refusal := s.blocked[goal]; refusal != nil {
 		p.Blocked = refusal.Error()
 	} else if id, waits := awaitedObserver(im, o.Node); waits && o.Kind == metadata.OperationRemoveNode {
 		p.Blocked = fmt.Sprintf("node %d is a voter, and node %d, which would take its place, is down; start it, add a node, or run: chronikctl cluster remove-node %d --force", o.Node, id, id)
@@ -146,7 +148,7 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 			tp := TopicPartition{t.Name, int32(n)}
 			rebuilt := o.Kind == metadata.OperationRepair && slices.ContainsFunc(q.Replicas, func(id int32) bool { return (o.Node < 0 || o.Node == id) && !q.InISR(id) })
 			mine := rebuilt || slices.Contains(own, tp)
-			if mine || q.Reassigning() && o.Kind != metadata.OperationRemoveNode { // the others end only after all reassignments
+			if mine || q.Reassigning() && o.Kind != metadata.OperationRemoveNode && o.Kind != metadata.OperationHeal { // the others end only after all reassignments
 				if broker, reason := c.stalled(im, d, t, int32(n), q); reason != "" {
 					p.Stalled = append(p.Stalled, Stalled{TopicPartition{t.Label(), tp.Partition}, broker, reason})
 				}
@@ -226,6 +228,8 @@ func goalOf(kind metadata.OperationKind) (placement.Goal, bool) {
 		return placement.Restore, true
 	case metadata.OperationRebalance:
 		return placement.Rebalance, true
+	case metadata.OperationHeal:
+		return placement.Heal, true
 	}
 	return 0, false
 }

@@ -62,9 +62,12 @@ func reassign(d *draft, r *Reassignment, keepFactor bool) error {
 	return d.add(evs...)
 }
 
-// Apply looks for changes that may end a reassignment; it is a subscriber of the metadata log.
-func (c *Controller) Apply(_, _ *metadata.Image, d *metadata.Delta) {
+// Apply looks for changes that may end a reassignment or concern healing; it is a subscriber of the metadata log.
+func (c *Controller) Apply(_, im *metadata.Image, d *metadata.Delta) {
 	wake := len(d.Brokers) > 0
+	if wake {
+		c.Healing.apply(im)
+	}
 	for i := range d.Partitions {
 		wake = wake || d.Partitions[i].New.Reassigning()
 	}
@@ -74,7 +77,8 @@ func (c *Controller) Apply(_, _ *metadata.Image, d *metadata.Delta) {
 }
 
 // Lead is a subscriber of this node's role in the metadata log: a new controller continues the reassignments.
-func (c *Controller) Lead(leads bool, _ uint64) {
+func (c *Controller) Lead(leads bool, epoch uint64) {
+	c.Healing.loop.Lead(leads, epoch)
 	c.leads.Store(leads)
 	c.wakeEndings()
 }

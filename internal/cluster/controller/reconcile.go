@@ -53,13 +53,14 @@ type step struct {
 	laterBytes int64
 	// blocked contains what the plans cannot do.
 	blocked map[placement.Goal]*placement.Refusal
+	heal    healStep
 }
 
 // emptyStep returns a step for which nothing has been planned.
 func emptyStep() step { return step{planned: -1, blocked: map[placement.Goal]*placement.Refusal{}} }
 
 // decideStep compares an image with the goals of its running operations.
-func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
+func decideStep(im *metadata.Image, d *disks, h healState, nowMs int64) step {
 	s := emptyStep()
 	running := map[metadata.OperationKind]bool{}
 	for _, o := range im.Operations() {
@@ -71,10 +72,17 @@ func decideStep(im *metadata.Image, d *disks, nowMs int64) step {
 	if running[metadata.OperationDrain] || running[metadata.OperationRemoveNode] {
 		s.leaders = decideDrain(im, d.fit)
 	}
+	if o := runningHeal(im); o != nil {
+		s.planHealing(im, d, o, h, nowMs)
+	}
 	reached := map[placement.Goal]bool{} // goals that need no more moves
 	for _, kind := range []metadata.OperationKind{metadata.OperationRemoveNode, metadata.OperationRepair, metadata.OperationRebalance} {
 		if running[kind] && len(s.moves)+s.later == 0 { // the next goal is planned when all moves for this one have started
 			goal, _ := goalOf(kind)
+			if goal == placement.Rebalance && running[metadata.OperationHeal] { // its moves off a node that has returned would pass for the heal's
+				s.planned = placement.Heal
+				break
+			}
 			reached[goal] = s.plan(im, d, goal)
 		}
 	}
@@ -111,6 +119,13 @@ func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached 
 	if report.Unmet != nil {
 		s.blocked[goal] = report.Unmet
 	}
+	s.start(im, d, goal, moves)
+	_, unknown := d.unknown(im)
+	return report.Unmet == nil && len(moves) == 0 && !unknown
+}
+
+// start adds those moves of a plan that may start now, and counts the others.
+func (s *step) start(im *metadata.Image, d *disks, goal placement.Goal, moves []placement.Move) {
 	to, starts := arriving(im, d), startsPerStep(len(moves))
 	for i := range moves {
 		m := &moves[i]
@@ -132,8 +147,6 @@ func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached 
 	if len(moves) > 0 {
 		s.planned = goal
 	}
-	_, unknown := d.unknown(im)
-	return report.Unmet == nil && len(moves) == 0 && !unknown
 }
 
 // urgent reports whether the move of a partition may restore its redundancy.
@@ -244,8 +257,11 @@ func inSync(im *metadata.Image, broker int32) (synced bool, lost int) {
 // groups divides the events of a step into up to startGroups proposals. The moves keep their order, and the last proposal ends the operations.
 func (s *step) groups() []step {
 	var groups []step
+	if len(s.heal.undo) > 0 {
+		groups = append(groups, step{running: s.running, heal: s.heal})
+	}
 	for moves := range slices.Chunk(s.moves, max(1, (len(s.moves)+startGroups-1)/startGroups)) {
-		groups = append(groups, step{moves: moves, running: s.running})
+		groups = append(groups, step{moves: moves, running: s.running, planned: s.planned, heal: healStep{broker: s.heal.broker}})
 	}
 	if len(s.ended) > 0 {
 		if groups == nil {
@@ -264,11 +280,17 @@ func (s *step) commit(d *draft) error {
 			return nil // it was cancelled in the meantime, and nobody would undo its moves
 		}
 	}
+	if err := s.heal.commitUndo(im, d); err != nil {
+		return err
+	}
 	for i := range s.moves {
 		m := &s.moves[i]
 		t := im.Topic(m.Topic)
 		if t == nil || t.Partition(m.Partition) == nil || !slices.Equal(t.Partition(m.Partition).TargetReplicas(), m.from) ||
 			slices.ContainsFunc(m.to, func(id int32) bool { return !slices.Contains(m.from, id) && !takesReplicas(im, id) }) {
+			continue
+		}
+		if s.planned == placement.Heal && !s.heal.allows(im, t, m) {
 			continue
 		}
 		evs, err := DecideReassignment(im, m.Topic, m.Partition, m.to)
@@ -306,7 +328,10 @@ func (c *Controller) stepOperations(ctx context.Context, pause func()) error {
 		return nil
 	}
 	d := c.readDisks(ctx, im)
-	s := decideStep(im, d, c.nowMs())
+	s := decideStep(im, d, c.Healing.state(im), c.nowMs())
+	if s.heal.cancel != nil {
+		return c.cancel(ctx, *s.heal.cancel)
+	}
 	c.copies.observe(im, d, c.now())
 	// Producers wait during a hand-over, so it must not compete with the start of the moves. One that fails is decided again.
 	c.handOver(ctx, s.leaders)

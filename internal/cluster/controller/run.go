@@ -28,6 +28,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	running.Go(func() { c.topics.nearlyFull.run(ctx, c) })
 	running.Go(func() { c.runEndings(ctx) })
 	running.Go(func() { c.runOperations(ctx) })
+	running.Go(func() { _ = c.Healing.loop.Run(ctx) }) // it returns nil
 	running.Go(func() { c.runTrash(ctx) })
 	running.Go(func() { c.runOutages(ctx) })
 	every := time.Duration(c.settings.brokerInt(c.log.Image(), config.LeaderImbalanceInterval)) * time.Second

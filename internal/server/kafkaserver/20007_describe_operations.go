@@ -17,16 +17,19 @@ func init() {
 type operations struct {
 	all     []*metadata.Operation
 	running map[int64]controller.Progress
+	healing []chronikapi.Healing
 }
 
 func (h *operatorAPIs) describeOperations(ctx context.Context, _ *chronikapi.DescribeOperationsRequest) (o operations, _ error) {
 	o.all, o.running = h.controller.OperationProgress(ctx)
+	o.healing = h.controller.Healing.Decisions()
 	return o, nil
 }
 
 func (h *operatorAPIs) describeOperationsResponse(req *chronikapi.DescribeOperationsRequest, o operations, err error) kmsg.Response {
 	resp := req.ResponseKind().(*chronikapi.DescribeOperationsResponse)
 	resp.ErrorCode, resp.ErrorMessage, resp.NowMs = errorCode(err), messageOf(err), h.clock.Now().UnixMilli()
+	resp.Healing = o.healing
 	for _, op := range o.all {
 		if req.OperationID == 0 || req.OperationID == op.ID {
 			p := o.running[op.ID]

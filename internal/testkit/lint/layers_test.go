@@ -40,7 +40,7 @@ var siblings = map[string][]string{
 	"clientlogin": {"certs", "keystore"},
 
 	"founding":         {"peer"},
-	"controller":       {"membership", "placement"},
+	"controller":       {"controllerloop", "membership", "placement"},
 	"admission":        {"controller", "founding", "membership", "peer"},
 	"recovery":         {"controller", "founding", "membership"},
 	"replica":          {"peer"},

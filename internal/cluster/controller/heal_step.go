@@ -1,0 +1,174 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-io/chronik/internal/cluster/placement"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
+
+// healState is what the steps of a heal need besides the image and the disks.
+type healState struct {
+	off bool
+	// returned is the last heal whose node this controller has seen in service. It starts no more moves, even if the node fails again.
+	returned int64
+}
+
+// healStep is the part of a step that concerns the running heal (Z9 to Z13).
+type healStep struct {
+	// broker is the dead broker as the plan saw it.
+	broker *metadata.Broker
+	// undo are the moves to cancel because the old replica is in sync again.
+	undo []TopicPartition
+	// cancel ends the heal, and replaces the whole step.
+	cancel *cancellation
+	// note says what the heal cannot do.
+	note string
+}
+
+// runningHeal returns the heal that is running, or nil. There is at most one.
+func runningHeal(im *metadata.Image) *metadata.Operation {
+	for _, o := range im.Operations() {
+		if isRunning(o) && o.Kind == metadata.OperationHeal {
+			return o
+		}
+	}
+	return nil
+}
+
+// otherDown returns a member other than id that is down, and false if there is none.
+func otherDown(im *metadata.Image, id int32) (int32, bool) {
+	for n := range im.Nodes() {
+		if n.ID != id && !im.InService(n.ID) {
+			return n.ID, true
+		}
+	}
+	return 0, false
+}
+
+// heals reports whether a planned reassignment replaces the replica on a node. One that needs that replica as its source is another's.
+func heals(p *metadata.Partition, node int32) bool {
+	source := p.Leader == metadata.NoLeader && (p.InISR(node) || p.InELR(node))
+	return slices.Contains(p.Removing, node) && len(p.Adding) > 0 && !source
+}
+
+// planHealing adds what a running heal needs next.
+func (s *step) planHealing(im *metadata.Image, d *disks, o *metadata.Operation, h healState, nowMs int64) {
+	end := func(detail string) {
+		s.ended = append(s.ended, metadata.OperationEnded{ID: o.ID, State: metadata.OperationDone, Detail: detail, TimestampMs: nowMs})
+	}
+	if n := im.Node(o.Node); n == nil || n.Leaving {
+		end(fmt.Sprintf("the removal of node %d continues the moves", o.Node))
+		return
+	}
+	own := movesOf(im, o)
+	if s.heal.cancel = healCancellation(im, d, o, h, own); s.heal.cancel != nil {
+		return
+	}
+	if im.InService(o.Node) || h.returned == o.ID {
+		for _, tp := range own {
+			if im.Topic(tp.Topic).Partition(tp.Partition).InISR(o.Node) && len(s.heal.undo) < reassignBatch {
+				s.heal.undo = append(s.heal.undo, tp)
+			}
+		}
+		if s.heal.note = fmt.Sprintf("node %d has returned, so no more moves start", o.Node); len(own) == 0 {
+			end(fmt.Sprintf("node %d has returned", o.Node))
+		}
+		return
+	}
+	moves, report := planHeal(im, d, o.Node)
+	skipped := skippedText(report.Skipped)
+	other, second := otherDown(im, o.Node)
+	silent, unknown := d.unknown(im)
+	switch {
+	case second:
+		s.heal.note = fmt.Sprintf("node %d is down too, so no move starts; start it, or run: chronikctl cluster remove-node %[1]d --force", other)
+	case unknown:
+		s.heal.note = fmt.Sprintf("node %d has not reported its disk usage", silent)
+	default:
+		s.heal.note = skipped
+	}
+	if !second {
+		s.heal.broker = im.Broker(o.Node)
+		s.start(im, d, placement.Heal, moves)
+	}
+	if len(own)+len(moves) == 0 && (skipped == "" || !second && !unknown) {
+		end(skipped)
+	}
+}
+
+// healCancellation returns why a heal with these moves has to be cancelled, or nil (Z11, Z12).
+func healCancellation(im *metadata.Image, d *disks, o *metadata.Operation, h healState, own []TopicPartition) *cancellation {
+	if h.off {
+		return &cancellation{id: o.ID, detail: "healing was turned off", uncordoned: true}
+	}
+	for _, tp := range own {
+		for _, id := range im.Topic(tp.Topic).Partition(tp.Partition).Adding {
+			u, reported := d.brokers[id]
+			if reported && u.Capacity > 0 && (u.Used >= u.Capacity/100*placement.HealCancelPercent || d.fit[id]&diskFull != 0) {
+				return &cancellation{id: o.ID, detail: fmt.Sprintf("the disk of node %d is too full at %d %%, so node %d was cordoned",
+					id, u.Used*100/u.Capacity, o.Node)}
+			}
+		}
+	}
+	return nil
+}
+
+// allows reports whether a move of the heal may still start (Z10, Z12).
+func (h *healStep) allows(im *metadata.Image, t *metadata.Topic, m *plannedMove) bool {
+	id := h.broker.ID
+	if _, second := otherDown(im, id); second || im.Broker(id) != h.broker || im.Node(id).Leaving {
+		return false
+	}
+	return mayHeal(im, t, t.Partition(m.Partition), id, m.to)
+}
+
+// commitUndo cancels the moves whose old replica is still in sync (Z13).
+func (h *healStep) commitUndo(im *metadata.Image, d *draft) error {
+	o := runningHeal(im)
+	for _, tp := range h.undo {
+		t := im.Topic(tp.Topic)
+		if t == nil {
+			continue
+		}
+		if p := t.Partition(tp.Partition); p == nil || !p.Planned || !heals(p, o.Node) || !p.InISR(o.Node) {
+			continue
+		}
+		evs, err := DecideReassignment(im, tp.Topic, tp.Partition, nil)
+		if err != nil {
+			return err
+		}
+		if err := d.add(evs...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endHeal returns the event that ends the heal of a node whose disk is replaced. Its moves continue.
+func endHeal(im *metadata.Image, id int32, nowMs int64) []metadata.Event {
+	o := runningHeal(im)
+	if o == nil || o.Node != id {
+		return nil
+	}
+	return []metadata.Event{&metadata.OperationEnded{ID: o.ID, State: metadata.OperationDone, Detail: fmt.Sprintf("node %d has a new disk", id), TimestampMs: nowMs}}
+}
+
+// skippedText counts the partitions that a plan leaves out, by reason. It names none, because not every reader may know their topics.
+func skippedText(skipped []placement.Skip) string {
+	counts := map[string]int{}
+	for _, s := range skipped {
+		counts[s.Reason]++
+	}
+	var parts []string
+	for _, reason := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d because %s", counts[reason], reason))
+	}
+	if parts == nil {
+		return ""
+	}
+	return "partitions skipped: " + strings.Join(parts, "; ")
+}
