@@ -140,26 +140,18 @@ func (h *healing) leadAll(id int32, s *health.Status) {
 	h.t.Helper()
 	admin := kadm.NewClient(h.tool.Kafka())
 	var order kadm.AlterPartitionAssignmentsReq
-	var all kadm.TopicsSet
 	for _, p := range s.Partitions {
 		i := slices.Index(p.Replicas, id)
 		order.Assign(p.Topic, p.Partition, slices.Concat(p.Replicas[i:], p.Replicas[:i]))
-		all.Add(p.Topic, p.Partition)
 	}
 	h.retry("the new order of replicas", func(ctx context.Context) error {
 		resp, err := admin.AlterPartitionAssignments(ctx, order)
 		return errors.Join(err, resp.Error())
 	})
-	h.retry(fmt.Sprintf("node %d to lead", id), func(ctx context.Context) error {
-		if _, err := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, all); err != nil {
-			return err
-		}
-		s, err := h.tool.Status(ctx)
-		if err == nil && slices.ContainsFunc(s.Partitions, func(p health.Partition) bool { return p.Leader != id }) {
-			err = errors.New(describe(s))
-		}
-		return err
+	h.await(fmt.Sprintf("node %d to be preferred", id), func(s *health.Status) bool {
+		return !slices.ContainsFunc(s.Partitions, func(p health.Partition) bool { return p.Replicas[0] != id })
 	})
+	h.electPreferred()
 }
 
 func TestZonesHealSurvivesAKill(t *testing.T) {

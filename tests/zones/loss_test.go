@@ -41,6 +41,7 @@ func TestZonesFailAfterAHistory(t *testing.T) {
 	for _, zone := range zones {
 		for _, fail := range []func(string){h.killZone, h.cutZone} {
 			h.checkSpread(h.awaitHealthy())
+			h.electPreferred() // a zone that has just failed leads nothing
 			h.awaitPromise()
 			fail(zone)
 		}

@@ -3,6 +3,7 @@ package zones
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
@@ -190,7 +193,7 @@ func (r *rig) await(what string, met func(*health.Status) bool) (s *health.Statu
 	r.t.Helper()
 	r.retry(what, func(ctx context.Context) (err error) {
 		if s, err = r.tool.Status(ctx); err == nil && !met(s) {
-			err = fmt.Errorf("%s", describe(s))
+			err = errors.New(describe(s))
 		}
 		return err
 	})
@@ -211,6 +214,21 @@ func (r *rig) awaitHealthy() *health.Status {
 	return r.await("a healthy cluster", func(s *health.Status) bool {
 		return s.State == health.Healthy && s.Controller > 0 && len(s.Nodes) == len(r.zoneOf) && len(s.Operations) == 0 &&
 			!slices.ContainsFunc(s.Partitions, func(p health.Partition) bool { return len(p.Adding) > 0 })
+	})
+}
+
+// electPreferred waits until each partition is led by its first replica. Without an election, that takes minutes.
+func (r *rig) electPreferred() {
+	r.t.Helper()
+	r.retry("the preferred leaders", func(ctx context.Context) error {
+		if _, err := kadm.NewClient(r.tool.Kafka()).ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
+			return err
+		}
+		s, err := r.tool.Status(ctx)
+		if err == nil && slices.ContainsFunc(s.Partitions, func(p health.Partition) bool { return p.Leader != p.Replicas[0] }) {
+			err = errors.New(describe(s))
+		}
+		return err
 	})
 }
 
