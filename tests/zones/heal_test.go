@@ -28,7 +28,7 @@ type healing struct {
 	topic             string
 	dead, destination int32
 	operation         int64
-	moving            health.Partition // one of those that were being copied when the heal had started
+	moving            health.Partition // one that was being copied when the heal had started, from another node than the controller
 }
 
 func startHealing(t *testing.T) *healing {
@@ -71,7 +71,7 @@ func (h *healing) awaitCopy() {
 		o := slices.IndexFunc(s.Operations, func(o health.Operation) bool { return o.Kind == "heal" && o.Node == h.dead })
 		n := slices.IndexFunc(s.Nodes, func(n health.Node) bool { return n.ID == h.destination })
 		p := slices.IndexFunc(s.Partitions, func(p health.Partition) bool {
-			return n >= 0 && slices.Contains(p.Adding, h.destination) && s.Nodes[n].Sizes[p.Topic][p.Partition] > 0
+			return n >= 0 && p.Leader != s.Controller && slices.Contains(p.Adding, h.destination) && s.Nodes[n].Sizes[p.Topic][p.Partition] > 0
 		})
 		if o < 0 || p < 0 {
 			return false

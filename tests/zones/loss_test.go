@@ -38,9 +38,11 @@ func TestZonesFailAfterAHistory(t *testing.T) {
 		steps[i]()
 		h.challenge()
 	}
-	for _, zone := range zones {
-		for _, fail := range []func(string){h.killZone, h.cutZone} {
-			h.checkSpread(h.awaitHealthy())
+	for _, fail := range []func(string){h.killZone, h.cutZone} {
+		for _, zone := range zones { // in this order, each kind of fault meets the controller
+			s := h.awaitHealthy()
+			h.logf("node %d is the controller", s.Controller)
+			h.checkSpread(s)
 			h.electPreferred() // a zone that has just failed leads nothing
 			h.awaitPromise()
 			fail(zone)
