@@ -41,6 +41,9 @@ func (s *sessions) votersAnswered(now time.Duration, followed bool, silent []int
 			s.fenceSilent(now, x)
 		}
 	}
+	if s.fencedAt == now { // others that failed at the same time reach their timeouts within one heartbeat: ask again then
+		s.askedAt = now - handOverEvery + HeartbeatEvery
+	}
 }
 
 // silent reports whether a broker in service has been silent for too long at the last two ticks, and since.

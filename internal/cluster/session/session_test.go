@@ -279,6 +279,27 @@ func TestHalfSilentAsksTheVoters(t *testing.T) {
 	}
 }
 
+// The brokers of a zone send their last heartbeats at different times. After false fences they have the longest timeout, so the first
+// question names only one of them.
+func TestBrokersThatFailTogetherAreFencedTogether(t *testing.T) {
+	b := newBench(t, 7)
+	b.run(time.Second, 2, 3, 4, 5, 6, 7)
+	b.run(HeartbeatEvery-TickEvery, 2)
+	b.beat(2, 4, 5, 6, 7)
+	for _, x := range b.s.all {
+		x.factor, x.since = maxFactor, b.now
+	}
+	ds, _ := b.run(time.Minute, 2)
+	b.want(ds, decideAsk, 1)
+	b.s.votersAnswered(b.now, true, ds[0].silent)
+	b.want(b.decide(), decideFence, 3)
+	ds, after := b.run(time.Minute, 2)
+	b.want(ds, decideAsk, 1)
+	if after > HeartbeatEvery || !slices.Equal(ds[0].silent, []int32{4, 5, 6, 7}) {
+		t.Errorf("asked about %v after %v", ds[0].silent, after)
+	}
+}
+
 // TestSessionsAtRandom checks invariants in random histories.
 func TestSessionsAtRandom(t *testing.T) {
 	for seed := range uint64(200) {
