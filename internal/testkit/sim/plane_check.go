@@ -22,6 +22,8 @@ type pchecker struct {
 	cancelled bool               // the reassignment in progress returns to them
 	newest    int32              // newest leader epoch that has begun
 	tainted   map[int32]uint64   // node -> nonce when its disk lost durable data; removed once the node has left ISR and ELR
+	// foreign is where the log of the last unclean leader began. Below it, committed may have the records of another log.
+	foreign int64
 }
 
 type commitRec struct {
@@ -105,7 +107,7 @@ func (w *plane) checkBegin(r *preplica) {
 
 // cutCommitted removes records that an unclean election has lost from the committed ones.
 func (w *plane) cutCommitted(c *pchecker, r *preplica) {
-	c.deleted = r.log.start
+	c.deleted, c.foreign = r.log.start, r.log.start
 	for i := range c.committed {
 		if int64(i) >= c.deleted && !r.log.has(int64(i), c.committed[i].rec) {
 			for _, lost := range c.committed[i:] {

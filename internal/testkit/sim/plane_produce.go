@@ -107,7 +107,7 @@ func (w *plane) acked(r *preplica, pr *produce) {
 	// After an unclean election, the checker learns from the new leader's log what is committed. That log may have lost the record to
 	// retention or compaction, while the producer table still names its offset.
 	i := pr.end - 1
-	if i >= int64(len(c.committed)) || c.committed[i].val != pr.val && !c.committed[i].gap() {
+	if i >= int64(len(c.committed)) || c.committed[i].val != pr.val && !c.committed[i].gap() && i >= c.foreign {
 		w.fail("R5: value %d of partition %d is acknowledged at offset %d, where it is not committed", pr.val, r.p, i)
 	}
 }
