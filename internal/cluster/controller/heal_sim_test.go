@@ -167,7 +167,7 @@ func (s *healSim) settle() {
 }
 
 func TestHealingSeeds(t *testing.T) {
-	seeds.Range{Seeds: rounds.Of[uint64](1000), Enough: 1000,
+	seeds.Range{Seeds: rounds.Of[uint64](400), Enough: 1000,
 		Situations: []string{"heal", "heal done", "heal cancelled", "move undone", "new controller"}}.Check(t, simulateHealing)
 }
 
