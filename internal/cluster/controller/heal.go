@@ -62,7 +62,7 @@ func (h *Healing) delay(im *metadata.Image) time.Duration {
 		return -1
 	}
 	layers := h.settings.layers(im, "")
-	layers.Broker = nil
+	layers.Broker, layers.Static = nil, nil // or healing would depend on which node is the controller
 	return time.Duration(min(config.BrokerInt(config.HealingDelayMs, layers), longest.Milliseconds())) * time.Millisecond
 }
 

@@ -142,6 +142,7 @@ func TestOnlyFoundingTurnsHealingOn(t *testing.T) {
 	expect(t, "the operation before finalizing", err, metadata.ErrVersion)
 	r.commit(&metadata.VersionFinalized{MetadataVersion: metadata.HealingVersion})
 	r.restart(1)
+	r.c.settings.static = map[string]string{config.HealingDelayMs: "20000"} // the file of one node decides nothing
 	r.kill(3)
 	r.run(2000)
 	r.says(t, 3, "it is off")
