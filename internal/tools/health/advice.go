@@ -26,11 +26,7 @@ func nextStep(s *Status, f *Finding) string {
 	}
 	switch f.Code {
 	case NodeFenced:
-		next := restoreNode(s, f.Nodes[0])
-		if f.Next == "" && !s.has(NoQuorum, NoController) { // it does not run, and a removal can start
-			next += fmt.Sprintf("\nif it will not come back: chronikctl cluster remove-node %d --force", f.Nodes[0])
-		}
-		return next
+		return restoreOrRemove(s, f)
 	case NodeHealed, RackHoldsQuorum, RackHoldsPartitions, RackMissing:
 		return f.Next // see heal.go and rack_findings.go
 	case NodeUnreachable, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
@@ -147,4 +143,13 @@ func restoreNode(s *Status, id int32) string {
 
 func lowerMinISR(t StrictTopic) string {
 	return cli.Ctl("config set", cmp.Or(t.Topic, "TOPIC"), fmt.Sprintf("min.insync.replicas=%d", t.Replicas-1)).String()
+}
+
+// restoreOrRemove returns the ways out for a fenced node (Z6).
+func restoreOrRemove(s *Status, f *Finding) string {
+	next := restoreNode(s, f.Nodes[0])
+	if f.Next == "" && !s.has(NoQuorum, NoController) { // it does not run, and a removal can start
+		next += fmt.Sprintf("\nif it will not come back: chronikctl cluster remove-node %d --force", f.Nodes[0])
+	}
+	return next
 }
