@@ -127,7 +127,7 @@ func (h *Healing) decide(im *metadata.Image, seen roll, id int32, now time.Time)
 		return chronikapi.Healing{NodeID: id, State: chronikapi.HealingOff, Reason: "it needs a finalized upgrade: chronikctl cluster upgrade --finalize"}
 	case delay < 0:
 		return chronikapi.Healing{NodeID: id, State: chronikapi.HealingOff,
-			Reason: "it is off; to turn it on: chronikctl config set cluster " + config.HealingDelayMs + "=" + config.FirstHealingDelayMs}
+			Reason: "it is off; to turn it on: chronikctl config set cluster healing.delay.ms=1800000"}
 	case running != nil && running.Node == id:
 		return chronikapi.Healing{NodeID: id, State: chronikapi.HealingRuns}
 	case !holdsReplicas(im, id):
@@ -135,7 +135,7 @@ func (h *Healing) decide(im *metadata.Image, seen roll, id int32, now time.Time)
 	case second:
 		return prevented(id, "node %d is down too", other)
 	case im.Node(id).Cordoned:
-		return prevented(id, "node %d is cordoned", id)
+		return prevented(id, "node %d is cordoned; to allow it: chronikctl cluster uncordon %[1]d", id)
 	}
 	if work := otherWork(im, id); work != "" {
 		return prevented(id, "%s", work)

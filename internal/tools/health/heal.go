@@ -31,12 +31,12 @@ func (s *Status) judgeHealed(f *Facts) {
 		case o.Kind == string(metadata.OperationRemoveNode):
 			delete(healed, o.Node)
 		case o.Kind == string(metadata.OperationRebalance) && (o.Running() || o.State == "done" && o.Detail == ""):
-			maps.DeleteFunc(healed, func(id int32, _ bool) bool { return f.Nodes[id] == nil || !f.Nodes[id].Cordoned })
+			maps.DeleteFunc(healed, func(id int32, _ bool) bool { return f.Nodes[id] == nil || !f.Nodes[id].Cordoned || !f.fewReplicas(id) })
 		}
 	}
 	for _, id := range f.ids() {
 		n := f.Nodes[id]
-		if !healed[id] || !f.up(id) || !n.Cordoned && n.Replicas >= s.Counts.Replicas/len(f.Nodes) {
+		if !healed[id] || !f.up(id) || !n.Cordoned && !f.fewReplicas(id) {
 			continue
 		}
 		next := cli.Ctl("cluster rebalance").String()
@@ -46,4 +46,15 @@ func (s *Status) judgeHealed(f *Facts) {
 		s.add(Finding{Code: NodeHealed, Severity: Healthy, Nodes: []int32{id}, Next: next,
 			Text: fmt.Sprintf("node %d is back after a heal, with %s: those that were rebuilt elsewhere stay there", id, Plural(n.Replicas, "replica"))})
 	}
+}
+
+// fewReplicas reports whether a node has no replicas, or under half the mean of its rack. Racks and the sizes of disks explain smaller differences.
+func (f *Facts) fewReplicas(id int32) bool {
+	own, nodes, replicas := f.Nodes[id], 0, 0
+	for _, n := range f.Nodes {
+		if n.Rack == own.Rack {
+			nodes, replicas = nodes+1, replicas+n.Replicas
+		}
+	}
+	return own.Replicas == 0 && len(f.Partitions) > 0 || 2*own.Replicas*nodes < replicas
 }

@@ -185,6 +185,26 @@ func TestAdviceAfterAHeal(t *testing.T) {
 	}
 }
 
+func TestNoAdviceForAHealedNodeWithItsShare(t *testing.T) {
+	heal, rebalance := Operation{ID: 1, Kind: "heal", Node: 1, State: "done"}, Operation{ID: 2, Kind: "rebalance", Node: -1, State: "done"}
+	for _, cordoned := range []bool{false, true} {
+		f := inRacks("aabc")
+		f.Operations = []Operation{heal}
+		f.Partitions = slices.Repeat(f.Partitions[:1], 8)
+		for i := range f.Partitions {
+			p := &f.Partitions[i]
+			p.Replicas = []int32{int32(1 + i%2), 3, 4}
+			p.ISR, p.Leader = p.Replicas, p.Replicas[0]
+		}
+		if cordoned { // later, for maintenance
+			f.Operations, f.Apart = append(f.Operations, rebalance), []chronikapi.NodeState{{NodeID: 1, Cordoned: true}}
+		}
+		if x := Judge(f).Finding(NodeHealed, 1); x != nil {
+			t.Errorf("cordoned %t: %+v", cordoned, x)
+		}
+	}
+}
+
 func TestNoOutageIsClaimedOnlyIfTrue(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(f *Facts)

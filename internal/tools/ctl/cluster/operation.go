@@ -87,7 +87,7 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 			if !hasProgress(&o) {
 				copied = none
 			}
-		case o.State == "done" && (o.Kind == "rebalance" || o.Heals()) && o.Detail != "": // it has left out a node, or partitions
+		case o.State == "done" && (o.Kind == "rebalance" && o.Detail != "" || o.Heals() && strings.HasPrefix(o.Detail, "partitions skipped")): // it has left out a node, or partitions
 			state, copied, rate = cli.Cell{Text: "partly done", Level: cli.LevelWarn}, none, none
 		case !o.Running() && o.State != "done": // how far it got is not recorded
 			copied, rate = none, none
