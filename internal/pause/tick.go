@@ -15,7 +15,7 @@ var origin = func() time.Time {
 // UntilTick returns the time until the next multiple of period: more than 0, and at most period. Timers that end at such times share
 // one wake-up of the process, which costs several context switches. Periods should therefore be multiples of 100 ms.
 func UntilTick(period time.Duration) time.Duration {
-	past := time.Now().Sub(origin) % period // negative under synctest
+	past := time.Since(origin) % period // negative under synctest
 	return period - (past+period)%period
 }
 
