@@ -83,7 +83,7 @@ func Load(o Options) (*Config, error) {
 
 // parse converts a value from any source to the type of the key.
 func (k key) parse(value any) (any, error) {
-	if n, ok := value.(int64); ok && strings.HasPrefix(k.name, storePrefix) && strings.Contains(k.name, "_") {
+	if n, ok := value.(int64); ok && strings.HasPrefix(k.name, storePrefix) && (strings.HasSuffix(k.name, "_interval") || strings.HasSuffix(k.name, "_retention")) {
 		return strconv.FormatInt(n, 10), nil // a duration: 0 needs no quotes, and other numbers get the error that lists the units
 	}
 	if text, ok := value.(string); ok {

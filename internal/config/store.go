@@ -21,6 +21,7 @@ const (
 	maxStoreURLBytes = 500
 	minStoreInterval = time.Second
 	maxStoreDays     = 36_500
+	minUploadRate    = 64 << 10
 )
 
 // Store is the section [store]. Its paths are usable as they are.
@@ -33,6 +34,10 @@ type Store struct {
 	BackupInterval  time.Duration // 0 for no scheduled backups
 	BackupRetention time.Duration
 	SweepInterval   time.Duration
+	Encryption      string // "", or the value of x-amz-server-side-encryption
+	KMSKey          string
+	StorageClass    string
+	UploadRate      int // bytes per second; 0 for no limit
 
 	url, backupInterval, backupRetention, sweepInterval string // as configured
 }
@@ -59,6 +64,8 @@ var (
 	urlScheme  = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*):(/.*)$`)
 	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$`)
 	regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,63}$`)
+	kmsKeyName = regexp.MustCompile(`^[!-~]+$`)
+	className  = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,63}$`) // Ceph's operators name their own classes
 )
 
 // ParseStoreURL parses a path, file:///path or s3://bucket/prefix. A relative path begins at base, and is refused if base is empty.
@@ -128,7 +135,7 @@ func (c *Config) finishStore() (err error) {
 	}
 	if s.url == "" {
 		for _, k := range keys {
-			if strings.HasPrefix(k.name, storePrefix) && k.get(c) != k.fallback {
+			if strings.HasPrefix(k.name, storePrefix) && k.get(c) != fmt.Sprint(k.fallback) {
 				return c.where(k.name, fmt.Errorf("%w: %s needs store.url", ErrContradiction, k.name))
 			}
 		}
@@ -153,10 +160,41 @@ func (c *Config) finishStore() (err error) {
 	if s.CA != "" && strings.HasPrefix(s.Endpoint, "http:") {
 		return c.storeError("ca", fmt.Errorf("%w: store.endpoint does not use https", ErrContradiction))
 	}
+	if err := c.checkStoreWrites(); err != nil {
+		return err
+	}
 	if err := c.finishStoreFile("ca", &s.CA); err != nil || s.Credentials == InstanceCredentials {
 		return err
 	}
 	return c.finishStoreFile("credentials", &s.Credentials)
+}
+
+// checkStoreWrites checks the keys that say how objects are written to a bucket.
+func (c *Config) checkStoreWrites() error {
+	s := &c.Store
+	for _, k := range []struct {
+		name string
+		set  bool
+	}{{"encryption", s.Encryption != ""}, {"kms_key", s.KMSKey != ""}, {"storage_class", s.StorageClass != ""}, {"upload_bytes_per_second", s.UploadRate != 0}} {
+		if k.set && s.URL.Bucket == "" {
+			return c.storeError(k.name, fmt.Errorf("%w: it applies only to a bucket, and store.url is a directory", ErrContradiction))
+		}
+	}
+	switch {
+	case !slices.Contains([]string{"", "AES256", "aws:kms", "aws:kms:dsse"}, s.Encryption):
+		return c.storeError("encryption", fmt.Errorf("%w: write AES256, aws:kms or aws:kms:dsse", ErrInvalidValue))
+	case s.KMSKey != "" && !strings.HasPrefix(s.Encryption, "aws:kms"):
+		return c.storeError("kms_key", fmt.Errorf("%w: it needs store.encryption = \"aws:kms\"", ErrContradiction))
+	case s.KMSKey != "" && (len(s.KMSKey) > 2048 || !kmsKeyName.MatchString(s.KMSKey)):
+		return c.storeError("kms_key", fmt.Errorf("%w: write the id or the ARN of the key", ErrInvalidValue))
+	case s.StorageClass != "" && !className.MatchString(s.StorageClass):
+		return c.storeError("storage_class", fmt.Errorf("%w: %q is not a storage class such as STANDARD_IA", ErrInvalidValue, s.StorageClass))
+	case slices.Contains([]string{"GLACIER", "DEEP_ARCHIVE"}, strings.ToUpper(s.StorageClass)):
+		return c.storeError("storage_class", fmt.Errorf("%w: objects in %s cannot be read at once; choose a class such as STANDARD_IA or GLACIER_IR", ErrInvalidValue, s.StorageClass))
+	case s.UploadRate != 0 && s.UploadRate < minUploadRate:
+		return c.storeError("upload_bytes_per_second", fmt.Errorf("%w: %d; it must be 0, or at least \"64KiB\"", ErrInvalidValue, s.UploadRate))
+	}
+	return nil
 }
 
 func (c *Config) finishStoreFile(key string, path *string) error {
