@@ -68,6 +68,8 @@ type BackupInfo struct {
 	// Gaps are some of the GapCount partitions that make it incomplete.
 	GapCount int32
 	Gaps     []BackupGap
+	// Damaged is set if a check has found one of its objects missing or damaged. Complete is then false.
+	Damaged bool
 }
 
 func (b *BackupInfo) fields(w *wire) {
@@ -88,6 +90,7 @@ func (b *BackupInfo) fields(w *wire) {
 	w.i32(&b.Groups)
 	w.i32(&b.GapCount)
 	list(w, &b.Gaps, backupGapFields)
+	w.tagged(func(w *wire) { w.bool(&b.Damaged) })
 }
 
 // BackupGap is a partition that a backup waits for, or has waited for in vain.
