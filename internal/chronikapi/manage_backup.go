@@ -5,9 +5,12 @@ const (
 	BackupNow    = "now"
 	BackupKeep   = "keep"
 	BackupVerify = "verify"
+	// BackupDelete needs Number and ID, and refuses the newest complete backup. BackupDeleteAny deletes that one too.
+	BackupDelete    = "delete"
+	BackupDeleteAny = "delete-any"
 )
 
-// ManageBackupRequest asks the controller to take, keep or verify a backup. The client repeats it until the response is Done.
+// ManageBackupRequest asks the controller to take, keep, verify or delete a backup. The client repeats it until the response is Done.
 type ManageBackupRequest struct {
 	versioned
 	Action string

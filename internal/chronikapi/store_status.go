@@ -21,6 +21,7 @@ const (
 	AccessNoConditions = "no-conditional-writes"
 	AccessNoOwner      = "owner-missing"
 	AccessNotOwned     = "not-owned"
+	AccessFull         = "full" // reads and deletes work
 )
 
 // What the store does for a topic.
@@ -53,6 +54,8 @@ type StoreStatus struct {
 	Blocked      []StoreBlocked `json:"blocked"`
 	Failing      []StoreFailure `json:"failing"`
 	Lost         []StoreLoss    `json:"lost"`
+	// Usage is not in the JSON of this struct, because a document that embeds it lists new fields last.
+	Usage StoreUsage `json:"-"`
 }
 
 func (s *StoreStatus) fields(w *wire) {
@@ -73,6 +76,21 @@ func (s *StoreStatus) fields(w *wire) {
 	list(w, &s.Blocked, func(w *wire, v *StoreBlocked) { v.fields(w) })
 	list(w, &s.Failing, func(w *wire, v *StoreFailure) { v.fields(w) })
 	list(w, &s.Lost, func(w *wire, v *StoreLoss) { v.fields(w) })
+	w.tagged(s.Usage.fields)
+}
+
+// StoreUsage is the result of listing all objects of the cluster, including those of older backups and garbage.
+type StoreUsage struct {
+	// MeasuredMs is when the listing began. Without one it is 0, and the numbers are unknown.
+	MeasuredMs int64 `json:"measuredMs"`
+	Bytes      int64 `json:"bytes"`
+	Objects    int64 `json:"objects"`
+}
+
+func (u *StoreUsage) fields(w *wire) {
+	w.i64(&u.MeasuredMs)
+	w.i64(&u.Bytes)
+	w.i64(&u.Objects)
 }
 
 // StoreBackups is the state of the backups.
@@ -99,6 +117,8 @@ type StoreBackups struct {
 	Damaged            int64  `json:"damaged,omitempty"`
 	Damage             string `json:"damage,omitempty"`
 	DamageNeedsReadAll bool   `json:"damageNeedsReadAll,omitempty"`
+	// ExpiryPaused says why no backup expires, or is empty.
+	ExpiryPaused string `json:"expiryPaused,omitempty"`
 }
 
 func (b *StoreBackups) fields(w *wire) {
@@ -116,6 +136,7 @@ func (b *StoreBackups) fields(w *wire) {
 	w.i64(&b.Damaged)
 	w.string(&b.Damage)
 	w.bool(&b.DamageNeedsReadAll)
+	w.tagged(func(w *wire) { w.string(&b.ExpiryPaused) })
 }
 
 // StoreSweep is the state of the sweeps (S9).
@@ -176,6 +197,8 @@ type StoreNode struct {
 	// RoomBytes is the space on its disk above min_free_bytes. GrowthBytesPerSecond is how fast records of tiered topics arrive there.
 	RoomBytes            int64 `json:"roomBytes"`
 	GrowthBytesPerSecond int64 `json:"growthBytesPerSecond"`
+	// RetentionMs is its store.backup_retention. It is 0 if the node has no section, or does not report it.
+	RetentionMs int64 `json:"retentionMs,omitempty"`
 }
 
 func (n *StoreNode) fields(w *wire) {
@@ -185,6 +208,7 @@ func (n *StoreNode) fields(w *wire) {
 	w.string(&n.URL)
 	w.i64(&n.RoomBytes)
 	w.i64(&n.GrowthBytesPerSecond)
+	w.tagged(func(w *wire) { w.i64(&n.RetentionMs) })
 }
 
 // StoreTopic is a topic. Its sizes are those of one copy.

@@ -46,6 +46,11 @@ type BackupsExpired struct {
 	Numbers []int64 `json:"numbers"`
 }
 
+// BackupDeleted removes a backup at a user's request, also the newest complete one. The next sweep may delete its objects.
+type BackupDeleted struct {
+	Number int64 `json:"number"`
+}
+
 // Backups returns the backups, oldest first. The slice is read-only.
 func (im *Image) Backups() []*Backup { return im.backups }
 
@@ -175,6 +180,15 @@ func (e *BackupsExpired) apply(b *Batch) error {
 		gone[old] = true
 	}
 	b.removeBackups(func(old *Backup) bool { return gone[old] })
+	return nil
+}
+
+func (e *BackupDeleted) apply(b *Batch) error {
+	gone := b.next.Backup(e.Number)
+	if gone == nil {
+		return fmt.Errorf("backup %d does not exist", e.Number)
+	}
+	b.removeBackups(func(old *Backup) bool { return old == gone })
 	return nil
 }
 

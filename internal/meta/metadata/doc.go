@@ -36,7 +36,8 @@
 //	4  settings that earlier builds ignore or refuse, random digests of credentials, failover from nodes that make no progress,
 //	   changes that are forwarded in batches, bulk that is written straight to segments, groups of the consumer protocol,
 //	   share groups, settings of groups, mirrors, backups and tiered topics
-//	5  repairing and discarding damaged ranges, former names of restored topics, more rollbacks that must allow data loss, healing
+//	5  repairing and discarding damaged ranges, former names of restored topics, more rollbacks that must allow data loss, healing,
+//	   deleting backups
 //
 // # Concurrency
 //

@@ -7,6 +7,7 @@ func init() {
 	register[BackupCommitted]()
 	register[BackupKept]()
 	register[BackupsExpired]()
+	register[BackupDeleted]()
 }
 
 func (*StoreCreated) Type() string    { return "StoreCreated" }
@@ -15,6 +16,7 @@ func (*HeadsCommitted) Type() string  { return "HeadsCommitted" }
 func (*BackupCommitted) Type() string { return "BackupCommitted" }
 func (*BackupKept) Type() string      { return "BackupKept" }
 func (*BackupsExpired) Type() string  { return "BackupsExpired" }
+func (*BackupDeleted) Type() string   { return "BackupDeleted" }
 
 func (*StoreCreated) Version() int    { return 1 }
 func (*StoreSwept) Version() int      { return 1 }
@@ -22,6 +24,7 @@ func (*HeadsCommitted) Version() int  { return 1 }
 func (*BackupCommitted) Version() int { return 1 }
 func (*BackupKept) Version() int      { return 1 }
 func (*BackupsExpired) Version() int  { return 1 }
+func (*BackupDeleted) Version() int   { return 1 }
 
 func (*StoreCreated) Key() string      { return keyStore }
 func (*StoreSwept) Key() string        { return keySweep }
@@ -29,6 +32,7 @@ func (*HeadsCommitted) Key() string    { return keyHeads }
 func (e *BackupCommitted) Key() string { return backupKey(e.Backup.Number) }
 func (e *BackupKept) Key() string      { return backupKey(e.Number) }
 func (*BackupsExpired) Key() string    { return keyBackups }
+func (e *BackupDeleted) Key() string   { return backupKey(e.Number) }
 
 func (*StoreCreated) since() int32    { return StoreVersion }
 func (*StoreSwept) since() int32      { return StoreVersion }
@@ -36,12 +40,14 @@ func (*HeadsCommitted) since() int32  { return StoreVersion }
 func (*BackupCommitted) since() int32 { return StoreVersion }
 func (*BackupKept) since() int32      { return StoreVersion }
 func (*BackupsExpired) since() int32  { return StoreVersion }
+func (*BackupDeleted) since() int32   { return BackupDeletionVersion }
 
 func (e *StoreCreated) appendFields(w *jsonWriter)    { w.tagged(e) }
 func (e *StoreSwept) appendFields(w *jsonWriter)      { w.tagged(e) }
 func (e *BackupCommitted) appendFields(w *jsonWriter) { w.tagged(e) }
 func (e *BackupKept) appendFields(w *jsonWriter)      { w.tagged(e) }
 func (e *BackupsExpired) appendFields(w *jsonWriter)  { w.tagged(e) }
+func (e *BackupDeleted) appendFields(w *jsonWriter)   { w.tagged(e) }
 
 // IsRoutineType reports whether events of a type are routine work of the store: heads, backups and sweeps. Tools hide these by default (S1).
 func IsRoutineType(name string) bool {

@@ -52,6 +52,9 @@ const LossVersion int32 = 5
 // HealingVersion is the first metadata.version with the operation heal and the setting healing.delay.ms. Earlier builds know neither.
 const HealingVersion int32 = 5
 
+// BackupDeletionVersion is the first metadata.version in which a user can delete a backup. Earlier builds do not know the event.
+const BackupDeletionVersion int32 = 5
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

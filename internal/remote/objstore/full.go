@@ -1,0 +1,14 @@
+package objstore
+
+import (
+	"errors"
+	"syscall"
+)
+
+// ErrFull is returned for a write that a bucket refuses for lack of space. Match with Full.
+var ErrFull = errors.New("the store is full")
+
+// Full reports whether a write has failed because a bucket or directory has no space left, or is over its quota. Reads and deletes may work.
+func Full(err error) bool {
+	return errors.Is(err, ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
