@@ -83,7 +83,7 @@ var keys = []key{
 	textKey("store.sweep_interval", "", "24h", "time between the sweeps that delete unused objects", func(c *Config) *string { return &c.Store.sweepInterval }),
 	textKey("store.encryption", "", "", "server-side encryption to request: AES256, aws:kms or aws:kms:dsse; default: the bucket's", func(c *Config) *string { return &c.Store.Encryption }),
 	textKey("store.kms_key", "", "", "id or ARN of the KMS key", func(c *Config) *string { return &c.Store.KMSKey }),
-	textKey("store.storage_class", "", "", "storage class of chunks, such as STANDARD_IA; default: the bucket's", func(c *Config) *string { return &c.Store.StorageClass }),
+	textKey("store.storage_class", "", "", "storage class of new objects, such as STANDARD_IA; default: the bucket's", func(c *Config) *string { return &c.Store.StorageClass }),
 	{"store.upload_bytes_per_second", "", 0, "limit of this node's uploads to a bucket; 0 for none",
 		func(c *Config) string { return strconv.Itoa(c.Store.UploadRate) }, func(c *Config, v any) { c.Store.UploadRate = v.(int) }},
 }
