@@ -48,7 +48,8 @@ func (n *Node) openObjects() (err error) {
 func newBuckets(c *config.Config, logger *slog.Logger) (*s3.Client, error) {
 	s := &c.Store
 	return s3.NewClient(s3.Options{Endpoint: s.Endpoint, Region: s.Region, CA: s.CA, KeysFile: s.Credentials,
-		Instance: s.Credentials == config.InstanceCredentials, AnyMode: slices.Contains(c.Insecure, "key"), Logger: logger})
+		Instance: s.Credentials == config.InstanceCredentials, AnyMode: slices.Contains(c.Insecure, "key"), Logger: logger,
+		Encryption: s.Encryption, KMSKey: s.KMSKey, StorageClass: s.StorageClass, UploadRate: s.UploadRate})
 }
 
 // CheckStoreFiles returns the error with which the files of [store] would prevent a start. It does not touch the store.

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -24,6 +25,7 @@ const (
 
 	attempts     = 4
 	firstBackoff = 100 * time.Millisecond // doubles; after most failures the library itself waits up to 200 ms
+	busyBackoff  = time.Second            // at least, after status 429: some servers allow one write a second for each name
 )
 
 var errTooSlow = fmt.Errorf("%w: the server is too slow", context.DeadlineExceeded)
@@ -38,6 +40,9 @@ type Options struct {
 	Instance bool // uses the role of the machine or pod instead of KeysFile
 	Logger   *slog.Logger
 
+	Encryption, KMSKey, StorageClass string // of every object that is written; "" for the bucket's default
+	UploadRate                       int    // bytes per second of all calls of Put together; 0 for no limit
+
 	InstanceEndpoint string        // for tests: replaces the service that provides the role
 	Stall            time.Duration // for tests: after which a download without progress is given up
 	Reload           time.Duration // for tests: after which the keys are read again
@@ -50,6 +55,9 @@ type Client struct {
 	keys      *keys
 	transport *http.Transport
 	relay     objstore.Relay
+	pacer     pacer
+	// Whether the server has accepted If-Match with quotes, or only without them.
+	takesQuoted, takesBare atomic.Bool
 }
 
 // NewClient reads the files of o. It sends no request.
@@ -59,7 +67,7 @@ func NewClient(o Options) (*Client, error) {
 	if err != nil || o.Region == "" {
 		return nil, errors.New("store.endpoint or store.region is invalid")
 	}
-	c := &Client{o: o, relay: objstore.NewRelay()}
+	c := &Client{o: o, relay: objstore.NewRelay(), pacer: pacer{rate: o.UploadRate}}
 	if c.keys, err = newKeys(o); err != nil {
 		return nil, fmt.Errorf("store.credentials: %w", err)
 	}
@@ -85,12 +93,13 @@ func (c *Client) Open(bucket, prefix string) *Store {
 	return &Store{c: c, bucket: bucket, prefix: prefix}
 }
 
-// call retries a request until it succeeds, fails for good, or its time for size bytes ends.
+// call retries a request until it succeeds, fails for good, or its time for size bytes ends. While an object moves, that time
+// begins again.
 func (s *Store) call(ctx context.Context, op objstore.Op, name string, size int64, request func(context.Context) error) error {
 	if err := op.Check(name); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, objstore.TimeLimit(size), errTooSlow)
+	ctx, cancel := withLimit(ctx, objstore.TimeLimit(size), op == objstore.OpPut || op == objstore.OpRead || op == objstore.OpReadAt)
 	defer cancel()
 	if err := s.retry(ctx, op, request); err != nil {
 		return fmt.Errorf("%s %s/%s: %w", op, s, name, err)
@@ -114,8 +123,12 @@ func (s *Store) retry(ctx context.Context, op objstore.Op, request func(context.
 		}
 		var again bool
 		if again, last = s.explain(op, err); !again || attempt == attempts-1 {
-			return last
+			return s.c.blameHeaders(op, err, last)
 		}
-		_ = pause.For(ctx, rand.N(firstBackoff<<attempt)) // the next attempt reports the end of ctx
+		backoff := rand.N(firstBackoff << attempt)
+		if a, _ := errors.AsType[minio.ErrorResponse](err); a.StatusCode == http.StatusTooManyRequests {
+			backoff += busyBackoff
+		}
+		_ = pause.For(ctx, backoff) // the next attempt reports the end of ctx
 	}
 }

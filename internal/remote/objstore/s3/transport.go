@@ -35,7 +35,7 @@ func newTransport(ca string) (*http.Transport, error) {
 			return nil, fmt.Errorf("%s has no certificate in PEM format", ca)
 		}
 	}
-	return &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, TLSClientConfig: config,
+	return &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout, Control: limitUnsent}).DialContext, TLSClientConfig: config,
 		TLSHandshakeTimeout: dialTimeout, MaxIdleConns: maxIdle, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout,
 		MaxResponseHeaderBytes: maxHeaderBytes, DisableCompression: true}, nil
 }
@@ -54,7 +54,10 @@ func (g guard) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	timer := time.AfterFunc(stall, func() { cancel(fmt.Errorf("the server has not responded for %v", stall)) })
-	progress := func() { timer.Reset(stall) }
+	progress := func(n int) {
+		timer.Reset(stall)
+		moved(ctx, n)
+	}
 	end := func() {
 		timer.Stop()
 		cancel(nil)
@@ -68,11 +71,15 @@ func (g guard) RoundTrip(r *http.Request) (*http.Response, error) {
 		end()
 		return nil, err
 	}
-	progress()
+	progress(0)
 	answer.Body = &watched{answer.Body, progress, end}
 	if isWebPage(answer) {
 		_ = answer.Body.Close()
 		return nil, errNotS3
+	}
+	if ignoresEncryption(r, answer) {
+		_ = answer.Body.Close()
+		return nil, errNotEncrypted
 	}
 	if r.Method != http.MethodGet || r.URL.RawQuery != "" || answer.StatusCode >= http.StatusMultipleChoices {
 		answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswerBytes)
@@ -89,15 +96,16 @@ func isWebPage(answer *http.Response) bool {
 
 // watched is a body that reports its progress and its end.
 type watched struct {
-	body          io.ReadCloser
-	progress, end func()
+	body     io.ReadCloser
+	progress func(bytes int)
+	end      func()
 }
 
 // Read implements io.Reader.
 func (w *watched) Read(p []byte) (int, error) {
 	n, err := w.body.Read(p)
 	if n > 0 {
-		w.progress()
+		w.progress(n)
 	}
 	return n, err
 }

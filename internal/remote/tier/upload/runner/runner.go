@@ -54,7 +54,7 @@ type Options struct {
 	Tick        time.Duration // how often logs are looked at, and for how long a check of the owner counts [1 s]
 	Linger      time.Duration // how long heads wait for those of other partitions [Linger]
 	MemoryBytes int64         // [128 MiB]
-	Workers     int           // partitions that upload at once [32]
+	Workers     int           // most partitions that upload at once [32]
 	Logger      *slog.Logger
 	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
 	Clock *clock.Clock
@@ -132,6 +132,7 @@ func New(o Options) *Runner {
 	o.MemoryBytes, o.Workers, o.Logger = cmp.Or(o.MemoryBytes, 128<<20), cmp.Or(o.Workers, 32), cmp.Or(o.Logger, slog.Default())
 	u := o.Upload
 	u.Owner, u.Memory = newSharedOwner(u.Owner, o.Tick), newMemory(o.MemoryBytes)
+	u.Store = newWindow(u.Store, o.Workers)
 	u.NowMs, u.Random = func() int64 { return o.Clock.Now().UnixMilli() }, rand.Uint64
 	r := &Runner{o: o, upload: u.WithDefaults(), send: make(chan struct{}, 1), entries: map[partition.ID]*entry{}, working: map[*entry]time.Time{}}
 	r.changed.Store(true)
