@@ -13,6 +13,7 @@ import (
 var samples = map[string]string{
 	"advertise.kafka": "127.0.0.1:1", "advertise.wal": "127.0.0.1:2", "advertise.raft": "127.0.0.1:3", "insecure": "kafka",
 	"tls.ca": "certs/ca.crt", "tls.cert": "certs/node1.crt", "tls.key": "certs/node1.key",
+	"store.url": "s3://acme", "store.encryption": "aws:kms", "store.kms_key": "alias/a", "store.storage_class": "STANDARD_IA",
 	"kafka.listeners": "PLAINTEXT://127.0.0.1:1", "kafka.advertised.listeners": "PLAINTEXT://127.0.0.1:1",
 	"kafka.authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.super.users": "User:anna",
 	"kafka.replica.selector.class": "RackAwareReplicaSelector", "kafka.sasl.enabled.mechanisms": "SCRAM-SHA-512",
