@@ -19,6 +19,8 @@ var (
 	ErrNotReady = errors.New("the leader is not ready")
 	// ErrConflict is returned for a tiered log that contradicts its head, although its leader has compared them (S11).
 	ErrConflict = errors.New("the log differs from the store")
+	// ErrOnlyCopy is returned by Removable while the disk has the rest of a lost chunk (S7).
+	ErrOnlyCopy = errors.New("local retention has stopped")
 )
 
 // Progress is the default of Options.ProgressMs. It passes twice within the limit of a backup (S16).

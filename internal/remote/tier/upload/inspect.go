@@ -10,75 +10,85 @@ import (
 // inspectedAtOnce is how many chunks are compared with one pass over a listing.
 const inspectedAtOnce = 4096
 
-// inspect calls Again if the store lacks a chunk that the disk has whole, or marks it as damaged. It looks once in a leader epoch, because
-// only the former leader may know what a verification has reported (S3).
-func (p *Partition) inspect(ctx context.Context, v View) error {
-	if p.inspected {
+// inspect looks for the chunks of the local records below an offset, unless it has found them for that offset before (S7). It calls Again
+// if one is lost that the disk has whole. It fails if the disk has only a part of a lost one, which no upload can replace.
+func (p *Partition) inspect(ctx context.Context, v View, offset int64) error {
+	if offset <= p.inspected {
 		return nil
 	}
 	m, err := p.manifest(ctx, v)
 	if err != nil {
 		return err
 	}
-	intact, err := p.intactOnDisk(ctx, m, v.Head.LogStart)
-	if err != nil && !object.Lost(err) {
-		return fmt.Errorf("look for the chunks that the disk still has: %w", err)
+	read, start := p.pages(ctx), max(p.log.Start(), v.Head.LogStart)
+	whole, lostEnd := start, int64(0)
+	if start > v.Head.LogStart {
+		whole, err = boundary(m, read, start)
 	}
-	if p.inspected = true; !intact {
+	if err == nil {
+		lostEnd, err = p.lastLost(ctx, m, read, start, offset)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("look for the chunks that the disk still has: %w", err)
+	case lostEnd > whole:
 		p.Again(v.Head.Sequence)
+	case lostEnd > 0:
+		return fmt.Errorf("%w: the disks have the only copy of offsets %d to %d, and the store has lost those just before; put the object back, "+
+			"or trim the partition to offset %d", ErrOnlyCopy, start, lostEnd-1, start)
+	default:
+		p.inspected = offset
 	}
 	return nil
 }
 
-// intactOnDisk reports whether all chunks that a repair would replace seem intact.
-func (p *Partition) intactOnDisk(ctx context.Context, m *object.Manifest, from int64) (_ bool, err error) {
-	read := p.pages(ctx)
-	if start := p.log.Start(); start > from {
-		if from, err = boundary(m, read, start); err != nil {
-			return false, err
-		}
-	}
+// lastLost returns the end of the last lost chunk with offsets in [from, to), or 0. It stops at a lost page, and returns the end of that.
+func (p *Partition) lastLost(ctx context.Context, m *object.Manifest, read object.PageReader, from, to int64) (end int64, _ error) {
 	var chunks []object.Entry
 	for e, err := range m.Walk(read, from) {
-		if err != nil {
-			return false, err
+		if object.Lost(err) {
+			return m.Pages[m.FindPage(from)].End, nil
+		} else if err != nil {
+			return 0, err
 		}
-		if chunks = append(chunks, e); len(chunks) == inspectedAtOnce {
-			if ok, err := p.listed(ctx, chunks); !ok {
-				return false, err
+		if chunks, from = append(chunks, e), e.End; len(chunks) == inspectedAtOnce || from >= to {
+			lost, err := p.lastUnlisted(ctx, chunks)
+			if end, chunks = max(end, lost), chunks[:0]; err != nil || from >= to {
+				return end, err
 			}
-			chunks = chunks[:0]
 		}
 	}
-	return p.listed(ctx, chunks)
+	return end, nil
 }
 
-// listed reports whether a listing has each of the chunks in its size, and without a mark.
-func (p *Partition) listed(ctx context.Context, chunks []object.Entry) (bool, error) {
-	if len(chunks) == 0 {
-		return true, nil
-	}
-	sizes, found := make(map[object.ID]int64, len(chunks)), 0
+// lastUnlisted returns the end of the last of the chunks that a listing lacks, or has in another size or with a mark; 0 if there is none.
+func (p *Partition) lastUnlisted(ctx context.Context, chunks []object.Entry) (end int64, _ error) {
+	sizes := make(map[object.ID]int64, len(chunks))
 	after, last := p.folder.Name(chunks[0].ID, ""), ""
 	for _, e := range chunks {
-		sizes[e.ID] = e.Size()
+		sizes[e.ID] = 0
 		after, last = min(after, p.folder.Name(e.ID, "")), max(last, p.folder.Name(e.ID, object.KindDamaged))
 	}
 	for more := true; more && after < last; {
 		objects, again, err := p.o.Store.List(ctx, p.folder.String(), after)
 		if err != nil {
-			return false, err
+			return 0, err
 		}
 		for _, o := range objects {
 			_, id, kind, _ := object.ParseName(o.Name)
-			if size, wanted := sizes[id]; wanted && kind == object.KindDamaged {
-				return false, nil
-			} else if wanted && kind == object.KindChunk && o.Size == size {
-				found++
+			if _, wanted := sizes[id]; wanted && kind == object.KindDamaged {
+				delete(sizes, id)
+			} else if wanted && kind == object.KindChunk {
+				sizes[id] = o.Size
 			}
 			after = o.Name
 		}
 		more = again && len(objects) > 0
 	}
-	return found == len(sizes), nil
+	for _, e := range chunks {
+		if sizes[e.ID] != e.Size() {
+			end = e.End
+		}
+	}
+	return end, nil
 }

@@ -2,6 +2,8 @@ package upload_test
 
 import (
 	"bytes"
+	"errors"
+	"math"
 	"reflect"
 	"slices"
 	"testing"
@@ -9,10 +11,18 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload/uploadtest"
 )
 
+// want makes local retention ask for the records below an offset.
+func (f *fixture) want(offset int64) {
+	f.Policy.Store(&upload.Retention{ExpiredBeforeMs: math.MinInt64, Bytes: -1, Wanted: offset})
+}
+
+// removable returns what may be deleted if local retention asks for all that is stored.
 func (f *fixture) removable() int64 {
 	f.Helper()
+	f.want(f.Head().End)
 	offset, _, err := f.p.Removable(f.Context())
 	f.must(err)
 	return offset
@@ -103,7 +113,7 @@ func TestANewLeaderKeepsTheOnlyCopyOfALostChunk(t *testing.T) {
 		},
 	}
 	for name, harm := range harms {
-		for _, c := range []struct{ start, chunk, removable int64 }{{0, 0, 0}, {6, 2, 0}, {6, 10, 0}, {8, 2, 0}, {6, 1, 42}, {6, 0, 42}} {
+		for _, c := range []struct{ start, chunk, removable int64 }{{0, 0, 0}, {6, 2, 0}, {6, 10, 0}, {8, 2, 0}, {6, 0, 42}} {
 			run(t, tiered, func(f *fixture) {
 				f.Produce(42)
 				f.backup()
@@ -116,8 +126,8 @@ func TestANewLeaderKeepsTheOnlyCopyOfALostChunk(t *testing.T) {
 				}
 				f.must(f.p.Check(f.Context()))
 				f.settle()
-				lists := f.n.Store.Counts().Calls[objstore.OpList]
-				if f.removable() != 42 || f.n.Store.Counts().Calls[objstore.OpList] != lists {
+				first, lists := f.removable(), f.n.Store.Counts().Calls[objstore.OpList]
+				if first != 42 || f.removable() != 42 || f.n.Store.Counts().Calls[objstore.OpList] != lists {
 					f.Fatalf("%s, %+v: the leader holds its records, or lists the store again", name, c)
 				}
 				if f.restart(); f.removable() != 42 || c.removable == 0 && !bytes.Equal(f.Stored().Batches, old.Batches) {
@@ -125,5 +135,39 @@ func TestANewLeaderKeepsTheOnlyCopyOfALostChunk(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestEachReleaseLooksForItsChunks(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		released int64 // before the chunk of offsets 8 to 11 is lost
+		err      error
+	}{{"the disk has the chunk", 8, nil}, {"the disk has a part", 10, upload.ErrOnlyCopy}} {
+		run(t, tiered, func(f *fixture) {
+			f.Produce(42)
+			f.backup()
+			old := f.Stored()
+			f.want(c.released)
+			if offset, _, err := f.p.Removable(f.Context()); offset != c.released || err != nil {
+				f.Fatalf("%s: released up to %d: %v", c.name, offset, err)
+			}
+			f.must(f.Local.AdvanceStart(c.released))
+			f.must(f.n.Objects.Delete(f.Context(), f.Folder.Name(old.Chunks[2].ID, object.KindChunk)))
+			f.want(20)
+			if offset, _, err := f.p.Removable(f.Context()); offset != 0 || !errors.Is(err, c.err) {
+				f.Fatalf("%s: the only copy is released up to %d: %v", c.name, offset, err)
+			}
+			if c.err != nil {
+				f.moveStart(c.released) // as the error advises
+				if f.removable() != 0 {
+					f.Fatalf("%s: released before the repair", c.name)
+				}
+			}
+			f.must(f.p.Check(f.Context()))
+			if f.settle(); f.removable() != 42 || !bytes.HasSuffix(f.Stored().Batches, old.Batches[c.released*uploadtest.BatchBytes:]) {
+				f.Fatalf("%s: the chunk was not replaced", c.name)
+			}
+		})
 	}
 }

@@ -88,8 +88,9 @@ func retained(r Retention, m *object.Manifest, read object.PageReader, added []o
 	return max(start, r.Expired), nil
 }
 
-// Removable returns the offset below which the local log of a tiered partition may be deleted: E, once the object owner has reached the
-// head's event (S7). ok is false until then. The offset is 0 for other partitions, and while the local log can replace a lost object.
+// Removable returns the offset below which the local log of a tiered partition may be deleted: what local retention wants now, at most E,
+// once the object owner has reached the head's event and a listing has shown the chunks (S7). ok is false until then. The offset is 0 for
+// other partitions, if nothing is due, and while the local log can replace a lost object.
 func (p *Partition) Removable(ctx context.Context) (offset int64, ok bool, err error) {
 	v, err := p.log.View()
 	if err != nil {
@@ -109,8 +110,12 @@ func (p *Partition) Removable(ctx context.Context) (offset int64, ok bool, err e
 	if err := p.recall(ctx, v); err != nil {
 		return 0, false, err
 	}
-	if err := p.inspect(ctx, v); err != nil || p.reported {
+	r, err := p.log.Retention(h.End)
+	if offset = min(r.Wanted, h.End); err != nil || offset <= max(p.log.Start(), h.LogStart) {
 		return 0, err == nil, err
 	}
-	return h.End, true, nil
+	if err := p.inspect(ctx, v, offset); err != nil || p.reported {
+		return 0, err == nil, err
+	}
+	return offset, true, nil
 }

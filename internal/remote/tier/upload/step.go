@@ -15,13 +15,14 @@ type Partition struct {
 	epoch  int32
 	log    Replica
 
-	goal      *goal
-	draft     *draft
-	proposal  *proposal
-	stored    stored
-	lost      bool // the head refers to a lost or wrong object
-	reported  bool // Again has set lost, and the chunks that the disk has whole are still to be replaced
-	inspected bool // the chunks that the disk has whole were looked for in this epoch
+	goal     *goal
+	draft    *draft
+	proposal *proposal
+	stored   stored
+	lost     bool // the head refers to a lost or wrong object
+	reported bool // Again has set lost, and the chunks that the disk has whole are still to be replaced
+	// inspected is the offset below which a listing has last shown the chunks of all local records.
+	inspected int64
 	// replacedIn is the sequence number of the last head of this epoch that replaced all the chunks it could, which ends a conflict; 0 for none.
 	replacedIn int64
 	// awaited is an offset of the metadata log at which the head had a sequence number.
@@ -74,7 +75,7 @@ func (p *Partition) Again(sequence int64) {
 }
 
 func (p *Partition) lose() {
-	p.lost, p.stored = true, stored{}
+	p.lost, p.stored, p.inspected = true, stored{}, 0
 	if p.draft != nil && p.draft.keeps {
 		p.dropDraft()
 	}

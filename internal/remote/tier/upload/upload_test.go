@@ -444,6 +444,7 @@ func TestLocalDataGoesOnlyAfterTheOwnerHasTheHead(t *testing.T) {
 			f.Fatal(offset, ok, err)
 		}
 		f.n.OwnerLag.Store(0)
+		f.want(9)
 		if offset, ok, err := f.p.Removable(f.Context()); offset != 6 || !ok || err != nil {
 			f.Fatal(offset, ok, err)
 		}

@@ -58,7 +58,10 @@ func (p *part) checkHead(old, h *metadata.Head, fromLeader bool) {
 	c, w := p.c, p.c.w
 	p.untiered = p.untiered || old.IsTiered() && !h.Tiered
 	now, err := w.load(p.folder, h)
-	if err != nil && c.owns() {
+	if err != nil && w.bucket.damaged() {
+		w.recall(p.folder, h)
+	}
+	if err != nil && c.owns() && !w.bucket.damaged() {
 		w.failf("the head of %s refers to a lost object: %v", p, err)
 	}
 	if old == nil {
@@ -249,6 +252,7 @@ func (d *leadership) checkStep(err error) {
 func (d *leadership) checkRelease(start int64) {
 	w, p := d.w, d.part
 	w.note("local records released")
+	d.checkLastCopy(start)
 	for _, c := range w.clusters {
 		h := p.headIn(c.image)
 		if c.id != p.c.id || !c.owns() || c == p.c && !d.current() || c != p.c && c.claimed {

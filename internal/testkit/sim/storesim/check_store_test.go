@@ -89,7 +89,7 @@ func (c *cluster) checkDelete(name string, sweepBeganMs int64) {
 func (c *cluster) checkBackup(b *metadata.Backup) {
 	w := c.w
 	s, err := w.loadBackup(c.id, catalog.IDOf(b))
-	if err != nil && c.owns() {
+	if err != nil && c.owns() && !w.bucket.damaged() {
 		w.failf("backup %d of %s refers to a lost object: %v", b.Number, c, err)
 	}
 	w.noteIf(!b.Complete, "backup is incomplete")

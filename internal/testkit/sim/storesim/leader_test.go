@@ -24,6 +24,7 @@ type leadership struct {
 	lacking   bool           // it may lack markers, and transactions are paused
 	settledAt int64          // uploads wait until this offset is committed
 	limit     int64          // local retention deletes only below it
+	askedMs   int64          // when the uploader was asked for that limit
 
 	uploader *process
 	inbox
@@ -229,9 +230,10 @@ func (d *leadership) upload() {
 }
 
 func (d *leadership) release(p *upload.Partition) bool {
+	askedMs := d.w.now
 	offset, ok, _ := p.Removable(background)
 	if ok && offset > 0 && d.alive() && d.Tiered() {
-		d.limit = min(offset, d.head.End)
+		d.limit, d.askedMs = min(offset, d.head.End), askedMs
 		d.retain()
 	}
 	return ok

@@ -27,6 +27,8 @@ func (w *world) operate() {
 		story = w.fork
 	case w.theme == restores:
 		story = w.loseDisks
+	case w.theme == mixed && w.Seed/uint64(themes)%4 == 3:
+		story = w.damageStore
 	case w.theme == mixed || w.chance(15):
 		story = pick(&w.schedule, w.rehearse, w.loseOwner, w.fork, w.loseDisks)
 	}

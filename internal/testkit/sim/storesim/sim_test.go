@@ -19,7 +19,7 @@ var situations = []string{
 	"request late", "request lost", "request repeated", "request repeated late", "restore appends a marker", "restore changes its controller",
 	"restore rehearsed", "restore skips a lost chunk", "restored cluster serves", "rolled back", "store claimed", "stored records expire",
 	"tiered records deleted", "tiering begins", "tiering ends", "tombstone released", "topic leaves the trash", "transaction spans E",
-	"two copies run", "unclean election",
+	"two copies run", "store goes back in time", "store is full", "store loses a chunk", "unclean election",
 }
 
 // rare are the situations that the seeds of -short reach seldom or never.

@@ -20,6 +20,9 @@ type bucket struct {
 	objects     map[string]*written
 	descriptors []string // the names of all that were written
 	downUntilMs int64
+	fullUntilMs int64
+	lost        map[string]*written // what damageStore has removed
+	lostMs      map[string]int64    // and when
 }
 
 // written describes an object other than owner.
@@ -36,6 +39,10 @@ func newBucket(w *world) *bucket {
 }
 
 func (b *bucket) put(by *cluster, name string, data []byte) error {
+	if b.w.now < b.fullUntilMs {
+		b.w.note("store is full")
+		return errStore
+	}
 	b.w.tracef("%s writes %s", by, name)
 	if old := b.objects[name]; old != nil && !bytes.Equal(old.data, data) {
 		b.w.failf("%s has changed", name)

@@ -216,7 +216,7 @@ func TestRetentionChecksReleaseLocalData(t *testing.T) {
 		}
 		f.OwnerLag.Store(0)
 		f.after(40*time.Second, 0, 3)
-		for i, want := range []int64{100, 100, 100, 0} {
+		for i, want := range []int64{90, 90, 90, 0} {
 			if got := f.Replicas[i].Released.Load(); got != want {
 				f.Fatalf("partition %d is released up to %d", i, got)
 			}
@@ -261,7 +261,8 @@ func TestRecordsOfALostObjectStayOnDisk(t *testing.T) {
 		f.after(2*time.Second, 0, 1)
 		r.Produce(3)
 		f.backup()
-		if f.after(5*time.Second, 1, 2); r.Released.Load() != 3 {
+		r.Policy.Store(&upload.Retention{ExpiredBeforeMs: math.MinInt64, Bytes: -1, Wanted: 3})
+		if f.after(5*time.Minute, 1, 2); r.Released.Load() != 3 {
 			f.Fatalf("released up to %d", r.Released.Load())
 		}
 		f.r.Again(r.Local.ID(), r.Head().Sequence)

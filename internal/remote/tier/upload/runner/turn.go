@@ -115,7 +115,7 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 			ok = err == nil
 		}
 		e.releasing, out.waits = !ok, out.waits || !ok
-		if out.err == nil {
+		if out.err == nil && !(out.State == upload.More && errors.Is(err, upload.ErrOnlyCopy)) { // its pause would slow the uploads
 			out.err = err
 		}
 	}
