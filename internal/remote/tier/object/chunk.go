@@ -1,7 +1,9 @@
 package object
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -58,6 +60,34 @@ func ReadFooter(ctx context.Context, s objstore.Store, f Folder, e Entry) (*Foot
 	}
 	footer, err := ParseFooter(b, e)
 	return footer, readError(name, err)
+}
+
+// ReadEntry describes a chunk of a size by its footer, for when no manifest does. The caller sets WrittenMs.
+func ReadEntry(ctx context.Context, s objstore.Store, f Folder, id ID, size int64) (Entry, error) {
+	name, tail := f.Name(id, KindChunk), make([]byte, 8)
+	if size < frameBytes {
+		return Entry{}, readError(name, damaged("it has %d bytes", size))
+	}
+	if err := s.ReadAt(ctx, name, tail, size-8); err != nil {
+		return Entry{}, readError(name, err)
+	}
+	n := int64(binary.BigEndian.Uint32(tail))
+	if n < frameBytes || n > min(size, MaxFooterBytes) || size-n > MaxDataBytes {
+		return Entry{}, readError(name, damaged("it does not end with a footer"))
+	}
+	b := make([]byte, n)
+	if err := s.ReadAt(ctx, name, b, size-n); err != nil {
+		return Entry{}, readError(name, err)
+	}
+	footer, sum, err := decodeFooter(b)
+	if err != nil {
+		return Entry{}, readError(name, err)
+	}
+	e := Entry{ID: id, MaxTimestampMs: recordbatch.NoTimestamp, DataBytes: int(size - n), FooterBytes: int(n), Checksum: sum}
+	for _, k := range footer.Blocks {
+		e.Base, e.End, e.MaxTimestampMs = footer.Blocks[0].Base, k.End, max(e.MaxTimestampMs, k.MaxTimestampMs)
+	}
+	return e, readError(name, cmp.Or(e.check(), footer.check(e)))
 }
 
 // ReadBlock reads a block of the chunk id into dst, which has b.Bytes bytes, and verifies it.

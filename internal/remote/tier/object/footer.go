@@ -85,12 +85,24 @@ func (f *Footer) append(b []byte) ([]byte, uint32) {
 
 // ParseFooter parses the e.FooterBytes bytes at position e.DataBytes of a chunk. The result does not refer to b.
 func ParseFooter(b []byte, e Entry) (*Footer, error) {
-	r, sum, err := openFrame(b, magicFooter)
+	f, sum, err := decodeFooter(b)
 	if err != nil {
 		return nil, err
 	}
 	if sum != e.Checksum {
 		return nil, errSwapped
+	}
+	if err := f.check(e); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// decodeFooter returns a footer that is still to be checked, and its checksum.
+func decodeFooter(b []byte) (*Footer, uint32, error) {
+	r, sum, err := openFrame(b, magicFooter)
+	if err != nil {
+		return nil, 0, err
 	}
 	last := Block{End: r.Int64()}
 	f := &Footer{}
@@ -102,13 +114,7 @@ func ParseFooter(b []byte, e Entry) (*Footer, error) {
 	f.Aborted = readList(&r, abortedSize, func(r *kbin.Reader) Aborted {
 		return Aborted{ProducerID: r.Int64(), First: r.Int64(), Marker: r.Int64()}
 	})
-	if err := finished(&r); err != nil {
-		return nil, err
-	}
-	if err := f.check(e); err != nil {
-		return nil, err
-	}
-	return f, nil
+	return f, sum, finished(&r)
 }
 
 // check returns ErrDamaged unless the footer is consistent, and describes the chunk e.

@@ -60,10 +60,20 @@ type Choices struct {
 	Losses int32
 }
 
+func (c Choices) allow(p *plan) error {
+	if p.report.Losses > c.Losses {
+		return fmt.Errorf("%w: records would now be lost in %d places, not in %d as planned", ErrClaimRefused, p.report.Losses, c.Losses)
+	}
+	return nil
+}
+
 // Plan returns what Claim would do now. It changes nothing.
 func (c *Claimer) Plan(ctx context.Context, choices Choices) (chronikapi.ClaimPlan, error) {
 	report, err := c.begin(ctx)
-	if err != nil {
+	if errors.Is(err, ErrOwned) {
+		p, err := c.planOwned(ctx, report)
+		return p.report, err
+	} else if err != nil {
 		return report, err
 	}
 	p, err := c.plan(ctx, report, choices)
@@ -73,7 +83,9 @@ func (c *Claimer) Plan(ctx context.Context, choices Choices) (chronikapi.ClaimPl
 // Claim makes the cluster the owner, and returns what it has done.
 func (c *Claimer) Claim(ctx context.Context, choices Choices) (chronikapi.ClaimPlan, error) {
 	report, err := c.begin(ctx)
-	if err == nil {
+	if errors.Is(err, ErrOwned) {
+		return c.claimOwned(ctx, report, choices)
+	} else if err == nil {
 		err = c.Probe(ctx)
 	}
 	if err != nil {
@@ -95,8 +107,8 @@ func (c *Claimer) Claim(ctx context.Context, choices Choices) (chronikapi.ClaimP
 	if err != nil {
 		return p.report, err
 	}
-	if p.report.Losses > choices.Losses {
-		return p.report, fmt.Errorf("%w: records would now be lost in %d places, not in %d as planned", ErrClaimRefused, p.report.Losses, choices.Losses)
+	if err := choices.allow(p); err != nil {
+		return p.report, err
 	}
 	if err := c.adopt(ctx, p, seized); err != nil {
 		return p.report, err

@@ -37,7 +37,9 @@ type partition struct {
 	outcome outcome
 	head    metadata.ClaimedHead
 	// source is the manifest from which that of the head is made, if the outcome is adopted.
-	source  metadata.ManifestRef
+	source metadata.ManifestRef
+	// rebuilt takes the place of source if the cluster owns the store. It has no pages, and any number of entries.
+	rebuilt *object.Manifest
 	changes []chronikapi.ClaimChange
 }
 
@@ -336,7 +338,7 @@ func (c *Claimer) write(ctx context.Context, p *partition) (metadata.ClaimedHead
 	if err != nil {
 		return h, err
 	}
-	b := object.Builder{Store: store, Folder: p.folder, NewID: func() object.ID { return object.ID{Sequence: h.Sequence, Epoch: h.StoredEpoch, Random: c.Random()} }}
+	b := c.builder(p)
 	m.LogStart, m.Tiered = min(h.LogStart, h.End), true
 	if err := b.Keep(pages, m, m.LogStart); err != nil {
 		return h, err
@@ -344,9 +346,20 @@ func (c *Claimer) write(ctx context.Context, p *partition) (metadata.ClaimedHead
 	if m, err = b.Finish(ctx, m.State); err != nil {
 		return h, err
 	}
+	return withManifest(h, m), nil
+}
+
+func (c *Claimer) builder(p *partition) object.Builder {
+	return object.Builder{Store: c.Prefix.Store, Folder: p.folder,
+		NewID: func() object.ID {
+			return object.ID{Sequence: p.head.Sequence, Epoch: p.head.StoredEpoch, Random: c.Random()}
+		}}
+}
+
+func withManifest(h metadata.ClaimedHead, m *object.Manifest) metadata.ClaimedHead {
 	h.Manifest = metadata.ManifestRef{Sequence: m.Sequence, Epoch: m.Epoch, Random: m.Random, Size: int64(m.Bytes), Checksum: m.Checksum}
 	h.Bytes, h.Spanning = m.ChunkBytes(), int32(len(m.Transactions))
-	return h, nil
+	return h
 }
 
 // shorten makes m end with the chunk that ends at end. Which transactions span that offset is not known.

@@ -21,7 +21,7 @@ const (
 	mostFolders = 1_000_000
 )
 
-// plan is what a claim commits. It holds no manifest.
+// plan is what a claim commits. It holds no manifest, except those that it has rebuilt.
 type plan struct {
 	im         *metadata.Image
 	report     chronikapi.ClaimPlan

@@ -17,6 +17,7 @@ type survey struct {
 	store     objstore.Store
 	folder    object.Folder
 	chunks    map[object.ID]int64 // with their sizes
+	marked    []object.ID         // as damaged
 	manifests []object.ID         // newest first
 	// sequence and epoch are the highest of any object.
 	sequence int64
@@ -43,6 +44,8 @@ func (s *survey) list(ctx context.Context) error {
 			switch kind {
 			case object.KindChunk:
 				s.chunks[id] = o.Size
+			case object.KindDamaged:
+				s.marked = append(s.marked, id)
 			case object.KindManifest:
 				s.manifests = append(s.manifests, id)
 			}

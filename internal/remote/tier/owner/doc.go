@@ -12,7 +12,7 @@
 //  2. Advance only replaces an entry of this log by a later committed one. That is safe on any node, even a deposed controller.
 //  3. Only Create and a claim write an object that is missing, and only a claim replaces one that is foreign.
 //  4. From the first step of a claim to the last no copy owns the prefix, so nothing is uploaded, swept or removed from a disk because it is
-//     stored.
+//     stored. The claim of an owned store stops nothing, and changes only heads whose manifests are lost.
 //  5. A claim deletes no object, and can be repeated after an interruption at any point.
 //  6. S11 resets exactly the logs that the claim reports, whichever epochs were used twice.
 //
@@ -34,5 +34,7 @@
 //	claim_survey.go     which objects a partition has, and which manifest counts
 //	claim_partition.go  the next head of a partition
 //	claim_outcomes.go   whether a log ends its transactions as the store does
+//	claim_owned.go      the claim of an owned store that has lost manifests
+//	claim_rebuild.go    a manifest from the chunks of a partition
 //	claim_runner.go     the requests of the tool
 package owner
