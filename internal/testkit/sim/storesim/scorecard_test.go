@@ -53,7 +53,7 @@ var scorecard = []struct {
 	{"S6", "claim-keeps-its-own-backups", copies, few},
 	{"S7", "release-before-owner", copies, few},
 	{"S7", "chunks-listed-once", mixed, few},
-	{"S7", "rest-of-a-lost-chunk-released", mixed, many},
+	{"S7", "rest-of-a-lost-chunk-released", mixed, few},
 	{"S7", "local-retention-needs-no-release", copies, many},
 	{"S8", "head-lowers-the-log-start", switches, few},
 	{"S8", "start-not-frozen", switches, few},
