@@ -293,7 +293,7 @@ groups:
           summary: 'The restore of a backup into {{ $labels.chronik_cluster }} has failed.'
           runbook_url: docs/reference/alerts.md#chronikrestorefailed
       - alert: ChronikStoreUnusable
-        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"store-unreachable|store-denied|store-missing|store-unsupported|store-not-owned|store-upload-failing"}) > 0
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"store-unreachable|store-denied|store-full|store-missing|store-unsupported|store-not-owned|store-upload-failing"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

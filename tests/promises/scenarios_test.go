@@ -296,6 +296,7 @@ func backups(s *script) {
 			! chronikctl topic create clicks -p 1 -c remote.storage.enable=true
 			! seq 5 | chronikctl produce clicks && chronikctl consume clicks -g g -n 2
 			chronikctl backup now -o $O
+			chronikctl backup delete 1 --dry-run -o $O
 			chronikctl backup keep --for 7d -o $O
 			chronikctl backup list -o $O
 			chronikctl backup verify -o $O

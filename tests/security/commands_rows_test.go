@@ -71,6 +71,7 @@ var commandRows = []commandRow{
 	{want: "DDCC", args: "backup now", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup list", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup keep", whole: `has no store`, code: cli.ExitFailed},
+	{want: "DDCC", args: "backup delete 1 --yes", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup verify", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDDC", args: "backup restore --dry-run", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDDC", args: "backup list --from /backups", whole: `no \[store\] section`, code: cli.ExitFailed},

@@ -71,6 +71,27 @@ func TestTakeKeepVerifyAndRepair(t *testing.T) {
 	r.want(0, "backup list", "the last attempt has failed")
 }
 
+func TestDeleteBackups(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{})
+	r.want(0, "topic create orders")
+	r.await(0, "backup now", "Backup 1 of")
+	r.want(0, "backup now", "Backup 2 of")
+	r.want(0, "store status", "With older backups and garbage")
+	r.want(0, "backup keep 1")
+	r.want(cli.ExitFailed, "backup delete 1 --yes", "it is kept")
+	r.want(0, "backup keep 1 --release")
+	r.want(0, "backup delete 1 --dry-run", "remains is 2 of")
+	r.want(cli.ExitUsage, "backup delete 1", "--yes")
+	r.want(cli.ExitUsage, "backup delete 2 --yes", "--accept-data-loss")
+	r.want(0, "backup delete 1 --yes", "Backup 1 is deleted")
+	r.want(cli.ExitFailed, "backup delete 1 --yes", "There is no backup 1")
+	_, cluster, _ := strings.Cut(r.want(cli.ExitUsage, "backup delete 2 --accept-data-loss other", "No complete backup remains"), "name is ")
+	r.want(0, "backup delete 2 --accept-data-loss="+strings.Fields(cluster)[0], "Backup 2 is deleted")
+	r.await(0, "store status", "last sweep")
+	r.want(0, "backup now", "Backup 3 of")
+}
+
 func TestScheduleAndExpiry(t *testing.T) {
 	t.Parallel()
 	r := start(t, setup{backupEvery: time.Second, env: []string{"CHRONIK_STORE_BACKUP_RETENTION=1s"}})

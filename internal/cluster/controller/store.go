@@ -132,6 +132,28 @@ func (st *Store) KeepBackup(ctx context.Context, number, untilMs int64) error {
 	return err
 }
 
+// DeleteBackup removes a backup, and succeeds if it is gone already. It refuses a kept one, and the newest complete one without newestToo.
+func (st *Store) DeleteBackup(ctx context.Context, number int64, random uint64, newestToo bool) error {
+	_, err := st.ProposeStore(ctx, "delete backup", func(im *metadata.Image) ([]metadata.Event, error) {
+		switch b, v := im.Backup(number), im.Cluster().MetadataVersion; {
+		case v < metadata.BackupDeletionVersion:
+			return nil, refuse(metadata.ErrVersion, "Backups cannot be deleted at metadata.version %d."+finalizeHint, v)
+		case b == nil:
+			return nil, nil
+		case b.Random != random:
+			return nil, refuse(ErrInvalidRequest, "A claim has renumbered the backups. See: chronikctl backup list")
+		case im.Restore() != nil:
+			return nil, errRestoring
+		case b.KeptUntilMs > st.expiryMs():
+			return nil, refuse(ErrInvalidRequest, "Backup %d is kept. Release it first: chronikctl backup keep %d --release", number, number)
+		case b == im.NewestCompleteBackup() && !newestToo:
+			return nil, refuse(ErrInvalidRequest, "Backup %d is now the newest complete one. Repeat the command to see the new plan.", number)
+		}
+		return []metadata.Event{&metadata.BackupDeleted{Number: number}}, nil
+	})
+	return err
+}
+
 // ExpireBackups removes the backups that are older than the retention, except kept ones and the newest complete one. It proposes
 // nothing if there are none.
 func (st *Store) ExpireBackups(ctx context.Context, retentionMs int64) error {

@@ -200,3 +200,22 @@ func TestKeepAndExpireBackups(t *testing.T) {
 	}
 	expect(t, "keep an expired one", m.Store.KeepBackup(t.Context(), 2, 2000), ErrUnknownBackup)
 }
+
+func TestDeleteBackup(t *testing.T) {
+	m, _ := mirrorCluster(t, 1)
+	expect(t, "store", m.Store.CreateStore(t.Context(), "/store"), nil)
+	for n := range int64(3) {
+		expect(t, "commit", m.Store.CommitBackup(t.Context(), metadata.Backup{Number: n + 1, Complete: true}, nil), nil)
+	}
+	expect(t, "keep", m.Store.KeepBackup(t.Context(), 1, 1<<62), nil)
+	expect(t, "a kept one", m.Store.DeleteBackup(t.Context(), 1, 0, true), ErrInvalidRequest)
+	expect(t, "another with the number", m.Store.DeleteBackup(t.Context(), 2, 7, true), ErrInvalidRequest)
+	expect(t, "the newest", m.Store.DeleteBackup(t.Context(), 3, 0, false), ErrInvalidRequest)
+	for range 2 {
+		expect(t, "an older one", m.Store.DeleteBackup(t.Context(), 2, 0, false), nil)
+		expect(t, "the newest, confirmed", m.Store.DeleteBackup(t.Context(), 3, 0, true), nil)
+	}
+	if all := m.Image().Backups(); len(all) != 1 || all[0].Number != 1 || m.Image().NextBackupNumber() != 4 {
+		t.Errorf("%v remain", all)
+	}
+}

@@ -21,7 +21,7 @@ func storeSamples() []Event {
 	return []Event{&StoreCreated{"s3://b/p", 1}, &StoreSwept{Sweep{1, 2, 3, 4}, []uuid.UUID{idA}},
 		&HeadsCommitted{1, []HeadChange{head(1, 0, 5), kept, move(3), {TopicID: idB, Sequence: 1, EndEpoch: -1}}},
 		&BackupCommitted{Backup{Number: 1, TimestampMs: 2, Complete: true, KeptUntilMs: 3, Random: math.MaxUint64, StoredAs: 4}},
-		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}},
+		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}}, &BackupDeleted{1},
 		&StoreClaimed{"/store", 1}, &BackupsClaimed{[]Backup{{Number: 1}}, 2}, &HeadsClaimed{[]PartitionHead{{idA, 1, Head{Sequence: 2}}}}}
 }
 

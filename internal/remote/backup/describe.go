@@ -59,7 +59,7 @@ func (t *term) listOwn(ctx context.Context, named catalog.Selector) (*chronikapi
 		all = []*metadata.Backup{b}
 	}
 	resp := &chronikapi.DescribeBackupsResponse{URL: im.Store().URL, Backups: make([]chronikapi.BackupInfo, len(all)), Running: progressOf(stats.Running),
-		IntervalMs: t.o.Interval.Milliseconds(), RetentionMs: t.o.Retention.Milliseconds()}
+		IntervalMs: t.o.Interval.Milliseconds(), RetentionMs: max(t.o.Retention, stats.Retention).Milliseconds()}
 	if err := cmp.Or(stats.Err, stats.PublishErr); err != nil {
 		resp.LastError = err.Error()
 	}

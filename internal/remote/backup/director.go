@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/clock"
@@ -22,6 +23,7 @@ type Controller interface {
 	CommitBackup(ctx context.Context, b metadata.Backup, check func(*metadata.Image) error) error
 	KeepBackup(ctx context.Context, number, untilMs int64) error
 	ExpireBackups(ctx context.Context, retentionMs int64) error
+	DeleteBackup(ctx context.Context, number int64, random uint64, newestToo bool) error
 }
 
 // Nodes reaches the members; see Client.
@@ -46,7 +48,11 @@ type Options struct {
 	Layers func(im *metadata.Image, topic string) config.Layers
 	// Interval is 0 for no scheduled backups.
 	Interval, Retention time.Duration
-	Logger              *slog.Logger
+	// Retentions returns the longest retention of the cluster's nodes, and the nodes whose retention is unknown.
+	Retentions func(context.Context) (longest time.Duration, unknown []int32)
+	// Sweep makes a sweep due.
+	Sweep  func()
+	Logger *slog.Logger
 	// Speedup shortens the fixed intervals. It is for tests; 0 means 1.
 	Speedup int
 	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
@@ -72,6 +78,9 @@ type Stats struct {
 	Last *catalog.Descriptor
 	// Err is why the last attempt has failed, and PublishErr why the store may not show all backups; both are nil after a success.
 	Err, PublishErr error
+	// Retention is the longest of the nodes at the last expiry. ExpiryPaused says why nothing could expire then, or is empty.
+	Retention    time.Duration
+	ExpiryPaused string
 	// Unrepaired comes from the verifications of this term.
 	Unrepaired Unrepaired
 }
@@ -87,6 +96,7 @@ type Director struct {
 	o          Options
 	taking     chan struct{} // capacity 1: held during a backup, and by Exclusively
 	publishing chan struct{} // capacity 1: held during steps.Publish
+	waiting    atomic.Int32  // the calls of Exclusively that have not returned
 
 	mu    sync.Mutex // guards stats, and the fields of the term
 	stats Stats
@@ -115,8 +125,10 @@ func (d *Director) step(_ context.Context, t *term) (time.Duration, error) {
 	return time.Until(t.work()), nil
 }
 
-// Exclusively runs fn while no backup is being taken (S9). It waits for one that is.
+// Exclusively runs fn while no backup is being taken (S9). It waits for one that is, which gives up if the store is full.
 func (d *Director) Exclusively(ctx context.Context, fn func() error) error {
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
 	return holding(ctx, d.taking, fn)
 }
 

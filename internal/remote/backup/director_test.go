@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -27,8 +28,12 @@ type rig struct {
 
 	mu      sync.Mutex // guards the fields below
 	im      *metadata.Image
-	blocked bool // no upload ends
-	holds   int  // that are open
+	blocked bool   // no upload ends
+	holds   int    // that are open
+	waits   string // why uploads are blocked, if not "blocked"
+	longest time.Duration
+	unknown []int32
+	sweeps  int
 }
 
 func withRig(t *testing.T, interval time.Duration, test func(*rig)) {
@@ -37,6 +42,7 @@ func withRig(t *testing.T, interval time.Duration, test func(*rig)) {
 		member := &Member{Uploads: r, Led: func() []steps.Partition { return nil },
 			HoldDeletes: func(time.Duration) Hold { r.locked(func() { r.holds++ }); return r }}
 		r.d = New(Options{NodeID: 1, Controller: r, Nodes: &Client{NodeID: 1, Member: member}, Store: r.store, Owner: r, Interval: interval, Retention: time.Hour,
+			Retentions: r.retentions, Sweep: func() { r.locked(func() { r.sweeps++ }) },
 			Layers: func(*metadata.Image, string) config.Layers { return config.Layers{} }})
 		r.apply(&metadata.BrokerRegistered{BrokerID: 1, Incarnation: uuid.UUID{1}, DiskID: uuid.UUID{1}},
 			&metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.StoreVersion, Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}}},
@@ -104,7 +110,11 @@ func (r *rig) Backup(_ uint64, partitions []steps.Partition, done func(partition
 	}
 }
 
-func (r *rig) Waiting(partition.ID) string                     { return "blocked" }
+func (r *rig) Waiting(partition.ID) (why string) {
+	r.locked(func() { why = cmp.Or(r.waits, "blocked") })
+	return why
+}
+
 func (r *rig) Again(partition.ID, int64, int64) (int64, error) { return 0, nil }
 func (r *rig) Release(partition.ID) bool                       { return false }
 func (r *rig) Close()                                          { r.locked(func() { r.holds-- }) }

@@ -12,6 +12,7 @@
 // Member has one mutex.
 //
 // Files: director.go (the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
+// room.go (retention, deleting, a full store),
 // find.go (which backup a user means), check.go (requests to verify), verify.go and verify_head.go (the objects of a backup, and of one
 // partition), repair.go (what becomes of damage), member.go (a node's part in steps 1 to 3), client.go (calls to members).
 package backup

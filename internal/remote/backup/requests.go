@@ -78,7 +78,7 @@ func (t *term) await(ctx context.Context, done <-chan struct{}) (bool, error) {
 	return false, nil
 }
 
-// Manage takes, keeps or verifies a backup.
+// Manage takes, keeps, verifies or deletes a backup.
 func (d *Director) Manage(ctx context.Context, req *chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
 	t, err := d.Current()
 	if err != nil {
@@ -99,6 +99,8 @@ func (d *Director) Manage(ctx context.Context, req *chronikapi.ManageBackupReque
 		return t.keep(ctx, catalog.Selector{Number: req.Number, ID: req.ID}, req.KeepMs)
 	case chronikapi.BackupVerify:
 		return t.verify(ctx, req)
+	case chronikapi.BackupDelete, chronikapi.BackupDeleteAny:
+		return t.delete(ctx, req)
 	}
 	return nil, refuse("The action %.40q is unknown.", req.Action)
 }

@@ -27,7 +27,8 @@ type term struct {
 
 	// Director.mu guards these.
 	publishAt time.Time
-	requested *attempt // has not begun
+	roomAt    time.Time // a full store causes no sweep before
+	requested *attempt  // has not begun
 	attempts  jobs[*attempt]
 	checks    jobs[*check]
 	checking  int                                  // how many of the checks run
@@ -74,7 +75,7 @@ func (t *term) work() time.Time {
 		_ = t.publish(t.ctx) // it logs the error
 		return now
 	case requested, ok && !at.After(now):
-		_ = t.Exclusively(t.ctx, t.take) // it fails only with the term
+		_ = holding(t.ctx, t.taking, t.take) // it fails only with the term
 		return now
 	case ok && at.Before(publishAt):
 		return at
@@ -93,11 +94,13 @@ func (t *term) take() error {
 	}
 	began, o := time.Now(), t.options()
 	o.Progress = func(p steps.Progress) { t.update(func(s *Stats) { s.Running, s.Began = &p, began }) }
+	o.Sleep = t.yielding(began)
 	if a.backup, a.err = steps.Take(metalog.WithAuthor(t.ctx, a.author), o); a.err == nil {
 		a.publishErr = t.publish(t.ctx)
 	}
 	if t.ctx.Err() == nil {
 		t.record(a)
+		t.makeRoom()
 		close(a.done)
 	}
 	return nil
@@ -163,6 +166,7 @@ func (t *term) publish(ctx context.Context) error {
 		}
 	}
 	t.update(func(s *Stats) { s.PublishErr, t.publishAt = err, time.Now().Add(wait) })
+	t.makeRoom()
 	t.Wake()
 	return err
 }
@@ -206,5 +210,9 @@ func (t *term) Commit(ctx context.Context, b metadata.Backup) error {
 
 // Expire implements steps.Controller.
 func (t *term) Expire(ctx context.Context) error {
-	return t.o.Controller.ExpireBackups(metalog.WithAuthor(ctx, metadata.Author{}), t.o.Retention.Milliseconds())
+	retention, known := t.retention(ctx)
+	if !known {
+		return nil
+	}
+	return t.o.Controller.ExpireBackups(metalog.WithAuthor(ctx, metadata.Author{}), retention.Milliseconds())
 }

@@ -11,5 +11,5 @@
 // Files: store.go (the interface and its errors), common.go (names, time limits, hashes), loan.go (memory that a call borrows),
 // relay.go (copies between servers), probe.go (whether conditions work), dir.go (calls on a directory),
 // dir_write.go (durable writes, temporary files), dir_lock.go (Replace), dir_list.go (listings), mem.go (memory),
-// faulty.go (injected faults and counts).
+// faulty.go (injected faults and counts), full.go (errors that mean a lack of space).
 package objstore

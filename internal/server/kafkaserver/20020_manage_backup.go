@@ -12,7 +12,7 @@ func init() {
 	registerAdmin(&api{key: kmsg.Key(chronikapi.ManageBackup), private: true, patience: 20 * time.Second}, (*operatorAPIs).manageBackup, mirrorResponse)
 }
 
-// manageBackup takes, keeps or verifies a backup.
+// manageBackup takes, keeps, verifies or deletes a backup.
 func (h *operatorAPIs) manageBackup(ctx context.Context, req *chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
 	if h.backups == nil {
 		return nil, errNoBackups

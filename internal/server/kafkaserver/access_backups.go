@@ -27,22 +27,26 @@ func (x *access) refuseURL(url string) error {
 	if url == "" {
 		return nil
 	}
+	return x.requireSuperUser("name the URL of a store")
+}
+
+func (x *access) requireSuperUser(action string) error {
 	err := checkCreateMirror(x, nil).err
 	if denied := (*noSuperUser)(nil); errors.As(err, &denied) {
-		return &noURLs{denied.principal}
+		return &superUsersOnly{action, denied.principal}
 	}
 	return err
 }
 
-// noURLs is the error of refuseURL.
-type noURLs struct{ principal string }
+// superUsersOnly is the error of requireSuperUser.
+type superUsersOnly struct{ action, principal string }
 
-func (e *noURLs) Error() string {
-	return fmt.Sprintf("only a super user may name the URL of a store, and %s is not one", e.principal)
+func (e *superUsersOnly) Error() string {
+	return fmt.Sprintf("only a super user may %s, and %s is not one", e.action, e.principal)
 }
 
 // Unwrap returns Kafka's error.
-func (e *noURLs) Unwrap() error { return kerr.ClusterAuthorizationFailed }
+func (e *superUsersOnly) Unwrap() error { return kerr.ClusterAuthorizationFailed }
 
 // checkDescribeBackups leaves out the topics that the client may not describe. The counts stay.
 func checkDescribeBackups(x *access, req *chronikapi.DescribeBackupsRequest) verdict {
@@ -56,6 +60,9 @@ func checkDescribeBackups(x *access, req *chronikapi.DescribeBackupsRequest) ver
 }
 
 func checkManageBackup(x *access, req *chronikapi.ManageBackupRequest) verdict {
+	if req.Action == chronikapi.BackupDelete || req.Action == chronikapi.BackupDeleteAny { // it may be the last copy of any topic
+		return verdict{err: x.requireSuperUser("delete a backup")}
+	}
 	return verdict{err: x.refuseURL(req.From), amend: func(r kmsg.Response) {
 		resp := r.(*chronikapi.ManageBackupResponse)
 		x.hideGaps(&resp.Running.Waiting)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -21,6 +22,8 @@ func (n *Node) buildBackups() {
 	nodes := &backup.Client{NodeID: n.id.NodeID, Member: member, Mesh: n.mesh}
 	o := backup.Options{NodeID: n.id.NodeID, Controller: n.controller.Store, Nodes: nodes, Open: n.openObjectsAt, Interval: n.c.Store.BackupInterval,
 		Retention: n.c.Store.BackupRetention, Speedup: n.remote.speedup, Clock: n.clock, Logger: n.logger,
+		Retentions: func(ctx context.Context) (time.Duration, []int32) { return n.remote.status.Retentions(ctx) },
+		Sweep:      func() { n.remote.sweeps.Soon() }, // both are built later
 		Layers: func(im *metadata.Image, topic string) config.Layers {
 			return controller.Layers(im, n.static, n.id.NodeID, topic)
 		}}

@@ -23,6 +23,7 @@ var forms = []struct{ command, works, fails string }{
 	{"acl create", "anna read,describe-configs orders-* group/billing", "anna fly orders"},
 	{"acl delete", "ben write --dry-run", "carl"},
 	{"acl list", "", "a b"},
+	{"backup delete", "", "x"},
 	{"backup keep", "", "x"},
 	{"backup list", "", "x"},
 	{"backup now", "", "now"},

@@ -77,6 +77,7 @@ const (
 
 	StoreUnreachable   Code = "store-unreachable"
 	StoreDenied        Code = "store-denied"
+	StoreFull          Code = "store-full"
 	StoreMissing       Code = "store-missing"
 	StoreUnsupported   Code = "store-unsupported"
 	StoreNotOwned      Code = "store-not-owned"

@@ -34,7 +34,7 @@ func (s *Store) Findings() []Finding {
 	}
 	all := s.refusals()
 	usable := len(all) == 0
-	all = append(all, s.misconfigured(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.filling(), s.restoring())
+	all = append(all, s.misconfigured(), s.unequalRetention(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.filling(), s.restoring())
 	if s.State == chronikapi.StoreReady && s.Restore.Phase == "" { // a restore suspends uploads, backups and sweeps
 		all = append(all, s.staleBackup(), s.incompleteBackup(), s.blocked(), s.skippedSweep())
 		if usable { // otherwise the cause is reported
@@ -66,6 +66,8 @@ func (s *Store) refusals() (all []Finding) {
 	}{
 		{chronikapi.AccessUnreachable, StoreUnreachable, "check the store and the network or mount; uploads continue by themselves"},
 		{chronikapi.AccessDenied, StoreDenied, denied},
+		{chronikapi.AccessFull, StoreFull, "raise the quota or enlarge the file system; uploads continue by themselves\n" +
+			"or delete backups, which you choose from: chronikctl backup list"},
 		{chronikapi.AccessNoBucket, StoreMissing, "mount the directory, create the bucket, or correct store.url"},
 		{chronikapi.AccessNoConditions, StoreUnsupported, "use a server that supports If-Match on PUT, or a directory"},
 		{chronikapi.AccessNoOwner, StoreNotOwned, "mount the directory, if it is one\nif the store was emptied or these disks were restored: " + claim},
@@ -110,6 +112,27 @@ func (s *Store) misconfigured() Finding {
 	}
 	return Finding{Code: StoreMisconfigured, Nodes: ids, Next: next,
 		Text: fmt.Sprintf("the store is %s, but %s; partitions that are led there are neither uploaded nor read from it", s.URL, strings.Join(parts, ", and "))}
+}
+
+// unequalRetention names the nodes whose retention is shorter than the one that counts (S16).
+func (s *Store) unequalRetention() Finding {
+	var longest chronikapi.StoreNode
+	for _, n := range s.Nodes {
+		if n.RetentionMs > longest.RetentionMs {
+			longest = n
+		}
+	}
+	var ids []int32
+	for _, n := range s.Nodes {
+		if n.RetentionMs > 0 && n.RetentionMs < longest.RetentionMs {
+			ids = append(ids, n.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return Finding{}
+	}
+	return Finding{Code: StoreMisconfigured, Nodes: ids, Next: "set the same store.backup_retention on every node, and restart those that change, one by one",
+		Text: fmt.Sprintf("store.backup_retention is %s on node %d, but shorter on %s; the longest counts", RoughSpan(longest.RetentionMs), longest.ID, NodeList(ids))}
 }
 
 func (s *Store) needsUpgrade() Finding {

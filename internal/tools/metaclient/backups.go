@@ -16,11 +16,13 @@ func (c *Client) DescribeBackups(ctx context.Context, req chronikapi.DescribeBac
 	return r, refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// ManageBackup asks once to take, keep or verify a backup, and returns how far the job has come.
+// ManageBackup asks once to take, keep, verify or delete a backup, and returns how far the job has come.
 func (c *Client) ManageBackup(ctx context.Context, req chronikapi.ManageBackupRequest) (*chronikapi.ManageBackupResponse, error) {
 	what := req.Action + " the backup"
 	if req.Action == chronikapi.BackupNow {
 		what = "take a backup"
+	} else if req.Action == chronikapi.BackupDeleteAny {
+		what = "delete the backup"
 	}
 	resp, err := c.control(ctx, what, &req)
 	if err != nil {

@@ -26,7 +26,7 @@ var storeCodes = []health.Code{
 	health.StoreUnreachable, health.StoreDenied, health.StoreMissing, health.StoreUnsupported, health.StoreNotOwned,
 	health.StoreMisconfigured, health.StoreNeedsUpgrade, health.StoreUploadFailing, health.StoreUploadBlocked, health.StoreDiskFilling,
 	health.StoreObjectLost, health.StoreSweepStopped, health.StoreSweepSkipped, health.BackupStale, health.BackupIncomplete,
-	health.BackupFailed, health.BackupDamaged, health.RestoreRunning, health.RestoreFailed,
+	health.BackupFailed, health.BackupDamaged, health.RestoreRunning, health.RestoreFailed, health.StoreFull,
 }
 
 // Codes are those that a node judges. The others are about a client: whether it reaches the cluster and each advertised address, and what

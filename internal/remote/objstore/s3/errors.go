@@ -33,6 +33,7 @@ var (
 	wrongKeys   = []string{"InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "InvalidSecurity"}
 	expiredKeys = []string{"ExpiredToken", "TokenRefreshRequired"}
 	wrongRegion = []string{"AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion", "IllegalLocationConstraintException"}
+	noSpace     = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "XMinioStorageFull", "InsufficientCapacity"}
 	passing     = []string{"RequestTimeout", "BadDigest", "IncompleteBody", "ConditionalRequestConflict", "OperationAborted", "InternalError"}
 )
 
@@ -83,6 +84,8 @@ func (s *Store) explainAnswer(op objstore.Op, a minio.ErrorResponse) (again bool
 		return false, objstore.ErrNotFound
 	case a.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return false, fmt.Errorf("%w: it ends before the range", objstore.ErrSize)
+	case slices.Contains(noSpace, a.Code) || a.StatusCode == http.StatusInsufficientStorage:
+		return false, fmt.Errorf("%w: raise the quota of the bucket %s, or delete backups (%s)", objstore.ErrFull, s.bucket, said)
 	case a.Code == "RequestTimeTooSkewed":
 		return false, fmt.Errorf("%w: the clocks of this node and the server differ; synchronize them (%s)", objstore.ErrDenied, said)
 	case a.Region != "" && a.Region != s.c.o.Region && a.StatusCode < http.StatusInternalServerError && a.StatusCode != http.StatusForbidden:

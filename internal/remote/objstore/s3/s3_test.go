@@ -89,6 +89,8 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		{404, "NoSuchBucket", objstore.ErrNoBucket, "create the bucket test"},
 		{403, "AccessDenied", objstore.ErrDenied, "s3:ListBucket"},
 		{403, "SignatureDoesNotMatch", objstore.ErrDenied, "store.keys"},
+		{403, "QuotaExceeded", objstore.ErrFull, "raise the quota"},
+		{507, "Unheard", objstore.ErrFull, "raise the quota"},
 		{400, "ExpiredToken", objstore.ErrDenied, "expired"},
 		{403, "RequestTimeTooSkewed", objstore.ErrDenied, "clocks"},
 		{301, "PermanentRedirect", objstore.ErrDenied, `store.region = "eu-west-1"`},

@@ -77,7 +77,7 @@ func (a *access) close() { a.stop() }
 
 // judgeAccess combines the result of a check, which only reads, with that of the controller's writes. kept is nil on other nodes.
 func judgeAccess(checked, kept error, created bool) (access string, cause error) {
-	refused := errors.Is(kept, objstore.ErrDenied) || errors.Is(kept, objstore.ErrNoConditions)
+	refused := errors.Is(kept, objstore.ErrDenied) || errors.Is(kept, objstore.ErrNoConditions) || objstore.Full(kept)
 	if cause = checked; !created && kept != nil || checked == nil && refused {
 		cause = kept
 	}
@@ -90,6 +90,8 @@ func judgeAccess(checked, kept error, created bool) (access string, cause error)
 		return chronikapi.AccessOtherURL, cause
 	case errors.Is(cause, objstore.ErrDenied):
 		return chronikapi.AccessDenied, cause
+	case objstore.Full(cause):
+		return chronikapi.AccessFull, cause
 	case errors.Is(cause, objstore.ErrNoBucket):
 		return chronikapi.AccessNoBucket, cause
 	case errors.Is(cause, objstore.ErrNoConditions):

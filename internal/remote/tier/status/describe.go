@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -22,7 +23,15 @@ const (
 
 // Describe asks all nodes, and returns the state of the store.
 func (m *Monitor) Describe(ctx context.Context, req *chronikapi.DescribeStoreRequest) chronikapi.StoreStatus {
+	var usage chronikapi.StoreUsage
+	var listing sync.WaitGroup
+	if im := m.o.Image(); req.Probe && m.o.Section != nil && im.Store() != nil && im.Store().URL == m.o.Section.URL {
+		listing.Go(func() {
+			usage = m.usage.measure(m.access.ctx, m.o.Section.Objects, object.ClusterName(im.Cluster().ID)+"/")
+		})
+	}
 	reports := m.askAll(ctx, question{Probe: req.Probe})
+	listing.Wait()
 	var newest int64
 	for _, r := range reports {
 		newest = max(newest, r.Offset)
@@ -31,6 +40,7 @@ func (m *Monitor) Describe(ctx context.Context, req *chronikapi.DescribeStoreReq
 		time.Sleep(catchUpWithin / 30)
 	}
 	s := Join(m.o.Image(), reports, time.Now())
+	s.Usage = usage
 	if !req.AllTopics {
 		s.Topics = slices.DeleteFunc(s.Topics, func(t chronikapi.StoreTopic) bool { return t.Mode != chronikapi.TopicTiered })
 	}

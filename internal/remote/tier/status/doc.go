@@ -9,5 +9,6 @@
 // Concurrency: Run samples in one goroutine, and at most one check of the store runs at a time. Each mutex names what it guards.
 //
 // Files: monitor.go (a node's part, and its calls), report.go (what it measures), access.go (whether it can use the store), growth.go
-// (how fast tiered topics fill its disk), describe.go (the joined result).
+// (how fast tiered topics fill its disk), describe.go (the joined result), retention.go (how long each node keeps backups), usage.go
+// (the size of all objects).
 package status

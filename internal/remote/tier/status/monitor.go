@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/read"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
@@ -40,6 +41,9 @@ type Section struct {
 	Uploads func() runner.Stats
 	Reads   func() read.Stats
 	Duties  func() Duties
+	// Retention is store.backup_retention. Objects is only listed.
+	Retention time.Duration
+	Objects   objstore.Store
 }
 
 const (
@@ -54,11 +58,13 @@ type Monitor struct {
 	access    *access // nil without a section
 	measuring chan struct{}
 	closed    atomic.Bool
+	usage     usage
 	last      atomic.Pointer[Report]
 
-	mu      sync.Mutex // guards the fields below
-	growth  growth
-	blocked map[blocker]time.Time // when each was first seen
+	mu         sync.Mutex // guards the fields below
+	growth     growth
+	blocked    map[blocker]time.Time // when each was first seen
+	retentions map[int32]retention   // of the registered nodes
 }
 
 // New returns a Monitor that answers the other nodes until Close. With a section, call Run.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -38,6 +39,8 @@ type Duties struct {
 	Controller bool                    `json:"controller,omitempty"`
 	Backups    chronikapi.StoreBackups `json:"backups"`
 	Sweep      chronikapi.StoreSweep   `json:"sweep"`
+	// Full is set if backups have found the store full.
+	Full bool `json:"-"`
 
 	// The counts since the node started.
 	CompleteBackups, IncompleteBackups, FailedBackups, FailedSweeps, SweptBytes int64 `json:"-"`
@@ -77,12 +80,15 @@ func (m *Monitor) measure() *Report {
 func (m *Monitor) addAccess(r *Report, im *metadata.Image) {
 	var kept, cause error
 	if r.Duties.Controller {
-		kept = m.o.Section.Owner().Err
+		if kept = m.o.Section.Owner().Err; kept == nil && r.Duties.Full {
+			kept = objstore.ErrFull
+		}
 	}
 	if r.Node.Access, cause = judgeAccess(m.access.result(), kept, im.Store() != nil); cause != nil {
 		r.Node.Error = cause.Error()
 	}
 	r.Node.URL, r.Node.RoomBytes = m.o.Section.URL, m.o.Room()
+	r.Node.RetentionMs = m.o.Section.Retention.Milliseconds()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r.Node.GrowthBytesPerSecond = m.growth.rate()

@@ -2,7 +2,7 @@
 //
 // # Invariants
 //
-//  1. All decisions use one committed image, which the object owner has reached.
+//  1. All decisions use one committed image, which the object owner has reached. In a store too full for that, a first pass deletes less.
 //  2. An object is deleted only within Lease of a check that the cluster owns the prefix, and has not claimed it since the image. A claim
 //     waits for longer than that.
 //  3. No other object of a backup is deleted while its descriptor exists, and no chunk or page before the manifests that list it.

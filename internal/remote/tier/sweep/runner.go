@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
@@ -41,6 +42,7 @@ type Runner struct {
 	sweeper  *Sweeper
 	interval time.Duration
 	logger   *slog.Logger
+	early    atomic.Bool // set by Soon, until a sweep that began later has succeeded
 
 	mu    sync.Mutex // guards stats
 	stats Stats
@@ -72,6 +74,12 @@ func (r *Runner) Apply(old, cur *metadata.Image, _ *metadata.Delta) {
 	}
 }
 
+// Soon makes a sweep due now.
+func (r *Runner) Soon() {
+	r.early.Store(true)
+	r.Wake()
+}
+
 // Stats returns the counts so far.
 func (r *Runner) Stats() Stats {
 	r.mu.Lock()
@@ -86,10 +94,15 @@ func (r *Runner) step(ctx context.Context, _ struct{}) (time.Duration, error) {
 		return controllerloop.UntilWoken, nil
 	}
 	now := time.UnixMilli(r.sweeper.NowMs())
-	if wait := Due(im, r.interval, now).Sub(now); wait > 0 {
+	early := r.early.Swap(false)
+	if wait := Due(im, r.interval, now).Sub(now); wait > 0 && !early {
 		return min(wait, longestSleep), nil
 	}
-	return 0, r.sweep(ctx)
+	err := r.sweep(ctx)
+	if err != nil && early {
+		r.early.Store(true)
+	}
+	return 0, err
 }
 
 func (r *Runner) sweep(ctx context.Context) error {

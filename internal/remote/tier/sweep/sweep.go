@@ -92,6 +92,9 @@ type run struct {
 	expiryMs int64
 	// left are the deleted topics that may still have objects.
 	left map[uuid.UUID]bool
+	// behind is set while owner has only reached the offset reached, because the store is full.
+	behind  bool
+	reached int64
 }
 
 // Sweep runs one sweep and records it. It may be interrupted at any point.
@@ -108,11 +111,16 @@ func (s *Sweeper) Sweep(ctx context.Context) (Result, error) {
 	if im.Store() == nil || im.Restore() != nil {
 		return Result{}, ErrNotNow
 	}
-	if _, err := s.Owner.Advance(ctx, im.Offset()); err != nil {
-		return Result{}, err
-	}
 	r := &run{Sweeper: s, im: im, expiryMs: expiryMs, left: map[uuid.UUID]bool{}}
 	r.result.TimestampMs = began
+	if _, err := s.Owner.Advance(ctx, im.Offset()); err != nil {
+		if objstore.Full(err) {
+			err = r.makeRoom(ctx)
+		}
+		if err != nil {
+			return r.result, err
+		}
+	}
 	if err = r.backups(ctx); err == nil {
 		err = r.topics(ctx)
 	}
@@ -120,6 +128,24 @@ func (s *Sweeper) Sweep(ctx context.Context) (Result, error) {
 		err = r.record(ctx)
 	}
 	return r.result, err
+}
+
+// makeRoom sweeps a store that is too full to advance owner, and then advances it. Until then another copy of the cluster may own the prefix
+// too, so the sweep spares what that copy may have uploaded, and tiered partitions in which it may have an earlier head (S9).
+func (r *run) makeRoom(ctx context.Context) error {
+	reached, err := r.Owner.Check(ctx)
+	if err != nil {
+		return err
+	}
+	first := &run{Sweeper: r.Sweeper, im: r.im, left: map[uuid.UUID]bool{}, behind: true, reached: reached}
+	if err = first.backups(ctx); err == nil {
+		err = first.topics(ctx)
+	}
+	if r.count(tally{objects: first.result.Objects, bytes: first.result.Bytes}); err != nil {
+		return err
+	}
+	_, err = r.Owner.Advance(ctx, r.im.Offset())
+	return err
 }
 
 func (r *run) backups(ctx context.Context) error {
@@ -187,6 +213,12 @@ func (r *run) partitionsOf(ctx context.Context, name string) (found []*partition
 			}
 			h := r.im.Head(id, int32(n))
 			p.epoch, p.sequence = state.LeaderEpoch, h.NextSequence()-1
+			if r.behind {
+				if h.IsTiered() && h.Offset > r.reached {
+					continue
+				}
+				p.epoch = 0 // the other copy may still be in an earlier one
+			}
 			p.refer(h)
 		}
 		found = append(found, p)

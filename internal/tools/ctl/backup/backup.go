@@ -7,7 +7,7 @@ import (
 )
 
 // subcommands lists what NewCommand adds.
-var subcommands = []func(*cli.App) *cobra.Command{nowCommand, listCommand, keepCommand, verifyCommand, restoreCommand}
+var subcommands = []func(*cli.App) *cobra.Command{nowCommand, listCommand, keepCommand, deleteCommand, verifyCommand, restoreCommand}
 
 // NewCommand returns `chronikctl backup`.
 func NewCommand(app *cli.App) *cobra.Command {

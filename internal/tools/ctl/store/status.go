@@ -48,6 +48,8 @@ type statusResult struct {
 	// Transactions replaces Store.Blocked.
 	Transactions []blockingTransaction `json:"blocked"`
 	Findings     []health.Finding      `json:"findings"`
+	// Listed is Store.Usage.
+	Listed chronikapi.StoreUsage `json:"usage,omitzero"`
 }
 
 type blockingTransaction struct {
@@ -87,7 +89,7 @@ func (o *statusOptions) read(ctx context.Context, app *cli.App) (doc *statusResu
 
 // newStatusResult narrows the lists to some topics, if any are named. The totals and findings remain those of the cluster.
 func newStatusResult(s *health.Store, topics []string) *statusResult {
-	doc := &statusResult{Store: *s, Findings: append([]health.Finding{}, s.Findings()...), Transactions: []blockingTransaction{}}
+	doc := &statusResult{Store: *s, Listed: s.Usage, Findings: append([]health.Finding{}, s.Findings()...), Transactions: []blockingTransaction{}}
 	for i := range doc.Findings {
 		if f := &doc.Findings[i]; f.NeedsAction() {
 			f.Severity = health.Degraded // a note for the cluster, but not for the store

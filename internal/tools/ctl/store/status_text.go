@@ -52,6 +52,13 @@ func (r *statusResult) details() (lines []string) {
 	} else {
 		lines = append(lines, strings.Join(append([]string{r.URL}, r.schedule()...), " · "))
 	}
+	if u := r.Usage; u.MeasuredMs > 0 {
+		lines = append(lines, fmt.Sprintf("With older backups and garbage: %s in %s, as of %s ago.", cli.Bytes(u.Bytes), cli.Plural(u.Objects, "object"),
+			health.RoughSpan(r.NowMs-u.MeasuredMs)))
+	}
+	if why := r.Backups.ExpiryPaused; why != "" {
+		lines = append(lines, "No backup expires: "+why+".")
+	}
 	for _, running := range r.Running() {
 		lines = append(lines, "In progress: "+running)
 	}

@@ -81,6 +81,8 @@ func describeStore(event metadata.Event) string {
 		return fmt.Sprintf("backup %d taken", ev.Backup.Number)
 	case *metadata.BackupKept:
 		return describeKept(ev)
+	case *metadata.BackupDeleted:
+		return fmt.Sprintf("backup %d deleted", ev.Number)
 	case *metadata.BackupsExpired:
 		if len(ev.Numbers) == 1 {
 			return fmt.Sprintf("backup %d expired", ev.Numbers[0])
