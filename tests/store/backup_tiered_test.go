@@ -3,6 +3,8 @@ package store
 import (
 	"encoding/json"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -30,7 +32,8 @@ func TestVerifyRepairsWhatTheDiskHasAndReportsTheRest(t *testing.T) {
 	r.must(os.Remove(chunks[0]))
 	r.must(os.Remove(chunks[1]))
 	r.want(cli.ExitNo, "backup verify", "Damaged: 2 objects", "are no longer on disk", "the next backup uploads the partition again")
-	r.want(0, "backup now")
+	r.want(cli.ExitPartial, "backup now", "is incomplete", "the store has lost offsets 0 to 1999")
+	r.want(0, "backup list 2", "is damaged")
 	for _, command := range []string{"store status", "status"} {
 		r.await(anyCode, command, "backup 2 has damage that was not repaired")
 	}
@@ -88,4 +91,39 @@ func TestTheTrashShowsWhatATieredTopicHasInTheStore(t *testing.T) {
 	}
 	r.want(0, "topic list --trash", "STORED")
 	r.want(0, "topic delete --trash --all --dry-run", "in the store")
+}
+
+func TestALostManifestMakesABackupIncompleteAtOnce(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{})
+	r.await(anyCode, "store status", "No complete backup yet") // the store is set up
+	r.want(0, "topic create clicks -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	r.produce(r.client, "clicks", 0, 500)
+	r.localStarts("clicks", func(starts []int64) bool { return starts[0] == 500 })
+	r.want(0, "config set clicks local.retention.ms=3600000")
+	r.want(0, "backup now")
+	manifests, err := filepath.Glob(filepath.Join(r.folder(), "topics/*/0/*.manifest"))
+	r.must(err)
+	for _, name := range manifests {
+		r.must(os.Remove(name))
+	}
+	r.produce(r.client, "clicks", 0, 1)
+	if out := r.want(cli.ExitPartial, "backup now", "is incomplete", ".manifest"); strings.Contains(out, "took too long") {
+		t.Errorf("the backup has waited:\n%s", out)
+	}
+	r.await(anyCode, "status", "has damage that was not repaired")
+}
+
+func TestASweepHasALostChunkUploadedAgain(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{env: []string{"CHRONIK_STORE_SWEEP_INTERVAL=1s"}})
+	r.await(anyCode, "store status", "No complete backup yet") // the store is set up
+	r.want(0, "topic create orders -p 1")
+	r.produce(r.client, "orders", 0, 10)
+	r.want(0, "backup now")
+	r.must(os.Remove(r.chunks("orders", 0)[0]))
+	r.await(anyCode, "backup list 1", "is damaged")
+	r.await(anyCode, "backup list 2", "is complete")
+	r.want(0, "backup verify 2 --read-all", "Intact")
+	r.awaitWithout("store status", "damage")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -92,9 +93,11 @@ func (t *term) checkOwn(ctx context.Context, c *check, named catalog.Selector) e
 		return err
 	}
 	_ = t.publish(ctx) // a descriptor that is still missing afterwards is reported as damage
-	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, partition int32, damaged *metadata.Head, found []damage) {
+	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, n int32, damaged *metadata.Head, found []damage) {
 		if t.wrongStore(ctx) == nil {
-			t.repair(ctx, topic, partition, damaged, found, c.ReadAll)
+			head := t.Image().Head(topic, n)
+			t.repair(ctx, topic, n, damaged, found, c.ReadAll)
+			t.suspecting(func(w *suspicions) { w.verifiedHead(partition.ID{Topic: topic, Partition: n}, head, found) })
 		}
 	}
 	d, err := catalog.ReadCommitted(ctx, c.Store, t.Image().Cluster().ID, catalog.IDOf(b))
@@ -113,6 +116,7 @@ func (t *term) checkOwn(ctx context.Context, c *check, named catalog.Selector) e
 		t.o.Logger.Error("backup is damaged", "backup", b.Number, "objects", r.Damaged, "object", r.Damage[0].Object, "reason", r.Damage[0].Problem)
 	}
 	t.update(func(s *Stats) { s.Unrepaired = s.Unrepaired.after(b.Number, c.ReadAll, r) })
+	t.suspecting(func(w *suspicions) { w.verifiedBackup(catalog.IDOf(b), r) })
 	return nil
 }
 

@@ -97,6 +97,11 @@ func (t *term) describeOwn(ctx context.Context, b *metadata.Backup, withGaps boo
 		}
 	}
 	info.Number, info.TimeMs, info.Complete, info.KeptUntilMs = b.Number, b.TimestampMs, b.Complete, b.KeptUntilMs
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.known.damaged[id] != "" && b.Complete {
+		info.Complete, info.Damaged = false, true
+	}
 	return info
 }
 

@@ -81,7 +81,7 @@ type Stats struct {
 	// Retention is the longest of the nodes at the last expiry. ExpiryPaused says why nothing could expire then, or is empty.
 	Retention    time.Duration
 	ExpiryPaused string
-	// Unrepaired comes from the verifications of this term.
+	// Unrepaired comes from the verifications and checks of this term.
 	Unrepaired Unrepaired
 }
 
@@ -122,6 +122,7 @@ func (d *Director) step(_ context.Context, t *term) (time.Duration, error) {
 	if d.o.Store == nil || t.Image().Store() == nil {
 		return controllerloop.UntilWoken, nil
 	}
+	t.patrolling.Do(func() { d.Go(t.patrol) })
 	return time.Until(t.work()), nil
 }
 
@@ -146,10 +147,15 @@ func holding(ctx context.Context, lock chan struct{}, fn func() error) error {
 func (d *Director) Stats() Stats {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, err := d.Current(); err != nil {
+	t, err := d.Current()
+	if err != nil {
 		return d.stats.counts()
 	}
-	return d.stats
+	s := d.stats
+	if s.Unrepaired.Backup == 0 {
+		s.Unrepaired = t.known.finding(t.Image())
+	}
+	return s
 }
 
 // shortened applies Speedup to an interval, down to least.

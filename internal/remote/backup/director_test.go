@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/steps"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -23,8 +25,10 @@ import (
 // rig is a node that is the controller, with a real director, client and member. Its logs are empty.
 type rig struct {
 	*testing.T
-	d     *Director
-	store *objstore.Faulty
+	d         *Director
+	store     *objstore.Faulty
+	member    *Member
+	unmounted atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	im      *metadata.Image
@@ -41,6 +45,7 @@ func withRig(t *testing.T, interval time.Duration, test func(*rig)) {
 		r := &rig{T: t, im: metadata.Empty(), store: objstore.NewFaulty(objstore.NewMem())}
 		member := &Member{Uploads: r, Led: func() []steps.Partition { return nil },
 			HoldDeletes: func(time.Duration) Hold { r.locked(func() { r.holds++ }); return r }}
+		r.member = member
 		r.d = New(Options{NodeID: 1, Controller: r, Nodes: &Client{NodeID: 1, Member: member}, Store: r.store, Owner: r, Interval: interval, Retention: time.Hour,
 			Retentions: r.retentions, Sweep: func() { r.locked(func() { r.sweeps++ }) },
 			Layers: func(*metadata.Image, string) config.Layers { return config.Layers{} }})
@@ -101,7 +106,12 @@ func (r *rig) ExpireBackups(_ context.Context, retentionMs int64) error {
 	return nil
 }
 
-func (r *rig) Advance(_ context.Context, offset int64) (int64, error) { return offset, nil }
+func (r *rig) Advance(_ context.Context, offset int64) (int64, error) {
+	if r.unmounted.Load() {
+		return -1, owner.ErrMissing
+	}
+	return offset, nil
+}
 
 func (r *rig) Backup(_ uint64, partitions []steps.Partition, done func(partition.ID, *metadata.Head)) {
 	var blocked bool
@@ -116,6 +126,7 @@ func (r *rig) Waiting(partition.ID) (why string) {
 }
 
 func (r *rig) Again(partition.ID, int64, int64) (int64, error) { return 0, nil }
+func (r *rig) Stuck(partition.ID) error                        { return nil }
 func (r *rig) Release(partition.ID) bool                       { return false }
 func (r *rig) Close()                                          { r.locked(func() { r.holds-- }) }
 func (r *rig) block(blocked bool)                              { r.locked(func() { r.blocked = blocked }) }

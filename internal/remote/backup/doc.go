@@ -8,11 +8,12 @@
 //  3. `backup now` is answered by a backup that began after the request.
 //  4. A cluster without a store has no timer.
 //
-// Concurrency: Director.Run takes the backups, and each verification has a goroutine. Director.mu guards all state, including the term's. A
-// Member has one mutex.
+// Concurrency: Director.Run takes the backups, and the patrol and each verification have a goroutine. Director.mu guards all state,
+// including the term's. A Member has one mutex.
 //
 // Files: director.go (the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
 // room.go (retention, deleting, a full store),
 // find.go (which backup a user means), check.go (requests to verify), verify.go and verify_head.go (the objects of a backup, and of one
-// partition), repair.go (what becomes of damage), member.go (a node's part in steps 1 to 3), client.go (calls to members).
+// partition), repair.go (what becomes of damage), suspects.go (what is known about damage, S18), patrol.go (checks and repairs without
+// a command), member.go (a node's part in steps 1 to 3), client.go (calls to members).
 package backup

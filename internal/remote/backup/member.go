@@ -38,6 +38,8 @@ type Uploads interface {
 	Backup(attempt uint64, partitions []steps.Partition, done func(partition.ID, *metadata.Head))
 	// Waiting says why a partition is not done.
 	Waiting(id partition.ID) string
+	// Stuck returns an error if a partition cannot be done, because the store has lost an object that the disk cannot replace.
+	Stuck(id partition.ID) error
 	// Again reports lost objects of the head with a sequence number, of which the last begins at the offset last. Those that begin at onDisk
 	// or later are uploaded again, by the next backup at the latest. onDisk is 0 if the disk has the whole log.
 	Again(id partition.ID, sequence, last int64) (onDisk int64, err error)
@@ -56,6 +58,8 @@ type Member struct {
 	Led func() []steps.Partition
 	// Uploads is nil on a node without a [store] section.
 	Uploads Uploads
+	// Losses, which may be nil, returns for some partitions an object that a reader has found missing or damaged.
+	Losses func() map[partition.ID]string
 
 	mu      sync.Mutex // guards session and its fields
 	session *session
@@ -147,10 +151,18 @@ func (m *Member) upload(ctx context.Context, attempt uint64, partitions []steps.
 	})
 	m.await(ctx, s, partitions)
 	reports := make([]steps.Report, len(partitions))
+	var losses map[partition.ID]string
+	if m.Losses != nil {
+		losses = m.Losses()
+	}
 	for i, p := range partitions {
 		if reports[i] = m.report(s, p); !reports[i].Done {
 			reports[i].Waiting = m.Uploads.Waiting(idOf(p))
+			if err := m.Uploads.Stuck(idOf(p)); err != nil {
+				reports[i].Waiting, reports[i].Stuck = err.Error(), true
+			}
 		}
+		reports[i].Loss = losses[idOf(p)]
 	}
 	return reports, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
@@ -30,9 +31,7 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 	var onDisk int64
 	var refusal, unmarked error
 	if len(current) > 0 {
-		if head.Tiered {
-			unmarked = t.mark(ctx, im, current)
-		}
+		unmarked = t.mark(ctx, im, current)
 		onDisk, refusal = t.again(ctx, t.Image(), topic, partition, head, current) // any later leader sees the mark
 	}
 	for i := range found {
@@ -49,7 +48,7 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 			d.Repair = fmt.Sprintf("cannot upload the partition again: %v", refusal)
 		case d.First < onDisk:
 			d.Repair = fmt.Sprintf("cannot upload it again: the records below offset %d are no longer on disk", onDisk)
-		case unmarked != nil:
+		case unmarked != nil && head.Tiered:
 			d.Repair = fmt.Sprintf("it is being uploaded again, but another leader would not know; verify again: %v", unmarked)
 		default:
 			d.Repair = chronikapi.RepairedByNextBackup
@@ -57,22 +56,26 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 	}
 }
 
-// mark tells later leaders of a tiered partition about damage that no listing shows, so that they keep its records on disk (S3). The last
-// chunk is enough, because a repair replaces all that the disk has.
+// mark records damage that no listing shows. Later checks then find it again (S18), and later leaders of a tiered partition keep its records
+// on disk (S3).
 func (t *term) mark(ctx context.Context, im *metadata.Image, found []damage) error {
-	name, first := "", int64(-1)
-	for _, d := range found {
-		if f, id, kind, _ := object.ParseName(d.Object); kind == object.KindChunk && d.Problem != problemMissing && d.First > first {
-			name, first = f.Name(id, object.KindDamaged), d.First
+	owned := false
+	for _, d := range slices.Backward(found) {
+		f, id, kind, _ := object.ParseName(d.Object)
+		if kind != object.KindChunk || d.Problem == problemMissing || strings.HasSuffix(d.Problem, problemMarked) {
+			continue
+		}
+		if !owned {
+			if _, err := t.o.Owner.Advance(ctx, im.Offset()); err != nil { // S6
+				return err
+			}
+			owned = true
+		}
+		if err := t.o.Store.Put(ctx, f.Name(id, object.KindDamaged), []byte("A verification has found the chunk with this name damaged.\n")); err != nil {
+			return err
 		}
 	}
-	if name == "" {
-		return nil
-	}
-	if _, err := t.o.Owner.Advance(ctx, im.Offset()); err != nil { // S6
-		return err
-	}
-	return t.o.Store.Put(ctx, name, []byte("A verification has found the chunk with this name damaged.\n"))
+	return nil
 }
 
 // again asks the leader of a partition to replace the damage of its head; see Uploads.Again.
@@ -118,14 +121,22 @@ func (u Unrepaired) after(backup int64, readAll bool, r verified) Unrepaired {
 	case len(left) == 0:
 		return u
 	}
-	d := left[0]
+	return Unrepaired{Backup: backup, Text: describeDamage(left),
+		ReadAll: readAll && slices.ContainsFunc(left, func(d damage) bool { return d.Problem != problemMissing })}
+}
+
+// describeDamage describes the first object, and counts the others. It returns "" for none.
+func describeDamage(all []damage) string {
+	if len(all) == 0 {
+		return ""
+	}
+	d := all[0]
 	text := fmt.Sprintf("%s: %s", d.Object, d.Problem)
 	if d.Topic != "" && d.End > d.First {
 		text = fmt.Sprintf("offsets %d to %d of %s-%d, in %s", d.First, d.End-1, d.Topic, d.Partition, text)
 	}
-	if len(left) > 1 {
-		text += fmt.Sprintf("; and %d more", len(left)-1)
+	if len(all) > 1 {
+		text += fmt.Sprintf("; and %d more", len(all)-1)
 	}
-	return Unrepaired{Backup: backup, Text: text,
-		ReadAll: readAll && slices.ContainsFunc(left, func(d damage) bool { return d.Problem != problemMissing })}
+	return text
 }

@@ -20,12 +20,16 @@ type term struct {
 	*Director
 	ctx context.Context
 
+	patrolling sync.Once
+	replaced   time.Time // when the patrol, which alone uses it, last replaced a backup that was damaged
+
 	// Only Run uses these.
 	retry     time.Duration // the pause after the last failure
 	retryAt   time.Time     // no scheduled backup begins before
 	restoring bool          // a restore has run since the last backup
 
 	// Director.mu guards these.
+	known     suspicions
 	publishAt time.Time
 	roomAt    time.Time // a full store causes no sweep before
 	requested *attempt  // has not begun
@@ -48,7 +52,7 @@ func (d *Director) newTerm(ctx context.Context, _ uint64) *term {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stats = d.stats.counts()
-	return &term{Director: d, ctx: ctx, described: map[catalog.ID]chronikapi.BackupInfo{}}
+	return &term{Director: d, ctx: ctx, known: newSuspicions(), described: map[catalog.ID]chronikapi.BackupInfo{}}
 }
 
 // work does what is due, and returns when to call it again.
@@ -173,7 +177,7 @@ func (t *term) publish(ctx context.Context) error {
 
 func (t *term) options() steps.Options {
 	return steps.Options{Store: t.o.Store, Controller: t, Owner: t.o.Owner, Nodes: t.o.Nodes, Now: t.o.Clock.Now, Sleep: pause.For, Random: rand.Uint64,
-		Parallel: parallel, Limit: t.shortened(steps.Limit, 20*time.Second), Patience: t.shortened(steps.Patience, 5*time.Second)}
+		Vet: t.vet, Parallel: parallel, Limit: t.shortened(steps.Limit, 20*time.Second), Patience: t.shortened(steps.Patience, 5*time.Second)}
 }
 
 func parallel(n int, fn func(int)) {
@@ -214,5 +218,5 @@ func (t *term) Expire(ctx context.Context) error {
 	if !known {
 		return nil
 	}
-	return t.o.Controller.ExpireBackups(metalog.WithAuthor(ctx, metadata.Author{}), retention.Milliseconds())
+	return t.o.Controller.ExpireBackups(metalog.WithAuthor(ctx, metadata.Author{}), t.withDelay(retention.Milliseconds()))
 }

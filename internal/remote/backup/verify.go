@@ -21,6 +21,8 @@ const (
 	maxDamage = 1000
 	// problemMissing is the Problem of an object that does not exist.
 	problemMissing = "missing"
+	// problemMarked ends the Problem of a chunk that has a mark, and was not read again.
+	problemMarked = "an earlier check has marked it"
 	// verifyWorkers is how many partitions are checked at once.
 	verifyWorkers = 8
 )

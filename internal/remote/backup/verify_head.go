@@ -24,6 +24,11 @@ type headCheck struct {
 	topic   string
 	count   func(verified) // takes the objects and bytes that have been checked
 	block   []byte
+	// read names a chunk that is read in full, as are those with a mark. With believe, a mark is enough.
+	read    string
+	believe bool
+	// verdicts, which may be nil, remembers up to maxVerdicts outcomes of reading a chunk.
+	verdicts map[string]error
 
 	start int64    // the head's log start
 	found verified // only the damage
@@ -77,14 +82,16 @@ func problem(err error) string {
 // chunk is an entry with what a listing says about it.
 type chunk struct {
 	object.Entry
-	name string
-	size int64 // -1 if it is not listed
+	name   string
+	size   int64  // -1 if it is not listed
+	mark   string // the name of its mark
+	marked bool
 }
 
 func (p *headCheck) checkChunks(ctx context.Context, entries []object.Entry) error {
 	var chunks []chunk
 	for _, e := range entries[object.FindEntry(entries, p.start):] {
-		chunks = append(chunks, chunk{e, p.folder.Name(e.ID, object.KindChunk), -1})
+		chunks = append(chunks, chunk{Entry: e, name: p.folder.Name(e.ID, object.KindChunk), size: -1, mark: p.folder.Name(e.ID, object.KindDamaged)})
 	}
 	slices.SortFunc(chunks, func(a, b chunk) int { return cmp.Compare(a.name, b.name) })
 	if err := p.list(ctx, chunks); err != nil {
@@ -97,8 +104,10 @@ func (p *headCheck) checkChunks(ctx context.Context, entries []object.Entry) err
 			err = objstore.ErrNotFound
 		case c.size != c.Size():
 			err = fmt.Errorf("%w: it has %d bytes instead of %d", object.ErrDamaged, c.size, c.Size())
-		case p.readAll:
-			p.block, err = object.VerifyChunk(ctx, p.store, p.folder, c.Entry, p.block)
+		case c.marked && p.believe:
+			err = fmt.Errorf("%w: %s", object.ErrDamaged, problemMarked)
+		case p.readAll || c.marked || c.name == p.read:
+			err = p.readChunk(ctx, c)
 		}
 		p.count(verified{Objects: 1, Bytes: c.Size()})
 		if err := p.note(c.name, c.Base, c.End, err); err != nil {
@@ -108,7 +117,18 @@ func (p *headCheck) checkChunks(ctx context.Context, entries []object.Entry) err
 	return nil
 }
 
-// list sets the sizes of chunks, which are sorted by name. One request covers a thousand objects.
+func (p *headCheck) readChunk(ctx context.Context, c chunk) error {
+	err, known := p.verdicts[c.name]
+	if !known {
+		p.block, err = object.VerifyChunk(ctx, p.store, p.folder, c.Entry, p.block)
+	}
+	if p.verdicts != nil && len(p.verdicts) < maxVerdicts {
+		p.verdicts[c.name] = err
+	}
+	return err
+}
+
+// list sets the sizes and marks of chunks, which are sorted by name. One request covers a thousand objects.
 func (p *headCheck) list(ctx context.Context, chunks []chunk) error {
 	for after, more := "", true; more && len(chunks) > 0; {
 		after = max(after, strings.TrimSuffix(chunks[0].name, string(object.KindChunk))) // skip what lies between two chunks
@@ -117,10 +137,11 @@ func (p *headCheck) list(ctx context.Context, chunks []chunk) error {
 			return fmt.Errorf("list %s: %w", p.folder, err)
 		}
 		for _, o := range objects {
-			for ; len(chunks) > 0 && chunks[0].name <= o.Name; chunks = chunks[1:] {
-				if chunks[0].name == o.Name {
-					chunks[0].size = o.Size
-				}
+			for ; len(chunks) > 0 && chunks[0].mark <= o.Name; chunks = chunks[1:] { // a mark follows its chunk
+				chunks[0].marked = chunks[0].mark == o.Name
+			}
+			if len(chunks) > 0 && chunks[0].name == o.Name {
+				chunks[0].size = o.Size
 			}
 			after = o.Name
 		}

@@ -17,7 +17,7 @@ import (
 // buildBackups creates this node's part in each backup, and what takes them while it is the controller (S16). It needs the owner and the
 // uploads. A node without [store] still delays deletions and answers for its groups.
 func (n *Node) buildBackups() {
-	member := &backup.Member{Groups: n.groups, Led: n.ledPartitions,
+	member := &backup.Member{Groups: n.groups, Led: n.ledPartitions, Losses: n.readersLosses,
 		HoldDeletes: func(longest time.Duration) backup.Hold { return n.replicas.HoldDeletes(longest) }}
 	nodes := &backup.Client{NodeID: n.id.NodeID, Member: member, Mesh: n.mesh}
 	o := backup.Options{NodeID: n.id.NodeID, Controller: n.controller.Store, Nodes: nodes, Open: n.openObjectsAt, Interval: n.c.Store.BackupInterval,
@@ -45,6 +45,15 @@ func (n *Node) ledPartitions() (led []steps.Partition) {
 		}
 	}
 	return led
+}
+
+// readersLosses returns an object of each partition for which a reader has raised an alarm (S13).
+func (n *Node) readersLosses() map[partition.ID]string {
+	losses := map[partition.ID]string{}
+	for _, a := range n.remote.reads.Stats().Alarms {
+		losses[a.ID] = a.Object
+	}
+	return losses
 }
 
 func (n *Node) startBackups() { n.run("backups", n.remote.backups.Run) }

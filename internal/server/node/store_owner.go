@@ -20,8 +20,9 @@ func (n *Node) buildOwner() {
 		return
 	}
 	keeper := owner.NewKeeper(owner.Options{
-		Prefix: owner.Prefix{Store: n.remote.objects, ClusterID: n.id.ClusterID, Log: owner.NodeLog{Peers: peers}, NowMs: n.stampMs},
-		Probe:  n.probeStore, Record: n.controller.Store.CreateStore, Every: 5 * time.Minute / time.Duration(n.remote.speedup), Logger: n.logger})
+		Prefix: owner.Prefix{Store: n.remote.objects, ClusterID: n.id.ClusterID, Log: owner.NodeLog{Peers: peers}, NowMs: n.stampMs,
+			Serials: &owner.Serials{WentBack: func() { n.remote.backups.StoreWentBack() }}},
+		Probe: n.probeStore, Record: n.controller.Store.CreateStore, Every: 5 * time.Minute / time.Duration(n.remote.speedup), Logger: n.logger})
 	n.remote.owner = keeper
 	n.meta.SubscribeRole(keeper.Lead)
 	n.meta.Subscribe(func(_, _ *metadata.Image, d *metadata.Delta) {

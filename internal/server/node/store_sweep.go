@@ -14,6 +14,8 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/remote/tier/sweep"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // storeWorkers is how many partitions a sweep or a claim works on at once, and how many deletes a sweep sends for each.
@@ -29,6 +31,7 @@ func (n *Node) buildSweeps() {
 	lease, inventory := max(sweep.Lease/speedup, time.Second), catalog.Inventory{Store: r.objects, Cluster: n.id.ClusterID}
 	r.sweeps = sweep.NewRunner(&sweep.Sweeper{Store: r.objects, ClusterID: n.id.ClusterID, Owner: r.owner, Catalog: inventory,
 		Cluster: sweptCluster{n.controller.Store, r.backups, r.owner.Prefix().Log}, NowMs: n.stampMs, ExpiryMs: n.expiryMs, Parallel: inParallel,
+		Suspect: func(topic uuid.UUID, index int32) { r.backups.Suspect(partition.ID{Topic: topic, Partition: index}) },
 		GraceMs: (sweep.Grace / speedup / speedup).Milliseconds(),
 		Lease: func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, lease)

@@ -242,7 +242,7 @@ func (s *Store) damagedBackup() Finding {
 		verify = "chronikctl backup verify --read-all"
 	}
 	return Finding{Code: BackupDamaged, Text: fmt.Sprintf("backup %d has damage that was not repaired, and later backups may share it: %s", b.Damaged, b.Damage),
-		Next: "put the objects back, or give up their records with topic trim and take a new backup\nthen: " + verify}
+		Next: verify + "   (uploads again what the disks have)\nput other objects back, or give up their records with topic trim\nthen: chronikctl backup now\nthen: " + verify}
 }
 
 func (s *Store) failedBackup() Finding {

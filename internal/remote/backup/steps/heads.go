@@ -28,6 +28,8 @@ type state struct {
 	why         string         // what it waits for, or has waited for in vain
 	silentSince time.Time      // zero while a leader answers
 	givenUp     bool
+	loss        string // what its leader has said about a lost object
+	damage      string // the result of Options.Vet
 }
 
 // call is what one node is asked in a round.
@@ -135,7 +137,10 @@ func (a *attempt) accept(h *heads, c *call) {
 		r, before := &c.reports[i], a.start.Head(asked.Topic, asked.Index)
 		_, p := im.Partition(asked.Topic, asked.Index)
 		s.silentSince = time.Time{}
+		s.loss = r.Loss
 		switch {
+		case !r.Done && r.Stuck:
+			s.why, s.loss, s.givenUp = r.Waiting, cmp.Or(r.Loss, r.Waiting), true
 		case !r.Done:
 			s.why = r.Waiting
 		case p == nil || p.LeaderEpoch != asked.Epoch: // the node may have noted a high watermark that its successor had passed

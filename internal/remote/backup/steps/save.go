@@ -59,5 +59,6 @@ func (a *attempt) contribution(im *metadata.Image, t *metadata.Topic, n int32, s
 	if old := a.start.TopicByID(t.ID); c.Gap == "" && old != nil && (old.InTrash() || old.RestoredMs != t.RestoredMs) {
 		c.Gap = "offsets in it may be missing, because it left the trash during the backup"
 	}
+	c.Gap = cmp.Or(c.Gap, s.damage)
 	return c
 }

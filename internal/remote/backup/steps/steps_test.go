@@ -343,3 +343,12 @@ func TestNothingIsPublishedBeforeItIsCommittedAndOwned(t *testing.T) {
 	}
 	published(1)
 }
+
+func TestAStuckPartitionIsGivenUpAtOnce(t *testing.T) {
+	w := newWorld(t)
+	w.reported = func(r *Report) { *r = Report{Waiting: "its manifest is lost", Stuck: true} }
+	began := w.now
+	if w.take("its manifest is lost"); w.now.Sub(began) > time.Second {
+		t.Errorf("gave up after %v", w.now.Sub(began))
+	}
+}

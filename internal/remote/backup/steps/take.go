@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -64,6 +65,10 @@ type Report struct {
 	Held bool `json:"held,omitempty"`
 	// Waiting says why it is not done.
 	Waiting string `json:"waiting,omitempty"`
+	// Stuck is set if waiting is in vain, because the store has lost an object that the disk cannot replace.
+	Stuck bool `json:"stuck,omitempty"`
+	// Loss is the name of an object that a reader has found missing or damaged.
+	Loss string `json:"loss,omitempty"`
 }
 
 // Progress is the state of an attempt.
@@ -92,6 +97,9 @@ type Options struct {
 	Parallel func(n int, fn func(i int))
 	// Progress may be nil.
 	Progress func(Progress)
+	// Vet, which may be nil, says why the head of a partition must not count as stored, or returns "". loss is not empty if the leader
+	// suspects an object, and may be its name. Calls are concurrent.
+	Vet func(ctx context.Context, id partition.ID, h *metadata.Head, loss string) string
 
 	Limit     time.Duration // how long step 3 may take [Limit]
 	Patience  time.Duration // how long a partition may be without a leader or coordinator that answers [Patience]
@@ -141,6 +149,7 @@ func Take(ctx context.Context, o Options) (*catalog.Descriptor, error) {
 	}
 
 	a.report(Progress{Step: 4})
+	a.vet(ctx, heads)
 	d, err := a.save(heads)
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@
 //
 // # Concurrency
 //
-// Prefix has no state and Claimer is sequential; the simulator runs both. ClaimRunner owns the goroutine of claims. All methods of Keeper
+// Prefix has no state but Serials, and Claimer is sequential; the simulator runs both. ClaimRunner owns the goroutine of claims. All methods of Keeper
 // may be called from any goroutine.
 //
 // # Files
@@ -26,6 +26,7 @@
 //	mark.go             the content of the object; README.md has its bytes
 //	errors.go           why a cluster does not own its prefix
 //	prefix.go           checking, creating, advancing and taking over
+//	serials.go          noticing that the store has gone back in time
 //	log.go              the metadata log of a node as a Log
 //	peers.go            what nodes ask each other
 //	keeper.go           what runs on each node

@@ -28,6 +28,7 @@ type Prefix struct {
 	ClusterID string
 	Log       Log
 	NowMs     func() int64
+	Serials   *Serials // may be nil
 }
 
 // Held is the object as it was read or written.
@@ -164,6 +165,7 @@ func (p Prefix) owned(ctx context.Context) (Held, error) {
 
 // read returns the version of a damaged object too, unless it is too large to be read.
 func (p Prefix) read(ctx context.Context) (Held, error) {
+	floor := p.Serials.floor()
 	data, v, err := p.Store.Read(ctx, Name(p.ClusterID), mostBytes)
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
@@ -174,6 +176,9 @@ func (p Prefix) read(ctx context.Context) (Held, error) {
 		return Held{}, fmt.Errorf("read the object owner: %w", err)
 	}
 	m, err := Decode(data)
+	if err == nil {
+		p.Serials.saw(m.Serial, floor)
+	}
 	return Held{m, v}, err
 }
 
@@ -216,5 +221,6 @@ func (p Prefix) replace(ctx context.Context, old Held, claiming bool) (Held, err
 	if err != nil {
 		return Held{}, fmt.Errorf("write the object owner: %w", err)
 	}
+	p.Serials.saw(m.Serial, 0)
 	return Held{m, v}, nil
 }

@@ -13,6 +13,11 @@ type tally struct{ objects, bytes int64 }
 
 // deleteIn deletes the garbage in a folder, one page of the listing at a time.
 func (r *run) deleteIn(ctx context.Context, folder string, garbage func(name string) bool, t *tally) error {
+	return r.deleteListed(ctx, folder, func(o objstore.Object) bool { return garbage(o.Name) }, t)
+}
+
+// deleteListed is deleteIn for a test that sees each object once, with its size.
+func (r *run) deleteListed(ctx context.Context, folder string, garbage func(objstore.Object) bool, t *tally) error {
 	for after := ""; ; {
 		objects, more, err := r.Store.List(ctx, folder, after)
 		if err != nil {
@@ -22,7 +27,7 @@ func (r *run) deleteIn(ctx context.Context, folder string, garbage func(name str
 			return nil
 		}
 		after = objects[len(objects)-1].Name
-		objects = slices.DeleteFunc(objects, func(o objstore.Object) bool { return !garbage(o.Name) })
+		objects = slices.DeleteFunc(objects, func(o objstore.Object) bool { return !garbage(o) })
 		for len(objects) > 0 {
 			if objects, err = r.deleteSome(ctx, objects, t); err != nil {
 				return err

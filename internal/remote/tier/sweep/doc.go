@@ -20,7 +20,7 @@
 // # Files
 //
 //	sweep.go      the steps of a sweep
-//	partition.go  which objects of a partition are in use
+//	partition.go  which objects of a partition are in use, and whether one is lost
 //	delete.go     listing and deleting
 //	runner.go     when the controller sweeps
 package sweep

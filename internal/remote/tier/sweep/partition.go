@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
@@ -18,6 +19,8 @@ type partition struct {
 	manifests []metadata.ManifestRef // of the head and the backups
 
 	tally
+	sizes      map[object.ID]int64 // of the chunks in use that the listing has not shown yet
+	marked     bool                // a chunk in use has a mark
 	inUse      bool
 	unreadable error
 }
@@ -39,10 +42,27 @@ type key struct {
 	kind object.Kind
 }
 
+func (r *run) suspect(p *partition, lost bool) {
+	if lost && r.Suspect != nil {
+		r.Suspect(p.folder.Topic, p.folder.Partition)
+	}
+}
+
+// suspectUnlisted reports the partitions that have a manifest, but no folder.
+func (r *run) suspectUnlisted(listed map[object.Folder]bool) {
+	for h := range r.im.Heads() {
+		f := object.Folder{Cluster: object.ClusterName(r.ClusterID), Topic: h.TopicID, Partition: h.Partition}
+		r.suspect(&partition{folder: f}, !h.Manifest.IsZero() && !listed[f])
+	}
+}
+
 func (r *run) partition(ctx context.Context, p *partition) error {
+	p.sizes = map[object.ID]int64{}
+	defer func() { p.sizes = nil }()
 	used, err := r.used(ctx, p)
 	if object.Lost(err) || errors.Is(err, object.ErrNewer) {
 		p.unreadable = err
+		r.suspect(p, object.Lost(err))
 		return nil
 	} else if err != nil {
 		return err
@@ -50,8 +70,12 @@ func (r *run) partition(ctx context.Context, p *partition) error {
 	p.inUse = len(used) > 0
 	for _, manifests := range []bool{true, false} { // in this order a claim finds no manifest whose chunks are deleted
 		others := false
-		err := r.deleteIn(ctx, p.folder.String(), func(name string) bool {
-			f, id, kind, ok := object.ParseName(name)
+		err := r.deleteListed(ctx, p.folder.String(), func(o objstore.Object) bool {
+			f, id, kind, ok := object.ParseName(o.Name)
+			if kind == object.KindChunk && p.sizes[id] == o.Size {
+				delete(p.sizes, id)
+			}
+			p.marked = p.marked || kind == object.KindDamaged && used[key{id, object.KindChunk}]
 			if kind == object.KindDamaged { // a mark stays as long as its chunk
 				kind = object.KindChunk
 			}
@@ -62,6 +86,7 @@ func (r *run) partition(ctx context.Context, p *partition) error {
 			others = others || garbage
 			return false
 		}, &p.tally)
+		r.suspect(p, manifests && err == nil && (p.marked || len(p.sizes) > 0))
 		if err != nil || !others {
 			return err
 		}
@@ -81,6 +106,7 @@ func (r *run) used(ctx context.Context, p *partition) (map[key]bool, error) {
 		}
 		used[key{m.ID, object.KindManifest}] = true
 		for _, e := range m.Entries {
+			p.sizes[e.ID] = e.Size()
 			used[key{e.ID, object.KindChunk}] = true
 		}
 		for _, page := range m.Pages {
@@ -98,6 +124,7 @@ func (r *run) used(ctx context.Context, p *partition) (map[key]bool, error) {
 		}
 		used[key{page.ID, object.KindPage}] = true
 		for _, e := range entries {
+			p.sizes[e.ID] = e.Size()
 			used[key{e.ID, object.KindChunk}] = true
 		}
 	}

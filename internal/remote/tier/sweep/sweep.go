@@ -56,6 +56,8 @@ type Sweeper struct {
 	Owner     Owner
 	Catalog   Catalog
 	NowMs     func() int64
+	// Suspect, which may be nil, is called for a partition that lacks an object or has a marked one (S18). It must not block.
+	Suspect func(topic uuid.UUID, partition int32)
 	// ExpiryMs returns the time by which GraceMs ends (F13) [NowMs].
 	ExpiryMs func() int64
 	// Parallel calls do for 0 to n-1, some at a time, and returns the first error when all calls have returned. Calls are nested once.
@@ -168,10 +170,14 @@ func (r *run) topics(ctx context.Context) error {
 	}
 	size := max(1, cmp.Or(r.MaxManifests, 500_000)/(len(r.im.Backups())+1))
 	var group []*partition
+	listed := map[object.Folder]bool{}
 	for _, name := range names {
 		found, err := r.partitionsOf(ctx, name)
 		if err != nil {
 			return err
+		}
+		for _, p := range found {
+			listed[p.folder] = true
 		}
 		for group = append(group, found...); len(group) >= size; group = slices.Delete(group, 0, size) {
 			if err := r.partitions(ctx, group[:size]); err != nil {
@@ -179,6 +185,7 @@ func (r *run) topics(ctx context.Context) error {
 			}
 		}
 	}
+	r.suspectUnlisted(listed)
 	return r.partitions(ctx, group)
 }
 

@@ -334,3 +334,42 @@ func TestTopicCreatedDuringASweepIsNotReported(t *testing.T) {
 		t.Errorf("%+v, left: %v", result, r.mem.Names())
 	}
 }
+
+func TestReportsPartitionsThatLackAnObject(t *testing.T) {
+	for name, harm := range map[string]func(r *rig, chunk string){
+		"":          func(*rig, string) {},
+		"missing":   func(r *rig, chunk string) { r.must(r.mem.Delete(r.Context(), chunk)) },
+		"truncated": func(r *rig, chunk string) { r.must(r.mem.Delete(r.Context(), chunk)); r.put(chunk) },
+		"marked":    func(r *rig, chunk string) { r.put(strings.TrimSuffix(chunk, "chunk") + "damaged") },
+		"manifest":  func(r *rig, _ string) { r.deleteAll(".manifest") },
+		"folder":    func(r *rig, _ string) { r.deleteAll("") },
+	} {
+		r := newRig(t)
+		var got, want []int32
+		r.Suspect = func(_ uuid.UUID, n int32) { got = append(got, n) }
+		r.upload(0, 0, 5)
+		r.upload(1, 0, 5)
+		var chunk string
+		for _, name := range r.mem.Names() {
+			if strings.HasSuffix(name, ".chunk") { // give it the size of its entry
+				r.must(errors.Join(r.mem.Delete(r.Context(), name), r.mem.Put(r.Context(), name, make([]byte, 200))))
+				chunk = max(chunk, name)
+			}
+		}
+		if harm(r, chunk); name != "" {
+			want = []int32{1}
+		}
+		if r.sweep(); !slices.Equal(got, want) {
+			t.Errorf("%q: reported %v", name, got)
+		}
+	}
+}
+
+// deleteAll deletes the objects of partition 1 that have a suffix.
+func (r *rig) deleteAll(suffix string) {
+	for _, name := range r.mem.Names() {
+		if strings.HasPrefix(name, folder(1).String()) && strings.HasSuffix(name, suffix) {
+			r.must(r.mem.Delete(r.Context(), name))
+		}
+	}
+}

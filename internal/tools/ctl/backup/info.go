@@ -15,6 +15,7 @@ const (
 	stateComplete   = "complete"
 	stateIncomplete = "incomplete"
 	stateUnreadable = "unreadable"
+	stateDamaged    = "damaged"
 )
 
 // gapsShown is how many gaps or damaged objects a text names. JSON has all that the cluster has sent.
@@ -55,6 +56,8 @@ func newBackupDoc(b *chronikapi.BackupInfo) *backupDoc {
 	if b.Error != "" {
 		d.State, d.DurationMs, d.Offsets, d.Bytes = stateUnreadable, -1, -1, -1
 		d.Topics, d.Partitions, d.FrozenTopics, d.ExcludedTopics, d.Groups, d.GapCount = -1, -1, -1, -1, -1, -1
+	} else if b.Damaged {
+		d.State = stateDamaged
 	} else if b.Complete {
 		d.State = stateComplete
 	}
@@ -132,6 +135,9 @@ func (d *backupDoc) summary() []string {
 	}
 	text := []string{fmt.Sprintf("Backup %d of %s is %s: %s, %s, %s.", d.Number, moment(d.TimeMs), d.State, cli.Plural(int(d.Topics), "topic"),
 		cli.Plural(int(d.Groups), "group"), cli.Bytes(d.Bytes))}
+	if d.State == stateDamaged {
+		text = append(text, fmt.Sprintf("To see which objects the store has lost, run: %s", cli.Ctl("backup verify", d.Number)))
+	}
 	if d.renumbered() {
 		text = append(text, fmt.Sprintf("A claim has renumbered it. A restore needs its id, %s.", d.ID))
 	}

@@ -92,6 +92,8 @@ func (l *listing) hint(r *chronikapi.DescribeBackupsResponse, docs []*backupDoc)
 	switch last := len(docs) - 1; {
 	case last >= 0 && docs[last].State == stateIncomplete:
 		l.app.Hintf("▲ the newest backup is incomplete   (%s)", cli.Ctl("backup list", docs[last].Number))
+	case last >= 0 && docs[last].State == stateDamaged:
+		l.app.Hintf("▲ the newest backup is damaged   (%s)", cli.Ctl("backup verify", docs[last].Number))
 	case r.IntervalMs == 0:
 		l.app.Hintf("store.backup_interval is 0, so backups are taken only on request   (chronikctl backup now)")
 	case last < 0 && r.Running.Step == 0 && r.LastError == "":

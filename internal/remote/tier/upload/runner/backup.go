@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
@@ -54,6 +55,23 @@ func (r *Runner) Waiting(id partition.ID) string {
 		return "a transaction is ending"
 	}
 	return "it is uploading"
+}
+
+// Stuck returns the error of a tiered partition whose last turn has failed on a lost object that its disk cannot replace, or nil (S18).
+func (r *Runner) Stuck(id partition.ID) (err error) {
+	r.mu.Lock()
+	e := r.entries[id]
+	if e != nil && !e.running && e.inbox.backup == nil && e.state == upload.Idle && object.Lost(e.err) {
+		err = e.err
+	}
+	r.mu.Unlock()
+	if err == nil {
+		return nil
+	}
+	if v, refusal := e.leader.View(); refusal != nil || !v.Head.IsTiered() || e.leader.Start() <= v.Head.LogStart {
+		return nil
+	}
+	return err
 }
 
 // blocker returns the oldest open transaction of a partition.
