@@ -277,8 +277,22 @@ func (s *Store) failingUploads() Finding {
 		return Finding{}
 	}
 	f := long[0]
+	if cause, ok := strings.CutPrefix(f.Error, "local retention has stopped: "); ok { // upload.ErrOnlyCopy
+		return stoppedRetention(f, cause)
+	}
 	return Finding{Code: StoreUploadFailing, Next: "remove the cause; uploads continue by themselves",
 		Text: fmt.Sprintf("the upload of %s has been failing for %s: %s", PartitionName(f.Topic, f.Partition), RoughSpan(f.ForMs), f.Error)}
+}
+
+// stoppedRetention is the finding about a partition whose disks have the rest of a lost object (S7).
+func stoppedRetention(f chronikapi.StoreFailure, cause string) Finding {
+	other := "or rebuild the manifest: " + cli.Ctl("store claim").With("--dry-run").String()
+	if _, offset, ok := strings.Cut(cause, " only from offset "); ok {
+		trim := cli.Ctl("topic trim", fmt.Sprintf("%s:%d", f.Topic, f.Partition)).With("--before", offset).With("--dry-run")
+		other = fmt.Sprintf("or give up all records before offset %s, also the intact ones: %s", offset, trim)
+	}
+	return Finding{Code: StoreUploadFailing, Next: "put the object back; the next retention check finds it\n" + other,
+		Text: fmt.Sprintf("local retention of %s has been stopped for %s: %s", PartitionName(f.Topic, f.Partition), RoughSpan(f.ForMs), cause)}
 }
 
 func (s *Store) stoppedSweep() Finding {

@@ -33,6 +33,11 @@ func TestStoreFindings(t *testing.T) {
 		return func(s *Store) { s.Nodes[0].Access, s.Nodes[0].Error, s.Backups.Error = access, "because", "because" }
 	}
 	failure := []chronikapi.StoreFailure{{Topic: "orders", Partition: 2, Error: "no space", ForMs: 2 * minuteMs}}
+	held := func(cause string) func(*Store) {
+		return func(s *Store) {
+			s.Failing = []chronikapi.StoreFailure{{Topic: "orders", Partition: 2, Error: "local retention has stopped: " + cause, ForMs: minuteMs}}
+		}
+	}
 	for _, c := range []struct {
 		codes, text string
 		change      func(*Store)
@@ -68,6 +73,9 @@ func TestStoreFindings(t *testing.T) {
 		{"backup-damaged", "verify --read-all", func(s *Store) { s.Backups.Damaged, s.Backups.DamageNeedsReadAll = 7, true }},
 		{"backup-failed", "because", func(s *Store) { s.Backups.Error = "because" }},
 		{"store-disk-filling store-upload-failing", "orders-2 has been failing for 2 min", func(s *Store) { s.Failing = failure }},
+		{"store-disk-filling store-upload-failing", "chronikctl topic trim orders:2 --before 10 --dry-run",
+			held("x.chunk is missing or damaged, and the disks have its records only from offset 10")},
+		{"store-disk-filling store-upload-failing", "chronikctl store claim --dry-run", held("a page of the manifest is lost: x.page")},
 		{"", "", func(s *Store) { s.Blocked = []chronikapi.StoreBlocked{{Topic: "orders", ForMs: 1000}} }},
 		{"store-upload-blocked", "txn abort --producer 47", func(s *Store) {
 			s.Blocked = []chronikapi.StoreBlocked{{Topic: "orders", ProducerID: 47, ForMs: minuteMs}}

@@ -34,12 +34,23 @@ func (p *Partition) inspect(ctx context.Context, v View, offset int64) error {
 	case lostEnd > whole:
 		p.Again(v.Head.Sequence)
 	case lostEnd > 0:
-		return fmt.Errorf("%w: the disks have the only copy of offsets %d to %d, and the store has lost those just before; put the object back, "+
-			"or trim the partition to offset %d", ErrOnlyCopy, start, lostEnd-1, start)
+		return p.onlyCopy(m, read, start)
 	default:
 		p.inspected = offset
 	}
 	return nil
+}
+
+// onlyCopy names the lost object that has the local start. Package health reads the offset at the end of the text.
+func (p *Partition) onlyCopy(m *object.Manifest, read object.PageReader, start int64) error {
+	e, _, err := m.Find(read, start)
+	if object.Lost(err) {
+		return fmt.Errorf("%w: a page of the manifest is lost: %v", ErrOnlyCopy, err)
+	} else if err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s is missing or damaged, and the disks have its records only from offset %d", ErrOnlyCopy,
+		p.folder.Name(e.ID, object.KindChunk), start)
 }
 
 // lastLost returns the end of the last lost chunk with offsets in [from, to), or 0. It stops at a lost page, and returns the end of that.

@@ -112,6 +112,8 @@ type entry struct {
 	oldestMs  int64
 	err       error
 	errSince  time.Time
+	held      error // upload.ErrOnlyCopy; unlike err it delays no upload, and only a release ends it
+	heldSince time.Time
 }
 
 // inbox has what others have asked of an entry since its last turn.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/uploadtest"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -220,6 +221,36 @@ func TestRetentionChecksReleaseLocalData(t *testing.T) {
 			if got := f.Replicas[i].Released.Load(); got != want {
 				f.Fatalf("partition %d is released up to %d", i, got)
 			}
+		}
+	})
+}
+
+// Uploads that succeed must not end the failure, because it becomes a finding only after a minute.
+func TestStoppedLocalRetentionStaysAFailureUntilTheTrim(t *testing.T) {
+	run(t, 1, map[string]string{"remote.storage.enable": "true"}, func(f *fixture) {
+		r := f.Replicas[0]
+		f.after(2*time.Second, 0, 1)
+		r.Produce(100)
+		f.backup()
+		f.after(time.Minute, 1, 2)
+		name := r.Folder.Name(r.Stored().Chunks[0].ID, object.KindChunk)
+		if err := errors.Join(r.Local.AdvanceStart(10), f.Objects.Delete(f.Context(), name)); err != nil {
+			f.Fatal(err)
+		}
+		r.Policy.Store(&upload.Retention{ExpiredBeforeMs: math.MinInt64, Bytes: -1, Wanted: 90})
+		time.Sleep(6 * time.Minute)
+		since := f.r.Stats().Topics[0].ErrSince
+		r.Produce(100)
+		f.backup()
+		f.after(time.Minute, 1, 3)
+		want := "local retention has stopped: " + name + " is missing or damaged, and the disks have its records only from offset 10"
+		if s := f.r.Stats().Topics[0]; s.Err == nil || s.Err.Error() != want || !s.ErrSince.Equal(since) || r.Released.Load() != 0 {
+			f.Fatalf("%+v, first since %v, released up to %d", s, since, r.Released.Load())
+		}
+		f.Commit(f.Context(), []metadata.HeadChange{{TopicID: r.Folder.Topic, LeaderEpoch: r.Epoch(), LogStart: 10, StartOnly: true}})
+		time.Sleep(11 * time.Minute)
+		if s := f.r.Stats().Topics[0]; s.Failing != 0 || r.Released.Load() != 90 || r.Stored().Chunks[0].Base != 10 {
+			f.Fatalf("after the trim: %+v, released up to %d", s, r.Released.Load())
 		}
 	})
 }

@@ -36,7 +36,7 @@ type TopicStats struct {
 	OldestWaitingMs int64
 	// Blocked are the partitions whose upload waits for an open transaction, in their order.
 	Blocked []Blocked
-	// Failing is the number of partitions whose last try has failed. Err is the error of the one that has failed for the longest.
+	// Failing is the number of partitions whose last try has failed, or whose local retention has stopped. Err is the oldest error.
 	Failing      int
 	Err          error
 	ErrPartition int32
@@ -71,6 +71,9 @@ func (r *Runner) Stats() Stats {
 func (r *Runner) addStats(t *TopicStats, e *entry) {
 	r.mu.Lock()
 	blocked, oldestMs, err, since := e.state == upload.Blocked, e.oldestMs, e.err, e.errSince
+	if err == nil {
+		err, since = e.held, e.heldSince
+	}
 	r.mu.Unlock()
 	if err != nil {
 		if t.Failing++; t.Err == nil || since.Before(t.ErrSince) {

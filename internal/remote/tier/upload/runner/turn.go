@@ -110,12 +110,13 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 	}
 	if e.releasing && out.State != upload.Proposed && !isNotLeader(out.err) {
 		offset, ok, err := e.p.Removable(ctx)
-		if ok { // 0 takes an earlier release back
-			err = e.leader.ReleaseLocal(offset)
+		if ok || errors.Is(err, upload.ErrOnlyCopy) { // the next retention check looks again
+			r.setHeld(e, err)
+			err = e.leader.ReleaseLocal(offset) // 0 takes an earlier release back
 			ok = err == nil
 		}
 		e.releasing, out.waits = !ok, out.waits || !ok
-		if out.err == nil && !(out.State == upload.More && errors.Is(err, upload.ErrOnlyCopy)) { // its pause would slow the uploads
+		if out.err == nil {
 			out.err = err
 		}
 	}
@@ -124,6 +125,17 @@ func (r *Runner) turn(ctx context.Context, e *entry, in inbox) (out outcome) {
 		r.noteOldest(e)
 	}
 	return out
+}
+
+// setHeld records why local retention has stopped, or nil.
+func (r *Runner) setHeld(e *entry, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil && e.held == nil {
+		e.heldSince = time.Now()
+		r.o.Logger.Warn("keeping the only copy of records", "partition", e.ID.String(), "error", err)
+	}
+	e.held = err
 }
 
 // receive passes requests on to the partition. It returns the refusal of a head.
