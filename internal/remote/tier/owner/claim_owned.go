@@ -40,6 +40,7 @@ func (c *Claimer) planOwned(ctx context.Context, report chronikapi.ClaimPlan) (*
 	if p.partitions = slices.DeleteFunc(p.partitions, func(part *partition) bool { return part.outcome == kept }); len(p.partitions) == 0 {
 		return &plan{report: report}, ErrOwned
 	}
+	// The tool recognizes such a plan by the first words of its reason.
 	p.report.Reason = fmt.Sprintf("the cluster owns it, but it has lost the manifests of %d of the tiered partitions", len(p.partitions))
 	if _, err := c.Prefix.Check(ctx); err != nil { // in a directory that was unmounted meanwhile every object has seemed lost
 		return p, err
@@ -50,7 +51,7 @@ func (c *Claimer) planOwned(ctx context.Context, report chronikapi.ClaimPlan) (*
 func (c *Claimer) decideOwned(ctx context.Context, im *metadata.Image, p *partition) error {
 	state := p.topic.Partition(p.folder.Partition)
 	d := &decision{partition: p, survey: survey{store: c.Prefix.Store, folder: p.folder}, logs: c.Logs, leader: state.Leader,
-		old: *im.Head(p.folder.Topic, p.folder.Partition), latest: c.Prefix.Log.Image}
+		old: *im.Head(p.folder.Topic, p.folder.Partition), latest: c.Prefix.Log.Image, nowMs: c.Prefix.NowMs()}
 	err := d.readOwn(ctx)
 	if !object.Lost(err) || !sameHead(im, d.latest(), p.folder) { // the sweep deletes a manifest that was replaced meanwhile
 		if d.keep(); object.Lost(err) {
@@ -61,7 +62,7 @@ func (c *Claimer) decideOwned(ctx context.Context, im *metadata.Image, p *partit
 	if err := d.survey.list(ctx); err != nil {
 		return err
 	}
-	if err := d.rebuild(ctx, c.Prefix.NowMs()); err != nil {
+	if err := d.rebuild(ctx, false); err != nil {
 		return err
 	}
 	p.head.TopicID, p.head.Partition, p.head.StoredEpoch = p.folder.Topic, p.folder.Partition, max(d.survey.epoch, state.LeaderEpoch)
@@ -102,7 +103,7 @@ func (c *Claimer) claimOwned(ctx context.Context, report chronikapi.ClaimPlan, c
 	for some := range slices.Chunk(p.partitions, metadata.MaxClaimedHeads) {
 		heads := make([]metadata.ClaimedHead, len(some))
 		err := c.Parallel(len(some), func(i int) (err error) {
-			heads[i], err = c.writeRebuilt(ctx, some[i])
+			heads[i], err = c.write(ctx, some[i])
 			return err
 		})
 		if err == nil {
@@ -126,11 +127,8 @@ func (c *Claimer) claimOwned(ctx context.Context, report chronikapi.ClaimPlan, c
 	return p.report, nil
 }
 
-// writeRebuilt stores the manifest that was rebuilt for a partition, if any, and returns its head.
+// writeRebuilt stores the manifest that was rebuilt for a partition, and returns its head.
 func (c *Claimer) writeRebuilt(ctx context.Context, p *partition) (metadata.ClaimedHead, error) {
-	if p.rebuilt == nil {
-		return p.head, nil
-	}
 	b := c.builder(p)
 	for _, e := range p.rebuilt.Entries {
 		if err := b.Add(ctx, e); err != nil {

@@ -73,6 +73,9 @@ func TestClaimOfAnOwnedStore(t *testing.T) {
 			c.happens(d)
 			before, offset := d.Names(), d.im.Offset()
 			plan := must(d.claimer().Plan(ctx, Choices{}))
+			if !strings.HasPrefix(plan.Reason, "the cluster owns it") {
+				t.Errorf("the tool takes the reason %q for a takeover", plan.Reason)
+			}
 			if plan.Losses > 0 {
 				if _, err := d.claimer().Claim(ctx, Choices{}); !errors.Is(err, ErrClaimRefused) {
 					t.Fatalf("a loss that was not confirmed: %v", err)
@@ -112,6 +115,80 @@ func TestAClaimRefusesChunksThatDiffer(t *testing.T) {
 	d.loseAll(object.KindManifest)
 	if _, err := d.claimer().Claim(ctx, Choices{Losses: 1}); !errors.Is(err, ErrClaimRefused) || d.head().Sequence != 1 {
 		t.Fatalf("%v, head %+v", err, d.head())
+	}
+}
+
+func TestATakeoverRebuildsWhatTheDisksHaveGivenUp(t *testing.T) {
+	for name, happens := range map[string]func(*disks){
+		"every manifest":      func(d *disks) { d.loseAll(object.KindManifest) },
+		"the newest manifest": func(d *disks) { must(0, d.Delete(ctx, folder.Name(idOf(d.head().Manifest), object.KindManifest))) },
+		"the pages":           func(d *disks) { d.loseAll(object.KindPage) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := found(newWorld(1), true)
+			for range 3 {
+				d.store(4)
+			}
+			d.start = 9
+			d.lose(10)
+			d.putChunk(10, record{value: 7}, record{value: 8}) // of another copy
+			happens(d)
+			if plan := must(d.claimer().Claim(ctx, Choices{})); len(plan.Changes) > 0 || d.head().End != 9 || d.resets > 0 {
+				t.Fatalf("%+v, head %+v, %d resets", plan, d.head(), d.resets)
+			}
+			d.store(1)
+			must(d.sweep())
+			stored := must(d.stored())
+			for offset := range d.end() {
+				if stored[offset] != d.crc(offset) {
+					t.Errorf("offset %d is not stored", offset)
+				}
+			}
+		})
+	}
+}
+
+// A leader stores offsets 4 and 5 without a head. The next one stores them again, and its chunk of offset 5 is lost with the manifests.
+func TestAClaimRefusesAChunkThatAnUncleanElectionHasReplaced(t *testing.T) {
+	for _, unclean := range []bool{false, true} {
+		d := found(newWorld(1), true)
+		d.store(4)
+		d.produce(2)
+		must(0, d.upload(6, false))
+		p := d.state()
+		d.apply(&metadata.SetLeader{Name: "t", TopicID: topicID, Leader: 1, LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1,
+			ISR: p.ISR, Unclean: unclean})
+		if unclean {
+			d.log = d.log[:5]
+		}
+		d.store(int(8 - d.end()))
+		d.start = 8
+		e, _, err := d.manifest().Find(object.Pages(ctx, d.world, folder), 5)
+		must(0, errors.Join(err, d.Delete(ctx, folder.Name(e.ID, object.KindChunk))))
+		d.loseAll(object.KindManifest)
+		if _, err = d.claimer().Claim(ctx, Choices{}); !unclean {
+			if err != nil || must(d.stored())[5] != d.crc(5) {
+				t.Errorf("after a clean election: %v", err)
+			}
+			continue
+		}
+		i := slices.IndexFunc(d.Names(), func(name string) bool { return strings.Contains(fmt.Sprint(err), name+" may have") })
+		if !errors.Is(err, ErrClaimRefused) || i < 0 {
+			t.Fatalf("after an unclean election: %v", err)
+		}
+		must(0, d.Delete(ctx, d.Names()[i])) // as the error advises
+		if c := must(d.claimer().Claim(ctx, Choices{Losses: 1})).Changes; len(c) != 1 || c[0].From != 5 || c[0].To != 6 {
+			t.Errorf("changes %+v", c)
+		}
+	}
+}
+
+func TestChunksThatAHeadHasReplacedAreStale(t *testing.T) {
+	topic := &metadata.Topic{Partitions: []*metadata.Partition{{UncleanEpoch: 2}}}
+	d := decision{partition: &partition{topic: topic, folder: folder}, old: metadata.Head{Manifest: metadata.ManifestRef{Sequence: 5, Epoch: 2}}}
+	older, newer := object.ID{Sequence: 1, Epoch: 1}, object.ID{Sequence: 4, Epoch: 2}
+	if inOrder, after := d.checkHistory([]object.ID{older, newer}), d.checkHistory([]object.ID{newer, older}); inOrder != nil || !errors.Is(after, ErrClaimRefused) {
+		t.Errorf("in order: %v; after a newer chunk: %v", inOrder, after)
 	}
 }
 

@@ -38,7 +38,7 @@ type partition struct {
 	head    metadata.ClaimedHead
 	// source is the manifest from which that of the head is made, if the outcome is adopted.
 	source metadata.ManifestRef
-	// rebuilt takes the place of source if the cluster owns the store. It has no pages, and any number of entries.
+	// rebuilt takes the place of source if the manifest is lost. It has no pages, and any number of entries.
 	rebuilt *object.Manifest
 	changes []chronikapi.ClaimChange
 }
@@ -55,11 +55,12 @@ type decision struct {
 	leader int32
 	old    metadata.Head
 	latest func() *metadata.Image
+	nowMs  int64
 }
 
 func (c *Claimer) decide(ctx context.Context, im *metadata.Image, p *partition, choices Choices) (err error) {
 	d := &decision{partition: p, survey: survey{store: c.Prefix.Store, folder: p.folder}, logs: c.Logs, old: metadata.Head{EndEpoch: -1},
-		latest: c.Prefix.Log.Image}
+		latest: c.Prefix.Log.Image, nowMs: c.Prefix.NowMs()}
 	if h := im.Head(p.folder.Topic, p.folder.Partition); h != nil {
 		d.old = *h
 	}
@@ -92,9 +93,14 @@ func (d *decision) choose(ctx context.Context, choices Choices) (err error) {
 		}
 	}
 	newest, err := d.survey.newest(ctx, d.old, own)
-	switch {
+	if err != nil {
+		return err
+	}
+	switch unlisted, err := d.unlisted(ctx, own, newest); {
 	case err != nil:
 		return err
+	case unlisted:
+		return d.rebuild(ctx, true)
 	case own.intact() && newest == own:
 		d.keep()
 		return nil
@@ -104,6 +110,18 @@ func (d *decision) choose(ctx context.Context, choices Choices) (err error) {
 		return d.withoutChunks(ctx, own)
 	}
 	return d.fromStore(ctx, own, newest, choices)
+}
+
+// unlisted reports whether a tiered log has given up records that may be in chunks which only its lost manifest listed. No other copy has
+// written those: owner had reached their head (S7), and a claim would have left a newer manifest, and higher sequence numbers.
+func (d *decision) unlisted(ctx context.Context, own, newest *candidate) (bool, error) {
+	lost := own == nil || own.lostPage
+	newer := newest != nil && newest != own && newest.Sequence >= d.old.Manifest.Sequence
+	if !d.old.Tiered || d.old.End <= d.old.LogStart || !lost || newer || len(d.survey.chunks) == 0 {
+		return false, nil
+	}
+	local, err := d.bounds(ctx, 0)
+	return local.Start > d.old.LogStart && !(newest.intact() && newest.End >= local.Start), err
 }
 
 func (d *decision) keep() { d.outcome, d.head.Head = kept, d.old }
@@ -329,6 +347,8 @@ func (c *Claimer) write(ctx context.Context, p *partition) (metadata.ClaimedHead
 	h := p.head
 	if p.outcome != adopted {
 		return h, nil
+	} else if p.rebuilt != nil {
+		return c.writeRebuilt(ctx, p)
 	}
 	store, pages := c.Prefix.Store, object.Pages(ctx, c.Prefix.Store, p.folder)
 	m, err := object.ReadManifest(ctx, store, p.folder, idOf(p.source), p.source.Checksum)

@@ -15,15 +15,13 @@ import (
 
 // rebuild sets the head of a tiered log whose manifest is lost to the intact chunks below E. It ends before a hole from which on the disks
 // have all that is left, because the leader uploads that again. Other holes stay listed, and fail their readers (S13).
-func (d *decision) rebuild(ctx context.Context, nowMs int64) error {
+// In a takeover it ends where the disks begin, because another copy may have written the later chunks.
+func (d *decision) rebuild(ctx context.Context, takeover bool) error {
 	known, err := d.knownEntries(ctx)
 	if err != nil {
 		return err
 	}
-	chunks, err := d.intactChunks(ctx, known, nowMs)
-	if err == nil {
-		err = d.compareOverlaps(ctx, chunks)
-	}
+	chunks, err := d.intactChunks(ctx, known)
 	if err != nil {
 		return err
 	}
@@ -31,8 +29,15 @@ func (d *decision) rebuild(ctx context.Context, nowMs int64) error {
 	if err != nil {
 		return err
 	}
+	if takeover {
+		chunks = slices.DeleteFunc(chunks, func(e object.Entry) bool { return e.Base >= local.Start })
+	}
+	if err := d.compareOverlaps(ctx, chunks); err != nil {
+		return err
+	}
 	var entries []object.Entry
 	var holes []span
+	var taken []object.ID
 	end := d.old.LogStart
 	for _, e := range longestChain(chunks, end) {
 		if e.Base > end && e.Base >= local.Start {
@@ -40,7 +45,10 @@ func (d *decision) rebuild(ctx context.Context, nowMs int64) error {
 		} else if e.Base > end {
 			holes, entries = append(holes, span{end, e.Base}), append(entries, holeBefore(e, end, known))
 		}
-		entries, end = append(entries, e), e.End
+		entries, taken, end = append(entries, e), append(taken, e.ID), e.End
+	}
+	if err := d.checkHistory(taken); err != nil {
+		return err
 	}
 	start := d.noteLosses(&candidate{missing: holes}, d.old.LogStart, end, local.Start)
 	if end <= start {
@@ -48,7 +56,7 @@ func (d *decision) rebuild(ctx context.Context, nowMs int64) error {
 		return nil
 	}
 	m := &object.Manifest{Entries: entries[object.FindEntry(entries, start):],
-		State: object.State{LogStart: start, End: end, EndEpoch: -1, Verbatim: end, Delete: true, Tiered: true, WrittenMs: nowMs}}
+		State: object.State{LogStart: start, End: end, EndEpoch: -1, Verbatim: end, Delete: true, Tiered: true, WrittenMs: d.nowMs}}
 	if end == d.old.End {
 		m.EndEpoch = d.old.EndEpoch
 		m.Transactions, err = d.spanning(ctx, m.Entries)
@@ -85,7 +93,7 @@ func (d *decision) knownEntries(ctx context.Context) (map[object.ID]object.Entry
 }
 
 // intactChunks returns the chunks that the lost manifest may have listed, in the order of Base.
-func (d *decision) intactChunks(ctx context.Context, known map[object.ID]object.Entry, nowMs int64) (chunks []object.Entry, err error) {
+func (d *decision) intactChunks(ctx context.Context, known map[object.ID]object.Entry) (chunks []object.Entry, err error) {
 	for _, id := range slices.SortedFunc(maps.Keys(d.survey.chunks), compareIDs) {
 		if id.Sequence > d.old.Manifest.Sequence || slices.Contains(d.survey.marked, id) {
 			continue
@@ -97,7 +105,7 @@ func (d *decision) intactChunks(ctx context.Context, known map[object.ID]object.
 			} else if err != nil {
 				return nil, err
 			}
-			e.WrittenMs = nowMs
+			e.WrittenMs = d.nowMs
 		}
 		if e.End > d.old.LogStart && e.End <= d.old.End {
 			chunks = append(chunks, e)
@@ -134,6 +142,38 @@ func (d *decision) compareOverlaps(ctx context.Context, chunks []object.Entry) e
 		}
 		if e.End > last.End {
 			last = e
+		}
+	}
+	return nil
+}
+
+// checkHistory refuses a chunk from before an unclean election if names show that the lost manifest did not list it. Its offsets may have
+// got other records since. chain is in the order of offsets. Footers do not tell histories apart.
+func (d *decision) checkHistory(chain []object.ID) error {
+	// No head has listed an object if a later leader has used its sequence number, or a lower one (S2).
+	all := slices.AppendSeq(append(slices.Clone(d.survey.manifests), idOf(d.old.Manifest)), maps.Keys(d.survey.chunks))
+	slices.SortFunc(all, func(a, b object.ID) int {
+		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), cmp.Compare(b.Epoch, a.Epoch), compareIDs(a, b))
+	})
+	overtaken, latest := map[object.ID]object.ID{}, all[0]
+	for _, id := range all {
+		if id.Epoch < latest.Epoch {
+			overtaken[id] = latest
+		} else {
+			latest = id
+		}
+	}
+	var newest object.ID // of the chunks before; a head replaces chunks only together with all that follow them (S3)
+	for _, id := range chain {
+		by, stale := overtaken[id]
+		if id.Sequence < newest.Sequence {
+			by, stale = newest, true
+		} else {
+			newest = id
+		}
+		if stale && id.Epoch < d.topic.Partition(d.folder.Partition).UncleanEpoch {
+			return fmt.Errorf("%w: %s may have records that an unclean election has replaced, because %s supersedes it; move the chunk out of the store",
+				ErrClaimRefused, d.folder.Name(id, object.KindChunk), d.folder.Name(by, "*"))
 		}
 	}
 	return nil

@@ -64,7 +64,8 @@ type candidate struct {
 	*object.Manifest
 	own bool // the head names it
 	// missing are its chunks that the store lacks, in order, without those below the log start.
-	missing []span
+	missing  []span
+	lostPage bool // one of them is a page
 }
 
 func (c *candidate) intact() bool { return c != nil && len(c.missing) == 0 }
@@ -92,7 +93,7 @@ func (s *survey) load(ctx context.Context, id object.ID, head metadata.Head) (*c
 	for _, p := range m.Pages[m.FindPage(from):] {
 		entries, err := object.ReadPage(ctx, s.store, s.folder, p)
 		if object.Lost(err) {
-			c.missing = append(c.missing, span{p.Base, p.End})
+			c.missing, c.lostPage = append(c.missing, span{p.Base, p.End}), true
 		} else if err != nil {
 			return nil, err
 		}
