@@ -34,7 +34,9 @@ func claimCommand(app *cli.App) *cobra.Command {
 Uploads and sweeps stop if another copy of the cluster has used the store, as after unsafe-recover or a start from copied disks. They also
 stop if the store was emptied, or store.url has changed. A claim adopts the stored backups and records, and uploads again what the store lacks.
 Where a tiered log differs from the store, the store wins. The command shows these logs first.
-Stop every other copy of the cluster and the producers of tiered topics before. If a directory is only not mounted, mount it instead.`,
+Stop every other copy of the cluster and the producers of tiered topics before. If a directory is only not mounted, mount it instead.
+
+If the cluster still owns the store, a claim only rebuilds lost manifests of tiered partitions, and nothing has to be stopped or restarted.`,
 		Example: "  chronikctl store claim --dry-run\n  chronikctl store claim --yes",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -80,7 +82,11 @@ func (o *claimOptions) run(ctx context.Context, app *cli.App, c *metaclient.Clie
 		return err
 	}
 	if r, err = awaitClaim(ctx, app, c, chronikapi.ClaimStoreRequest{KeepLogs: o.keepLogs, Losses: plan.Losses}); err != nil {
-		app.Hintf("a claim that has begun stops uploads until it has finished; the command is safe to repeat")
+		if owned(&plan) {
+			app.Hintf("the command is safe to repeat")
+		} else {
+			app.Hintf("a claim that has begun stops uploads until it has finished; the command is safe to repeat")
+		}
 		return err
 	}
 	if r.State == chronikapi.ClaimNeedless { // a controller has finished it before it was replaced

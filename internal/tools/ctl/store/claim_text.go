@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -60,8 +61,15 @@ func claimView(r *chronikapi.ClaimStoreResponse, text ...string) cli.View {
 	}}
 }
 
+// owned reports whether a plan only rebuilds manifests in a store that the cluster owns.
+func owned(p *chronikapi.ClaimPlan) bool { return strings.HasPrefix(p.Reason, "the cluster owns it") }
+
 func planText(p *chronikapi.ClaimPlan) []string {
 	text := []string{fmt.Sprintf("Claim of %s: %s.", p.URL, p.Reason)}
+	if owned(p) {
+		text = append(text, fmt.Sprintf("Tiered partitions: %d unchanged, %d rebuilt from their chunks, %d uploaded again.", p.Kept, p.Adopted, p.Uploaded))
+		return append(append(text, changesText(p)...), "Clients can keep running. Backups are neither dropped nor repaired.")
+	}
 	if p.FormerURL != "" {
 		text = append(text, fmt.Sprintf("The cluster stops using %s. Every node needs the new store.url.", p.FormerURL))
 	}
@@ -95,6 +103,9 @@ func until(ms int64) string {
 func doneText(planned, done *chronikapi.ClaimPlan) (text []string) {
 	if !slices.Equal(planned.Changes, done.Changes) {
 		text = append([]string{"The logs or the store have changed since the plan:"}, changesText(done)...)
+	}
+	if owned(done) {
+		return append(text, fmt.Sprintf("● The lost manifests in %s are replaced. Take a new backup: chronikctl backup now", done.URL))
 	}
 	return append(text, fmt.Sprintf("● The cluster owns %s. Restart its clients.", done.URL))
 }
