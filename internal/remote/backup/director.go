@@ -122,7 +122,13 @@ func (d *Director) step(_ context.Context, t *term) (time.Duration, error) {
 	if d.o.Store == nil || t.Image().Store() == nil {
 		return controllerloop.UntilWoken, nil
 	}
-	t.patrolling.Do(func() { d.Go(t.patrol) })
+	t.patrolling.Do(func() {
+		im := t.Image()
+		if all := im.Backups(); len(all) > 0 && all[len(all)-1] != im.NewestCompleteBackup() { // the last controller may have known damage
+			t.suspecting(func(w *suspicions) { w.wentBack, w.headsAt = w.wentBack+1, time.Now() })
+		}
+		d.Go(t.patrol)
+	})
 	return time.Until(t.work()), nil
 }
 

@@ -190,6 +190,54 @@ func TestDamageDelaysExpiryByOneRetention(t *testing.T) {
 	})
 }
 
+func TestNeitherAFailureNorAnElectionEndsTheDelayOfExpiry(t *testing.T) {
+	for name, event := range map[string]func(*leader){
+		"election": func(l *leader) { l.d.Lead(true, 2) },
+		"failure": func(l *leader) {
+			l.d.mu.Lock()
+			l.d.stats.Err = objstore.ErrNotFound
+			l.d.mu.Unlock()
+			term, err := l.d.Current()
+			if l.must(err); term.withDelay(1) != 2 {
+				l.Error("the retention is not doubled")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLeader(t, 1, 100*time.Hour, func(l *leader) {
+				l.now(1)
+				l.onDisk.Store(1)
+				l.lose(false)
+				l.d.Suspect(firstPartition)
+				time.Sleep(time.Minute)
+				l.now(2)
+				l.want(90*time.Minute, 1, true, "i")
+				event(l)
+				if l.want(5*time.Minute, 1, true, "i"); l.Image().Backup(1) == nil {
+					t.Error("backup 1 has expired")
+				}
+			})
+		})
+	}
+}
+
+func TestDamageOfOnlyAnOlderBackupIsMarked(t *testing.T) {
+	withLeader(t, 1, 100*time.Hour, func(l *leader) {
+		chunk, head := l.chunk, l.Image().Head(firstPartition.Topic, 0)
+		_, err := l.Again(firstPartition, 0, 0)
+		l.must(err)
+		l.now(1)
+		l.want(time.Second, 2, false, "cc")
+		term, err := l.d.Current()
+		l.must(err)
+		term.repair(l.Context(), firstPartition.Topic, 0, head, []damage{{Object: chunk, Problem: "wrong checksum"}}, true)
+		f, id, _, _ := object.ParseName(chunk)
+		if !slices.Contains(l.store.Inner().(*objstore.Mem).Names(), f.Name(id, object.KindDamaged)) {
+			t.Error("the chunk has no mark")
+		}
+	})
+}
+
 func TestABackupThatHasLostAPartIsReplaced(t *testing.T) {
 	withLeader(t, 1, 100*time.Hour, func(l *leader) {
 		for _, name := range l.store.Inner().(*objstore.Mem).Names() {

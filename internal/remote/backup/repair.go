@@ -29,9 +29,11 @@ func (t *term) repair(ctx context.Context, topic uuid.UUID, partition int32, dam
 		current, err = damageOf(ctx, t.o.Store, object.Folder{Cluster: im.Cluster().ID, Topic: topic, Partition: partition}, head, readAll)
 	}
 	var onDisk int64
-	var refusal, unmarked error
+	var refusal error
+	unmarked := t.mark(ctx, im, slices.Concat(slices.DeleteFunc(slices.Clone(found), func(d damage) bool { // or only this term would know of older backups
+		return slices.ContainsFunc(current, func(c damage) bool { return c.Object == d.Object })
+	}), current))
 	if len(current) > 0 {
-		unmarked = t.mark(ctx, im, current)
 		onDisk, refusal = t.again(ctx, t.Image(), topic, partition, head, current) // any later leader sees the mark
 	}
 	for i := range found {

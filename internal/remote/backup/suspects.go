@@ -147,10 +147,13 @@ func (w *suspicions) ofHeads(im *metadata.Image) (u Unrepaired) {
 	return u
 }
 
-// withDelay doubles a retention while damage is known, because an older backup may be the only intact one. It does not while backups fail,
-// as in a full store, where the repair needs the space.
+// withDelay doubles a retention while damage is known or all heads are in doubt, because an older backup may be the only intact one. It does
+// not in a full store, where the repair needs the space.
 func (t *term) withDelay(retentionMs int64) int64 {
-	if s := t.Stats(); s.Unrepaired.Backup != 0 && s.Err == nil && s.PublishErr == nil {
+	t.mu.Lock()
+	doubted := t.known.cleared < t.known.wentBack
+	t.mu.Unlock()
+	if s := t.Stats(); (doubted || s.Unrepaired.Backup != 0) && !s.Full() {
 		return 2 * retentionMs
 	}
 	return retentionMs

@@ -95,7 +95,7 @@ func (d *decision) knownEntries(ctx context.Context) (map[object.ID]object.Entry
 // intactChunks returns the chunks that the lost manifest may have listed, in the order of Base.
 func (d *decision) intactChunks(ctx context.Context, known map[object.ID]object.Entry) (chunks []object.Entry, err error) {
 	for _, id := range slices.SortedFunc(maps.Keys(d.survey.chunks), compareIDs) {
-		if id.Sequence > d.old.Manifest.Sequence || slices.Contains(d.survey.marked, id) {
+		if id.Sequence > d.old.Manifest.Sequence {
 			continue
 		}
 		e, ok := known[id]
@@ -106,6 +106,13 @@ func (d *decision) intactChunks(ctx context.Context, known map[object.ID]object.
 				return nil, err
 			}
 			e.WrittenMs = d.nowMs
+		}
+		if slices.Contains(d.survey.marked, id) { // it may have been put back
+			if _, err := object.VerifyChunk(ctx, d.survey.store, d.folder, e, nil); object.Lost(err) {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
 		}
 		if e.End > d.old.LogStart && e.End <= d.old.End {
 			chunks = append(chunks, e)

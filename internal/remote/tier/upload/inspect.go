@@ -28,6 +28,9 @@ func (p *Partition) inspect(ctx context.Context, v View, offset int64) error {
 	if err == nil {
 		lostEnd, err = p.lastLost(ctx, m, read, start, offset)
 	}
+	if err == nil && lostEnd > 0 && lostEnd <= whole && p.putBack(ctx, m, read, start) {
+		lostEnd = 0
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("look for the chunks that the disk still has: %w", err)
@@ -39,6 +42,15 @@ func (p *Partition) inspect(ctx context.Context, v View, offset int64) error {
 		p.inspected = offset
 	}
 	return nil
+}
+
+// putBack reports whether the chunk with an offset is intact. Its mark remains when an operator has put it back.
+func (p *Partition) putBack(ctx context.Context, m *object.Manifest, read object.PageReader, offset int64) bool {
+	e, _, err := m.Find(read, offset)
+	if err == nil {
+		_, err = object.VerifyChunk(ctx, p.o.Store, p.folder, e, nil)
+	}
+	return err == nil
 }
 
 // onlyCopy names the lost object that has the local start. Package health reads the offset at the end of the text.

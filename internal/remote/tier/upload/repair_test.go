@@ -138,6 +138,19 @@ func TestANewLeaderKeepsTheOnlyCopyOfALostChunk(t *testing.T) {
 	}
 }
 
+func TestChunkThatWasPutBackIsReleasedDespiteItsMark(t *testing.T) {
+	run(t, tiered, func(f *fixture) {
+		f.Produce(42)
+		f.backup()
+		f.must(f.Local.AdvanceStart(10))
+		f.must(f.n.Objects.Put(f.Context(), f.Folder.Name(f.Stored().Chunks[2].ID, object.KindDamaged), []byte("mark")))
+		f.want(20)
+		if offset, _, err := f.p.Removable(f.Context()); offset != 20 || err != nil {
+			f.Fatalf("released up to %d: %v", offset, err)
+		}
+	})
+}
+
 func TestEachReleaseLooksForItsChunks(t *testing.T) {
 	for _, c := range []struct {
 		name     string

@@ -88,11 +88,12 @@ func (d *deleting) runE(cmd *cobra.Command, args []string) error {
 
 // whatRemains names the newest complete backup besides b. newest is set if b is complete, and no other is both later and numbered higher.
 func whatRemains(b *chronikapi.BackupInfo, all []chronikapi.BackupInfo) (text string, newest bool) {
+	complete := b.Complete || b.Damaged // as the metadata has it
 	for _, o := range slices.Backward(all) {
 		if o.Complete && o.ID != b.ID {
 			return fmt.Sprintf("The newest complete backup that remains is %d of %s.", o.Number, moment(o.TimeMs)),
-				b.Complete && (o.Number < b.Number || o.TimeMs < b.TimeMs)
+				complete && (o.Number < b.Number || o.TimeMs < b.TimeMs)
 		}
 	}
-	return "No complete backup remains: until the next one, the cluster cannot be restored whole.", b.Complete
+	return "No complete backup remains: until the next one, the cluster cannot be restored whole.", complete
 }
