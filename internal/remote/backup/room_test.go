@@ -83,3 +83,18 @@ func TestDeleteNeedsAnIDAndMayBeRepeated(t *testing.T) {
 		}
 	})
 }
+
+func TestExpiryContinuesSoonAfterTheNodesAnswer(t *testing.T) {
+	withRig(t, 100*time.Hour, func(r *rig) {
+		r.locked(func() { r.unknown = []int32{2} })
+		r.createTopic()
+		time.Sleep(5 * time.Second)
+		if r.d.Stats().ExpiryPaused == "" {
+			t.Fatal("expiry is not paused")
+		}
+		r.locked(func() { r.unknown = nil })
+		if time.Sleep(10 * time.Second); r.d.Stats().ExpiryPaused != "" {
+			t.Error("expiry is still paused")
+		}
+	})
+}

@@ -31,8 +31,9 @@ type term struct {
 	// Director.mu guards these.
 	known     suspicions
 	publishAt time.Time
-	roomAt    time.Time // a full store causes no sweep before
-	requested *attempt  // has not begun
+	roomAt    time.Time     // a full store causes no sweep before
+	askAgain  time.Duration // the last wait for the nodes' retentions
+	requested *attempt      // has not begun
 	attempts  jobs[*attempt]
 	checks    jobs[*check]
 	checking  int                                  // how many of the checks run
@@ -169,7 +170,15 @@ func (t *term) publish(ctx context.Context) error {
 			t.o.Logger.Warn("cannot update the list of backups in the store; retrying", "error", err)
 		}
 	}
-	t.update(func(s *Stats) { s.PublishErr, t.publishAt = err, time.Now().Add(wait) })
+	t.update(func(s *Stats) {
+		if s.ExpiryPaused == "" {
+			t.askAgain = 0
+		} else if err == nil { // after a restart of the cluster, the other nodes answer within moments
+			t.askAgain = min(max(2*t.askAgain, time.Second), wait)
+			wait = t.askAgain
+		}
+		s.PublishErr, t.publishAt = err, time.Now().Add(wait)
+	})
 	t.makeRoom()
 	t.Wake()
 	return err
