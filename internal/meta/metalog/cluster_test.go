@@ -370,7 +370,7 @@ func TestAcknowledgedSurvivesCrash(t *testing.T) {
 func TestProposalIsAllOrNothing(t *testing.T) {
 	const events = 60
 	whole, lost := 0, 0
-	for seed := range uint64(60) {
+	for seed := uint64(0); seed < 60 || seed < 600 && (whole == 0 || lost == 0); seed++ { // a busy machine needs more seeds, and later crashes
 		rng := rand.New(rand.NewPCG(seed, 11))
 		mem := vfs.NewMem()
 		if err := errors.Join(mem.MkdirAll("/meta", 0o700), mem.SyncDir("/")); err != nil {
@@ -388,7 +388,7 @@ func TestProposalIsAllOrNothing(t *testing.T) {
 		var current, during atomic.Int64 // numbers of proposals: the latest, and the one during which the power was cut
 		crashed := make(chan *vfs.Mem)
 		go func() {
-			time.Sleep(time.Duration(rng.IntN(2000)) * time.Microsecond)
+			time.Sleep(time.Duration(rng.IntN(2000<<min(seed/60, 4))) * time.Microsecond)
 			during.Store(current.Load())
 			crashed <- mem.Crash(rng)
 		}()
