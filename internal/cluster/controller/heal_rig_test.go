@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/config"
@@ -32,6 +33,7 @@ type healRig struct {
 	// interfere is called before each proposal of the controller's background work, which is when deciding is set.
 	interfere func()
 	deciding  bool
+	handing   sync.Mutex // the controller asks several leaders at once
 
 	copyTicks int                  // how long a replica takes to catch up
 	copied    map[replicaKey]int   // ticks so far
@@ -93,6 +95,8 @@ func (r *healRig) elect() {
 		NewID: func() uuid.UUID { return uuid.UUID{0xff} }, // there is one topic
 		Usage: func(_ context.Context, id int32) (Usage, error) { return r.usage(r.Image(), id), nil },
 		HandOver: func(ctx context.Context, leader int32, moves []metadata.HandOver) ([]error, error) {
+			r.handing.Lock()
+			defer r.handing.Unlock()
 			if !r.Image().InService(leader) {
 				return nil, errNoWay
 			}
