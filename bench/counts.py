@@ -125,7 +125,10 @@ def check_small(_: argparse.Namespace, cluster: clusters.Cluster, bench: Callabl
     return check("device bytes per record byte and replica, in small batches", disk_bytes(cluster, before, report, device), MOST_SMALL_DISK_BYTES, report)
 
 
-def check_idle(_: argparse.Namespace, cluster: clusters.Cluster, bench: Callable[[str], Report]) -> bool:
+def check_idle(a: argparse.Namespace, cluster: clusters.Cluster, bench: Callable[[str], Report]) -> bool:
+    tools = clusters.Tools(a.bin, cluster)
+    if topics := [name.removeprefix("topic/") for name in tools.ctl("topic", "list", "-o", "name").split()]:
+        tools.ctl("topic", "delete", *topics, "--now", "--yes")  # or the nodes would compare their replicas for minutes
     report = bench("--partitions 12 --messages 1000 --keep-topic")
     time.sleep(5)  # the nodes write their segments
     return check("context switches per second of an idle node", idle_switches(cluster), MOST_IDLE_SWITCHES, report)
