@@ -94,7 +94,7 @@ func (im *Image) NextBackupNumber() int64 {
 // mayExpire returns the backups that no rule keeps at the time, oldest first.
 func (im *Image) mayExpire(nowMs int64) []*Backup {
 	complete := im.NewestCompleteBackup()
-	return slices.DeleteFunc(slices.Clone(im.backups), func(b *Backup) bool { return b == complete || b.KeptUntilMs > nowMs })
+	return slices.DeleteFunc(slices.Clone(im.backups), func(b *Backup) bool { return b == complete || b.KeptUntilMs > nowMs || im.Restore().Reads(b) })
 }
 
 // DecideExpiry returns the event that removes the backups that are older than the retention and not kept, or nil if there are none.

@@ -121,7 +121,7 @@ func (x *headDraft) add(c *HeadChange) (changed bool, err error) {
 		return false, fmt.Errorf("%w: node %d leads in epoch %d, not node %d in epoch %d", ErrHeadEpoch, p.Leader, p.LeaderEpoch, x.leader, c.LeaderEpoch)
 	case x.b.next.store == nil || t.Internal:
 		return false, fmt.Errorf("%w: the cluster has no store, or the topic is internal", ErrHeadPolicy)
-	case x.b.next.Restore() != nil: // its own events set the heads (S17)
+	case x.b.next.WholeRestore() != nil || p.Restoring(): // its own events set the heads (S17)
 		return false, fmt.Errorf("%w: a restore is running", ErrHeadPolicy)
 	case old == nil:
 		old = &Head{EndEpoch: -1}

@@ -22,7 +22,7 @@ const (
 // MaxRestoreNotes bounds Restore.Notes.
 const MaxRestoreNotes = 20
 
-// Restore is the restore of another cluster's backup into this one (S17).
+// Restore is the restore of another cluster's backup into this one, or of single topics from its own backup (S17).
 type Restore struct {
 	// ID is the offset of the event that began it.
 	ID int64 `json:"id"`
@@ -48,6 +48,10 @@ type Restore struct {
 	Notes     []string `json:"notes,omitempty"`
 	StartedMs int64    `json:"startedMs"`
 	EndedMs   int64    `json:"endedMs,omitempty"`
+	// Only is empty if the whole backup returns. Otherwise only these topics do, and Topics, Partitions and Bytes count them.
+	Only []RestoredTopic `json:"only,omitempty"`
+	// UntilMs, unless it is 0, cuts each partition of Only before its first batch with a later timestamp.
+	UntilMs int64 `json:"untilMs,omitempty"`
 }
 
 // Restore returns the restore that runs, or nil. It runs until it has ended or is cancelled, also while it has failed.
@@ -84,6 +88,8 @@ type PartitionRestore struct {
 	End         int64 `json:"end,omitempty"`
 	// WritableEpoch is the leader epoch that the end of the restore began, or 0.
 	WritableEpoch int32 `json:"writableEpoch,omitempty"`
+	// ID is that of the restore if it is one of single topics, and otherwise 0.
+	ID int64 `json:"id,omitempty"`
 }
 
 // StoredEnd returns where the records of the backup end. It is valid until the restore ends.
@@ -113,7 +119,7 @@ func (p *Partition) NeedsFilling() bool {
 	return p.Restoring() && p.Restore.Failure == "" && !p.filled()
 }
 
-// RestoreProgress counts the partitions that restores have created.
+// RestoreProgress counts the partitions that the last restore has created.
 type RestoreProgress struct {
 	Filling, Failed, Filled int
 	// Leaderless are those of Filling without a leader, and Skipped those that begin after a lost object.
@@ -129,7 +135,7 @@ func (p RestoreProgress) Complete() bool { return p.Filling+p.Failed == 0 }
 func (im *Image) RestoreProgress() (sum RestoreProgress) {
 	for t := range im.ClientTopics() {
 		for _, p := range t.Partitions {
-			if p.Restore != nil {
+			if im.LastRestore().Created(p) {
 				sum.add(p)
 			}
 		}

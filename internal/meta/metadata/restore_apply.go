@@ -25,7 +25,7 @@ func (b *Batch) setRestore(r Restore) {
 	b.next.cluster, b.cluster = &c, true
 }
 
-// clientTopics returns the topics that are neither internal nor in the trash. While a restore runs, these are its topics.
+// clientTopics returns the topics that are neither internal nor in the trash. While a whole restore runs, these are its topics.
 func (b *Batch) clientTopics() (topics []*Topic) {
 	for t := range walkFrom[*Topic](b.topics.root(), nil) {
 		if !t.Internal && !t.InTrash() {
@@ -37,14 +37,18 @@ func (b *Batch) clientTopics() (topics []*Topic) {
 
 func (e *BackupRestoreStarted) apply(b *Batch) error {
 	r := e.Restore
-	switch {
-	case b.next.store == nil || b.next.Restore() != nil || len(b.next.mirrors)+len(b.clientTopics()) > 0:
-		return errors.New("the cluster has no store, is being restored, or is not empty")
-	case r.FirstProducerID < RestoreProducerGap || r.FirstProducerID > math.MaxInt64/2 || r.EndedMs != 0 || r.Failure != "" || len(r.Notes) > 0:
-		return errors.New("the first producer id is out of range, or the restore is not new")
-	}
 	if err := cmp.Or(CheckStoreURL(r.From), checkStoreText("the cluster", r.Cluster)); err != nil {
 		return err
+	}
+	switch {
+	case r.EndedMs != 0 || r.Failure != "" || len(r.Notes) > 0:
+		return errors.New("the restore is not new")
+	case !r.Whole():
+		return b.startOfTopics(r)
+	case b.next.store == nil || b.next.Restore() != nil || len(b.next.mirrors)+len(b.clientTopics()) > 0:
+		return errors.New("the cluster has no store, is being restored, or is not empty")
+	case r.FirstProducerID < RestoreProducerGap || r.FirstProducerID > math.MaxInt64/2 || r.UntilMs != 0:
+		return errors.New("the first producer id is out of range, or a whole restore has a time")
 	}
 	old := b.next.producerIDs
 	r.ID, r.Phase, r.FirstProducerID = b.offset, RestoreTopics, max(r.FirstProducerID, old.Next)
@@ -74,7 +78,7 @@ func (e *BackupRestoreChanged) apply(b *Batch) error {
 	r.Notes = r.Notes[:min(len(r.Notes), MaxRestoreNotes)]
 	b.setRestore(r)
 	if e.Retry {
-		for _, t := range b.clientTopics() {
+		for _, t := range b.topicsOf(&r) {
 			b.retryFilling(t)
 		}
 	}
@@ -110,6 +114,8 @@ func (e *TopicFromBackup) check(b *Batch) error {
 		return errors.New("no restore is creating topics")
 	case e.Topic.Internal || e.Topic.Mirror != nil || e.Mirror != nil && e.Mirror.State != MirrorCutOver:
 		return errors.New("the topic is internal, or a mirror copies it")
+	case !r.Whole() && (e.Mirror != nil || !slices.ContainsFunc(r.Only, func(t RestoredTopic) bool { return t.Name == e.Topic.Name })):
+		return errors.New("the restore does not name the topic, or the topic has a mirror")
 	case len(e.FirstEpochs) != len(e.Topic.Partitions) || e.PausedMs < 0 || e.Topic.TimestampMs <= 0:
 		return errors.New("the epochs do not match the partitions, or a time is out of range")
 	case slices.ContainsFunc(e.FirstEpochs, func(epoch int32) bool { return epoch < MirrorEpochGap || epoch > MaxMirrorFirstEpoch }):
@@ -147,7 +153,7 @@ func (e *TopicFromBackup) apply(b *Batch) error {
 	b.resumeRetention(t, e.Topic.TimestampMs, e.PausedMs, e.Mirror)
 	for n, created := range t.Partitions {
 		p := created.clone()
-		p.LeaderEpoch, p.Restore = e.FirstEpochs[n], &PartitionRestore{FirstEpoch: e.FirstEpochs[n]}
+		p.LeaderEpoch, p.Restore = e.FirstEpochs[n], &PartitionRestore{FirstEpoch: e.FirstEpochs[n], ID: b.next.Restore().mark()}
 		if len(heads) > 0 && int(heads[0].Partition) == n {
 			from := heads[0]
 			p.Restore.From, heads = &from, heads[1:]
@@ -211,7 +217,7 @@ func (e *BackupRestoreEnded) apply(b *Batch) error {
 	if err != nil {
 		return err
 	}
-	topics := b.clientTopics()
+	topics := b.topicsOf(&r)
 	unfilled := func(t *Topic) bool {
 		return slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return !p.Restoring() || !p.filled() })
 	}
@@ -242,6 +248,7 @@ func (b *Batch) makeWritable(t *Topic, atMs int64) {
 	b.resumeRetention(t, max(atMs, t.RestoredMs), max(atMs-t.RestoredMs, 0), m)
 	for n, p := range t.Partitions {
 		state := PartitionRestore{FirstEpoch: p.Restore.FirstEpoch, SkippedTo: p.Restore.SkippedTo, End: p.Restore.End, WritableEpoch: p.LeaderEpoch + 1}
+		state.ID = p.Restore.ID
 		b.setPartition(t, int32(n), p.withRestore(&state, true))
 	}
 }

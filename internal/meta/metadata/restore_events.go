@@ -2,8 +2,8 @@ package metadata
 
 import "github.com/chronik-io/chronik/internal/uuid"
 
-// BackupRestoreStarted begins a restore in a cluster that has a store and no topics of clients, and raises the next producer id. It sets
-// the ID and the phase itself.
+// BackupRestoreStarted begins a restore in a cluster that has a store and no topics of clients, and raises the next producer id. One
+// with Only needs its backup instead, and leaves the producer ids alone. The event sets the ID and the phase itself.
 type BackupRestoreStarted struct {
 	Restore Restore `json:"restore"`
 }
@@ -97,7 +97,13 @@ func (*BackupRestoreEnded) Key() string   { return keyCluster }
 func (e *TopicFromBackup) Key() string    { return topicKey(e.Topic.Name) }
 func (e *FillReported) Key() string       { return partitionKey(e.Name, e.Report.Partition) }
 
-func (*BackupRestoreStarted) since() int32 { return StoreVersion }
+func (e *BackupRestoreStarted) since() int32 {
+	if !e.Restore.Whole() {
+		return TopicRestoreVersion
+	}
+	return StoreVersion
+}
+
 func (*BackupRestoreChanged) since() int32 { return StoreVersion }
 func (*BackupRestoreEnded) since() int32   { return StoreVersion }
 func (*TopicFromBackup) since() int32      { return StoreVersion }

@@ -55,6 +55,9 @@ const HealingVersion int32 = 5
 // BackupDeletionVersion is the first metadata.version in which a user can delete a backup. Earlier builds do not know the event.
 const BackupDeletionVersion int32 = 5
 
+// TopicRestoreVersion is the first metadata.version in which single topics can be restored. Earlier builds know only whole restores.
+const TopicRestoreVersion int32 = 5
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 
