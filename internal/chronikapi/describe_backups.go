@@ -9,6 +9,8 @@ type DescribeBackupsRequest struct {
 	Number int64
 	// ID is empty, or the BackupInfo.ID that tells the backup from another with this number.
 	ID string
+	// Topics asks for the topics of the one backup that Number selects.
+	Topics bool
 }
 
 func (r *DescribeBackupsRequest) fields(w *wire) {
@@ -16,6 +18,7 @@ func (r *DescribeBackupsRequest) fields(w *wire) {
 	w.string(&r.Cluster)
 	w.i64(&r.Number)
 	w.string(&r.ID)
+	w.tagged(func(w *wire) { w.bool(&r.Topics) })
 }
 
 // DescribeBackupsResponse lists backups, oldest first.
@@ -70,6 +73,38 @@ type BackupInfo struct {
 	Gaps     []BackupGap
 	// Damaged is set if a check has found one of its objects missing or damaged. Complete is then false.
 	Damaged bool
+	// Saved are its first MaxSavedTopics topics by name, if they were asked for. SavedError says why they cannot be read.
+	Saved      []SavedTopic
+	SavedError string
+}
+
+// MaxSavedTopics bounds BackupInfo.Saved.
+const MaxSavedTopics = maxElements
+
+// SavedTopic is a topic in a backup. An Excluded one has no records there.
+type SavedTopic struct {
+	Name       string           `json:"name"`
+	Excluded   bool             `json:"excluded"`
+	Bytes      int64            `json:"bytes"`
+	Partitions []SavedPartition `json:"partitions"`
+}
+
+// SavedPartition has the offsets from Start up to End.
+type SavedPartition struct {
+	Partition int32 `json:"partition"`
+	Start     int64 `json:"startOffset"`
+	End       int64 `json:"endOffset"`
+}
+
+func savedTopicFields(w *wire, t *SavedTopic) {
+	w.string(&t.Name)
+	w.bool(&t.Excluded)
+	w.i64(&t.Bytes)
+	list(w, &t.Partitions, func(w *wire, p *SavedPartition) {
+		w.i32(&p.Partition)
+		w.i64(&p.Start)
+		w.i64(&p.End)
+	})
 }
 
 func (b *BackupInfo) fields(w *wire) {
@@ -90,7 +125,10 @@ func (b *BackupInfo) fields(w *wire) {
 	w.i32(&b.Groups)
 	w.i32(&b.GapCount)
 	list(w, &b.Gaps, backupGapFields)
-	w.tagged(func(w *wire) { w.bool(&b.Damaged) })
+	w.tagged(func(w *wire) { w.bool(&b.Damaged) }, func(w *wire) {
+		list(w, &b.Saved, savedTopicFields)
+		w.string(&b.SavedError)
+	})
 }
 
 // BackupGap is a partition that a backup waits for, or has waited for in vain.

@@ -39,6 +39,7 @@ func TestPinnedMessages(t *testing.T) {
 		PeerSnapshot)
 	s.Values("words of restore backup", RestoreDescribe, RestorePlan, RestoreStart, RestoreResume, RestoreCancel, RestoreNone, RestorePlanned,
 		RestoreRunning, RestoreFailed, RestoreCancelling, RestoreDone)
+	s.Values("words of a restore of topics", RestorePlanTopics, RestoreStartTopics, RestoreResumeTopics, RestoreCancelTopics)
 	s.Values("words of store status", StoreNone, StoreNeedsUpgrade, StoreSettingUp, StoreReady, AccessOK, AccessUnknown, AccessSilent,
 		AccessNoSection, AccessOtherURL, AccessUnreachable, AccessDenied, AccessNoBucket, AccessNoConditions, AccessNoOwner, AccessNotOwned,
 		TopicTiered, TopicBackedUp, TopicExcluded)

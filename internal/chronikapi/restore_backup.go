@@ -14,6 +14,15 @@ const (
 	RestoreCancel = "cancel"
 )
 
+// The actions of a restore of topics. They have their own words because a node of an earlier release skips the fields that name the topics:
+// it must refuse the request, and not take it for one about a whole restore. RestoreDescribe is for both kinds.
+const (
+	RestorePlanTopics   = "plan-topics"
+	RestoreStartTopics  = "start-topics"
+	RestoreResumeTopics = "resume-topics"
+	RestoreCancelTopics = "cancel-topics"
+)
+
 // The states in a RestoreBackupResponse.
 const (
 	RestoreNone    = "none"
@@ -25,8 +34,8 @@ const (
 	RestoreDone       = "done"
 )
 
-// RestoreBackupRequest asks the controller to fill an empty cluster from a backup (S17). The work continues without the client, which
-// follows it with RestoreDescribe.
+// RestoreBackupRequest asks the controller to fill an empty cluster from a backup, or to restore topics from one of its own (S17). The work
+// continues without the client, which follows it with RestoreDescribe.
 type RestoreBackupRequest struct {
 	versioned
 	Action string
@@ -39,6 +48,13 @@ type RestoreBackupRequest struct {
 	BackupID string
 	// SkipMissing starts a log after an object that is missing or damaged, and leaves out offsets that cannot be restored.
 	SkipMissing bool
+	// Topics are the names in the backup, for RestorePlanTopics and RestoreStartTopics. As is empty, or the new name of the only one.
+	Topics []string
+	As     string
+	// UntilMs is 0, or cuts each partition before its first batch with a later timestamp.
+	UntilMs int64
+	// RestoreID names the restore for RestoreResumeTopics and RestoreCancelTopics.
+	RestoreID int64
 }
 
 func (r *RestoreBackupRequest) fields(w *wire) {
@@ -48,6 +64,12 @@ func (r *RestoreBackupRequest) fields(w *wire) {
 	w.i64(&r.Backup)
 	w.string(&r.BackupID)
 	w.bool(&r.SkipMissing)
+	w.tagged(func(w *wire) {
+		list(w, &r.Topics, (*wire).string)
+		w.string(&r.As)
+		w.i64(&r.UntilMs)
+		w.i64(&r.RestoreID)
+	})
 }
 
 // RestoreBackupResponse is a plan, or the state of a restore. Its texts can come from the store.
@@ -75,6 +97,52 @@ type RestoreBackupResponse struct {
 	// Problems are the first MaxRestoreProblems of the Failed and Skipped partitions, the failed ones first.
 	Problems        []RestoreProblem
 	Failed, Skipped int32
+	// RestoreID is 0 in a plan.
+	RestoreID int64
+	// Only is empty for a whole restore. Otherwise Topics, Partitions and Bytes count only these topics.
+	Only    []RestoredTopic
+	UntilMs int64
+	// Losses are the first MaxRestoreProblems ranges that SkipMissing leaves out, or in a plan would.
+	Losses []RestoreLoss
+	// Seeks are, in a plan of topics, the first MaxRestoreSeeks offsets that groups had in them, by group.
+	Seeks []RestoreSeek
+}
+
+// Bounds of a restore of topics.
+const (
+	MaxRestoreTopics = 100
+	MaxRestoreSeeks  = 10_000
+)
+
+// RestoredTopic is a topic that a restore creates.
+type RestoredTopic struct {
+	// Name is its name in the backup, and As the one that it gets.
+	Name, As string
+	// Partitions and NewReaders are set in a plan. NewReaders are the principals that may read As, but could not read Name in the backup.
+	Partitions []RestoredPartition
+	NewReaders []string
+}
+
+// RestoredPartition has the offsets that a partition gets, from Start up to End. End is below SavedEnd if UntilMs cuts it.
+type RestoredPartition struct {
+	Partition            int32
+	Start, End, SavedEnd int64
+}
+
+// RestoreLoss names offsets whose object is missing or damaged, and what is given up with them.
+type RestoreLoss struct {
+	// Topic is the new name.
+	Topic                   string
+	Partition               int32
+	FirstOffset, LastOffset int64
+}
+
+// RestoreSeek is a saved offset of a group, within the restored offsets.
+type RestoreSeek struct {
+	// Topic is the new name.
+	Group, Topic string
+	Partition    int32
+	Offset       int64
 }
 
 // MaxRestoreProblems is the most partitions that a response names.
@@ -131,4 +199,33 @@ func (r *RestoreBackupResponse) fields(w *wire) {
 	})
 	w.i32(&r.Failed)
 	w.i32(&r.Skipped)
+	w.tagged(r.topicFields)
+}
+
+func (r *RestoreBackupResponse) topicFields(w *wire) {
+	w.i64(&r.RestoreID)
+	list(w, &r.Only, func(w *wire, t *RestoredTopic) {
+		w.string(&t.Name)
+		w.string(&t.As)
+		list(w, &t.Partitions, func(w *wire, p *RestoredPartition) {
+			w.i32(&p.Partition)
+			w.i64(&p.Start)
+			w.i64(&p.End)
+			w.i64(&p.SavedEnd)
+		})
+		list(w, &t.NewReaders, (*wire).string)
+	})
+	w.i64(&r.UntilMs)
+	list(w, &r.Losses, func(w *wire, l *RestoreLoss) {
+		w.string(&l.Topic)
+		w.i32(&l.Partition)
+		w.i64(&l.FirstOffset)
+		w.i64(&l.LastOffset)
+	})
+	list(w, &r.Seeks, func(w *wire, s *RestoreSeek) {
+		w.string(&s.Group)
+		w.string(&s.Topic)
+		w.i32(&s.Partition)
+		w.i64(&s.Offset)
+	})
 }

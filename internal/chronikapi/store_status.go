@@ -173,6 +173,8 @@ type StoreRestore struct {
 	// Error says why the controller has stopped, and Failures why partitions have.
 	Error    string         `json:"error,omitempty"`
 	Failures []StoreFailure `json:"failures,omitempty"`
+	// OnlyTopics counts the topics of a restore of topics, beside which the cluster works as usual. It is 0 for a whole restore.
+	OnlyTopics int32 `json:"onlyTopics,omitempty"`
 }
 
 func (r *StoreRestore) fields(w *wire) {
@@ -185,6 +187,7 @@ func (r *StoreRestore) fields(w *wire) {
 	w.i64(&r.FilledBytes)
 	w.string(&r.Error)
 	list(w, &r.Failures, func(w *wire, v *StoreFailure) { v.fields(w) })
+	w.tagged(func(w *wire) { w.i32(&r.OnlyTopics) })
 }
 
 // StoreNode is the view of one node.
