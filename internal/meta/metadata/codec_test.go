@@ -51,7 +51,7 @@ func samples() []Event {
 		&BackupRestoreChanged{1, RestoreRecords, true, "f", []string{"n"}, true}, &BackupRestoreEnded{1, 2},
 		&TopicFromBackup{Topic: TopicCreated{Name: "t", TopicID: idA, Partitions: states}, FirstEpochs: []int32{1}, PausedMs: 2,
 			Heads: []HeadChange{{TopicID: idB, LogStart: 3, End: 3}}, Mirror: &TopicMirror{State: MirrorCutOver}},
-		&FillReported{"t", FillReport{idA, 1, 2, FillComplete, 3, "f", &HeadChange{TopicID: idA, Sequence: 1}}},
+		&FillReported{"t", FillReport{idA, 1, 2, FillComplete, 3, "f", &HeadChange{TopicID: idA, Sequence: 1}, 2}},
 		anna("x"), &DigestsReplaced{[]byte("n")},
 		&UserChanged{"u", []Credential{{ScramSHA512, 4096, []byte("d"), DigestRandom}}, anna("x").Secrets, []byte("n")},
 	)

@@ -66,7 +66,7 @@
 //	store.go      the object store, its sweeps, and what a topic's settings ask of it; store_events.go, store_image.go
 //	head.go       what the store has of a partition; head_change.go: how leaders change that; head_codec.go
 //	backup.go     backups and when they expire
-//	restore.go    the restore of a backup; restore_events.go, restore_apply.go
+//	restore.go    the restore of a backup; restore_events.go, restore_apply.go, restore_gaps.go
 //	operation.go  operations: changes to the cluster that take time
 //	version.go    metadata.version: what the log may contain
 //	snapshot.go   the file format of an image: sorted keyed records

@@ -39,7 +39,7 @@ type Restore struct {
 	Bytes      int64 `json:"bytes"`
 	// FirstProducerID is the lowest id that producers get after the restore.
 	FirstProducerID int64 `json:"firstProducerId"`
-	// SkipMissing lets logs begin after objects that are lost.
+	// SkipMissing lets logs leave out objects that are lost.
 	SkipMissing bool         `json:"skipMissing,omitempty"`
 	Phase       RestorePhase `json:"phase"`
 	// Failure is why the controller has stopped until the restore is resumed. Partitions have their own.
@@ -52,6 +52,8 @@ type Restore struct {
 	Only []RestoredTopic `json:"only,omitempty"`
 	// UntilMs, unless it is 0, cuts each partition of Only before its first batch with a later timestamp.
 	UntilMs int64 `json:"untilMs,omitempty"`
+	// Downloads are tiered logs that have lost objects, and are downloaded so that their earlier records return.
+	Downloads []SavedPartition `json:"downloads,omitempty"`
 }
 
 // Restore returns the restore that runs, or nil. It runs until it has ended or is cancelled, also while it has failed.
@@ -78,7 +80,7 @@ type PartitionRestore struct {
 	FirstEpoch int32 `json:"firstEpoch"`
 	// From is the head in the backup, with the old topic id. It is nil if the backup has no offsets, and after the restore.
 	From *HeadChange `json:"from,omitempty"`
-	// SkippedTo is the end of the last lost object that was skipped, or 0.
+	// SkippedTo is the end of the lost object after which the log begins, or 0.
 	SkippedTo int64 `json:"skippedTo,omitempty"`
 	// Failure is why the partition is not filled until the restore is resumed, and Retries how often that has happened.
 	Failure string `json:"failure,omitempty"`
@@ -90,12 +92,19 @@ type PartitionRestore struct {
 	WritableEpoch int32 `json:"writableEpoch,omitempty"`
 	// ID is that of the restore if it is one of single topics, and otherwise 0.
 	ID int64 `json:"id,omitempty"`
+	// Cut is where Restore.UntilMs ends the log, once its leader has found that. It is nil after the restore.
+	Cut *int64 `json:"cut,omitempty"`
+	// Gaps are the lost offsets above SkippedTo, in order. The first offsets of each hold the markers of the transactions open there.
+	Gaps []RestoreGap `json:"gaps,omitempty"`
 }
 
-// StoredEnd returns where the records of the backup end. It is valid until the restore ends.
+// StoredEnd returns where the records that return from the backup end. It is valid until the restore ends.
 func (r *PartitionRestore) StoredEnd() int64 {
 	if r.From == nil {
 		return 0
+	}
+	if r.Cut != nil {
+		return max(*r.Cut, r.SkippedTo)
 	}
 	return max(r.From.End, r.From.LogStart)
 }
@@ -122,7 +131,7 @@ func (p *Partition) NeedsFilling() bool {
 // RestoreProgress counts the partitions that the last restore has created.
 type RestoreProgress struct {
 	Filling, Failed, Filled int
-	// Leaderless are those of Filling without a leader, and Skipped those that begin after a lost object.
+	// Leaderless are those of Filling without a leader, and Skipped those that lack a lost object.
 	Leaderless, Skipped int
 	// FilledBytes is the size of the filled ones in the backup, while the restore runs.
 	FilledBytes int64
@@ -157,7 +166,7 @@ func (sum *RestoreProgress) add(p *Partition) {
 			sum.FilledBytes += p.Restore.From.Bytes
 		}
 	}
-	if p.Restore.SkippedTo > 0 {
+	if p.Restore.HasLosses() {
 		sum.Skipped++
 	}
 }

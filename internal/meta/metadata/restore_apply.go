@@ -41,8 +41,8 @@ func (e *BackupRestoreStarted) apply(b *Batch) error {
 		return err
 	}
 	switch {
-	case r.EndedMs != 0 || r.Failure != "" || len(r.Notes) > 0:
-		return errors.New("the restore is not new")
+	case r.EndedMs != 0 || r.Failure != "" || len(r.Notes) > 0 || len(r.Downloads) > MaxRestoreDownloads:
+		return errors.New("the restore is not new, or downloads too many tiered logs")
 	case !r.Whole():
 		return b.startOfTopics(r)
 	case b.next.store == nil || b.next.Restore() != nil || len(b.next.mirrors)+len(b.clientTopics()) > 0:
@@ -156,6 +156,7 @@ func (e *TopicFromBackup) apply(b *Batch) error {
 		p.LeaderEpoch, p.Restore = e.FirstEpochs[n], &PartitionRestore{FirstEpoch: e.FirstEpochs[n], ID: b.next.Restore().mark()}
 		if len(heads) > 0 && int(heads[0].Partition) == n {
 			from := heads[0]
+			from.Tiered = b.next.Restore().KeepsTiered(&from)
 			p.Restore.From, heads = &from, heads[1:]
 		}
 		b.setPartition(t, int32(n), p)
@@ -184,18 +185,24 @@ func (e *FillReported) apply(b *Batch) error {
 		return fmt.Errorf("the partition needs no filling in leader epoch %d", r.LeaderEpoch)
 	}
 	state, old := *p.Restore, b.head(r.TopicID, r.Partition)
-	tiered, valid := state.From.Tiered, false
+	tiered, needsCut, valid := state.From.Tiered, b.next.Restore().UntilMs != 0 && state.Cut == nil, false
 	switch r.Outcome {
 	case FillSkipped:
 		valid = b.next.Restore().SkipMissing && r.Head == nil && r.Offset >= state.SkippedTo && r.Offset <= state.From.End
-		state.SkippedTo = r.Offset
+		state.Lose(0, r.Offset)
+	case FillGap:
+		valid = b.next.Restore().SkipMissing && r.Head == nil && !tiered && r.GapFrom >= 0 && r.GapFrom < r.Offset && r.Offset <= state.From.End
+		state.Lose(r.GapFrom, r.Offset)
+	case FillCut:
+		valid = needsCut && r.Head == nil && r.Offset >= state.From.LogStart && r.Offset <= max(state.From.End, state.From.LogStart)
+		state.Cut = new(r.Offset)
 	case FillRefused:
 		valid = r.Head == nil && r.Failure != "" && checkStoreText("the failure", r.Failure) == nil
 		state.Failure = r.Failure
 	case FillStored:
 		valid = tiered && r.Head != nil && old == nil
 	case FillComplete:
-		valid = r.Offset >= state.StoredEnd() && tiered == (r.Head == nil) && (!tiered || old != nil)
+		valid = r.Offset >= state.StoredEnd() && !needsCut && (tiered || state.Altered()) == (r.Head == nil) && (!tiered || old != nil)
 		state.FilledEpoch, state.End = r.LeaderEpoch, r.Offset
 	}
 	if !valid {
@@ -248,7 +255,7 @@ func (b *Batch) makeWritable(t *Topic, atMs int64) {
 	b.resumeRetention(t, max(atMs, t.RestoredMs), max(atMs-t.RestoredMs, 0), m)
 	for n, p := range t.Partitions {
 		state := PartitionRestore{FirstEpoch: p.Restore.FirstEpoch, SkippedTo: p.Restore.SkippedTo, End: p.Restore.End, WritableEpoch: p.LeaderEpoch + 1}
-		state.ID = p.Restore.ID
+		state.ID, state.Gaps = p.Restore.ID, p.Restore.Gaps
 		b.setPartition(t, int32(n), p.withRestore(&state, true))
 	}
 }

@@ -50,8 +50,12 @@ const (
 	FillRefused FillOutcome = "failed"
 	// FillStored: the objects of a tiered log are copied. The event sets Head and begins a leader epoch, in which the replicas move to its end (S11).
 	FillStored FillOutcome = "stored"
-	// FillComplete: the log is committed up to its end, Offset. One that is not tiered gets its Head.
+	// FillComplete: the log is committed up to its end, Offset. One that is not tiered gets its Head, unless it has a cut or gaps.
 	FillComplete FillOutcome = "filled"
+	// FillCut: Restore.UntilMs ends the log at Offset. It is reported once, before any record is appended.
+	FillCut FillOutcome = "cut"
+	// FillGap: the backup lacks the offsets from GapFrom up to Offset, and the log keeps the records before them.
+	FillGap FillOutcome = "gap"
 )
 
 // FillReport is a leader's report about a partition that needs filling. It is a compare-and-set on the leader epoch.
@@ -63,6 +67,7 @@ type FillReport struct {
 	Offset      int64       `json:"offset,omitempty"`
 	Failure     string      `json:"failure,omitempty"`
 	Head        *HeadChange `json:"head,omitempty"`
+	GapFrom     int64       `json:"gapFrom,omitempty"`
 }
 
 // FillReported records a FillReport.
@@ -98,7 +103,7 @@ func (e *TopicFromBackup) Key() string    { return topicKey(e.Topic.Name) }
 func (e *FillReported) Key() string       { return partitionKey(e.Name, e.Report.Partition) }
 
 func (e *BackupRestoreStarted) since() int32 {
-	if !e.Restore.Whole() {
+	if !e.Restore.Whole() || len(e.Restore.Downloads) > 0 {
 		return TopicRestoreVersion
 	}
 	return StoreVersion
@@ -107,7 +112,13 @@ func (e *BackupRestoreStarted) since() int32 {
 func (*BackupRestoreChanged) since() int32 { return StoreVersion }
 func (*BackupRestoreEnded) since() int32   { return StoreVersion }
 func (*TopicFromBackup) since() int32      { return StoreVersion }
-func (*FillReported) since() int32         { return StoreVersion }
+
+func (e *FillReported) since() int32 {
+	if r := &e.Report; r.Outcome == FillCut || r.Outcome == FillGap || r.GapFrom != 0 {
+		return RestoreGapVersion
+	}
+	return StoreVersion
+}
 
 func (e *BackupRestoreStarted) appendFields(w *jsonWriter) { w.tagged(e) }
 func (e *BackupRestoreChanged) appendFields(w *jsonWriter) { w.tagged(e) }

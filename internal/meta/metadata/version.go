@@ -58,6 +58,9 @@ const BackupDeletionVersion int32 = 5
 // TopicRestoreVersion is the first metadata.version in which single topics can be restored. Earlier builds know only whole restores.
 const TopicRestoreVersion int32 = 5
 
+// RestoreGapVersion is the first metadata.version in which a restored log has gaps or a cut. Earlier builds would download across them.
+const RestoreGapVersion int32 = 5
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 
