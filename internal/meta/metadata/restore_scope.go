@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +16,8 @@ const MaxRestoreTopics = 1000
 type RestoredTopic struct {
 	ID   uuid.UUID `json:"id"`
 	Name string    `json:"name"`
+	// Former is its name in the backup.
+	Former string `json:"former"`
 }
 
 // Whole reports whether the restore is that of a whole cluster, and not of single topics.
@@ -49,6 +52,11 @@ func (r *Restore) Reads(b *Backup) bool {
 	return r != nil && !r.Whole() && b.Random == r.Random && (b.StoredAs == r.Backup || b.StoredAs == 0 && b.Number == r.Backup)
 }
 
+// Reserves reports whether the restore, which may be nil, gives a topic this name or one that collides with it.
+func (r *Restore) Reserves(name string) bool {
+	return r != nil && slices.ContainsFunc(r.Only, func(t RestoredTopic) bool { return unify(t.Name) == unify(name) })
+}
+
 // startOfTopics begins a restore of single topics. Producer ids stay as they are.
 func (b *Batch) startOfTopics(r Restore) error {
 	switch {
@@ -59,13 +67,13 @@ func (b *Batch) startOfTopics(r Restore) error {
 	}
 	names, ids := map[string]bool{}, map[uuid.UUID]bool{}
 	for _, t := range r.Only {
-		if err := checkStoreText("a name", t.Name); err != nil {
+		if err := cmp.Or(checkStoreText("a name", t.Name), checkStoreText("a name", t.Former)); err != nil {
 			return err
 		}
-		if names[t.Name] || ids[t.ID] {
-			return fmt.Errorf("topic %q is selected twice", t.Name)
+		if names[unify(t.Name)] || ids[t.ID] {
+			return fmt.Errorf("topic %q is selected twice, or collides with another", t.Name)
 		}
-		names[t.Name], ids[t.ID] = true, true
+		names[unify(t.Name)], ids[t.ID] = true, true
 	}
 	r.ID, r.Phase, r.FirstProducerID = b.offset, RestoreTopics, 0
 	if last := b.next.LastRestore(); last != nil { // nodes may still hold blocks of ids from before a whole restore
