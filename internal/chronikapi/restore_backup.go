@@ -143,6 +143,7 @@ type RestoreSeek struct {
 	Group, Topic string
 	Partition    int32
 	Offset       int64
+	Share        bool // it is a share group
 }
 
 // MaxRestoreProblems is the most partitions that a response names.
@@ -227,5 +228,6 @@ func (r *RestoreBackupResponse) topicFields(w *wire) {
 		w.string(&s.Topic)
 		w.i32(&s.Partition)
 		w.i64(&s.Offset)
+		w.bool(&s.Share)
 	})
 }
