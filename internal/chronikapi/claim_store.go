@@ -9,6 +9,9 @@ const (
 	// ClaimNeedless means that the cluster owns the store already. Nothing was changed.
 	ClaimNeedless = "owned"
 	ClaimDone     = "claimed"
+	// ForgetPlanned and ForgetDone answer a request with Forget.
+	ForgetPlanned = "forget-planned"
+	ForgetDone    = "forgotten"
 )
 
 // The kinds of a ClaimChange.
@@ -40,6 +43,9 @@ type ClaimStoreRequest struct {
 	KeepLogs bool
 	// Losses is that of the plan which the user has confirmed. A claim that finds more fails before it changes a head.
 	Losses int32
+	// Forget gives up the store instead (S19), and is answered when that is done. An earlier release skips the field, so a client first asks
+	// for the plan, and continues only after ForgetPlanned.
+	Forget bool
 }
 
 func (r *ClaimStoreRequest) fields(w *wire) {
@@ -47,6 +53,7 @@ func (r *ClaimStoreRequest) fields(w *wire) {
 	w.bool(&r.ValidateOnly)
 	w.bool(&r.KeepLogs)
 	w.i32(&r.Losses)
+	w.tagged(func(w *wire) { w.bool(&r.Forget) })
 }
 
 // ClaimStoreResponse is the state of a claim.
@@ -77,6 +84,8 @@ type ClaimPlan struct {
 	// Losses counts the changes that lose records, and Omitted the changes that are not listed.
 	Losses, Omitted int32
 	Changes         []ClaimChange
+	// Owned is set if the cluster owns the store, so that the claim only rebuilds lost manifests.
+	Owned bool
 }
 
 // ClaimChange is something that the user must know about a partition. Partition is -1 for a whole topic.
@@ -109,4 +118,5 @@ func (r *ClaimStoreResponse) fields(w *wire) {
 		w.i64(&c.From)
 		w.i64(&c.To)
 	})
+	w.tagged(func(w *wire) { w.bool(&p.Owned) })
 }

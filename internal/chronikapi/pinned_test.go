@@ -29,6 +29,7 @@ func TestPinnedMessages(t *testing.T) {
 	s.Values("words of change mirror", MirrorPause, MirrorResume, MirrorRecopy, MirrorDelete)
 	s.Values("words of claim store", ClaimRunning, ClaimPlanned, ClaimNeedless, ClaimDone, ClaimReset, ClaimDiscard, ClaimLost, ClaimNewer,
 		ClaimUnknown)
+	s.Values("words of forget store", ForgetPlanned, ForgetDone)
 	s.Values("words of cut over mirror", CutOverPlanned, CutOverWaiting, CutOverGaveUp, CutOverClosing, CutOverDone)
 	s.Values("words of latency", LatencyProduce, LatencyFetch, LatencyCommit, LatencySync)
 	s.Values("words of manage backup", BackupNow, BackupKeep, BackupVerify)

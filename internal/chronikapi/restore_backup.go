@@ -55,6 +55,8 @@ type RestoreBackupRequest struct {
 	UntilMs int64
 	// RestoreID names the restore for RestoreResumeTopics and RestoreCancelTopics.
 	RestoreID int64
+	// Untiered downloads tiered Topics to the disks, with tiering turned off.
+	Untiered bool
 }
 
 func (r *RestoreBackupRequest) fields(w *wire) {
@@ -69,6 +71,7 @@ func (r *RestoreBackupRequest) fields(w *wire) {
 		w.string(&r.As)
 		w.i64(&r.UntilMs)
 		w.i64(&r.RestoreID)
+		w.bool(&r.Untiered)
 	})
 }
 

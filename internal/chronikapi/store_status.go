@@ -257,6 +257,10 @@ type StoreFailure struct {
 	Partition int32  `json:"partition"`
 	Error     string `json:"error,omitempty"`
 	ForMs     int64  `json:"forMs"`
+	// OnlyCopy is set if local retention has stopped because the disks have the rest of a lost object (S7). They have its records from
+	// OnDiskFrom, which is 0 if the object is a page of the manifest.
+	OnlyCopy   bool  `json:"onlyCopy,omitempty"`
+	OnDiskFrom int64 `json:"onDiskFrom,omitempty"`
 }
 
 func (f *StoreFailure) fields(w *wire) {
@@ -264,6 +268,10 @@ func (f *StoreFailure) fields(w *wire) {
 	w.i32(&f.Partition)
 	w.string(&f.Error)
 	w.i64(&f.ForMs)
+	w.tagged(func(w *wire) {
+		w.bool(&f.OnlyCopy)
+		w.i64(&f.OnDiskFrom)
+	})
 }
 
 // StoreLoss names offsets that cannot be read, because an object is missing or damaged (S13).

@@ -37,7 +37,7 @@
 //	   changes that are forwarded in batches, bulk that is written straight to segments, groups of the consumer protocol,
 //	   share groups, settings of groups, mirrors, backups and tiered topics
 //	5  repairing and discarding damaged ranges, former names of restored topics, more rollbacks that must allow data loss, healing,
-//	   deleting backups
+//	   deleting backups, giving up the store
 //
 // # Concurrency
 //
@@ -63,7 +63,7 @@
 //	quota.go      whom client quotas limit; they are settings
 //	mirror.go     mirrors; mirror_topic.go: their topics and partitions; mirror_mark.go: deleted topics; mirror_acl.go: copied ACLs
 //	mirror_events.go  the events of mirrors; mirror_codec.go
-//	store.go      the object store, its sweeps, and what a topic's settings ask of it; store_events.go, store_image.go
+//	store.go      the object store, its sweeps, and what a topic's settings ask of it; store_events.go, store_image.go, store_forget.go
 //	head.go       what the store has of a partition; head_change.go: how leaders change that; head_codec.go
 //	backup.go     backups and when they expire
 //	restore.go    the restore of a backup; restore_events.go, restore_apply.go, restore_gaps.go

@@ -89,7 +89,7 @@ type headEntity struct {
 	hash Hash
 }
 
-// HeadDelta is a head that differs between two images. Old is nil for the first head of a partition.
+// HeadDelta is a head that differs between two images. Old is nil for the first head of a partition, and New if the store was given up.
 type HeadDelta struct {
 	Topic     *Topic
 	Partition int32
@@ -168,6 +168,11 @@ func (b *Batch) setHead(topic uuid.UUID, partition int32, h Head) {
 	e.hash = e.entity().hash()
 	b.exchange(Hash{}, e.hash)
 	b.heads.put(key, e)
+	b.noteOldHead(topic, partition, before)
+}
+
+// noteOldHead keeps the head that a partition had before the batch, for the delta.
+func (b *Batch) noteOldHead(topic uuid.UUID, partition int32, before *Head) {
 	if b.oldHeads == nil {
 		b.oldHeads = make(map[partitionID]*Head)
 	}
@@ -176,7 +181,7 @@ func (b *Batch) setHead(topic uuid.UUID, partition int32, h Head) {
 	}
 }
 
-// removeHeads removes the heads of a topic that is deleted permanently, and returns the sum of their bytes.
+// removeHeads removes the heads of a topic that is deleted permanently or loses its store, and returns the sum of their bytes.
 func (b *Batch) removeHeads(t *Topic) (bytes int64) {
 	var gone []*headEntity
 	b.heads.root().WalkPrefix(idIndex(t.ID), func(_ []byte, e any) bool {

@@ -52,6 +52,8 @@ type Restore struct {
 	Only []RestoredTopic `json:"only,omitempty"`
 	// UntilMs, unless it is 0, cuts each partition of Only before its first batch with a later timestamp.
 	UntilMs int64 `json:"untilMs,omitempty"`
+	// Untiered downloads the tiered topics of Only, which return with tiering turned off.
+	Untiered bool `json:"untiered,omitempty"`
 	// Downloads are tiered logs that have lost objects, and are downloaded so that their earlier records return.
 	Downloads []SavedPartition `json:"downloads,omitempty"`
 }

@@ -113,13 +113,7 @@ func (e *StoreSwept) apply(b *Batch) error {
 		return fmt.Errorf("the cluster has no store, or more than %d topics are listed", MaxSweptTopics)
 	}
 	for _, id := range e.Cleared {
-		if old, ok := b.tombstones.get(idIndex(id)); ok && old.Stored {
-			tomb := *old
-			tomb.Stored, tomb.StoredBytes = false, 0
-			tomb.hash = tomb.entity().hash()
-			b.exchange(old.hash, tomb.hash)
-			b.tombstones.put(idIndex(id), &tomb)
-		}
+		b.clearStored(id)
 	}
 	if old := b.next.sweep; old != nil {
 		b.exchange(old.hash, Hash{})
@@ -129,6 +123,17 @@ func (e *StoreSwept) apply(b *Batch) error {
 	b.exchange(Hash{}, s.hash)
 	b.next.sweep, b.storeChanged = s, true
 	return nil
+}
+
+// clearStored lets the tombstone of a topic expire, if there is one (S10).
+func (b *Batch) clearStored(id uuid.UUID) {
+	if old, ok := b.tombstones.get(idIndex(id)); ok && old.Stored {
+		tomb := *old
+		tomb.Stored, tomb.StoredBytes = false, 0
+		tomb.hash = tomb.entity().hash()
+		b.exchange(old.hash, tomb.hash)
+		b.tombstones.put(idIndex(id), &tomb)
+	}
 }
 
 func (s *Store) entity() record       { return taggedRecord(keyStore, s) }

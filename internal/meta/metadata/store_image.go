@@ -101,6 +101,11 @@ func HeadsBetween(old, cur *Image) []HeadDelta {
 			all = append(all, HeadDelta{Topic: t, Partition: h.Partition, Old: was, New: &h.Head})
 		}
 	}
+	for h := range old.Heads() {
+		if t, p := cur.Partition(h.TopicID, h.Partition); p != nil && cur.Head(h.TopicID, h.Partition) == nil {
+			all = append(all, HeadDelta{Topic: t, Partition: h.Partition, Old: &h.Head})
+		}
+	}
 	slices.SortFunc(all, compareHeadDeltas)
 	return all
 }

@@ -21,7 +21,7 @@ func storeSamples() []Event {
 	return []Event{&StoreCreated{"s3://b/p", 1}, &StoreSwept{Sweep{1, 2, 3, 4}, []uuid.UUID{idA}},
 		&HeadsCommitted{1, []HeadChange{head(1, 0, 5), kept, move(3), {TopicID: idB, Sequence: 1, EndEpoch: -1}}},
 		&BackupCommitted{Backup{Number: 1, TimestampMs: 2, Complete: true, KeptUntilMs: 3, Random: math.MaxUint64, StoredAs: 4}},
-		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}}, &BackupDeleted{1},
+		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}}, &BackupDeleted{1}, &StoreForgotten{"/store"},
 		&StoreClaimed{"/store", 1}, &BackupsClaimed{[]Backup{{Number: 1}}, 2}, &HeadsClaimed{[]PartitionHead{{idA, 1, Head{Sequence: 2}}}}}
 }
 
@@ -297,6 +297,33 @@ func (s *source) stores(im *Image) Event {
 		return ev
 	}
 	return nil
+}
+
+// TestForgettingAStore checks that nothing refers to the store afterwards, and that replicas learn of it (S19).
+func TestForgettingAStore(t *testing.T) {
+	old := mustApply(t, stored(t), tiering(true), &HeadsCommitted{1, []HeadChange{head(1, 0, 10).tiered()}},
+		&BackupCommitted{Backup{Number: 1, TimestampMs: 2, Complete: true}}, &StoreSwept{Sweep: Sweep{TimestampMs: 3}})
+	forget := &StoreForgotten{"/store"}
+	if _, _, err := Apply(old, Entry{old.Offset() + 1, forget}); !errors.Is(err, ErrVersion) {
+		t.Errorf("at version %d: %v", StoreVersion, err)
+	}
+	final := &VersionFinalized{ForgetVersion}
+	old = mustApply(t, old, final)
+	im, d, err := Apply(old, Entry{old.Offset() + 1, forget})
+	if err != nil {
+		t.Fatal(err)
+	}
+	never := mustApply(t, fixture(t), &ClusterFounded{ClusterID: "c", MetadataVersion: StoreVersion, Founders: []Voter{{1, uuid.UUID{1}}}}, final,
+		&ConfigChanged{Resource: ResourceTopic, Name: "t", Set: map[string]string{config.CleanupPolicy: "delete"}})
+	if im.Hash() != never.Hash() || len(Diff(im, never)) > 0 {
+		t.Errorf("differs from a cluster that never had a store: %v", Diff(im, never))
+	}
+	for _, heads := range [][]HeadDelta{d.Heads, HeadsBetween(old, im)} {
+		if len(heads) != 1 || !heads[0].Old.IsTiered() || heads[0].New != nil {
+			t.Errorf("changed heads: %+v", heads)
+		}
+	}
+	mustApply(t, im, &StoreCreated{"/other", 4}, &HeadsCommitted{1, []HeadChange{head(1, 0, 10)}})
 }
 
 // TestRandomHistoriesWithAStore checks hashes, deltas and snapshots, and that routine events concern neither diffs nor rollbacks (S10).

@@ -61,6 +61,9 @@ const TopicRestoreVersion int32 = 5
 // RestoreGapVersion is the first metadata.version in which a restored log has gaps or a cut. Earlier builds would download across them.
 const RestoreGapVersion int32 = 5
 
+// ForgetVersion is the first metadata.version in which a cluster can give up its store. Earlier builds do not know the event.
+const ForgetVersion int32 = 5
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

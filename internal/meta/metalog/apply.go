@@ -63,7 +63,8 @@ func applyEntries(im *metadata.Image, entries []Entry, fn changed) (*metadata.Im
 // deltaBetween returns the difference between two images that are any number of entries apart, for an installed image.
 func deltaBetween(old, cur *metadata.Image) *metadata.Delta {
 	d := &metadata.Delta{Cluster: true, Voters: true, ProducerIDs: true, Operations: true, ACLs: true, Mirrors: true}
-	d.Heads, d.Store, d.Backups = metadata.HeadsBetween(old, cur), cur.Store() != nil, cur.Store() != nil
+	stored := old.Store() != nil || cur.Store() != nil
+	d.Heads, d.Store, d.Backups = metadata.HeadsBetween(old, cur), stored, stored
 	configs := map[metadata.Resource]bool{}
 	for t := range old.Topics() {
 		if cur.TopicByID(t.ID) == nil {

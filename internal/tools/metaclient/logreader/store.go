@@ -66,6 +66,8 @@ func describeStore(event metadata.Event) string {
 		return "store " + ev.URL + " is in use"
 	case *metadata.StoreClaimed:
 		return "claim of store " + ev.URL + " begun"
+	case *metadata.StoreForgotten:
+		return "store " + ev.URL + " given up"
 	case *metadata.BackupsClaimed:
 		return "claim found " + cli.Plural(len(ev.Backups), "backup")
 	case *metadata.HeadsClaimed:
