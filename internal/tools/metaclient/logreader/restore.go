@@ -39,6 +39,10 @@ func describeFill(r *metadata.FillReport) string {
 	switch r.Outcome {
 	case metadata.FillSkipped:
 		return fmt.Sprintf("begins at offset %d, after a lost object of the backup", r.Offset)
+	case metadata.FillGap:
+		return fmt.Sprintf("lacks offsets %d to %d, which the backup has lost", r.GapFrom, r.Offset-1)
+	case metadata.FillCut:
+		return fmt.Sprintf("is cut before offset %d", r.Offset)
 	case metadata.FillRefused:
 		return "cannot be restored: " + r.Failure
 	case metadata.FillStored:

@@ -12,14 +12,13 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 )
 
-// walk calls visit with the chunks that end after an offset, at most n at a time.
-func (f *Filling) walk(ctx context.Context, m *object.Manifest, from int64, n int, visit func([]object.Entry) error) error {
-	pages := func(p object.Page) ([]object.Entry, error) {
-		entries, err := object.ReadPage(ctx, f.From, f.old, p)
-		return entries, asLost(err, f.old.Name(p.ID, object.KindPage), p.End)
+// walk calls visit with the chunks that have offsets in [from, to), at most n at a time.
+func (f *Filling) walk(ctx context.Context, m *object.Manifest, from, to int64, n int, visit func([]object.Entry) error) error {
+	if from >= to {
+		return nil
 	}
 	some := make([]object.Entry, 0, n)
-	for e, err := range m.Walk(pages, from) {
+	for e, err := range m.Walk(f.saved.pages(ctx), from) {
 		if err != nil {
 			return err
 		}
@@ -28,6 +27,9 @@ func (f *Filling) walk(ctx context.Context, m *object.Manifest, from int64, n in
 				return err
 			}
 			some = some[:0]
+		}
+		if e.End >= to { // the next page may be lost
+			break
 		}
 	}
 	return visit(some)
@@ -55,12 +57,12 @@ func (f *Filling) copyOf(e object.Entry) object.Entry {
 	return e
 }
 
-// copyChunks copies the chunks from the log start on. If it may skip, it goes on after a lost one, and returns the last loss.
+// copyChunks copies the chunks from the log start on. If the log will begin after a lost one, it continues, and returns the last loss.
 func (f *Filling) copyChunks(ctx context.Context, m *object.Manifest) error {
 	var last error
-	err := f.walk(ctx, m, f.start, f.Requests, func(some []object.Entry) error {
+	err := f.walk(ctx, m, f.start, m.End, f.Requests, func(some []object.Entry) error {
 		err := f.each(len(some), func(i int) error { return f.copyChunk(ctx, some[i]) })
-		if lost := new(*lostError); errors.As(err, lost) && f.Image.Restore().SkipMissing {
+		if lost := new(*lostError); errors.As(err, lost) && f.Image.Restore().SkipMissing && !f.mayHaveGaps() {
 			last, err = err, nil
 		}
 		return err
@@ -70,7 +72,7 @@ func (f *Filling) copyChunks(ctx context.Context, m *object.Manifest) error {
 
 // copyChunk copies a chunk unless that is done, and checks the footer of the copy.
 func (f *Filling) copyChunk(ctx context.Context, e object.Entry) error {
-	own, source := f.copyOf(e), f.old.Name(e.ID, object.KindChunk)
+	own, source := f.copyOf(e), f.saved.folder.Name(e.ID, object.KindChunk)
 	_, err := object.ReadFooter(ctx, f.To, f.own, own)
 	if err != nil && object.Lost(err) {
 		if err = f.To.Copy(ctx, f.own.Name(own.ID, object.KindChunk), f.From, source, e.Size()); err == nil {
@@ -82,7 +84,7 @@ func (f *Filling) copyChunk(ctx context.Context, e object.Entry) error {
 	if err == nil && f.state.From.Tiered {
 		f.progress(e.Size())
 	}
-	return asLost(err, source, e.End)
+	return asLost(err, source, e.Base, e.End)
 }
 
 // writeManifest lists the copies of the chunks of m, which is nil if there are none, and returns the head.
@@ -94,7 +96,7 @@ func (f *Filling) writeManifest(ctx context.Context, m *object.Manifest, s objec
 	}
 	b := object.Builder{Store: f.To, Folder: f.own, PageEntries: f.PageEntries,
 		NewID: func() object.ID { return object.ID{Sequence: h.Sequence, Epoch: f.epoch, Random: f.Random()} }}
-	err := f.walk(ctx, m, f.start, 1, func(some []object.Entry) error {
+	err := f.walk(ctx, m, f.start, m.End, 1, func(some []object.Entry) error {
 		if len(some) == 0 {
 			return nil
 		}

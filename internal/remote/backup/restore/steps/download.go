@@ -18,21 +18,25 @@ type piece struct {
 // downloader appends some blocks while it reads the next ones.
 type downloader struct {
 	*Filling
+	to          int64
 	ready, next []piece
 }
 
-// download appends the records that the log lacks.
-func (f *Filling) download(ctx context.Context, m *object.Manifest) error {
-	d := downloader{Filling: f}
+// downloadTo appends the records that the log lacks below an offset, which is not inside a batch.
+func (f *Filling) downloadTo(ctx context.Context, m *object.Manifest, to int64) error {
+	d := downloader{Filling: f, to: to}
 	from := max(f.start, f.Log.End())
 	footers := make([]*object.Footer, f.Requests)
-	err := f.walk(ctx, m, from, f.Requests, func(some []object.Entry) error {
+	err := f.walk(ctx, m, from, to, f.Requests, func(some []object.Entry) error {
 		err := f.each(len(some), func(i int) (err error) {
-			footers[i], err = object.ReadFooter(ctx, f.From, f.old, some[i])
-			return asLost(err, f.old.Name(some[i].ID, object.KindChunk), some[i].End)
+			footers[i], err = f.saved.footer(ctx, some[i])
+			return err
 		})
 		for i := 0; err == nil && i < len(some); i++ {
 			for _, b := range footers[i].Blocks[footers[i].Find(from):] {
+				if b.Base >= to {
+					break
+				}
 				if err := d.add(ctx, some[i], b); err != nil {
 					return err
 				}
@@ -63,7 +67,7 @@ func (d *downloader) advance(ctx context.Context) error {
 			return d.appendReady(ctx)
 		}
 		p := &d.next[i]
-		return asLost(object.ReadBlock(ctx, d.From, d.old, p.chunk.ID, p.block, p.data), d.old.Name(p.chunk.ID, object.KindChunk), p.chunk.End)
+		return d.saved.block(ctx, p.chunk, p.block, p.data)
 	})
 	d.ready, d.next = d.next, d.ready[:0]
 	return err
@@ -71,6 +75,9 @@ func (d *downloader) advance(ctx context.Context) error {
 
 func (d *downloader) appendReady(ctx context.Context) error {
 	for _, p := range d.ready {
+		if p.block.End > d.to {
+			p.data = p.data[:len(p.data)-len(BatchesFrom(p.data, d.to))]
+		}
 		if batches := BatchesFrom(p.data, max(d.start, d.Log.End())); len(batches) > 0 {
 			if err := d.Log.Append(ctx, batches); err != nil {
 				return err

@@ -51,29 +51,31 @@ type Filling struct {
 	// PageEntries is that of object.Builder.
 	PageEntries int
 
-	state    *metadata.PartitionRestore
-	epoch    int32
-	start    int64 // the log start: that of the backup, or the end of a lost object
-	old, own object.Folder
+	state     metadata.PartitionRestore // with the reports of this Filling
+	saved     savedLog
+	compacted bool
+	epoch     int32
+	start     int64 // the log start: that of the backup, or the end of a lost object
+	own       object.Folder
 }
 
-// lostError says that the backup lacks records below an offset.
+// lostError says that the backup lacks the offsets [base, end).
 type lostError struct {
-	end int64
-	err error
+	base, end int64
+	err       error
 }
 
 func (e *lostError) Error() string { return e.err.Error() }
 
-// asLost returns a lostError if err says that an object with offsets below end is missing or damaged, and otherwise err.
-func asLost(err error, name string, end int64) error {
+// asLost returns a lostError if err says that an object with the offsets [base, end) is missing or damaged, and otherwise err.
+func asLost(err error, name string, base, end int64) error {
 	if err == nil || !object.Lost(err) {
 		return err
 	}
 	if !strings.Contains(err.Error(), name) { // it names the copy
 		err = fmt.Errorf("%s: %w", name, err)
 	}
-	return &lostError{end, fmt.Errorf("records below offset %d are lost: %w", end, err)}
+	return &lostError{base, end, fmt.Errorf("records below offset %d are lost: %w", end, err)}
 }
 
 // worse returns the error to act on. One that may pass comes first, because it may hide a later loss.
@@ -90,8 +92,8 @@ func worse(a, b error) error {
 func (f *Filling) Run(ctx context.Context) error {
 	_, p := f.Image.Partition(f.TopicID, f.Partition)
 	r, from := f.Image.Restore(), p.Restore.From
-	f.state, f.epoch, f.start = p.Restore, p.LeaderEpoch, max(from.LogStart, p.Restore.SkippedTo)
-	f.old = object.Folder{Cluster: r.Cluster, Topic: from.TopicID, Partition: f.Partition}
+	f.state, f.epoch, f.start = *p.Restore, p.LeaderEpoch, max(from.LogStart, p.Restore.SkippedTo)
+	f.saved = savedLogOf(f.From, r.Cluster, from)
 	f.own = object.Folder{Cluster: f.Image.Cluster().ID, Topic: f.TopicID, Partition: f.Partition}
 	f.Requests, f.Blocks = cmp.Or(f.Requests, 8), cmp.Or(f.Blocks, 4)
 	for {
@@ -99,10 +101,9 @@ func (f *Filling) Run(ctx context.Context) error {
 		var lost *lostError
 		switch isLost := errors.As(err, &lost); {
 		case isLost && r.SkipMissing && lost.end > f.start:
-			if err := f.report(ctx, metadata.FillReport{Outcome: metadata.FillSkipped, Offset: min(lost.end, from.End)}); err != nil {
+			if err := f.skip(ctx, lost); err != nil {
 				return err
 			}
-			f.start = min(lost.end, from.End)
 		case isLost || permanent(err):
 			return f.report(ctx, metadata.FillReport{Outcome: metadata.FillRefused, Failure: err.Error()})
 		default:
@@ -132,13 +133,19 @@ func (f *Filling) attempt(ctx context.Context) error {
 	if h := f.Image.Head(f.TopicID, f.Partition); from.Tiered && h != nil {
 		return f.continueAtEnd(ctx, h)
 	}
+	err := f.cut(ctx)
+	if err != nil {
+		return err
+	}
 	var m *object.Manifest // nil if no records return
-	if f.start < from.End {
-		var err error
-		id := idOf(from.Manifest)
-		if m, err = object.ReadManifest(ctx, f.From, f.old, id, from.Manifest.Checksum); err != nil {
-			return asLost(err, f.old.Name(id, object.KindManifest), from.End)
+	if f.start < f.state.StoredEnd() {
+		if m, err = f.saved.manifest(ctx); err != nil {
+			return err
 		}
+		f.compacted = m.Compact
+	}
+	if f.state.Altered() {
+		return f.fillAltered(ctx, m)
 	}
 	if from.Tiered {
 		return f.storeTiered(ctx, m)
@@ -175,7 +182,7 @@ func (f *Filling) continueAtEnd(ctx context.Context, h *metadata.Head) error {
 	if h.Spanning > 0 {
 		m, err := object.ReadManifest(ctx, f.To, f.own, idOf(h.Manifest), h.Manifest.Checksum)
 		if err != nil {
-			return asLost(err, f.own.Name(idOf(h.Manifest), object.KindManifest), 0) // it cannot be skipped
+			return asLost(err, f.own.Name(idOf(h.Manifest), object.KindManifest), 0, 0) // it cannot be skipped
 		}
 		spanning = m.Transactions
 	}
@@ -198,10 +205,8 @@ func (f *Filling) fillLocal(ctx context.Context, m *object.Manifest) error {
 		s = m.State
 	}
 	end := f.state.StoredEnd()
-	if f.Log.End() < end {
-		if err := f.Log.AppendGap(ctx, end); err != nil {
-			return err
-		}
+	if err := f.extendTo(ctx, end); err != nil {
+		return err
 	}
 	if err := f.close(ctx, end, s.Transactions); err != nil {
 		return err
@@ -226,7 +231,7 @@ func (f *Filling) close(ctx context.Context, end int64, spanning []object.Transa
 			return err
 		}
 	}
-	for _, t := range f.Log.OpenTransactions() { // their markers were in lost objects, and their records are below the log start
+	for _, t := range f.Log.OpenTransactions() { // at a cut; or their markers are lost, and their records are below the log start
 		if err := f.appendMarker(ctx, t.ProducerID, t.ProducerEpoch, false); err != nil {
 			return err
 		}
