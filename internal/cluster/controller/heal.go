@@ -151,10 +151,10 @@ func (h *Healing) decide(im *metadata.Image, seen roll, id int32, now time.Time)
 	return chronikapi.Healing{NodeID: id, State: chronikapi.HealingWaits, StartsInMs: (wait + time.Millisecond - 1).Milliseconds()}
 }
 
-// otherWork names a restore, an operation or a reassignment that prevents the heal of a node, or returns "". Whether the operations that
+// otherWork names a whole restore, an operation or a reassignment that prevents the heal of a node, or returns "". Whether the operations that
 // move replicas wait only for the node shows in their plans; see activeOperation.
 func otherWork(im *metadata.Image, id int32) string {
-	if im.Restore() != nil {
+	if im.WholeRestore() != nil {
 		return "a backup is being restored"
 	}
 	for _, o := range im.Operations() {

@@ -47,7 +47,10 @@ func checkUnreserved(im *metadata.Image, name string, mirror uuid.UUID) error {
 // topic of the source before the mirror has seen it would otherwise take the name, and read an empty topic forever. Clients retry after
 // ErrUnknownTopic. The guard ends with the mirror's first cut-over, from which on applications run here.
 func checkAutoCreation(im *metadata.Image, name string) error {
-	if im.Restore() != nil && !isCoordinatorTopic(im, name) && im.ClientTopic(name) == nil { // S17
+	if checkNotRestored(im, name) != nil {
+		return refuse(ErrUnknownTopic, "Topic %s is not created automatically, because it is being restored from a backup.", name)
+	}
+	if im.WholeRestore() != nil && !isCoordinatorTopic(im, name) && im.ClientTopic(name) == nil { // S17
 		return refuse(ErrUnknownTopic, "Topic %s is not created automatically while the cluster is being restored from a backup.", name)
 	}
 	for _, m := range im.Mirrors() {

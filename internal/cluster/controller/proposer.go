@@ -116,6 +116,9 @@ func (d *draft) image() *metadata.Image {
 
 // add appends the events of one item.
 func (d *draft) add(events ...metadata.Event) error {
+	if err := d.checkBeside(d.base, events); err != nil { // here, so that the other items of a request succeed
+		return err
+	}
 	d.events = append(d.events, events...)
 	return d.err
 }

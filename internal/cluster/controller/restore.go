@@ -84,7 +84,13 @@ func (rs *Restores) FreeBytes(ctx context.Context) (free []int64) {
 // StartRestore begins a restore.
 func (rs *Restores) StartRestore(ctx context.Context, r metadata.Restore) error {
 	return rs.proposeRestore(ctx, "start restore", func(d *draft) error {
-		if err := rs.CheckRestore(d.image(), int(r.Partitions)); err != nil {
+		var err error
+		if r.Whole() {
+			err = rs.CheckRestore(d.image(), int(r.Partitions))
+		} else {
+			err = rs.CheckTopicRestore(d.image(), &r)
+		}
+		if err != nil {
 			return err
 		}
 		r.StartedMs = rs.nowMs()
@@ -129,7 +135,7 @@ func withID(id int64) func(*metadata.Restore) bool {
 }
 
 func ofBackup(cluster string, backup int64) func(*metadata.Restore) bool {
-	return func(r *metadata.Restore) bool { return r.Cluster == cluster && r.Backup == backup }
+	return func(r *metadata.Restore) bool { return r.Whole() && r.Cluster == cluster && r.Backup == backup }
 }
 
 // AdvanceRestore begins the next phase of a restore.
@@ -156,20 +162,26 @@ func (rs *Restores) FailRestore(ctx context.Context, id int64, cause string) err
 	})
 }
 
-// ResumeRestore tries again what has failed. skipMissing stays in force once it is set.
+// ResumeRestore tries again what has failed in a whole restore. skipMissing stays in force once it is set.
 func (rs *Restores) ResumeRestore(ctx context.Context, cluster string, backup int64, skipMissing bool) error {
-	return rs.changeRestore(ctx, ofBackup(cluster, backup), func(ev *metadata.BackupRestoreChanged) bool {
-		ev.Failure, ev.Retry, ev.SkipMissing = "", true, ev.SkipMissing || skipMissing
-		return true
-	})
+	return rs.changeRestore(ctx, ofBackup(cluster, backup), resuming(skipMissing))
 }
 
-// CancelRestore stops a restore for good. EndRestore then deletes its topics.
-func (rs *Restores) CancelRestore(ctx context.Context, cluster string, backup int64) error {
-	return rs.changeRestore(ctx, ofBackup(cluster, backup), func(ev *metadata.BackupRestoreChanged) bool {
-		ev.Phase, ev.Failure = metadata.RestoreCancelling, ""
+func resuming(skipMissing bool) func(*metadata.BackupRestoreChanged) bool {
+	return func(ev *metadata.BackupRestoreChanged) bool {
+		ev.Failure, ev.Retry, ev.SkipMissing = "", true, ev.SkipMissing || skipMissing
 		return true
-	})
+	}
+}
+
+// CancelRestore stops a whole restore for good. EndRestore then deletes its topics.
+func (rs *Restores) CancelRestore(ctx context.Context, cluster string, backup int64) error {
+	return rs.changeRestore(ctx, ofBackup(cluster, backup), cancelling)
+}
+
+func cancelling(ev *metadata.BackupRestoreChanged) bool {
+	ev.Phase, ev.Failure = metadata.RestoreCancelling, ""
+	return true
 }
 
 // ReportFill records the report of a partition's leader. It refuses one of another leader epoch.
@@ -205,7 +217,7 @@ func (rs *Restores) EndRestore(ctx context.Context, id int64, notes []string) er
 
 func (rs *Restores) destroyRestored(d *draft) error {
 	for t := range d.image().ClientTopics() {
-		if t.Internal || len(d.events) == mirrorBatch {
+		if !t.Restoring() || len(d.events) == mirrorBatch {
 			continue
 		}
 		if err := rs.topics.destroy(d, t); err != nil {
@@ -215,10 +227,14 @@ func (rs *Restores) destroyRestored(d *draft) error {
 	return nil
 }
 
-// checkBesideRestore refuses a draft that would create, delete or change topics of clients while a restore runs. Replicas may move.
+// checkBesideRestore refuses a draft that would create, delete or change topics of clients while a whole restore runs, or those of a
+// restore of topics. Replicas may move.
 func checkBesideRestore(working *metadata.Image, d *draft) error {
 	if d.restores || working.Restore() == nil {
 		return nil
+	}
+	if !working.Restore().Whole() {
+		return d.checkBeside(working, d.events)
 	}
 	restored := func(name string) bool {
 		t := working.Topic(name)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -16,6 +17,8 @@ type BackupTopic struct {
 	Own, Effective map[string]string
 	// Heads are in the order of their partitions.
 	Heads []metadata.HeadChange
+	// As is the name that a restore of topics gives it, and empty in a whole restore.
+	As string
 }
 
 // RestoredTopicPlan is how a topic of a backup returns.
@@ -58,12 +61,13 @@ func (rs *Restores) restoreTopics(d *draft, id int64, topics []BackupTopic) erro
 	}
 	for i := range topics {
 		t := &topics[i]
-		if d.image().ClientTopic(t.Topic.Name) != nil {
+		name := cmp.Or(t.As, t.Topic.Name)
+		if had := d.image().ClientTopic(name); had != nil && had.Restoring() {
 			continue
 		}
 		ev, _, err := rs.topicFromBackup(d.image(), t)
 		if err != nil {
-			return refuse(ErrRestoreRefused, "Topic %s cannot be created: %s", t.Topic.Name, err)
+			return refuse(ErrRestoreRefused, "Topic %s cannot be created: %s", name, err)
 		}
 		ev.PausedMs = max(t.Topic.PausedMs, 0) + max(ev.Topic.TimestampMs-r.TakenMs, 0)
 		if err := addChecked(d, ev, ErrRestoreRefused); err != nil {
@@ -78,7 +82,7 @@ func (rs *Restores) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metada
 	old := t.Topic
 	replicas := len(old.Partitions[0].TargetReplicas())
 	configs, skipped := rs.restoredSettings(im, t)
-	n := NewTopic{Name: old.Name, Partitions: int32(len(old.Partitions)), ReplicationFactor: int32(max(min(replicas, len(brokersFor(im))), 1))}
+	n := NewTopic{Name: cmp.Or(t.As, old.Name), Partitions: int32(len(old.Partitions)), ReplicationFactor: int32(max(min(replicas, len(brokersFor(im))), 1))}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		n.Configs = append(n.Configs, ConfigValue{name, new(configs[name])})
 	}
@@ -101,6 +105,9 @@ func (rs *Restores) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metada
 	}
 	for i := range ev.FirstEpochs {
 		ev.FirstEpochs[i] = max(ev.FirstEpochs[i], 0) + metadata.MirrorEpochGap
+	}
+	if t.As != "" { // a mirror of this cluster may still copy the original
+		return ev, skipped, nil
 	}
 	if ev.Mirror = old.Mirror; old.ReadOnly() {
 		ev.Mirror = &metadata.TopicMirror{MirrorOrigin: old.Mirror.MirrorOrigin, State: metadata.MirrorCutOver, Kind: metadata.CutOverFailover}

@@ -71,7 +71,7 @@ func (st *Store) RecordSweep(ctx context.Context, sweep metadata.Sweep, cleared 
 		if im.Store() == nil {
 			return nil, errNoStore
 		}
-		if im.Restore() != nil {
+		if im.WholeRestore() != nil {
 			return nil, errRestoring
 		}
 		ev := &metadata.StoreSwept{Sweep: sweep}
@@ -97,7 +97,7 @@ func (st *Store) CommitBackup(ctx context.Context, b metadata.Backup, check func
 		if err != nil {
 			return nil, refuse(ErrInvalidRequest, "Cannot commit backup %d: %s.", b.Number, err)
 		}
-		if len(events) > 0 && im.Restore() != nil {
+		if len(events) > 0 && im.WholeRestore() != nil {
 			return nil, errRestoring
 		}
 		if len(events) > 0 && check != nil {
@@ -142,8 +142,10 @@ func (st *Store) DeleteBackup(ctx context.Context, number int64, random uint64, 
 			return nil, nil
 		case b.Random != random:
 			return nil, refuse(ErrInvalidRequest, "A claim has renumbered the backups. See: chronikctl backup list")
-		case im.Restore() != nil:
+		case im.WholeRestore() != nil:
 			return nil, errRestoring
+		case im.Restore().Reads(b):
+			return nil, refuse(ErrInvalidRequest, "Topics are being restored from backup %d. See: chronikctl backup restore", number)
 		case b.KeptUntilMs > st.expiryMs():
 			return nil, refuse(ErrInvalidRequest, "Backup %d is kept. Release it first: chronikctl backup keep %d --release", number, number)
 		case b == im.NewestCompleteBackup() && !newestToo:

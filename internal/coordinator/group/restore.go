@@ -21,18 +21,18 @@ var (
 	errNotRestoring = fmt.Errorf("%w: its metadata shows no restore", statelog.ErrNotAvailable)
 )
 
-// checkRestored returns an error that clients retry while a restore runs. A group would otherwise start without its offsets.
+// checkRestored returns an error that clients retry while a whole restore runs. A group would otherwise start without its offsets.
 func (c *Coordinator) checkRestored() error {
-	if c.cfg.Image().Restore() != nil {
+	if c.cfg.Image().WholeRestore() != nil {
 		return errRestoring
 	}
 	return nil
 }
 
-// checkRestoring refuses the offsets of a backup unless a restore runs. It is called under the machine's lock, so a late call cannot
+// checkRestoring refuses the offsets of a backup unless a whole restore runs. It is called under the machine's lock, so a late call cannot
 // overwrite what a client has committed since.
 func (m *machine) checkRestoring() error {
-	if m.image().Restore() == nil {
+	if m.image().WholeRestore() == nil {
 		return errNotRestoring
 	}
 	return nil

@@ -169,6 +169,12 @@ func (s *shard) send(e ending, targets []target) (left []target) {
 	return left
 }
 
+// restoredBeside reports whether a restore of topics is filling t. It then has no records of a running transaction, and would refuse its marker
+// until the restore ends (S17).
+func restoredBeside(im *metadata.Image, t *metadata.Topic) bool {
+	return t.Restoring() && im.WholeRestore() == nil
+}
+
 // clockSkew is how much the clocks of the controller and of this node may differ.
 const clockSkew = time.Minute
 
@@ -177,7 +183,7 @@ const clockSkew = time.Minute
 // transaction did not touch is harmless, and a topic that comes back from the trash must not keep an open transaction (T2). A topic that was
 // deleted permanently needs no marker. One from a backup has had no other name, and all topics of a cluster come from there at once.
 func topicsOf(im *metadata.Image, name string, startedMs int64) (topics []*metadata.Topic) {
-	if t := im.Topic(name); t != nil {
+	if t := im.Topic(name); t != nil && !restoredBeside(im, t) {
 		topics = append(topics, t)
 	}
 	since := startedMs - clockSkew.Milliseconds()

@@ -71,12 +71,12 @@ func (s *status) completeOwing(left []target, nowMs int64) *status {
 
 // admit returns ErrConcurrent unless the producer may write to a partition of the topic with an id, which is zero if it is not known. Its
 // records would get the outcome of the marker that is owed there. If the topic is in the trash here, this node has not seen it restored yet,
-// and might still come to owe it one (T22).
+// and might still come to owe it one (T22). If it is still being restored here, it might get no marker.
 func (s *status) admit(im *metadata.Image, topic uuid.UUID, partition int32) error {
 	if topic.IsZero() {
 		return nil
 	}
-	if t := im.TopicByID(topic); t != nil && t.InTrash() || s.owes(place{topic, partition}) {
+	if t := im.TopicByID(topic); t != nil && (t.InTrash() || restoredBeside(im, t)) || s.owes(place{topic, partition}) {
 		return ErrConcurrent
 	}
 	return nil

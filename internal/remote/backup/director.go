@@ -173,7 +173,7 @@ func (d *Director) shortened(usual, least time.Duration) time.Duration {
 func scheduled(im *metadata.Image, interval time.Duration, now time.Time) (at time.Time, ok bool) {
 	all := im.Backups()
 	switch {
-	case interval <= 0 || im.Restore() != nil:
+	case interval <= 0 || im.WholeRestore() != nil:
 		return at, false
 	case len(all) == 0: // a new cluster may be waiting for a restore, which should not be offered empty backups
 		return now, hasTopics(im)
@@ -181,6 +181,11 @@ func scheduled(im *metadata.Image, interval time.Duration, now time.Time) (at ti
 	last := time.UnixMilli(all[len(all)-1].TimestampMs)
 	if last.After(now.Add(interval)) { // the clock has gone back, or another controller's was ahead
 		return now, true
+	}
+	if r := im.LastRestore(); r != nil && !r.Whole() && r.Phase == metadata.RestoreEnded { // the only backup with its topics may now expire
+		if ended := time.UnixMilli(r.EndedMs); ended.After(last) && ended.Before(last.Add(interval)) {
+			return ended, true
+		}
 	}
 	return last.Add(interval), true
 }

@@ -36,6 +36,11 @@ func findBackup(im *metadata.Image, named catalog.Selector) (*metadata.Backup, e
 	return found, nil
 }
 
+// Find is findBackup for a restore of topics.
+func Find(im *metadata.Image, named catalog.Selector) (*metadata.Backup, error) {
+	return findBackup(im, named)
+}
+
 // newestBackup returns the backup with the highest number, unless a claim has given it that.
 func newestBackup(all []*metadata.Backup) *metadata.Backup {
 	if last := all[len(all)-1]; last.StoredAs == 0 {

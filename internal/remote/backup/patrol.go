@@ -42,7 +42,7 @@ func (t *term) patrol() {
 			case <-t.known.news:
 			case <-t.ctx.Done():
 			}
-		} else if _, err := t.o.Owner.Advance(t.ctx, 0); err != nil || t.Image().Restore() != nil { // the owner has a finding of its own
+		} else if _, err := t.o.Owner.Advance(t.ctx, 0); err != nil || t.Image().WholeRestore() != nil { // the owner has a finding of its own
 			_ = pause.For(t.ctx, time.Minute)
 		} else {
 			t.round(t.ctx)

@@ -26,7 +26,7 @@ type term struct {
 	// Only Run uses these.
 	retry     time.Duration // the pause after the last failure
 	retryAt   time.Time     // no scheduled backup begins before
-	restoring bool          // a restore has run since the last backup
+	restoring bool          // a whole restore has run since the last backup
 
 	// Director.mu guards these.
 	known     suspicions
@@ -64,7 +64,7 @@ func (t *term) work() time.Time {
 	if ok {
 		at = now.Add(at.Sub(stamp))
 	}
-	if t.restoring = t.restoring || im.Restore() != nil; t.restoring && ok {
+	if t.restoring = t.restoring || im.WholeRestore() != nil; t.restoring && ok {
 		at = now
 	}
 	if at.Before(t.retryAt) {
@@ -214,7 +214,7 @@ func (t *term) Settings(im *metadata.Image, topic *metadata.Topic) map[string]st
 // Commit implements steps.Controller. ctx has no deadline, so the outcome is unknown only if the term ends.
 func (t *term) Commit(ctx context.Context, b metadata.Backup) error {
 	return t.o.Controller.CommitBackup(ctx, b, func(im *metadata.Image) error {
-		if im.Restore() != nil {
+		if im.WholeRestore() != nil {
 			return steps.ErrRestoring
 		}
 		return t.ctx.Err()

@@ -46,7 +46,7 @@ func (h *txnAPIs) handleInitProducerID(r *request, req *kmsg.InitProducerIDReque
 	case r.version >= initKnown && (req.ProducerID < 0) != (req.ProducerEpoch < 0):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
-	case h.image().Restore() != nil: // S17
+	case h.image().WholeRestore() != nil: // S17
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp
 	case req.TransactionalID != nil:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -26,7 +25,7 @@ func (d *Director) Answer(ctx context.Context, req *chronikapi.RestoreBackupRequ
 	}
 	switch req.Action {
 	case chronikapi.RestoreDescribe:
-	case chronikapi.RestorePlan:
+	case chronikapi.RestorePlan, chronikapi.RestorePlanTopics:
 		p, err := d.plan(ctx, req)
 		if err != nil {
 			return nil, err
@@ -38,6 +37,12 @@ func (d *Director) Answer(ctx context.Context, req *chronikapi.RestoreBackupRequ
 		err = d.o.Controller.ResumeRestore(ctx, req.Cluster, req.Backup, req.SkipMissing)
 	case chronikapi.RestoreCancel:
 		err = d.o.Controller.CancelRestore(ctx, req.Cluster, req.Backup)
+	case chronikapi.RestoreStartTopics:
+		err = d.startTopics(ctx, req)
+	case chronikapi.RestoreResumeTopics:
+		err = d.o.Controller.ResumeTopicRestore(ctx, req.RestoreID, req.SkipMissing)
+	case chronikapi.RestoreCancelTopics:
+		err = d.o.Controller.CancelTopicRestore(ctx, req.RestoreID)
 	default:
 		err = refuse("%.64q is not an action of a restore.", req.Action)
 	}
@@ -55,6 +60,14 @@ func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupReques
 	if err := controller.CheckRestorable(im); err != nil {
 		return nil, err
 	}
+	var sel steps.Selection
+	ofTopics := req.Action == chronikapi.RestorePlanTopics || req.Action == chronikapi.RestoreStartTopics
+	if ofTopics {
+		var err error
+		if sel, err = selectionOf(im, req); err != nil {
+			return nil, err
+		}
+	}
 	s, err := d.o.Open(cmp.Or(req.From, im.Store().URL))
 	if err != nil {
 		return nil, refuse("Cannot open the store: %v.", err)
@@ -66,7 +79,12 @@ func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupReques
 		return nil, refuse("Another restore is being planned. Try again.")
 	}
 	here := steps.Here{Controller: d.o.Controller, FreeBytes: d.o.Controller.FreeBytes(ctx), EnforcesACLs: d.o.EnforcesACLs()}
-	p, err := steps.MakePlan(ctx, s, here, req.Cluster, selectorOf(req))
+	var p *steps.Plan
+	if ofTopics {
+		p, err = steps.MakeTopicPlan(ctx, s, here, sel)
+	} else {
+		p, err = steps.MakePlan(ctx, s, here, req.Cluster, selectorOf(req))
+	}
 	if err != nil {
 		return nil, refuse("Node %d cannot read the backups in %s: %v.", d.o.Calls.NodeID, s, err)
 	}
@@ -77,18 +95,10 @@ func (d *Director) start(ctx context.Context, req *chronikapi.RestoreBackupReque
 	if req.Cluster == "" || req.Backup == 0 {
 		return refuse("A restore begins only with the cluster and the backup that its plan has named.")
 	}
-	if r := d.o.Controller.Image().Restore(); r != nil && r.Cluster == req.Cluster && selectorOf(req).Selects(backupOf(r)) {
+	if r := d.o.Controller.Image().Restore(); r != nil && r.Whole() && r.Cluster == req.Cluster && selectorOf(req).Selects(backupOf(r)) {
 		return nil // the answer to an earlier request was lost
 	}
-	p, err := d.plan(ctx, req)
-	if err != nil {
-		return err
-	}
-	if len(p.Obstacles) > 0 {
-		return refuse("%s", strings.Join(p.Obstacles, " "))
-	}
-	p.Restore.SkipMissing = req.SkipMissing
-	return d.o.Controller.StartRestore(ctx, p.Restore)
+	return d.startPlanned(ctx, req)
 }
 
 func selectorOf(req *chronikapi.RestoreBackupRequest) catalog.Selector {
@@ -102,6 +112,10 @@ func describeBackup(state string, r *metadata.Restore) *chronikapi.RestoreBackup
 		SkipMissing: r.SkipMissing, Topics: r.Topics, Partitions: r.Partitions, Groups: r.Groups, Bytes: r.Bytes, Phase: string(r.Phase), Warnings: r.Notes}
 	if r.Backup != 0 {
 		resp.BackupID = backupOf(r).String()
+	}
+	resp.RestoreID, resp.UntilMs = r.ID, r.UntilMs
+	for _, t := range r.Only {
+		resp.Only = append(resp.Only, chronikapi.RestoredTopic{Name: t.Former, As: t.Name})
 	}
 	return resp
 }
@@ -159,7 +173,7 @@ func problems(im *metadata.Image, progress metadata.RestoreProgress) []chronikap
 	var failed, skipped []chronikapi.RestoreProblem
 	for t := range im.ClientTopics() {
 		for n, p := range t.Partitions {
-			if p.Restore == nil {
+			if !im.LastRestore().Created(p) {
 				continue
 			}
 			problem := chronikapi.RestoreProblem{Topic: t.Name, Partition: int32(n), Failure: p.Restore.Failure, SkippedTo: p.Restore.SkippedTo}

@@ -17,6 +17,8 @@ const (
 	// lookInterval is the least time between two looks at all partitions of a restore, and retryDelay the pause after an error.
 	lookInterval = 50 * time.Millisecond
 	retryDelay   = time.Second
+	// disksInterval is the least time between two looks at the disks during a restore of topics.
+	disksInterval = time.Second
 )
 
 // DirectorOptions are the parts of a Director.
@@ -36,6 +38,10 @@ type Director struct {
 	*controllerloop.Loop[struct{}]
 	o        DirectorOptions
 	planning chan struct{} // capacity 1: held while a plan has a backup in memory
+
+	// Only step uses these: the state of the restore at the last look at the disks, and the time of the next.
+	disksOf *metadata.Restore
+	disksAt time.Time
 
 	mu      sync.Mutex         // guards the fields below
 	stop    context.CancelFunc // of the current step
@@ -81,7 +87,16 @@ func (d *Director) step(ctx context.Context, _ struct{}) (time.Duration, error) 
 		return controllerloop.UntilWoken, nil
 	}
 	began := time.Now()
-	err := (&steps.Direction{Controller: d.o.Controller, Nodes: d.o.Calls, Open: d.o.Open}).Step(ctx)
+	x := steps.Direction{Controller: d.o.Controller, Nodes: d.o.Calls, Open: d.o.Open}
+	if d.disksAt.Before(began) || d.disksOf != r {
+		x.CheckRoom = func(ctx context.Context) error {
+			defer func() {
+				d.disksOf, d.disksAt = r, time.Now().Add(min(disksInterval+10*time.Since(began), 10*disksInterval))
+			}()
+			return d.o.Controller.CheckRestoreRoom(ctx)
+		}
+	}
+	err := x.Step(ctx)
 	if ctx.Err() != nil {
 		return 0, nil
 	}

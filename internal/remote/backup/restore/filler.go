@@ -121,7 +121,7 @@ func (f *Filler) Run(ctx context.Context) error {
 // wanted returns the leader epoch in which this node has to fill a partition.
 func (f *Filler) wanted(im *metadata.Image, id partition.ID) (epoch int32, ok bool) {
 	_, p := im.Partition(id.Topic, id.Partition)
-	if r := im.Restore(); r == nil || r.Phase == metadata.RestoreCancelling || p == nil {
+	if r := im.Restore(); r == nil || r.Phase == metadata.RestoreCancelling || p == nil || !r.Whole() && r.Failure != "" { // a disk may be full
 		return 0, false
 	}
 	return p.LeaderEpoch, p.Leader == f.o.NodeID && p.NeedsFilling()

@@ -81,7 +81,7 @@ func (a *attempt) plan(h *heads) (calls []call, progress Progress) {
 	progress.Step = 3
 	now := a.Now()
 	for t := range h.final.ClientTopics() {
-		if policy := h.final.StorePolicy(t, config.Layers{}); !policy.BackedUp || policy.Frozen {
+		if policy := h.final.StorePolicy(t, config.Layers{}); !policy.BackedUp || policy.Frozen || a.omits(t) {
 			continue
 		}
 		states := h.of(t.ID)

@@ -18,7 +18,7 @@ func (a *attempt) save(h *heads) (*catalog.Descriptor, error) {
 	}
 	var saved []savedTopic
 	for t := range h.final.ClientTopics() {
-		if t.Internal {
+		if t.Internal || a.omits(t) {
 			continue
 		}
 		policy := h.final.StorePolicy(t, config.Layers{})

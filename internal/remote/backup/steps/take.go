@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// ErrRestoring is returned while a restore runs.
+// ErrRestoring is returned while a whole restore runs.
 var ErrRestoring = errors.New("a restore is running")
 
 // Controller is one term of this node as the controller. Its calls fail once the term has ended.
@@ -131,7 +131,7 @@ type attempt struct {
 func Take(ctx context.Context, o Options) (*catalog.Descriptor, error) {
 	o.Limit, o.Patience = cmp.Or(o.Limit, Limit), cmp.Or(o.Patience, Patience)
 	a := &attempt{Options: o, start: o.Controller.Image()}
-	if a.start.Restore() != nil {
+	if a.start.WholeRestore() != nil {
 		return nil, ErrRestoring
 	}
 	if _, err := o.Owner.Advance(ctx, a.start.Offset()); err != nil {
@@ -158,6 +158,12 @@ func Take(ctx context.Context, o Options) (*catalog.Descriptor, error) {
 		return nil, fmt.Errorf("commit backup %d: %w", a.id.Number, err)
 	}
 	return d, nil
+}
+
+// omits reports whether a restore of topics was filling t while the attempt ran. The backup then does not have the topic at all.
+func (a *attempt) omits(t *metadata.Topic) bool {
+	old := a.start.TopicByID(t.ID)
+	return t.Partitions[0].Restore != nil && (old == nil || old.Restoring())
 }
 
 // gather runs steps 2 and 3.

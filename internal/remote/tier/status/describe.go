@@ -155,7 +155,7 @@ func backupsOf(im *metadata.Image, b chronikapi.StoreBackups, hasTopics bool) ch
 	}
 	if hasTopics || newest > 0 {
 		b.ExpectedSinceMs = im.Store().CreatedMs
-		if r := im.LastRestore(); r != nil {
+		if r := im.LastRestore(); r != nil && r.Whole() {
 			b.ExpectedSinceMs = max(b.ExpectedSinceMs, r.EndedMs)
 		}
 	}
@@ -177,7 +177,7 @@ func restoreOf(im *metadata.Image) chronikapi.StoreRestore {
 	}
 	progress := im.RestoreProgress()
 	s := chronikapi.StoreRestore{Phase: string(r.Phase), Backup: r.Backup, Partitions: r.Partitions, FilledPartitions: int32(progress.Filled),
-		FailedPartitions: int32(progress.Failed), Bytes: r.Bytes, FilledBytes: progress.FilledBytes, Error: r.Failure}
+		FailedPartitions: int32(progress.Failed), Bytes: r.Bytes, FilledBytes: progress.FilledBytes, Error: r.Failure, OnlyTopics: int32(len(r.Only))}
 	for t := range im.ClientTopics() {
 		for i, p := range t.Partitions {
 			if p.Restoring() && p.Restore.Failure != "" && len(s.Failures) < chronikapi.MaxStoreProblems {

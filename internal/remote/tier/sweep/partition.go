@@ -52,7 +52,7 @@ func (r *run) suspect(p *partition, lost bool) {
 func (r *run) suspectUnlisted(listed map[object.Folder]bool) {
 	for h := range r.im.Heads() {
 		f := object.Folder{Cluster: object.ClusterName(r.ClusterID), Topic: h.TopicID, Partition: h.Partition}
-		r.suspect(&partition{folder: f}, !h.Manifest.IsZero() && !listed[f])
+		r.suspect(&partition{folder: f}, !h.Manifest.IsZero() && !listed[f] && !r.im.TopicByID(h.TopicID).Restoring())
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 var (
 	// ErrBackup is returned if the heads of a backup cannot be read, so that any object may be in use.
 	ErrBackup = errors.New("a backup is unreadable")
-	// ErrNotNow is returned without a store, while a restore runs, and if the store was claimed during the sweep.
+	// ErrNotNow is returned without a store, while a whole restore runs, and if the store was claimed during the sweep.
 	ErrNotNow = errors.New("the cluster has no store, is being restored, or has claimed its store")
 )
 
@@ -110,7 +110,7 @@ func (s *Sweeper) Sweep(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if im.Store() == nil || im.Restore() != nil {
+	if im.Store() == nil || im.WholeRestore() != nil {
 		return Result{}, ErrNotNow
 	}
 	r := &run{Sweeper: s, im: im, expiryMs: expiryMs, left: map[uuid.UUID]bool{}}
@@ -200,6 +200,9 @@ func (r *run) partitionsOf(ctx context.Context, name string) (found []*partition
 		if now := r.Cluster.Image(); now.TopicByID(id) == nil && now.Tombstone(id) == nil { // else it is newer than this sweep
 			r.skip(fmt.Sprintf("topic id %s is unknown", id))
 		}
+		return nil, nil
+	}
+	if t != nil && t.Restoring() { // no head refers to its copies yet (S17)
 		return nil, nil
 	}
 	numbers, err := r.Store.Folders(ctx, object.TopicFolder(r.ClusterID, id), mostFolders)

@@ -35,6 +35,8 @@ type Direction struct {
 	Nodes      Nodes
 	// Open returns the store at a URL.
 	Open func(url string) (objstore.Store, error)
+	// CheckRoom, which may be nil, returns controller.ErrRestoreRefused if a restore of topics has to stop for a disk that is too full.
+	CheckRoom func(context.Context) error
 }
 
 // errGiveUp marks a cause that only the user can remove.
@@ -49,11 +51,18 @@ func (x *Direction) Step(ctx context.Context) (err error) {
 	case r == nil || r.Failure != "":
 	case r.Phase == metadata.RestoreCancelling:
 		err = x.Controller.EndRestore(ctx, r.ID, nil)
+	case r.Phase == metadata.RestoreTopics && !r.Whole():
+		err = x.createOnly(ctx, r)
 	case r.Phase == metadata.RestoreTopics:
 		err = x.createTopics(ctx, im, r)
 	case !im.RestoreProgress().Complete():
+		if !r.Whole() && x.CheckRoom != nil {
+			err = x.CheckRoom(ctx)
+		}
 	case r.Phase == metadata.RestoreRecords:
 		err = x.Controller.AdvanceRestore(ctx, r.ID, metadata.RestoreOffsets, nil)
+	case !r.Whole(): // groups stay as they are
+		err = x.Controller.EndRestore(ctx, r.ID, nil)
 	default:
 		err = x.finish(ctx, im, r)
 	}
@@ -100,6 +109,29 @@ func (x *Direction) createTopics(ctx context.Context, im *metadata.Image, r *met
 		return err
 	}
 	return x.Controller.AdvanceRestore(ctx, r.ID, metadata.RestoreRecords, notes)
+}
+
+// createOnly is createTopics for a restore of topics, which restores nothing else.
+func (x *Direction) createOnly(ctx context.Context, r *metadata.Restore) error {
+	s, err := x.Open(r.From)
+	if err != nil {
+		return err
+	}
+	d, err := catalog.ReadCommitted(ctx, s, r.Cluster, catalog.ID{Number: r.Backup, Random: r.Random})
+	if err != nil {
+		return err
+	}
+	v, err := readSaved(ctx, s, d)
+	if err == nil {
+		err = v.keepOnly(r.Only)
+	}
+	if err == nil {
+		err = x.Controller.RestoreTopics(ctx, r.ID, v.topics)
+	}
+	if err != nil {
+		return err
+	}
+	return x.Controller.AdvanceRestore(ctx, r.ID, metadata.RestoreRecords, nil)
 }
 
 // finish stores the offsets and ends the restore. They come last, so that their retention begins at its end.

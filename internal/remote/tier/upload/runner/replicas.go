@@ -74,7 +74,7 @@ func (l *leader) View() (upload.View, error) {
 		return upload.View{}, upload.ErrNotLeader
 	case !state.Settled && state.Err != nil:
 		return upload.View{}, fmt.Errorf("end the transactions that span the stored end: %w", state.Err)
-	case !state.Settled || head != l.r.Head() || im.Restore() != nil:
+	case !state.Settled || head != l.r.Head() || im.WholeRestore() != nil || p.Restoring():
 		return upload.View{}, upload.ErrNotReady
 	case applied != im && !cfg.Compact && !cfg.Delete: // the log has no cleanup policy in the trash, which the topic may just have left
 		return upload.View{}, upload.ErrNotReady
