@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/backup/steps"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 const (
@@ -40,8 +42,70 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackups
 	if err != nil {
 		return nil, err
 	}
+	if req.Topics && req.Number != 0 && len(resp.Backups) == 1 && resp.Backups[0].Error == "" {
+		if err := t.addTopics(ctx, req.From, &resp.Backups[0]); err != nil {
+			resp.Backups[0].SavedError = err.Error()
+		}
+	}
 	resp.NowMs = d.o.Clock.Now().UnixMilli()
 	return resp, nil
+}
+
+// addTopics reads the topics of a backup and their offsets. url is empty for the cluster's store.
+func (t *term) addTopics(ctx context.Context, url string, info *chronikapi.BackupInfo) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeWithin)
+	defer cancel()
+	s := t.o.Store
+	if url != "" {
+		if s, err = t.o.Open(url); err != nil {
+			return err
+		}
+	}
+	var id catalog.ID
+	if err := id.UnmarshalText([]byte(info.ID)); err != nil {
+		return err
+	}
+	d, err := catalog.ReadCommitted(ctx, s, info.Cluster, id)
+	if err != nil {
+		return err
+	}
+	var all []chronikapi.SavedTopic
+	index, partitions := map[uuid.UUID]int{}, 0
+	for topic, err := range d.ReadTopics(ctx, s) {
+		if err != nil {
+			return err
+		}
+		if partitions += int(topic.Partitions); partitions > chronikapi.MaxSavedTopics {
+			return fmt.Errorf("it has more than %d partitions", chronikapi.MaxSavedTopics)
+		}
+		saved := chronikapi.SavedTopic{Name: topic.Name, Excluded: topic.Excluded}
+		for n := range topic.Partitions {
+			saved.Partitions = append(saved.Partitions, chronikapi.SavedPartition{Partition: n})
+		}
+		index[topic.ID], all = len(all), append(all, saved)
+	}
+	for h, err := range d.ReadHeads(ctx, s) {
+		if err != nil {
+			return err
+		}
+		if i, ok := index[h.Topic]; ok && h.Head != nil && int(h.Partition) < len(all[i].Partitions) {
+			p := &all[i].Partitions[h.Partition]
+			p.Start, p.End, all[i].Bytes = h.Head.LogStart, max(h.Head.End, h.Head.LogStart), all[i].Bytes+h.Head.Bytes
+		}
+	}
+	info.Saved = all
+	return nil
+}
+
+// Damage describes what the checks of this controller have found in a backup, or returns "". It makes no request.
+func (d *Director) Damage(id catalog.ID) string {
+	t, err := d.Current()
+	if err != nil {
+		return ""
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.known.damaged[id]
 }
 
 // listOwn lists what the metadata has, also while the store fails.

@@ -54,7 +54,9 @@ func checkDescribeBackups(x *access, req *chronikapi.DescribeBackupsRequest) ver
 		resp := r.(*chronikapi.DescribeBackupsResponse)
 		x.hideGaps(&resp.Running.Waiting)
 		for i := range resp.Backups {
-			x.hideGaps(&resp.Backups[i].Gaps)
+			b := &resp.Backups[i]
+			x.hideGaps(&b.Gaps)
+			b.Saved = slices.DeleteFunc(b.Saved, func(t chronikapi.SavedTopic) bool { return x.hides(metadata.ACLTopic, t.Name) })
 		}
 	}}
 }

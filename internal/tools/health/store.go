@@ -108,12 +108,17 @@ func (s *Store) restoreProgress() string {
 	case metadata.RestoreTopics:
 		text = "creating topics"
 	case metadata.RestoreOffsets:
-		text = "restoring group offsets"
+		if r.OnlyTopics == 0 {
+			text = "restoring group offsets"
+		}
 	case metadata.RestoreCancelling:
 		text = "cancelling"
 	}
 	if r.FailedPartitions > 0 {
 		text += fmt.Sprintf(", %s failed", cli.Count(int64(r.FailedPartitions)))
+	}
+	if r.OnlyTopics > 0 {
+		return fmt.Sprintf("restore from backup %d: %s", r.Backup, text)
 	}
 	return fmt.Sprintf("restore of backup %d: %s", r.Backup, text)
 }

@@ -35,7 +35,7 @@ func (s *Store) Findings() []Finding {
 	all := s.refusals()
 	usable := len(all) == 0
 	all = append(all, s.misconfigured(), s.unequalRetention(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.filling(), s.restoring())
-	if s.State == chronikapi.StoreReady && s.Restore.Phase == "" { // a restore suspends uploads, backups and sweeps
+	if s.State == chronikapi.StoreReady && (s.Restore.Phase == "" || s.Restore.OnlyTopics > 0) { // a whole restore suspends uploads, backups and sweeps
 		all = append(all, s.staleBackup(), s.incompleteBackup(), s.blocked(), s.skippedSweep())
 		if usable { // otherwise the cause is reported
 			all = append(all, s.failingUploads(), s.failedBackup(), s.stoppedSweep())
@@ -192,17 +192,20 @@ func (s *Store) filling() Finding {
 
 func (s *Store) restoring() Finding {
 	r := &s.Restore
-	cause := r.Error
+	cause, who := r.Error, "producers and groups"
+	if r.OnlyTopics > 0 {
+		who = "the clients of " + cli.Plural(int(r.OnlyTopics), "topic")
+	}
 	switch {
 	case r.Phase == "":
 		return Finding{}
 	case cause == "" && len(r.Failures) == 0:
-		return Finding{Code: RestoreRunning, Text: "producers and groups wait for the " + s.restoreProgress(), Next: "chronikctl backup restore   (follows it)"}
+		return Finding{Code: RestoreRunning, Text: who + " wait for the " + s.restoreProgress(), Next: "chronikctl backup restore   (follows it)"}
 	case cause == "":
 		f := r.Failures[0]
 		cause = PartitionName(f.Topic, f.Partition) + ": " + f.Error + andMore(int(r.FailedPartitions), "partition")
 	}
-	return Finding{Code: RestoreFailed, Text: fmt.Sprintf("the restore of backup %d has failed, and producers and groups wait: %s", r.Backup, cause),
+	return Finding{Code: RestoreFailed, Text: fmt.Sprintf("the restore of backup %d has failed, and %s wait: %s", r.Backup, who, cause),
 		Next: "chronikctl backup restore   (tries again)\nchronikctl backup restore --skip-missing   (gives up lost records)\nchronikctl backup restore --cancel"}
 }
 

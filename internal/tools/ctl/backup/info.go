@@ -41,6 +41,8 @@ type backupDoc struct {
 	Gaps              []gapDoc `json:"gaps"`
 	Error             string   `json:"error,omitempty"`
 	ID                string   `json:"id"`
+	// Saved are the topics that the user may describe, if one backup is listed.
+	Saved []chronikapi.SavedTopic `json:"savedTopics,omitempty"`
 }
 
 type gapDoc struct {
@@ -52,7 +54,7 @@ type gapDoc struct {
 func newBackupDoc(b *chronikapi.BackupInfo) *backupDoc {
 	d := &backupDoc{Number: b.Number, Cluster: b.Cluster, State: stateIncomplete, TimeMs: b.TimeMs, DurationMs: b.DurationMs, KeptUntilMs: b.KeptUntilMs,
 		Topics: b.Topics, Partitions: b.Partitions, FrozenTopics: b.FrozenTopics, ExcludedTopics: b.ExcludedTopics, Groups: b.Groups, Offsets: b.Offsets,
-		Bytes: b.Bytes, GapCount: b.GapCount, Gaps: []gapDoc{}, Error: b.Error, ID: b.ID}
+		Bytes: b.Bytes, GapCount: b.GapCount, Gaps: []gapDoc{}, Error: b.Error, ID: b.ID, Saved: b.Saved}
 	if b.Error != "" {
 		d.State, d.DurationMs, d.Offsets, d.Bytes = stateUnreadable, -1, -1, -1
 		d.Topics, d.Partitions, d.FrozenTopics, d.ExcludedTopics, d.Groups, d.GapCount = -1, -1, -1, -1, -1, -1

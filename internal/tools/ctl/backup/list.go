@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -22,8 +23,8 @@ type listing struct {
 func listCommand(app *cli.App) *cobra.Command {
 	l := &listing{app: app}
 	cmd := &cobra.Command{
-		Use: "list [BACKUP]", Aliases: []string{"ls"}, Short: "List backups, or show what one lacks", Args: cobra.MaximumNArgs(1),
-		Long: `List backups, oldest first. With a number, show that backup and the partitions in which it is incomplete.
+		Use: "list [BACKUP]", Aliases: []string{"ls"}, Short: "List backups, or show the topics of one", Args: cobra.MaximumNArgs(1),
+		Long: `List backups, oldest first. With a number, show that backup, the partitions in which it is incomplete, and its topics with their offsets.
 
 SIZE is what a restore copies. Backups share their records, so the store holds much less than the sum.
 If two copies of a cluster have used one number, the table also shows ids. Every command takes an id in place of a number.`,
@@ -32,6 +33,7 @@ If two copies of a cluster have used one number, the table also shows ids. Every
 			if l.req.Number, l.req.ID, err = parseBackup(args, "chronikctl backup list"); err != nil {
 				return err
 			}
+			l.req.Topics = l.req.Number != 0
 			return l.run(cmd.Context())
 		},
 	}
@@ -55,7 +57,7 @@ func (l *listing) run(ctx context.Context) error {
 	docs, names, text := []*backupDoc{}, []string{}, []string{}
 	for i := range r.Backups {
 		d := newBackupDoc(&r.Backups[i])
-		docs, names, text = append(docs, d), append(names, d.name()), append(text, d.summary()...)
+		docs, names, text = append(docs, d), append(names, d.name()), slices.Concat(text, d.summary(), savedLines(d.Saved))
 	}
 	v := cli.View{Kind: "BackupList", Doc: docs, Table: backupTable(docs, l.req.From != ""), Names: names}
 	v.Table.Empty = cli.Printable("no backups in " + r.URL)
@@ -69,7 +71,27 @@ func (l *listing) run(ctx context.Context) error {
 	if i := slices.IndexFunc(docs, func(d *backupDoc) bool { return d.Error != "" }); i >= 0 {
 		return &cli.Error{Code: cli.ExitPartial, What: "cannot read all backups: " + docs[i].Error}
 	}
+	if i := slices.IndexFunc(r.Backups, func(b chronikapi.BackupInfo) bool { return b.SavedError != "" }); i >= 0 {
+		return &cli.Error{Code: cli.ExitPartial, What: "cannot read the topics of the backup: " + r.Backups[i].SavedError}
+	}
 	return nil
+}
+
+// savedLines has a line for each topic of a backup.
+func savedLines(topics []chronikapi.SavedTopic) (lines []string) {
+	for _, t := range topics {
+		if t.Excluded {
+			lines = append(lines, "Topic "+t.Name+" has no records in it.")
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("Topic %s: %s", t.Name, cli.Bytes(t.Bytes)))
+		var ranges []string
+		for _, p := range t.Partitions {
+			ranges = append(ranges, fmt.Sprintf("  partition %d: %s", p.Partition, offsetRange(p.Start, p.End)))
+		}
+		lines = append(lines, firstLines(ranges)...)
+	}
+	return lines
 }
 
 // hint says what the table does not.

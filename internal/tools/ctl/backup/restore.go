@@ -32,22 +32,30 @@ type restoring struct {
 	req    chronikapi.RestoreBackupRequest
 	send   func(context.Context, *chronikapi.RestoreBackupRequest) (*chronikapi.RestoreBackupResponse, error)
 
-	warnings []string // of the plan
+	until string
+	plan  chronikapi.RestoreBackupResponse // empty if this run has made none
 }
 
 func restoreCommand(app *cli.App) *cobra.Command {
 	w := &restoring{app: app}
 	var reason string
 	cmd := &cobra.Command{
-		Use: "restore [BACKUP]", Short: "Fill an empty cluster from the backup of another one", Args: cobra.MaximumNArgs(1),
-		Long: `Fill an empty cluster from the backup of another one: records, settings, users, ACLs, quotas and the offsets of groups.
+		Use: "restore [BACKUP]", Short: "Restore topics from a backup, or fill an empty cluster from one", Args: cobra.MaximumNArgs(1),
+		Long: `Restore topics from a backup, or fill an empty cluster from one.
 
-It shows the newest backup, or the one with the number or id BACKUP, and what will differ, and asks. The old cluster's objects are only read.
-Producers and groups wait until the restore has ended. It continues if the command is interrupted: run the command again to follow it, or
-to try again what has failed. Only a super user may restore.`,
-		Example: "  chronikctl backup restore --from s3://acme/chronik --dry-run\n  chronikctl backup restore --skip-missing",
+With --topic, it creates topics from this cluster's own backup, while other topics work as usual. Their names must be free. Groups, users
+and ACLs do not change. TIME is -1h, a date, RFC 3339, or Unix seconds or milliseconds.
+
+Without it, an empty cluster gets the records, settings, users, ACLs, quotas and offsets of another one, whose objects are only read.
+Producers and groups wait until that has ended.
+
+It shows the newest backup, or the one with the number or id BACKUP, and what will differ, and asks. The restore continues if the command is
+interrupted: run the command again to follow it, or to try again what has failed. Only a super user may restore.`,
+		Example: `  chronikctl backup restore --topic orders --as orders-old --dry-run
+  chronikctl backup restore --from s3://acme/chronik --dry-run
+  chronikctl backup restore --skip-missing`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := w.parse(args); err != nil {
+			if err := w.parse(cmd, args); err != nil {
 				return err
 			}
 			c, err := command.Connect(cmd.Context(), app)
@@ -65,15 +73,21 @@ to try again what has failed. Only a super user may restore.`,
 	f := cmd.Flags()
 	f.StringVar(&w.req.From, "from", "", "`URL` of the store with the backup (default: the store of the nodes)")
 	f.StringVar(&w.req.Cluster, "cluster", "", "`ID` of the cluster that took the backup, if the store has several")
-	f.BoolVar(&w.req.SkipMissing, "skip-missing", false, "start a log after an object that is missing or damaged, losing the records before")
+	f.BoolVar(&w.req.SkipMissing, "skip-missing", false, "continue without the records of missing or damaged objects; earlier ones may be lost too")
+	f.StringSliceVar(&w.req.Topics, "topic", nil, "restore only the topic with this `NAME` in the backup; may be repeated")
+	f.StringVar(&w.req.As, "as", "", "give the only topic the name `NEW`")
+	f.StringVar(&w.until, "until", "", "end each partition of the topics before its first batch with a timestamp after `TIME`")
 	f.BoolVar(&w.cancel, "cancel", false, "end the restore that runs, and delete the topics that it has created")
 	f.StringVar(&reason, "reason", "", "reason to record in the metadata history")
 	return cmd
 }
 
-func (w *restoring) parse(args []string) (err error) {
+func (w *restoring) parse(cmd *cobra.Command, args []string) (err error) {
 	if w.cancel && w.req.SkipMissing {
 		return cli.Usagef("--cancel and --skip-missing cannot be combined")
+	}
+	if err := w.parseTopics(cmd); err != nil {
+		return err
 	}
 	w.req.Backup, w.req.BackupID, err = parseBackup(args, "chronikctl backup restore --dry-run")
 	return err
@@ -88,7 +102,9 @@ func (w *restoring) ask(ctx context.Context, action string) (*chronikapi.Restore
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	req := w.req
-	req.Action = action
+	if req.Action = action; len(req.Topics) > 0 {
+		req.Action = topicActions[action]
+	}
 	r, err := w.send(ctx, &req)
 	if e, ok := err.(*cli.Error); ok && e.Next == "" && errors.Is(e, kerr.ClusterAuthorizationFailed) {
 		return nil, e.WithNext("run the command as a super user")
@@ -116,21 +132,21 @@ func (w *restoring) run(ctx context.Context) error {
 
 // selects reports whether the arguments allow the backup of a response.
 func (w *restoring) selects(r *chronikapi.RestoreBackupResponse) bool {
-	return (w.req.From == "" || strings.TrimRight(w.req.From, "/") == strings.TrimRight(r.From, "/")) &&
+	return w.selectsTopics(r) && (w.req.From == "" || strings.TrimRight(w.req.From, "/") == strings.TrimRight(r.From, "/")) &&
 		(w.req.Cluster == "" || w.req.Cluster == r.Cluster) && (w.req.Backup == 0 || w.req.Backup == r.Backup) &&
 		(w.req.BackupID == "" || w.req.BackupID == r.BackupID)
 }
 
 // begin plans a restore, asks, and follows it. last is the state of the previous one.
 func (w *restoring) begin(ctx context.Context, last *chronikapi.RestoreBackupResponse) error {
-	if last.State == chronikapi.RestoreDone && last.PartitionsDone > 0 && w.selects(last) { // it has ended while nobody was watching
-		return w.print(last)
+	if last.State == chronikapi.RestoreDone && last.PartitionsDone > 0 && len(w.req.Topics) == 0 && w.selects(last) {
+		return w.print(last) // it has ended while nobody was watching
 	}
 	r, err := w.ask(ctx, chronikapi.RestorePlan)
 	if err != nil {
 		return err
 	}
-	w.warnings = r.Warnings
+	w.plan = *r
 	for _, line := range choiceLines(r) {
 		w.app.Hintf("%s", line)
 	}
@@ -144,15 +160,27 @@ func (w *restoring) begin(ctx context.Context, last *chronikapi.RestoreBackupRes
 		defer w.app.Hintf("dry run: nothing was changed")
 		return w.print(r)
 	}
-	w.app.Hintf("From %s.", restoreSource(r))
+	for _, line := range planDetails(r) {
+		w.app.Hintf("%s", line)
+	}
 	if w.change.Yes {
 		w.app.Hintf("%s", restorePlanLine(r))
 	}
 	if _, err := w.app.Confirm(w.change, restorePlanLine(r)+" Continue?", ""); err != nil {
 		return err
 	}
-	w.req.From, w.req.Cluster, w.req.Backup, w.req.BackupID = r.From, r.Cluster, r.Backup, r.BackupID // a newer backup may appear meanwhile
+	w.pin(r)
 	return w.follow(ctx, chronikapi.RestoreStart)
+}
+
+// pin makes the next requests name what a response describes. A newer backup, or another restore, may appear meanwhile.
+func (w *restoring) pin(r *chronikapi.RestoreBackupResponse) {
+	w.req.Backup, w.req.BackupID, w.req.RestoreID = r.Backup, r.BackupID, r.RestoreID
+	if len(r.Only) == 0 {
+		w.req.From, w.req.Cluster = r.From, r.Cluster
+	} else if len(w.req.Topics) == 0 {
+		w.req.Topics = savedNames(r)
+	}
 }
 
 // carryOn follows, resumes or cancels the restore that runs.
@@ -165,8 +193,12 @@ func (w *restoring) carryOn(ctx context.Context, r *chronikapi.RestoreBackupResp
 	switch {
 	case r.State == chronikapi.RestoreCancelling:
 		action = chronikapi.RestoreDescribe
+	case w.cancel && len(r.Only) > 0:
+		action, question = chronikapi.RestoreCancel, "This deletes "+newNames(r)+", and no other topic. Cancel the restore?"
 	case w.cancel:
 		action, question = chronikapi.RestoreCancel, "The restored topics are deleted; users, ACLs and quotas stay. Cancel the restore?"
+	case w.req.SkipMissing && !r.SkipMissing && len(r.Only) > 0:
+		question = "The records of missing or damaged objects are left out, and in some cases those before them. Continue?"
 	case w.req.SkipMissing && !r.SkipMissing:
 		question = "Each log will begin after its last missing or damaged object, without the records before. Continue?"
 	case r.Failed == 0 && r.State != chronikapi.RestoreFailed:
@@ -177,7 +209,7 @@ func (w *restoring) carryOn(ctx context.Context, r *chronikapi.RestoreBackupResp
 			return err
 		}
 	}
-	w.req.From, w.req.Cluster, w.req.Backup, w.req.BackupID = r.From, r.Cluster, r.Backup, r.BackupID
+	w.pin(r)
 	return w.follow(ctx, action)
 }
 
@@ -189,11 +221,13 @@ func (w *restoring) follow(ctx context.Context, action string) error {
 	for {
 		r, err := w.ask(ctx, action)
 		switch {
+		case err == nil && w.req.RestoreID != 0 && r.RestoreID != 0 && r.RestoreID != w.req.RestoreID:
+			return cli.Failf("cannot tell how the restore has ended: another one has begun since").WithNext("chronikctl topic list")
 		case err == nil && r.State != chronikapi.RestoreRunning && r.State != chronikapi.RestoreCancelling:
 			progress.Clear()
 			return w.end(r)
 		case err == nil:
-			answered, action = time.Now(), chronikapi.RestoreDescribe
+			answered, action, w.req.RestoreID = time.Now(), chronikapi.RestoreDescribe, r.RestoreID
 			if w.app.ErrTTY {
 				progress.Set("%s", restoreProgressLine(r))
 			} else if time.Since(shown) >= restoreLineInterval {
@@ -221,9 +255,13 @@ func (w *restoring) end(r *chronikapi.RestoreBackupResponse) error {
 		for _, line := range problemLines(r) {
 			w.app.Hintf("%s", line)
 		}
-		return w.fail(r, cli.Failf("the restore cannot end, and clients still wait: %s", failureSummary(r)).WithNext(
+		who, cancel := "clients", "empties the cluster again"
+		if len(r.Only) > 0 {
+			who, cancel = "the clients of its topics", "deletes only its topics"
+		}
+		return w.fail(r, cli.Failf("the restore cannot end, and %s still wait: %s", who, failureSummary(r)).WithNext(
 			"chronikctl backup restore   (tries again)\nchronikctl backup restore --skip-missing   (goes on without what is missing)\n"+
-				"chronikctl backup restore --cancel   (empties the cluster again)"))
+				"chronikctl backup restore --cancel   (%s)", cancel))
 	case r.State == chronikapi.RestoreNone && !w.cancel:
 		return w.fail(r, cli.Failf("the restore was cancelled"))
 	}
@@ -241,5 +279,5 @@ func (w *restoring) fail(r *chronikapi.RestoreBackupResponse, err error) error {
 }
 
 func (w *restoring) print(r *chronikapi.RestoreBackupResponse) error {
-	return w.app.Print(&w.out, restoreView(r, w.warnings))
+	return w.app.Print(&w.out, restoreView(r, &w.plan))
 }

@@ -35,6 +35,7 @@ type restoreResult struct {
 	Obstacles      []string         `json:"obstacles"`
 	Warnings       []string         `json:"warnings"`
 	BackupID       string           `json:"backupId"`
+	topicsResult
 }
 
 type restoreProblem struct {
@@ -51,12 +52,12 @@ type restoreChoice struct {
 	Topics  int32  `json:"topics"`
 }
 
-// restoreView shows a response. planned are the warnings of its plan.
-func restoreView(r *chronikapi.RestoreBackupResponse, planned []string) cli.View {
+// restoreView shows a response. plan is empty if it is not known.
+func restoreView(r, plan *chronikapi.RestoreBackupResponse) cli.View {
 	doc := &restoreResult{State: r.State, From: r.From, Cluster: r.Cluster, Backup: r.Backup, TakenMs: r.TakenMs, Topics: r.Topics, Partitions: r.Partitions,
 		Groups: r.Groups, Bytes: r.Bytes, Phase: r.Phase, PartitionsDone: r.PartitionsDone, BytesDone: r.BytesDone, Failed: r.Failed, Skipped: r.Skipped,
-		Problems: []restoreProblem{}, Choices: []restoreChoice{}, Obstacles: health.NotNil(r.Obstacles), Warnings: health.NotNil(planned),
-		BackupID: r.BackupID}
+		Problems: []restoreProblem{}, Choices: []restoreChoice{}, Obstacles: health.NotNil(r.Obstacles), Warnings: health.NotNil(plan.Warnings),
+		BackupID: r.BackupID, topicsResult: newTopicsResult(r, plan)}
 	if r.State != chronikapi.RestorePlanned {
 		doc.Warnings = append(doc.Warnings, r.Warnings...)
 	}
@@ -86,8 +87,11 @@ func restoreLines(r *chronikapi.RestoreBackupResponse) []string {
 	case chronikapi.RestoreNone:
 		return []string{"The restore is cancelled, and its topics are deleted."}
 	case chronikapi.RestorePlanned:
-		return []string{"From " + restoreSource(r) + ".", restorePlanLine(r)}
+		return append(planDetails(r), restorePlanLine(r))
 	case chronikapi.RestoreDone:
+		if len(r.Only) > 0 {
+			return append(append(problemLines(r), r.Warnings...), "Restored "+restoreSource(r)+".")
+		}
 		return append(append(problemLines(r), r.Warnings...), fmt.Sprintf("Restored %s: %s, %s. Restart the clients.", restoreSource(r),
 			cli.Plural(int(r.Topics), "topic"), cli.Plural(int(r.Groups), "group")))
 	case chronikapi.RestoreFailed:
@@ -99,10 +103,17 @@ func restoreLines(r *chronikapi.RestoreBackupResponse) []string {
 func restoreTime(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") }
 
 func restoreSource(r *chronikapi.RestoreBackupResponse) string {
+	if len(r.Only) > 0 {
+		return fmt.Sprintf("%s from backup %d", newNames(r), r.Backup)
+	}
 	return fmt.Sprintf("backup %d of cluster %s in %s", r.Backup, r.Cluster, r.From)
 }
 
 func restorePlanLine(r *chronikapi.RestoreBackupResponse) string {
+	if len(r.Only) > 0 {
+		return fmt.Sprintf("Backup %d of %s: %s to create, %s in the store. Other topics do not change.", r.Backup, restoreTime(r.TakenMs),
+			cli.Plural(int(r.Topics), "topic"), cli.Bytes(r.Bytes))
+	}
 	return fmt.Sprintf("Backup of %s: %s, %s, %s to copy. Later records are lost.", restoreTime(r.TakenMs), cli.Plural(int(r.Topics), "topic"),
 		cli.Plural(int(r.Groups), "group"), cli.Bytes(r.Bytes))
 }
@@ -140,7 +151,7 @@ func problemLines(r *chronikapi.RestoreBackupResponse) (lines []string) {
 	if more := int(r.Failed+r.Skipped) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("... and %d more; -o json lists the first %d.", more, chronikapi.MaxRestoreProblems))
 	}
-	return lines
+	return append(lines, lossLines(r)...)
 }
 
 func failureSummary(r *chronikapi.RestoreBackupResponse) string {
