@@ -10,6 +10,7 @@
 // The scenarios: store_test.go (their list), seaweed_test.go, disaster_test.go (kills, lost and copied disks), server_test.go (faults of the
 // server), setup_test.go (stores that cannot be used).
 //
-// The other tests: backup*_test.go, restore*_test.go, claim_test.go (who owns a store, and the sweep), tiered_*_test.go (reads, failovers
-// and status), upload_test.go (chunks and retention).
+// The other tests: backup*_test.go, restore*_test.go (restore_large_test.go needs SeaweedFS),
+// claim_test.go (who owns a store, and the sweep), tiered_*_test.go (reads, failovers and status), upload_test.go
+// (chunks and retention).
 package store
