@@ -4,12 +4,41 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// RestoreStopPercent is how full a disk may get before a restore of topics stops. By default, the trash is emptied at 85 %.
-const RestoreStopPercent = 80
+// A restore of topics does not begin if it would fill a disk beyond RestorePlanPercent, and stops at RestoreStopPercent, unless it is
+// small. By default, the trash is emptied at 85 %.
+const (
+	RestorePlanPercent = 75
+	RestoreStopPercent = 80
+)
+
+// smallRestore returns the bytes that a restore may put on a disk however full that is: a twentieth of its free space, but not so much
+// that the trash is emptied because of them.
+func (u *Usage) smallRestore() int64 {
+	bytes := (u.Capacity - u.Used) / 20
+	if left := u.Capacity/100*placement.DiskLimitPercent - u.Used; left >= 0 {
+		return min(bytes, left)
+	}
+	return bytes
+}
+
+// SpareBytes is FreeBytes for a restore of topics: what it may put on each disk.
+func (rs *Restores) SpareBytes(ctx context.Context) (spare []int64) {
+	for _, u := range rs.readDisks(ctx, rs.log.Image()).brokers {
+		if u.Capacity > 0 {
+			spare = append(spare, u.spareBytes())
+		}
+	}
+	return spare
+}
+
+func (u *Usage) spareBytes() int64 {
+	return max(u.Capacity/100*RestorePlanPercent-u.Used, u.smallRestore())
+}
 
 // CheckTopicsRestorable returns a refusal unless the cluster can restore single topics at all.
 func CheckTopicsRestorable(im *metadata.Image) error {
@@ -64,12 +93,12 @@ func ofTopics(id int64) func(*metadata.Restore) bool {
 // broker that does not answer is left to the next call.
 func (rs *Restores) CheckRestoreRoom(ctx context.Context) error {
 	im := rs.log.Image()
-	receiving := map[int32]bool{}
+	receiving := map[int32]int64{}
 	for t := range im.ClientTopics() {
 		for _, p := range t.Partitions {
 			if p.NeedsFilling() && !p.Restore.From.Tiered && p.Restore.From.Bytes > 0 {
 				for _, id := range p.Replicas {
-					receiving[id] = true
+					receiving[id] += p.Restore.From.Bytes
 				}
 			}
 		}
@@ -79,7 +108,7 @@ func (rs *Restores) CheckRestoreRoom(ctx context.Context) error {
 	}
 	usage := rs.readDisks(ctx, im).brokers
 	for b := range im.Brokers() {
-		if u := usage[b.ID]; receiving[b.ID] && u.Capacity > 0 && u.Used*100 >= u.Capacity*RestoreStopPercent {
+		if u := usage[b.ID]; receiving[b.ID] > u.smallRestore() && u.Capacity > 0 && u.Used*100 >= u.Capacity*RestoreStopPercent {
 			return refuse(ErrRestoreRefused, "The disk of node %d is %d %% full, and a restore stops at %d %%. Free space, then resume it.", b.ID,
 				u.Used*100/u.Capacity, RestoreStopPercent)
 		}

@@ -25,7 +25,8 @@ func (n *Node) buildRestores() {
 	x.filler = restore.NewFiller(restore.FillerOptions{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Open: n.openObjectsAt,
 		Own: n.ownedStore, Report: calls.Report, MemoryShare: n.memory.Share, Logger: n.logger})
 	x.director = restore.NewDirector(restore.DirectorOptions{Controller: n.controller.Restores, Calls: calls, Open: n.openObjectsAt,
-		EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }, SetupError: n.storeSetupError, Logger: n.logger})
+		EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() }, OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() },
+		Damage: n.remote.backups.Damage, SetupError: n.storeSetupError, Logger: n.logger})
 	calls.Activity = x.filler.Activity
 	calls.Serve()
 	n.meta.Subscribe(x.filler.Apply)

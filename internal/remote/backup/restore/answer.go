@@ -78,11 +78,13 @@ func (d *Director) plan(ctx context.Context, req *chronikapi.RestoreBackupReques
 	case <-ctx.Done():
 		return nil, refuse("Another restore is being planned. Try again.")
 	}
-	here := steps.Here{Controller: d.o.Controller, FreeBytes: d.o.Controller.FreeBytes(ctx), EnforcesACLs: d.o.EnforcesACLs()}
+	here := steps.Here{Controller: d.o.Controller, EnforcesACLs: d.o.EnforcesACLs(), SkipMissing: req.SkipMissing, Parallel: parallel, Damage: d.o.Damage}
 	var p *steps.Plan
 	if ofTopics {
+		here.FreeBytes, here.OpenWithoutACL = d.o.Controller.SpareBytes(ctx), d.o.OpenWithoutACL()
 		p, err = steps.MakeTopicPlan(ctx, s, here, sel)
 	} else {
+		here.FreeBytes = d.o.Controller.FreeBytes(ctx)
 		p, err = steps.MakePlan(ctx, s, here, req.Cluster, selectorOf(req))
 	}
 	if err != nil {
@@ -123,7 +125,7 @@ func describeBackup(state string, r *metadata.Restore) *chronikapi.RestoreBackup
 func describePlan(p *steps.Plan) *chronikapi.RestoreBackupResponse {
 	resp := describeBackup(chronikapi.RestorePlanned, &p.Restore)
 	if resp.Obstacles = p.Obstacles; len(p.Obstacles) == 0 {
-		resp.Warnings = p.Warnings
+		resp.Warnings, resp.Only, resp.Losses, resp.Seeks = p.Warnings, p.Only, p.Losses, p.Seeks
 	}
 	for _, b := range p.Newest {
 		resp.Choices = append(resp.Choices, chronikapi.RestoreChoice{Cluster: b.Cluster, Backup: b.ID.Number, TakenMs: b.Time.UnixMilli(), Topics: int32(b.Topics)})
@@ -143,7 +145,7 @@ func (d *Director) describe(ctx context.Context, req *chronikapi.RestoreBackupRe
 		resp.From = cmp.Or(req.From, r.From) // as the client spells it
 	}
 	resp.PartitionsDone, resp.BytesDone, resp.Failed, resp.Skipped = int32(progress.Filled), progress.FilledBytes, int32(progress.Failed), int32(progress.Skipped)
-	resp.Problems = problems(im, progress)
+	resp.Problems, resp.Losses = problems(im, progress)
 	switch {
 	case r.Phase == metadata.RestoreEnded:
 		resp.State, resp.BytesDone = chronikapi.RestoreDone, r.Bytes
@@ -165,10 +167,10 @@ func (d *Director) describe(ctx context.Context, req *chronikapi.RestoreBackupRe
 	return resp
 }
 
-// problems returns the first partitions that have failed or skipped.
-func problems(im *metadata.Image, progress metadata.RestoreProgress) []chronikapi.RestoreProblem {
+// problems returns the first partitions that have failed or skipped, and the first gaps.
+func problems(im *metadata.Image, progress metadata.RestoreProgress) (_ []chronikapi.RestoreProblem, gaps []chronikapi.RestoreLoss) {
 	if progress.Failed+progress.Skipped == 0 {
-		return nil
+		return nil, nil
 	}
 	var failed, skipped []chronikapi.RestoreProblem
 	for t := range im.ClientTopics() {
@@ -176,6 +178,7 @@ func problems(im *metadata.Image, progress metadata.RestoreProgress) []chronikap
 			if !im.LastRestore().Created(p) {
 				continue
 			}
+			gaps = steps.AppendLosses(gaps, t.Name, int32(n), p.Restore.Gaps)
 			problem := chronikapi.RestoreProblem{Topic: t.Name, Partition: int32(n), Failure: p.Restore.Failure, SkippedTo: p.Restore.SkippedTo}
 			if problem.Failure != "" && len(failed) < chronikapi.MaxRestoreProblems {
 				failed = append(failed, problem)
@@ -185,5 +188,5 @@ func problems(im *metadata.Image, progress metadata.RestoreProgress) []chronikap
 		}
 	}
 	all := slices.Concat(failed, skipped)
-	return all[:min(len(all), chronikapi.MaxRestoreProblems)]
+	return all[:min(len(all), chronikapi.MaxRestoreProblems)], gaps
 }

@@ -69,6 +69,5 @@ func (d *Director) startPlanned(ctx context.Context, req *chronikapi.RestoreBack
 	if len(p.Obstacles) > 0 {
 		return refuse("%s", strings.Join(p.Obstacles, " "))
 	}
-	p.Restore.SkipMissing = req.SkipMissing
 	return d.o.Controller.StartRestore(ctx, p.Restore)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/controllerloop"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
 	"github.com/chronik-io/chronik/internal/remote/backup/restore/steps"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
 )
@@ -26,8 +27,10 @@ type DirectorOptions struct {
 	Controller *controller.Restores
 	Calls      *Calls
 	// Open returns the store at a URL, reached with this node's endpoint and credentials.
-	Open         func(url string) (objstore.Store, error)
-	EnforcesACLs func() bool
+	Open                         func(url string) (objstore.Store, error)
+	EnforcesACLs, OpenWithoutACL func() bool
+	// Damage is that of steps.Here.
+	Damage func(catalog.ID) string
 	// SetupError says why the metadata has no store yet, or returns nil.
 	SetupError func() error
 	Logger     *slog.Logger

@@ -148,7 +148,11 @@ func problemLines(r *chronikapi.RestoreBackupResponse) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s-%d begins at offset %d, after a missing or damaged object.", p.Topic, p.Partition, p.SkippedTo))
 		}
 	}
-	if more := int(r.Failed+r.Skipped) - len(lines); more > 0 {
+	total := len(r.Problems) // Skipped also counts the partitions of Losses
+	if total == chronikapi.MaxRestoreProblems {
+		total = int(r.Failed + r.Skipped)
+	}
+	if more := total - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("... and %d more; -o json lists the first %d.", more, chronikapi.MaxRestoreProblems))
 	}
 	return append(lines, lossLines(r)...)

@@ -9,7 +9,8 @@
 //
 // Concurrency: none. Time, random numbers and parallel work are passed in.
 //
-// Files: choose.go (which backup), saved.go (reading it), plan.go (what will differ), direct.go (the controller's steps), offsets.go,
+// Files: choose.go and choose_topics.go (which backup), saved.go (reading it), plan.go (what will differ), plan_records.go (cuts, losses
+// and disk space), plan_topics.go (what only a plan of topics says), direct.go (the controller's steps), offsets.go,
 // fill.go (a leader's steps for one partition), copy.go (into the own prefix), download.go (into the log), source.go (reading one
 // saved log), gaps.go (cuts and gaps), survey.go (finding them for the plan).
 package steps

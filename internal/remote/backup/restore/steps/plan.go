@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -20,15 +21,25 @@ const namesShown = 5
 // Here is the cluster that a plan is for.
 type Here struct {
 	Controller *controller.Restores
-	// FreeBytes is the free disk space of each node that has answered.
-	FreeBytes    []int64
-	EnforcesACLs bool
+	// FreeBytes is the disk space that the restore may use on each node that has answered.
+	FreeBytes                    []int64
+	EnforcesACLs, OpenWithoutACL bool
+	// SkipMissing is that of the request.
+	SkipMissing bool
+	// Parallel is that of Filling. Only cuts and SkipMissing need it.
+	Parallel func(n int, task func(i int))
+	// Damage describes what checks have found in one of the cluster's own backups, or returns "". Only a plan of topics needs it.
+	Damage func(catalog.ID) string
 }
 
 // Plan is what a restore would do. Restore is set if the backup is readable.
 type Plan struct {
 	Choice
 	Restore metadata.Restore
+	// Only, Losses and Seeks are those of the response.
+	Only   []chronikapi.RestoredTopic
+	Losses []chronikapi.RestoreLoss
+	Seeks  []chronikapi.RestoreSeek
 }
 
 // MakePlan chooses a backup as Choose does, and says what stands in the way and what will differ. It changes nothing.
@@ -67,6 +78,9 @@ func MakePlan(ctx context.Context, s objstore.Store, here Here, cluster string, 
 		}
 	}
 	p.compareTopics(im, v, here)
+	if _, err := p.planRecords(ctx, s, here, v); err != nil {
+		return nil, err
+	}
 	p.compareAccess(im, v.image, here.EnforcesACLs)
 	p.compareSettings(im, v.image)
 	p.warn("A committed transaction may return in part, even within one partition.")
@@ -76,13 +90,12 @@ func MakePlan(ctx context.Context, s objstore.Store, here Here, cluster string, 
 
 func (p *Plan) compareTopics(im *metadata.Image, v *saved, here Here) {
 	var fewer, belowMinISR, refused, skipped, mirrored []string
-	var diskBytes int64
 	for i := range v.topics {
 		t := &v.topics[i]
 		name := t.Topic.Name
 		r, err := here.Controller.PlanRestoredTopic(im, t)
 		if err != nil {
-			if im.ClientTopic(name) == nil { // or the obstacle is that the cluster is not empty
+			if t.As != "" || im.ClientTopic(name) == nil { // or the obstacle is that the cluster is not empty
 				refused = append(refused, fmt.Sprintf("%s (%v)", name, err))
 			}
 			continue
@@ -97,13 +110,8 @@ func (p *Plan) compareTopics(im *metadata.Image, v *saved, here Here) {
 		for _, s := range r.Skipped {
 			skipped = append(skipped, fmt.Sprintf("%s of %s (%s)", s.Name, name, s.Reason))
 		}
-		if t.Topic.ReadOnly() {
+		if t.Topic.ReadOnly() && t.As == "" {
 			mirrored = append(mirrored, name)
-		}
-		for _, h := range t.Heads {
-			if !h.Tiered {
-				diskBytes += h.Bytes * int64(r.Replicas)
-			}
 		}
 	}
 	if len(refused) > 0 {
@@ -115,10 +123,6 @@ func (p *Plan) compareTopics(im *metadata.Image, v *saved, here Here) {
 	p.warnOf(v.excluded, "Topics with backup.enable=false return empty: %s.")
 	p.warnOf(v.frozen, "Topics with remote.log.copy.disable=true return as they were when copying stopped: %s.")
 	p.warnOf(mirrored, "Mirrors do not return, and their topics fail over and become writable: %s.")
-	if n := int64(len(here.FreeBytes)); n > 0 && diskBytes/n > slices.Min(here.FreeBytes) {
-		p.warn("The disks are too small: each node needs about %d MiB, and one has %d MiB free. The restore waits when a disk is full.",
-			diskBytes/n>>20, slices.Min(here.FreeBytes)>>20)
-	}
 }
 
 func (p *Plan) compareAccess(im, old *metadata.Image, enforces bool) {

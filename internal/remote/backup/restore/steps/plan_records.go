@@ -61,7 +61,10 @@ func (p *Plan) planRecords(ctx context.Context, s objstore.Store, here Here, v *
 		if byPlace[place] = l; len(l.Gaps) > 0 && r.KeepsTiered(l.From) {
 			p.download(here, logs, l, place)
 		}
-		p.Losses = AppendLosses(p.Losses, l.topic, l.From.Partition, &l.PartitionRestore)
+		if l.SkippedTo > l.From.LogStart {
+			p.Losses = AppendLosses(p.Losses, l.topic, place.Partition, []metadata.RestoreGap{{From: l.From.LogStart, To: l.SkippedTo}})
+		}
+		p.Losses = AppendLosses(p.Losses, l.topic, place.Partition, l.Gaps)
 	}
 	p.checkSpace(here, logs)
 	return byPlace, nil
@@ -77,11 +80,7 @@ func (p *Plan) download(here Here, logs []*plannedLog, l *plannedLog, place meta
 }
 
 // AppendLosses adds what a partition lacks because the backup has lost objects, up to chronikapi.MaxRestoreProblems.
-func AppendLosses(all []chronikapi.RestoreLoss, topic string, partition int32, r *metadata.PartitionRestore) []chronikapi.RestoreLoss {
-	gaps := r.Gaps
-	if r.From != nil && r.SkippedTo > r.From.LogStart {
-		gaps = append([]metadata.RestoreGap{{From: r.From.LogStart, To: r.SkippedTo}}, gaps...)
-	}
+func AppendLosses(all []chronikapi.RestoreLoss, topic string, partition int32, gaps []metadata.RestoreGap) []chronikapi.RestoreLoss {
 	for _, g := range gaps[:min(len(gaps), chronikapi.MaxRestoreProblems-len(all))] {
 		all = append(all, chronikapi.RestoreLoss{Topic: topic, Partition: partition, FirstOffset: g.From, LastOffset: g.To - 1})
 	}
@@ -117,4 +116,3 @@ func (p *Plan) checkSpace(here Here, logs []*plannedLog) {
 			controller.RestorePlanPercent, need>>20+1, room>>20)
 	}
 }
-

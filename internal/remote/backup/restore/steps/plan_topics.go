@@ -2,17 +2,147 @@ package steps
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/security/authz"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // MakeTopicPlan is MakePlan for a restore of topics. s is the cluster's own store.
 func MakeTopicPlan(ctx context.Context, s objstore.Store, here Here, sel Selection) (*Plan, error) {
-	p := &Plan{}
+	p, im := &Plan{}, here.Controller.Image()
 	v, err := p.selectTopics(ctx, s, here, sel)
 	if err != nil || v == nil || len(p.Obstacles) > 0 {
 		return p, err
 	}
-	p.compareTopics(here.Controller.Image(), v, here)
-	return p, nil
+	if damage := here.Damage(p.Backup.ID); damage != "" {
+		p.warn("The backup is known to be damaged, perhaps in other topics: %s. See: chronikctl backup verify %d", damage, p.Restore.Backup)
+	}
+	p.compareTopics(im, v, here)
+	if p.checkUntil(im, v); len(p.Obstacles) > 0 {
+		return p, nil
+	}
+	logs, err := p.planRecords(ctx, s, here, v)
+	if err != nil || len(p.Obstacles) > 0 {
+		return p, err
+	}
+	var untiered []string
+	for i := range v.topics {
+		t := &v.topics[i]
+		p.Only = append(p.Only, describeTopic(t, logs))
+		if here.EnforcesACLs {
+			p.Only[i].NewReaders = newReaders(&authz.Authorizer{OpenWithoutACL: here.OpenWithoutACL}, v.image, im, t.Topic.Name, t.As)
+		}
+		if slices.ContainsFunc(t.Heads, func(h metadata.HeadChange) bool { return h.Tiered && !p.Restore.KeepsTiered(&h) }) {
+			untiered = append(untiered, t.As)
+		}
+	}
+	p.warnOf(untiered, "Tiered records are downloaded to the disks: %s.")
+	for range v.image.ACLs() {
+		if !here.EnforcesACLs {
+			p.warn("The backup has ACLs, but this cluster does not enforce any: every client can read the restored records.")
+		}
+		break
+	}
+	return p, p.planSeeks(ctx, s)
+}
+
+// checkUntil refuses to cut compacted topics: compaction has removed the values that their keys had at that time.
+func (p *Plan) checkUntil(im *metadata.Image, v *saved) {
+	if p.Restore.UntilMs == 0 {
+		return
+	}
+	var compacted []string
+	for _, t := range v.topics {
+		if strings.Contains(t.Effective[config.CleanupPolicy], "compact") {
+			compacted = append(compacted, t.Topic.Name)
+		}
+	}
+	if len(compacted) == 0 {
+		if p.Restore.UntilMs > p.Restore.TakenMs {
+			p.warn("The backup is older than --until, so it may lack records from before that time.")
+		}
+		p.warn("One record with a wrong clock can cut a partition early, and a transaction over several partitions may return in part.")
+		return
+	}
+	p.refuse("Compacted topics cannot be cut at a time: %s.", some(compacted))
+	for _, b := range slices.Backward(byAge(im)) {
+		if b.TimestampMs <= p.Restore.UntilMs {
+			p.refuse("The last backup before that time is %d; restore that one without --until.", b.Number)
+			return
+		}
+	}
+	p.refuse("No backup is older than that time.")
+}
+
+func describeTopic(t *controller.BackupTopic, logs map[metadata.SavedPartition]*plannedLog) chronikapi.RestoredTopic {
+	d := chronikapi.RestoredTopic{Name: t.Topic.Name, As: t.As}
+	for n := range int32(len(t.Topic.Partitions)) {
+		r := chronikapi.RestoredPartition{Partition: n}
+		if l := logs[metadata.SavedPartition{TopicID: t.Topic.ID, Partition: n}]; l != nil {
+			r.Start, r.End, r.SavedEnd = l.start(), l.StoredEnd(), max(l.From.End, l.From.LogStart)
+		}
+		d.Partitions = append(d.Partitions, r)
+	}
+	return d
+}
+
+// newReaders returns the principals that may read the topic name in im, from some host from which they could not read former in old.
+// User:* stands for those that no ACL of the two names mentions.
+func newReaders(a *authz.Authorizer, old, im *metadata.Image, former, name string) (readers []string) {
+	const anyUser = "User:" + metadata.Wildcard
+	hosts := map[string][]string{anyUser: {metadata.Wildcard}}
+	for _, set := range slices.AppendSeq(slices.Collect(old.ACLsFor(metadata.ACLTopic, former)), im.ACLsFor(metadata.ACLTopic, name)) {
+		for _, e := range set.Entries {
+			if !slices.Contains(hosts[e.Principal], e.Host) {
+				hosts[e.Principal] = append(hosts[e.Principal], e.Host)
+			}
+		}
+	}
+	for _, principal := range slices.Sorted(maps.Keys(hosts)) {
+		if slices.ContainsFunc(slices.Concat(hosts[principal], hosts[anyUser]), func(host string) bool {
+			c := authz.Client{Principal: principal, Host: host}
+			return a.Decide(im, c, metadata.OpRead, authz.Resource{Type: metadata.ACLTopic, Name: name}).Allowed &&
+				!a.Decide(old, c, metadata.OpRead, authz.Resource{Type: metadata.ACLTopic, Name: former}).Allowed
+		}) {
+			readers = append(readers, principal)
+		}
+	}
+	return readers
+}
+
+// planSeeks lists the saved offsets of groups in the topics, within the offsets that return.
+func (p *Plan) planSeeks(ctx context.Context, s objstore.Store) error {
+	topics := map[uuid.UUID]chronikapi.RestoredTopic{}
+	for i, t := range p.Restore.Only {
+		topics[t.ID] = p.Only[i]
+	}
+	for g, err := range p.Backup.ReadGroups(ctx, s) {
+		if unreadable(err) {
+			p.warn("The saved offsets of some groups cannot be read: %v.", err)
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, o := range g.Offsets {
+			t := topics[o.Topic]
+			if o.Offset < 0 || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
+				continue
+			}
+			if len(p.Seeks) == chronikapi.MaxRestoreSeeks {
+				p.warn("The plan has only the first %d saved offsets of groups.", len(p.Seeks))
+				return nil
+			}
+			r := t.Partitions[o.Partition]
+			p.Seeks = append(p.Seeks, chronikapi.RestoreSeek{Group: g.ID, Share: g.Share, Topic: t.As, Partition: o.Partition, Offset: max(min(o.Offset, r.End), r.Start)})
+		}
+	}
+	return nil
 }
