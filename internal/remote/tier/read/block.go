@@ -50,7 +50,7 @@ func capacity(size int) int {
 
 // cost returns the memory that the block takes.
 func (p *Place) cost() int64 {
-	return int64(capacity(p.Bytes) + p.aborted*abortedBytes + blockOverhead)
+	return int64(capacity(p.size()) + p.aborted*abortedBytes + blockOverhead)
 }
 
 func allocate(size int) ([]byte, error) {
@@ -76,7 +76,7 @@ func (c *Cache) load(k *cursor, s *step) {
 	b := &block{key: k.key(s), cost: s.cost(), users: 1}
 	for c.used+b.cost > c.space && c.unused.Len() > 0 {
 		old := c.evict()
-		if b.data == nil && cap(old) == capacity(s.Bytes) { // the first touch of fresh memory costs about as much as the download
+		if b.data == nil && cap(old) == capacity(s.size()) { // the first touch of fresh memory costs about as much as the download
 			b.data = old
 		} else {
 			free(old)
@@ -112,14 +112,14 @@ func (c *Cache) download(s Stored, p Place, b *block) (err error) {
 		b.aborted = slices.Clone(footer.AbortedIn(p.Base, p.End))
 	}
 	if b.data == nil {
-		if b.data, err = allocate(capacity(p.Bytes)); err != nil {
+		if b.data, err = allocate(capacity(p.size())); err != nil {
 			return fmt.Errorf("%w: allocate %d bytes: %w", ErrStore, p.Bytes, err)
 		}
 	}
 	b.data = b.data[:p.Bytes]
 	if err = c.takeSlot(c.ctx); err == nil {
-		err = c.direct.fill(c.ctx, s.Folder, p, b.data)
-		c.returnSlot(int64(p.Bytes), err)
+		err = c.direct.fill(c.ctx, s.Folder, p, b.data[:p.size()])
+		c.returnSlot(int64(p.size()), err)
 	}
 	return p.failure(err, s.Folder)
 }

@@ -46,6 +46,49 @@ func TestOnePartitionIsReadAhead(t *testing.T) {
 	})
 }
 
+// A quiet topic, whose chunks were not merged. Time is virtual, so the limit counts rounds of requests.
+func TestSmallChunksAreReadAheadWithOneRequestEach(t *testing.T) {
+	run(t, DefaultBytes, func(f *fixture) {
+		l := f.emptyLog()
+		l.pageEntries = object.PageEntries
+		for range 100 {
+			f.grow(l, 1, 10)
+		}
+		f.store.Always(objstore.Fault{Delay: 50 * time.Millisecond})
+		took := f.client(testBlock, l).readAll(0)
+		if f.Logf("%v, %d requests", took, f.requests()); took >= time.Second || f.requests() != 101 {
+			f.Error("want under 1 s, and a request for the manifest and for each chunk")
+		}
+	})
+}
+
+func TestReadingAheadStopsAtALostSmallChunk(t *testing.T) {
+	for _, flip := range []int{0, 70, -20} { // as in TestAlarms
+		run(t, testBudget, func(f *fixture) {
+			l, ctx := f.emptyLog(), context.Background()
+			for range 20 {
+				f.grow(l, 1, 10)
+			}
+			data, _, err := f.mem.Read(ctx, l.chunkName(11), 1<<20)
+			f.must(err)
+			damaged := bytes.Clone(data)
+			damaged[(flip+len(data))%len(data)] ^= 1
+			if f.must(f.mem.Put(ctx, l.chunkName(11), damaged)); flip == 0 {
+				f.must(f.mem.Delete(ctx, l.chunkName(11)))
+			}
+			c := f.client(testBlock, l)
+			for range 30 {
+				c.fetch()
+			}
+			if a := f.cache.Stats().Alarms; c.offsets[l] != 11 || !errors.Is(c.err, ErrStore) || len(a) != 1 || a[0].Base != 11 || a[0].End != 12 {
+				f.Fatalf("byte %d: the consumer is at %d with %v and the alarms %+v", flip, c.offsets[l], c.err, a)
+			}
+			f.must(f.mem.Put(ctx, l.chunkName(11), data))
+			c.readAll(0)
+		})
+	}
+}
+
 func TestOneReadDownloadsOneBlock(t *testing.T) {
 	run(t, testBudget, func(f *fixture) {
 		l := f.log(1)
@@ -178,8 +221,8 @@ func TestNewHeadCostsOneManifest(t *testing.T) {
 		before := f.requests()
 		f.grow(l, 1, 10)
 		f.client(testBlock, l).readAll(0)
-		if n := f.requests() - before; n != 3 {
-			f.Errorf("%d requests, want the new manifest, footer and block", n)
+		if n := f.requests() - before; n != 2 {
+			f.Errorf("%d requests, want the new manifest and the small chunk", n)
 		}
 	})
 }

@@ -66,6 +66,8 @@ type testLog struct {
 	manifest *object.Manifest
 	chunks   []object.Entry
 	batches  []byte
+
+	pageEntries int
 }
 
 func (l *testLog) ID() partition.ID {
@@ -88,7 +90,7 @@ func (l *testLog) chunkName(i int) string { return l.folder.Name(l.chunks[i].ID,
 
 func (f *fixture) emptyLog() *testLog {
 	f.logs++
-	l := &testLog{folder: object.Folder{Cluster: "c", Topic: uuid.UUID{1}, Partition: f.logs}}
+	l := &testLog{folder: object.Folder{Cluster: "c", Topic: uuid.UUID{1}, Partition: f.logs}, pageEntries: 2}
 	l.head.Store(&metadata.Head{Tiered: true})
 	return l
 }
@@ -128,7 +130,7 @@ func (f *fixture) grow(l *testLog, batches, size int) {
 	f.upload(l, data, nil)
 }
 
-// upload adds a chunk and replaces the head. A page has two entries.
+// upload adds a chunk and replaces the head.
 func (f *fixture) upload(l *testLog, batches []byte, aborted []object.Aborted) {
 	ctx, h := context.Background(), *l.Head()
 	h.Sequence++
@@ -139,7 +141,7 @@ func (f *fixture) upload(l *testLog, batches []byte, aborted []object.Aborted) {
 	e.ID = newID()
 	l.chunks = append(l.chunks, e)
 	f.must(f.mem.Put(ctx, l.folder.Name(e.ID, object.KindChunk), chunk))
-	b := object.Builder{Store: f.mem, Folder: l.folder, NewID: newID, PageEntries: 2}
+	b := object.Builder{Store: f.mem, Folder: l.folder, NewID: newID, PageEntries: l.pageEntries}
 	if l.manifest != nil {
 		f.must(b.Keep(object.Pages(ctx, f.mem, l.folder), l.manifest, h.LogStart))
 	}

@@ -72,20 +72,25 @@ func (d Direct) Footer(ctx context.Context, f object.Folder, e object.Entry) (*o
 
 // Block implements Objects.
 func (d Direct) Block(ctx context.Context, f object.Folder, p Place, use func([]byte)) error {
-	data := make([]byte, p.Bytes)
+	data := make([]byte, p.size())
 	err := d.fill(ctx, f, p, data)
 	if err == nil {
-		use(data)
+		use(data[:p.Bytes])
 	}
 	return err
 }
 
-// fill downloads a block into dst. It then consists of whole batches, and the last one ends at p.End.
-func (d Direct) fill(ctx context.Context, f object.Folder, p Place, dst []byte) error {
-	if err := object.ReadBlock(ctx, d.Store, f, p.Chunk.ID, p.Block, dst); err != nil {
+// fill downloads a block into dst, which has p.size() bytes. Its first p.Bytes are then whole batches, and the last one ends at p.End.
+func (d Direct) fill(ctx context.Context, f object.Folder, p Place, dst []byte) (err error) {
+	if p.footerBytes > 0 {
+		_, err = object.ReadChunk(ctx, d.Store, f, p.Chunk, dst)
+	} else {
+		err = object.ReadBlock(ctx, d.Store, f, p.Chunk.ID, p.Block, dst)
+	}
+	if err != nil {
 		return err
 	}
-	if end, err := recordbatch.NextOffset(dst, p.Base); err != nil || end != p.End {
+	if end, err := recordbatch.NextOffset(dst[:p.Bytes], p.Base); err != nil || end != p.End {
 		return fmt.Errorf("read %s: %w: its batches do not end at offset %d", f.Name(p.Chunk.ID, object.KindChunk), object.ErrDamaged, p.End)
 	}
 	return nil
@@ -101,7 +106,12 @@ type Place struct {
 	Chunk    object.Entry
 	manifest metadata.ManifestRef // that led to it
 	aborted  int                  // number of aborted transactions that overlap it
+	// footerBytes is set if the footer is downloaded with the block. Block then has no checksum.
+	footerBytes int
 }
+
+// size returns how many bytes the download of the block has.
+func (p *Place) size() int { return p.Bytes + p.footerBytes }
 
 // Stored is the part of one log that is in the store.
 type Stored struct {
@@ -138,7 +148,7 @@ func (s Stored) outdated(err error, used metadata.ManifestRef) bool {
 	return !head.IsTiered() || head.Manifest != used
 }
 
-// Locate returns the block with the first batch that ends after offset, and up to n-1 following ones of the same chunk.
+// Locate returns the block with the first batch that ends after offset, and up to n-1 following ones that need no other footer.
 func (s Stored) Locate(ctx context.Context, offset int64, n int) (places []Place, err error) {
 	err = s.withHead(func(head *metadata.Head) error {
 		places, _, err = s.locate(ctx, head, offset, n)
@@ -166,6 +176,9 @@ func (s Stored) locate(ctx context.Context, head *metadata.Head, offset int64, n
 		err = fmt.Errorf("%w: it does not list offset %d", object.ErrDamaged, offset)
 		return nil, nil, failure(err, s.Folder, m.ID, object.KindManifest, head.LogStart, head.End)
 	}
+	if plain(chunk) {
+		return s.plainFrom(ctx, head, m, chunk, n), &object.Footer{}, nil
+	}
 	footer, err := s.footer(ctx, chunk)
 	if err != nil {
 		return nil, nil, err
@@ -177,6 +190,29 @@ func (s Stored) locate(ctx context.Context, head *metadata.Head, offset int64, n
 		places[i] = Place{Block: b, Chunk: chunk, manifest: head.Manifest, aborted: len(footer.AbortedIn(b.Base, b.End))}
 	}
 	return places, footer, nil
+}
+
+// plain reports whether a chunk has one block and no aborted transaction. Its entry then locates the block, and one request reads both the
+// block and the footer.
+func plain(e object.Entry) bool { return e.FooterBytes == object.FooterBytes(1, 0) }
+
+// plainFrom returns the blocks of a plain chunk and of up to n-1 plain ones that follow it, so that small chunks are read ahead too.
+func (s Stored) plainFrom(ctx context.Context, head *metadata.Head, m *object.Manifest, first object.Entry, n int) []Place {
+	place := func(e object.Entry) Place {
+		return Place{Block: object.Block{Base: e.Base, End: e.End, Bytes: e.DataBytes, MaxTimestampMs: e.MaxTimestampMs}, Chunk: e,
+			manifest: head.Manifest, footerBytes: e.FooterBytes}
+	}
+	places := []Place{place(first)}
+	if n == 1 {
+		return places
+	}
+	for e, err := range m.Walk(s.pages(ctx), first.End) {
+		if err != nil || !plain(e) || len(places) == n { // the call that begins at this page gets the error
+			break
+		}
+		places = append(places, place(e))
+	}
+	return places
 }
 
 func (s Stored) manifest(ctx context.Context, head *metadata.Head) (*object.Manifest, error) {

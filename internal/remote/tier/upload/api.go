@@ -42,6 +42,8 @@ type Options struct {
 	ProgressMs int64
 	// MaxPending is the number of chunks from which a retention check commits them, even if nothing else is due [256].
 	MaxPending int
+	// A head with MergeFrom chunks or more [16] merges its last one with the next, if the two have at most MergeBytes [64 KiB].
+	MergeFrom, MergeBytes int
 }
 
 // Owner checks the object owner (S6).

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -59,6 +60,7 @@ func (p *Partition) chunk(ctx context.Context, v View, onlyFull bool) (int64, er
 	if err != nil || p.draft != d {
 		return 0, err
 	}
+	d.merged = d.merged || e.Base < d.end
 	d.chunks, d.end, d.scanned, d.endEpoch, d.transactions = append(d.chunks, e), e.End, e.End, c.endEpoch, c.open.spanning()
 	d.verbatim = max(d.verbatim, c.gapsTo)
 	if d.snapshot == nil {
@@ -103,7 +105,12 @@ func (p *Partition) store(ctx context.Context, v View, c *cut) (object.Entry, er
 	if _, err := p.o.Owner.Check(ctx); err != nil { // S6
 		return object.Entry{}, err
 	}
-	buf, release, err := p.o.Memory.Take(ctx, size, readSlack+object.FooterBytes(2*size/p.o.BlockBytes+1, len(c.aborted)+len(before)))
+	t, err := p.tail(ctx, v, c)
+	if err != nil || p.draft != d {
+		return object.Entry{}, err
+	}
+	size += len(t.batches)
+	buf, release, err := p.o.Memory.Take(ctx, size, readSlack+object.FooterBytes(2*size/p.o.BlockBytes+1, len(c.aborted)+len(before)+len(t.aborted)))
 	if err != nil {
 		return object.Entry{}, err
 	}
@@ -116,7 +123,11 @@ func (p *Partition) store(ctx context.Context, v View, c *cut) (object.Entry, er
 		p.lose()
 		return object.Entry{}, nil
 	}
-	data, e, err := object.Seal(buf, d.end, aborted, p.o.BlockBytes)
+	base := d.end
+	if t.precedes(d.end, buf, aborted) {
+		base, buf, aborted = t.base, slices.Insert(buf, 0, t.batches...), slices.Concat(t.aborted, aborted)
+	}
+	data, e, err := object.Seal(buf, base, aborted, p.o.BlockBytes)
 	if err != nil {
 		return object.Entry{}, err
 	}

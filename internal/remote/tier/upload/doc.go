@@ -12,6 +12,6 @@
 // Concurrency: a Partition has one owner at a time, and no goroutine, lock, clock or randomness of its own, so that a simulation can run it.
 //
 // Files: api.go (what it needs), step.go (goals and the order of the steps), draft.go (continuing or replacing what is stored), chunk.go,
-// transactions.go (S4), head.go (manifests and heads), retention.go, repair.go (lost chunks of a tiered log),
+// merge.go (small chunks), transactions.go (S4), head.go (manifests and heads), retention.go, repair.go (lost chunks of a tiered log),
 // inspect.go (finding them before a release), stored.go (reading the head's manifest), log.go (a real log).
 package upload

@@ -16,6 +16,7 @@ type draft struct {
 	start           int64 // the log start is at least this
 	chunks          []object.Entry
 	replacesFrom    int64 // if it is set, the draft keeps only the chunks below it
+	merged          bool  // its first chunk replaces the head's last one
 
 	end          int64 // of the last chunk
 	endEpoch     int32

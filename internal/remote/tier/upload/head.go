@@ -24,7 +24,11 @@ func (p *Partition) finish(ctx context.Context, v View, meets *goal) (Result, er
 			d.snapshot.Release()
 			d.snapshot = nil
 		}
-		return p.propose(proposal{change: c, meets: meets, replaces: !p.draft.keeps || p.draft.replacesFrom > 0 || c.Manifest.IsZero()}), nil
+		next := proposal{change: c, meets: meets, replaces: !p.draft.keeps || p.draft.replacesFrom > 0 || c.Manifest.IsZero(), addsFrom: c.End}
+		if chunks := p.draft.chunks; len(chunks) > 0 {
+			next.addsFrom = chunks[0].Base
+		}
+		return p.propose(next), nil
 	}
 	p.lost = p.lost && !h.Manifest.IsZero()
 	p.dropDraft()

@@ -52,6 +52,9 @@ func boundary(m *object.Manifest, read object.PageReader, offset int64) (int64, 
 
 // keptOf returns the list of those chunks of the head's manifest that the draft does not replace.
 func (d *draft) keptOf(m *object.Manifest, read object.PageReader) (_ *object.Manifest, err error) {
+	if d.merged {
+		return &object.Manifest{Pages: m.Pages, Entries: m.Entries[:len(m.Entries)-1]}, nil
+	}
 	if d.replacesFrom == 0 {
 		return m, nil
 	}

@@ -40,7 +40,8 @@ type goal struct {
 type proposal struct {
 	change    metadata.HeadChange
 	meets     *goal
-	replaces  bool // it keeps no earlier chunk that the disk has whole
+	replaces  bool  // it keeps no earlier chunk that the disk has whole
+	addsFrom  int64 // no chunk that it adds begins below this offset
 	committed bool
 }
 
@@ -51,6 +52,7 @@ func (o Options) WithDefaults() *Options {
 	}
 	o.ChunkBytes, o.BlockBytes = cmp.Or(o.ChunkBytes, object.ChunkBytes), cmp.Or(o.BlockBytes, object.BlockBytes)
 	o.ProgressMs, o.MaxPending = cmp.Or(o.ProgressMs, Progress.Milliseconds()), cmp.Or(o.MaxPending, 256)
+	o.MergeFrom, o.MergeBytes = cmp.Or(o.MergeFrom, mergeFrom), cmp.Or(o.MergeBytes, min(mergeBytes, o.ChunkBytes))
 	return &o
 }
 
@@ -115,6 +117,7 @@ func (p *Partition) Step(ctx context.Context) (Result, error) {
 			p.lost, p.replacedIn = false, sent.change.Sequence
 			p.reported = false
 		}
+		p.inspected = min(p.inspected, sent.addsFrom)
 		p.dropDraft()
 		if p.goal != nil && sent.meets == p.goal {
 			return p.reached(v), nil

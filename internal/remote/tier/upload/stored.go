@@ -14,6 +14,8 @@ type stored struct {
 	ref metadata.ManifestRef
 	object.State
 	oldest object.Entry // the first chunk; zero if it is in a page that was not read
+	last   object.Entry // zero if it is in a page
+	chunks int
 }
 
 // ReadManifest reads the manifest of a head that has one.
@@ -42,8 +44,11 @@ func (p *Partition) manifest(ctx context.Context, v View) (*object.Manifest, err
 }
 
 func (p *Partition) remember(m *object.Manifest) {
-	p.stored = stored{State: m.State,
+	p.stored = stored{State: m.State, chunks: m.Chunks(),
 		ref: metadata.ManifestRef{Sequence: m.Sequence, Epoch: m.Epoch, Random: m.Random, Size: int64(m.Bytes), Checksum: m.Checksum}}
+	if n := len(m.Entries); n > 0 {
+		p.stored.last = m.Entries[n-1]
+	}
 	if len(m.Pages) == 0 && len(m.Entries) > 0 {
 		p.stored.oldest = m.Entries[0]
 	}
