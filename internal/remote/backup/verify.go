@@ -53,6 +53,17 @@ type verification struct {
 	result verified
 }
 
+// Verify checks a backup as `backup verify` does, but repairs nothing. It describes the damage, or returns "" if there is none.
+func Verify(ctx context.Context, s objstore.Store, cluster string, id catalog.ID) (string, error) {
+	c := verification{Store: s}
+	d, err := catalog.ReadCommitted(ctx, s, cluster, id)
+	if err == nil {
+		err = c.Run(ctx, d)
+	}
+	err = c.Note(err)
+	return describeDamage(c.Result().Damage), err
+}
+
 // Result returns what has been checked so far.
 func (c *verification) Result() verified {
 	c.mu.Lock()

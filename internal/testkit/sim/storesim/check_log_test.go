@@ -74,6 +74,9 @@ func (p *part) checkHead(old, h *metadata.Head, fromLeader bool) {
 		return
 	}
 	w.noteIf(h.Spanning > 0, "transaction spans E")
+	if was, is := w.known(old).chunks(), now.chunks(); len(was) > 1 && len(is) >= len(was) {
+		w.noteIf(is[len(was)-2] == was[len(was)-2] && is[len(was)-1].end > old.End, "chunk merged")
+	}
 	w.noteIf(!old.Tiered && h.Tiered && h.LogStart > 0, "tiering begins")
 	w.noteIf(old.Tiered && !h.Tiered, "tiering ends")
 	_, s := p.in(c.image)

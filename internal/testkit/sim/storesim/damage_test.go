@@ -33,6 +33,7 @@ func (w *world) damageStore(c *cluster) *cluster {
 		}
 	}
 	w.sleep(1000)
+	c.checkVerified()
 	return nil
 }
 

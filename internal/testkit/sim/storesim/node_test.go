@@ -52,7 +52,8 @@ func (n *node) start() {
 	w := n.w
 	n.up = true
 	n.uploads = upload.Options{Store: n.c.store(), Owner: n, NowMs: w.nowMs, Random: w.rng.Uint64, Scheduled: true, ChunkBytes: w.chunkBytes,
-		BlockBytes: w.blockBytes, PageEntries: w.pageEntries, ProgressMs: w.limitMs / 2, MaxPending: 6}.WithDefaults()
+		BlockBytes: w.blockBytes, PageEntries: w.pageEntries, ProgressMs: w.limitMs / 2, MaxPending: 6,
+		MergeFrom: w.pageEntries, MergeBytes: 3 * w.chunkBytes}.WithDefaults()
 	n.failOver()
 	n.apply(n.c.state)
 }

@@ -11,7 +11,7 @@ import (
 // The gate compiles the mutations of the packages that few others import, and looks for the mistakes with small budgets. The soak does all.
 var (
 	mutatedInGate = []string{"../../../remote/tier/upload", "../../../remote/tier/heads", "../../../remote/tier/owner", "../../../remote/tier/sweep",
-		"../../../remote/tier/read", "../../../remote/backup/steps", "../../../remote/backup/restore/steps"}
+		"../../../remote/tier/read", "../../../remote/backup/steps", "../../../remote/backup/restore/steps", "../../../remote/backup"}
 	mutated = slices.Concat(mutatedInGate, []string{"../../../remote/backup/catalog", "../../../cluster/replica/core", "../../../cluster/controller",
 		"../../../meta/metadata"})
 )
@@ -39,6 +39,7 @@ var scorecard = []struct {
 	{"S3", "checksums-unchecked", mixed, many},
 	{"S4", "later-markers-not-listed", elections, few},
 	{"S4", "earlier-transactions-forgotten", elections, many},
+	{"S4", "merge-forgets-aborted", elections, many},
 	{"S4", "spanning-is-committed", elections, few},
 	{"S4", "aborted-not-filtered", elections, few},
 	{"S5", "compacted-log-appended", compaction, few},
@@ -106,6 +107,8 @@ var scorecard = []struct {
 	{"S17", "default-retention-applies", restores, few},
 	{"S17", "downtime-counts", restores, few},
 	{"S17", "epochs-do-not-jump", restores, few},
+	{"S18", "chunks-of-pages-unchecked", mixed, few},
+	{"S18", "sizes-unchecked", mixed, few},
 }
 
 // mistakes returns the scorecard. Those with a large budget are slow, and so are mutations that this binary lacks.

@@ -20,12 +20,13 @@ var situations = []string{
 	"restore rehearsed", "restore skips a lost chunk", "restored cluster serves", "rolled back", "store claimed", "stored records expire",
 	"tiered records deleted", "tiering begins", "tiering ends", "tombstone released", "topic leaves the trash", "transaction spans E",
 	"two copies run", "store goes back in time", "store is full", "store loses a chunk", "unclean election",
+	"check finds a backup damaged", "checked backup restored", "chunk merged",
 }
 
 // rare are the situations that the seeds of -short reach seldom or never.
 var rare = []string{
 	"claim reports: lost", "claim reports: newer", "claim reports: reset", "download continues on a new leader", "read follows a new head",
-	"restore changes its controller", "restore skips a lost chunk", "rolled back",
+	"restore changes its controller", "restore skips a lost chunk", "rolled back", "check finds a backup damaged", "checked backup restored",
 }
 
 func TestSeeds(t *testing.T) {
