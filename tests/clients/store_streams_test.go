@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,6 +30,8 @@ type disaster struct {
 	oldDisks string // a copy from some backups before the end
 	oldID    string
 	safe     int // the numbers below it were acknowledged before the newest complete backup began
+
+	restored atomic.Int64 // records of the changelog that the last run of Streams has read
 }
 
 // Streams works exactly once while backups, sweeps and its own DeleteRecords run. Then everything is killed, and the disks are deleted. After
@@ -42,8 +45,15 @@ func TestStoreRestoresStreams(t *testing.T) {
 	if jumps := d.restoreAndContinue("after a crash"); len(jumps) > 0 {
 		t.Errorf("the state after a crash was not that of the changelog: %v", jumps)
 	}
-	// That run has ended in order, and its directory is ahead of the backup. Streams may keep or discard it, but must skip no input.
-	d.restoreAndContinue("with newer local state")
+	// That run has ended in order, so its directory is ahead of the backup. Streams polls the changelog once from there. It discards the
+	// state if OFFSET_OUT_OF_RANGE arrives within poll.ms, and otherwise takes a position beyond the end for a complete restoration
+	// (StoreChangelogReader.hasRestoredToEnd). With the default of 100 ms either can happen, so the test forces each.
+	if jumps := d.restoreAndContinue("with newer local state and a short poll", "1"); len(jumps) == 0 {
+		t.Error("Streams has discarded local state that is ahead of its changelog: update docs/reference/clients.md")
+	}
+	if d.restoreAndContinue("with newer local state and a long poll", "5000"); d.restored.Load() == 0 {
+		t.Error("Streams has kept local state that is ahead of its changelog, although it had time to get OFFSET_OUT_OF_RANGE")
+	}
 	d.must(os.RemoveAll(d.stateDir))
 	if jumps := d.restoreAndContinue("without local state"); len(jumps) > 0 {
 		t.Errorf("the state was not that of the changelog: %v", jumps)
@@ -54,12 +64,14 @@ func TestStoreRestoresStreams(t *testing.T) {
 }
 
 // startStreams writes a pid file beside those of the nodes, so that Streams is killed with them.
-func (d *disaster) startStreams() (stop func()) {
+func (d *disaster) startStreams(pollMs ...string) (stop func()) {
+	d.restored.Store(0)
 	pidFile := filepath.Join(d.disks, "streams.pid")
 	command := append([]string{"sh", "-c", `echo $$ >"$0"; exec "$@"`, pidFile},
 		program(d.t, "streams", d.chronik.servers, d.input, d.output, d.group, d.stateDir, "classic")...)
+	command = append(command, pollMs...)
 	return d.start(func(ctx context.Context) error {
-		err := runProgram(ctx, command, func(event) {})
+		err := runProgram(ctx, command, func(e event) { d.restored.Add(int64(e.number)) })
 		if err != nil && strings.Contains(err.Error(), "ended: signal: killed") && ctx.Err() == nil {
 			return nil
 		}
@@ -122,7 +134,7 @@ func (d *disaster) awaitMoved(what, topic string, local bool) {
 
 // restoreAndContinue restores the newest complete backup into a new cluster, and runs Streams there with more input. It returns where
 // its counts do not continue those of the restored changelog.
-func (d *disaster) restoreAndContinue(how string) (jumps []string) {
+func (d *disaster) restoreAndContinue(how string, pollMs ...string) (jumps []string) {
 	d.startEmpty()
 	number, err := d.newestComplete("--from", d.store, "--cluster", d.oldID)
 	d.must(err)
@@ -134,7 +146,7 @@ func (d *disaster) restoreAndContinue(how string) (jumps []string) {
 	state := d.counts()
 	ends, err := offsetsOf(d.t, d.chronik.admin.ListEndOffsets, d.output)
 	d.must(err)
-	stop := d.startStreams()
+	stop := d.startStreams(pollMs...)
 	for range 2 {
 		d.write(d.chronik)
 		d.awaitEachInput()

@@ -12,7 +12,7 @@ import org.apache.kafka.streams.processor.StateRestoreListener;
 /**
  * Kafka Streams counts numbers by their remainder, exactly once and through a repartition topic, until its input ends. For each number it writes a
  * record with the key "REMAINDER:COUNT" and the number as its value. It reports how many records it has restored, in the format of Member.
- * Arguments: ADDRESSES INPUT OUTPUT APPLICATION_ID STATE_DIRECTORY GROUP_PROTOCOL.
+ * Arguments: ADDRESSES INPUT OUTPUT APPLICATION_ID STATE_DIRECTORY GROUP_PROTOCOL [POLL_MS].
  */
 public class StreamsCounter {
     static final int REMAINDERS = 12;
@@ -21,6 +21,9 @@ public class StreamsCounter {
         Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", args[0], "application.id", args[3], "state.dir", args[4],
             "group.protocol", args[5], "processing.guarantee", "exactly_once_v2", "commit.interval.ms", 300, "repartition.purge.interval.ms", 300,
             "statestore.cache.max.bytes", 0, "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class));
+        if (args.length > 6) {
+            config.put("poll.ms", args[6]);
+        }
         var builder = new StreamsBuilder();
         builder.<String, String>stream(args[1])
             .groupBy((key, number) -> "" + Integer.parseInt(number) % REMAINDERS, Grouped.as("remainders"))
