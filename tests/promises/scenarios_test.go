@@ -302,6 +302,7 @@ func backups(s *script) {
 			chronikctl backup verify -o $O
 			! chronikctl store status
 			? chronikctl store status -o $O
+			chronikctl store forget --dry-run -o $O
 			! rm "$STORE"/*/owner
 			chronikctl store claim --yes -o $O`, "$O", format))
 		s.start(1, 3)

@@ -201,6 +201,18 @@ func TestKeepAndExpireBackups(t *testing.T) {
 	expect(t, "keep an expired one", m.Store.KeepBackup(t.Context(), 2, 2000), ErrUnknownBackup)
 }
 
+func TestDeleteBackupNeedsItsVersion(t *testing.T) {
+	c, _ := cluster(t, 1, nil)
+	found := &metadata.ClusterFounded{ClusterID: "c", MetadataVersion: metadata.BackupDeletionVersion - 1, Founders: []metadata.Voter{{NodeID: 1, DiskID: uuid.UUID{1}}}}
+	expect(t, "found", c.propose(t.Context(), "found", func(d *draft) error { return d.add(found) }), nil)
+	expect(t, "store", c.Store.CreateStore(t.Context(), "/store"), nil)
+	expect(t, "commit", c.Store.CommitBackup(t.Context(), metadata.Backup{Number: 1}, nil), nil)
+	err := c.Store.DeleteBackup(t.Context(), 1, 0, true)
+	if !errors.Is(err, metadata.ErrVersion) || !strings.Contains(err.Error(), "--finalize") || c.Image().Backup(1) == nil {
+		t.Errorf("%v, and %v remain", err, c.Image().Backups())
+	}
+}
+
 func TestDeleteBackup(t *testing.T) {
 	m, _ := mirrorCluster(t, 1)
 	expect(t, "store", m.Store.CreateStore(t.Context(), "/store"), nil)

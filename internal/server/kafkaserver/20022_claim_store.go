@@ -12,12 +12,17 @@ import (
 
 func init() {
 	registerAdmin(&api{key: kmsg.Key(chronikapi.ClaimStore), private: true}, (*operatorAPIs).claimStore, mirrorResponse)
-	mapErrors(errorMapping{owner.ErrClaimRefused, kerr.InvalidRequest})
+	mapErrors(errorMapping{owner.ErrClaimRefused, kerr.InvalidRequest}, errorMapping{owner.ErrForgetRefused, kerr.InvalidRequest})
 }
 
-// claimStore begins or reports a claim of the store, or its plan.
+// claimStore begins or reports a claim of the store, or its plan. With Forget it gives up the store.
 func (h *operatorAPIs) claimStore(ctx context.Context, req *chronikapi.ClaimStoreRequest) (*chronikapi.ClaimStoreResponse, error) {
-	if h.claims == nil {
+	switch {
+	case req.Forget && h.forgetter == nil:
+		return nil, owner.ErrForgetRefused
+	case req.Forget:
+		return h.forgetter.Forget(ctx, req)
+	case h.claims == nil:
 		return nil, fmt.Errorf("%w: the controller's node has no [store] section in its configuration", owner.ErrClaimRefused)
 	}
 	return h.claims.Claim(ctx, req)

@@ -14,7 +14,7 @@ import (
 // backupChecks are part of checks.
 func backupChecks() map[kmsg.Key]check {
 	return map[kmsg.Key]check{
-		kmsg.Key(chronikapi.ClaimStore):      onCluster(metadata.OpAlter),
+		kmsg.Key(chronikapi.ClaimStore):      all(onCluster(metadata.OpAlter), on(checkClaimStore)),
 		kmsg.Key(chronikapi.DescribeBackups): all(onCluster(metadata.OpDescribe), on(checkDescribeBackups)),
 		kmsg.Key(chronikapi.ManageBackup):    all(onCluster(metadata.OpAlter), on(checkManageBackup)),
 		kmsg.Key(chronikapi.RestoreBackup):   checkRestoreBackup,
@@ -59,6 +59,13 @@ func checkDescribeBackups(x *access, req *chronikapi.DescribeBackupsRequest) ver
 			b.Saved = slices.DeleteFunc(b.Saved, func(t chronikapi.SavedTopic) bool { return x.hides(metadata.ACLTopic, t.Name) })
 		}
 	}}
+}
+
+func checkClaimStore(x *access, req *chronikapi.ClaimStoreRequest) verdict {
+	if req.Forget { // it may have the last copy of any topic
+		return verdict{err: x.requireSuperUser("give up the store")}
+	}
+	return verdict{}
 }
 
 func checkManageBackup(x *access, req *chronikapi.ManageBackupRequest) verdict {

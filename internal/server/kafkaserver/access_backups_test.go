@@ -14,11 +14,11 @@ func TestRightsOnBackups(t *testing.T) {
 	s := serverWithMirror(t)
 	requests := []kmsg.Request{&chronikapi.DescribeBackupsRequest{}, &chronikapi.ManageBackupRequest{}, &chronikapi.DescribeBackupsRequest{From: "/x"},
 		&chronikapi.ManageBackupRequest{From: "/x"}, &chronikapi.ManageBackupRequest{Action: chronikapi.BackupDelete},
-		&chronikapi.ManageBackupRequest{Action: chronikapi.BackupDeleteAny}}
+		&chronikapi.ManageBackupRequest{Action: chronikapi.BackupDeleteAny}, &chronikapi.ClaimStoreRequest{Forget: true, ValidateOnly: true}}
 	s.allow(t, "User:anna", metadata.OpDescribe, metadata.ACLCluster, metadata.ClusterResource)
 	s.allow(t, "User:ben", metadata.OpAll, metadata.ACLCluster, metadata.ClusterResource)
 	s.allow(t, "User:ben", metadata.OpDescribe, metadata.ACLTopic, "orders")
-	for allowed, principal := range map[int]string{0: "User:nobody", 1: "User:anna", 2: "User:ben", 6: "User:root"} {
+	for allowed, principal := range map[int]string{0: "User:nobody", 1: "User:anna", 2: "User:ben", len(requests): "User:root"} {
 		for i, req := range requests {
 			if err := s.mirrorVerdict(principal, req).err; (err == nil) != (i < allowed) {
 				t.Errorf("%s, %+v: %v", principal, req, err)

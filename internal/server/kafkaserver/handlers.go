@@ -67,6 +67,7 @@ type operatorAPIs struct {
 	backups    Backups
 	restores   Restores
 	claims     *owner.ClaimRunner
+	forgetter  *owner.Forgetter
 }
 
 // nodeAPIs serves the requests about this node and its disk, which need no controller.
@@ -103,7 +104,7 @@ func (s *Server) buildParts() {
 		replicas: d.Replicas, clock: d.Clock, leaderOf: s.leaderOf, nextProducerID: s.NextProducerID}
 	s.admin = &adminAPIs{clusterView: v, guard: s.guard, controller: d.Controller, limiter: s.limiter, clusterID: d.ClusterID}
 	s.operator = &operatorAPIs{clusterView: v, guard: s.guard, controller: d.Controller, limiter: s.limiter, clock: d.Clock,
-		mirrors: d.Mirrors, backups: d.Backups, restores: d.Restores, claims: d.Claims}
+		mirrors: d.Mirrors, backups: d.Backups, restores: d.Restores, claims: d.Claims, forgetter: d.Forgetter}
 	s.node = &nodeAPIs{clusterView: v, guard: s.guard, clusterID: d.ClusterID, config: d.Config, replicas: d.Replicas, store: d.Store,
 		storeStatus: d.StoreStatus, certs: d.Certs, started: d.Started, mirrorSpeedup: d.MirrorSpeedup, storeSpeedup: d.StoreSpeedup,
 		peers: d.Peers, troubles: s.Troubles, stats: s.Stats, latencies: s.Latencies, syncLatency: d.SyncLatency,

@@ -67,6 +67,8 @@ type Deps struct {
 	Backups Backups
 	// Claims plans and runs claims of the store; nil refuses them.
 	Claims *owner.ClaimRunner
+	// Forgetter gives up the store; nil refuses that.
+	Forgetter *owner.Forgetter
 	// StoreStatus describes the object store; nil stands for none.
 	StoreStatus StoreStatus
 	// Client reaches the controller, which may be this node.

@@ -310,7 +310,7 @@ func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
 		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Clock: n.clock, Meta: n.meta, Controller: n.controller,
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Offsets: n.broker.Offsets, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
-		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.clock.Troubles, n.replicas.Troubles},
+		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, Forgetter: n.remote.forgetter, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.clock.Troubles, n.replicas.Troubles},
 		MirrorSpeedup: n.mirrors.speedup, StoreSpeedup: n.remote.speedup,
 	}, n.limits())
 	if err != nil {

@@ -29,6 +29,8 @@ type remote struct {
 	status   *status.Monitor
 	sweeps   *sweep.Runner      // nil without [store]
 	claims   *owner.ClaimRunner // nil without [store]
+
+	forgetter *owner.Forgetter
 }
 
 // buildRemote creates the parts. It runs on every node, also without [store], when the broker exists and the metadata is not yet applied.

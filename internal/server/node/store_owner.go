@@ -11,10 +11,11 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 )
 
-// buildOwner creates what checks and advances the object owner (S6). A node without [store] only answers the others.
+// buildOwner creates what checks and advances the object owner (S6). A node without [store] answers the others, and can give up the store.
 func (n *Node) buildOwner() {
-	peers := &owner.Peers{NodeID: n.id.NodeID, Mesh: n.mesh, Replicas: n.replicas, Meta: n.meta}
+	peers := &owner.Peers{NodeID: n.id.NodeID, Mesh: n.mesh, Replicas: n.replicas, Meta: n.meta, Section: n.remote.objects != nil}
 	n.remote.logs = peers
+	n.remote.forgetter = &owner.Forgetter{Controller: n.controller.Store, Image: n.meta.Image, Ask: peers.Holdings, Parallel: inParallel, Logger: n.logger}
 	peers.Serve()
 	if n.remote.objects == nil {
 		return

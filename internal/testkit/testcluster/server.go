@@ -245,6 +245,9 @@ func (s *Server) parseReady(line string) error {
 // SetConfig changes the configuration file for the next start.
 func (s *Server) SetConfig(change func(old string) string) { s.o.Config = change(s.o.Config) }
 
+// SetEnv replaces Options.Env for the next start.
+func (s *Server) SetEnv(env []string) { s.o.Env = env }
+
 // SetBinary changes the path of the server for the next start.
 func (s *Server) SetBinary(path string) { s.o.Binary = path }
 

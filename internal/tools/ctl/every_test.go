@@ -101,6 +101,7 @@ var forms = []struct{ command, works, fails string }{
 	{"rollback", "", ""},
 	{"status", "", "--interval 1ms"},
 	{"store claim", "", "now"},
+	{"store forget", "", "now"},
 	{"store status", "", ""},
 	{"topic add-partitions", "orders -n 1 --dry-run", "orders"},
 	{"topic alter", "orders -p 4 --dry-run", "orders -p 1"},

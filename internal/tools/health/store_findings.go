@@ -107,6 +107,9 @@ func (s *Store) misconfigured() Finding {
 	if urls = slices.Compact(urls); len(other) > 0 {
 		parts = append(parts, fmt.Sprintf("store.url is %s on %s", some(urls), NodeList(other)))
 	}
+	if len(s.NodesWith(chronikapi.AccessNoSection)) > 0 && s.State == chronikapi.StoreReady {
+		next += "\nto run without a store instead: " + cli.Ctl("store forget").With("--dry-run").String()
+	}
 	if len(other) == answering && len(urls) == 1 {
 		next += "\nif the store has moved there: " + cli.Ctl("store claim").With("--dry-run").String()
 	}
@@ -280,22 +283,23 @@ func (s *Store) failingUploads() Finding {
 		return Finding{}
 	}
 	f := long[0]
-	if cause, ok := strings.CutPrefix(f.Error, "local retention has stopped: "); ok { // upload.ErrOnlyCopy
-		return stoppedRetention(f, cause)
+	if f.OnlyCopy {
+		return stoppedRetention(f)
 	}
 	return Finding{Code: StoreUploadFailing, Next: "remove the cause; uploads continue by themselves",
 		Text: fmt.Sprintf("the upload of %s has been failing for %s: %s", PartitionName(f.Topic, f.Partition), RoughSpan(f.ForMs), f.Error)}
 }
 
 // stoppedRetention is the finding about a partition whose disks have the rest of a lost object (S7).
-func stoppedRetention(f chronikapi.StoreFailure, cause string) Finding {
+func stoppedRetention(f chronikapi.StoreFailure) Finding {
 	other := "or rebuild the manifest: " + cli.Ctl("store claim").With("--dry-run").String()
-	if _, offset, ok := strings.Cut(cause, " only from offset "); ok {
+	if offset := f.OnDiskFrom; offset > 0 {
 		trim := cli.Ctl("topic trim", fmt.Sprintf("%s:%d", f.Topic, f.Partition)).With("--before", offset).With("--dry-run")
-		other = fmt.Sprintf("or give up all records before offset %s, also the intact ones: %s", offset, trim)
+		other = fmt.Sprintf("or give up all records before offset %d, also the intact ones: %s", offset, trim)
 	}
 	return Finding{Code: StoreUploadFailing, Next: "put the object back; the next retention check finds it\n" + other,
-		Text: fmt.Sprintf("local retention of %s has been stopped for %s: %s", PartitionName(f.Topic, f.Partition), RoughSpan(f.ForMs), cause)}
+		Text: fmt.Sprintf("local retention of %s has been stopped for %s: %s", PartitionName(f.Topic, f.Partition), RoughSpan(f.ForMs),
+			strings.TrimPrefix(f.Error, "local retention has stopped: "))}
 }
 
 func (s *Store) stoppedSweep() Finding {

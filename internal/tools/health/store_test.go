@@ -33,9 +33,9 @@ func TestStoreFindings(t *testing.T) {
 		return func(s *Store) { s.Nodes[0].Access, s.Nodes[0].Error, s.Backups.Error = access, "because", "because" }
 	}
 	failure := []chronikapi.StoreFailure{{Topic: "orders", Partition: 2, Error: "no space", ForMs: 2 * minuteMs}}
-	held := func(cause string) func(*Store) {
+	held := func(from int64) func(*Store) {
 		return func(s *Store) {
-			s.Failing = []chronikapi.StoreFailure{{Topic: "orders", Partition: 2, Error: "local retention has stopped: " + cause, ForMs: minuteMs}}
+			s.Failing = []chronikapi.StoreFailure{{Topic: "orders", Partition: 2, Error: "lost", ForMs: minuteMs, OnlyCopy: true, OnDiskFrom: from}}
 		}
 	}
 	for _, c := range []struct {
@@ -59,6 +59,7 @@ func TestStoreFindings(t *testing.T) {
 		{"store-misconfigured", "store.url is /b on node 2", func(s *Store) { s.Nodes[1].URL = "/b" }},
 		{"store-misconfigured", "store claim", func(s *Store) { s.URL = "/old" }},
 		{"store-misconfigured store-disk-filling", "no [store] section on node 2", func(s *Store) { s.Nodes[1] = chronikapi.StoreNode{ID: 2, Access: chronikapi.AccessNoSection} }},
+		{"store-misconfigured", "store forget --dry-run", func(s *Store) { s.Nodes = []chronikapi.StoreNode{{ID: 1, Access: chronikapi.AccessNoSection}} }},
 		{"store-misconfigured", "is 2 min on node 1, but shorter on node 2", func(s *Store) { s.Nodes[0].RetentionMs, s.Nodes[1].RetentionMs = 2*minuteMs, minuteMs }},
 		{"", "", func(s *Store) { s.Nodes[0].RetentionMs = minuteMs }},
 		{"store-full store-disk-filling", "raise the quota", refuse(chronikapi.AccessFull)},
@@ -73,9 +74,8 @@ func TestStoreFindings(t *testing.T) {
 		{"backup-damaged", "verify --read-all", func(s *Store) { s.Backups.Damaged, s.Backups.DamageNeedsReadAll = 7, true }},
 		{"backup-failed", "because", func(s *Store) { s.Backups.Error = "because" }},
 		{"store-disk-filling store-upload-failing", "orders-2 has been failing for 2 min", func(s *Store) { s.Failing = failure }},
-		{"store-disk-filling store-upload-failing", "chronikctl topic trim orders:2 --before 10 --dry-run",
-			held("x.chunk is missing or damaged, and the disks have its records only from offset 10")},
-		{"store-disk-filling store-upload-failing", "chronikctl store claim --dry-run", held("a page of the manifest is lost: x.page")},
+		{"store-disk-filling store-upload-failing", "chronikctl topic trim orders:2 --before 10 --dry-run", held(10)},
+		{"store-disk-filling store-upload-failing", "chronikctl store claim --dry-run", held(0)},
 		{"", "", func(s *Store) { s.Blocked = []chronikapi.StoreBlocked{{Topic: "orders", ForMs: 1000}} }},
 		{"store-upload-blocked", "txn abort --producer 47", func(s *Store) {
 			s.Blocked = []chronikapi.StoreBlocked{{Topic: "orders", ProducerID: 47, ForMs: minuteMs}}

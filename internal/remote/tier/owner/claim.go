@@ -185,7 +185,7 @@ func (c *Claimer) adopt(ctx context.Context, p *plan, seized Held) error {
 			return err
 		}
 		_, err = c.Controller.ProposeStore(ctx, "claim heads", func(im *metadata.Image) ([]metadata.Event, error) {
-			if im.Store().ClaimedOffset != p.im.Store().ClaimedOffset {
+			if im.Store() == nil || p.im.Store() == nil || im.Store().ClaimedOffset != p.im.Store().ClaimedOffset {
 				return nil, fmt.Errorf("%w: another claim has begun", ErrClaimRefused)
 			}
 			if err := sameTiering(p.im, im, some); err != nil {

@@ -40,7 +40,7 @@ func (c *Claimer) planOwned(ctx context.Context, report chronikapi.ClaimPlan) (*
 	if p.partitions = slices.DeleteFunc(p.partitions, func(part *partition) bool { return part.outcome == kept }); len(p.partitions) == 0 {
 		return &plan{report: report}, ErrOwned
 	}
-	// The tool recognizes such a plan by the first words of its reason.
+	p.report.Owned = true
 	p.report.Reason = fmt.Sprintf("the cluster owns it, but it has lost the manifests of %d of the tiered partitions", len(p.partitions))
 	if _, err := c.Prefix.Check(ctx); err != nil { // in a directory that was unmounted meanwhile every object has seemed lost
 		return p, err

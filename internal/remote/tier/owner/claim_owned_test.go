@@ -73,8 +73,8 @@ func TestClaimOfAnOwnedStore(t *testing.T) {
 			c.happens(d)
 			before, offset := d.Names(), d.im.Offset()
 			plan := must(d.claimer().Plan(ctx, Choices{}))
-			if !strings.HasPrefix(plan.Reason, "the cluster owns it") {
-				t.Errorf("the tool takes the reason %q for a takeover", plan.Reason)
+			if !plan.Owned {
+				t.Errorf("the tool takes the plan for a takeover: %s", plan.Reason)
 			}
 			if plan.Losses > 0 {
 				if _, err := d.claimer().Claim(ctx, Choices{}); !errors.Is(err, ErrClaimRefused) {

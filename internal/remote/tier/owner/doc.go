@@ -38,4 +38,5 @@
 //	claim_owned.go      the claim of an owned store that has lost manifests
 //	claim_rebuild.go    a manifest from the chunks of a partition
 //	claim_runner.go     the requests of the tool
+//	forget.go           giving up the store (S19)
 package owner

@@ -26,6 +26,8 @@ var (
 	// with the id of a lost one, whose backups would expire after a claim.
 	ErrUsed = errors.New("another cluster with this id has used the store; give this one another store.url, and to restore the other's backups, " +
 		"pass the present one to --from")
+	// ErrGivenUp is returned if a cluster without a store finds its own objects.
+	ErrGivenUp = errors.New("the cluster has given up this store; to take it back with its backups: chronikctl store claim --dry-run")
 	// ErrClaiming is returned while a claim runs, and after one that was interrupted.
 	ErrClaiming = errors.New("a claim of the store has not finished")
 )
@@ -35,7 +37,7 @@ func NeedsClaim(err error) bool {
 	if errors.Is(err, ErrUsed) {
 		return false
 	}
-	for _, e := range []error{ErrForgotten, ErrForeign, ErrEarlier, ErrMissing, ErrDamaged, ErrOtherURL, ErrClaiming} {
+	for _, e := range []error{ErrForgotten, ErrForeign, ErrEarlier, ErrMissing, ErrDamaged, ErrOtherURL, ErrClaiming, ErrGivenUp} {
 		if errors.Is(err, e) {
 			return true
 		}

@@ -59,17 +59,21 @@ type Peers struct {
 	Mesh     *peer.Mesh
 	Replicas *replica.Set
 	Meta     *metalog.Log
+	// Section is set if the node has a [store] section.
+	Section bool
 }
 
-// question asks for the hash of an entry of the metadata log, unless it has a Probe.
+// question asks for the hash of an entry of the metadata log, unless it has a Probe or asks for Holdings.
 type question struct {
-	Entry int64  `json:"entry,omitempty"`
-	Probe *Probe `json:"probe,omitempty"`
+	Entry    int64  `json:"entry,omitempty"`
+	Probe    *Probe `json:"probe,omitempty"`
+	Holdings bool   `json:"holdings,omitempty"`
 }
 
 type answer struct {
-	Hash  Hash  `json:"hash"`
-	Local Local `json:"local"`
+	Hash     Hash     `json:"hash"`
+	Local    Local    `json:"local"`
+	Holdings Holdings `json:"holdings,omitzero"`
 }
 
 // callWait bounds a call of another node.
@@ -94,13 +98,35 @@ func (p *Peers) Inspect(ctx context.Context, node int32, probe Probe) (Local, er
 	return a.Local, err
 }
 
+// Holdings asks a node what it has of the tiered partitions. It needs metadata.ForgetVersion.
+func (p *Peers) Holdings(ctx context.Context, node int32) (Holdings, error) {
+	a, err := p.rpc().Ask(ctx, node, question{Holdings: true})
+	return a.Holdings, err
+}
+
 func (p *Peers) answer(_ context.Context, q question) (a answer, err error) {
-	if q.Probe == nil {
+	switch {
+	case q.Holdings:
+		a.Holdings = p.holdings()
+	case q.Probe == nil:
 		a.Hash, err = p.Kept(q.Entry)
-	} else {
+	default:
 		a.Local, err = p.inspect(*q.Probe)
 	}
 	return a, err
+}
+
+func (p *Peers) holdings() Holdings {
+	h := Holdings{Section: p.Section, Starts: map[uuid.UUID]map[int32]int64{}}
+	for _, r := range p.Replicas.All() {
+		if id, log := r.ID(), r.Log(); r.Tiered() && log != nil && log.Fault() == nil {
+			if h.Starts[id.Topic] == nil {
+				h.Starts[id.Topic] = map[int32]int64{}
+			}
+			h.Starts[id.Topic][id.Partition] = log.Start()
+		}
+	}
+	return h
 }
 
 func (p *Peers) inspect(probe Probe) (Local, error) {

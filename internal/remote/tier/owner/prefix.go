@@ -71,14 +71,27 @@ func (p Prefix) Inspect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.judge(ctx, h.Mark)
+	return p.accept(ctx, h.Mark)
+}
+
+// accept is judge, also for a cluster without a store. Objects beside its own mark are those of a store that it has given up, and a sweep
+// would delete them (S19).
+func (p Prefix) accept(ctx context.Context, m Mark) error {
+	if err := p.judge(ctx, m); err != nil || p.Log.Image().Store() != nil {
+		return err
+	}
+	err := p.unused(ctx)
+	if errors.Is(err, ErrMissing) {
+		return ErrGivenUp
+	}
+	return err
 }
 
 // Create writes the first object, or accepts the one that an interrupted call has written. The controller then records the URL in the
 // metadata, and never calls Create again.
 func (p Prefix) Create(ctx context.Context) error {
 	err := p.create(ctx)
-	if NeedsClaim(err) {
+	if NeedsClaim(err) && !errors.Is(err, ErrGivenUp) {
 		return fmt.Errorf("%w (%w)", ErrUsed, err)
 	}
 	return err
@@ -98,7 +111,7 @@ func (p Prefix) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.judge(ctx, h.Mark)
+	return p.accept(ctx, h.Mark)
 }
 
 // unused fails if the prefix has topics or backups. Then these disks were copied before the store was set up, and a sweep would delete them.

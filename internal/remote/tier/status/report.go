@@ -1,12 +1,14 @@
 package status
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/objstore"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload/runner"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -111,8 +113,12 @@ func (m *Monitor) addUploads(r *Report, im *metadata.Image, waiting map[uuid.UUI
 		r.Counts.BlockedPartitions += int64(len(t.Blocked))
 		r.Counts.FailingPartitions += int64(t.Failing)
 		if t.Err != nil {
-			r.Failing = append(r.Failing, chronikapi.StoreFailure{Topic: topic.Name, Partition: t.ErrPartition, Error: t.Err.Error(),
-				ForMs: now.Sub(t.ErrSince).Milliseconds()})
+			f := chronikapi.StoreFailure{Topic: topic.Name, Partition: t.ErrPartition, Error: t.Err.Error(), ForMs: now.Sub(t.ErrSince).Milliseconds(),
+				OnlyCopy: errors.Is(t.Err, upload.ErrOnlyCopy)}
+			if partial := (*upload.PartialCopy)(nil); errors.As(t.Err, &partial) {
+				f.OnDiskFrom = partial.From
+			}
+			r.Failing = append(r.Failing, f)
 		}
 		for _, b := range t.Blocked {
 			key := blocker{partition.ID{Topic: t.ID, Partition: b.Partition}, b.FirstOffset}

@@ -75,7 +75,7 @@ func (r *run) owns(ctx context.Context) error {
 	if _, err := r.Owner.Check(ctx); err != nil {
 		return err
 	}
-	if r.Cluster.Image().Store().ClaimedOffset != r.im.Store().ClaimedOffset {
+	if s := r.Cluster.Image().Store(); s == nil || s.ClaimedOffset != r.im.Store().ClaimedOffset {
 		return ErrNotNow
 	}
 	return nil

@@ -53,7 +53,19 @@ func (p *Partition) putBack(ctx context.Context, m *object.Manifest, read object
 	return err == nil
 }
 
-// onlyCopy names the lost object that has the local start. Package health reads the offset at the end of the text.
+// PartialCopy is an ErrOnlyCopy for a chunk, whose records the disks have from the offset From.
+type PartialCopy struct {
+	Object string
+	From   int64
+}
+
+func (e *PartialCopy) Error() string {
+	return fmt.Sprintf("%v: %s is missing or damaged, and the disks have its records only from offset %d", ErrOnlyCopy, e.Object, e.From)
+}
+
+func (e *PartialCopy) Unwrap() error { return ErrOnlyCopy }
+
+// onlyCopy names the lost object that has the local start.
 func (p *Partition) onlyCopy(m *object.Manifest, read object.PageReader, start int64) error {
 	e, _, err := m.Find(read, start)
 	if object.Lost(err) {
@@ -61,8 +73,7 @@ func (p *Partition) onlyCopy(m *object.Manifest, read object.PageReader, start i
 	} else if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %s is missing or damaged, and the disks have its records only from offset %d", ErrOnlyCopy,
-		p.folder.Name(e.ID, object.KindChunk), start)
+	return &PartialCopy{Object: p.folder.Name(e.ID, object.KindChunk), From: start}
 }
 
 // lastLost returns the end of the last lost chunk with offsets in [from, to), or 0. It stops at a lost page, and returns the end of that.

@@ -82,7 +82,7 @@ func (o *claimOptions) run(ctx context.Context, app *cli.App, c *metaclient.Clie
 		return err
 	}
 	if r, err = awaitClaim(ctx, app, c, chronikapi.ClaimStoreRequest{KeepLogs: o.keepLogs, Losses: plan.Losses}); err != nil {
-		if owned(&plan) {
+		if plan.Owned {
 			app.Hintf("the command is safe to repeat")
 		} else {
 			app.Hintf("a claim that has begun stops uploads until it has finished; the command is safe to repeat")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -61,12 +60,9 @@ func claimView(r *chronikapi.ClaimStoreResponse, text ...string) cli.View {
 	}}
 }
 
-// owned reports whether a plan only rebuilds manifests in a store that the cluster owns.
-func owned(p *chronikapi.ClaimPlan) bool { return strings.HasPrefix(p.Reason, "the cluster owns it") }
-
 func planText(p *chronikapi.ClaimPlan) []string {
 	text := []string{fmt.Sprintf("Claim of %s: %s.", p.URL, p.Reason)}
-	if owned(p) {
+	if p.Owned {
 		text = append(text, fmt.Sprintf("Tiered partitions: %d unchanged, %d rebuilt from their chunks, %d uploaded again.", p.Kept, p.Adopted, p.Uploaded))
 		return append(append(text, changesText(p)...), "Clients can keep running. Backups are neither dropped nor repaired.")
 	}
@@ -104,7 +100,7 @@ func doneText(planned, done *chronikapi.ClaimPlan) (text []string) {
 	if !slices.Equal(planned.Changes, done.Changes) {
 		text = append([]string{"The logs or the store have changed since the plan:"}, changesText(done)...)
 	}
-	if owned(done) {
+	if done.Owned {
 		return append(text, fmt.Sprintf("● The lost manifests in %s are replaced. Take a new backup: chronikctl backup now", done.URL))
 	}
 	return append(text, fmt.Sprintf("● The cluster owns %s. Restart its clients.", done.URL))

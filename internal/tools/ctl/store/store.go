@@ -14,6 +14,6 @@ func NewCommand(app *cli.App) *cobra.Command {
 
 The section [store] in the settings of each node names a bucket or a shared directory.`,
 	}
-	cmd.AddCommand(statusCommand(app), claimCommand(app))
+	cmd.AddCommand(statusCommand(app), claimCommand(app), forgetCommand(app))
 	return cmd
 }
