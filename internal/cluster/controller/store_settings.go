@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/config"
@@ -29,6 +30,10 @@ func (sr *settingRules) checkTiering(im *metadata.Image, t *metadata.Topic, afte
 	l := sr.layers(im, "")
 	l.Topic = after
 	if err := config.CheckTiering(before, l); err != nil {
+		if before[config.RemoteStorageEnable] == "true" && after[config.RemoteStorageEnable] != "true" && im.Cluster().MetadataVersion >= metadata.TopicRestoreVersion {
+			err = fmt.Errorf("%w. To get an untiered copy with all records, stop the topic's clients, take a backup, and run: "+
+				"chronikctl backup restore --topic %[2]s --as %[2]s-local --untiered", err, t.Name)
+		}
 		return complain(err)
 	}
 	if t != nil && config.Compacts(l) && hasTieredLog(im, t) {

@@ -19,7 +19,7 @@ func selectionOf(im *metadata.Image, req *chronikapi.RestoreBackupRequest) (sel 
 	if err := controller.CheckTopicsRestorable(im); err != nil {
 		return sel, err
 	}
-	sel = steps.Selection{Topics: namesOf(req), As: req.As, UntilMs: req.UntilMs}
+	sel = steps.Selection{Topics: namesOf(req), As: req.As, UntilMs: req.UntilMs, Untiered: req.Untiered}
 	switch n := len(sel.Topics); {
 	case req.From != "" && req.From != im.Store().URL, req.Cluster != "" && object.ClusterName(req.Cluster) != object.ClusterName(im.Cluster().ID):
 		return sel, refuse("Topics are restored only from this cluster's own backups.")
@@ -54,7 +54,7 @@ func (d *Director) startTopics(ctx context.Context, req *chronikapi.RestoreBacku
 		return t.Former == name && t.Name == cmp.Or(req.As, name)
 	}
 	if r := d.o.Controller.Image().Restore(); r != nil && !r.Whole() && r.Phase != metadata.RestoreCancelling && selectorOf(req).Selects(backupOf(r)) &&
-		r.UntilMs == req.UntilMs && slices.EqualFunc(r.Only, namesOf(req), same) {
+		r.UntilMs == req.UntilMs && r.Untiered == req.Untiered && slices.EqualFunc(r.Only, namesOf(req), same) {
 		return nil // the answer to an earlier request was lost
 	}
 	return d.startPlanned(ctx, req)

@@ -65,7 +65,10 @@ interrupted: run the command again to follow it, or to try again what has failed
 			defer c.Close()
 			c.SetReason(reason)
 			w.send = c.RestoreBackup
-			return w.run(cmd.Context())
+			if err = w.run(cmd.Context()); err == nil && w.req.Untiered {
+				w.warnOfLaterRecords(cmd.Context(), c.Admin())
+			}
+			return err
 		},
 	}
 	w.out.Register(cmd)
@@ -77,6 +80,7 @@ interrupted: run the command again to follow it, or to try again what has failed
 	f.StringSliceVar(&w.req.Topics, "topic", nil, "restore only the topic with this `NAME` in the backup; may be repeated")
 	f.StringVar(&w.req.As, "as", "", "give the only topic the name `NEW`")
 	f.StringVar(&w.until, "until", "", "end each partition of the topics before its first batch with a timestamp after `TIME`")
+	f.BoolVar(&w.req.Untiered, "untiered", false, "download tiered topics to the disks, and turn their tiering off")
 	f.BoolVar(&w.cancel, "cancel", false, "end the restore that runs, and delete the topics that it has created")
 	f.StringVar(&reason, "reason", "", "reason to record in the metadata history")
 	return cmd

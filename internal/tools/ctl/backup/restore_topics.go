@@ -35,6 +35,8 @@ func (w *restoring) parseTopics(cmd *cobra.Command) error {
 		return cli.Usagef("--as needs exactly one --topic")
 	case given("until") && n == 0:
 		return cli.Usagef("--until needs --topic")
+	case w.req.Untiered && n == 0:
+		return cli.Usagef("--untiered needs --topic")
 	case n > 0 && (w.req.From != "" || w.req.Cluster != ""):
 		return cli.Usagef("--topic restores from this cluster's own backups, and cannot be combined with --from or --cluster")
 	case n > chronikapi.MaxRestoreTopics:

@@ -103,7 +103,8 @@ func forgetText(p *chronikapi.ClaimPlan) []string {
 	if more := int64(p.Losses) - int64(len(shown)); more > 0 {
 		text = append(text, fmt.Sprintf("  and %s more; -o json lists up to %s", cli.Count(more), cli.Count(chronikapi.MaxClaimChanges)))
 	}
-	return append(text, "To keep them, the nodes need their [store] section. For each topic, stop its clients, and run: chronikctl backup now",
-		"Then delete the topic, and restore it to the disks with the options --topic and --untiered of: chronikctl backup restore",
-		"The deleted topic is listed here until it has left the trash.")
+	topic := shown[0].Topic
+	return append(text, "To keep them, copy each topic to the disks while the nodes have their [store] section. Stop its clients, and run: chronikctl backup now",
+		"then: "+cli.Ctl("backup restore").With("--topic", topic).With("--as", topic+"-local").With("--untiered").String(),
+		"Then delete the tiered topic. It is listed here while it is in the trash.")
 }

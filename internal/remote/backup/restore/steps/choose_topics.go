@@ -19,9 +19,10 @@ type Selection struct {
 	// Backup is one of the cluster's own, or nil for the newest that has all the topics.
 	Backup *metadata.Backup
 	// Topics are distinct names in the backup. As is empty, or the new name of the only one.
-	Topics  []string
-	As      string
-	UntilMs int64
+	Topics   []string
+	As       string
+	UntilMs  int64
+	Untiered bool
 }
 
 // selectTopics chooses the backup, sets p.Restore, and adds the obstacles to its start. It returns what the backup has of the topics, in
@@ -35,7 +36,7 @@ func (p *Plan) selectTopics(ctx context.Context, s objstore.Store, here Here, se
 	d := p.Backup
 	v, err := readSaved(ctx, s, d)
 	if err == nil {
-		err = v.keepOnly(only)
+		err = v.keepOnly(only, sel.Untiered)
 	}
 	if unreadable(err) {
 		p.refuse("Backup %d cannot be read: %v. Give the number of an earlier one.", d.ID.Number, err)
@@ -44,7 +45,7 @@ func (p *Plan) selectTopics(ctx context.Context, s objstore.Store, here Here, se
 		return nil, err
 	}
 	p.Restore = metadata.Restore{From: s.String(), Cluster: p.Folder, Backup: d.ID.Number, Random: d.ID.Random, TakenMs: d.Time.UnixMilli(),
-		Topics: int32(len(only)), Partitions: int32(v.partitions()), Only: only, UntilMs: sel.UntilMs}
+		Topics: int32(len(only)), Partitions: int32(v.partitions()), Only: only, UntilMs: sel.UntilMs, Untiered: sel.Untiered}
 	for i := range v.topics {
 		for _, h := range v.topics[i].Heads {
 			p.Restore.Bytes += h.Bytes
@@ -145,7 +146,7 @@ func (p *Plan) warnOfRecreation(ctx context.Context, s objstore.Store, im *metad
 }
 
 // keepOnly drops all topics but those of a restore of topics, and gives these their new names.
-func (v *saved) keepOnly(only []metadata.RestoredTopic) error {
+func (v *saved) keepOnly(only []metadata.RestoredTopic, untiered bool) error {
 	var kept []controller.BackupTopic
 	var frozen []string
 	for _, want := range only {
@@ -154,6 +155,9 @@ func (v *saved) keepOnly(only []metadata.RestoredTopic) error {
 			return fmt.Errorf("%w: the backup lacks topic %q", catalog.ErrDamaged, want.Former)
 		}
 		v.topics[i].As = want.Name
+		if untiered {
+			untier(&v.topics[i])
+		}
 		if kept = append(kept, v.topics[i]); slices.Contains(v.frozen, want.Former) {
 			frozen = append(frozen, want.Former)
 		}

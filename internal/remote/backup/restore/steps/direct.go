@@ -123,7 +123,7 @@ func (x *Direction) createOnly(ctx context.Context, r *metadata.Restore) error {
 	}
 	v, err := readSaved(ctx, s, d)
 	if err == nil {
-		err = v.keepOnly(r.Only)
+		err = v.keepOnly(r.Only, r.Untiered)
 	}
 	if err == nil {
 		err = x.Controller.RestoreTopics(ctx, r.ID, v.topics)

@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
@@ -61,6 +62,18 @@ func sourceOf(saved *catalog.Head, tiering bool) metadata.HeadChange {
 	h := saved.Head
 	return metadata.HeadChange{TopicID: saved.Topic, Partition: saved.Partition, LeaderEpoch: h.Manifest.Epoch, Sequence: h.Manifest.Sequence,
 		Manifest: h.Manifest, LogStart: h.LogStart, End: h.End, EndEpoch: h.EndEpoch, Tiered: h.Tiered && tiering, Bytes: h.Bytes, Spanning: h.Spanning}
+}
+
+// untier makes a topic return with its logs on the disks, and without the settings of tiering. Its effective cleanup policy stays.
+func untier(t *controller.BackupTopic) {
+	t.Own, t.Effective = maps.Clone(t.Own), maps.Clone(t.Effective)
+	for _, name := range []string{config.RemoteStorageEnable, config.LocalRetentionMs, config.LocalRetentionBytes} {
+		delete(t.Own, name)
+		delete(t.Effective, name)
+	}
+	for i := range t.Heads {
+		t.Heads[i].Tiered = false
+	}
 }
 
 func (v *saved) partitions() (n int) {
