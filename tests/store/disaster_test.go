@@ -140,7 +140,7 @@ func manyPartitions(r *rig, nodes int) {
 	r.read("wide", 0)
 	chunks, n := int64(len(r.list("", ".chunk"))), downloads.Load()
 	if r.Logf("%d requests for %d chunks", n, chunks); n < 2*partitions || n > 3*chunks {
-		r.Error("each chunk should be read once, with a request for its footer and one for its block")
+		r.Error("each chunk should be read once, with one request for its block and footer")
 	}
 }
 
