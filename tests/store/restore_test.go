@@ -239,9 +239,9 @@ func TestLostChunk(t *testing.T) {
 			t.Errorf("topics are left: %v", got)
 		}
 		r.want(cli.ExitFailed, from, "2 partitions failed")
-		r.want(0, from+" --skip-missing", "orders-0 begins at offset 11", "tiered-0 begins at offset 4")
-		r.committed("billing", "orders", 0, 11)
-		r.has("orders", 0, "11=v11 12=new")
+		r.want(0, from+" --skip-missing", "orders/0 lacks offsets 10 to 10", "tiered-0 begins at offset 4")
+		r.committed("billing", "orders", 0, 2)
+		r.has("orders", 0, strings.Join(want[:10], " ")+" 11=v11 12=new")
 		r.has("tiered", 0, strings.Join(want[4:], " ")+" 12=new")
 		r.want(0, "backup now")
 		r.want(0, "backup verify --read-all")
