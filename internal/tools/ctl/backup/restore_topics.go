@@ -80,7 +80,7 @@ func newNames(r *chronikapi.RestoreBackupResponse) string {
 // planDetails says where a plan takes its records from, and for topics what they get.
 func planDetails(r *chronikapi.RestoreBackupResponse) []string {
 	if len(r.Only) == 0 {
-		return []string{"From " + restoreSource(r) + "."}
+		return append(lossLines(r), "From "+restoreSource(r)+".")
 	}
 	var ranges, readers, seeks []string
 	for _, t := range r.Only {

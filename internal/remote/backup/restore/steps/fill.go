@@ -75,7 +75,10 @@ func asLost(err error, name string, base, end int64) error {
 	if !strings.Contains(err.Error(), name) { // it names the copy
 		err = fmt.Errorf("%s: %w", name, err)
 	}
-	return &lostError{base, end, fmt.Errorf("records below offset %d are lost: %w", end, err)}
+	if base < end {
+		err = fmt.Errorf("offsets %d to %d are lost: %w", base, end-1, err)
+	}
+	return &lostError{base, end, err}
 }
 
 // worse returns the error to act on. One that may pass comes first, because it may hide a later loss.
