@@ -332,7 +332,7 @@ groups:
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: 'Producers and groups of {{ $labels.chronik_cluster }} wait for a restore.'
+          summary: 'Clients of {{ $labels.chronik_cluster }} wait for a restore.'
           runbook_url: docs/reference/alerts.md#chronikrestorerunning
 
       # Mirrors

@@ -32,7 +32,7 @@ func TestBackupExamples(t *testing.T) {
 			continue
 		}
 		r := old
-		if e.command == "chronikctl backup restore" {
+		if e.command == "chronikctl backup restore" && !strings.Contains(e.line, "--topic") {
 			if fresh == nil {
 				fresh, _ = startWithStore(t, "CHRONIK_STORE_URL="+store)
 				fresh.must("for i in $(seq 300); do chronikctl backup list && break; sleep 0.1; done")

@@ -51,6 +51,7 @@ func (r *reader) backUp() {
 	r.do("backup list")
 	r.do("backup verify")
 	r.do("backup keep")
+	r.do("backup restore --topic")
 }
 
 func (r *reader) restore() {

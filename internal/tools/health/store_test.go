@@ -87,6 +87,9 @@ func TestStoreFindings(t *testing.T) {
 		{"restore-running", "3 of 9 partitions", func(s *Store) {
 			s.Restore, s.Backups.NewestCompleteMs = chronikapi.StoreRestore{Phase: "records", Partitions: 9, FilledPartitions: 3}, 1
 		}},
+		{"restore-running", "the clients of 2 topics wait for the restore from backup 7", func(s *Store) {
+			s.Restore = chronikapi.StoreRestore{Phase: "records", Backup: 7, OnlyTopics: 2}
+		}},
 		{"restore-failed", "orders-2: no space", func(s *Store) {
 			s.Restore = chronikapi.StoreRestore{Phase: "records", FailedPartitions: 1, Failures: failure}
 		}},

@@ -215,6 +215,9 @@ func (f *Filler) fill(ctx context.Context, id partition.ID, j *job) (string, err
 	x := steps.Filling{Image: im, TopicID: id.Topic, Partition: id.Partition, Log: &ledLog{r, j.epoch}, From: from, To: paced{own, f.copies},
 		Report: f.o.Report, Parallel: parallel, NowMs: func() int64 { return time.Now().UnixMilli() }, Random: rand.Uint64,
 		Requests: f.o.scale(maxRequests), Progress: func(n int64) { j.bytes.Add(n) }}
+	if !im.Restore().Whole() { // the node's clients need its memory too
+		x.Blocks = 1
+	}
 	return r.Topic(), x.Run(ctx)
 }
 
