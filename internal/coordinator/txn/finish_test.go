@@ -89,6 +89,20 @@ func TestTopicsOfATransactionAfterTheRestoreOfABackup(t *testing.T) {
 	apply(&metadata.TopicTrashed{Name: "orders", TopicID: orders, TrashName: metadata.TrashName(orders), TimestampMs: began + 1},
 		&metadata.TopicRestored{TopicID: orders, Name: "orders-old", TimestampMs: began + 2})
 	expect("back from the trash under another name", "orders", orders)
+
+	// A topic that is being restored beside others gets no marker, and so it must get no records either.
+	again := uuid.UUID{3}
+	apply(&metadata.VersionFinalized{MetadataVersion: metadata.TopicRestoreVersion}, &metadata.BackupCommitted{Backup: metadata.Backup{Number: 1}},
+		&metadata.BackupRestoreStarted{Restore: metadata.Restore{From: "/store", Backup: 1, Only: []metadata.RestoredTopic{{ID: orders, Name: "orders"}}}},
+		fromBackup("orders", again))
+	for _, topic := range topicsOf(im, "orders", began) {
+		if topic.ID == again {
+			t.Error("markers go to the topic that is being restored")
+		}
+	}
+	if err := new(status).admit(im, again, 0); err != ErrConcurrent {
+		t.Errorf("a write to the topic that is being restored: %v", err)
+	}
 }
 
 // A restored topic gets markers only for names that it has had, and for all names as long as one of them is unknown (F12).

@@ -43,7 +43,11 @@ func (c *cluster) checkCommit(before *metadata.Image, events []metadata.Event, c
 		case *metadata.BackupCommitted:
 			c.checkBackup(&e.Backup)
 		case *metadata.BackupRestoreEnded:
-			c.checkRestored()
+			if c.image.LastRestore().Whole() {
+				c.checkRestored()
+			} else {
+				c.checkTopicRestored(before)
+			}
 		}
 	}
 	for _, h := range changed {
@@ -134,7 +138,7 @@ func (p *part) checkCopy(r *replica, old, h *metadata.Head, now *content) {
 	if p.uncleans == 0 && !p.c.backupWasOff && (h.End < old.End || h.LogStart > max(r.start, old.LogStart)) {
 		w.failf("the head of %s gives up records that its log has: from %+v to %+v", p, old, h)
 	}
-	if p.name != tableTopic {
+	if p.name != tableTopic && p.name != tableTopic+"-1" && p.name != tableTopic+"-2" { // see restoreTopics
 		p.compare(now.batches, log, "its leader")
 		p.checkOutcomes(now, r)
 		return

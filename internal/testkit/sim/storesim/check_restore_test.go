@@ -40,7 +40,7 @@ func (c *cluster) checkRestored() {
 		if r.lacks(p) {
 			saved.start, saved.batches, offset = r.lostTo, from(saved.batches, r.lostTo), max(offset, r.lostTo)
 		}
-		p.checkRestoredLog(&saved)
+		p.checkRestoredLog(r, &saved)
 		p.checkRestoredSettings(topic)
 		if p.name == inTopic && c.offset != offset {
 			w.failf("the application has the offset %d instead of %d in %s", c.offset, offset, c)
@@ -49,7 +49,7 @@ func (c *cluster) checkRestored() {
 }
 
 // checkRestoredLog checks that any replica that may lead has the records of the backup, and markers for all their transactions.
-func (p *part) checkRestoredLog(saved *content) {
+func (p *part) checkRestoredLog(source *restoreOf, saved *content) {
 	w := p.c.w
 	_, s := p.in(p.c.image)
 	h := p.headIn(p.c.image)
@@ -71,7 +71,7 @@ func (p *part) checkRestoredLog(saved *content) {
 		}
 		for i := range saved.batches {
 			b := &saved.batches[i]
-			if !saved.unended(i) || p.c.source.mayContradict(p) {
+			if !saved.unended(i) || source.mayContradict(p) {
 				continue
 			}
 			w.note("restore appends a marker")

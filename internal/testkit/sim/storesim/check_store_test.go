@@ -61,6 +61,11 @@ func (c *cluster) checkUpload(name string) {
 func (c *cluster) checkDelete(name string, sweepBeganMs int64) {
 	w := c.w
 	w.note("object deleted")
+	if f, _, _, ok := object.ParseName(name); ok {
+		if t := c.image.TopicByID(f.Topic); t != nil && t.Restoring() { // its leader may have checked this copy already
+			w.failf("%s deletes %s, which the restore of %s needs", c, name, t.Name)
+		}
+	}
 	for _, o := range w.clusters {
 		if o.id != c.id || !o.owns() {
 			continue

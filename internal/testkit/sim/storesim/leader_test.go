@@ -129,7 +129,7 @@ func (d *leadership) View() (upload.View, error) {
 		return upload.View{}, upload.ErrNotLeader
 	}
 	im, h, old := d.node.image, d.head, d.conflict
-	if d.lacking || d.hw < d.settledAt || im.Restore() != nil {
+	if d.lacking || d.hw < d.settledAt || im.WholeRestore() != nil || d.state.Restoring() {
 		return upload.View{}, upload.ErrNotReady
 	}
 	t, _ := d.part.in(im)

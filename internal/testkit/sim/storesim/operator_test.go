@@ -25,6 +25,8 @@ func (w *world) operate() {
 	switch {
 	case w.theme == copies:
 		story = w.fork
+	case w.restoresTopics():
+		story = w.restoreTopics
 	case w.theme == restores:
 		story = w.loseDisks
 	case w.theme == mixed && w.Seed/uint64(themes)%4 == 3:

@@ -107,6 +107,8 @@ var scorecard = []struct {
 	{"S17", "default-retention-applies", restores, few},
 	{"S17", "downtime-counts", restores, few},
 	{"S17", "epochs-do-not-jump", restores, few},
+	{"S17", "cancel-deletes-every-topic", restores, few},
+	{"S17", "copies-of-a-restore-swept", restores, few},
 	{"S18", "chunks-of-pages-unchecked", mixed, few},
 	{"S18", "sizes-unchecked", mixed, few},
 }

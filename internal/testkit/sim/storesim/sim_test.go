@@ -17,6 +17,7 @@ var situations = []string{
 	"log differs from its backup", "lost marker appended", "manifest has pages", "node crashes", "object deleted", "outage",
 	"owner is foreign", "read finds an object missing", "read follows a new head", "read from the store", "reader drops an aborted batch",
 	"request late", "request lost", "request repeated", "request repeated late", "restore appends a marker", "restore changes its controller",
+	"restore of a topic cancelled", "topic restored",
 	"restore rehearsed", "restore skips a lost chunk", "restored cluster serves", "rolled back", "store claimed", "stored records expire",
 	"tiered records deleted", "tiering begins", "tiering ends", "tombstone released", "topic leaves the trash", "transaction spans E",
 	"two copies run", "store goes back in time", "store is full", "store loses a chunk", "unclean election",
@@ -26,7 +27,7 @@ var situations = []string{
 // rare are the situations that the seeds of -short reach seldom or never.
 var rare = []string{
 	"claim reports: lost", "claim reports: newer", "claim reports: reset", "download continues on a new leader", "read follows a new head",
-	"restore changes its controller", "restore skips a lost chunk", "rolled back", "check finds a backup damaged", "checked backup restored",
+	"restore changes its controller", "restore of a topic cancelled", "restore skips a lost chunk", "rolled back", "check finds a backup damaged", "checked backup restored",
 }
 
 func TestSeeds(t *testing.T) {

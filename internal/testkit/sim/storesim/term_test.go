@@ -60,7 +60,7 @@ func (c *cluster) changeController() {
 			_ = t.sweep() // the next one repeats it
 		}
 	})
-	if c.source != nil {
+	if c.source != nil || c.image.Restore() != nil {
 		w.spawn(t.alive, t.direct)
 	}
 }

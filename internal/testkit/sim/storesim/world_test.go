@@ -124,6 +124,9 @@ func (w *world) applyTheme() {
 		w.focus, w.sweepMs, w.backupMs, w.slowPercent = eventsTopic, 150, pick[int64](s, 250, 700), pick(s, 0, 3, 8)
 	case restores:
 		w.calmMs, w.backupMs, w.keptMs, w.limitMs = w.now+2000, 250, 1200, pick[int64](s, 200, 500)
+		if w.restoresTopics() {
+			w.keptMs, w.sweepMs = 1, 150
+		}
 	}
 }
 
