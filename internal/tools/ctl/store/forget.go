@@ -106,5 +106,5 @@ func forgetText(p *chronikapi.ClaimPlan) []string {
 	topic := shown[0].Topic
 	return append(text, "To keep them, copy each topic to the disks while the nodes have their [store] section. Stop its clients, and run: chronikctl backup now",
 		"then: "+cli.Ctl("backup restore").With("--topic", topic).With("--as", topic+"-local").With("--untiered").String(),
-		"Then delete the tiered topic. It is listed here while it is in the trash.")
+		"Then delete the tiered topic. It is listed here while it is in the trash, even if you have copied it. See: chronikctl topic list --trash")
 }

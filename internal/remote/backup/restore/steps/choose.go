@@ -103,7 +103,7 @@ func (c *Choice) findCluster(ctx context.Context, s objstore.Store, self string)
 	}
 	switch len(others) {
 	case 0:
-		c.refuse("%s has no backup of another cluster. Give --from the store.url of the old cluster, not its folder below that.", s)
+		c.refuse("%s has no backup of another cluster. Give --from the store.url of the old cluster, not its folder below that. To restore topics of this cluster, give --topic.", s)
 	case 1:
 		return others[0], nil
 	default:

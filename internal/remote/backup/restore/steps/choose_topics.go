@@ -140,7 +140,7 @@ func (p *Plan) warnOfRecreation(ctx context.Context, s objstore.Store, im *metad
 		}
 	}
 	if len(recreated) > 0 {
-		p.warn("Deleted and created again since backup %d: %s. For the records from before that, give the number of an earlier backup.", oldest.Number, some(recreated))
+		p.warn("Deleted and created again since backup %d: %s. For the records from before that, give the number of a backup that has them, such as %d.", oldest.Number, some(recreated), oldest.Number)
 	}
 	return err
 }
