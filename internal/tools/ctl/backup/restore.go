@@ -259,17 +259,24 @@ func (w *restoring) end(r *chronikapi.RestoreBackupResponse) error {
 		for _, line := range problemLines(r) {
 			w.app.Hintf("%s", line)
 		}
-		who, cancel := "clients", "empties the cluster again"
-		if len(r.Only) > 0 {
-			who, cancel = "the clients of its topics", "deletes only its topics"
-		}
-		return w.fail(r, cli.Failf("the restore cannot end, and %s still wait: %s", who, failureSummary(r)).WithNext(
-			"chronikctl backup restore   (tries again)\nchronikctl backup restore --skip-missing   (goes on without what is missing)\n"+
-				"chronikctl backup restore --cancel   (%s)", cancel))
+		return w.fail(r, stuckError(r))
 	case r.State == chronikapi.RestoreNone && !w.cancel:
 		return w.fail(r, cli.Failf("the restore was cancelled"))
 	}
 	return w.print(r)
+}
+
+// stuckError names the ways out of a restore that has failed. Only a plan can decide to download a tiered log, and resuming makes none.
+func stuckError(r *chronikapi.RestoreBackupResponse) *cli.Error {
+	who, cancel, keep := "clients", "empties the cluster again", ""
+	if len(r.Only) > 0 {
+		who, cancel = "the clients of its topics", "deletes only its topics"
+		keep = "\nchronikctl backup keep --help   (before you cancel: an old backup may expire once no restore reads it)"
+	}
+	return cli.Failf("the restore cannot end, and %s still wait: %s", who, failureSummary(r)).WithNext(
+		"chronikctl backup restore   (tries again)\n"+
+			"chronikctl backup restore --skip-missing   (goes on without what is missing; a tiered log then starts after the loss)\n"+
+			"chronikctl backup restore --cancel   (%s; starting again with --skip-missing keeps a tiered log's earlier records, if its plan says so)%s", cancel, keep)
 }
 
 // fail returns err, after the document for formats that programs read.
