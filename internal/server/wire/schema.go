@@ -14,7 +14,7 @@ type schemaField struct {
 	removed  int16 // the first later version without it; 0 for none
 	tagged   bool
 	tag      uint32
-	bare     bool          // walkArray: the elements have a plain type
+	bare     bool          // walkArray: the elements have a plain type; walkStruct: it has no tagged fields
 	elem     []schemaField // walkArray, walkStruct
 }
 
@@ -42,7 +42,7 @@ type WalkFields struct {
 	ops  []walkOp
 	tags map[uint32]walkOp // known tagged fields
 	flex bool              // compact lengths
-	bare bool              // elements of an array of a plain type, without tagged fields
+	bare bool              // without tagged fields, like the elements of an array of a plain type
 	cost int               // memory of one decoded value, without the contents of its strings and arrays
 }
 
@@ -74,7 +74,7 @@ func compileFields(fields []schemaField, version int16, flex bool) *WalkFields {
 			cost = max(f.size, 8)
 		case walkStruct:
 			op.elem = compileFields(f.elem, version, flex)
-			cost = op.elem.cost
+			op.elem.bare, cost = f.bare, op.elem.cost
 		case walkArray:
 			op.elem = compileFields(f.elem, version, flex)
 			if f.bare {

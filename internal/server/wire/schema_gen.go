@@ -858,6 +858,7 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "Cluster", kind: walkString},
 		{name: "Number", kind: walkSkip, size: 8},
 		{name: "ID", kind: walkString},
+		{name: "Topics", kind: walkSkip, size: 1, tagged: true},
 	},
 	20020: { // ManageBackupRequest
 		{name: "Action", kind: walkString},
@@ -876,12 +877,22 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "Backup", kind: walkSkip, size: 8},
 		{name: "BackupID", kind: walkString},
 		{name: "SkipMissing", kind: walkSkip, size: 1},
+		{name: "", kind: walkStruct, tagged: true, bare: true, elem: []schemaField{
+			{name: "Topics", kind: walkArray, elem: []schemaField{
+				{name: "", kind: walkString},
+			}},
+			{name: "As", kind: walkString},
+			{name: "UntilMs", kind: walkSkip, size: 8},
+			{name: "RestoreID", kind: walkSkip, size: 8},
+			{name: "Untiered", kind: walkSkip, size: 1},
+		}},
 	},
 	20022: { // ClaimStoreRequest
 		{name: "Attempt", kind: walkSkip, size: 16},
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 		{name: "KeepLogs", kind: walkSkip, size: 1},
 		{name: "Losses", kind: walkSkip, size: 4},
+		{name: "Forget", kind: walkSkip, size: 1, tagged: true},
 	},
 	20023: { // DescribeStoreRequest
 		{name: "AllTopics", kind: walkSkip, size: 1},

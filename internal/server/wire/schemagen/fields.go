@@ -118,7 +118,9 @@ func readCall(out []field, n *ast.CallExpr, f field) []field {
 		return append(out, f)
 	case "w.tagged":
 		for tag, arg := range n.Args {
-			out = append(out, readTagged(arg, tag))
+			f := readTagged(arg, tag)
+			f.bare = f.bare || f.kind == "Struct" // unlike a struct of Kafka's, it has no tagged fields of its own
+			out = append(out, f)
 		}
 		return out
 	}
