@@ -22,6 +22,8 @@ const (
 	ClaimDiscard = "discard"
 	// ClaimLost is a tiered log whose records From to To-1, or some of them, are neither in the store nor on the disks.
 	ClaimLost = "lost"
+	// ClaimLostInTrash is the same for a topic in the trash, whose name another may have by now. Only giving up the store reports it.
+	ClaimLostInTrash = "lost-in-trash"
 	// ClaimNewer is a log that is not tiered. The store has other records for it, up to To-1, which only backups keep.
 	ClaimNewer = "newer"
 	// ClaimUnknown is a topic, named by its id, or a partition that only the store has. Its objects stay.
@@ -97,7 +99,9 @@ type ClaimChange struct {
 }
 
 // Loses reports whether the change loses records.
-func (c ClaimChange) Loses() bool { return c.Kind == ClaimDiscard || c.Kind == ClaimLost }
+func (c ClaimChange) Loses() bool {
+	return c.Kind == ClaimDiscard || c.Kind == ClaimLost || c.Kind == ClaimLostInTrash
+}
 
 func (r *ClaimStoreResponse) fields(w *wire) {
 	w.i16(&r.ErrorCode)

@@ -39,6 +39,13 @@ func TestBackupExamples(t *testing.T) {
 			}
 			r = fresh
 		}
+		if e.command == "chronikctl store forget" && !strings.Contains(e.line, "--dry-run") { // it needs nodes without [store]
+			r, _ = startWithStore(t)
+			r.must("chronikctl backup now")
+			r.Nodes[0].Kill()
+			r.Nodes[0].SetEnv(nil)
+			r.Nodes[0].Restart()
+		}
 		r.run(example{e.command, strings.ReplaceAll(e.line, "s3://acme/chronik", store)})
 		ran++
 	}

@@ -67,7 +67,7 @@ var commandRows = []commandRow{
 
 	// Backups, for which the cluster has no store.
 	{want: "DDCC", args: "store claim --yes", whole: `no \[store\] section`, code: cli.ExitFailed},
-	{want: "DDCC", args: "store forget --yes", whole: `has no store`},
+	{want: "DDDC", args: "store forget --yes", whole: `has no store`},
 	{want: "DDCC", args: "store status", whole: `has no store`, code: cli.ExitNo},
 	{want: "DDCC", args: "backup now", whole: `has no store`, code: cli.ExitFailed},
 	{want: "DDCC", args: "backup list", whole: `has no store`, code: cli.ExitFailed},

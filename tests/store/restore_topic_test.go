@@ -60,7 +60,7 @@ func TestATopicReturns(t *testing.T) {
 	// The default is the newest backup with the name, which need not be the topic that the user misses.
 	r.want(0, "topic delete orders --yes")
 	r.want(0, "backup now")
-	r.want(0, "backup restore --topic orders --dry-run", "Backup 1 of")
+	r.want(0, "backup restore --topic orders --dry-run", "Backup 1 of", "The trash still has orders")
 	r.create("orders", 1)
 	r.want(0, "backup now")
 	r.want(0, "topic delete orders --yes")

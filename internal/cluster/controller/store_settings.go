@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/shellword"
 )
 
 // checkTiering refuses settings that contradict tiering (S5, S15). t is nil for a new topic. Internal topics never get here with settings of
@@ -31,8 +32,8 @@ func (sr *settingRules) checkTiering(im *metadata.Image, t *metadata.Topic, afte
 	l.Topic = after
 	if err := config.CheckTiering(before, l); err != nil {
 		if before[config.RemoteStorageEnable] == "true" && after[config.RemoteStorageEnable] != "true" && im.Cluster().MetadataVersion >= metadata.TopicRestoreVersion {
-			err = fmt.Errorf("%w. To get an untiered copy with all records, stop the topic's clients, take a backup, and run: "+
-				"chronikctl backup restore --topic %[2]s --as %[2]s-local --untiered", err, t.Name)
+			err = fmt.Errorf("%w. To get an untiered copy with all records, stop the topic's clients, take a backup, and run: %s", err,
+				fmt.Sprintf("chronikctl backup restore --topic %s --as %s --untiered", shellword.Quote(t.Name), shellword.Quote(t.Name+"-local")))
 		}
 		return complain(err)
 	}

@@ -122,7 +122,11 @@ func (f *Forgetter) survey(ctx context.Context, im *metadata.Image) (chronikapi.
 		case from <= h.LogStart:
 			plan.Kept++
 		case len(plan.Changes) < chronikapi.MaxClaimChanges:
-			plan.Changes = append(plan.Changes, chronikapi.ClaimChange{Kind: chronikapi.ClaimLost, Topic: t.Label(), Partition: h.Partition, From: h.LogStart, To: from})
+			kind := chronikapi.ClaimLost
+			if t.InTrash() {
+				kind = chronikapi.ClaimLostInTrash
+			}
+			plan.Changes = append(plan.Changes, chronikapi.ClaimChange{Kind: kind, Topic: t.Label(), Partition: h.Partition, From: h.LogStart, To: from})
 		default:
 			plan.Omitted++
 		}

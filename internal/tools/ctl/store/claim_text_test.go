@@ -16,3 +16,15 @@ func TestOnlyATakeoverStopsClients(t *testing.T) {
 		}
 	}
 }
+
+// A topic in the trash may have a successor of its name, which the advice must not copy and delete.
+func TestForgetTellsTheTrashFromLiveTopics(t *testing.T) {
+	p := &chronikapi.ClaimPlan{Losses: 1, Changes: []chronikapi.ClaimChange{{Kind: chronikapi.ClaimLostInTrash, Topic: "old", To: 2}}}
+	if text := strings.Join(forgetText(p), "\n"); !strings.Contains(text, "old-0 in the trash loses") || strings.Contains(text, "--untiered") {
+		t.Error(text)
+	}
+	p.Losses, p.Changes = 2, append(p.Changes, chronikapi.ClaimChange{Kind: chronikapi.ClaimLost, Topic: "live", To: 2})
+	if text := strings.Join(forgetText(p), "\n"); !strings.Contains(text, "--topic live --as live-local") {
+		t.Error(text)
+	}
+}

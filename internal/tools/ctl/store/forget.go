@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -98,13 +99,21 @@ func forgetText(p *chronikapi.ClaimPlan) []string {
 	}
 	shown := p.Changes[:min(len(p.Changes), mostChanges)]
 	for _, c := range shown {
-		text = append(text, fmt.Sprintf("▲ %s-%d loses offsets %d to %d, which only the store is known to have", c.Topic, c.Partition, c.From, c.To-1))
+		where := ""
+		if c.Kind == chronikapi.ClaimLostInTrash {
+			where = " in the trash"
+		}
+		text = append(text, fmt.Sprintf("▲ %s-%d%s loses offsets %d to %d, which only the store is known to have", c.Topic, c.Partition, where, c.From, c.To-1))
 	}
 	if more := int64(p.Losses) - int64(len(shown)); more > 0 {
 		text = append(text, fmt.Sprintf("  and %s more; -o json lists up to %s", cli.Count(more), cli.Count(chronikapi.MaxClaimChanges)))
 	}
-	topic := shown[0].Topic
+	live := slices.IndexFunc(p.Changes, func(c chronikapi.ClaimChange) bool { return c.Kind != chronikapi.ClaimLostInTrash })
+	if live < 0 {
+		return append(text, "Restore those that you still need, and delete the others from the trash. See: chronikctl topic list --trash")
+	}
+	topic := p.Changes[live].Topic
 	return append(text, "To keep them, copy each topic to the disks while the nodes have their [store] section. Stop its clients, and run: chronikctl backup now",
 		"then: "+cli.Ctl("backup restore").With("--topic", topic).With("--as", topic+"-local").With("--untiered").String(),
-		"Then delete the tiered topic. It is listed here while it is in the trash, even if you have copied it. See: chronikctl topic list --trash")
+		"Then delete the tiered topic, also from the trash.")
 }

@@ -57,6 +57,11 @@ func (p *Plan) selectTopics(ctx context.Context, s objstore.Store, here Here, se
 	if !d.Complete {
 		p.warn("The backup is incomplete, so partitions may have an older state. See: chronikctl backup list %d", d.ID.Number)
 	}
+	for _, want := range only {
+		if t := im.TopicByID(want.ID); t != nil && t.InTrash() {
+			p.warn("The trash still has %s, perhaps with newer records than the backup. See: chronikctl topic list --trash", want.Former)
+		}
+	}
 	return v, p.warnOfRecreation(ctx, s, im)
 }
 
@@ -90,7 +95,7 @@ func (c *Choice) chooseOwn(ctx context.Context, s objstore.Store, im *metadata.I
 	if len(all) > maxOlder {
 		c.refuse("None of the newest %d backups has %s. Give the number of an earlier one.", maxOlder, some(sel.Topics))
 	} else {
-		c.refuse("No backup of this cluster has %s. See: chronikctl backup list", some(sel.Topics))
+		c.refuse("No backup of this cluster has %s. For the topics of one, add its number to: chronikctl backup list", some(sel.Topics))
 	}
 	return nil, nil
 }
