@@ -21,6 +21,8 @@ type CreateMirrorRequest struct {
 	NoACLs  bool
 	// ValidateOnly only checks the source.
 	ValidateOnly bool
+	// Tier has the patterns of the topics whose copies are tiered (X26). Builds before metadata.version 5 ignore it.
+	Tier []string
 }
 
 func (r *CreateMirrorRequest) fields(w *wire) {
@@ -32,6 +34,7 @@ func (r *CreateMirrorRequest) fields(w *wire) {
 	w.i64(&r.StartAt)
 	w.bool(&r.NoACLs)
 	w.bool(&r.ValidateOnly)
+	w.tagged(func(w *wire) { list(w, &r.Tier, (*wire).string) })
 }
 
 // CreateMirrorResponse is the result of the check. Obstacles are no error of the request: ErrorCode is 0, and Created is false.
@@ -53,6 +56,8 @@ type CreateMirrorResponse struct {
 	// Users are named by the copied ACLs or known to the source, and have no password here.
 	Users   []string
 	Skipped []MirrorSkip
+	// Tiered counts the topics whose copies are tiered (X26).
+	Tiered int64
 }
 
 // MirrorSkip is a topic, or one of its settings, that is not copied.
@@ -85,4 +90,5 @@ func (r *CreateMirrorResponse) fields(w *wire) {
 	w.i64(&r.DiskPercent)
 	list(w, &r.Users, (*wire).string)
 	list(w, &r.Skipped, mirrorSkipFields)
+	w.tagged(func(w *wire) { w.i64(&r.Tiered) })
 }

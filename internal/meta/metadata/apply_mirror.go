@@ -25,7 +25,7 @@ func (e *MirrorCreated) apply(b *Batch) error {
 		return err
 	}
 	m.Bootstrap, m.Topics, m.Groups = slices.Clone(m.Bootstrap), slices.Clone(m.Topics), slices.Clone(m.Groups)
-	m.WriteDenies = slices.Clone(m.WriteDenies)
+	m.WriteDenies, m.Tier = slices.Clone(m.WriteDenies), slices.Clone(m.Tier)
 	b.setMirror(m.Name, &m)
 	return nil
 }

@@ -59,6 +59,8 @@ type Mirror struct {
 	CutOverMs int64 `json:"cutOverMs"`
 	// Progress is the last hourly record (X8); see Image.MirrorCaughtUpMs.
 	Progress MirrorProgress `json:"progress"`
+	// Tier are the patterns of the topics whose copies are tiered (X26). An empty list selects nothing.
+	Tier []string `json:"tier,omitempty"`
 
 	hash Hash
 }
@@ -102,6 +104,9 @@ func (m *Mirror) SelectsTopic(name string) bool {
 
 // SelectsGroup reports whether the mirror's patterns select a group of the source.
 func (m *Mirror) SelectsGroup(id string) bool { return selectedBy(m.Groups, id) }
+
+// TiersTopic reports whether the mirror tiers its copy of a topic, unless that is compacted (X26).
+func (m *Mirror) TiersTopic(name string) bool { return len(m.Tier) > 0 && selectedBy(m.Tier, name) }
 
 // selectedBy reports whether the name matches no negated pattern, and one of the others if there are any.
 func selectedBy(patterns []string, name string) bool {
@@ -152,7 +157,7 @@ func (m *Mirror) Check() error {
 	switch {
 	case len(m.Bootstrap) == 0 || len(m.Bootstrap) > MaxMirrorAddresses:
 		return fmt.Errorf("the source needs 1 to %d addresses, not %d", MaxMirrorAddresses, len(m.Bootstrap))
-	case max(len(m.Topics), len(m.Groups)) > MaxMirrorPatterns:
+	case max(len(m.Topics), len(m.Groups), len(m.Tier)) > MaxMirrorPatterns:
 		return fmt.Errorf("there are more than %d patterns", MaxMirrorPatterns)
 	case len(m.WriteDenies) > MaxMirrorWriteDenies:
 		return fmt.Errorf("the source has more than %d ACLs that deny Write to User:*", MaxMirrorWriteDenies)
@@ -164,7 +169,7 @@ func (m *Mirror) Check() error {
 			return err
 		}
 	}
-	for _, p := range slices.Concat(m.Topics, m.Groups) {
+	for _, p := range slices.Concat(m.Topics, m.Groups, m.Tier) {
 		if err := CheckMirrorPattern(p); err != nil {
 			return err
 		}

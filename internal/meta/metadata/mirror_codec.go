@@ -63,6 +63,9 @@ func (m *Mirror) appendFields(w *jsonWriter) {
 	})
 	w.int("cutOverMs", m.CutOverMs)
 	w.object("progress", m.Progress.appendFields)
+	if len(m.Tier) > 0 {
+		w.strings("tier", m.Tier)
+	}
 }
 
 func (p *MirrorProgress) appendFields(w *jsonWriter) {

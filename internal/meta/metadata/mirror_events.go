@@ -7,6 +7,13 @@ type MirrorCreated struct {
 	Mirror Mirror `json:"mirror"`
 }
 
+func (e *MirrorCreated) since() int32 {
+	if len(e.Mirror.Tier) > 0 {
+		return MirrorTierVersion
+	}
+	return MirrorVersion
+}
+
 // MirrorDeleted removes a mirror and its marks. None of its topics outside the trash may be read-only (X17). Its ACLs stay.
 type MirrorDeleted struct {
 	Name     string    `json:"name"`
@@ -102,7 +109,6 @@ func (e *MirrorTopicChanged) Key() string     { return topicKey(e.Name) }
 func (e *MirrorHalted) Key() string           { return partitionKey(e.Name, e.Partition) }
 func (e *PartitionCutOver) Key() string       { return partitionKey(e.Name, e.Partition) }
 
-func (*MirrorCreated) since() int32          { return MirrorVersion }
 func (*MirrorDeleted) since() int32          { return MirrorVersion }
 func (*MirrorProgressRecorded) since() int32 { return MirrorVersion }
 func (*MirrorRecopyOrdered) since() int32    { return MirrorVersion }

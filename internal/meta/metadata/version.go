@@ -58,6 +58,9 @@ const BackupDeletionVersion int32 = 5
 // TopicRestoreVersion is the first metadata.version in which single topics can be restored. Earlier builds know only whole restores.
 const TopicRestoreVersion int32 = 5
 
+// MirrorTierVersion is the first metadata.version in which a mirror tiers its copies (X26). Earlier builds would fill the disks.
+const MirrorTierVersion int32 = 5
+
 // RestoreGapVersion is the first metadata.version in which a restored log has gaps or a cut. Earlier builds would download across them.
 const RestoreGapVersion int32 = 5
 

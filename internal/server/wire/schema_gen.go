@@ -824,6 +824,9 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "StartAt", kind: walkSkip, size: 8},
 		{name: "NoACLs", kind: walkSkip, size: 1},
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
+		{name: "Tier", kind: walkArray, tagged: true, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
 	},
 	20016: { // DescribeMirrorsRequest
 		{name: "Mirror", kind: walkString},
