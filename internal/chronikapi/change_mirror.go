@@ -6,6 +6,8 @@ const (
 	MirrorResume = "resume"
 	MirrorRecopy = "recopy"
 	MirrorDelete = "delete"
+	// MirrorAccept clears the present losses, growth and differences of a mirror (X23). It takes no topics.
+	MirrorAccept = "accept"
 )
 
 // ChangeMirrorRequest asks the controller to pause, resume or recopy topics of a mirror, or to delete the mirror. It is safe to repeat.
@@ -51,6 +53,8 @@ type ChangeMirrorResponse struct {
 	Committed []MirrorGroupTopic
 	// HiddenGroups counts the entries that Committed leaves out: there are too many, or the client may not describe their groups.
 	HiddenGroups int32
+	// Accepted are sentences on what MirrorAccept clears.
+	Accepted []string
 }
 
 // MirrorGroupTopic is a group's offsets in one topic.
@@ -70,4 +74,5 @@ func (r *ChangeMirrorResponse) fields(w *wire) {
 		w.string(&c.Topic)
 	})
 	w.i32(&r.HiddenGroups)
+	w.tagged(func(w *wire) { list(w, &r.Accepted, (*wire).string) })
 }

@@ -72,6 +72,13 @@ type MirrorStatus struct {
 	ACLDifferences, Warnings []string
 	// HiddenTopics counts the topics that the client may not describe, and HiddenHalted their halted partitions.
 	HiddenTopics, HiddenHalted int32
+
+	// The rest are tagged fields, and empty if the controller is older.
+
+	// Unchecked are sentences on checks of the source that are denied, or have failed for a minute (X23).
+	Unchecked []string
+	// SkippedTopics are the whole topics in Skipped that nobody has accepted (X21).
+	SkippedTopics []string
 }
 
 // MirrorProgress is how far the copy of a partition, topic or mirror has come. A sum is None if any of its parts is unknown.
@@ -104,10 +111,14 @@ type MirrorTopic struct {
 	Error string
 	// CutOverMs is the time of the cut-over in Unix milliseconds, that of step 1 while the topic is closing, or None.
 	CutOverMs int64
-	// SourceGrown is how many offsets the source has beyond the cut-over offsets of a promoted topic (X12); None if that is unknown, and
-	// for other topics.
+	// SourceGrown is how many offsets the source has beyond the cut-over offsets of a writable topic, without accepted ones (X23); None if
+	// that is unknown, and for other topics.
 	SourceGrown int64
 	Partitions  []MirrorPartition
+	// Lost counts the offsets that the source deleted before they were copied, without accepted ones (X23). It is a tagged field.
+	Lost int64
+	// NotWatched is set for a writable topic whose last check for growth has failed. It is a tagged field.
+	NotWatched bool
 }
 
 // MirrorPartition describes a partition of a mirror.
@@ -166,6 +177,10 @@ func mirrorStatusFields(w *wire, m *MirrorStatus) {
 	list(w, &m.Warnings, (*wire).string)
 	w.i32(&m.HiddenTopics)
 	w.i32(&m.HiddenHalted)
+	w.tagged(
+		func(w *wire) { list(w, &m.Unchecked, (*wire).string) },
+		func(w *wire) { list(w, &m.SkippedTopics, (*wire).string) },
+	)
 }
 
 func (p *MirrorProgress) fields(w *wire) {
@@ -192,6 +207,7 @@ func mirrorTopicFields(w *wire, t *MirrorTopic) {
 	w.i64(&t.CutOverMs)
 	w.i64(&t.SourceGrown)
 	list(w, &t.Partitions, mirrorPartitionFields)
+	w.tagged(func(w *wire) { w.i64(&t.Lost) }, func(w *wire) { w.bool(&t.NotWatched) })
 }
 
 func mirrorPartitionFields(w *wire, p *MirrorPartition) {

@@ -37,7 +37,7 @@
 //	   changes that are forwarded in batches, bulk that is written straight to segments, groups of the consumer protocol,
 //	   share groups, settings of groups, mirrors, backups and tiered topics
 //	5  repairing and discarding damaged ranges, former names of restored topics, more rollbacks that must allow data loss, healing,
-//	   deleting backups, giving up the store, mirrors that tier their copies
+//	   deleting backups, giving up the store, mirrors that tier their copies, losses and growth of mirrors
 //
 // # Concurrency
 //

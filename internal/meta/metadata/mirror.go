@@ -55,6 +55,8 @@ type Mirror struct {
 	// WriteDenies are the ACLs for which ACL.LocksOutWriters is true that the source had when the mirror was created. Later ones are not
 	// copied (X11).
 	WriteDenies []ACL `json:"writeDenies"`
+	// Accepted are the sorted digests of the differences that an operator has accepted (X23); see Accepts.
+	Accepted []string `json:"accepted,omitempty"`
 	// CutOverMs is when the first cut-over of one of its topics began, in Unix milliseconds; 0 for never.
 	CutOverMs int64 `json:"cutOverMs"`
 	// Progress is the last hourly record (X8); see Image.MirrorCaughtUpMs.

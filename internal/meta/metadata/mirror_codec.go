@@ -61,6 +61,9 @@ func (m *Mirror) appendFields(w *jsonWriter) {
 		a.ACLPattern.append(w)
 		appendACLEntry(w, &a.ACLEntry)
 	})
+	if len(m.Accepted) > 0 {
+		w.strings("accepted", m.Accepted)
+	}
 	w.int("cutOverMs", m.CutOverMs)
 	w.object("progress", m.Progress.appendFields)
 	if len(m.Tier) > 0 {
@@ -98,6 +101,9 @@ func (m *TopicMirror) appendFields(w *jsonWriter) {
 	w.str("kind", string(m.Kind))
 	w.int("closedMs", m.ClosedMs)
 	w.int("cutOverMs", m.CutOverMs)
+	if m.Growth != (MirrorGrowth{}) {
+		w.object("growth", m.Growth.appendFields)
+	}
 }
 
 func (h *MirrorHalt) appendFields(w *jsonWriter) {
@@ -121,6 +127,9 @@ func (m *PartitionMirror) appendTo(dst []byte) []byte {
 		w.int("cutOverEpoch", int64(m.CutOverEpoch))
 		w.int("cutOverOffset", m.CutOverOffset)
 	}
+	if m.Loss != (MirrorLoss{}) {
+		w.object("loss", m.Loss.appendFields)
+	}
 	return append(w.buf, '}')
 }
 
@@ -142,7 +151,7 @@ func (r *fieldReader) topicMirror() *TopicMirror {
 	return m
 }
 
-// partitionMirror leaves halted partitions, which are rare, to the general decoder.
+// partitionMirror leaves partitions with a halt or a loss, which are rare, to the general decoder.
 func (r *fieldReader) partitionMirror() *PartitionMirror {
 	r.begin("mirror")
 	m := &PartitionMirror{FirstEpoch: r.int("firstEpoch")}

@@ -22,6 +22,8 @@ func (s *source) mirror(im *Image) Event {
 		return &MirrorDeleted{m.Name, m.ID}
 	case s.pick(12) == 0:
 		return &MirrorProgressRecorded{m.Name, m.ID, MirrorProgress{9, 8, []LaggingTopic{{s.id(), 7}}}}
+	case s.pick(20) == 0:
+		return &MirrorDifferencesAccepted{m.Name, m.ID, []string{"a", "b"}[s.pick(3):]}
 	case s.pick(6) == 0:
 		e := s.acls(im).(*ACLsChanged)
 		e.MirrorID = m.ID
@@ -43,6 +45,11 @@ func (s *source) copied(im *Image) PartitionState {
 func (s *source) mirrorTopic(im *Image, t *Topic) Event {
 	n := int32(s.pick(len(t.Partitions)))
 	p := t.Partitions[n]
+	if more := int64(s.pick(24)); more == 1 && p.Mirror != nil {
+		return &MirrorLossRecorded{t.Name, t.ID, n, MirrorLoss{p.Mirror.Loss.Offsets + 2, 1, 9}}
+	} else if more < 6 && !t.AwaitsCutOver() {
+		return &MirrorGrowthRecorded{t.Name, t.ID, MirrorGrowth{t.Mirror.Growth.Offsets + more, 0, s.id(), 0}}
+	}
 	if !t.AwaitsCutOver() && s.pick(4) > 0 {
 		return &PartitionCutOver{t.Name, t.ID, n, p.LeaderEpoch, int64(s.pick(9)), !p.ReadOnly(), 5}
 	}
@@ -71,7 +78,7 @@ func TestRandomMirrorHistories(t *testing.T) {
 		for range 600 {
 			ev := s.event(im)
 			if founded, ok := ev.(*ClusterFounded); ok {
-				founded.MetadataVersion = MirrorVersion
+				founded.MetadataVersion = MirrorAlarmVersion
 			}
 			next, d, err := Apply(im, Entry{im.Offset() + 1, ev})
 			if err != nil {
@@ -90,7 +97,8 @@ func TestRandomMirrorHistories(t *testing.T) {
 		}
 		replay(t, s, im, history)
 	}
-	for _, ev := range []Event{&MirrorDeleted{}, &MirrorProgressRecorded{}, &MirrorRecopyOrdered{}, &MirrorTopicChanged{}, &MirrorHalted{}, &PartitionCutOver{}} {
+	for _, ev := range []Event{&MirrorDeleted{}, &MirrorProgressRecorded{}, &MirrorRecopyOrdered{}, &MirrorTopicChanged{}, &MirrorHalted{}, &PartitionCutOver{},
+		&MirrorLossRecorded{}, &MirrorGrowthRecorded{}, &MirrorDifferencesAccepted{}} {
 		if !applied[ev.Type()] {
 			t.Errorf("no history has %s", ev.Type())
 		}

@@ -59,6 +59,8 @@ type TopicMirror struct {
 	Kind      CutOverKind `json:"kind"`
 	ClosedMs  int64       `json:"closedMs"`
 	CutOverMs int64       `json:"cutOverMs"`
+	// Growth is what the source has got since (X23).
+	Growth MirrorGrowth `json:"growth,omitzero"`
 }
 
 // HaltCode is why the copy of a partition has halted (X8).
@@ -111,6 +113,8 @@ type PartitionMirror struct {
 	// CutOverEpoch is the leader epoch that step 3 of X14 began, 0 until then. CutOverOffset is valid if it is set.
 	CutOverEpoch  int32 `json:"cutOverEpoch,omitempty"`
 	CutOverOffset int64 `json:"cutOverOffset,omitempty"`
+	// Loss is what the source deleted before it was copied (X23).
+	Loss MirrorLoss `json:"loss,omitzero"`
 }
 
 // ReadOnly reports whether a mirror created the partition and it has no cut-over yet (X3).

@@ -67,6 +67,9 @@ const RestoreGapVersion int32 = 5
 // ForgetVersion is the first metadata.version in which a cluster can give up its store. Earlier builds do not know the event.
 const ForgetVersion int32 = 5
 
+// MirrorAlarmVersion is the first metadata.version that stores a mirror's losses, the growth of its source, and what was accepted (X23).
+const MirrorAlarmVersion int32 = 5
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

@@ -22,6 +22,12 @@ func describeMirror(event metadata.Event) string {
 		return describeMirrorState(ev)
 	case *metadata.MirrorHalted:
 		return fmt.Sprintf("copy of %s-%d halted (%s): %s", ev.Name, ev.Partition, ev.Halt.Code, ev.Halt.Text)
+	case *metadata.MirrorLossRecorded:
+		return fmt.Sprintf("copy of %s-%d lacks %d offsets that the source deleted, of which %d are accepted", ev.Name, ev.Partition, ev.Loss.Offsets, ev.Loss.Accepted)
+	case *metadata.MirrorGrowthRecorded:
+		return fmt.Sprintf("source of topic %s grew by %d offsets after the cut-over, of which %d are accepted", ev.Name, ev.Growth.Offsets, ev.Growth.Accepted)
+	case *metadata.MirrorDifferencesAccepted:
+		return fmt.Sprintf("mirror %s: %d differences from the source accepted", ev.Name, len(ev.Digests))
 	case *metadata.PartitionCutOver:
 		if ev.Reopen {
 			return fmt.Sprintf("%s-%d repeats its cut-over, which its leader cannot apply; its log ends at offset %d", ev.Name, ev.Partition, ev.Offset)
