@@ -53,6 +53,10 @@ type CutOverMirrorResponse struct {
 	// the source.
 	Obstacles, Warnings []string
 	Topics              []CutOverTopic
+	// WithoutACL are those of the promoted topics that have no ACL on a source with an authorizer, and SourceUser is the mirror's user
+	// there, or empty if that is unknown (X20). Both are tagged fields.
+	WithoutACL []string
+	SourceUser string
 }
 
 // CutOverTopic is a topic in a cut-over. The numbers are set in a plan, and None otherwise.
@@ -83,4 +87,5 @@ func (r *CutOverMirrorResponse) fields(w *wire) {
 		w.i64(&t.OpenTransactions)
 		w.i32(&t.UnknownPartitions)
 	})
+	w.tagged(func(w *wire) { list(w, &r.WithoutACL, (*wire).string) }, func(w *wire) { w.string(&r.SourceUser) })
 }

@@ -43,7 +43,7 @@ type MirrorStatus struct {
 	TopicPatterns, GroupPatterns []string
 	// StartAt is as in CreateMirrorRequest.
 	StartAt int64
-	// ACLs is set if the mirror was created to copy ACLs, and CopiesACLs until its first cut-over.
+	// ACLs is set if the mirror was created to copy ACLs, and CopiesACLs while it does (X18).
 	ACLs, CopiesACLs bool
 
 	// Source is SourceUnknown, SourceReachable or SourceUnreachable.
@@ -79,6 +79,8 @@ type MirrorStatus struct {
 	Unchecked []string
 	// SkippedTopics are the whole topics in Skipped that nobody has accepted (X21).
 	SkippedTopics []string
+	// Access lists the ACLs that the mirror holds back, or that allow more than the source does (X19).
+	Access []MirrorAccess
 }
 
 // MirrorProgress is how far the copy of a partition, topic or mirror has come. A sum is None if any of its parts is unknown.
@@ -180,6 +182,7 @@ func mirrorStatusFields(w *wire, m *MirrorStatus) {
 	w.tagged(
 		func(w *wire) { list(w, &m.Unchecked, (*wire).string) },
 		func(w *wire) { list(w, &m.SkippedTopics, (*wire).string) },
+		func(w *wire) { list(w, &m.Access, mirrorAccessFields) },
 	)
 }
 
@@ -226,4 +229,32 @@ func mirrorPartitionFields(w *wire, p *MirrorPartition) {
 	w.i64(&p.HaltOffset)
 	w.i64(&p.HaltMs)
 	w.i64(&p.CutOverOffset)
+}
+
+// The states of a MirrorAccess.
+const (
+	AccessOpen     = "open"
+	AccessAccepted = "accepted"
+	AccessWarning  = "warning" // made by hand, in a cluster that cannot accept differences yet
+)
+
+// MirrorAccess is a difference in access between a mirror and its source (X19).
+type MirrorAccess struct {
+	Text, State string
+	// Remove says whether deleting or creating the ACL here corrects the difference.
+	Remove                                                          bool
+	Resource, Pattern, Name, Principal, Host, Operation, Permission string
+}
+
+func mirrorAccessFields(w *wire, a *MirrorAccess) {
+	w.string(&a.Text)
+	w.string(&a.State)
+	w.bool(&a.Remove)
+	w.string(&a.Resource)
+	w.string(&a.Pattern)
+	w.string(&a.Name)
+	w.string(&a.Principal)
+	w.string(&a.Host)
+	w.string(&a.Operation)
+	w.string(&a.Permission)
 }

@@ -18,7 +18,7 @@ func (e *MirrorCreated) apply(b *Batch) error {
 		return errors.New("the mirror already exists")
 	case len(b.next.mirrors) >= MaxMirrors:
 		return fmt.Errorf("there are %d mirrors", MaxMirrors)
-	case len(m.Accepted) > 0 || m.CutOverMs != 0 || m.Progress.RecordedMs != 0 || m.Progress.CaughtUpMs != 0 || len(m.Progress.Lagging) > 0:
+	case len(m.Accepted) > 0 || m.CutOverMs != 0 || m.ACLsContinue || m.Progress.RecordedMs != 0 || m.Progress.CaughtUpMs != 0 || len(m.Progress.Lagging) > 0:
 		return errors.New("a new mirror has no cut-over and no progress")
 	}
 	if err := m.Check(); err != nil {

@@ -113,10 +113,11 @@ func (b *Batch) closeMirrorTopic(t *Topic, kind CutOverKind, atMs int64) error {
 		m.Halt = nil
 		b.setPartition(t, int32(n), p.inNextEpoch(&m))
 	}
-	// A copy that was restored under another name moves no clients, so the mirror continues to copy ACLs.
+	// A copy that was restored under another name moves no clients, so it does not count as the first cut-over.
 	if m := b.next.MirrorOf(t); m != nil && m.CutOverMs == 0 && t.HasSourceName() {
 		next := *m
 		next.CutOverMs = atMs
+		next.ACLsContinue = b.next.cluster.MetadataVersion >= MirrorACLVersion
 		b.setMirror(m.Name, &next)
 	}
 	closing := t.Mirror.withState(MirrorClosing)

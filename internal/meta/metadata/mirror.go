@@ -59,6 +59,8 @@ type Mirror struct {
 	Accepted []string `json:"accepted,omitempty"`
 	// CutOverMs is when the first cut-over of one of its topics began, in Unix milliseconds; 0 for never.
 	CutOverMs int64 `json:"cutOverMs"`
+	// ACLsContinue is set if that cut-over began in MirrorACLVersion or later, so that it did not end the copying of ACLs (X18).
+	ACLsContinue bool `json:"aclsContinue,omitempty"`
 	// Progress is the last hourly record (X8); see Image.MirrorCaughtUpMs.
 	Progress MirrorProgress `json:"progress"`
 	// Tier are the patterns of the topics whose copies are tiered (X26). An empty list selects nothing.
@@ -83,8 +85,8 @@ type LaggingTopic struct {
 	CaughtUpMs int64     `json:"caughtUpMs"`
 }
 
-// CopiesACLs reports whether the mirror still copies ACLs. It stops at the first cut-over (X11).
-func (m *Mirror) CopiesACLs() bool { return m.ACLs && m.CutOverMs == 0 }
+// CopiesACLs reports whether the mirror may change ACLs, within the limits of X18.
+func (m *Mirror) CopiesACLs() bool { return m.ACLs && (m.CutOverMs == 0 || m.ACLsContinue) }
 
 // LocksOutWriters reports whether the ACL is a DENY of Write, or of all operations, for all users on all hosts. Operators add such ACLs
 // to the source when they move its clients (X11).

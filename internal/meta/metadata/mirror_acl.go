@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sort"
 
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -81,4 +82,40 @@ func (e *ACLsChanged) copiedAfter(old *ACLSet) []CopiedACL {
 		}
 	}
 	return copied
+}
+
+// TopicNames are sorted names of topics.
+type TopicNames []string
+
+// Matching returns the names that a pattern matches. The result shares its memory with n.
+func (n TopicNames) Matching(p ACLPattern) TopicNames {
+	if p.Resource != ACLTopic {
+		return nil
+	}
+	if p.Type == PatternLiteral && p.Name == Wildcard {
+		return n
+	}
+	from, _ := slices.BinarySearch(n, p.Name)
+	return n[from : from+sort.Search(len(n)-from, func(i int) bool { return !p.Matches(n[from+i]) })]
+}
+
+// MovedTopics are the topics whose cut-over has begun, whichever mirror brought them. Their clients work here.
+type MovedTopics struct{ TopicNames }
+
+// MovedTopics visits all topics.
+func (im *Image) MovedTopics() (moved MovedTopics) {
+	for t := range im.ClientTopics() {
+		if t.HasSourceName() && !t.AwaitsCutOver() {
+			moved.TopicNames = append(moved.TopicNames, t.Name)
+		}
+	}
+	return moved
+}
+
+// Hold reports whether no mirror may add an ACL, or remove it, because that concerns clients that have moved (X18).
+func (m MovedTopics) Hold(a ACL, remove bool) bool {
+	if a.Resource == ACLTopic {
+		return len(m.Matching(a.ACLPattern)) > 0
+	}
+	return len(m.TopicNames) > 0 && (a.Permission == PermissionDeny) != remove
 }

@@ -65,6 +65,9 @@ func (m *Mirror) appendFields(w *jsonWriter) {
 		w.strings("accepted", m.Accepted)
 	}
 	w.int("cutOverMs", m.CutOverMs)
+	if m.ACLsContinue {
+		w.bool("aclsContinue", true)
+	}
 	w.object("progress", m.Progress.appendFields)
 	if len(m.Tier) > 0 {
 		w.strings("tier", m.Tier)

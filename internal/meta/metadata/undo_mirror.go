@@ -69,7 +69,8 @@ func withCopiedACLs(before *Image, x, y *ACLSet) *ACLSet {
 	if x != nil {
 		out.ACLPattern = x.ACLPattern
 		for _, e := range x.Entries {
-			if m := before.MirrorByID(x.copiedBy(e)); m == nil || !m.CopiesACLs() || y.has(e) {
+			if m := before.MirrorByID(x.copiedBy(e)); m == nil || !m.CopiesACLs() || y.has(e) ||
+				before.MovedTopics().Hold(ACL{x.ACLPattern, e}, true) {
 				out.Entries = append(out.Entries, e)
 			}
 		}

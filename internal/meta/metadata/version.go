@@ -38,6 +38,9 @@ const ShareGroupVersion int32 = 4
 // MirrorVersion is the first metadata.version with mirrors of other clusters. Earlier builds would let clients write to their topics.
 const MirrorVersion int32 = 4
 
+// MirrorACLVersion is the first metadata.version in which a mirror changes ACLs after its first cut-over (X18). Earlier builds reject that.
+const MirrorACLVersion int32 = 5
+
 // StoreVersion is the first metadata.version with backups and tiered topics. Earlier builds would take a local start for the log start.
 const StoreVersion int32 = 4
 
