@@ -70,6 +70,8 @@ type CutOverTopic struct {
 	OpenTransactions int64
 	// UnknownPartitions counts the partitions that Lag does not include. If it is not 0, Lag and OpenTransactions are lower bounds.
 	UnknownPartitions int32
+	// Locked is set if an ACL of this cluster refuses all producers of the topic (X22).
+	Locked bool
 }
 
 func (r *CutOverMirrorResponse) fields(w *wire) {
@@ -86,6 +88,7 @@ func (r *CutOverMirrorResponse) fields(w *wire) {
 		w.i64(&t.AgeMs)
 		w.i64(&t.OpenTransactions)
 		w.i32(&t.UnknownPartitions)
+		w.tagged(func(w *wire) { w.bool(&t.Locked) })
 	})
 	w.tagged(func(w *wire) { list(w, &r.WithoutACL, (*wire).string) }, func(w *wire) { w.string(&r.SourceUser) })
 }

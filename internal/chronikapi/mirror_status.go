@@ -145,6 +145,8 @@ type MirrorPartition struct {
 type MirrorGroup struct {
 	Group string
 	State string
+	// Diverged is set if its offsets are not overwritten, and have advanced on the source within the last hour (X22).
+	Diverged bool
 }
 
 func mirrorStatusFields(w *wire, m *MirrorStatus) {
@@ -170,6 +172,7 @@ func mirrorStatusFields(w *wire, m *MirrorStatus) {
 	list(w, &m.Groups, func(w *wire, g *MirrorGroup) {
 		w.string(&g.Group)
 		w.string(&g.State)
+		w.tagged(func(w *wire) { w.bool(&g.Diverged) })
 	})
 	w.i64(&m.GroupCount)
 	w.i64(&m.EqualGroups)

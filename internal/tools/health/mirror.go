@@ -100,6 +100,8 @@ type MirrorHalt struct {
 type MirrorGroup struct {
 	Group string `json:"group"`
 	State string `json:"state"`
+	// Diverged is set if the offsets here are protected, but advance on the source.
+	Diverged bool `json:"diverged,omitempty"`
 }
 
 // MirrorSkip is a topic, or one of its settings, that is not copied.

@@ -177,6 +177,7 @@ type cutOverTopic struct {
 	AgeMs             int64  `json:"lagAgeMs"`
 	OpenTransactions  int64  `json:"openTransactions"`
 	UnknownPartitions int32  `json:"unknownPartitions"`
+	Locked            bool   `json:"locked,omitempty"` // an ACL here refuses all its producers
 }
 
 func (w *cutOver) result(r *chronikapi.CutOverMirrorResponse) *cutOverResult {
