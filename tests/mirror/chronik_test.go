@@ -218,7 +218,7 @@ func TestPauseHaltAndRecopy(t *testing.T) {
 	connect(t, next.seeds).await("orders", 0, "0=new") // a client keeps the id of a topic
 }
 
-// A share group's position is not copied, and the operator has to know.
+// A share group's position is copied only by a promotion, and the operator has to know.
 func TestShareGroupsAreNamed(t *testing.T) {
 	t.Parallel()
 	old, next := startChronik(t, 1, ""), startChronik(t, 1, "")

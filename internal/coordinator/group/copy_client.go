@@ -71,6 +71,10 @@ func (c *CopyClient) answer(ctx context.Context, payload []byte) ([]byte, error)
 			found, err := c.Coordinator.search(ctx, s)
 			return appendFound(nil, found), err
 		}
+	case callShare:
+		if group, starts := readShareStarts(r); r.Close() == nil {
+			return appendShareResult(c.Coordinator.copyShareStarts(ctx, c.Image(), group, starts)), nil
+		}
 	}
 	return nil, errMalformedCall
 }

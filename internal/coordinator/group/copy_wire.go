@@ -11,9 +11,11 @@ import (
 //	store:  mirror, term, sequence, last, [complete partition], [group, [partition, offset, metadata]]
 //	        -> [refusal, retry, error, changed, closed, own]
 //	search: copies, [partition of __consumer_offsets], [topic id] -> [group, topic id, partitions]
+//	share:  group, [partition, offset, replaces] -> error, retry, [kept partition]
 const (
 	callStore  = 0
 	callSearch = 1
+	callShare  = 2
 )
 
 func appendPartition(b []byte, p copied.Partition) []byte {

@@ -20,5 +20,5 @@
 // by regular expression), share*.go (the share kind), load.go, offsets.go, census.go (counts, for metrics),
 // transaction.go, delete.go (deletion and expiry), topics.go (topics that change), positions.go (all offsets, for metrics), config.go, api.go,
 // errors.go, copy.go (offsets that mirrors copy), copy_client.go (sending them to their coordinators), copy_wire.go,
-// save.go and restore.go (the offsets of a backup).
+// copy_share.go (the start offsets of share groups), save.go and restore.go (the offsets of a backup).
 package group

@@ -32,8 +32,13 @@ type shareRig struct {
 }
 
 func withShareRig(t *testing.T, test func(*shareRig)) {
+	withShareRigOf(t, func(t *testing.T) *metadata.Image { return trashRig(t, metadata.ShareGroupVersion).im }, test)
+}
+
+// withShareRigOf needs an image with a topic t of two partitions.
+func withShareRigOf(t *testing.T, image func(*testing.T) *metadata.Image, test func(*shareRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		im := trashRig(t, metadata.ShareGroupVersion).im
+		im := image(t)
 		r := &shareRig{T: t, log: statelogtest.NewLog(time.Millisecond), topic: share.Topic{ID: im.Topic("t").ID, Name: "t", Partitions: 2}}
 		r.machine = state.NewMachine(&state.Environment{}, statelog.NewJournal(&r.sink, 1<<20, time.Now()))
 		r.c = New(Config{Image: func() *metadata.Image { return im }, ShareState: r}, r.log)

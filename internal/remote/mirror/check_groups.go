@@ -20,7 +20,7 @@ func (k *check) checkGroups(ctx context.Context) {
 		switch ids = append(ids, g.ID); {
 		case !k.wanted.SelectsGroup(g.ID):
 		case g.IsShare():
-			k.warnings.about(g.ID, "the positions and settings of share groups are not copied: %s")
+			k.warnings.about(g.ID, "promote copies their positions, but the settings of share groups are not copied: %s")
 		default:
 			groups = append(groups, g)
 		}

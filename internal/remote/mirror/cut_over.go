@@ -79,6 +79,9 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 	if req.ValidateOnly {
 		s.plan(req.Failover, watches, resp)
 	}
+	if req.ValidateOnly && req.Failover {
+		resp.Warnings = append(resp.Warnings, shareFailover(watches, awaiting(topics))...)
+	}
 	return resp, nil
 }
 

@@ -114,7 +114,7 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 		out.Source, out.SourceError, out.SettingsError = seen.source(), text(seen.sourceErr), text(seen.reconcileErr)
 		out.RoundAgeMs, out.RoundError = ageMs(d.at, rounds.Read), text(rounds.Err)
 		if seen.shareGroups > 0 {
-			warnings.add("the positions of share groups are not copied, and the source has %d", seen.shareGroups)
+			warnings.add("the positions of share groups are copied only by promote, and the source has %d", seen.shareGroups)
 		}
 		addWaiting(rounds.Waiting, d.at.Sub(latest(w.began, rounds.Read)), &warnings)
 		addGroups(&out, &rounds.Status, allGroups, &warnings)

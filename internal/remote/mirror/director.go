@@ -43,6 +43,7 @@ type Leaders interface {
 // Coordinators reaches this cluster's group coordinators; see group.CopyClient.
 type Coordinators interface {
 	Store(ctx context.Context, r *copied.Request) []copied.Result
+	StoreShare(ctx context.Context, id string, starts []group.ShareStart) (kept []copied.Partition, err error)
 	GroupsWithCopies(ctx context.Context, topics []uuid.UUID) ([]string, error)
 	CommittedHere(ctx context.Context, topics []uuid.UUID) ([]group.OwnOffsets, error)
 }

@@ -20,5 +20,5 @@
 //     check_batches.go (first batches), check_space.go, check_groups.go, check_access.go (ACLs, users, and what the login cannot see).
 //   - Topics, settings and ACLs: reconciler.go (a pass), reconciler_read.go.
 //   - Rounds and promotions: runner.go, runner_rounds.go, runner_promote.go, runner_local.go (this cluster's partitions), runner_groups.go
-//     (the source's groups), runner_source.go (the source's client).
+//     (the source's groups), runner_source.go (the source's client), share_groups.go (X24).
 package mirror

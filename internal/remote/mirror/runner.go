@@ -24,6 +24,8 @@ type sourceReader interface {
 	// Offsets returns the offsets of each group, in order. With stable set, those in open transactions are only marked as Unstable.
 	// Otherwise they have their last stable value.
 	Offsets(ctx context.Context, groups []string, stable bool) []round.Group
+	// ShareGroups reads the selected share groups that Groups has last seen.
+	ShareGroups(ctx context.Context, selects func(id string) bool) []shareGroup
 }
 
 // runnerOptions are the parts and settings of a runner. Tests replace both clusters here.
@@ -67,6 +69,7 @@ type runner struct {
 	turn     chan struct{} // holds a value while somebody owns machine and sequence
 	machine  *round.Machine
 	sequence int64
+	shares   shareGroups
 
 	mu       sync.Mutex // protects attempts, and all calls of their machines except Summarize
 	attempts map[uuid.UUID]*attempt

@@ -32,6 +32,7 @@ type attempt struct {
 	asked   chan struct{} // bound 1; further requests add nothing
 	ended   bool
 	askedMs int64
+	shares  []string // warnings about share groups, from the last round
 }
 
 // Promote begins the promotion with this id, or keeps it from lapsing, and returns its state. topics count only in the call that begins it.
@@ -61,7 +62,11 @@ func (r *runner) Promote(id uuid.UUID, topics []string) (promotion.Report, error
 	case a.asked <- struct{}{}:
 	default:
 	}
-	return a.machine.Report(), nil
+	report := a.machine.Report()
+	if report.Step == promotion.Promoted { // an earlier last round may have had other offsets
+		report.Warnings = append(report.Warnings, a.shares...)
+	}
+	return report, nil
 }
 
 // makeRoom forgets the oldest attempt that has ended if there are too many, and fails if too many are running.
@@ -142,6 +147,10 @@ func (r *runner) finish(ctx context.Context, a *attempt) {
 		case promotion.LastRound:
 			outcome := r.lastRound(ctx, a.ids)
 			r.with(func() { a.machine.RoundEnded(outcome) })
+			if step := r.next(a); step == promotion.AwaitAsk || step == promotion.LastCheck {
+				warnings := r.copyShares(ctx, a.ids)
+				r.with(func() { a.shares = warnings })
+			}
 		case promotion.AwaitAsk:
 			_ = pause.OrWake(ctx, pollMax, a.asked)
 		case promotion.LastCheck:

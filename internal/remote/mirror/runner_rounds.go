@@ -73,7 +73,9 @@ func (r *runner) step(ctx context.Context, only []uuid.UUID) {
 		m.Starts(r.o.Source.Starts(short, origins))
 	case round.ReadOffsets:
 		ids, _ := r.pinned(m.Topics())
-		m.OffsetsRead(r.readGroups(ctx, ids, m.AddGroups))
+		err := r.readGroups(ctx, ids, m.AddGroups)
+		r.readShares(ctx, err == nil)
+		m.OffsetsRead(err)
 	case round.ReadEnds:
 		_, origins := r.pinned(m.Topics())
 		ends, err := r.o.Source.Ends(short, origins)
@@ -85,5 +87,8 @@ func (r *runner) step(ctx context.Context, only []uuid.UUID) {
 		m.Written(r.o.Offsets.Store(ctx, m.Request()))
 	case round.MoveStarts:
 		m.Moved(r.moveStarts(short, m.LogStarts()))
+		if only == nil {
+			r.shareRoundEnded(ctx)
+		}
 	}
 }

@@ -41,6 +41,7 @@ type world struct {
 	requests     []*copied.Request
 	starts       map[uuid.UUID]int64
 	largestRead  int
+	share        shareWorld
 	cutOver      func() error
 }
 

@@ -56,7 +56,7 @@ type observations struct {
 	reconciled   time.Time
 	report       reconcile.Report
 	reconcileErr error
-	shareGroups  int // that the mirror selects, and cannot copy
+	shareGroups  int // that the mirror selects
 
 	grown map[uuid.UUID]int64 // by promoted topic, for those that could be read
 }

@@ -84,7 +84,7 @@ func (c *check) sourceGroups(ctx context.Context) map[string]*groupCheck {
 		switch {
 		case !c.selection.SelectsGroup(g.Name):
 		case g.Type == metaclient.ShareGroup:
-			c.report.add(note(LeftOut, "group/"+g.Name, "positions of share groups, which are not copied"))
+			c.report.add(note(LeftOut, "group/"+g.Name, "positions of share groups, which only promote copies"))
 		default:
 			names = append(names, g.Name)
 		}

@@ -27,6 +27,7 @@ var oldest, newest = func() (*kversion.Versions, *kversion.Versions) {
 		kmsg.Metadata:    {7, 12}, // those before 4 create topics
 		kmsg.ListOffsets: {5, 7}, kmsg.Fetch: {11, 13}, kmsg.DescribeConfigs: {1, 4}, kmsg.DescribeACLs: {1, 3},
 		kmsg.ListGroups: {4, 5}, kmsg.OffsetFetch: {8, 9}, kmsg.DescribeLogDirs: {1, 4}, kmsg.DescribeUserSCRAMCredentials: {0, 0},
+		kmsg.DescribeShareGroupOffsets: {0, 0}, // only for a source that lists share groups
 	} {
 		oldest.SetMaxKeyVersion(key.Int16(), v[0])
 		newest.SetMaxKeyVersion(key.Int16(), v[1])

@@ -12,5 +12,5 @@
 // a login file is read again when its client is used.
 //
 // Files: pool.go (the clients of a node), login.go and login_file.go (X16), client.go and conn.go (connections), errors.go. The requests
-// are in topics.go, offsets.go, fetch.go with fetch_session.go, settings.go, acls.go, groups.go and inventory.go (sizes and users).
+// are in topics.go, offsets.go, fetch.go with fetch_session.go, settings.go, acls.go, groups.go, share_groups.go and inventory.go (sizes and users).
 package source
