@@ -95,6 +95,7 @@ func (k *check) run(ctx context.Context) error {
 		m.Bootstrap = nil
 		return nil
 	}
+	k.checkHosted(listing.ID)
 	var wg sync.WaitGroup
 	var acls reconcile.Report
 	wg.Go(func() { k.checkNodes(ctx, spec) })

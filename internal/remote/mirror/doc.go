@@ -17,7 +17,8 @@
 // Three parts state their own invariants, in their first file:
 //
 //   - The check of a source: check.go (the order), check_report.go, check_nodes.go (every node tries every broker), check_topics.go,
-//     check_batches.go (first batches), check_space.go, check_groups.go, check_access.go (ACLs, users, and what the login cannot see).
+//     check_batches.go (first batches), check_space.go, check_groups.go, check_access.go (ACLs, users, and what the login cannot see),
+//     check_hosted.go (Amazon MSK and Confluent Cloud).
 //   - Topics, settings and ACLs: reconciler.go (a pass), reconciler_read.go.
 //   - Rounds and promotions: runner.go, runner_rounds.go, runner_promote.go, runner_local.go (this cluster's partitions), runner_groups.go
 //     (the source's groups), runner_source.go (the source's client), share_groups.go (X24).

@@ -16,11 +16,14 @@ const (
 	bootstrapKey = "bootstrap.servers"
 	jaasKey      = "sasl.jaas.config"
 	hostCheckKey = "ssl.endpoint.identification.algorithm"
+
+	loginHandlerKey  = "sasl.login.callback.handler.class"
+	clientHandlerKey = "sasl.client.callback.handler.class"
 )
 
 // same are the keys that -X has too.
 var same = []string{"client.id", "sasl.mechanism", "sasl.username", "sasl.password", "sasl.oauthbearer.client.id", "sasl.oauthbearer.client.secret",
-	"sasl.oauthbearer.scope", "sasl.oauthbearer.token.endpoint.url", "https.ca.location", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location",
+	"sasl.oauthbearer.scope", "sasl.oauthbearer.extensions", "sasl.oauthbearer.token.endpoint.url", "https.ca.location", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location",
 	"ssl.certificate.pem", "ssl.key.location", "ssl.key.pem", "ssl.key.password", "ssl.truststore.location", "ssl.truststore.password",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.enabled.protocols", hostCheckKey, "enable.ssl.certificate.verification"}
 
@@ -34,17 +37,26 @@ var renamed = map[string]string{
 	"ssl.keystore.key":                                  "ssl.key.pem",
 }
 
-const oauthPackage = "org.apache.kafka.common.security.oauthbearer."
+// The classes of Kafka and of Amazon's library aws-msk-iam-auth.
+const (
+	oauthPackage    = "org.apache.kafka.common.security.oauthbearer."
+	oauthModule     = oauthPackage + "OAuthBearerLoginModule"
+	iamModule       = "software.amazon.msk.auth.iam.IAMLoginModule"
+	iamHandler      = "software.amazon.msk.auth.iam.IAMClientCallbackHandler"
+	iamTokenHandler = "software.amazon.msk.auth.iam.IAMOAuthBearerLoginCallbackHandler"
+)
 
 // implied are the keys whose listed values describe what the tools do anyway. Stores are recognized by their content.
 var implied = map[string][]string{
-	"ssl.truststore.type":               {"JKS", "PKCS12", "PEM"},
-	"ssl.keystore.type":                 {"JKS", "PKCS12", "PEM"},
-	"ssl.protocol":                      {"TLS", "TLSv1.2", "TLSv1.3"},
-	"ssl.keymanager.algorithm":          {"SunX509", "PKIX", "NewSunX509"},
-	"ssl.trustmanager.algorithm":        {"PKIX", "SunX509"},
-	"sasl.oauthbearer.method":           {"oidc"},
-	"sasl.login.callback.handler.class": {oauthPackage + "OAuthBearerLoginCallbackHandler", oauthPackage + "secured.OAuthBearerLoginCallbackHandler"},
+	"ssl.truststore.type":                  {"JKS", "PKCS12", "PEM"},
+	"ssl.keystore.type":                    {"JKS", "PKCS12", "PEM"},
+	"ssl.protocol":                         {"TLS", "TLSv1.2", "TLSv1.3"},
+	"ssl.keymanager.algorithm":             {"SunX509", "PKIX", "NewSunX509"},
+	"ssl.trustmanager.algorithm":           {"PKIX", "SunX509"},
+	"sasl.oauthbearer.method":              {"oidc"},
+	"sasl.oauthbearer.jwt.retriever.class": {oauthPackage + "ClientCredentialsJwtRetriever"},
+	loginHandlerKey:                        {oauthPackage + "OAuthBearerLoginCallbackHandler", oauthPackage + "secured.OAuthBearerLoginCallbackHandler", iamTokenHandler},
+	clientHandlerKey:                       {iamHandler, iamTokenHandler},
 }
 
 // tuning are the beginnings of SASL keys that decide neither who logs in nor how. Kerberos itself is refused as a mechanism.
@@ -125,16 +137,24 @@ func (f *File) Settings(protocol string) (map[string]string, error) {
 		}
 	}
 	switch mechanism := strings.ToUpper(s["sasl.mechanism"]); {
+	case mechanism == "OAUTHBEARER" && f.iamTokens(): // MSK takes both mechanisms on one port, for the same identity
+		s["sasl.mechanism"] = "AWS_MSK_IAM"
+	case mechanism != "AWS_MSK_IAM" && strings.HasPrefix(protocol, "sasl") &&
+		(f.iamTokens() || f.values[clientHandlerKey] != "" || strings.HasPrefix(f.values[jaasKey], iamModule)):
+		return nil, errors.New("sasl.mechanism must be AWS_MSK_IAM with Amazon's classes, or OAUTHBEARER with IAMOAuthBearerLoginCallbackHandler as " + loginHandlerKey)
 	case mechanism == "" && s["sasl.username"]+s["sasl.oauthbearer.client.id"] != "":
 		return nil, errors.New("sasl.mechanism is missing, and Kafka's default, GSSAPI, is not supported")
-	case !slices.Contains([]string{"", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"}, mechanism):
-		return nil, errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+	case !slices.Contains([]string{"", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM"}, mechanism):
+		return nil, errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM")
 	}
 	if protocol != "" {
 		s[protocolKey] = protocol
 	}
 	return s, nil
 }
+
+// iamTokens reports whether the file has Amazon's library make tokens from AWS credentials.
+func (f *File) iamTokens() bool { return strings.EqualFold(f.values[loginHandlerKey], iamTokenHandler) }
 
 func (f *File) translate(s settings, key string) error {
 	value := f.values[key]
@@ -145,7 +165,7 @@ func (f *File) translate(s settings, key string) error {
 		return s.set(key, "none")
 	case value == "", key == protocolKey:
 	case key == jaasKey:
-		return s.setLogin(value)
+		return s.setLogin(value, f.iamTokens())
 	case slices.Contains(same, key):
 		return s.set(key, value)
 	case renamed[key] != "":

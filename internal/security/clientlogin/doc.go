@@ -7,5 +7,5 @@
 //
 // Concurrency: the results are safe for concurrent use.
 //
-// Files: protocol.go (which layers are used), tls.go, tls_errors.go, sasl.go, tokens.go (OAUTHBEARER).
+// Files: protocol.go (which layers are used), tls.go, tls_errors.go, sasl.go, tokens.go (OAUTHBEARER), aws.go (AWS_MSK_IAM).
 package clientlogin

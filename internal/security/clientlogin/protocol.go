@@ -15,6 +15,9 @@ func Protocol(s map[string]string) string {
 
 // impliedProtocol returns the security protocol that the other settings require.
 func impliedProtocol(s map[string]string) string {
+	if strings.EqualFold(s["sasl.mechanism"], IAM) {
+		return "sasl_ssl"
+	}
 	name := ""
 	if s["sasl.username"] != "" || s["sasl.mechanism"] != "" {
 		name = "sasl_"

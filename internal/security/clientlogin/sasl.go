@@ -20,14 +20,17 @@ func settingErrorf(format string, args ...any) error {
 }
 
 // Mechanisms returns how to authenticate, in the order of preference, or nil if the protocol has no login. explain makes the error of a
-// login for which no token could be requested.
+// login for which no token or AWS credentials could be obtained.
 func Mechanisms(s map[string]string, explain func(TokenFailure) error) ([]sasl.Mechanism, error) {
 	if !strings.HasPrefix(Protocol(s), "sasl") {
 		return nil, nil
 	}
 	m := strings.ToUpper(s["sasl.mechanism"])
-	if m == "OAUTHBEARER" {
+	switch m {
+	case "OAUTHBEARER":
 		return tokens(s, explain)
+	case IAM:
+		return newIAM(s, explain)
 	}
 	user := s["sasl.username"]
 	pass, err := secret(s["sasl.password"])
@@ -46,9 +49,14 @@ func Mechanisms(s map[string]string, explain func(TokenFailure) error) ([]sasl.M
 		all = slices.DeleteFunc(all, func(o sasl.Mechanism) bool { return o.Name() != m })
 	}
 	if len(all) == 0 {
-		return nil, settingErrorf("sasl.mechanism=%s: must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER", m)
+		return nil, settingErrorf("sasl.mechanism=%s: must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM", m)
 	}
 	return all, nil
+}
+
+// UsesPassword reports whether a mechanism logs in with sasl.username and sasl.password. The others ask a provider.
+func UsesPassword(mechanism string) bool {
+	return !strings.EqualFold(mechanism, "OAUTHBEARER") && !strings.EqualFold(mechanism, IAM)
 }
 
 // secret returns a secret that is given literally or as file:PATH.

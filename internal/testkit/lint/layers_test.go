@@ -93,6 +93,7 @@ var libraries = []struct {
 	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/security/keystore"}},
 	{"github.com/youmark/pkcs8", []string{"internal/security/keystore"}},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/security/keystore"}},
+	{"github.com/aws/", []string{"internal/security/clientlogin"}},
 	{"golang.org/x/oauth2", []string{"internal/security/clientlogin"}},
 	{"github.com/twmb/franz-go/pkg/sr", []string{"internal/tools/registry"}},
 	{"github.com/twmb/avro", []string{"internal/tools/registry"}},

@@ -17,7 +17,7 @@
 // Concurrency: a Client is safe for concurrent use.
 //
 // Files: target.go and profiles.go (find the cluster), command_config.go (--command-config),
-// settings.go (-X), tokens.go (OAUTHBEARER), client.go, ask.go and tls.go (connections), contact.go (detects
+// settings.go (-X), tokens.go (OAUTHBEARER, IAM), client.go, ask.go and tls.go (connections), contact.go (detects
 // silent clusters), retry.go (temporary errors), explain.go (errors), status*.go (read the facts for internal/tools/health), extents.go and
 // metadatalog.go (start and end of logs), offset.go (offsets and times in arguments). Each other file has the requests about its subject.
 // Groups: groups.go, group_types.go (listing), group_describe.go, lag.go, share_offsets.go, share_starts.go; share_reader.go, share_member.go and

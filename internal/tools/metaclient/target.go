@@ -126,7 +126,7 @@ func (t *Target) applyFlags(app *cli.App) error {
 
 // lacksPassword reports whether a user logs in with a password that is not known.
 func (t *Target) lacksPassword() bool {
-	return t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" && !strings.EqualFold(t.Settings["sasl.mechanism"], "OAUTHBEARER") &&
+	return t.Settings["sasl.username"] != "" && t.Settings["sasl.password"] == "" && clientlogin.UsesPassword(t.Settings["sasl.mechanism"]) &&
 		!strings.HasPrefix(t.Bootstrap[0], socketPrefix)
 }
 

@@ -55,6 +55,7 @@ type LoginInfo struct {
 	Bootstrap []string
 	User      string // of SASL, or else the subject of the certificate
 	Identity  string // the protocol and the user, as in "SASL_SSL as mirror"
+	IAM       bool   // the source is Amazon MSK, where IAM policies decide about this login instead of ACLs
 	// Problem says why the login file cannot be used. If the other fields are set, they describe the last good login, which stays in use.
 	Problem error
 }
@@ -64,7 +65,7 @@ func (c *Client) Login() LoginInfo {
 	l, problem := c.currentLogin()
 	info := LoginInfo{Problem: problem}
 	if l != nil {
-		info.Bootstrap, info.User, info.Identity = l.bootstrap, l.user, l.identity
+		info.Bootstrap, info.User, info.Identity, info.IAM = l.bootstrap, l.user, l.identity, l.iam
 		if l.fromFile {
 			info.File = l.origin
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -126,6 +127,9 @@ func (l *login) explain(address, request string, err error) error {
 	return errorf(kind, "source broker %s: %s", address, l.redact(cause))
 }
 
+// withheld are the requests that hosted services may leave out, whatever their release of Kafka.
+var withheld = []string{"DescribeACLs", "DescribeLogDirs", "DescribeUserSCRAMCredentials"}
+
 func (l *login) classify(request string, err error) (Kind, string) {
 	certificate := "set ssl.keystore.location"
 	if l.tls != nil && len(l.tls.Certificates) > 0 {
@@ -139,12 +143,18 @@ func (l *login) classify(request string, err error) (Kind, string) {
 	op, isOp := errors.AsType[*net.OpError](err)
 	text := err.Error() // the client library exports none of the errors that are recognized by their text
 	switch {
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && l.iam:
+		return Login, "it refused the login: check that this node's AWS identity is allowed kafka-cluster:Connect, and " + l.origin
+	case strings.Contains(text, "unexpected data in oauth response"):
+		return Login, "it refused the token: check the client id, the scope and the extensions in " + l.origin
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return Login, "it refused the login: check the user and the password or token in " + l.origin
 	case errors.Is(err, kerr.IllegalSaslState):
 		return Login, "it takes no login on this port: check security.protocol in " + l.origin
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return Login, "it does not offer this sasl.mechanism on this port: check " + l.origin
+	case strings.Contains(text, "broker is too old") && slices.Contains(withheld, request):
+		return Unsupported, "it does not offer the request " + request
 	case strings.Contains(text, "broker is too old"), strings.Contains(text, "below the user defined min"):
 		return Unsupported, "it lacks the needed version of the request " + request + ": a source must be Kafka 3.0 or later, or Chronik"
 	case strings.Contains(text, "'HTTP' in ascii"):

@@ -19,6 +19,7 @@ import (
 type login struct {
 	origin     string // where the operator changes it
 	fromFile   bool
+	iam        bool
 	bootstrap  []string
 	tls        *tls.Config
 	mechanisms []sasl.Mechanism
@@ -47,11 +48,14 @@ func newLogin(origin string, bootstrap []string, settings map[string]string) (l 
 	if err != nil {
 		return nil, err
 	}
-	if len(l.mechanisms) > 0 && l.mechanisms[0].Name() != "OAUTHBEARER" && settings["sasl.password"] == "" {
+	if len(l.mechanisms) > 0 && clientlogin.UsesPassword(l.mechanisms[0].Name()) && settings["sasl.password"] == "" {
 		return nil, errors.New("the password is missing")
 	}
 	l.identity = strings.ToUpper(clientlogin.Protocol(settings))
-	if len(l.mechanisms) > 0 {
+	if l.iam = len(l.mechanisms) > 0 && l.mechanisms[0].Name() == clientlogin.IAM; l.iam {
+		// There is no user that an ACL could name.
+		l.identity += " with IAM as " + Printable(cmp.Or(settings["sasl.aws.role.arn"], settings["sasl.aws.profile"], "the node's AWS identity"))
+	} else if len(l.mechanisms) > 0 {
 		l.user = Printable(cmp.Or(settings["sasl.username"], settings["sasl.oauthbearer.client.id"]))
 	} else if l.tls != nil && len(l.tls.Certificates) > 0 && l.tls.Certificates[0].Leaf != nil {
 		l.user = Printable(l.tls.Certificates[0].Leaf.Subject.String())
@@ -62,7 +66,8 @@ func newLogin(origin string, bootstrap []string, settings map[string]string) (l 
 	return l, nil
 }
 
-var secretSettings = []string{"sasl.password", "sasl.oauthbearer.client.secret", "ssl.key.password", "ssl.key.pem", "ssl.keystore.password"}
+var secretSettings = []string{"sasl.password", "sasl.oauthbearer.client.secret", "ssl.key.password", "ssl.key.pem", "ssl.keystore.password",
+	"sasl.aws.role.secret.access.key", "sasl.aws.role.session.token"}
 
 // redact removes the secrets from a text that others wrote. Very short ones stay, because the holes in ordinary words would give them away.
 func (l *login) redact(text string) string {
