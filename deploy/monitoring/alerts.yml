@@ -341,7 +341,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'The source of a mirror in {{ $labels.chronik_cluster }} has received records after a promotion.'
+          summary: 'The source of a mirror in {{ $labels.chronik_cluster }} has received records after a cut-over.'
           runbook_url: docs/reference/alerts.md#chronikmirrorsourcegrew
       - alert: ChronikMirrorCutOverStuck
         expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-cut-over-stuck"}) > 0
@@ -357,6 +357,13 @@ groups:
         annotations:
           summary: 'A mirror in {{ $labels.chronik_cluster }} has halted partitions.'
           runbook_url: docs/reference/alerts.md#chronikmirrorhalted
+      - alert: ChronikMirrorIncomplete
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"mirror-records-lost|mirror-cannot-check|mirror-topics-skipped"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A mirror in {{ $labels.chronik_cluster }} lacks records or topics, or cannot check its source.'
+          runbook_url: docs/reference/alerts.md#chronikmirrorincomplete
       - alert: ChronikMirrorSourceUnreachable
         expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="mirror-source-unreachable"}) > 0
         for: 5m

@@ -280,6 +280,7 @@ func mirrors(s *script) {
 		! chronikctl mirror promote a-$O
 		chronikctl mirror promote a-$O -o $O
 		chronikctl mirror failover b-$O --yes -o $O
+		chronikctl mirror accept --yes -o $O
 		chronikctl mirror delete m --yes -o $O`)
 	s.must("chronikctl mirror create --from $SOURCE --name m --topics measured")
 	s.recordMetrics("chronik_mirror", "chronik_mirror_copied_bytes_total", "chronik_mirror_lag_records", "chronik_mirror_behind_seconds",

@@ -63,6 +63,7 @@ var commandRows = []commandRow{
 	{want: "DDCC", args: "mirror recopy app-orders --yes", whole: `not a topic of a mirror`, code: cli.ExitFailed},
 	{want: "DDCC", args: "mirror promote --all", whole: `has no mirror`, code: cli.ExitFailed},
 	{want: "DDCC", args: "mirror failover --all --yes", whole: `has no mirror`, code: cli.ExitFailed},
+	{want: "DDCC", args: "mirror accept --yes", whole: `has no mirror`, code: cli.ExitFailed},
 	{want: "DDCC", args: "mirror delete kafka1 --yes", whole: `does not exist`, code: cli.ExitFailed},
 
 	// Backups, for which the cluster has no store.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,8 +78,9 @@ func (c *Controller) AutoCreateTopics(ctx context.Context, names []string) ([]To
 	im := c.log.Image()
 	topics := make([]NewTopic, 0, len(names))
 	var refused []TopicResult
+	onSources := c.Mirrors.namesOnSources(ctx, im, names)
 	for _, n := range names {
-		if err := checkAutoCreation(im, n); err != nil {
+		if err := cmp.Or(checkAutoCreation(im, n), onSources[n]); err != nil {
 			refused = append(refused, TopicResult{Name: n, Err: err})
 		} else {
 			topics = append(topics, c.topics.autoTopic(im, n))

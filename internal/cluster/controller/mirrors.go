@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -18,6 +19,7 @@ type Mirrors struct {
 	settings *settingRules
 	topics   *topicRules
 	newID    func() uuid.UUID
+	ask      atomic.Pointer[SourceQuestion]
 }
 
 // CreateMirror creates a mirror without topics, and returns it. It sets CreatedMs, and ID unless the caller has chosen one. It succeeds

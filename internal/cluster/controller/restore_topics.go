@@ -111,6 +111,9 @@ func (rs *Restores) topicFromBackup(im *metadata.Image, t *BackupTopic) (*metada
 	}
 	if ev.Mirror = old.Mirror; old.ReadOnly() {
 		ev.Mirror = &metadata.TopicMirror{MirrorOrigin: old.Mirror.MirrorOrigin, State: metadata.MirrorCutOver, Kind: metadata.CutOverFailover}
+	} else if old.Mirror != nil { // this cluster's metadata.version may have no growth
+		m := *old.Mirror
+		m.Growth, ev.Mirror = metadata.MirrorGrowth{}, &m
 	}
 	return ev, skipped, nil
 }

@@ -20,7 +20,7 @@ const (
 	maxListed = 10_000
 )
 
-// Change pauses, resumes or recopies topics of a mirror, or deletes it.
+// Change pauses, resumes or recopies topics of a mirror, accepts its findings, or deletes it.
 func (d *Director) Change(ctx context.Context, req *chronikapi.ChangeMirrorRequest) (*chronikapi.ChangeMirrorResponse, error) {
 	if err := checkVersion(d.image()); err != nil {
 		return nil, err
@@ -48,6 +48,8 @@ func (d *Director) Change(ctx context.Context, req *chronikapi.ChangeMirrorReque
 		} else {
 			err = d.exclusively(ctx, func() error { return d.recopy(ctx, m, req.Topics, resp) })
 		}
+	case chronikapi.MirrorAccept:
+		err = d.exclusively(ctx, func() error { return w.accept(ctx, req, resp) })
 	case chronikapi.MirrorDelete:
 		err = d.delete(ctx, m, req)
 	default:

@@ -51,6 +51,10 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 	if req.Mirror == "" {
 		resp.Mirror = topics[0].Mirror.MirrorName
 	}
+	var deleted []string
+	if m := im.Mirror(req.Mirror); !req.Failover && len(req.Topics) == 0 && watches[m.ID] != nil {
+		topics, deleted = watches[m.ID].withoutDeleted(topics)
+	}
 	switch open := awaiting(topics); {
 	case req.ValidateOnly:
 		resp.State = chronikapi.CutOverPlanned
@@ -82,6 +86,7 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 	if req.ValidateOnly && req.Failover {
 		resp.Warnings = append(resp.Warnings, shareFailover(watches, awaiting(topics))...)
 	}
+	resp.Warnings = append(resp.Warnings, deleted...)
 	return resp, nil
 }
 

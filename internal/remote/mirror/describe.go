@@ -100,11 +100,7 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 	}
 	seen, rounds := w.observed(), w.rounds.Status()
 	d.addTopics(&out, topics, rounds.Ignored)
-	for i, t := range topics {
-		if grown, ok := seen.grown[t.ID]; ok {
-			out.Topics[i].SourceGrown = grown
-		}
-	}
+	w.addAlarms(&out, m, topics)
 	out.SourceAgeMs, out.SettingsAgeMs = ageMs(d.at, seen.answered), ageMs(d.at, seen.reconciled)
 	out.Skipped, out.ACLDifferences = skips(seen.report.Topics, seen.report.Settings), seen.report.ACLs
 	if seen.report.Unlisted > 0 {

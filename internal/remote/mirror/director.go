@@ -107,8 +107,11 @@ func New(o Options) *Director {
 	return d
 }
 
-// Serve makes this node answer the controller's probes of a source.
-func (d *Director) Serve() { d.probeCall().Serve() }
+// Serve makes this node answer the controller's probes of a source, and its questions about names there (X21).
+func (d *Director) Serve() {
+	d.probeCall().Serve()
+	d.o.Controller.AskSourcesWith(d.sourceHas)
+}
 
 func (d *Director) image() *metadata.Image { return d.o.Controller.Image() }
 

@@ -3,15 +3,16 @@
 //
 // Invariants:
 //  1. Without a mirror nothing runs here, and nothing is asked of other nodes.
-//  2. Only Create and a promotion wait for a source. Describe and a failover never do, and no mirror waits for another.
+//  2. Only Create, a promotion and the guard of X21 wait for a source. Describe and a failover never do, and no mirror waits for another.
 //  3. All that must outlast the controller is in the metadata. The rest is read again from the leaders and the source.
 //  4. The controller checks every change against the metadata when it is proposed, so none of them can pass a cut-over.
 //  5. A number that is not known is chronikapi.None, never 0.
 //
 // Concurrency: all methods may be called from any goroutine. Each mirror has a watch with goroutines of its own.
 //
-// Files: director.go (the watches of a term), watch.go (the periodic work of one mirror), progress.go (what the leaders report), measure.go
-// (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
+// Files: director.go (the watches of a term), watch.go (the periodic work of one mirror), watch_source.go (growth and deletions on the
+// source), alarms.go (reporting, storing and accepting losses, growth and differences), progress.go (what the leaders report),
+// measure.go (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
 // change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
 //
 // Three parts state their own invariants, in their first file:

@@ -44,7 +44,7 @@ func (w *watch) gauges(s *survey, m *metadata.Mirror) Gauges {
 	seen := w.observed()
 	var copied measure
 	for t := range s.image.MirrorTopics(m.ID) {
-		if grown, ok := seen.grown[t.ID]; ok {
+		if grown := seen.grown(t); grown != none {
 			g.Grown = sumKnown(max(g.Grown, 0), grown)
 		}
 		for n, p := range t.Partitions {

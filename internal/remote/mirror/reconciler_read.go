@@ -11,6 +11,9 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 )
 
+// beingCreated ends the reason for which a pass skips a topic that the next one will copy.
+const beingCreated = "is being created on the source: try again"
+
 // readTopics returns the topics for a reconcile.Snapshot, beginning with a listing of all topics.
 func readTopics(ctx context.Context, c *source.Client, im *metadata.Image, m *metadata.Mirror, listing source.Cluster) ([]reconcile.Topic, error) {
 	var topics []reconcile.Topic
@@ -61,7 +64,7 @@ func topicOf(t source.Topic, s *source.Settings) reconcile.Topic {
 	case t.Err != nil:
 		out.Err = t.Err
 	case s == nil:
-		out.Err = fmt.Errorf("topic %s is being created on the source: try again", t.Name)
+		out.Err = fmt.Errorf("topic %s %s", t.Name, beingCreated)
 	case s.Err != nil:
 		out.Err = s.Err
 	default:

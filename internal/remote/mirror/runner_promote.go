@@ -208,26 +208,3 @@ func (r *runner) promoted(ids []uuid.UUID) bool {
 		return t == nil || t.Mirror.Kind != metadata.CutOverPromote
 	})
 }
-
-// Grown returns the promoted topics that have got records on the source since (X12). With an error it returns those that it has found.
-func (r *runner) Grown(ctx context.Context) ([]promotion.Growth, error) {
-	var origins []metadata.MirrorOrigin
-	var cutOver []round.Position
-	for t := range r.o.Image().MirrorTopics(r.o.Mirror) {
-		if t.MirrorState() != metadata.MirrorCutOver || t.Mirror.Kind != metadata.CutOverPromote {
-			continue
-		}
-		origins = append(origins, t.Mirror.MirrorOrigin)
-		for n := range int32(len(t.Partitions)) {
-			offset, _, _ := t.Partition(n).CutOver() // 0 for one that was added here
-			cutOver = append(cutOver, round.Position{Name: round.Name{Topic: t.Mirror.SourceName, Index: n}, Offset: offset})
-		}
-	}
-	if len(origins) == 0 {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	ends, err := r.o.Source.Ends(ctx, origins)
-	return promotion.Grown(cutOver, ends), err
-}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -233,12 +232,7 @@ func TestPromotionRunsItsOwnRound(t *testing.T) {
 			if last := w.requests[len(w.requests)-1]; !last.Last || len(last.Complete) != 1 {
 				w.Errorf("last round %+v", last)
 			}
-			w.apply(&metadata.PartitionCutOver{Name: "t", TopicID: topicIDs["t"], LeaderEpoch: w.im.Topic("t").Partition(0).LeaderEpoch, Offset: 100, TimestampMs: 2})
-			w.ends["t"] = 103
 		})
-		if grown, err := w.r.Grown(w.Context()); err != nil || !slices.Equal(grown, []promotion.Growth{{Topic: "t", Partitions: 1, Offsets: 3}}) {
-			w.Errorf("grown %+v (%v)", grown, err)
-		}
 	})
 }
 

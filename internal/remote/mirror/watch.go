@@ -58,7 +58,8 @@ type observations struct {
 	reconcileErr error
 	shareGroups  int // that the mirror selects
 
-	grown map[uuid.UUID]int64 // by promoted topic, for those that could be read
+	moved   map[uuid.UUID]movedTopic // by writable topic
+	lacking map[string]bool          // the read-only topics that no broker of the source knows
 }
 
 func (o *observations) source() string {
@@ -121,6 +122,9 @@ func (w *watch) followSettings(ctx context.Context) {
 		} else {
 			retry = firstRetry
 			w.countShareGroups(ctx)
+			if err := w.forgetAccepted(ctx); err != nil && ctx.Err() == nil {
+				w.log.Warn("cannot forget accepted differences that are gone", "error", err)
+			}
 		}
 		if pause.OrWake(ctx, w.d.interval(wait), w.due) != nil {
 			return
@@ -197,10 +201,11 @@ func (w *watch) logChange(before, now error, begins, ends string) {
 	}
 }
 
-// followSource checks that the source answers, and that nobody writes to its promoted topics.
+// followSource checks that the source answers, and that it has the copied topics, and that nobody writes to the moved ones.
 func (w *watch) followSource(ctx context.Context) {
 	for {
 		w.probe(ctx)
+		w.checkDeletions(ctx)
 		w.checkGrowth(ctx)
 		if pause.For(ctx, w.d.interval(roundInterval)) != nil {
 			return
@@ -236,42 +241,25 @@ func (w *watch) probe(ctx context.Context) {
 	w.logChange(before.sourceErr, err, "cannot reach the source of a mirror", "the source of a mirror answers again")
 }
 
-// checkGrowth raises the alarm of X12. A finding stays if the source or its topic goes away, which is normal after a promotion.
-func (w *watch) checkGrowth(ctx context.Context) {
-	promoted := slices.DeleteFunc(slices.Collect(w.d.image().MirrorTopics(w.id)), func(t *metadata.Topic) bool {
-		return t.ReadOnly() || t.Mirror.Kind != metadata.CutOverPromote
-	})
-	before, grown := w.observed().grown, map[uuid.UUID]int64{}
-	if len(promoted)+len(before) == 0 {
-		return
-	}
-	found, err := w.rounds.Grown(ctx)
-	offsets := map[string]int64{}
-	for _, g := range found {
-		offsets[g.Topic] = g.Offsets
-	}
-	for _, t := range promoted {
-		n := max(before[t.ID], offsets[t.Mirror.SourceName])
-		if err == nil || n > 0 {
-			grown[t.ID] = n
-		}
-		if n > 0 && before[t.ID] == 0 {
-			w.log.Error("the source of a promoted topic has got records", "topic", t.Name, "offsets", n)
-		}
-	}
-	w.observe(func(o *observations) { o.grown = grown })
-}
-
-// followProgress samples the progress, so that rates are known when somebody asks, and writes the hourly record of X8.
+// followProgress samples the progress, so that rates are known when somebody asks, and writes the records of X8 and X23.
 func (w *watch) followProgress(ctx context.Context, surveyor *surveyor) {
 	var tried time.Time // a mirror without compacted topics writes no record
-	var failed error
+	var failed, unrecorded error
+	risen := time.Now()
 	for every := w.d.interval(roundInterval); pause.For(ctx, every) == nil; {
 		s := surveyor.last.Load()
 		if time.Since(s.at) > every/2 {
 			if s, _ = surveyor.take(ctx); s == nil {
 				return
 			}
+		}
+		rising := time.Since(risen) >= w.d.interval(alarmInterval)
+		if rising {
+			risen = time.Now()
+		}
+		if err := w.recordAlarms(ctx, s, rising); ctx.Err() == nil {
+			w.logChange(unrecorded, err, "cannot record the losses of a mirror", "recorded the losses of a mirror")
+			unrecorded = err
 		}
 		m := s.image.MirrorByID(w.id)
 		if m == nil || time.Since(latest(tried, time.UnixMilli(max(m.CreatedMs, m.Progress.RecordedMs)))) < w.d.interval(recordInterval) {

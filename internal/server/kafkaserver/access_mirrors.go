@@ -26,7 +26,9 @@ func mirrorChecks() map[kmsg.Key]check {
 
 // checkCreateMirror requires a super user, also for a dry run: the nodes connect to addresses of the client's choice, and the source
 // decides which topics and ACLs are created (X1).
-func checkCreateMirror(x *access, _ kmsg.Request) verdict {
+func checkCreateMirror(x *access, _ kmsg.Request) verdict { return x.superUserOnly("create a mirror") }
+
+func (x *access) superUserOnly(action string) verdict {
 	cluster := authz.Resource{Type: metadata.ACLCluster, Name: metadata.ClusterResource}
 	if x.authorizer.Decide(x.im, x.client, metadata.OpAlter, cluster).Reason == authz.SuperUser {
 		return verdict{}
@@ -35,14 +37,14 @@ func checkCreateMirror(x *access, _ kmsg.Request) verdict {
 		x.guard.audit.add(x, &denial{x.client.Principal, metadata.OpAll, cluster.Type, cluster.Name})
 		return verdict{}
 	}
-	return verdict{err: &noSuperUser{x.client.Principal}}
+	return verdict{err: &noSuperUser{x.client.Principal, action}}
 }
 
 // noSuperUser is the error for a request that no ACL can allow.
-type noSuperUser struct{ principal string }
+type noSuperUser struct{ principal, action string }
 
 func (e *noSuperUser) Error() string {
-	return fmt.Sprintf("only a super user may create a mirror, and %s is not one", e.principal)
+	return fmt.Sprintf("only a super user may %s, and %s is not one", e.action, e.principal)
 }
 
 // Unwrap returns Kafka's error.
@@ -54,6 +56,8 @@ func checkChangeMirror(x *access, req *chronikapi.ChangeMirrorRequest) verdict {
 	switch {
 	case req.Action == chronikapi.MirrorDelete: // it changes no topic
 		return verdict{}
+	case req.Action == chronikapi.MirrorAccept: // it silences findings about any topic and any ACL
+		return x.superUserOnly("accept the findings of a mirror")
 	case req.Action == chronikapi.MirrorRecopy:
 		op = metadata.OpDelete
 	case req.Force:
@@ -129,6 +133,7 @@ func (x *access) hideInMirror(m *chronikapi.MirrorStatus) {
 	m.Groups = slices.DeleteFunc(m.Groups, func(g chronikapi.MirrorGroup) bool { return x.hides(group, g.Group) })
 	m.Skipped = slices.DeleteFunc(m.Skipped, func(s chronikapi.MirrorSkip) bool { return x.hides(topic, s.Topic) })
 	m.Excluded = slices.DeleteFunc(m.Excluded, func(name string) bool { return x.hides(topic, name) })
+	m.SkippedTopics = slices.DeleteFunc(m.SkippedTopics, func(name string) bool { return x.hides(topic, name) })
 	// Texts can name any topic or group of the source, also one that the lists do not have.
 	if m.HiddenTopics == 0 && before == len(m.Groups)+len(m.Skipped)+len(m.Excluded) && !x.hides(topic, metadata.Wildcard) && !x.hides(group, metadata.Wildcard) {
 		return
@@ -137,6 +142,9 @@ func (x *access) hideInMirror(m *chronikapi.MirrorStatus) {
 		if *text != "" {
 			*text = hiddenText
 		}
+	}
+	if len(m.Unchecked) > 0 {
+		m.Unchecked = []string{"the source: " + hiddenText}
 	}
 	if len(m.Warnings) > 0 {
 		m.Warnings = []string{hiddenText}

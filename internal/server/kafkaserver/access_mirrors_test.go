@@ -41,6 +41,7 @@ func TestMirrorChangesNeedRightsOnTopics(t *testing.T) {
 		&chronikapi.ChangeMirrorRequest{Action: chronikapi.MirrorRecopy, Mirror: "m", Topics: orders},
 		&chronikapi.CutOverMirrorRequest{Mirror: "m"},
 		&chronikapi.CreateMirrorRequest{ValidateOnly: true},
+		&chronikapi.ChangeMirrorRequest{Action: chronikapi.MirrorAccept, Mirror: "m"},
 	}
 	for _, step := range []struct {
 		op       metadata.ACLOperation

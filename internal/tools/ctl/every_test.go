@@ -69,6 +69,7 @@ var forms = []struct{ command, works, fails string }{
 	{"metadata show", "", ""},
 	{"metadata tail", "-n 2", "--type Nothing"},
 	{"metadata verify", "", "--dir nothing"},
+	{"mirror accept", "", ""},
 	{"mirror create", "", "--from kafka1:x"},
 	{"mirror delete", "", "kafka1"},
 	{"mirror failover", "", ""},

@@ -67,6 +67,7 @@ func (f *fakeMirrors) answer(request kmsg.Request) kmsg.Response {
 		return &chronikapi.DescribeTrashResponse{Forecast: len(req.Deleting) > 0}
 	case *chronikapi.ChangeMirrorRequest:
 		resp := &chronikapi.ChangeMirrorResponse{Topics: []chronikapi.MirrorTopicName{{Topic: "orders", ID: [16]byte{7}}}, Committed: []chronikapi.MirrorGroupTopic{{Group: "shop", Topic: "orders"}}}
+		resp.Accepted = []string{"offsets that the source has got in moved since the cut-over: 17"}
 		if !req.ValidateOnly {
 			f.changes = append(f.changes, fmt.Sprintf("%s %s %v %t %q", req.Action, req.Mirror, slices.Equal(req.Topics, resp.Topics), req.Force, chronikapi.ReasonOf(req)))
 		}
@@ -137,6 +138,13 @@ func TestMirrorCommandsHaveGoldens(t *testing.T) {
 	text += f.transcript(t, sh, "mirror status", "mirror status orders -o csv-plain", "mirror status audit --partitions", "mirror status --groups -o csv", "mirror status orders -o json",
 		"mirror status ordres", "mirror status kafka1", "mirror pause orders --dry-run", "mirror pause orders --reason tests", "mirror resume --all", "mirror resume orders --force",
 		"mirror resume orders --force --yes", "mirror recopy orders", "mirror recopy orders --yes", "mirror delete kafka1 --dry-run", "mirror delete kafka2", "mirror delete kafka1 --yes")
+	f.set(func() {
+		m := soundMirror("kafka1", mirrorTopic("orders", "following", 0, 200), mirrorTopic("moved", "promoted", -1, -1))
+		m.Topics[0].Lost, m.Topics[1].NotWatched, m.Unchecked = 70, true, []string{"whether moved still gets records on the source: access is denied"}
+		m.Skipped, m.SkippedTopics = []chronikapi.MirrorSkip{{Topic: "refunds", Reason: "a topic with this name exists here"}}, []string{"refunds"}
+		f.mirrors = []chronikapi.MirrorStatus{m}
+	})
+	text += f.transcript(t, sh, "mirror status", "mirror accept orders", "mirror accept", "mirror accept --dry-run", "mirror accept --yes")
 	f.set(func() {
 		down := soundMirror("kafka2", mirrorTopic("users", "unknown", -1, 900_000))
 		down.Source, down.SourceError, down.SourceAgeMs = chronikapi.SourceUnreachable, "connection refused", 900_000

@@ -73,7 +73,10 @@ const (
 	MirrorOffsetsStale      Code = "mirror-offsets-stale"
 	MirrorSettingsStale     Code = "mirror-settings-stale"
 	MirrorCutOverStuck      Code = "mirror-cut-over-stuck"
-	MirrorSourceGrew        Code = "mirror-source-grew" // after a promotion
+	MirrorSourceGrew        Code = "mirror-source-grew" // after a cut-over
+	MirrorRecordsLost       Code = "mirror-records-lost"
+	MirrorCannotCheck       Code = "mirror-cannot-check"
+	MirrorTopicsSkipped     Code = "mirror-topics-skipped"
 
 	StoreUnreachable   Code = "store-unreachable"
 	StoreDenied        Code = "store-denied"

@@ -38,6 +38,9 @@ type Mirror struct {
 	Warnings       []string      `json:"warnings"`
 	HiddenTopics   int32         `json:"hiddenTopics"`
 	HiddenHalted   int32         `json:"hiddenHalted"`
+	// Unchecked says which checks of the source fail, and SkippedTopics has the skipped topics that nobody has accepted.
+	Unchecked     []string `json:"unchecked,omitempty"`
+	SkippedTopics []string `json:"skippedTopics,omitempty"`
 }
 
 // MirrorProgress is how far the copy of a partition, topic or mirror has come.
@@ -70,6 +73,8 @@ type MirrorTopic struct {
 	SourceGrown    int64  `json:"sourceGrown"`
 	// Partitions has the halted partitions, or all if they were asked for.
 	Partitions []MirrorPartition `json:"partitions"`
+	Lost       int64             `json:"lost,omitempty"`       // offsets that the source deleted before they were copied, without accepted ones
+	NotWatched bool              `json:"notWatched,omitempty"` // the last check of the source for growth has failed
 }
 
 // MirrorPartition is a partition of a mirror.
@@ -123,6 +128,7 @@ func newMirror(m *chronikapi.MirrorStatus) Mirror {
 	return Mirror{Name: m.Name, Deleted: m.Deleted, Bootstrap: NotNil(m.Bootstrap), SourceClusterID: m.SourceClusterID, Login: m.Login,
 		TopicPatterns: NotNil(m.TopicPatterns), GroupPatterns: NotNil(m.GroupPatterns), StartAt: m.StartAt, ACLs: m.ACLs, CopiesACLs: m.CopiesACLs,
 		Source: m.Source, SourceError: m.SourceError, SourceAgeMs: m.SourceAgeMs, RoundAgeMs: m.RoundAgeMs, RoundError: m.RoundError,
+		Unchecked: m.Unchecked, SkippedTopics: m.SkippedTopics,
 		SettingsAgeMs: m.SettingsAgeMs, SettingsError: m.SettingsError, MirrorProgress: MirrorProgress(m.Progress),
 		Topics:     convert(m.Topics, func(t *chronikapi.MirrorTopic) MirrorTopic { return newMirrorTopic(m.Name, t) }),
 		Groups:     convert(m.Groups, func(g *chronikapi.MirrorGroup) MirrorGroup { return MirrorGroup(*g) }),
@@ -133,7 +139,7 @@ func newMirror(m *chronikapi.MirrorStatus) Mirror {
 func newMirrorTopic(mirror string, t *chronikapi.MirrorTopic) MirrorTopic {
 	return MirrorTopic{Topic: t.Topic, Mirror: mirror, State: t.State, Compacted: t.Compacted, MirrorProgress: MirrorProgress(t.Progress),
 		PartitionCount: t.PartitionCount, Halted: t.Halted, Unverified: t.Unverified, Ignored: t.Ignored, Error: t.Error, CutOverMs: t.CutOverMs,
-		SourceGrown: t.SourceGrown, Partitions: convert(t.Partitions, newMirrorPartition)}
+		SourceGrown: t.SourceGrown, Lost: t.Lost, NotWatched: t.NotWatched, Partitions: convert(t.Partitions, newMirrorPartition)}
 }
 
 func newMirrorPartition(p *chronikapi.MirrorPartition) MirrorPartition {

@@ -29,6 +29,7 @@ func (s *Status) judgeMirrors(f *Facts) {
 // Findings returns what is wrong with a mirror, with at most one finding of each code.
 func (m *Mirror) Findings(now time.Time) []Finding {
 	all := []Finding{m.halted(), m.stuck(now), m.grown(), m.unreachable()}
+	all = append(all, m.lost(), m.unchecked(), m.skipped())
 	if m.Source != chronikapi.SourceUnreachable { // which would be the cause of these
 		all = append(all, m.behind(), m.staleOffsets(), m.staleSettings())
 	}
@@ -101,9 +102,9 @@ func (m *Mirror) grown() Finding {
 	for i := range m.Topics {
 		offsets += max(0, m.Topics[i].SourceGrown)
 	}
-	return Finding{Code: MirrorSourceGrew, Text: fmt.Sprintf("the source has grown by %s in %s since the promotion; those records are not here", cli.Plural(offsets, "offset"), some(names)),
+	return Finding{Code: MirrorSourceGrew, Text: fmt.Sprintf("the source has grown by %s in %s since the cut-over; those records are not here", cli.Plural(offsets, "offset"), some(names)),
 		Next: "stop the producer that still writes to the source, and send its records here again\n" +
-			cli.Ctl("mirror verify", names[0]).String() + "   (names the first such record of each partition)"}
+			cli.Ctl("mirror verify", names[0]).String() + "   (names the first such record of each partition)" + m.accept("afterwards")}
 }
 
 func (m *Mirror) unreachable() Finding {

@@ -2,6 +2,7 @@ package copier
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -64,6 +65,9 @@ type Config struct {
 	SinceMs int64
 	// Forced is set if resume --force has accepted that deleted keys may remain (X8).
 	Forced bool
+	// Lost and LostEnd continue those of an earlier Status. CountsLosses is false for topics whose records are meant to be deleted early.
+	Lost, LostEnd int64
+	CountsLosses  bool
 	// MaxBatchBytes is the size of the largest batch that the log takes.
 	MaxBatchBytes int
 
@@ -80,7 +84,8 @@ func ConfigOf(im *metadata.Image, t *metadata.Topic, n int32) Config {
 		sinceMs = t.CreatedMs
 	}
 	return Config{ClusterID: m.SourceClusterID, TopicID: t.Mirror.SourceID, StartAtMs: m.StartMs, FirstCopy: p.LeaderEpoch == p.Mirror.FirstEpoch,
-		SinceMs: sinceMs, Forced: p.Mirror.Forced}
+		SinceMs: sinceMs, Forced: p.Mirror.Forced, Lost: p.Mirror.Loss.Offsets, LostEnd: p.Mirror.Loss.End,
+		CountsLosses: !strings.HasSuffix(t.Name, "-repartition")} // Kafka Streams deletes what it has processed
 }
 
 // Kind is the kind of a request.
@@ -152,6 +157,9 @@ type Status struct {
 	Unverified bool // the last comparison found no record that both sides have (X7)
 	// Blocked is set while the source starts above the local end, and too few offsets are missing for the markers (X5).
 	Blocked bool
+
+	// Lost counts the offsets that are losses, also those of earlier leaders (X23). No further offset below LostEnd is one.
+	Lost, LostEnd int64
 
 	Skipped int64 // offsets that the source had deleted before they were copied (X5)
 	Bytes   int64 // copied

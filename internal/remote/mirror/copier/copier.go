@@ -56,12 +56,14 @@ type Copier struct {
 	leadingGap int64 // the end of the gap with which an earlier leader has left the log beginning
 
 	behind behind
+	stored *metadata.MirrorLoss // nil if the cluster cannot store losses
 }
 
 // New returns the copier for a log that this node has begun to lead.
 func New(cfg Config, log Log) *Copier {
 	return &Copier{cfg: cfg, log: log, missingSince: None, leadingGap: None,
-		status: Status{SourceStart: None, SourceEnd: None, SourceMs: None, CaughtUpMs: None, SinceMs: cfg.SinceMs, FirstCopy: cfg.FirstCopy}}
+		status: Status{SourceStart: None, SourceEnd: None, SourceMs: None, CaughtUpMs: None, SinceMs: cfg.SinceMs, FirstCopy: cfg.FirstCopy,
+			Lost: cfg.Lost, LostEnd: cfg.LostEnd}}
 }
 
 // SetCompaction applies a change of the topic's settings.
@@ -185,6 +187,9 @@ func (c *Copier) Fetched(r Request, res Response, nowMs int64) error {
 	}
 	if err := checkOrder(res.Batches, r.Offset); err != nil {
 		return c.noteDamage(r.Offset, err)
+	}
+	if c.cfg.FirstCopy && c.status.SourceMs == None && c.status.LostEnd == 0 { // what the source has now is older than the copy (X23)
+		c.status.LostEnd = res.HighWatermark
 	}
 	c.status.SourceStart, c.status.SourceEnd, c.status.SourceMs = res.LogStart, res.HighWatermark, res.SentMs
 	err := c.take(&res, nowMs)

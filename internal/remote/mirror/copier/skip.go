@@ -1,5 +1,7 @@
 package copier
 
+import "github.com/chronik-io/chronik/internal/meta/metadata"
+
 // This file handles a source whose start, or the mirror's --start-at, is above the local end (X5).
 
 func (c *Copier) startsAtTime() bool { return c.cfg.StartAtMs > 0 && !c.cfg.Compacted }
@@ -20,6 +22,10 @@ func (c *Copier) skip(res *Response, nowMs int64) error {
 		return nil
 	}
 	end, open := c.log.End(), c.log.Open()
+	if !c.startFound && !c.mayLose(end, min(first, c.skipTo)) {
+		c.notBefore = nowMs + blockedMs
+		return nil
+	}
 	c.status.Blocked = first > end && int64(len(open)) > first-end
 	switch {
 	case c.status.Blocked:
@@ -42,6 +48,21 @@ func (c *Copier) skip(res *Response, nowMs int64) error {
 	}
 	c.enter(copying)
 	return nil
+}
+
+// SetStoredLoss takes the partition's loss in the metadata. From the first call on, the copier skips no loss until that is a finding there.
+func (c *Copier) SetStoredLoss(l metadata.MirrorLoss) {
+	if c.stored = &l; l.Offsets > c.status.Lost {
+		c.status.Lost, c.status.LostEnd = l.Offsets, max(c.status.LostEnd, l.End)
+	}
+}
+
+// mayLose counts the losses among the offsets that are about to be skipped, and reports whether that may happen now (X23).
+func (c *Copier) mayLose(from, to int64) bool {
+	if from = max(from, c.status.LostEnd); c.cfg.CountsLosses && to > from {
+		c.status.Lost, c.status.LostEnd = c.status.Lost+to-from, to
+	}
+	return c.stored == nil || c.stored.Open() > 0 || c.status.Lost <= c.stored.Offsets
 }
 
 // dropLeadingGap finishes the work of an earlier leader that had filled the beginning of the log, but not yet moved its start. Otherwise a

@@ -81,6 +81,9 @@ func (p *part) follow(im *metadata.Image) (mirror uuid.UUID, settled bool) {
 	if p.copier == nil {
 		p.start(im, t)
 	}
+	if im.Cluster().MetadataVersion >= metadata.MirrorAlarmVersion {
+		p.copier.SetStoredLoss(state.Mirror.Loss)
+	}
 	p.copies = true
 	return t.Mirror.MirrorID, true
 }
@@ -102,6 +105,7 @@ func (p *part) start(im *metadata.Image, t *metadata.Topic) {
 	cfg.MaxBatchBytes, cfg.Compacted, cfg.DeleteRetentionMs = p.f.o.Replicas.MaxBatchBytes(), settings.Compact, settings.DeleteRetentionMs
 	cfg.FirstCopy = cfg.FirstCopy && p.r.End() == 0 || p.earlier.FirstCopy
 	cfg.SinceMs = max(cfg.SinceMs, p.earlier.SinceMs)
+	cfg.Lost, cfg.LostEnd = max(cfg.Lost, p.earlier.Lost), max(cfg.LostEnd, p.earlier.LostEnd)
 	p.copier, p.began = copier.New(cfg, p.log()), time.Now().UnixMilli()
 	p.ref = source.Ref{Topic: t.Mirror.SourceName, TopicID: t.Mirror.SourceID, Partition: p.id.Partition}
 	p.totals = p.f.totalsOf(im, im.MirrorOf(t))
@@ -220,7 +224,7 @@ func (p *part) progress(now time.Time) (pr Progress, ok bool) {
 		OpenTransactions: int64(len(p.r.OpenTransactions())),
 		SourceStart:      s.SourceStart, SourceEnd: s.SourceEnd, SourceAgeMs: age(s.SourceMs), BehindMs: age(s.CaughtUpMs), SinceMs: s.SinceMs,
 		FirstCopy: s.FirstCopy, Unverified: s.Unverified, Blocked: s.Blocked,
-		Skipped: s.Skipped, Bytes: s.Bytes, Records: s.Records, Error: s.problem}
+		Skipped: s.Skipped, Bytes: s.Bytes, Records: s.Records, Error: s.problem, Lost: s.Lost, LostEnd: s.LostEnd}
 	return pr, leads && p.r.LeaderEpoch() == epoch
 }
 

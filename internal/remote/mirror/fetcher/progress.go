@@ -40,6 +40,8 @@ type Progress struct {
 	Skipped, Bytes, Records int64
 	// Error is why copying does not advance now; empty if it does. It is printable.
 	Error string
+	// Lost and LostEnd are as in copier.Status. The controller stores them (X23).
+	Lost, LostEnd int64 `json:",omitempty"`
 }
 
 // Start asks the leader of a partition to move its log start (X5). The leader does not move it beyond its high watermark.

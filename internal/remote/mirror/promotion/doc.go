@@ -1,4 +1,4 @@
-// Package promotion decides when topics of a mirror may be promoted (X12), and notices a source that has grown afterwards. Its caller does what
+// Package promotion decides when topics of a mirror may be promoted (X12). Its caller does what
 // Attempt.Step names, and passes the outcome to the method of that step.
 //
 // Invariants:
@@ -10,5 +10,5 @@
 // Concurrency: the package does no I/O, reads no clock and starts no goroutine. Its caller serializes all calls. Times are milliseconds of a
 // clock that does not go back.
 //
-// Files: attempt.go (the steps), observe.go (obstacles in both clusters), notes.go (obstacles and warnings), growth.go (the alarm).
+// Files: attempt.go (the steps), observe.go (obstacles in both clusters), notes.go (obstacles and warnings).
 package promotion

@@ -160,14 +160,3 @@ func TestObstaclesAreBounded(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
-
-func TestGrown(t *testing.T) {
-	at := func(topic string, index int32, offset int64) round.Position {
-		return round.Position{Name: round.Name{Topic: topic, Index: index}, Offset: offset}
-	}
-	got := Grown([]round.Position{at("t", 0, 10), at("t", 1, 10), at("u", 0, 5)},
-		[]round.Position{at("t", 0, 12), at("t", 1, 9), at("t", 2, 3), at("u", 0, 5), at("copying", 0, 7)})
-	if want := []Growth{{"t", 2, 5}}; !slices.Equal(got, want) {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-}

@@ -3,6 +3,7 @@ package source
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -72,6 +73,34 @@ func (c *Client) Topics(ctx context.Context, names []string) (Cluster, error) {
 	names = append([]string{}, names...)
 	slices.Sort(names)
 	return c.metadata(ctx, slices.Compact(names))
+}
+
+// Lacking returns those of the names that every broker in service denies to have. One broker alone may merely lag (X8).
+func (c *Client) Lacking(ctx context.Context, names []string) (map[string]bool, error) {
+	cluster, err := c.Topics(ctx, names)
+	lacking := map[string]bool{}
+	for _, t := range cluster.Topics {
+		if KindOf(t.Err) == Missing {
+			lacking[t.Name] = true
+		}
+	}
+	for _, b := range cluster.Brokers {
+		if len(lacking) == 0 {
+			break
+		}
+		answer, err := c.askBroker(ctx, b.ID, metadataRequest(slices.Collect(maps.Keys(lacking))))
+		if err != nil {
+			return nil, err
+		}
+		resp, still := answer.(*kmsg.MetadataResponse), map[string]bool{}
+		for _, t := range resp.Topics {
+			if t.Topic != nil && len(resp.Brokers) > 0 && lacking[*t.Topic] && KindOf(topicOf(t).Err) == Missing {
+				still[*t.Topic] = true
+			}
+		}
+		lacking = still
+	}
+	return lacking, err
 }
 
 // metadataRequest asks for all topics if names is nil.

@@ -25,7 +25,7 @@ A mirror copies records, topic settings, group offsets and ACLs, and never write
 or failover makes them writable.`,
 	}
 	cmd.AddCommand(createCommand(app), statusCommand(app), verifyCommand(app), promoteCommand(app), failoverCommand(app), pauseCommand(app), resumeCommand(app),
-		recopyCommand(app), deleteCommand(app))
+		recopyCommand(app), acceptCommand(app), deleteCommand(app))
 	return cmd
 }
 

@@ -80,6 +80,7 @@ func (s *scope) read(ctx context.Context, c *metaclient.Client, partitions bool)
 		m := &all[i]
 		m.Topics = slices.DeleteFunc(m.Topics, func(t health.MirrorTopic) bool { return !s.has(&t) })
 		m.Skipped = slices.DeleteFunc(m.Skipped, func(skip health.MirrorSkip) bool { return !slices.Contains(s.topics, skip.Topic) })
+		m.SkippedTopics = nil                                              // the scope has only topics that are copied
 		if m.MirrorProgress = health.UnknownProgress; len(m.Topics) == 1 { // the cluster's sum is over all topics
 			m.MirrorProgress = m.Topics[0].MirrorProgress
 		}

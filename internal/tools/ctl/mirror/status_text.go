@@ -61,7 +61,7 @@ func (o *statusOptions) write(w io.Writer, st cli.Style, doc *statusResult) erro
 func byUrgency(a, b health.MirrorTopic) int {
 	rank := func(t *health.MirrorTopic) int {
 		switch {
-		case t.State == chronikapi.MirrorHalted, t.SourceGrown > 0:
+		case t.State == chronikapi.MirrorHalted, t.SourceGrown > 0, t.Lost > 0:
 			return 0
 		case t.State == chronikapi.MirrorClosing, t.State == chronikapi.MirrorUnknown, t.Error != "":
 			return 1
@@ -93,7 +93,6 @@ func notes(m *health.Mirror, all bool) []string {
 		{"Deleted here, and not copied again: ", listed(m.Excluded)},
 		{"Unverified, because no record that both sides have was left to compare: ", listed(m.TopicNames(func(t *health.MirrorTopic) bool { return t.Unverified > 0 }))},
 		{"Group offsets do not wait for: ", listed(m.TopicNames(func(t *health.MirrorTopic) bool { return t.Ignored > 0 }))},
-		{"Records were deleted on the source before they were copied: ", listed(m.TopicNames(func(t *health.MirrorTopic) bool { return t.SkippedOffsets > 0 }))},
 		{"ACLs differ: ", m.ACLDifferences},
 		{"Trying again: ", recentErrors(m)},
 		{"▲ ", m.Warnings},
@@ -150,12 +149,15 @@ func groupLines(m *health.Mirror) []string {
 }
 
 func topicDetail(t *health.MirrorTopic) string {
-	var halt string
+	var halt, watch string
+	if t.NotWatched {
+		watch = "the source is not watched"
+	}
 	if i := slices.IndexFunc(t.Partitions, func(p health.MirrorPartition) bool { return p.Halt != nil }); i >= 0 {
 		halt = fmt.Sprintf("partition %d, %s", t.Partitions[i].Partition, t.Partitions[i].Halt.Describe())
 	}
-	return join(halt, counted(int64(t.Halted)-1, "%s more halted"), t.Error, counted(t.SourceGrown, "the source has grown by %s since"),
-		counted(int64(t.Unverified), "%s unverified"), counted(int64(t.Ignored), "%s ignored by group offsets"), counted(t.SkippedOffsets, "skipped offsets: %s"))
+	return join(halt, counted(int64(t.Halted)-1, "%s more halted"), t.Error, counted(t.SourceGrown, "the source has grown by %s since"), watch,
+		counted(t.Lost, "lost offsets: %s"), counted(int64(t.Unverified), "%s unverified"), counted(int64(t.Ignored), "%s ignored by group offsets"), counted(t.SkippedOffsets, "skipped offsets: %s"))
 }
 
 func partitionDetail(p *health.MirrorPartition) string {
