@@ -65,6 +65,9 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	if o.change.DryRun {
 		app.Hintf("dry run: nothing was changed")
 	}
+	if caveat := lockoutCaveat(m.Bootstrap); caveat != "" && len(doc.Lockout) > 0 {
+		app.Hintf("warning: %s", caveat)
+	}
 	return nil
 }
 
