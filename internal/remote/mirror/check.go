@@ -28,6 +28,8 @@ type check struct {
 	client *source.Client
 	report checkReport
 	wanted *metadata.Mirror // not changed while the parts run
+	// compacted has the names of such topics. Only checkTopics and what it calls use it.
+	compacted map[string]bool
 
 	obstacles, warnings findings
 }

@@ -40,6 +40,7 @@ func (k *check) checkAccess(ctx context.Context, listing source.Cluster) reconci
 		k.warnings.add("%s is set here: every client can read copied topics that have no ACL, which the source may keep closed", config.AllowWithoutACL)
 	}
 	k.findUsers(ctx, copied)
+	k.checkPlannedAccess(listing, copied)
 	return report
 }
 
@@ -132,18 +133,7 @@ func (k *check) findUsers(ctx context.Context, acls []metadata.ACL) {
 	if err != nil && source.KindOf(err) != source.Unsupported { // a source without this request has no such users
 		k.warnings.add("passwords cannot be copied, and the source's users are unknown: %v", err)
 	}
-	for _, a := range acls {
-		// A name with = is the subject of a certificate.
-		if name, ok := strings.CutPrefix(a.Principal, "User:"); ok && a.Permission == metadata.PermissionAllow && !strings.Contains(name, "=") {
-			users = append(users, name)
-		}
-	}
-	own := k.client.Login().User
-	users = slices.DeleteFunc(users, func(name string) bool {
-		return name == own || name == metadata.Wildcard || name == "ANONYMOUS" || k.im.User(name) != nil
-	})
-	slices.Sort(users)
-	if users = slices.Compact(users); len(users) > maxUsers {
+	if users = missingUsers(k.im, users, acls, k.client.Login().User); len(users) > maxUsers {
 		k.warnings.add("%d more users need a password here", len(users)-maxUsers)
 		users = users[:maxUsers]
 	}

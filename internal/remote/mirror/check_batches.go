@@ -103,15 +103,22 @@ func (k *check) judge(p source.Fetched) bool {
 	case len(p.Records) <= magicAt:
 		return p.Offset >= p.HighWatermark
 	case p.Records[magicAt] < 2:
-		k.obstacles.about(p.Topic, "topics begin with records in the format of Kafka 0.10 or earlier, which cannot be copied: %s"+leaveOut)
+		k.obstacles.about(p.Topic, "topics begin with records in the format of Kafka 0.10 or earlier, which cannot be copied: %s"+k.leaveOut(p.Topic))
 	case lengthEnd+int64(binary.BigEndian.Uint32(p.Records[lengthAt:])) > int64(k.o.MaxBatchBytes):
 		k.tooLarge(p.Topic)
 	}
 	return true
 }
 
-const leaveOut = "; leave them out with --topics '!NAME', or begin later with --start-at"
+// leaveOut returns the advice for a topic whose first batch cannot be copied.
+func (k *check) leaveOut(topic string) string {
+	if k.compacted[topic] {
+		return "; they are compacted, and so always copied whole: leave them out with --topics '!NAME', create them here, and at the cut-over " +
+			"pipe each from consume --read-committed -o :end -o jsonl into produce -f jsonl (offsets change, and a record may have 1 MiB)"
+	}
+	return "; leave them out with --topics '!NAME', or begin later with --start-at"
+}
 
 func (k *check) tooLarge(topic string) {
-	k.obstacles.about(topic, fmt.Sprintf("topics begin with a batch of more than %d bytes, which cannot be stored here: %%s%s", k.o.MaxBatchBytes, leaveOut))
+	k.obstacles.about(topic, fmt.Sprintf("topics begin with a batch of more than %d bytes, which cannot be stored here: %%s%s", k.o.MaxBatchBytes, k.leaveOut(topic)))
 }

@@ -14,6 +14,10 @@ func (k *check) checkGroups(ctx context.Context) {
 		k.obstacles.add("cannot list the groups of the source: %v", err)
 		return
 	}
+	if err := k.client.CheckRelease(ctx); err != nil {
+		k.obstacles.add("%v", err)
+		return
+	}
 	var groups []source.Group
 	var ids []string
 	for _, g := range all {

@@ -75,6 +75,10 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 	}
 	k.checkSpace(ctx, extents)
 	k.checkTombstones(topics)
+	k.compacted = map[string]bool{}
+	for _, t := range topics {
+		k.compacted[t.Name] = t.compacted()
+	}
 	k.checkBatches(ctx, extents)
 	return plan.Report, nil
 }

@@ -8,11 +8,15 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/round"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // maxSentences bounds each list of obstacles or warnings that the director writes.
 const maxSentences = 20
+
+// planTimeout bounds the read of the source for the plan of a promotion.
+const planTimeout = 3 * time.Second
 
 // sentences collects obstacles or warnings.
 type sentences struct {
@@ -58,6 +62,9 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 	switch open := awaiting(topics); {
 	case req.ValidateOnly:
 		resp.State = chronikapi.CutOverPlanned
+		if !req.Failover && len(open) > 0 {
+			watches[open[0].Mirror.MirrorID].planPromotion(ctx, req.Topics, open, resp)
+		}
 	case req.Failover && req.Abandon:
 		return nil, refuse(ErrInvalid, "A failover cannot be abandoned.")
 	case req.Failover && len(open) > 0:
@@ -87,6 +94,7 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 		resp.Warnings = append(resp.Warnings, shareFailover(watches, awaiting(topics))...)
 	}
 	resp.Warnings = append(resp.Warnings, deleted...)
+	d.judgeCutOver(s, watches, req, resp)
 	return resp, nil
 }
 
@@ -148,7 +156,7 @@ func closingObstacle(p *metadata.Partition, k *known) string {
 	return "is becoming writable"
 }
 
-// plan adds to a response what is known about the loss in a failover (X13), or what would keep a promotion from succeeding.
+// plan adds to a response what is known about the loss in a failover (X13), and about the mirror as a whole.
 func (s *survey) plan(failover bool, watches map[uuid.UUID]*watch, resp *chronikapi.CutOverMirrorResponse) {
 	var notes sentences
 	seen := map[*watch]bool{nil: true}
@@ -165,16 +173,6 @@ func (s *survey) plan(failover bool, watches map[uuid.UUID]*watch, resp *chronik
 			}
 		}
 		s.lastKnown(t, &resp.Topics[i])
-		switch {
-		case t.Halted():
-			notes.add("%s has halted, and lacks what the source has got since", t.Name)
-		case t.Mirror.State == metadata.MirrorPaused:
-			notes.add("%s is paused, and lacks what the source has got since", t.Name)
-		case !failover && resp.Topics[i].OpenTransactions > 0:
-			notes.add("%s has an open transaction", t.Name)
-		case !failover && resp.Topics[i].Lag > 0:
-			notes.add("%s lacks %d offsets", t.Name, resp.Topics[i].Lag)
-		}
 	}
 	if failover {
 		resp.Warnings = notes.list()
@@ -196,6 +194,20 @@ func (s *survey) lastKnown(t *metadata.Topic, out *chronikapi.CutOverTopic) {
 		} else {
 			out.UnknownPartitions++
 		}
+	}
+}
+
+// planPromotion reads the source's groups for a plan, because the rounds may be waiting. If that fails, the plan is made from
+// the last read. w is nil for a mirror that was created a moment ago.
+func (w *watch) planPromotion(ctx context.Context, named []string, open []*metadata.Topic, resp *chronikapi.CutOverMirrorResponse) {
+	if w == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	resp.Warnings = append(resp.Warnings, leftBehind(w.observed().report, named)...)
+	if err := w.rounds.readGroups(ctx, idsOf(open), func([]round.Group) {}); err != nil {
+		resp.Warnings = append(resp.Warnings, "cannot read the groups on the source now: "+text(err))
 	}
 }
 

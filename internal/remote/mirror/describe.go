@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -38,7 +37,7 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeMirrors
 	if err != nil {
 		return nil, err
 	}
-	work := &description{survey: s, all: req.Partitions, room: maxHalted}
+	work := &description{survey: s, director: d, all: req.Partitions, room: maxHalted}
 	for _, m := range s.image.Mirrors() {
 		if req.Mirror == "" || req.Mirror == m.Name {
 			resp.Mirrors = append(resp.Mirrors, work.mirror(m, topics[m.ID], watches[m.ID], req.Groups))
@@ -112,13 +111,16 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 		if seen.shareGroups > 0 {
 			warnings.add("the positions of share groups are copied only by promote, and the source has %d", seen.shareGroups)
 		}
-		addWaiting(rounds.Waiting, d.at.Sub(latest(w.began, rounds.Read)), &warnings)
 		addGroups(&out, &rounds.Status, allGroups, &warnings)
 		if problem := w.client().Login().Problem; problem != nil {
 			warnings.add("%v", problem)
 		}
 	}
-	out.Warnings = warnings.list()
+	ready := d.director.judge(d.survey, w, topics)
+	for i := range out.Groups {
+		out.Groups[i].Diverged = ready.diverged[out.Groups[i].Group]
+	}
+	out.Warnings = slices.Concat(ready.stall, warnings.list(), ready.access)
 	return out
 }
 
@@ -139,13 +141,6 @@ func text(err error) string {
 		return ""
 	}
 	return source.Printable(err.Error())
-}
-
-// addWaiting names a partition that holds up the offsets of all groups (X10), once these are a minute old.
-func addWaiting(waiting []round.Name, age time.Duration, warnings *sentences) {
-	if len(waiting) > 0 && age >= time.Minute {
-		warnings.add("group offsets wait for partitions that lag or have an open transaction: %d, such as %s", len(waiting), waiting[0])
-	}
 }
 
 // addGroups adds the result of the last round (X10).

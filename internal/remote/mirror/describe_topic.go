@@ -24,10 +24,11 @@ func (s *survey) topicState(t *metadata.Topic) string {
 // description is the work on one response to DescribeMirrors.
 type description struct {
 	*survey
-	all     bool // partitions are listed
-	room    int  // for further partitions
-	ignored map[round.Name]bool
-	copied  measure // of the partitions of one mirror that are being copied
+	director *Director
+	all      bool // partitions are listed
+	room     int  // for further partitions
+	ignored  map[round.Name]bool
+	copied   measure // of the partitions of one mirror that are being copied
 }
 
 // topic describes a topic. Without room it lists only the first partition that has halted.

@@ -55,7 +55,8 @@ func run(t *testing.T, version int32, test func(r *rig)) {
 			return nil, ctx.Err()
 		}})
 		r.ctrl = newController(t, r, 1, version)
-		r.Director = New(Options{Controller: r.ctrl.Mirrors, Sources: pool, Leaders: r, Offsets: noGroups{}})
+		r.Director = New(Options{Controller: r.ctrl.Mirrors, Sources: pool, Leaders: r, Offsets: noGroups{},
+			EnforcesACLs: func() bool { return true }, OpenWithoutACL: func() bool { return true }})
 		r.Lead(true, 1)
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup

@@ -3,7 +3,7 @@
 //
 // Invariants:
 //  1. Without a mirror nothing runs here, and nothing is asked of other nodes.
-//  2. Only Create, a promotion and the guard of X21 wait for a source. Describe and a failover never do, and no mirror waits for another.
+//  2. Only Create, a promotion, its plan and the guard of X21 wait for a source. Describe and a failover never do, and no mirror waits for another.
 //  3. All that must outlast the controller is in the metadata. The rest is read again from the leaders and the source.
 //  4. The controller checks every change against the metadata when it is proposed, so none of them can pass a cut-over.
 //  5. A number that is not known is chronikapi.None, never 0.
@@ -14,6 +14,7 @@
 // source), alarms.go (reporting, storing and accepting losses, growth and differences), progress.go (what the leaders report),
 // measure.go (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
 // change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
+// readiness.go and readiness_access.go judge whether clients can move (X22).
 //
 // Three parts state their own invariants, in their first file:
 //
@@ -22,5 +23,5 @@
 //     check_hosted.go (Amazon MSK and Confluent Cloud).
 //   - Topics, settings and ACLs: reconciler.go (a pass), reconciler_read.go.
 //   - Rounds and promotions: runner.go, runner_rounds.go, runner_promote.go, runner_local.go (this cluster's partitions), runner_groups.go
-//     (the source's groups), runner_source.go (the source's client), share_groups.go (X24).
+//     (the source's groups), runner_activity.go (when they last committed), runner_source.go (the source's client), share_groups.go (X24).
 package mirror

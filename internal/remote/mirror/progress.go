@@ -33,7 +33,8 @@ type known struct {
 	// These outlast a leader, whose successor may never reach the source. The times are zero while they are unknown.
 	sourceEnd            int64
 	sourceAt, caughtUpAt time.Time
-	skippedBefore        int64 // by earlier leaders
+	grew                 change // of sourceEnd, the latest
+	skippedBefore        int64  // by earlier leaders
 
 	older, newer, latest sample
 }
@@ -60,7 +61,11 @@ func (k *known) update(now time.Time, leader int32, p *fetcher.Progress) {
 	}
 	k.Progress, k.leader, k.current = *p, leader, true
 	if p.SourceAgeMs != fetcher.None {
-		k.sourceEnd, k.sourceAt = p.SourceEnd, now.Add(-time.Duration(p.SourceAgeMs)*time.Millisecond)
+		at := now.Add(-time.Duration(p.SourceAgeMs) * time.Millisecond)
+		if !k.sourceAt.IsZero() && p.SourceEnd > k.sourceEnd {
+			k.grew = change{k.sourceAt, at}
+		}
+		k.sourceEnd, k.sourceAt = p.SourceEnd, at
 	}
 	if p.BehindMs != fetcher.None {
 		k.caughtUpAt = now.Add(-time.Duration(p.BehindMs) * time.Millisecond)

@@ -62,9 +62,10 @@ const (
 //
 // Run has one goroutine for rounds and one for each promotion. Status and Promote never wait for I/O.
 type runner struct {
-	o       runnerOptions
-	created time.Time // the zero of the machines' clock
-	status  atomic.Pointer[round.Status]
+	o        runnerOptions
+	created  time.Time // the zero of the machines' clock
+	status   atomic.Pointer[round.Status]
+	activity atomic.Pointer[activity] // nil until the source's groups have been read
 
 	turn     chan struct{} // holds a value while somebody owns machine and sequence
 	machine  *round.Machine

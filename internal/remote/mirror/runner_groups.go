@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/remote/mirror/round"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -15,12 +16,13 @@ import (
 const groupsPerRead = 500
 
 // readGroups passes the source's groups to add, in portions: those that it lists, and those that have copied offsets in these topics. The
-// error says why some may be missing.
+// error says why some may be missing. A complete read becomes the runner's activity.
 func (r *runner) readGroups(ctx context.Context, topics []uuid.UUID, add func([]round.Group)) error {
 	mirror := r.o.Image().MirrorByID(r.o.Mirror)
 	if mirror == nil {
 		return errors.New("the mirror was deleted")
 	}
+	seen := &activity{before: r.activity.Load(), began: time.Now(), groups: map[groupTopic]groupActivity{}}
 	members, err := r.listGroups(ctx, topics)
 	maps.DeleteFunc(members, func(id string, _ bool) bool { return !mirror.SelectsGroup(id) })
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(members)), groupsPerRead) {
@@ -28,9 +30,13 @@ func (r *runner) readGroups(ctx context.Context, topics []uuid.UUID, add func([]
 		for i := range groups {
 			groups[i].Members = members[groups[i].ID]
 		}
+		seen.add(mirror, groups)
 		if add(groups); timeout != nil { // the other portions would wait as long
 			return cmp.Or(err, timeout)
 		}
+	}
+	if err == nil {
+		r.publish(seen)
 	}
 	return err
 }

@@ -52,6 +52,7 @@ type observations struct {
 	probed    bool // false before the first probe, and while the source is not needed
 	answered  time.Time
 	sourceErr error
+	users     sourceUsers
 
 	reconciled   time.Time
 	report       reconcile.Report
@@ -121,6 +122,7 @@ func (w *watch) followSettings(ctx context.Context) {
 			wait, retry = retry, min(2*retry, reconcileInterval)
 		} else {
 			retry = firstRetry
+			w.readUsers(ctx)
 			w.countShareGroups(ctx)
 			if err := w.forgetAccepted(ctx); err != nil && ctx.Err() == nil {
 				w.log.Warn("cannot forget accepted differences that are gone", "error", err)

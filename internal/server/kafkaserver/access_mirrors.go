@@ -2,7 +2,10 @@ package kafkaserver
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -76,7 +79,38 @@ func checkChangeMirror(x *access, req *chronikapi.ChangeMirrorRequest) verdict {
 }
 
 func checkCutOverMirror(x *access, req *chronikapi.CutOverMirrorRequest) verdict {
-	return verdict{err: x.refuseMirrorTopics(metadata.OpAlter, req.Mirror, req.Topics)}
+	return verdict{err: x.refuseMirrorTopics(metadata.OpAlter, req.Mirror, req.Topics), amend: func(r kmsg.Response) {
+		resp := r.(*chronikapi.CutOverMirrorResponse)
+		if len(resp.Obstacles)+len(resp.Warnings) > 0 && !(x.seesEveryName(metadata.ACLTopic) && x.seesEveryName(metadata.ACLGroup)) {
+			resp.Obstacles, resp.Warnings = x.hideInSentences(resp.Obstacles), x.hideInSentences(resp.Warnings)
+		}
+	}}
+}
+
+// The forms in which the sentences of a cut-over name groups, and topics other than those of the request.
+var (
+	groupInSentence = regexp.MustCompile(`group ("(?:[^"\\]|\\.)*")`)
+	topicInSentence = regexp.MustCompile(`^topic (\S+) `)
+)
+
+// hideInSentences replaces the sentences that name what the client may not describe (X22), and the causes of errors, which can name anything.
+func (x *access) hideInSentences(sentences []string) (shown []string) {
+	for _, s := range sentences {
+		topic := topicInSentence.FindStringSubmatch(s)
+		hidden := topic != nil && x.hides(metadata.ACLTopic, topic[1]) || slices.ContainsFunc(groupInSentence.FindAllStringSubmatch(s, -1), func(m []string) bool {
+			id, err := strconv.Unquote(m[1])
+			return err != nil || x.hides(metadata.ACLGroup, id)
+		})
+		if what, _, ok := strings.Cut(s, ": "); hidden {
+			s = "something is amiss with a topic or group that this user may not describe"
+		} else if ok && strings.HasPrefix(s, "cannot ") {
+			s = what + ": " + hiddenText
+		}
+		if !slices.Contains(shown, s) {
+			shown = append(shown, s)
+		}
+	}
+	return shown
 }
 
 // refuseMirrorTopics checks an operation on the named topics, or on all topics of a mirror if there are no names.

@@ -90,3 +90,19 @@ func TestMirrorStatusHidesTopicsAndGroups(t *testing.T) {
 		t.Error("anna may ask about a hidden topic")
 	}
 }
+
+func TestCutOverNamesOnlyWhatTheCallerMayDescribe(t *testing.T) {
+	s := serverWithMirror(t)
+	s.allow(t, "User:anna", metadata.OpAlter, metadata.ACLCluster, metadata.ClusterResource)
+	s.allow(t, "User:anna", metadata.OpAlter, metadata.ACLTopic, "orders")
+	s.allow(t, "User:anna", metadata.OpDescribe, metadata.ACLGroup, "billing")
+	for principal, secrets := range map[string]int{"User:anna": 0, "User:root": 3} {
+		resp := &chronikapi.CutOverMirrorResponse{Obstacles: []string{`group "secret\"" still commits`, "cannot copy the settings: secret is gone"},
+			Warnings: []string{`group "billing" still has members`, "topic secret is not copied: denied", "topic orders still gets records"}}
+		v := s.mirrorVerdict(principal, &chronikapi.CutOverMirrorRequest{Mirror: "m", Topics: []string{"orders"}})
+		v.complete(v.complete(resp))
+		if got := fmt.Sprint(resp); strings.Count(got, "secret") != secrets || !strings.Contains(got, "billing") || !strings.Contains(got, "orders") || len(resp.Obstacles) != 2 {
+			t.Errorf("%s sees %s", principal, got)
+		}
+	}
+}

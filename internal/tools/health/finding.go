@@ -71,6 +71,7 @@ const (
 	MirrorSourceUnreachable Code = "mirror-source-unreachable" // also if it denies access
 	MirrorBehind            Code = "mirror-behind"
 	MirrorOffsetsStale      Code = "mirror-offsets-stale"
+	MirrorGroupDiverged     Code = "mirror-group-diverged"
 	MirrorSettingsStale     Code = "mirror-settings-stale"
 	MirrorCutOverStuck      Code = "mirror-cut-over-stuck"
 	MirrorSourceGrew        Code = "mirror-source-grew" // after a cut-over

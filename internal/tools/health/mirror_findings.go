@@ -33,6 +33,7 @@ func (m *Mirror) Findings(now time.Time) []Finding {
 	if m.Source != chronikapi.SourceUnreachable { // which would be the cause of these
 		all = append(all, m.behind(), m.staleOffsets(), m.staleSettings())
 	}
+	all = append(all, m.diverged())
 	all = slices.DeleteFunc(all, func(f Finding) bool { return f.Code == "" })
 	for i := range all {
 		all[i].Severity, all[i].Mirror, all[i].Text = Healthy, m.Name, "mirror "+m.Name+": "+all[i].Text
@@ -157,6 +158,22 @@ func (m *Mirror) staleOffsets() Finding {
 	}
 	return Finding{Code: MirrorOffsetsStale, Text: text + because(m.RoundError),
 		Next: cli.Ctl("mirror status").With("--mirror", m.Name).With("--partitions").String() + "   (offsets wait for partitions that lag or have an open transaction)"}
+}
+
+// diverged reports the groups that work on both clusters (X22).
+func (m *Mirror) diverged() Finding {
+	var names []string
+	for _, g := range m.Groups {
+		if g.Diverged {
+			names = append(names, g.Group)
+		}
+	}
+	if len(names) == 0 {
+		return Finding{}
+	}
+	return Finding{Code: MirrorGroupDiverged, Text: "offsets advance on the source, but are not copied for groups that have been used here: " + some(names),
+		Next: "if the group has moved here, stop its consumers on the source; otherwise stop those here, and delete its offsets in the copied topics:\n" +
+			cli.Ctl("group delete-offsets", names[0]).With("--help").String()}
 }
 
 func (m *Mirror) staleSettings() Finding {

@@ -36,6 +36,15 @@ func (n *notes) list() []string {
 	return all
 }
 
+// NotCopied returns the warnings about what a round has not copied of these groups.
+func NotCopied(groups []round.GroupStatus) []string {
+	var n notes
+	for i := range groups {
+		n.warnOf(&groups[i])
+	}
+	return n.list()
+}
+
 // warnOf names what the last round has not copied of a group.
 func (n *notes) warnOf(g *round.GroupStatus) {
 	switch g.State {

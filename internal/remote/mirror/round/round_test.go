@@ -321,3 +321,22 @@ func TestOffsetsAgeWhileGroupsAreLeftOut(t *testing.T) {
 		}
 	}
 }
+
+// X25.
+func TestStatusSaysWhyARoundWaits(t *testing.T) {
+	r := newRig(t)
+	r.local[1].Stable = 90
+	r.run()
+	for want, change := range map[string]func(p *Partition){
+		"has an open transaction from offset 90 on": func(p *Partition) { p.Reported, p.Committed = true, 100 },
+		"lags by at least 7 offsets":                func(p *Partition) { p.Reported, p.Committed = true, 93 },
+		"has no leader here that answers":           func(p *Partition) { p.Reported = false },
+	} {
+		change(&r.local[1])
+		r.nowMs += 1000
+		r.resume()
+		if s := r.m.Status(); s.Cause != "partition 0 of out, which "+want || s.WaitedMs != r.nowMs {
+			t.Errorf("%s: %+v", want, s)
+		}
+	}
+}

@@ -42,6 +42,9 @@ const (
 	Unknown        GroupState = "unknown" // it was equal, but the source cannot be read, or all partitions are halted or paused
 )
 
+// Protected reports whether the group's offsets are not overwritten, because it has been used here.
+func (s GroupState) Protected() bool { return s == MembersHere || s == CommittedHere }
+
 // GroupStatus describes a group that has offsets in the mirror's topics on the source, or that has failed.
 type GroupStatus struct {
 	ID         string
@@ -51,6 +54,8 @@ type GroupStatus struct {
 	Behind     int    // of these: capped, or not copied because of their partition
 	BelowStart int    // of these: below the local log start, where the source has records that this cluster lacks
 	Own        int    // of these: not copied, because the group has committed here
+	// ProtectedMs is when the first of the rounds began that have found it Protected.
+	ProtectedMs int64
 
 	digest uint64
 }
@@ -66,6 +71,9 @@ type Status struct {
 
 	Ignored []Ignored
 	Waiting []Name // the partitions that the running round waits for
+	// Cause names the one of these that has delayed rounds for longest, WaitedMs, and says why (X25).
+	Cause    string
+	WaitedMs int64
 	// Err says what the latest round has left undone. Log starts do not move while it is set.
 	Err error
 }
@@ -93,6 +101,15 @@ func (s *Status) reread(g *GroupStatus) {
 	if ok && s.Groups[i].State == Equal && s.Groups[i].digest != g.digest {
 		s.Groups[i].State = Following
 	}
+}
+
+// protectedSince returns the ProtectedMs of a group that the round which began at beganMs has found protected.
+func (s *Status) protectedSince(id string, beganMs int64) int64 {
+	i, ok := slices.BinarySearchFunc(s.Groups, id, func(a GroupStatus, id string) int { return cmp.Compare(a.ID, id) })
+	if ok && s.Groups[i].State.Protected() {
+		return s.Groups[i].ProtectedMs
+	}
+	return beganMs
 }
 
 // doubt withdraws Equal from all groups, because the source is not being read.

@@ -43,6 +43,7 @@ func (m *Machine) Progress(nowMs int64, partitions []Partition) {
 	r := m.current
 	present := r.update(partitions)
 	var waiting []Name
+	var longest *partition
 	var dropped error
 	for i := range r.partitions {
 		p := &r.partitions[i]
@@ -57,19 +58,34 @@ func (m *Machine) Progress(nowMs int64, partitions []Partition) {
 			continue
 		}
 		p.delayed(nowMs, m.o.LateMs)
-		waiting = append(waiting, p.Name)
+		if waiting = append(waiting, p.Name); longest == nil || p.sinceMs < longest.sinceMs {
+			longest = p
+		}
 		if dropped == nil && (r.last || p.late || p.Halted || p.Paused || p.Reported && p.FirstCopy) {
 			dropped = fmt.Errorf("%s has not reached the source's end, offset %d", p.Name, p.end)
 		}
 	}
 	if !r.last {
-		m.status.Waiting = waiting
+		if m.status.Waiting = waiting; longest != nil {
+			m.status.Cause, m.status.WaitedMs = longest.cause(), nowMs-longest.sinceMs
+		}
 	}
 	if dropped != nil {
 		m.finish(dropped)
 	} else if len(waiting) == 0 {
 		m.advance()
 	}
+}
+
+// cause names a partition that has not reached the source's end, and says why.
+func (p *partition) cause() string {
+	switch {
+	case !p.Reported:
+		return fmt.Sprintf("%s, which has no leader here that answers", p.Name)
+	case p.Committed < p.end:
+		return fmt.Sprintf("%s, which lags by at least %d offsets", p.Name, p.end-p.Committed)
+	}
+	return fmt.Sprintf("%s, which has an open transaction from offset %d on", p.Name, p.Stable)
 }
 
 // update takes the state of the partitions, and reports which of the round's are among them.

@@ -54,6 +54,9 @@ func (m *Machine) Written(results []copied.Result) {
 			r.judge(g, &results[0])
 			results = results[1:]
 		}
+		if g.State.Protected() {
+			g.ProtectedMs = m.status.protectedSince(g.ID, r.beganMs)
+		}
 		if g.Offsets > 0 || g.State == Failed {
 			groups = append(groups, g.GroupStatus)
 		}

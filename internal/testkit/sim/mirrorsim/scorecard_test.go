@@ -91,6 +91,7 @@ var scorecard = []struct {
 	{"X15", "stale-tail-kept", many},
 	{"X15", "producers-remembered", few},
 	{"X15", "late-follower-remembers", many},
+	{"X25", "waits-only-for-input", few},
 }
 
 // mistakes returns the scorecard. Those with a large budget are slow, and so are mutations that this binary lacks.

@@ -44,6 +44,9 @@ func newCutOver(app *cli.App, c *metaclient.Client, s *scope, m *health.Mirror, 
 	if failover && m.Deleted { // X17
 		w.req.Mirror, w.req.Topics = "", m.TopicNames(s.has)
 	}
+	for _, f := range m.Findings(app.Now()) { // X22
+		w.warn([]string{cli.Printable(f.Text)})
+	}
 	return w
 }
 
@@ -208,13 +211,27 @@ func (r *cutOverResult) view(kind string, text []string) cli.View {
 	return cli.View{Kind: kind, Doc: r, Table: g, Names: prefixed("topic/", r.names()), Text: lines(text)}
 }
 
-// writable announces the end of a cut-over; how is a phrase such as "complete and writable".
-func writable(topics []string, how string) []string {
-	switch len(topics) {
-	case 0:
-		return nil
-	case 1:
-		return []string{fmt.Sprintf("%s is %s. Start its clients on this cluster.", topics[0], how)}
+// writable announces the end of a cut-over; how is a phrase such as "complete and writable". A locked topic is never called writable (X22).
+func (r *cutOverResult) writable(topics []string, how string) (text []string) {
+	isLocked := map[string]bool{}
+	for _, t := range r.Topics {
+		isLocked[t.Topic] = t.Locked
 	}
-	return []string{fmt.Sprintf("%s are %s. Start their clients on this cluster.", some(topics), how)}
+	var open, locked []string
+	for _, name := range topics {
+		if isLocked[name] {
+			locked = append(locked, name)
+		} else {
+			open = append(open, name)
+		}
+	}
+	if len(open) == 1 {
+		text = append(text, fmt.Sprintf("%s is %s. Start its clients on this cluster.", open[0], how))
+	} else if len(open) > 1 {
+		text = append(text, fmt.Sprintf("%s are %s. Start their clients on this cluster.", some(open), how))
+	}
+	if len(locked) > 0 {
+		text = append(text, "Cut over, but a DENY on this cluster refuses all producers until you delete it: "+some(locked))
+	}
+	return text
 }

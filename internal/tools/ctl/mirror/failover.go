@@ -21,10 +21,11 @@ var failoverWarnings = []string{
 
 func failoverCommand(app *cli.App) *cobra.Command {
 	var o changing
-	var s scope
+	s := scope{patterns: true}
 	cmd := &cobra.Command{
 		Use: "failover TOPIC...|--all", Short: "Make topics writable without the source, losing what is not copied",
 		Long: `Make topics writable without the source. Records that are not copied yet are lost, and open transactions are aborted.
+` + patternHelp + `
 
 Use it when the source is gone, or to get past a halt or a hanging transaction; otherwise use promote. It shows the last known lag and
 asks for the mirror's name. It cannot be undone. Consumers continue from the offsets that were copied last, and may repeat records.`,
@@ -56,7 +57,7 @@ func failover(ctx context.Context, app *cli.App, c *metaclient.Client, o *changi
 		if !o.change.DryRun {
 			plan.State = chronikapi.CutOverDone
 		}
-		return app.Print(&o.out, plan.view("MirrorFailoverResult", writable(done, "already writable")))
+		return app.Print(&o.out, plan.view("MirrorFailoverResult", plan.writable(done, "already writable")))
 	}
 	w.warn(failoverWarnings)
 	if m.Source == chronikapi.SourceReachable && !slices.ContainsFunc(m.Topics, func(t health.MirrorTopic) bool { return s.has(&t) && t.State == chronikapi.MirrorHalted }) {
@@ -87,7 +88,7 @@ func failover(ctx context.Context, app *cli.App, c *metaclient.Client, o *changi
 			doc.Topics[i].State = t.State
 		}
 	}
-	return app.Print(&o.out, doc.view("MirrorFailoverResult", writable(doc.names(), "writable")))
+	return app.Print(&o.out, doc.view("MirrorFailoverResult", doc.writable(doc.names(), "writable")))
 }
 
 // lossText describes the plan of a failover. Its last line sums up the loss.

@@ -15,10 +15,11 @@ import (
 
 func promoteCommand(app *cli.App) *cobra.Command {
 	var o changing
-	var s scope
+	s := scope{patterns: true}
 	cmd := &cobra.Command{
 		Use: "promote TOPIC...|--all", Short: "Finish the copy of topics and open them for writes",
 		Long: `Finish the copy of topics and open them for writes. Stop their producers and consumers on the source first.
+` + patternHelp + `
 
 Waits until the topics and their group offsets have not changed on the source for 10 s, everything is copied, and no transaction is open.
 After a minute it gives up with exit code 1, names the obstacle, and has changed nothing. Ctrl-C ends the wait.
@@ -54,7 +55,7 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	if r.State == chronikapi.CutOverDone {
 		doc.Lockout = lockout(m, doc.names(chronikapi.MirrorPromoted))
 	}
-	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc))); err != nil {
+	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc, m))); err != nil {
 		return err
 	}
 	if r.State == chronikapi.CutOverGaveUp {
@@ -71,7 +72,7 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	return nil
 }
 
-func promoteText(r *cutOverResult) []string {
+func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	switch {
 	case len(r.Topics) == 0 && r.State != chronikapi.CutOverGaveUp:
 		return []string{"Mirror " + r.Mirror + " has no topic to promote."}
@@ -80,8 +81,17 @@ func promoteText(r *cutOverResult) []string {
 	case r.State == chronikapi.CutOverGaveUp:
 		return prefixed("✗ ", r.Obstacles)
 	}
-	text := slices.Concat(writable(r.names(chronikapi.MirrorPromoted), "complete and writable"),
-		writable(r.names(chronikapi.MirrorFailedOver), "writable after a failover, and may lack records"))
+	var complete, grown []string
+	for _, name := range r.names(chronikapi.MirrorPromoted) {
+		if t := m.Topic(name); t != nil && t.SourceGrown > 0 {
+			grown = append(grown, name)
+		} else {
+			complete = append(complete, name)
+		}
+	}
+	text := slices.Concat(r.writable(complete, "complete and writable"),
+		r.writable(grown, "writable, but without the records that the source has got since the promotion"),
+		r.writable(r.names(chronikapi.MirrorFailedOver), "writable after a failover, and may lack records"))
 	if len(r.Lockout) == 0 {
 		return text
 	}

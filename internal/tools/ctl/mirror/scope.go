@@ -17,9 +17,10 @@ const createHint = "chronikctl mirror create --from HOST:PORT"
 
 // scope is the mirror and the topics that a command is about.
 type scope struct {
-	mirror string   // empty: the mirror of the topics, or the only one
-	topics []string // empty: all
-	all    bool
+	mirror   string   // empty: the mirror of the topics, or the only one
+	topics   []string // empty: all
+	all      bool
+	patterns bool // topics may be patterns, until find has expanded them
 }
 
 // register adds --mirror, and completes topics.
@@ -60,6 +61,9 @@ func (s *scope) command(path string, m *health.Mirror) cli.Command {
 // find returns the one mirror that the scope names, with all of its topics.
 func (s *scope) find(ctx context.Context, app *cli.App, c *metaclient.Client) (*health.Mirror, error) {
 	all, err := ask(ctx, app, c.Mirrors, chronikapi.DescribeMirrorsRequest{})
+	if err == nil {
+		err = s.expand(all)
+	}
 	if err == nil {
 		all, err = s.choose(all)
 	}
