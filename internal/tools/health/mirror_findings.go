@@ -173,7 +173,7 @@ func (m *Mirror) diverged() Finding {
 	}
 	return Finding{Code: MirrorGroupDiverged, Text: "offsets advance on the source, but are not copied for groups that have been used here: " + some(names),
 		Next: "if the group has moved here, stop its consumers on the source; otherwise stop those here, and delete its offsets in the copied topics:\n" +
-			cli.Ctl("group delete-offsets", names[0]).With("--help").String()}
+			cli.Ctl("group describe", names[0]).String() + "   (lists the topics for group delete-offsets)"}
 }
 
 func (m *Mirror) staleSettings() Finding {
