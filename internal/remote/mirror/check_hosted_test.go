@@ -81,7 +81,7 @@ func TestASourceOnConfluentCloud(t *testing.T) {
 	r.checkers[0].o.EnforcesACLs = func() bool { return true }
 	got := r.check(metadata.Mirror{Bootstrap: fake.ListenAddrs(), ACLs: true})
 	wantSentences(t, got.Obstacles)
-	wantSentences(t, got.Warnings, "role bindings", "by number", "size of the source is unknown", "users are unknown")
+	wantSentences(t, got.Warnings, "role bindings", "by number", "no ACL here allows access to orders", "size of the source is unknown", "users are unknown")
 }
 
 func TestASourceThatListsNoACLs(t *testing.T) {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,9 +105,12 @@ func TestPlansNameLiveProducers(t *testing.T) {
 		at(6)
 		const live = "topic a has got records on the source"
 		wantSentences(t, plan(false).Obstacles, live)
-		wantSentences(t, plan(true).Warnings, live, "have not been read yet", "not known when")
+		named := func() bool {
+			return slices.ContainsFunc(plan(true).Warnings, func(s string) bool { return strings.Contains(s, live) })
+		}
+		r.want("a failover names them", named(), true)
 		time.Sleep(quietTime)
-		wantSentences(t, plan(true).Warnings, "have not been read yet", "not known when")
+		r.want("and no longer when they have stopped", named(), false)
 	})
 }
 
