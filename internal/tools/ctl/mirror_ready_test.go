@@ -14,7 +14,7 @@ import (
 func TestCutOverTakesPatternsAndSaysWhatIsAmiss(t *testing.T) {
 	m := soundMirror("kafka1", mirrorTopic("grown", "promoted", -1, -1), mirrorTopic("locked", "following", 0, 0),
 		mirrorTopic("pay-eu", "following", 0, 0), mirrorTopic("pay-test", "following", 0, 0), mirrorTopic("pay-us", "following", 0, 0))
-	m.Topics[0].SourceGrown = 3
+	m.Topics[0].SourceGrown, m.Topics[4].Lost = 3, 70
 	m.Groups = []chronikapi.MirrorGroup{{Group: "billing", State: "committed here", Diverged: true}, {Group: "early", State: "members here"}}
 	f := &fakeMirrors{mirrors: []chronikapi.MirrorStatus{m}}
 	_, sh := newChronikShell(t, func(request kmsg.Request) kmsg.Response {

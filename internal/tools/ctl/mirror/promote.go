@@ -81,16 +81,20 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	case r.State == chronikapi.CutOverGaveUp:
 		return prefixed("✗ ", r.Obstacles)
 	}
-	var complete, grown []string
+	var complete, grown, lost []string
 	for _, name := range r.names(chronikapi.MirrorPromoted) {
-		if t := m.Topic(name); t != nil && t.SourceGrown > 0 {
+		switch t := m.Topic(name); {
+		case t != nil && t.SourceGrown > 0:
 			grown = append(grown, name)
-		} else {
+		case t != nil && t.Lost > 0:
+			lost = append(lost, name)
+		default:
 			complete = append(complete, name)
 		}
 	}
 	text := slices.Concat(r.writable(complete, "complete and writable"),
 		r.writable(grown, "writable, but without the records that the source has got since the promotion"),
+		r.writable(lost, "writable, but without the records that the source deleted before they were copied"),
 		r.writable(r.names(chronikapi.MirrorFailedOver), "writable after a failover, and may lack records"))
 	if len(r.Lockout) == 0 {
 		return text
