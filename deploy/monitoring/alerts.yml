@@ -379,7 +379,7 @@ groups:
           summary: 'A mirror in {{ $labels.chronik_cluster }} has fallen behind its source, or its fetches fail.'
           runbook_url: docs/reference/alerts.md#chronikmirrorbehind
       - alert: ChronikMirrorStateStale
-        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"mirror-offsets-stale|mirror-group-diverged|mirror-settings-stale"}) > 0
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"mirror-access-differs|mirror-offsets-stale|mirror-group-diverged|mirror-settings-stale"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -29,8 +29,8 @@ type aclStep struct {
 }
 
 // ChangeMirrorACLs adds and removes ACLs for a mirror (X11). It leaves alone those to add that exist, and those to remove that the mirror
-// did not create. Many ACLs take several proposals, and DENY entries are added first and removed last. It refuses after the mirror's
-// first cut-over.
+// did not create. Many ACLs take several proposals, and DENY entries are added first and removed last. It refuses at the first change
+// that concerns clients that have moved (X18), because the changes that follow rely on it.
 func (ms *Mirrors) ChangeMirrorACLs(ctx context.Context, mirror uuid.UUID, add, remove []metadata.ACL) ([]SkippedACL, error) {
 	im := ms.log.Image()
 	m, err := aclCopier(im, mirror)
@@ -75,10 +75,21 @@ func whyNotCopied(m *metadata.Mirror, a *metadata.ACL) string {
 		return printableText(err.Error())
 	case a.Resource != metadata.ACLTopic && a.Resource != metadata.ACLGroup && a.Resource != metadata.ACLTransactionalID:
 		return fmt.Sprintf("ACLs on resources of type %s are not copied", a.Resource)
-	case a.LocksOutWriters() && !slices.Contains(m.WriteDenies, *a):
+	case a.LocksOutWriters() && !followsLockOut(m, a):
 		return "it was added after the mirror was created, and would lock out all writers here"
 	}
 	return ""
+}
+
+// followsLockOut reports whether a lock-out stands for one that the source had when the mirror was created. On topics it must name a
+// single one (X20).
+func followsLockOut(m *metadata.Mirror, a *metadata.ACL) bool {
+	if a.Resource != metadata.ACLTopic {
+		return slices.Contains(m.WriteDenies, *a)
+	}
+	return a.Type == metadata.PatternLiteral && a.Name != metadata.Wildcard && slices.ContainsFunc(m.WriteDenies, func(first metadata.ACL) bool {
+		return first.Resource == a.Resource && first.ACLEntry == a.ACLEntry && first.Matches(a.Name)
+	})
 }
 
 // orderACLs returns the steps without duplicates, in an order in which no client gets a permission that it has neither before nor
@@ -119,9 +130,13 @@ func draftACLs(d *draft, mirror uuid.UUID, steps []aclStep) error {
 	}
 	var events []metadata.Event
 	var ev *metadata.ACLsChanged
+	moved := im.MovedTopics()
 	for _, s := range steps {
 		if s.remove && im.ACLOwner(s.ACL) != mirror || !s.remove && im.HasACL(s.ACL) {
 			continue // a user was faster
+		}
+		if moved.Hold(s.ACL, s.remove) {
+			return refuse(ErrMirrorState, "A cut-over has begun since the ACLs were compared.")
 		}
 		if ev == nil || ev.ACLPattern != s.ACLPattern {
 			ev = &metadata.ACLsChanged{ACLPattern: s.ACLPattern, MirrorID: mirror}

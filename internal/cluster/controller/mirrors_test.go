@@ -258,7 +258,7 @@ func TestCutOver(t *testing.T) {
 	expect(t, "before step 1", send(copying, 9), ErrMirrorState)
 	expect(t, "step 1", joined(m.Mirrors.CloseMirrorTopics(t.Context(), slices.Repeat(ids, 2), metadata.CutOverPromote)), nil)
 	closing := state(metadata.MirrorClosing)
-	if closing.LeaderEpoch != copying.LeaderEpoch+1 || closing.Leader != copying.Leader || m.Image().Mirror("m").CopiesACLs() {
+	if closing.LeaderEpoch != copying.LeaderEpoch+1 || closing.Leader != copying.Leader || !m.Image().Mirror("m").ACLsContinue {
 		t.Errorf("step 1 gives %+v", closing)
 	}
 	expect(t, "fence", m.FenceBroker(t.Context(), closing.Leader, log.im.Broker(closing.Leader).Epoch), nil)
@@ -309,7 +309,7 @@ func TestMirrorTrash(t *testing.T) {
 	expect(t, "restore under another name", restore(first, "old"), nil)
 	expect(t, "resume under another name", joined(m.Mirrors.ResumeMirrorTopics(t.Context(), first, false)), ErrMirrorState)
 	m.failOver(first)
-	if m.delete("old"); m.Image().MirrorMarkCount() != 0 || !m.Image().Mirror("m").CopiesACLs() {
+	if m.delete("old"); m.Image().MirrorMarkCount() != 0 || m.Image().Mirror("m").CutOverMs != 0 {
 		t.Error("the renamed copy has affected the mirror")
 	}
 
@@ -356,7 +356,8 @@ func TestMirrorACLs(t *testing.T) {
 	}
 	m.failOver(m.copy("t", nil))
 	_, err := m.Mirrors.ChangeMirrorACLs(t.Context(), m.id, nil, []metadata.ACL{allow("c")})
-	expect(t, "after a cut-over", err, ErrMirrorState)
+	expect(t, "a moved topic", err, ErrMirrorState)
+	change([]metadata.ACL{deny("u", "c")}, []metadata.ACL{deny("e", "c")}, 0)
 }
 
 func TestRecordMirrorProgress(t *testing.T) {

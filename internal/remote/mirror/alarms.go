@@ -76,6 +76,9 @@ func (w *watch) differences() (all []string) {
 	for _, name := range w.skippedTopics() {
 		all = append(all, notCopied(name))
 	}
+	for _, d := range w.observed().report.Access {
+		all = append(all, d.Text)
+	}
 	return all
 }
 

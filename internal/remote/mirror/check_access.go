@@ -29,7 +29,7 @@ func (k *check) checkAccess(ctx context.Context, listing source.Cluster) reconci
 	var copied []metadata.ACL
 	var report reconcile.Report
 	if err == nil && k.wanted.ACLs {
-		copied, report = k.checkACLs(acls, authorizer)
+		copied, report = k.checkACLs(listing, acls, authorizer)
 	}
 	if err == nil || !k.wanted.ACLs {
 		k.report.ACLs = int64(len(copied))
@@ -45,13 +45,20 @@ func (k *check) checkAccess(ctx context.Context, listing source.Cluster) reconci
 }
 
 // checkACLs returns the ACLs that this cluster has after the copy, and the others.
-func (k *check) checkACLs(acls []metadata.ACL, authorizer bool) (copied []metadata.ACL, _ reconcile.Report) {
+func (k *check) checkACLs(listing source.Cluster, acls []metadata.ACL, authorizer bool) (copied []metadata.ACL, _ reconcile.Report) {
 	m, own, elsewhere := *k.wanted, "User:"+k.client.Login().User, 0
 	m.WriteDenies = nil
+	var topics []string
+	for _, t := range listing.Topics {
+		if !t.Internal && reconcile.Wanted(k.im, &m, t.Name) {
+			topics = append(topics, t.Name)
+		}
+	}
 	for _, a := range acls {
-		if reconcile.Concerns(&m, a) && a.LocksOutWriters() && a.Check() == nil {
+		// The lock-outs of other teams' topics must not use up the limit.
+		foreign := a == reconcile.On(a.Name, a) && a.Name != metadata.Wildcard && !reconcile.Wanted(k.im, &m, a.Name)
+		if reconcile.Concerns(&m, a) && a.LocksOutWriters() && a.Check() == nil && !foreign {
 			m.WriteDenies = append(m.WriteDenies, a)
-			k.warnings.about(reconcile.Describe(a), "ACLs that keep all producers out are copied, and will keep them out here: %s")
 		}
 		if reconcile.Concerns(&m, a) && k.im.HasACL(a) {
 			copied = append(copied, a)
@@ -64,7 +71,15 @@ func (k *check) checkACLs(acls []metadata.ACL, authorizer bool) (copied []metada
 		k.warnings.add("ACLs on the cluster itself are not copied; the source has %s of that kind", plural(elsewhere, "ACL"))
 	}
 	k.report.Mirror.WriteDenies = m.WriteDenies
-	plan := new(reconcile.State).Plan(0, k.im, &m, reconcile.Snapshot{ACLs: &reconcile.ACLs{All: acls, Authorizer: authorizer}})
+	plan := reconcile.PlanACLs(k.im, &m, &reconcile.ACLs{All: acls, Authorizer: authorizer, OpenHere: k.o.OpenWithoutACL()}, topics)
+	for _, a := range plan.AddACLs {
+		if a.LocksOutWriters() {
+			k.warnings.about(reconcile.Describe(a), "ACLs that keep all producers out are copied, and will keep them out here: %s")
+		}
+	}
+	for _, d := range plan.Report.Access {
+		k.warnings.about(d.Text, "access here will differ from the source's: %s")
+	}
 	k.checkReach(plan.AddACLs)
 	return append(copied, plan.AddACLs...), plan.Report
 }

@@ -41,13 +41,13 @@ func TestASourceWithoutObstacles(t *testing.T) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 1, 1, -1)
 	must(admin.CommitOffsets(t.Context(), "g", offsets))
-	must(admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("frozen").ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:*").DenyHosts("*").Operations(kadm.OpWrite)))
+	must(admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("*", "left").ResourcePatternType(kadm.ACLPatternLiteral).Deny("User:*").DenyHosts("*").Operations(kadm.OpWrite)))
 	for node := range 3 {
 		r.login(node+1, fake.ListenAddrs()[0], "mirror")
 	}
 	got := r.check(metadata.Mirror{Topics: []string{"!left"}, ACLs: true})
 	wantSentences(t, got.Obstacles)
-	wantSentences(t, got.Warnings, "this cluster enforces none", "keep them out here: deny User:* write on topic frozen")
+	wantSentences(t, got.Warnings, "this cluster enforces none", "keep them out here: deny User:* write on topic orders")
 	if counts := fmt.Sprint(got.Topics, got.Partitions, got.Groups, got.ACLs, got.Bytes/1000, got.DiskPercent, got.Users); counts != "1 2 1 5 50 51 [billing shop]" {
 		t.Errorf("counts: %s", counts)
 	}

@@ -80,6 +80,7 @@ func (d *Director) CutOver(ctx context.Context, req *chronikapi.CutOverMirrorReq
 		if err := w.promote(ctx, req, open, resp); err != nil {
 			return nil, err
 		}
+		w.addFirstACLs(topics, resp)
 		resp.Warnings = append(resp.Warnings, leftBehind(w.observed().report, req.Topics)...)
 	}
 	s, err := surveyor.take(ctx)

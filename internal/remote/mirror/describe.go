@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/remote/mirror/round"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -84,7 +85,7 @@ func newStatus(name string) chronikapi.MirrorStatus {
 func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *watch, allGroups bool) chronikapi.MirrorStatus {
 	out := newStatus(m.Name)
 	out.Bootstrap, out.SourceClusterID, out.Login, out.TopicPatterns, out.GroupPatterns = m.Bootstrap, m.SourceClusterID, m.Login, m.Topics, m.Groups
-	out.StartAt, out.ACLs, out.CopiesACLs = cmp.Or(m.StartMs, chronikapi.MirrorFromEarliest), m.ACLs, m.CopiesACLs()
+	out.StartAt, out.ACLs, out.CopiesACLs = cmp.Or(m.StartMs, chronikapi.MirrorFromEarliest), m.ACLs, m.CopiesACLs() && reconcile.Copies(d.image, m)
 	var warnings sentences
 	for mark := range d.image.MirrorMarks(m.ID) {
 		if mark.Recopy {
@@ -102,6 +103,7 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 	w.addAlarms(&out, m, topics)
 	out.SourceAgeMs, out.SettingsAgeMs = ageMs(d.at, seen.answered), ageMs(d.at, seen.reconciled)
 	out.Skipped, out.ACLDifferences = skips(seen.report.Topics, seen.report.Settings), seen.report.ACLs
+	addAccess(&out, d.image, m, seen.report.Access)
 	if seen.report.Unlisted > 0 {
 		warnings.add("%d more topics, settings and ACLs are not copied", seen.report.Unlisted)
 	}

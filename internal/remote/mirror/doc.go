@@ -12,7 +12,7 @@
 //
 // Files: director.go (the watches of a term), watch.go (the periodic work of one mirror), watch_source.go (growth and deletions on the
 // source), alarms.go (reporting, storing and accepting losses, growth and differences), progress.go (what the leaders report),
-// measure.go (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_topic.go,
+// measure.go (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_*.go,
 // change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
 // readiness.go and readiness_access.go judge whether clients can move (X22).
 //

@@ -29,7 +29,7 @@ func leftBehind(report reconcile.Report, named []string) []string {
 // endsACLsOfOthers reports whether the cut-over of some topics, among them t, ends the copying of ACLs while t's mirror continues (X11).
 func endsACLsOfOthers(im *metadata.Image, t *metadata.Topic, some []chronikapi.CutOverTopic) bool {
 	m := im.MirrorOf(t)
-	if m == nil || !m.CopiesACLs() || !t.HasSourceName() {
+	if m == nil || !m.CopiesACLs() || !t.HasSourceName() || im.Cluster().MetadataVersion >= metadata.MirrorACLVersion {
 		return false
 	}
 	leaving := make(map[string]bool, len(some))

@@ -59,15 +59,18 @@ func (r *reconciler) Run(ctx context.Context) (reconcile.Report, error) {
 	var unlisted error
 	if m.ACLs {
 		if all, authorizer, err := c.ACLs(ctx); err == nil {
-			snapshot.ACLs = &reconcile.ACLs{All: all, Authorizer: authorizer}
-		} else if m.CopiesACLs() {
+			snapshot.ACLs = &reconcile.ACLs{All: all, Authorizer: authorizer, OpenHere: r.o.OpenWithoutACL()}
+		} else {
 			unlisted = fmt.Errorf("list ACLs: %w", err)
 		}
 	}
 	// The plan is made from the image that chose what to read. The controller refuses what no longer fits.
 	plan := r.state.Plan(time.Since(r.began).Milliseconds(), im, m, snapshot)
 	if unlisted != nil {
-		postponeTopics(&plan)
+		needed := len(plan.Create) > 0 || reconcile.Copies(im, m)
+		if plan.Postpone("it is created when the ACLs that protect it can be listed"); !needed {
+			unlisted = nil
+		}
 	}
 	for _, step := range []func(context.Context, *metadata.Mirror, *reconcile.Plan) error{r.changeACLs, r.changeTopics, r.createTopics} {
 		if err := step(ctx, m, &plan); err != nil {
@@ -77,20 +80,12 @@ func (r *reconciler) Run(ctx context.Context) (reconcile.Report, error) {
 	return plan.Report, unlisted
 }
 
-// postponeTopics keeps a plan from creating topics. Without their DENY entries, an ALLOW for a prefix or for all topics would open them (X11).
-func postponeTopics(p *reconcile.Plan) {
-	for _, t := range p.Create {
-		p.Report.Skip(t.Name, "", "it is created when the ACLs that protect it can be listed")
-	}
-	p.Create = nil
-}
-
 func (r *reconciler) changeACLs(ctx context.Context, m *metadata.Mirror, p *reconcile.Plan) error {
 	if len(p.AddACLs)+len(p.RemoveACLs) == 0 {
 		return nil
 	}
 	skipped, err := r.o.Controller.ChangeMirrorACLs(ctx, m.ID, p.AddACLs, p.RemoveACLs)
-	if err != nil && !errors.Is(err, controller.ErrMirrorState) { // that is a cut-over since the plan
+	if err != nil { // also after a cut-over since the plan: new topics would lack their DENY entries
 		return fmt.Errorf("copy ACLs: %w", err)
 	}
 	for _, s := range skipped {

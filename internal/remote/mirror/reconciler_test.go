@@ -41,7 +41,7 @@ func newReconcilerRig(t *testing.T, m metadata.Mirror, topics ...string) *reconc
 	m.Name, m.Bootstrap, m.SourceClusterID = "m", r.fake.ListenAddrs(), "kfake"
 	pool := source.NewPool(source.Options{})
 	t.Cleanup(pool.Close)
-	r.reconciler = New(Options{Sources: pool, Controller: r.ctrl.Mirrors}).newReconciler(must(r.ctrl.Mirrors.CreateMirror(t.Context(), m, false)).ID)
+	r.reconciler = New(Options{Sources: pool, Controller: r.ctrl.Mirrors, OpenWithoutACL: func() bool { return false }}).newReconciler(must(r.ctrl.Mirrors.CreateMirror(t.Context(), m, false)).ID)
 	return r
 }
 
@@ -82,7 +82,7 @@ func (r *reconcilerRig) grow(topics ...string) {
 func TestTopicsFollow(t *testing.T) {
 	ctx, r := t.Context(), newReconcilerRig(t, metadata.Mirror{Topics: []string{"!no*"}}, "a", "deleted", "not", "paused", "promoted", "taken", "_schemas", "__consumer_offsets")
 	must(r.ctrl.CreateTopics(ctx, []controller.NewTopic{{Name: "taken", Partitions: 1, ReplicationFactor: 1}}, false))
-	if report := must(r.run(0)); fmt.Sprint(report) != "{[{taken  a topic with this name exists here}] [] [] 0}" {
+	if report := must(r.run(0)); fmt.Sprint(report.Topics, report.Settings, report.ACLs, report.Unlisted) != "[{taken  a topic with this name exists here}] [] [] 0" {
 		t.Errorf("%v", report)
 	}
 	r.wantTopics("_schemas:1 a:1 deleted:1 paused:1 promoted:1")
@@ -159,6 +159,9 @@ func (r *reconcilerRig) wantACLs(want string, differences ...string) {
 	if failed := r.aclError != 0 && r.aclError != kerr.SecurityDisabled.Code; failed != (err != nil) {
 		r.t.Errorf("with error code %d: %v", r.aclError, err)
 	}
+	for _, d := range report.Access {
+		report.ACLs = append(report.ACLs, d.Text)
+	}
 	var got []string
 	for set := range r.ctrl.Image().ACLs() {
 		for _, e := range set.Entries {
@@ -173,7 +176,7 @@ func (r *reconcilerRig) wantACLs(want string, differences ...string) {
 func TestACLsFollow(t *testing.T) {
 	const allow, deny = kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny
 	ctx := t.Context()
-	r := newReconcilerRig(t, metadata.Mirror{ACLs: true, Topics: []string{"!left"}, WriteDenies: []metadata.ACL{local("frozen", "*", metadata.PermissionDeny)}}, "a")
+	r := newReconcilerRig(t, metadata.Mirror{ACLs: true, Topics: []string{"!left"}, WriteDenies: []metadata.ACL{local("frozen", "*", metadata.PermissionDeny)}}, "a", "frozen")
 	must(r.ctrl.CreateACLs(ctx, []metadata.ACL{local("a", "own", metadata.PermissionAllow)}))
 	must(r.ctrl.CreateTopics(ctx, []controller.NewTopic{{Name: "taken", Partitions: 1, ReplicationFactor: 1}}, false))
 	cluster, odd := acl("kafka-cluster", "x", allow), acl("a", "", allow)
@@ -188,11 +191,13 @@ func TestACLsFollow(t *testing.T) {
 	r.aclError = kerr.SecurityDisabled.Code
 	r.wantACLs(copied, "no authorizer any more")
 	r.aclError = 0
-	r.wantACLs("a:anna a:own")
+	const own = "only here: allow User:own write on topic a (it allows more"
+	r.wantACLs("a:anna a:own", own)
 
-	must(r.ctrl.Mirrors.CloseMirrorTopics(ctx, []uuid.UUID{r.topic("a").ID}, metadata.CutOverPromote))
+	// At metadata.version 4, the first cut-over freezes the ACLs.
+	must(r.ctrl.Mirrors.CloseMirrorTopics(ctx, []uuid.UUID{r.topic("frozen").ID}, metadata.CutOverPromote))
 	r.acls[0] = acl("a", "bert", allow)
-	r.wantACLs("a:anna a:own", "only on the source: allow User:bert", "only here: allow User:anna")
+	r.wantACLs("a:anna a:own", "only on the source: allow User:bert", "only here: allow User:anna", own)
 }
 
 func TestTheBanOfAHostIsCopied(t *testing.T) {

@@ -185,7 +185,7 @@ func (w *watch) reconcile(ctx context.Context) error {
 		if o.reconcileErr = err; err == nil {
 			o.reconciled = time.Now()
 		}
-		if err == nil || len(report.Topics)+len(report.Settings)+len(report.ACLs) > 0 {
+		if err == nil || len(report.Topics)+len(report.Settings)+len(report.ACLs)+len(report.Access) > 0 {
 			o.report = report
 		}
 	})

@@ -183,7 +183,20 @@ func (x *access) hideInMirror(m *chronikapi.MirrorStatus) {
 	if len(m.Warnings) > 0 {
 		m.Warnings = []string{hiddenText}
 	}
+	hideAccess(m)
 	m.TopicPatterns, m.GroupPatterns = hiddenPatterns(m.TopicPatterns), hiddenPatterns(m.GroupPatterns)
+}
+
+// hideAccess keeps only that access differs. The differences can name topics that no ACL names.
+func hideAccess(m *chronikapi.MirrorStatus) {
+	texts, open := map[string]bool{}, false
+	for _, a := range m.Access {
+		texts[a.Text], open = true, open || a.State == chronikapi.AccessOpen
+	}
+	m.ACLDifferences = slices.DeleteFunc(m.ACLDifferences, func(text string) bool { return texts[text] })
+	if m.Access = nil; open {
+		m.Access = []chronikapi.MirrorAccess{{Text: hiddenText, State: chronikapi.AccessOpen}}
+	}
 }
 
 // hiddenPatterns keeps that there are patterns, because none would mean everything.

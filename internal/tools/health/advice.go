@@ -33,7 +33,7 @@ func nextStep(s *Status, f *Finding) string {
 		return restoreNode(s, f.Nodes[0])
 	case NodeStalled, NodeSlow, LinkBroken:
 		return f.Next // see trouble.go and link.go
-	case MirrorHalted, MirrorSourceUnreachable, MirrorBehind, MirrorOffsetsStale, MirrorGroupDiverged, MirrorSettingsStale, MirrorCutOverStuck, MirrorSourceGrew, MirrorRecordsLost, MirrorCannotCheck, MirrorTopicsSkipped:
+	case MirrorAccessDiffers, MirrorHalted, MirrorSourceUnreachable, MirrorBehind, MirrorOffsetsStale, MirrorGroupDiverged, MirrorSettingsStale, MirrorCutOverStuck, MirrorSourceGrew, MirrorRecordsLost, MirrorCannotCheck, MirrorTopicsSkipped:
 		return f.Next // see mirror_findings.go
 	case AddressUnreachable:
 		return fmt.Sprintf("check advertise.kafka in the config file of node %d, and names, routes and firewalls from this machine to that address", f.Nodes[0])

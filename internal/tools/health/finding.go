@@ -73,6 +73,7 @@ const (
 	MirrorOffsetsStale      Code = "mirror-offsets-stale"
 	MirrorGroupDiverged     Code = "mirror-group-diverged"
 	MirrorSettingsStale     Code = "mirror-settings-stale"
+	MirrorAccessDiffers     Code = "mirror-access-differs"
 	MirrorCutOverStuck      Code = "mirror-cut-over-stuck"
 	MirrorSourceGrew        Code = "mirror-source-grew" // after a cut-over
 	MirrorRecordsLost       Code = "mirror-records-lost"

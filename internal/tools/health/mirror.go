@@ -41,6 +41,8 @@ type Mirror struct {
 	// Unchecked says which checks of the source fail, and SkippedTopics has the skipped topics that nobody has accepted.
 	Unchecked     []string `json:"unchecked,omitempty"`
 	SkippedTopics []string `json:"skippedTopics,omitempty"`
+	// Access has the differences of X19, also accepted ones.
+	Access []MirrorAccess `json:"access,omitempty"`
 }
 
 // MirrorProgress is how far the copy of a partition, topic or mirror has come.
@@ -130,6 +132,7 @@ func newMirror(m *chronikapi.MirrorStatus) Mirror {
 		Source: m.Source, SourceError: m.SourceError, SourceAgeMs: m.SourceAgeMs, RoundAgeMs: m.RoundAgeMs, RoundError: m.RoundError,
 		Unchecked: m.Unchecked, SkippedTopics: m.SkippedTopics,
 		SettingsAgeMs: m.SettingsAgeMs, SettingsError: m.SettingsError, MirrorProgress: MirrorProgress(m.Progress),
+		Access:     convert(m.Access, newMirrorAccess),
 		Topics:     convert(m.Topics, func(t *chronikapi.MirrorTopic) MirrorTopic { return newMirrorTopic(m.Name, t) }),
 		Groups:     convert(m.Groups, func(g *chronikapi.MirrorGroup) MirrorGroup { return MirrorGroup(*g) }),
 		GroupCount: m.GroupCount, EqualGroups: m.EqualGroups, Skipped: NewMirrorSkips(m.Skipped), Excluded: NotNil(m.Excluded),

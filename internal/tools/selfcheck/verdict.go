@@ -18,7 +18,7 @@ var nodeCodes = []health.Code{
 // mirrorCodes need the controller's answer.
 var mirrorCodes = []health.Code{
 	health.MirrorHalted, health.MirrorSourceUnreachable, health.MirrorBehind, health.MirrorOffsetsStale, health.MirrorGroupDiverged, health.MirrorSettingsStale,
-	health.MirrorCutOverStuck, health.MirrorSourceGrew, health.MirrorRecordsLost, health.MirrorCannotCheck, health.MirrorTopicsSkipped,
+	health.MirrorCutOverStuck, health.MirrorSourceGrew, health.MirrorRecordsLost, health.MirrorCannotCheck, health.MirrorTopicsSkipped, health.MirrorAccessDiffers,
 }
 
 // storeCodes need it too.

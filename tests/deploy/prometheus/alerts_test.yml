@@ -567,6 +567,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-access-differs"}', values: 0x9 1x200}
       - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-offsets-stale"}', values: 0x9 1x200}
       - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-group-diverged"}', values: 0x9 1x200}
       - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="mirror-settings-stale"}', values: 0x9 1x200}

@@ -70,8 +70,9 @@ type NewTopic struct {
 	Values   map[string]string
 }
 
-// State is what the plans of one mirror remember. The zero value is ready for use, and losing it only delays a halt.
+// State is what the plans of one mirror remember. The zero value is ready for use, and losing it only delays a halt or a finding.
 type State struct {
+	access         []Difference        // of the last complete listing of ACLs
 	missingSinceMs map[uuid.UUID]int64 // by the id here; only the topics that the last snapshot lacked
 }
 
@@ -84,6 +85,16 @@ func Wanted(im *metadata.Image, m *metadata.Mirror, name string) bool {
 		return owns(m, t) && t.MirrorState() == metadata.MirrorCopying
 	}
 	return m.SelectsTopic(name) && !im.MirrorExcludes(m.ID, name) && metadata.CheckTopicName(name) == nil
+}
+
+// Copies reports whether a mirror has topics before their cut-over, or has had no cut-over yet.
+func Copies(im *metadata.Image, m *metadata.Mirror) bool {
+	for t := range im.MirrorTopics(m.ID) {
+		if t.HasSourceName() && t.AwaitsCutOver() {
+			return true
+		}
+	}
+	return m.CutOverMs == 0
 }
 
 func owns(m *metadata.Mirror, t *metadata.Topic) bool {
@@ -120,6 +131,11 @@ func (s *State) Plan(nowMs int64, im *metadata.Image, m *metadata.Mirror, source
 	s.missingSinceMs = missingSinceMs
 	if m.ACLs && source.ACLs != nil {
 		p.planACLs(im, m, source.ACLs)
+	}
+	if source.ACLs != nil && source.ACLs.Authorizer {
+		s.access = p.Report.Access
+	} else if Copies(im, m) {
+		p.Report.Access = s.access // a failed listing corrects nothing
 	}
 	return p
 }

@@ -27,6 +27,20 @@ type Report struct {
 	ACLs []string
 	// Unlisted counts the entries that are left out above.
 	Unlisted int
+	// Access has the differences of X19: those that are accepted, and up to MaxListed others.
+	Access []Difference
+	// WithoutACL are the mirror's topics, sorted, that have no ACL on a source with an authorizer (X20).
+	WithoutACL []string
+}
+
+// Difference is an ACL that would have to be added here, or removed, for the access to equal the source's (X19).
+type Difference struct {
+	metadata.ACL
+	Remove bool
+	// ByHand is set if no mirror has created the ACL to remove.
+	ByHand bool
+	// Text describes it, and identifies it for Mirror.Accepts.
+	Text string
 }
 
 // Skip adds a topic or a setting.

@@ -113,7 +113,9 @@ func (w *world) unsettled() string {
 	}
 	want := slices.Concat(w.wantedACLs(w.source.acls), w.ledger.ownACLs)
 	if !w.ledger.closed && (slices.ContainsFunc(want, func(a metadata.ACL) bool { return !w.image.HasACL(a) }) ||
-		slices.ContainsFunc(aclsOf(w.image), func(a metadata.ACL) bool { return !slices.Contains(want, a) })) {
+		slices.ContainsFunc(aclsOf(w.image), func(a metadata.ACL) bool {
+			return !slices.Contains(want, a) && !slices.Contains(w.source.acls, a) // a later lock-out can keep an earlier one in place
+		})) {
 		return "the ACLs"
 	}
 	return ""

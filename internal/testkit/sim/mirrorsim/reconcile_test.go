@@ -119,7 +119,7 @@ func (w *world) randomACL() metadata.ACL {
 // allows reports whether ACLs let a user do something with inTopic.
 func allows(acls []metadata.ACL, user string, op metadata.ACLOperation) (allowed bool) {
 	for _, a := range acls {
-		if a.Operation == op && (a.Principal == user || a.Principal == "User:*") {
+		if a.Matches(inTopic) && a.Operation == op && (a.Principal == user || a.Principal == "User:*") {
 			if a.Permission == metadata.PermissionDeny {
 				return false
 			}
@@ -146,13 +146,28 @@ func (w *world) addOwnACL() {
 	}
 }
 
-// wantedACLs returns those of a listing that the mirror copies: all but the lock-outs that are younger than the mirror.
+// wantedACLs returns those of a listing that the mirror copies: lock-outs only if they are older than the mirror, and then
+// on each of its topics (X20).
 func (w *world) wantedACLs(listed []metadata.ACL) []metadata.ACL {
-	return slices.DeleteFunc(slices.Clone(listed), func(a metadata.ACL) bool { return w.lateLockOut(a) })
+	var wanted []metadata.ACL
+	for _, a := range listed {
+		switch {
+		case a.ACLEntry != lockOut.ACLEntry:
+			wanted = append(wanted, a)
+		case slices.Contains(w.ledger.firstACLs, a):
+			for t := range w.image.MirrorTopics(w.mirror) {
+				if a.Matches(t.Name) {
+					wanted = append(wanted, reconcile.On(t.Name, a))
+				}
+			}
+		}
+	}
+	return wanted
 }
 
+// lateLockOut reports whether an ACL here is a lock-out that X20 forbids.
 func (w *world) lateLockOut(a metadata.ACL) bool {
-	return a.ACLEntry == lockOut.ACLEntry && !slices.Contains(w.ledger.firstACLs, a)
+	return a.ACLEntry == lockOut.ACLEntry && (a == lockOut || !slices.Contains(w.ledger.firstACLs, a) && !slices.Contains(w.ledger.firstACLs, lockOut))
 }
 
 // checkACLs checks X11 after each event of a proposal, because many ACLs take several proposals.

@@ -170,6 +170,8 @@ type cutOverResult struct {
 	Warnings  []string       `json:"warnings"`
 	// Lockout has the commands that deny writes on the source: one for Kafka, and one for Chronik.
 	Lockout []string `json:"lockout,omitempty"`
+	// KeepWatching has, in the same order, those that allow the mirror Describe where the lock-out is a topic's first ACL (X20).
+	KeepWatching []string `json:"keepWatching,omitempty"`
 }
 
 // cutOverTopic has the numbers of the plan, or -1.

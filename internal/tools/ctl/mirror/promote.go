@@ -54,6 +54,11 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	doc := w.result(r)
 	if r.State == chronikapi.CutOverDone {
 		doc.Lockout = lockout(m, doc.names(chronikapi.MirrorPromoted))
+		if bare := slices.DeleteFunc(doc.names(chronikapi.MirrorPromoted), func(t string) bool { return !slices.Contains(r.WithoutACL, t) }); len(bare) > 0 {
+			w.warn([]string{"the lock-out would be the first ACL of " + some(bare) + " on the source: readers that no ACL allows lose access there, " +
+				"and the mirror's login needs Describe to keep watching"})
+			doc.Warnings, doc.KeepWatching = w.warnings, keepWatching(m, r.SourceUser, bare)
+		}
 	}
 	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc, m))); err != nil {
 		return err
@@ -99,26 +104,39 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	if len(r.Lockout) == 0 {
 		return text
 	}
-	return append(text, "To lock a forgotten producer out of the source, if it checks permissions, add your login to one of these:",
+	text = append(text, "To lock a forgotten producer out of the source, if it checks permissions, add your login to one of these:",
 		"  Kafka:    "+r.Lockout[0], "  Chronik:  "+r.Lockout[1])
+	if len(r.KeepWatching) == 0 {
+		return text
+	}
+	return append(text, "Then let the mirror keep watching the source:", "  Kafka:    "+r.KeepWatching[0], "  Chronik:  "+r.KeepWatching[1])
 }
 
-// lockout returns the commands that deny everybody to write to topics on the source. X11 does not copy this ACL.
+// lockout returns the commands that deny everybody to write to topics on the source. They name each topic, because the source may
+// have others that the mirror cannot see (X20).
 func lockout(m *health.Mirror, topics []string) []string {
+	return onSource(m, topics, "--deny-principal 'User:*' --operation Write", cli.Ctl("acl create", "*", "write", prefixed("topic/", topics)).With("--deny"))
+}
+
+// keepWatching returns the commands that let the mirror's user describe topics that a lock-out would hide from it.
+func keepWatching(m *health.Mirror, user string, topics []string) []string {
+	if user == "" {
+		return nil
+	}
+	return onSource(m, topics, "--allow-principal "+cli.Quote("User:"+user)+" --operation Describe", cli.Ctl("acl create", user, "describe", prefixed("topic/", topics)))
+}
+
+// onSource returns a command for Kafka and one for Chronik, which add an ACL to topics on the source.
+func onSource(m *health.Mirror, topics []string, kafkaFlags string, ctl cli.Command) []string {
 	if len(topics) == 0 || len(m.Bootstrap) == 0 {
 		return nil
 	}
-	whole := len(m.TopicPatterns)+len(m.Excluded)+int(m.HiddenTopics) == 0 && len(topics) >= len(m.Topics) &&
-		!slices.ContainsFunc(m.Skipped, func(s health.MirrorSkip) bool { return s.Setting == "" })
-	if whole && len(topics) > mostListed {
-		topics = []string{"*"}
-	}
 	from := cli.Quote(strings.Join(m.Bootstrap, ","))
-	kafka := "kafka-acls.sh --bootstrap-server " + from + " --add --deny-principal 'User:*' --operation Write"
+	kafka := "kafka-acls.sh --bootstrap-server " + from + " --add " + kafkaFlags
 	for _, topic := range topics {
 		kafka += " --topic=" + cli.Quote(topic) // a name may begin with a dash
 	}
 	// With -b before the command, the flags that reach this cluster are not added.
-	program, rest, _ := strings.Cut(cli.Ctl("acl create", "*", "write", prefixed("topic/", topics)).With("--deny").String(), " ")
+	program, rest, _ := strings.Cut(ctl.String(), " ")
 	return []string{kafka, program + " -b " + from + " " + rest}
 }
