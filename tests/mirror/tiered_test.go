@@ -17,8 +17,11 @@ import (
 // startWithStore starts a node with a store of its own.
 func startWithStore(t *testing.T) *side {
 	_, env := teststore.Dir(t)
-	c := testcluster.StartCluster(t, 1, testcluster.Options{Env: append(append(env, fast), teststore.Intervals(0, time.Hour, 100)...),
-		Config: `kafka = { "log.retention.check.interval.ms" = "200" }` + "\n"})
+	return startOnStore(t, 1, env, `kafka = { "log.retention.check.interval.ms" = "200" }`+"\n")
+}
+
+func startOnStore(t *testing.T, nodes int, env []string, config string) *side {
+	c := testcluster.StartCluster(t, nodes, testcluster.Options{Env: append(append(env, fast), teststore.Intervals(0, time.Hour, 100)...), Config: config})
 	s := connect(t, c.Addresses())
 	s.nodes = c.Nodes
 	return s

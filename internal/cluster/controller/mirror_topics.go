@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -14,6 +15,8 @@ const (
 	mirrorBatchPartitions = 5000
 	// maxMirrorMarks is the number of deleted mirror topics from which on mirrors create no more topics.
 	maxMirrorMarks = 100_000
+	// MirrorLocalBytes is the local.retention.bytes of a copy that its mirror tiers (X26).
+	MirrorLocalBytes = 128 << 20
 )
 
 // NewMirrorTopic is a topic of a mirror's source.
@@ -90,6 +93,9 @@ func (ms *Mirrors) createMirrorTopic(d *draft, m *metadata.Mirror, n *NewMirrorT
 	if err := checkNewMirrorTopic(d.image(), m, n, skipped); err != nil {
 		return MirrorTopicResult{}, err
 	}
+	if m != nil && TiersCopy(d.image(), m, n.Name, configs) {
+		configs[config.RemoteStorageEnable], configs[config.LocalRetentionBytes] = "true", strconv.FormatInt(localRetentionOfCopy(configs), 10)
+	}
 	t := NewTopic{Name: n.Name, Partitions: int32(len(n.SourceEpochs)), ReplicationFactor: Default}
 	for name, value := range configs {
 		t.Configs = append(t.Configs, ConfigValue{name, &value})
@@ -104,6 +110,19 @@ func (ms *Mirrors) createMirrorTopic(d *draft, m *metadata.Mirror, n *NewMirrorT
 		setFirstEpochs(ev.Partitions, n.SourceEpochs)
 	}
 	return MirrorTopicResult{ID: r.ID, ReplicationFactor: r.ReplicationFactor, Skipped: skipped}, d.add(ev)
+}
+
+// TiersCopy reports whether a mirror tiers a new copy with these settings (X26). It no longer does once the cluster has given up its store.
+func TiersCopy(im *metadata.Image, m *metadata.Mirror, topic string, settings map[string]string) bool {
+	return m.TiersTopic(topic) && settings[config.CleanupPolicy] == "delete" && im.Store() != nil
+}
+
+// localRetentionOfCopy returns MirrorLocalBytes, or the retention by size if that is lower.
+func localRetentionOfCopy(settings map[string]string) int64 {
+	if total, err := strconv.ParseInt(settings[config.RetentionBytes], 10, 64); err == nil && total >= 0 {
+		return min(total, MirrorLocalBytes)
+	}
+	return MirrorLocalBytes
 }
 
 func checkNewMirrorTopic(im *metadata.Image, m *metadata.Mirror, n *NewMirrorTopic, skipped []SkippedSetting) error {

@@ -57,7 +57,11 @@ func checkNewMirror(im *metadata.Image, ev *metadata.MirrorCreated) error {
 	if err := m.Check(); err != nil {
 		return refuse(ErrInvalidRequest, "Invalid mirror: %s.", err)
 	}
-	switch {
+	switch v := im.Cluster().MetadataVersion; {
+	case len(m.Tier) > 0 && v < metadata.MirrorTierVersion:
+		return refuse(metadata.ErrVersion, "--tier is not available at metadata.version %d."+finalizeHint, v)
+	case len(m.Tier) > 0 && im.Store() == nil:
+		return refuse(ErrInvalidRequest, "--tier needs a store, and the cluster has none. Set store.url on every node. If it is set, run: chronikctl store status")
 	case im.Mirror(m.Name) != nil:
 		return refuse(ErrMirrorExists, "Mirror %s already exists. Choose another name.", m.Name)
 	case im.MirrorByID(m.ID) != nil:

@@ -26,6 +26,8 @@ type checkReport struct {
 	Topics, Partitions, Groups, ACLs, Bytes int64
 	// DiskPercent is how full the fullest disk is afterwards, or none.
 	DiskPercent int64
+	// Tiered counts the topics whose copies are tiered (X26).
+	Tiered int64
 	// Users need a password here.
 	Users []string
 	// Skipped are the topics that are not copied, followed by such settings.

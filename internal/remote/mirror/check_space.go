@@ -8,14 +8,22 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/placement"
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 )
+
+// tieredPeakBytes is the most that a tiered partition has on a disk while it is copied: its local retention and a segment, a head that is not
+// released yet, and what waits for the next head (X26).
+const tieredPeakBytes = controller.MirrorLocalBytes * 7 / 2
 
 // extent is the part of a partition that the mirror would copy.
 type extent struct {
 	source.Ref
 	replicas         int
+	tiered           bool  // here
 	start, from, end int64 // of the source's log, and where the copy begins
 }
 
@@ -48,7 +56,7 @@ func (k *check) readExtents(ctx context.Context, topics []plannedTopic) ([]exten
 			k.unchecked(ref, err)
 			continue
 		}
-		e := extent{Ref: ref, replicas: of[i].replicas, start: starts[i].Offset, from: froms[i].Offset, end: ends[i].Offset}
+		e := extent{Ref: ref, replicas: of[i].replicas, tiered: of[i].tiered, start: starts[i].Offset, from: froms[i].Offset, end: ends[i].Offset}
 		if of[i].compacted() {
 			e.from = e.start
 		} else if e.from < 0 {
@@ -69,11 +77,15 @@ func (k *check) unchecked(ref source.Ref, err error) {
 }
 
 // checkSpace estimates how full the disks get (G9). Replicas are placed by their number, so each node is taken to get an equal part.
-func (k *check) checkSpace(ctx context.Context, extents []extent) {
+func (k *check) checkSpace(ctx context.Context, extents []extent, topics []reconcile.Topic) {
 	sizes, err := k.client.Sizes(ctx)
 	if err != nil {
 		k.warnings.add("the size of the source is unknown, so check the free space here yourself: %v", err)
 		return
+	}
+	partial := map[string]bool{} // the sizes leave out the source's tiered storage
+	for _, t := range topics {
+		partial[t.Name] = t.Values[config.RemoteStorageEnable] == "true"
 	}
 	var one, all, largest float64
 	for _, e := range extents {
@@ -81,7 +93,11 @@ func (k *check) checkSpace(ctx context.Context, extents []extent) {
 		if e.from > e.start && e.end > e.start {
 			bytes *= float64(max(e.end-e.from, 0)) / float64(e.end-e.start)
 		}
-		one, all, largest = one+bytes, all+bytes*float64(e.replicas), max(largest, bytes)
+		one += bytes
+		if e.tiered && (bytes > tieredPeakBytes || partial[e.Topic] && e.end > e.from) {
+			bytes = tieredPeakBytes
+		}
+		all, largest = all+bytes*float64(e.replicas), max(largest, bytes)
 	}
 	k.report.Bytes = int64(min(one, 1<<56))
 	var nodes []int32
@@ -111,8 +127,11 @@ func (k *check) checkDisk(ctx context.Context, node int32, bytes float64) int64 
 	}
 	percent := int64(min(math.Ceil(100*(float64(usage.Used)+bytes)/float64(usage.Capacity)), 1e9))
 	if bytes > 0 && percent > placement.DiskLimitPercent {
-		k.obstacles.add("the copy would fill the disk of node %d to %d %% (limit %d %%): add space or nodes, or copy less with --topics or --start-at",
-			node, percent, placement.DiskLimitPercent)
+		remedy := "add space or nodes, or copy less with --topics or --start-at"
+		if k.im.Store() != nil {
+			remedy = "move large topics to the store with --tier, " + remedy
+		}
+		k.obstacles.add("the copy would fill the disk of node %d to %d %% (limit %d %%): %s", node, percent, placement.DiskLimitPercent, remedy)
 	}
 	return percent
 }

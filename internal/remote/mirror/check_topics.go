@@ -21,6 +21,7 @@ const slowCopy = 20 << 20
 type plannedTopic struct {
 	reconcile.NewTopic
 	replicas int
+	tiered   bool // here (X26)
 }
 
 func (t plannedTopic) compacted() bool {
@@ -39,6 +40,7 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 		names = append(names, t.Name)
 	}
 	k.checkPatterns("--topics", k.wanted.Topics, names)
+	k.checkPatterns("--tier", k.wanted.Tier, names)
 	var readable []reconcile.Topic
 	var unreadable []plannedTopic
 	for _, t := range read {
@@ -51,7 +53,7 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 			k.failed(t.Name, t.Err)
 			unreadable = append(unreadable, plannedTopic{NewTopic: reconcile.NewTopic{Name: t.Name, SourceID: t.ID, Epochs: t.Epochs}})
 		default:
-			if readable = append(readable, t); t.Values["remote.storage.enable"] == "true" {
+			if readable = append(readable, t); t.Values[config.RemoteStorageEnable] == "true" && !controller.TiersCopy(k.im, k.wanted, t.Name, t.Values) {
 				k.warnings.about(t.Name, "records in the source's tiered storage are copied to the disks here, but not counted in the size: %s")
 			}
 		}
@@ -64,6 +66,11 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 	k.report.Topics, k.report.Partitions = int64(len(topics)), 0
 	for _, t := range topics {
 		k.report.Partitions += int64(len(t.Epochs))
+		if t.tiered {
+			k.report.Tiered++
+		} else if k.wanted.TiersTopic(t.Name) && k.im.Store() != nil {
+			k.warnings.about(t.Name, "only topics with cleanup.policy=delete can be tiered, so these stay on the disks: %s")
+		}
 	}
 	if len(read) == 0 {
 		k.warnings.add("the source has no topic that matches, or the mirror's login may describe none; topics that appear later are copied")
@@ -73,7 +80,7 @@ func (k *check) checkTopics(ctx context.Context, listing source.Cluster) (reconc
 		k.obstacles.add("cannot read the offsets of the source: %v", err)
 		return plan.Report, nil
 	}
-	k.checkSpace(ctx, extents)
+	k.checkSpace(ctx, extents, readable)
 	k.checkTombstones(topics)
 	k.compacted = map[string]bool{}
 	for _, t := range topics {
@@ -98,7 +105,7 @@ func (k *check) acceptedTopics(ctx context.Context, plan *reconcile.Plan) ([]pla
 	for i, r := range results {
 		switch {
 		case r.Err == nil:
-			topics = append(topics, plannedTopic{plan.Create[i], int(r.ReplicationFactor)})
+			topics = append(topics, plannedTopic{plan.Create[i], int(r.ReplicationFactor), controller.TiersCopy(k.im, k.wanted, r.Name, plan.Create[i].Values)})
 		case k.im.CollidingTopic(r.Name) != "", errors.Is(r.Err, controller.ErrTopicExists):
 			k.obstacles.about(r.Name, nameInUse)
 		default:

@@ -27,7 +27,7 @@ func (d *Director) Create(ctx context.Context, req *chronikapi.CreateMirrorReque
 	}
 	if m := d.image().MirrorByID(req.ID); m != nil && m.Name == req.Name {
 		return &chronikapi.CreateMirrorResponse{Created: true, Repeated: true, SourceClusterID: m.SourceClusterID,
-			Topics: none, Partitions: none, Groups: none, ACLs: none, Bytes: none, DiskPercent: none}, nil
+			Topics: none, Partitions: none, Groups: none, ACLs: none, Bytes: none, DiskPercent: none, Tiered: none}, nil
 	}
 	select {
 	case d.checking <- struct{}{}:
@@ -40,7 +40,8 @@ func (d *Director) Create(ctx context.Context, req *chronikapi.CreateMirrorReque
 		return nil, err
 	}
 	resp := &chronikapi.CreateMirrorResponse{SourceClusterID: r.Mirror.SourceClusterID, Obstacles: r.Obstacles, Warnings: r.Warnings, Topics: r.Topics,
-		Partitions: r.Partitions, Groups: r.Groups, ACLs: r.ACLs, Bytes: r.Bytes, DiskPercent: r.DiskPercent, Users: r.Users, Skipped: skips(r.Skipped)}
+		Partitions: r.Partitions, Groups: r.Groups, ACLs: r.ACLs, Bytes: r.Bytes, DiskPercent: r.DiskPercent, Users: r.Users, Skipped: skips(r.Skipped),
+		Tiered: r.Tiered}
 	if req.ValidateOnly || len(r.Obstacles) > 0 {
 		return resp, nil
 	}
@@ -58,7 +59,8 @@ func (d *Director) Create(ctx context.Context, req *chronikapi.CreateMirrorReque
 
 // wantedMirror returns the mirror that a request describes.
 func wantedMirror(req *chronikapi.CreateMirrorRequest, now time.Time) (metadata.Mirror, error) {
-	m := metadata.Mirror{ID: req.ID, Name: req.Name, Bootstrap: req.Bootstrap, Topics: req.Topics, Groups: req.Groups, StartMs: req.StartAt, ACLs: !req.NoACLs}
+	m := metadata.Mirror{ID: req.ID, Name: req.Name, Bootstrap: req.Bootstrap, Topics: req.Topics, Groups: req.Groups, StartMs: req.StartAt, ACLs: !req.NoACLs,
+		Tier: req.Tier}
 	switch req.StartAt {
 	case chronikapi.MirrorFromEarliest:
 		m.StartMs = 0

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/mirror/fetcher"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/server/monitoring"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
 // speedupVariable shortens the intervals of mirrors for tests with real processes. It is no setting, because it weakens X12.
@@ -36,13 +37,20 @@ func (n *Node) buildMirrors() {
 	m.offsets = &group.CopyClient{NodeID: n.id.NodeID, Coordinator: n.groups, Image: n.meta.Image, Mesh: n.mesh}
 	m.offsets.Serve()
 	m.fetcher = fetcher.New(fetcher.Options{NodeID: n.id.NodeID, Image: n.meta.Image, Replicas: n.replicas, Mesh: n.mesh, Controller: n.client,
-		Sources: m.sources, MemoryBytes: int(fetcher.DefaultMemoryBytes * n.memory.Share), Logger: n.logger})
+		Sources: m.sources, MemoryBytes: int(fetcher.DefaultMemoryBytes * n.memory.Share), Upload: n.hurryUpload, Logger: n.logger})
 	m.director = mirror.New(mirror.Options{NodeID: n.id.NodeID, Controller: n.controller.Mirrors, Sources: m.sources, Mesh: n.mesh, Leaders: m.fetcher,
 		Offsets: m.offsets, Usage: n.broker.Usage, MaxBatchBytes: n.replicas.MaxBatchBytes(), EnforcesACLs: func() bool { return n.kafka.EnforcesACLs() },
 		OpenWithoutACL: func() bool { return n.kafka.OpenWithoutACL() }, Speedup: m.speedup, Logger: n.logger})
 	m.director.Serve()
 	n.meta.Subscribe(m.director.Apply)
 	n.meta.SubscribeRole(m.director.Lead)
+}
+
+// hurryUpload does nothing on a node without [store].
+func (n *Node) hurryUpload(id partition.ID) {
+	if n.remote.uploads != nil {
+		n.remote.uploads.Hurry(id)
+	}
 }
 
 // startMirrors needs the Kafka server, which creates the topic of the offsets.

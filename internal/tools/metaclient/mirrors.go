@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
@@ -68,6 +69,16 @@ func mayBeMirrored(t kadm.TopicDetail) bool {
 
 // CreateMirror checks a source and begins to copy it. Obstacles are part of the response, and no error.
 func (c *Client) CreateMirror(ctx context.Context, req *chronikapi.CreateMirrorRequest) (*chronikapi.CreateMirrorResponse, error) {
+	if len(req.Tier) > 0 { // an earlier release would ignore it, and fill its disks
+		versions, err := c.apiVersions(ctx)
+		if err != nil {
+			return nil, Explain("ask whether the cluster can tier copies", err)
+		}
+		if finalized, _ := metadataVersions(versions); finalized < metadata.MirrorTierVersion {
+			return nil, cli.Failf("--tier needs a Chronik cluster with metadata.version %d", metadata.MirrorTierVersion).
+				WithNext("%s", cli.Ctl("cluster upgrade").With("--plan"))
+		}
+	}
 	// The check can take longer than the library waits for other requests.
 	kc, err := c.With(kgo.RequestTimeoutOverhead(MirrorCheckTime))
 	if err != nil {

@@ -116,6 +116,9 @@ func (b *broker) gather(backlog bool) (fetches []asked, lists map[int64][]asked,
 			case a.request.Kind == copier.List:
 				lists[a.request.Timestamp] = append(lists[a.request.Timestamp], a)
 			case a.request.Kind == copier.Wait:
+			case p.awaitsStore(status.Bytes):
+				p.settle(errUnstored, now) // the uploads log their failures
+				wait = min(wait, p.retryAt.Sub(now))
 			case a.backlog && !backlog:
 				wait = 0
 			case (p.pause > 0 || a.backlog) && !b.admits(p, now): // what the log would refuse is not fetched

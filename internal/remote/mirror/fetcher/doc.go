@@ -15,5 +15,5 @@
 //
 // Files: fetcher.go (Run, leaderships), partition.go (one partition), log.go (the replica as a copier's log), mirror.go (the source's leaders),
 // broker.go (fetches and lists), plan.go (which partitions a fetch names), report.go (halts and step 2 of the cut-over), progress.go (types),
-// garbage.go (frees responses) and calls.go (the controller's calls, both ends).
+// tiered.go (the wait for uploads), garbage.go (frees responses) and calls.go (the controller's calls, both ends).
 package fetcher

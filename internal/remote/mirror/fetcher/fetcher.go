@@ -43,6 +43,8 @@ type Options struct {
 	Logger     *slog.Logger
 	// MemoryBytes is shared by the responses of all sources' brokers [DefaultMemoryBytes].
 	MemoryBytes int
+	// Upload asks for a head with the stable records of a tiered partition (X26). It must not block, and may be nil.
+	Upload func(partition.ID)
 }
 
 // Fetcher copies the mirror partitions that this node leads.

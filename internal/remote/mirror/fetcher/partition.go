@@ -42,6 +42,8 @@ type part struct {
 	demand   demand
 	reported time.Time // when the halt or the cut-over offset of epoch was last sent
 
+	measureAt int64 // the copier's count of bytes at which awaitsStore looks again
+
 	shownMu sync.Mutex // guards shown, so that a hung disk does not hold up the controller; after mu
 	shown   shown
 }
@@ -108,7 +110,7 @@ func (p *part) start(im *metadata.Image, t *metadata.Topic) {
 	cfg.Lost, cfg.LostEnd = max(cfg.Lost, p.earlier.Lost), max(cfg.LostEnd, p.earlier.LostEnd)
 	p.copier, p.began = copier.New(cfg, p.log()), time.Now().UnixMilli()
 	p.ref = source.Ref{Topic: t.Mirror.SourceName, TopicID: t.Mirror.SourceID, Partition: p.id.Partition}
-	p.totals = p.f.totalsOf(im, im.MirrorOf(t))
+	p.totals, p.measureAt = p.f.totalsOf(im, im.MirrorOf(t)), 0
 	p.show("")
 }
 

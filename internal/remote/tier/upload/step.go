@@ -64,6 +64,19 @@ func New(o *Options, folder object.Folder, epoch int32, log Replica) *Partition 
 // Backup sets the goal of step 3 of a backup (S16), in place of any other. The next Step notes the high watermark.
 func (p *Partition) Backup() { p.goal = &goal{} }
 
+// Hurry asks for a head with the stable records of a tiered log, because its mirror will soon wait for one (X26). A goal behind an open
+// transaction commits what it has, since the marker may not be fetched before that.
+func (p *Partition) Hurry() {
+	v, err := p.log.View()
+	switch stable := p.log.StableOffset(); {
+	case err != nil || p.proposal != nil || !v.Head.IsTiered() || stable <= v.Head.End: // Step reports the error
+	case p.goal == nil:
+		p.setGoal(stable)
+	case p.goal.offset > stable:
+		p.goal.sinceMs = p.o.NowMs() - p.o.ProgressMs
+	}
+}
+
 // HasGoal reports whether the partition is working towards a head.
 func (p *Partition) HasGoal() bool { return p.goal != nil }
 

@@ -18,9 +18,9 @@ import (
 
 type createOptions struct {
 	changing
-	from, topics, groups []string
-	name, startAt        string
-	noACLs               bool
+	from, topics, groups, tier []string
+	name, startAt              string
+	noACLs                     bool
 }
 
 func createCommand(app *cli.App) *cobra.Command {
@@ -52,6 +52,7 @@ With that file, --name is enough.`,
 	f.StringSliceVar(&o.topics, "topics", nil, "copy only the topics that match these `patterns`, with * and ?; !pattern leaves out (default: all)")
 	f.StringSliceVar(&o.groups, "groups", nil, "copy only the offsets of the groups that match these `patterns` (default: all)")
 	f.StringVar(&o.startAt, "start-at", "earliest", "`where` to begin: earliest, latest, or a time such as @-24h; compacted topics are always copied whole")
+	f.StringSliceVar(&o.tier, "tier", nil, "tier the copies that match these `patterns`, also later ones, unless they are compacted; needs a store")
 	f.BoolVar(&o.noACLs, "no-acls", false, "do not copy ACLs")
 	_ = cmd.RegisterFlagCompletionFunc("start-at", cobra.FixedCompletions([]string{"earliest", "latest"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -66,7 +67,11 @@ func (o *createOptions) request(cmd *cobra.Command, now time.Time) (*chronikapi.
 			return nil, cli.Usagef("--%s is empty", flag).WithNext("leave the flag out to copy all %s", flag)
 		}
 	}
-	req := &chronikapi.CreateMirrorRequest{ID: uuid.New(), Name: o.name, Topics: o.topics, Groups: o.groups, NoACLs: o.noACLs, ValidateOnly: o.change.DryRun}
+	if cmd.Flags().Changed("tier") && len(o.tier) == 0 {
+		return nil, cli.Usagef("--tier is empty").WithNext("leave the flag out to keep all copies on the disks")
+	}
+	req := &chronikapi.CreateMirrorRequest{ID: uuid.New(), Name: o.name, Topics: o.topics, Groups: o.groups, NoACLs: o.noACLs, ValidateOnly: o.change.DryRun,
+		Tier: o.tier}
 	var err error
 	if req.Bootstrap, err = addresses(o.from); err != nil {
 		return nil, err
@@ -129,6 +134,7 @@ type createResult struct {
 	Skipped         []health.MirrorSkip `json:"skipped"`
 	Warnings        []string            `json:"warnings"`
 	Obstacles       []string            `json:"obstacles"`
+	TieredTopics    int64               `json:"tieredTopics,omitempty"`
 }
 
 func create(parent context.Context, app *cli.App, c *metaclient.Client, o *createOptions, req *chronikapi.CreateMirrorRequest) error {
@@ -146,7 +152,7 @@ func create(parent context.Context, app *cli.App, c *metaclient.Client, o *creat
 	}
 	doc := createResult{Name: req.Name, Created: r.Created, DryRun: req.ValidateOnly, SourceClusterID: r.SourceClusterID, Topics: r.Topics,
 		Partitions: r.Partitions, Bytes: r.Bytes, Groups: r.Groups, ACLs: r.ACLs, DiskPercent: r.DiskPercent, Users: health.NotNil(r.Users),
-		Skipped: health.NewMirrorSkips(r.Skipped), Warnings: health.NotNil(r.Warnings), Obstacles: health.NotNil(r.Obstacles)}
+		Skipped: health.NewMirrorSkips(r.Skipped), Warnings: health.NotNil(r.Warnings), Obstacles: health.NotNil(r.Obstacles), TieredTopics: r.Tiered}
 	if err := app.Print(&o.out, cli.View{Kind: "MirrorCreateResult", Doc: doc, Names: []string{"mirror/" + doc.Name}, Text: lines(doc.text())}); err != nil {
 		return err
 	}
@@ -183,6 +189,9 @@ func (r *createResult) summary() string {
 		return ""
 	}
 	parts := []string{cli.Plural(r.Topics, "topic")}
+	if r.TieredTopics > 0 {
+		parts[0] += " (" + cli.Count(r.TieredTopics) + " tiered)"
+	}
 	if r.Bytes >= 0 {
 		parts = append(parts, cli.Bytes(r.Bytes))
 	}

@@ -120,6 +120,7 @@ type entry struct {
 type inbox struct {
 	backup   func(partition.ID, *metadata.Head)
 	check    bool
+	hurry    bool
 	again    int64
 	resolved bool
 	outcome  error
@@ -263,6 +264,18 @@ func (r *Runner) poll() {
 	for _, e := range r.entries {
 		if e.state == upload.Idle && e.timer == nil && !e.running && !now.Before(e.pollAt) && e.leader.HighWatermark() != e.seenEnd {
 			r.enqueue(e)
+		}
+	}
+}
+
+// Hurry asks for a head with the stable records of a tiered partition, ahead of the retention check (X26). It does not block. The request
+// is dropped while the partition fails or has not applied its last head to the disk, so the caller repeats it.
+func (r *Runner) Hurry(id partition.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.entries[id]; e != nil && e.state != upload.Proposed {
+		if e.inbox.hurry = true; e.timer == nil {
+			r.expect(e)
 		}
 	}
 }

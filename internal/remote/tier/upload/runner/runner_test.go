@@ -325,3 +325,20 @@ func TestTrimGivesUpTheTransactionsOfALostManifest(t *testing.T) {
 		t.Errorf("during an outage: %v", err)
 	}
 }
+
+// A mirror hurries all the time, and must not keep its records on the disk by that (X26).
+func TestHurriedHeadsLeaveTurnsForReleases(t *testing.T) {
+	run(t, 1, map[string]string{"remote.storage.enable": "true"}, func(f *fixture) {
+		r := f.Replicas[0]
+		f.after(2*time.Second, 0, 1)
+		r.Policy.Store(&upload.Retention{ExpiredBeforeMs: math.MinInt64, Bytes: -1, Wanted: math.MaxInt64})
+		for range 600 { // a minute, which has no retention check
+			r.Produce(1)
+			f.r.Hurry(f.Led()[0].ID)
+			time.Sleep(100 * time.Millisecond)
+		}
+		if end, released := r.Head().End, r.Released.Load(); end < 400 || released < 400 {
+			f.Fatalf("stored up to %d, and released up to %d", end, released)
+		}
+	})
+}

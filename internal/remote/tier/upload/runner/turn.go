@@ -151,6 +151,9 @@ func (e *entry) receive(in inbox) error {
 		e.p.Backup()
 	}
 	e.checking = e.checking || in.check
+	if in.hurry && !in.resolved && !e.releasing { // one head after another would leave no turn for the release
+		e.p.Hurry()
+	}
 	if !in.resolved {
 		return nil
 	}
