@@ -137,17 +137,16 @@ func grow(g metadata.MirrorGrowth, t *metadata.Topic, from sourceEnds) metadata.
 }
 
 // checkDeletions halts the topics that no broker of the source has known in two checks in a row, so that rounds stop waiting for them (X8).
-// If it cannot ask every broker, it changes nothing, and the topics halt after a minute.
+// If it cannot ask every broker, it forgets what they have said before, and the topics halt after a minute.
 func (w *watch) checkDeletions(ctx context.Context) {
 	topics, before := awaiting(slices.Collect(w.d.image().MirrorTopics(w.id))), w.observed()
-	if len(topics) == 0 || before.sourceErr != nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	lacking, err := w.client().Lacking(ctx, sourceNames(topics))
-	if err != nil {
-		return
+	var lacking map[string]bool
+	if len(topics) > 0 && before.sourceErr == nil {
+		if found, err := w.client().Lacking(ctx, sourceNames(topics)); err == nil {
+			lacking = found
+		}
 	}
 	w.observe(func(o *observations) { o.lacking = lacking })
 	for _, t := range topics {

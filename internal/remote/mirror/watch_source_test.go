@@ -160,6 +160,23 @@ func TestOnlyAllBrokersProveADeletion(t *testing.T) {
 	}
 }
 
+func TestDoubtProvesNoDeletion(t *testing.T) {
+	r := newWatchRig(t, metadata.MirrorVersion)
+	must(r.adm.DeleteTopic(r.ctx, "a"))
+	for i, outage := range []error{nil, context.DeadlineExceeded, nil} {
+		r.seen.sourceErr = outage
+		if r.checkDeletions(r.ctx); r.topic("a").Halted() || r.seen.lacking["a"] != (outage == nil) {
+			t.Fatalf("check %d: the source lacks %v, a halted: %t", i, r.seen.lacking, r.topic("a").Halted())
+		}
+	}
+	must(r.adm.DeleteTopic(r.ctx, "b"))
+	for range 2 {
+		if r.checkDeletions(r.ctx); len(r.seen.lacking) > 0 || r.topic("a").Halted() || r.topic("b").Halted() {
+			t.Fatalf("a source that knows no topic at all has deleted %v", r.seen.lacking)
+		}
+	}
+}
+
 func TestNamesStayGuardedUntilTheLastCutOver(t *testing.T) {
 	r := newWatchRig(t, metadata.MirrorVersion)
 	must(r.adm.CreateTopic(r.ctx, 1, 1, nil, "new"))

@@ -76,12 +76,18 @@ func (c *Client) Topics(ctx context.Context, names []string) (Cluster, error) {
 }
 
 // Lacking returns those of the names that every broker in service denies to have. One broker alone may merely lag (X8).
+// A source without any topic proves nothing: after a restart with ZooKeeper, brokers learn of each other before they learn of topics.
 func (c *Client) Lacking(ctx context.Context, names []string) (map[string]bool, error) {
 	cluster, err := c.Topics(ctx, names)
 	lacking := map[string]bool{}
 	for _, t := range cluster.Topics {
 		if KindOf(t.Err) == Missing {
 			lacking[t.Name] = true
+		}
+	}
+	if len(lacking) > 0 && len(lacking) == len(cluster.Topics) {
+		if all, err := c.AllTopics(ctx); err != nil || len(all.Topics) == 0 {
+			return nil, err
 		}
 	}
 	for _, b := range cluster.Brokers {
