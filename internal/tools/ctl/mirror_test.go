@@ -129,6 +129,28 @@ func (f *fakeMirrors) transcript(t *testing.T, sh shell, lines ...string) string
 	return b.String()
 }
 
+func TestMirrorAcceptTakesOnlyWhatItHasShown(t *testing.T) {
+	for later, wantCode := range map[string]int{"offsets that the source has got in moved since the cut-over: 180": 0, "only here: allow User:eve read on topic orders": 1} {
+		f, asked := &fakeMirrors{mirrors: []chronikapi.MirrorStatus{troubledMirror()}}, false
+		_, sh := newChronikShell(t, func(req kmsg.Request) kmsg.Response {
+			resp := f.answer(req)
+			if r, ok := resp.(*chronikapi.ChangeMirrorResponse); ok {
+				f.set(func() {
+					if asked {
+						r.Accepted = []string{later}
+					}
+					asked = true
+				})
+			}
+			return resp
+		})
+		r := sh.run(t, "mirror", "accept", "--yes")
+		if changes := f.take(); int(r.code) != wantCode || len(changes) != 1-wantCode || !strings.Contains(r.out+r.err, later) {
+			t.Errorf("%s: exit code %d, changes %q\n%s%s", later, r.code, changes, r.err, r.out)
+		}
+	}
+}
+
 func TestMirrorCommandsHaveGoldens(t *testing.T) {
 	f := &fakeMirrors{}
 	_, sh := newChronikShell(t, f.answer, kfake.SeedTopics(1, "orders"))

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -54,6 +55,13 @@ func accept(ctx context.Context, app *cli.App, c *metaclient.Client, o *changing
 		result.Result = "would be accepted"
 	}
 	if proceed {
+		now, err := ask(ctx, app, c.ChangeMirror, req) // the question may have been open for long
+		if err != nil {
+			return err
+		}
+		if unseen := notShown(r.Accepted, now.Accepted); len(unseen) > 0 {
+			return cli.Failf("nothing was accepted, because there is more now: %s", cli.Printable(some(unseen)))
+		}
 		req.ValidateOnly, result.Result = false, "accepted"
 		if r, err = ask(ctx, app, c.ChangeMirror, req); err != nil {
 			return err
@@ -61,4 +69,19 @@ func accept(ctx context.Context, app *cli.App, c *metaclient.Client, o *changing
 	}
 	result.Detail = some(r.Accepted)
 	return command.FinishNamed(app, &o.out, "MirrorAcceptResult", "mirror", []command.ItemResult{result})
+}
+
+// notShown returns the present findings that were not shown. A count at the end of one may have risen.
+func notShown(shown, present []string) (unseen []string) {
+	const digits = "0123456789"
+	seen := map[string]bool{}
+	for _, s := range shown {
+		seen[strings.TrimRight(s, digits)] = true
+	}
+	for _, s := range present {
+		if !seen[strings.TrimRight(s, digits)] {
+			unseen = append(unseen, s)
+		}
+	}
+	return unseen
 }
