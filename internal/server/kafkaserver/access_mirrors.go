@@ -169,7 +169,7 @@ func (x *access) hideInMirror(m *chronikapi.MirrorStatus) {
 	m.Excluded = slices.DeleteFunc(m.Excluded, func(name string) bool { return x.hides(topic, name) })
 	m.SkippedTopics = slices.DeleteFunc(m.SkippedTopics, func(name string) bool { return x.hides(topic, name) })
 	// Texts can name any topic or group of the source, also one that the lists do not have.
-	if m.HiddenTopics == 0 && before == len(m.Groups)+len(m.Skipped)+len(m.Excluded) && !x.hides(topic, metadata.Wildcard) && !x.hides(group, metadata.Wildcard) {
+	if m.HiddenTopics == 0 && before == len(m.Groups)+len(m.Skipped)+len(m.Excluded) && x.seesEveryName(topic) && x.seesEveryName(group) {
 		return
 	}
 	for _, text := range []*string{&m.SourceError, &m.RoundError, &m.SettingsError} {
