@@ -28,9 +28,14 @@ func TestCutOverTakesPatternsAndSaysWhatIsAmiss(t *testing.T) {
 		}
 		if !req.ValidateOnly {
 			f.set(func() { f.changes = append(f.changes, strings.Join(req.Topics, " ")) })
+		} else if !req.Failover {
+			resp.State = chronikapi.CutOverPlanned
 		}
 		return resp
 	})
-	ctltest.Golden(t, "mirror-ready", f.transcript(t, sh, "mirror status --groups", "mirror promote pay*,!pay-test grown locked", "mirror failover !pay* --yes",
-		"mirror promote pay.*", "mirror promote pay* !pay-tset", "mirror promote pay* !pay-*", "mirror promote pay[", "mirror promote locked,", "mirror pause pay*"))
+	text := f.transcript(t, sh, "mirror status --groups", "mirror promote pay*,!pay-test grown locked", "mirror failover !pay* --yes",
+		"mirror promote pay.*", "mirror promote pay* !pay-tset", "mirror promote pay* !pay-*", "mirror promote pay[", "mirror promote locked,", "mirror pause pay*",
+		"mirror promote grown --dry-run", "mirror promote grown pay-eu --dry-run", "mirror promote shop* --mirror kafka1")
+	f.set(func() { f.mirrors[0].HiddenTopics = 1 })
+	ctltest.Golden(t, "mirror-ready", text+f.transcript(t, sh, "mirror promote shop*"))
 }

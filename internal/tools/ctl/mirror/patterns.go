@@ -23,13 +23,20 @@ func (s *scope) expand(all []health.Mirror) error {
 		return err
 	}
 	const next = "chronikctl mirror status   (lists the topics, and what is skipped)"
+	where := "a mirror"
+	if s.mirror != "" {
+		where = "mirror " + s.mirror
+	}
+	if slices.ContainsFunc(all, func(m health.Mirror) bool { return m.HiddenTopics > 0 }) {
+		where += " that this user may describe"
+	}
 	known, selection := topicNames(all), metadata.Mirror{Topics: strings.Split(strings.Join(s.topics, ","), ",")}
 	for _, p := range selection.Topics {
 		if err := metadata.CheckMirrorPattern(p); err != nil {
 			return cli.Usagef("%v", err).WithNext(next)
 		}
 		if one := (metadata.Mirror{Topics: []string{strings.TrimPrefix(p, "!")}}); !slices.ContainsFunc(known, one.SelectsTopic) {
-			return cli.Failf("%s matches no topic of a mirror (patterns are not regular expressions)", cli.Quote(p)).WithNext(next)
+			return cli.Failf("%s matches no topic of %s (patterns are not regular expressions)", cli.Quote(p), where).WithNext(next)
 		}
 	}
 	known = slices.DeleteFunc(known, func(name string) bool { return !selection.SelectsTopic(name) })

@@ -82,7 +82,7 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	case len(r.Topics) == 0 && r.State != chronikapi.CutOverGaveUp:
 		return []string{"Mirror " + r.Mirror + " has no topic to promote."}
 	case r.State == chronikapi.CutOverPlanned:
-		return append([]string{"Would promote " + some(r.names()) + ", once the source has not changed for 10 s."}, prefixed("Would wait: ", r.Obstacles)...)
+		return planText(r, m)
 	case r.State == chronikapi.CutOverGaveUp:
 		return prefixed("✗ ", r.Obstacles)
 	}
@@ -110,6 +110,25 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 		return text
 	}
 	return append(text, "Then let the mirror keep watching the source:", "  Kafka:    "+r.KeepWatching[0], "  Chronik:  "+r.KeepWatching[1])
+}
+
+// planText says what a promotion would do, and which of its topics need none.
+func planText(r *cutOverResult, m *health.Mirror) (text []string) {
+	var moved, pending []string
+	for _, name := range r.names() {
+		if t := m.Topic(name); t != nil && (t.State == chronikapi.MirrorPromoted || t.State == chronikapi.MirrorFailedOver) {
+			moved = append(moved, name)
+		} else {
+			pending = append(pending, name)
+		}
+	}
+	if len(moved) > 0 {
+		text = append(text, "Already cut over: "+some(moved))
+	}
+	if len(pending) > 0 {
+		text = append(text, "Would promote "+some(pending)+", once the source has not changed for 10 s.")
+	}
+	return append(text, prefixed("Would wait: ", r.Obstacles)...)
 }
 
 // lockout returns the commands that deny everybody to write to topics on the source. They name each topic, because the source may
