@@ -30,6 +30,11 @@ type guideReader struct {
 // guideMirror is the name that a mirror of a cluster on loopback gets.
 const guideMirror = "127.0.0.1"
 
+// readGuide returns the part that TestKafkaTeamByTeam types, and the rest of the chapter.
+func readGuide(t *testing.T) (teams, rest *guide.Chapter) {
+	return guide.Split(t, "../../docs/mirroring.md", "Team by team")
+}
+
 // take returns the next command, which must contain some words.
 func (g *guideReader) take(words, topic string) guide.Command {
 	g.next.t.Helper()
@@ -54,7 +59,7 @@ func (g *guideReader) do(words, topic, answer string) string {
 }
 
 func (g *guideReader) follow() {
-	g.chapter = guide.Read(g.next.t, "../../docs/mirroring.md")
+	_, g.chapter = readGuide(g.next.t)
 	g.fillSource()
 	g.move()
 	g.endHalts()
@@ -86,12 +91,13 @@ func (g *guideReader) fillSource() {
 	g.create("orders", 10_000)
 	g.create("customers", 1000, "cleanup.policy=compact")
 	g.old.commit("billing", "orders", 0, 4000)
-	g.old.types("chronikctl acl create billing read orders group/billing", 0)
-	g.old.eventually("the ACLs", func() error { return differ(g.old.principalsWithACLs(), []string{"User:billing", "User:billing"}) })
+	g.old.types("chronikctl acl create billing read orders customers group/billing", 0)
+	g.old.eventually("the ACLs", func() error { return differ(g.old.principalsWithACLs(), slices.Repeat([]string{"User:billing"}, 3)) })
 }
 
 func (g *guideReader) move() {
 	g.do("mirror create", "", "")
+	g.next.addUser("billing")
 	status := g.take("mirror status", "")
 	g.next.eventually("the copy", func() error { _, err := g.try(status, ""); return err })
 	g.do("mirror verify", "", "")

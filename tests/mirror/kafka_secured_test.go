@@ -26,10 +26,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
-const (
-	password      = "right-Zk81vq0Tm"
-	wrongPassword = "wrong-Hd47xp2Lc"
-)
+const wrongPassword = "wrong-Hd47xp2Lc"
 
 // secured is a source that needs TLS and a login, and a cluster that is to copy it.
 type secured struct {
@@ -191,8 +188,7 @@ func TestKafkaPasswords(t *testing.T) {
 		"listener.name.secured.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;\n")
 	old, next, good := s.old, s.next, trust(s.authority)+scramLogin("mirror", password)
 	for _, user := range []string{"mirror", "shop", "admin"} {
-		altered, err := old.adm.AlterUserSCRAMs(old.ctx(), nil, []kadm.UpsertSCRAM{{User: user, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: password}})
-		old.must(errors.Join(err, altered.Error()))
+		old.addUser(user)
 	}
 	needed := rights("User:mirror")
 	for _, right := range needed {

@@ -28,6 +28,7 @@ const (
 	fast = "CHRONIK_TEST_MIRROR_SPEEDUP=20"
 	// patience bounds every wait. No test needs it when it passes.
 	patience = 30 * time.Second
+	password = "right-Zk81vq0Tm"
 )
 
 // side is a cluster at one end of a mirror. Its methods end the test if they fail.
@@ -103,6 +104,13 @@ func (s *side) createTopic(name string, partitions int32, settings ...string) {
 	}
 	_, err := s.adm.CreateTopic(s.ctx(), partitions, -1, configs, name)
 	s.must(err)
+}
+
+// addUser creates a user that has the password.
+func (s *side) addUser(name string) {
+	s.t.Helper()
+	altered, err := s.adm.AlterUserSCRAMs(s.ctx(), nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramSha512, Iterations: 4096, Password: password}})
+	s.must(errors.Join(err, altered.Error()))
 }
 
 // write produces a record for each value, which is also its key.

@@ -27,12 +27,33 @@ var (
 // Read reads a chapter. A block is a file if it names a language, and must otherwise begin with a prompt.
 func Read(t testing.TB, path string) *Chapter {
 	t.Helper()
+	return parse(t, load(t, path))
+}
+
+// Split reads the part of a chapter that has a heading of the second level, and the rest, for two tests.
+func Split(t testing.TB, path, heading string) (part, rest *Chapter) {
+	t.Helper()
+	before, after, found := strings.Cut(load(t, path), "\n## "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no part %q", path, heading)
+	}
+	text, after, _ := strings.Cut(after, "\n## ")
+	return parse(t, text), parse(t, before+after)
+}
+
+func load(t testing.TB, path string) string {
+	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return string(text)
+}
+
+func parse(t testing.TB, text string) *Chapter {
+	t.Helper()
 	c := &Chapter{t: t, Files: map[string]string{}}
-	for i, part := range strings.Split(string(text), "```") {
+	for i, part := range strings.Split(text, "```") {
 		if i%2 == 1 {
 			c.addBlock(part)
 			continue
