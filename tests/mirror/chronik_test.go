@@ -223,11 +223,19 @@ func TestShareGroupsAreNamed(t *testing.T) {
 	t.Parallel()
 	old, next := startChronik(t, 1, ""), startChronik(t, 1, "")
 	old.createTopic("jobs", 1)
+	old.createTopic("other", 1)
+	old.types("chronikctl group seek workers jobs --type share --to start --yes", 0)
 	next.createMirror(createRequest("old", old))
 	join := kmsg.NewPtrShareGroupHeartbeatRequest()
 	join.GroupID, join.MemberID, join.SubscribedTopicNames = "workers", "member", []string{"jobs"}
 	old.eventually("join", func() error { return kerr.ErrorForCode(ask[*kmsg.ShareGroupHeartbeatResponse](old, join).ErrorCode) })
 	next.awaitStatus("old", "the warning", func(m *chronikapi.MirrorStatus) bool { return strings.Contains(fmt.Sprint(m.Warnings), "share groups") })
+	named := func(topic string) bool {
+		return strings.Contains(next.types("chronikctl mirror promote --dry-run "+topic, 0), `share group "workers"`)
+	}
+	next.awaitFollowing("old", 2)
+	next.eventually("the dry run names the group", func() error { return differ(named("jobs"), true) })
+	next.check("the dry run of another topic names it", differ(named("other"), false))
 }
 
 // Sources that cannot be copied are named as obstacles, and leave nothing behind.

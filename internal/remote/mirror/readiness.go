@@ -49,6 +49,7 @@ func (d *Director) judge(s *survey, w *watch, topics []*metadata.Topic) readines
 		rounds := w.rounds.Status()
 		w.judgeUsers(s.image, &access)
 		w.judgeGroups(s.at, copied, rounds.Groups, &r, &obstacles)
+		r.groups = append(r.groups, shareGroupsIn(topics, w.rounds.shares.lastKnown())...)
 		r.stall = stallOf(&rounds.Status)
 	}
 	r.obstacles, r.access = obstacles.list(), access.sentences()
@@ -123,6 +124,17 @@ func (w *watch) judgeGroups(now time.Time, copied map[string]bool, stored []roun
 		}
 	}
 	r.groups = append(warnings.list(), promotion.NotCopied(concerned)...)
+}
+
+// shareGroupsIn names the share groups that read some of the topics on the source.
+func shareGroupsIn(topics []*metadata.Topic, known map[string]shareStarts) []string {
+	var warnings sentences
+	for _, id := range slices.Sorted(maps.Keys(known)) {
+		if slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return known[id][t.ID] != nil }) {
+			warnings.add("share group %.200q must be stopped on the source too, and its settings are not copied", id)
+		}
+	}
+	return warnings.list()
 }
 
 // stallOf names the partition that has held up the offsets of all groups for longest (X25).
