@@ -201,10 +201,12 @@ func TestPauseHaltAndRecopy(t *testing.T) {
 	next.must(act(chronikapi.MirrorResume))
 	next.await("orders", 0, "0=a", "1=b")
 
+	next.must(act(chronikapi.MirrorPause)) // or it may halt as deleted before it is recreated
 	_, err := old.adm.DeleteTopic(old.ctx(), "orders")
 	old.must(err)
 	old.createTopic("orders", 1)
 	old.must(old.write(old.client(), "orders", 0, "new"))
+	next.must(act(chronikapi.MirrorResume))
 	halted := next.awaitStatus("old", "the halt", func(m *chronikapi.MirrorStatus) bool { return m.Topics[0].State == chronikapi.MirrorHalted })
 	next.check("the halt", differ([]string{halted.Topics[0].Partitions[0].HaltCode, next.metric("halted_partitions", "old")}, []string{"recreated", "1"}))
 	next.commit("early", "orders", 0, 1)

@@ -130,10 +130,12 @@ func (g *guideReader) endHalts() {
 	g.next.types("chronikctl mirror create --topics 'h-*' --no-acls --from "+g.old.seeds[0], 0)
 	g.next.awaitFollowing(guideMirror, 4)
 	g.next.types("chronikctl mirror pause h-table", 0)
+	g.next.types("chronikctl mirror pause h-recreated", 0) // or it may halt as deleted before it is recreated
 	deleted, err := g.old.adm.DeleteTopics(g.old.ctx(), "h-recreated", "h-unwanted", "h-wanted")
 	g.old.must(errors.Join(err, deleted.Error()))
 	missing := time.After(time.Minute)
 	g.create("h-recreated", 2)
+	g.next.types("chronikctl mirror resume h-recreated", 0)
 	if g.missTombstone != nil {
 		g.missTombstone("h-table")
 		g.state("h-table", "missed-tombstones")

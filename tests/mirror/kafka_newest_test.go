@@ -207,12 +207,14 @@ func testRecreation(t *testing.T, _ *realkafka.Cluster, old *side) {
 	next.awaitCopy(old, "recreated")
 	copied := next.mustContents("recreated")
 
+	next.ctl("mirror pause recreated") // or it may halt as deleted before it is recreated
 	_, err := old.adm.DeleteTopic(old.ctx(), "recreated")
 	old.must(err)
 	old = connect(t, old.seeds) // a client keeps the id of a topic
 	old.eventually("create the topic again", func() error { _, err := old.adm.CreateTopic(old.ctx(), 2, -1, nil, "recreated"); return err })
 	old.awaitPartitions("recreated", 2)
 	old.must(old.writeBatch("recreated", -1, -1, time.Now(), "x", "y"))
+	next.ctl("mirror resume recreated")
 	next.awaitHalt("recreated", "recreated")
 	next.exits(1, "mirror promote recreated", "halted")
 	next.check("the halted copy", firstDifference(next.mustContents("recreated"), copied))
