@@ -167,7 +167,7 @@ func TestAWSCredentialsAreRenewed(t *testing.T) {
 	}
 	for role, want := range map[string]int32{"reader": 1, "brief": 2} {
 		sign := signer(t, roles+role)
-		if sign() != sign() || fake.Requests.Swap(0) != want {
+		if first, second := sign(), sign(); first != second || fake.Requests.Swap(0) != want {
 			t.Errorf("two logins as %s must take %d requests", role, want)
 		}
 	}
