@@ -37,5 +37,5 @@ func TestCutOverTakesPatternsAndSaysWhatIsAmiss(t *testing.T) {
 		"mirror promote pay.*", "mirror promote pay* !pay-tset", "mirror promote pay* !pay-*", "mirror promote pay[", "mirror promote locked,", "mirror pause pay*",
 		"mirror promote grown --dry-run", "mirror promote grown pay-eu --dry-run", "mirror promote shop* --mirror kafka1")
 	f.set(func() { f.mirrors[0].HiddenTopics = 1 })
-	ctltest.Golden(t, "mirror-ready", text+f.transcript(t, sh, "mirror promote shop*"))
+	ctltest.Golden(t, "mirror-ready", text+f.transcript(t, sh, "mirror promote shop*", "mirror promote pay-e*", "mirror failover pay-e* --yes", "mirror promote pay-eu"))
 }

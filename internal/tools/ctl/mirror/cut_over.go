@@ -44,6 +44,10 @@ func newCutOver(app *cli.App, c *metaclient.Client, s *scope, m *health.Mirror, 
 	if failover && m.Deleted { // X17
 		w.req.Mirror, w.req.Topics = "", m.TopicNames(s.has)
 	}
+	if s.hidden > 0 {
+		w.warn([]string{"the patterns were not tried on " + cli.Plural(int(s.hidden), "mirrored topic") +
+			" that this user may not describe, so matching topics may be left behind; check as a user who may describe all topics"})
+	}
 	for _, f := range m.Findings(app.Now()) { // X22
 		w.warn([]string{cli.Printable(f.Text)})
 	}

@@ -27,7 +27,10 @@ func (s *scope) expand(all []health.Mirror) error {
 	if s.mirror != "" {
 		where = "mirror " + s.mirror
 	}
-	if slices.ContainsFunc(all, func(m health.Mirror) bool { return m.HiddenTopics > 0 }) {
+	for i := range all {
+		s.hidden += all[i].HiddenTopics
+	}
+	if s.hidden > 0 {
 		where += " that this user may describe"
 	}
 	known, selection := topicNames(all), metadata.Mirror{Topics: strings.Split(strings.Join(s.topics, ","), ",")}

@@ -20,7 +20,8 @@ type scope struct {
 	mirror   string   // empty: the mirror of the topics, or the only one
 	topics   []string // empty: all
 	all      bool
-	patterns bool // topics may be patterns, until find has expanded them
+	patterns bool  // topics may be patterns, until find has expanded them
+	hidden   int32 // topics that the patterns were not tried on, because the user may not describe them
 }
 
 // register adds --mirror, and completes topics.
