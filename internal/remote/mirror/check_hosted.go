@@ -1,6 +1,11 @@
 package mirror
 
-import "strings"
+import (
+	"slices"
+	"strings"
+
+	"github.com/chronik-io/chronik/internal/meta/metadata"
+)
 
 // confluentPrefix begins the id of each cluster of Confluent Cloud.
 const confluentPrefix = "lkc-"
@@ -24,5 +29,29 @@ func (k *check) checkHosted(clusterID string) {
 	}
 	if !k.o.EnforcesACLs() || k.o.OpenWithoutACL() {
 		k.warnings.add("the source keeps topics closed that have no ACL, but here every client can read their copies; see chronikctl cluster security enable --help")
+	}
+}
+
+// checkNumericDenials warns of the DENY entries from Confluent Cloud that name an account by a number which is no user here.
+func checkNumericDenials(im *metadata.Image, topics []string, warnings *findings) {
+	topics = slices.Sorted(slices.Values(topics))
+	checked := map[*metadata.Mirror]bool{nil: true}
+	for _, topic := range topics {
+		t := im.Topic(topic)
+		if t == nil || checked[im.MirrorOf(t)] {
+			continue
+		}
+		m := im.MirrorOf(t)
+		if checked[m] = true; !strings.HasPrefix(m.SourceClusterID, confluentPrefix) {
+			continue
+		}
+		for a := range im.MirrorACLs(m.ID) {
+			name := strings.TrimPrefix(a.Principal, "User:")
+			if a.Permission == metadata.PermissionDeny && strings.Trim(name, "0123456789") == "" && im.User(name) == nil &&
+				(a.Resource != metadata.ACLTopic || len(matching(a.ACLPattern, topics)) > 0) {
+				warnings.about(name, "copied DENY entries stop nobody here, because Confluent Cloud names these accounts by number: %s; "+
+					"create the same entries for their users here")
+			}
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -101,6 +102,7 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 	seen, rounds := w.observed(), w.rounds.Status()
 	d.addTopics(&out, topics, rounds.Ignored)
 	w.addAlarms(&out, m, topics)
+	seen.showRecreations(out.Topics)
 	out.SourceAgeMs, out.SettingsAgeMs = ageMs(d.at, seen.answered), ageMs(d.at, seen.reconciled)
 	out.Skipped, out.ACLDifferences = skips(seen.report.Topics, seen.report.Settings), seen.report.ACLs
 	addAccess(&out, d.image, m, seen.report.Access)
@@ -112,6 +114,8 @@ func (d *description) mirror(m *metadata.Mirror, topics []*metadata.Topic, w *wa
 		out.RoundAgeMs, out.RoundError = ageMs(d.at, rounds.Read), text(rounds.Err)
 		if seen.shareGroups > 0 {
 			warnings.add("the positions of share groups are copied only by promote, and the source has %d", seen.shareGroups)
+		} else if !seen.sharesListed && d.at.Sub(time.UnixMilli(m.CreatedMs)) > reconcileInterval { // create has just checked a younger one
+			warnings.add("it is not yet known whether the source has share groups, whose positions are copied only by promote")
 		}
 		addGroups(&out, &rounds.Status, allGroups, &warnings)
 		if problem := w.client().Login().Problem; problem != nil {

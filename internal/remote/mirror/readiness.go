@@ -47,7 +47,7 @@ func (d *Director) judge(s *survey, w *watch, topics []*metadata.Topic) readines
 	var r readiness
 	if w != nil && len(copied) > 0 {
 		rounds := w.rounds.Status()
-		w.judgeUsers(s.image, &access)
+		w.judgeUsers(s.image, names, &access)
 		w.judgeGroups(s.at, copied, rounds.Groups, &r, &obstacles)
 		r.groups = append(r.groups, shareGroupsIn(topics, w.rounds.shares.lastKnown())...)
 		r.stall = stallOf(&rounds.Status)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/config"
@@ -15,6 +16,7 @@ import (
 // checkLocalAccess warns of the topics that clients could not use here (X22). here is this cluster, and planned has further ACLs that it will get.
 func (d *Director) checkLocalAccess(topics []string, warnings *findings, here *metadata.Image, planned ...*metadata.Image) {
 	closed := d.o.EnforcesACLs() && !d.o.OpenWithoutACL()
+	checkNumericDenials(here, topics, warnings)
 	for _, name := range topics {
 		for _, a := range lockOuts(here, name) {
 			resource := "topic/" + a.Name
@@ -116,13 +118,55 @@ func (w *watch) readUsers(ctx context.Context) {
 	})
 }
 
-// judgeUsers warns of the users that cannot log in here.
-func (w *watch) judgeUsers(im *metadata.Image, warnings *findings) {
+// judgeUsers warns of the users that cannot log in here, except those who use only other topics.
+func (w *watch) judgeUsers(im *metadata.Image, topics []string, warnings *findings) {
 	users := w.observed().users
 	if users.err != nil {
 		warnings.add("the source's users are unknown, so some may lack a password here: %v", users.err)
 	}
-	for _, name := range missingUsers(im, users.names, slices.Collect(im.MirrorACLs(w.id)), w.client().Login().User) {
-		warnings.about(name, "users of the source have no password here: %s")
+	var others map[string]bool
+	if acls := w.reconciler.listed.Load(); acls != nil {
+		others = usersOfOtherTopics(*acls, topics)
 	}
+	for _, name := range missingUsers(im, users.names, slices.Collect(im.MirrorACLs(w.id)), w.client().Login().User) {
+		if !others["User:"+name] {
+			warnings.about(name, "users of the source have no password here: %s")
+		}
+	}
+}
+
+// usersOfOtherTopics returns the principals whom the source's ACLs allow some topic, but none of these. It returns none if one of these
+// may be open to everybody.
+func usersOfOtherTopics(acls []metadata.ACL, topics []string) map[string]bool {
+	topics = slices.Sorted(slices.Values(topics))
+	others, ours, granted := map[string]bool{}, map[string]bool{}, map[metadata.ACLPattern]bool{}
+	for _, a := range acls {
+		if a.Resource != metadata.ACLTopic || a.Permission != metadata.PermissionAllow {
+			continue
+		}
+		if len(matching(a.ACLPattern, topics)) > 0 {
+			ours[a.Principal], granted[a.ACLPattern] = true, true
+		}
+		others[a.Principal] = !ours[a.Principal]
+	}
+	closed := map[string]bool{}
+	for p := range granted {
+		for _, name := range matching(p, topics) {
+			closed[name] = true
+		}
+	}
+	if ours["User:"+metadata.Wildcard] || len(closed) < len(topics) {
+		return nil
+	}
+	return others
+}
+
+// matching returns those of the sorted names that a pattern matches.
+func matching(p metadata.ACLPattern, names []string) []string {
+	if p.Type == metadata.PatternLiteral && p.Name == metadata.Wildcard {
+		return names
+	}
+	first, _ := slices.BinarySearch(names, p.Name)
+	names = names[first:]
+	return names[:sort.Search(len(names), func(i int) bool { return !p.Matches(names[i]) })]
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
@@ -26,6 +27,8 @@ type reconciler struct {
 
 	turn  chan struct{} // bound 1: guards state, and is held during a pass
 	state reconcile.State
+
+	listed atomic.Pointer[[]metadata.ACL] // the source's ACLs; nil if the last listing has failed
 }
 
 func (d *Director) newReconciler(mirror uuid.UUID) *reconciler {
@@ -60,7 +63,9 @@ func (r *reconciler) Run(ctx context.Context) (reconcile.Report, error) {
 	if m.ACLs {
 		if all, authorizer, err := c.ACLs(ctx); err == nil {
 			snapshot.ACLs = &reconcile.ACLs{All: all, Authorizer: authorizer, OpenHere: r.o.OpenWithoutACL()}
+			r.listed.Store(&all)
 		} else {
+			r.listed.Store(nil)
 			unlisted = fmt.Errorf("list ACLs: %w", err)
 		}
 	}

@@ -57,10 +57,12 @@ type observations struct {
 	reconciled   time.Time
 	report       reconcile.Report
 	reconcileErr error
-	shareGroups  int // that the mirror selects
+	shareGroups  int  // that the mirror selects
+	sharesListed bool // in this term
 
-	moved   map[uuid.UUID]movedTopic // by writable topic
-	lacking map[string]bool          // the read-only topics that no broker of the source knows
+	moved     map[uuid.UUID]movedTopic // by writable topic
+	lacking   map[string]bool          // the read-only topics that no broker of the source knows
+	recreated map[uuid.UUID]bool       // the topics that have halted as missing, and whose name the source has with a new id
 }
 
 func (o *observations) source() string {
@@ -144,7 +146,7 @@ func (w *watch) countShareGroups(ctx context.Context) {
 	defer cancel()
 	if groups, err := w.client().Groups(ctx); err == nil {
 		groups = slices.DeleteFunc(groups, func(g source.Group) bool { return !g.IsShare() || !m.SelectsGroup(g.ID) })
-		w.observe(func(o *observations) { o.shareGroups = len(groups) })
+		w.observe(func(o *observations) { o.shareGroups, o.sharesListed = len(groups), true })
 	}
 }
 
@@ -208,6 +210,7 @@ func (w *watch) followSource(ctx context.Context) {
 	for {
 		w.probe(ctx)
 		w.checkDeletions(ctx)
+		w.checkRecreations(ctx)
 		w.checkGrowth(ctx)
 		if pause.For(ctx, w.d.interval(roundInterval)) != nil {
 			return

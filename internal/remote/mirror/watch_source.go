@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
 	"github.com/chronik-io/chronik/internal/shellword"
@@ -154,6 +155,38 @@ func (w *watch) checkDeletions(ctx context.Context) {
 		if runs && lacking[t.Name] && before.lacking[t.Name] {
 			err := w.d.o.Controller.HaltMirrorTopic(ctx, t.ID, metadata.HaltMissing, "the topic was deleted on the source")
 			w.log.Warn("halting a mirror topic that the source has deleted", "topic", t.Name, "error", err)
+		}
+	}
+}
+
+// checkRecreations finds the topics that the source has created again since they halted as missing. A failed check changes nothing.
+func (w *watch) checkRecreations(ctx context.Context) {
+	topics := slices.DeleteFunc(awaiting(slices.Collect(w.d.image().MirrorTopics(w.id))), func(t *metadata.Topic) bool {
+		return !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Halt() != nil && p.Halt().Code == metadata.HaltMissing })
+	})
+	recreated := map[uuid.UUID]bool{}
+	if len(topics) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		cluster, err := w.client().Topics(ctx, sourceNames(topics))
+		if err != nil { // the probe reports it
+			return
+		}
+		for _, t := range topics {
+			from, _ := cluster.Topic(t.Mirror.SourceName)
+			recreated[t.ID] = !from.ID.IsZero() && !t.Mirror.SourceID.IsZero() && from.ID != t.Mirror.SourceID
+		}
+	}
+	w.observe(func(o *observations) { o.recreated = recreated })
+}
+
+// showRecreations replaces the stored reason of these halts, because it suggests the wrong remedy.
+func (o *observations) showRecreations(topics []chronikapi.MirrorTopic) {
+	for _, t := range topics {
+		for i := range t.Partitions {
+			if p := &t.Partitions[i]; o.recreated[t.ID] && p.HaltCode == string(metadata.HaltMissing) {
+				p.HaltCode, p.HaltText = string(metadata.HaltRecreated), "the topic was deleted and recreated on the source"
+			}
 		}
 	}
 }

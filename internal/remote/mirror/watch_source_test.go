@@ -190,3 +190,22 @@ func TestNamesStayGuardedUntilTheLastCutOver(t *testing.T) {
 		t.Error("the guard outlasts the last cut-over")
 	}
 }
+
+func TestADeletedTopicThatReturnsShowsAsRecreated(t *testing.T) {
+	r := newWatchRig(t, metadata.MirrorVersion)
+	must(r.adm.DeleteTopic(r.ctx, "a"))
+	must(0, r.ctrl.Mirrors.HaltMirrorTopic(r.ctx, r.topic("a").ID, metadata.HaltMissing, "deleted"))
+	want := func(code metadata.HaltCode) {
+		t.Helper()
+		r.checkRecreations(r.ctx)
+		topics := []chronikapi.MirrorTopic{{ID: r.topic("a").ID, Partitions: []chronikapi.MirrorPartition{{HaltCode: string(r.topic("a").Partitions[0].Halt().Code)}}}}
+		if r.seen.showRecreations(topics); topics[0].Partitions[0].HaltCode != string(code) {
+			t.Errorf("got %s, want %s", topics[0].Partitions[0].HaltCode, code)
+		}
+	}
+	want(metadata.HaltMissing)
+	must(r.adm.CreateTopic(r.ctx, 1, 1, nil, "a"))
+	want(metadata.HaltRecreated)
+	must(r.adm.DeleteTopic(r.ctx, "a"))
+	want(metadata.HaltMissing)
+}
