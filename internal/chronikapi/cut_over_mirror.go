@@ -59,7 +59,7 @@ type CutOverMirrorResponse struct {
 	SourceUser string
 }
 
-// CutOverTopic is a topic in a cut-over. The numbers are set in a plan, and None otherwise.
+// CutOverTopic is a topic in a cut-over. The numbers are None outside a plan, but Lag counts what a promoted topic is known to lack.
 type CutOverTopic struct {
 	Topic string
 	// State is one of the states of MirrorTopic.

@@ -40,5 +40,9 @@ func TestFailoverOfSomeTopicsWarnsOfTheACLs(t *testing.T) {
 		}
 		r.want("one topic", warns("a"), true)
 		r.want("all", warns(), false)
+		for _, dry := range []bool{true, false} {
+			resp := must(r.CutOver(ctx, &chronikapi.CutOverMirrorRequest{Mirror: "m", Topics: []string{"a"}, ValidateOnly: dry, Attempt: uuid.New()}))
+			r.want("a promotion", strings.Contains(strings.Join(resp.Warnings, "\n"), "no ACLs are copied"), true)
+		}
 	})
 }

@@ -33,8 +33,9 @@ type known struct {
 	// These outlast a leader, whose successor may never reach the source. The times are zero while they are unknown.
 	sourceEnd            int64
 	sourceAt, caughtUpAt time.Time
-	grew                 change // of sourceEnd, the latest
-	skippedBefore        int64  // by earlier leaders
+	watchedSince         time.Time // the first sourceAt
+	grew                 change    // of sourceEnd, the latest
+	skippedBefore        int64     // by earlier leaders
 
 	older, newer, latest sample
 }
@@ -62,7 +63,9 @@ func (k *known) update(now time.Time, leader int32, p *fetcher.Progress) {
 	k.Progress, k.leader, k.current = *p, leader, true
 	if p.SourceAgeMs != fetcher.None {
 		at := now.Add(-time.Duration(p.SourceAgeMs) * time.Millisecond)
-		if !k.sourceAt.IsZero() && p.SourceEnd > k.sourceEnd {
+		if k.sourceAt.IsZero() {
+			k.watchedSince = at
+		} else if p.SourceEnd > k.sourceEnd {
 			k.grew = change{k.sourceAt, at}
 		}
 		k.sourceEnd, k.sourceAt = p.SourceEnd, at

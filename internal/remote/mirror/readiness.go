@@ -80,6 +80,12 @@ func (s *survey) judgeTopic(t *metadata.Topic, quiet time.Duration, obstacles *s
 			return
 		}
 	}
+	for n := range t.Partitions {
+		if k := s.of(t, n); !k.sourceAt.IsZero() && k.sourceAt.Sub(k.watchedSince) < quiet {
+			obstacles.add("%s has not been watched for long enough to tell whether its producers have stopped", t.Name)
+			return
+		}
+	}
 }
 
 // judgeGroups adds what the last read of the source's groups and the last round have found in the copied topics.
@@ -157,12 +163,18 @@ func (d *Director) judgeCutOver(s *survey, watches map[uuid.UUID]*watch, req *ch
 		t := s.image.ClientTopic(resp.Topics[i].Topic)
 		resp.Topics[i].Locked = len(lockOuts(s.image, t.Name)) > 0 && d.o.EnforcesACLs()
 		w := watches[t.Mirror.MirrorID]
+		if !req.ValidateOnly && resp.Topics[i].State == chronikapi.MirrorPromoted {
+			resp.Topics[i].Lag = s.missing(w, t)
+		}
 		if topics[w] == nil {
 			order = append(order, w)
 		}
 		topics[w] = append(topics[w], t)
 	}
 	for _, w := range order {
+		if !req.Failover && slices.ContainsFunc(topics[w], (*metadata.Topic).AwaitsCutOver) && endsACLsOfOthers(s.image, topics[w][0], resp.Topics) {
+			resp.Warnings = append(resp.Warnings, "afterwards no ACLs are copied, also for the mirror's other topics, because the upgrade is not finalized")
+		}
 		switch r := d.judge(s, w, topics[w]); {
 		case !req.ValidateOnly:
 			resp.Warnings = append(resp.Warnings, r.access...)
@@ -172,4 +184,20 @@ func (d *Director) judgeCutOver(s *survey, watches map[uuid.UUID]*watch, req *ch
 			resp.Obstacles, resp.Warnings = append(resp.Obstacles, r.obstacles...), slices.Concat(resp.Warnings, r.groups, r.access)
 		}
 	}
+}
+
+// missing returns how many offsets of the source a promoted topic is known to lack, accepted ones too (X23), or none. w may be nil.
+func (s *survey) missing(w *watch, t *metadata.Topic) int64 {
+	sum := t.Mirror.Growth.Offsets
+	if w != nil {
+		seen := w.observed()
+		sum = seen.growthOf(t).Offsets
+	}
+	for n := range t.Partitions {
+		sum = sumKnown(sum, s.lossOf(t, n).Offsets)
+	}
+	if sum == 0 {
+		return none
+	}
+	return sum
 }

@@ -101,7 +101,7 @@ func TestPlansNameLiveProducers(t *testing.T) {
 		}
 		at(5)
 		r.mirror("a")
-		wantSentences(t, plan(false).Obstacles)
+		wantSentences(t, plan(false).Obstacles, "a has not been watched for long enough")
 		at(6)
 		const live = "topic a has got records on the source"
 		wantSentences(t, plan(false).Obstacles, live)
@@ -111,6 +111,7 @@ func TestPlansNameLiveProducers(t *testing.T) {
 		r.want("a failover names them", named(), true)
 		time.Sleep(quietTime)
 		r.want("and no longer when they have stopped", named(), false)
+		r.want("it has been watched for long enough", strings.Contains(strings.Join(plan(true).Warnings, "\n"), "watched"), false)
 	})
 }
 
@@ -159,4 +160,17 @@ func TestAdviceForCompactedTopicsOmitsTheStart(t *testing.T) {
 	write(t, cl, "keys", 0, 200_000)
 	wantSentences(t, newCheckRig(t).check(metadata.Mirror{Bootstrap: fake.ListenAddrs()}).Obstacles,
 		"keys; they are compacted", "plain; leave them out with --topics '!NAME', or begin later with --start-at")
+}
+
+func TestAcceptedGapsAreStillMissing(t *testing.T) {
+	topic := &metadata.Topic{Partitions: []*metadata.Partition{{}}, Mirror: &metadata.TopicMirror{}}
+	s := &survey{}
+	if got := s.missing(nil, topic); got != none {
+		t.Errorf("a complete topic lacks %d", got)
+	}
+	topic.Mirror.Growth.Offsets, topic.Mirror.Growth.Accepted = 3, 3
+	s.partitions = map[partitionKey]known{{}: {Progress: fetcher.Progress{Lost: 4}}}
+	if got := s.missing(nil, topic); got != 7 {
+		t.Errorf("it lacks %d, want 7", got)
+	}
 }

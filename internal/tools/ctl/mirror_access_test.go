@@ -41,6 +41,8 @@ func TestLockOutNamesEachTopic(t *testing.T) {
 	})
 	wantOutput(t, sh, "mirror promote --all", cli.ExitOK, "acl create '*' write"+names+" --deny", "first ACL of t3 on the source",
 		"acl create copier describe topic/t3\n", "--operation Describe --topic=t3\n")
+	f.mirrors[0].ACLs, done.WithoutACL = false, nil
+	wantOutput(t, sh, "mirror promote --all", cli.ExitOK, "where the lock-out is a topic's first ACL")
 }
 
 func TestAccessDifferencesFailStatusAndVerify(t *testing.T) {

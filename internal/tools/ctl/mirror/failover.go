@@ -61,7 +61,8 @@ func failover(ctx context.Context, app *cli.App, c *metaclient.Client, o *changi
 	}
 	w.warn(failoverWarnings)
 	if m.Source == chronikapi.SourceReachable && !slices.ContainsFunc(m.Topics, func(t health.MirrorTopic) bool { return s.has(&t) && t.State == chronikapi.MirrorHalted }) {
-		w.warn([]string{"The source still answers, and this would lose nothing: " + s.command("mirror promote", m).String()})
+		w.warn([]string{"The source last answered " + span(m.SourceAgeMs).Text + " ago. If it still does, a promotion copies the rest first: " +
+			s.command("mirror promote", m).String()})
 	}
 	plan.Warnings = w.warnings
 	if o.change.DryRun {

@@ -59,6 +59,11 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 				"and the mirror's login needs Describe to keep watching"})
 			doc.Warnings, doc.KeepWatching = w.warnings, keepWatching(m, r.SourceUser, bare)
 		}
+		if !m.ACLs && len(doc.Lockout) > 0 {
+			w.warn([]string{"this mirror does not read the source's ACLs: where the lock-out is a topic's first ACL, readers lose access there, " +
+				"and the mirror's login needs Describe to keep watching"})
+			doc.Warnings = w.warnings
+		}
 	}
 	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc, m))); err != nil {
 		return err
@@ -86,13 +91,21 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	case r.State == chronikapi.CutOverGaveUp:
 		return prefixed("✗ ", r.Obstacles)
 	}
-	var complete, grown, lost []string
+	var complete, grown, lost, accepted, unwatched []string
+	lacks := map[string]bool{}
+	for _, t := range r.Topics {
+		lacks[t.Topic] = t.Lag > 0
+	}
 	for _, name := range r.names(chronikapi.MirrorPromoted) {
 		switch t := m.Topic(name); {
 		case t != nil && t.SourceGrown > 0:
 			grown = append(grown, name)
 		case t != nil && t.Lost > 0:
 			lost = append(lost, name)
+		case lacks[name]:
+			accepted = append(accepted, name)
+		case t != nil && t.NotWatched:
+			unwatched = append(unwatched, name)
 		default:
 			complete = append(complete, name)
 		}
@@ -100,6 +113,8 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	text := slices.Concat(r.writable(complete, "complete and writable"),
 		r.writable(grown, "writable, but without the records that the source has got since the promotion"),
 		r.writable(lost, "writable, but without the records that the source deleted before they were copied"),
+		r.writable(accepted, "writable, but without some records of the source"),
+		r.writable(unwatched, "writable, but may lack later records: the source is not watched"),
 		r.writable(r.names(chronikapi.MirrorFailedOver), "writable after a failover, and may lack records"))
 	if len(r.Lockout) == 0 {
 		return text

@@ -148,14 +148,30 @@ func verdict(r *mirrorcheck.Report, m *health.Mirror) error {
 		return nil
 	}
 	if r.Count(mirrorcheck.Differs) > 0 {
-		return &cli.Error{Code: cli.ExitNo, What: "the clusters differ",
-			Next: fmt.Sprintf("%s   (settings and ACLs follow within 30 s)\nchronikctl mirror recopy TOPIC   (if records of a read-only topic differ)", status)}
+		next := status.String() + "   (nothing is copied to a topic after its cut-over)"
+		if slices.ContainsFunc(r.Notes, func(n mirrorcheck.Note) bool { return n.Kind == mirrorcheck.Differs && !aboutMoved(n, m) }) {
+			next = fmt.Sprintf("%s   (settings and ACLs follow within 30 s)\nchronikctl mirror recopy TOPIC   (if records of a read-only topic differ)", status)
+		}
+		return &cli.Error{Code: cli.ExitNo, What: "the clusters differ", Next: next}
 	}
 	if slices.ContainsFunc(r.Notes, func(n mirrorcheck.Note) bool { return metaclient.Code(n.Err) == cli.ExitDenied }) {
-		return &cli.Error{Code: cli.ExitDenied, What: "the comparison is incomplete", Err: errors.New("this user lacks rights"),
-			Next: "use logins that may read the topics and describe their settings, the groups and the cluster, on both sides"}
+		next := "use logins that may read the topics and describe their settings, the groups and the cluster, on both sides"
+		if len(m.TopicNames((*health.MirrorTopic).Writable)) > 0 {
+			next += "\na lock-out that is a topic's first ACL on the source refuses readers too: allow this login Read and DescribeConfigs there"
+		}
+		return &cli.Error{Code: cli.ExitDenied, What: "the comparison is incomplete", Err: errors.New("this user lacks rights"), Next: next}
 	}
 	return &cli.Error{Code: cli.ExitPartial, What: "the comparison is incomplete", Next: status.String() + "   (then verify again, or with a longer --timeout)"}
+}
+
+// aboutMoved reports whether a note is about a topic that has been cut over, or one of its partitions.
+func aboutMoved(n mirrorcheck.Note, m *health.Mirror) bool {
+	kind, name, _ := strings.Cut(n.Subject, "/")
+	if kind == "partition" {
+		name = name[:max(0, strings.LastIndexByte(name, '-'))]
+	}
+	t := m.Topic(name)
+	return (kind == "topic" || kind == "partition") && t != nil && t.Writable()
 }
 
 // verifyResult is the document of `mirror verify`.

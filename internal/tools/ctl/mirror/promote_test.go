@@ -1,0 +1,35 @@
+package mirror
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/health"
+	"github.com/chronik-io/chronik/internal/tools/mirrorcheck"
+)
+
+func TestOnlyWatchedTopicsWithoutGapsAreComplete(t *testing.T) {
+	for _, c := range []struct {
+		lag                 int64
+		unwatched, complete bool
+	}{{-1, false, true}, {3, false, false}, {-1, true, false}} {
+		r := &cutOverResult{State: chronikapi.CutOverDone, Topics: []cutOverTopic{{Topic: "a", State: chronikapi.MirrorPromoted, Lag: c.lag}}}
+		text := promoteText(r, &health.Mirror{Topics: []health.MirrorTopic{{Topic: "a", NotWatched: c.unwatched}}})
+		if len(text) != 1 || strings.Contains(text[0], "complete") != c.complete {
+			t.Errorf("%+v: %q", c, text)
+		}
+	}
+}
+
+func TestVerifySuggestsRecopyOnlyBeforeTheCutOver(t *testing.T) {
+	for state, want := range map[string]bool{chronikapi.MirrorFollowing: true, chronikapi.MirrorPromoted: false} {
+		r := &mirrorcheck.Report{Notes: []mirrorcheck.Note{{Kind: mirrorcheck.Differs, Subject: "partition/a-b-0"}}}
+		var e *cli.Error
+		if err := verdict(r, &health.Mirror{Topics: []health.MirrorTopic{{Topic: "a-b", State: state}}}); !errors.As(err, &e) || strings.Contains(e.Next, "recopy") != want {
+			t.Errorf("%s: %+v", state, e)
+		}
+	}
+}
