@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/remote/mirror/reconcile"
 	"github.com/chronik-io/chronik/internal/remote/mirror/round"
 )
 
@@ -98,7 +99,7 @@ func (w *world) unsettled() string {
 	for _, from := range w.source.topics {
 		t := w.image.ClientTopic(from.name)
 		switch {
-		case t == nil && from.deleted, t != nil && !t.AwaitsCutOver():
+		case t == nil && (from.deleted || w.awaitsProtection(from.name)), t != nil && !t.AwaitsCutOver():
 			continue
 		case t == nil || len(t.Partitions) != len(from.logs) || t.Mirror.SourceID != from.id || from.deleted:
 			return "topic " + from.name
@@ -119,6 +120,13 @@ func (w *world) unsettled() string {
 		return "the ACLs"
 	}
 	return ""
+}
+
+// awaitsProtection reports whether a new topic of the source is rightly not created: after a cut-over, a DENY on it may be held (X18).
+func (w *world) awaitsProtection(topic string) bool {
+	return w.ledger.closed && slices.ContainsFunc(w.source.acls, func(a metadata.ACL) bool {
+		return a.Permission == metadata.PermissionDeny && a.Matches(topic) && !w.image.HasACL(a) && !w.image.HasACL(reconcile.On(topic, a))
+	})
 }
 
 // lagging says what a partition lacks of the source's, or returns "".

@@ -59,6 +59,7 @@ func (p *part) checkRestoredLog(source *restoreOf, saved *content) {
 		return
 	}
 	p.compare(stored.batches, saved.batches, "the backup")
+	contradicts := source.mayContradict(p) // also about transactions that have ended within the backup
 	for _, id := range s.ISR {
 		r, start := p.replicas[id-1], p.replicas[id-1].start
 		if h.IsTiered() {
@@ -71,7 +72,7 @@ func (p *part) checkRestoredLog(source *restoreOf, saved *content) {
 		}
 		for i := range saved.batches {
 			b := &saved.batches[i]
-			if !saved.unended(i) || source.mayContradict(p) {
+			if !saved.unended(i) || contradicts {
 				continue
 			}
 			w.note("restore appends a marker")
