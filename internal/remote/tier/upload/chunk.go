@@ -106,6 +106,9 @@ func (p *Partition) store(ctx context.Context, v View, c *cut) (object.Entry, er
 		return object.Entry{}, err
 	}
 	t, err := p.tail(ctx, v, c)
+	if err == nil {
+		_, err = p.o.Owner.Check(ctx) // the first check may have expired while the tail was read
+	}
 	if err != nil || p.draft != d {
 		return object.Entry{}, err
 	}
