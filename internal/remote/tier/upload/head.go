@@ -47,6 +47,9 @@ func (p *Partition) change(ctx context.Context, v View, d *draft) (metadata.Head
 		if r, err = p.log.Retention(d.end); err != nil {
 			return metadata.HeadChange{}, err
 		}
+		if start, err = p.startOfChunks(d, start); err != nil {
+			return metadata.HeadChange{}, err
+		}
 	}
 	if d.keeps && len(d.chunks) == 0 && start == h.LogStart && start < h.End {
 		if err := p.recall(ctx, v); err != nil {
@@ -76,6 +79,16 @@ func (p *Partition) change(ctx context.Context, v View, d *draft) (metadata.Head
 	}
 	return p.write(ctx, v, d, old, read, object.State{LogStart: start, End: d.end, EndEpoch: d.endEpoch, Verbatim: d.verbatim, Clean: d.clean,
 		Compact: d.compact, Delete: d.delete, Tiered: tiered, WrittenMs: p.o.NowMs(), Transactions: d.transactions})
+}
+
+// startOfChunks raises the start of a tiered log past what was deleted while the draft was read. Its chunks may lack these records, and a
+// claim knows no other start than the manifest's.
+func (p *Partition) startOfChunks(d *draft, start int64) (int64, error) {
+	now, err := p.log.View()
+	if err != nil || len(d.chunks) == 0 {
+		return start, err
+	}
+	return max(start, now.head().LogStart), nil
 }
 
 // write stores a manifest with the chunks of old and of the draft that end after the log start (S8).

@@ -43,6 +43,9 @@ func TestPastSeeds(t *testing.T) {
 		731001900, 731002035, 731011404, // the store and a leader have different batches
 		842006689, // DeleteRecords during a claim
 		953007496, // a deposed controller plans a claim with an old log start
+		150297167, // a backup has two outcomes of a transaction, after two unclean elections
+		150301715, // the store is lost to another copy while a chunk is read for a merge
+		150307947, // a claim adopts a manifest that was written during DeleteRecords
 		842005987, // a leader uploads before the claim has its last answer
 		842017388, // backups under load are incomplete, and expire at once
 		953009604, // DeleteRecords overtakes the head that ends tiering
