@@ -29,6 +29,18 @@ const foundAsKey = "found_as"
 // FoundAsSource returns the origin of FoundAs.
 func (c *Config) FoundAsSource() Source { return c.sources[foundAsKey] }
 
+// Isolated returns the validated configuration that consists of f and the defaults. Unlike Load, it does not read the environment.
+func Isolated(f *Fallback) (*Config, error) {
+	c := &Config{Kafka: map[string]string{}, sources: map[string]Source{}}
+	for _, k := range keys {
+		k.set(c, k.fallback)
+	}
+	if err := c.applyFallback(func(*Config) (*Fallback, error) { return f, nil }); err != nil {
+		return nil, err
+	}
+	return c, c.finish(&document{})
+}
+
 // applyFallback fills in what Options.Fallback provides.
 func (c *Config) applyFallback(provide func(*Config) (*Fallback, error)) error {
 	if provide == nil {
