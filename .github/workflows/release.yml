@@ -1,4 +1,4 @@
-# A tag like v1.2.3 makes a draft release with the files of `make dist`, if the gate and the soak pass.
+# A tag like v1.2.3 makes a draft release with the files of `make dist`, and publishes the image and the chart, if the gate and the soak pass.
 name: release
 
 on:
@@ -40,7 +40,43 @@ jobs:
             dist/chronik_*
             dist/checksums.txt
 
-  # The only job that may write. It runs none of the repository's code.
+  # Its tag is the plain version, such as 1.2.3, because Testcontainers parses it. The repository's code runs only inside the build,
+  # which does not see the token.
+  publish:
+    needs: [gate, soak, dist]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Package the chart
+        run: |
+          version=${GITHUB_REF_NAME#v} image=ghcr.io/${GITHUB_REPOSITORY,,}
+          printf '%s\n' "VERSION=$version" "IMAGE=$image" >>"$GITHUB_ENV"
+          sed -i "0,/^  repository: .*/s||  repository: $image|" deploy/helm/chronik/values.yaml
+          helm package deploy/helm/chronik --version "$version" --app-version "$version" --destination "$RUNNER_TEMP"
+          helm template chronik "$RUNNER_TEMP/chronik-$version.tgz" --kube-version 1.31.0 --set insecure=true | grep -F "$image:$version"
+      - name: Log in
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
+      # Docker's media types, because Podman ignores the health check of an OCI image.
+      - name: Publish the image
+        run: |
+          docker buildx create --use
+          docker buildx build --platform linux/amd64,linux/arm64 --build-arg "VERSION=$GITHUB_REF_NAME" --tag "$IMAGE:$VERSION" \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --label "org.opencontainers.image.version=$VERSION" \
+            --provenance=false --output type=registry,oci-mediatypes=false .
+      - name: Publish the chart
+        run: helm push "$RUNNER_TEMP/chronik-$VERSION.tgz" "oci://${IMAGE%/*}/charts"
+
+  # The only job that may write to the repository. It runs none of the repository's code.
   draft:
     needs: [gate, soak, dist]
     runs-on: ubuntu-24.04

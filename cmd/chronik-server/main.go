@@ -38,6 +38,10 @@ func run(args []string) int {
 	if len(args) > 0 && args[0] == "cluster" { // with the flags and exit codes of chronikctl
 		return cli.Main(cli.OSEnv(), servertool.Tool, args)
 	}
+	if err := shareScriptEnv(args); err != nil { // before rootCommand, which takes defaults from variables
+		fmt.Fprintln(os.Stderr, "chronik-server:", err)
+		return exitFailed
+	}
 	root := rootCommand()
 	root.SetArgs(args)
 	err := root.Execute()

@@ -93,7 +93,9 @@ func serve(c *config.Config) error {
 		if err != nil {
 			return err
 		}
-		logging.New(logging.NewWriter(os.Stdout, c.LogFormat), c.LogFormat, "info").Info("ready", n.ReadyAttrs()...)
+		stdout := logging.New(logging.NewWriter(os.Stdout, c.LogFormat), c.LogFormat, "info")
+		stdout.Info("ready", n.ReadyAttrs()...)
+		logKafkaStarted(stdout, c.NodeID)
 		if next := n.FirstStep(); next != "" {
 			logger.Warn("ready, closed to clients", "next", next)
 		}
