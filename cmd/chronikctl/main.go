@@ -6,6 +6,13 @@ import (
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl"
+	"github.com/chronik-io/chronik/internal/tools/ctl/kafkatools"
 )
 
-func main() { os.Exit(cli.Main(cli.OSEnv(), ctl.Tool, os.Args[1:])) }
+func main() {
+	code, ok := kafkatools.Main(cli.OSEnv(), os.Args[0], os.Args[1:])
+	if !ok {
+		code = cli.Main(cli.OSEnv(), ctl.Tool, os.Args[1:])
+	}
+	os.Exit(code)
+}
