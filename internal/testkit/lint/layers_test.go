@@ -87,6 +87,7 @@ var libraries = []struct {
 	{"github.com/spf13/cobra", []string{"internal/tools/cli", "internal/tools/ctl", "internal/config", "internal/tools/bench", "internal/tools/top", "cmd/"}},
 	{"github.com/spf13/viper", []string{"internal/tools/cli", "internal/tools/ctl", "internal/config", "cmd/"}},
 	{"charm.land/", []string{"internal/tools/top"}},
+	{"github.com/go-zookeeper/zk", []string{"internal/config/rendezvous"}},
 	{"github.com/hashicorp/raft", []string{"internal/cluster/membership"}},
 	{"github.com/coreos/go-oidc/v3", []string{"internal/security/authn"}},
 	{"github.com/magiconair/properties", []string{"internal/security/clientconfig"}},
