@@ -83,7 +83,7 @@ func apiVersions(ctx context.Context, c *call) error {
 	})
 }
 
-var javaNames = strings.NewReplacer("SASL", "Sasl", "ID", "Id", "ACL", "Acl", "SCRAM", "Scram")
+var javaNames = strings.NewReplacer("SASL", "Sasl", "ID", "Id", "ACL", "Acl", "SCRAM", "Scram", "PartitionAssignments", "PartitionReassignments")
 
 func apiLines(keys []kmsg.ApiVersionsResponseApiKey) (lines []string) {
 	slices.SortFunc(keys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return cmp.Compare(a.ApiKey, b.ApiKey) })

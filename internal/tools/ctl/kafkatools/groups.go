@@ -28,7 +28,7 @@ func groups(ctx context.Context, c *call) error {
 			switch {
 			case g.Error != "":
 				err = errors.Join(err, g.Err())
-			case g.State == "Dead":
+			case g.State == "Dead" && c.has("group"):
 				err = errors.Join(err, cli.Failf("Consumer group '%s' does not exist.", g.Name))
 			case g.Type != metaclient.ShareGroup:
 				printOffsets(c, &g)

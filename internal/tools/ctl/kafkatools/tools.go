@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-io/chronik/internal/config/rendezvous"
 	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -198,7 +199,10 @@ func (c *call) connect(ctx context.Context, brokers int, within time.Duration) (
 		c.Bootstrap = append(c.Bootstrap, address[strings.LastIndex(address, "/")+1:]) // without PLAINTEXT://
 	}
 	if list == "" && zooKeeper != "" {
-		return nil, cli.Failf("--zookeeper is not supported").WithNext("--bootstrap-server HOST:PORT")
+		var err error
+		if c.Bootstrap, err = rendezvous.Brokers(ctx, zooKeeper); err != nil {
+			return nil, cli.Failf("%v", err).WithNext("--bootstrap-server HOST:PORT instead of --zookeeper")
+		}
 	}
 	quiet := c.Quiet
 	defer func() { c.Quiet = quiet }()

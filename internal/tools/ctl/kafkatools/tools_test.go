@@ -3,6 +3,7 @@ package kafkatools
 import (
 	"bytes"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"strings"
@@ -58,7 +59,7 @@ var (
 // stable leaves out what differs between runs, and all but some APIs whose versions will not change.
 func stable(s string) string {
 	return apiLine.ReplaceAllStringFunc(varying.ReplaceAllString(s, ""), func(line string) string {
-		if key := apiLine.FindStringSubmatch(line)[1]; key == "17" || key == "29" || key == "47" {
+		if key := apiLine.FindStringSubmatch(line)[1]; key == "17" || key == "29" || key == "45" || key == "47" {
 			return line
 		}
 		return ""
@@ -153,6 +154,18 @@ func TestToolsWaitForBrokers(t *testing.T) {
 	env := &cli.Env{Err: waiting, Now: time.Now, Getenv: func(string) string { return "" }}
 	if code, _ := Main(env, "/usr/bin/cub", []string{"kafka-ready", "-b", address, "2", "60"}); code != 0 || err != nil || waiting.then != nil {
 		t.Errorf("a broker that comes later: exit code %d, %v", code, err)
+	}
+}
+
+func TestZooKeeperWithoutBrokersIsAnError(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	if _, errOut, code := run(t, silent.Addr().String(), "cub kafka-ready 1 1 -z $B"); code != 1 || !strings.Contains(errOut, "in ZooKeeper") {
+		t.Errorf("exit code %d: %s", code, errOut)
 	}
 }
 
