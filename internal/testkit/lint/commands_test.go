@@ -11,6 +11,7 @@ var subjectImports = map[string][]string{
 	"topic":   {"settings"},
 	"cluster": {"history", "profile", "topic"},
 
+	"kafkatools": {"records"},
 	"servertool": {"cluster", "history", "security"},
 }
 
@@ -30,6 +31,7 @@ func TestSubjectsOfCommandsStayApart(t *testing.T) {
 				t.Errorf("%s imports %s outside its tests", p.ImportPath, imp)
 			case p.ImportPath+"/" == folder: // assembles the command tree
 			case p.ImportPath == module+"/cmd/chronik-server" && to == "servertool":
+			case p.ImportPath == module+"/cmd/chronikctl" && to == "kafkatools":
 			case !inside, to != "command" && !slices.Contains(subjectImports[from], to):
 				t.Errorf("%s must not import %s", p.ImportPath, imp)
 			}
