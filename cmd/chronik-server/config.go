@@ -6,9 +6,11 @@ import (
 	"strconv"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/sys/unix"
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/config/kafkaenv"
+	"github.com/chronik-io/chronik/internal/security/clientconfig"
 )
 
 // The flag and the variable that make a command read the variables of Kafka's images.
@@ -46,7 +48,7 @@ func loadConfig(file string, flags *pflag.FlagSet) (*config.Config, error) {
 	}
 	c, err := config.Load(o)
 	if err == nil && kafka {
-		err = kafkaenv.CheckFiles(c.DataDir, kafkaenv.MountedSettings)
+		err = kafkaenv.CheckFiles(c.DataDir)
 	}
 	if err != nil {
 		return nil, usageError{err}
@@ -59,5 +61,6 @@ func translateKafkaEnv(own *config.Config) (*config.Fallback, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the host name: %w", err)
 	}
-	return kafkaenv.Translate(os.Environ(), hostname, own)
+	return kafkaenv.Translate(kafkaenv.Container{Environ: os.Environ(), Hostname: hostname, Files: os.DirFS("/"), ParseProperties: clientconfig.Properties,
+		Writable: func(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }}, own)
 }

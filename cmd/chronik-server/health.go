@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,10 @@ It asks /readyz on the http port, or the socket health.sock in the data director
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			if err := checkHealth(ctx, c); err != nil {
+				return err
+			}
+			topics, err := readFirstTopics(cmd.Flags())
+			if err = cmp.Or(err, topics.check(c)); err != nil {
 				return err
 			}
 			_, err = io.WriteString(cmd.OutOrStdout(), node.Healthy)

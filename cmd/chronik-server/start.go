@@ -52,7 +52,11 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 				return usageError{fmt.Errorf("--moved-from: %q is not a host:port address; use the one that the refusal in the log names", movedFrom)}
 			}
 			c.MovedFrom = movedFrom
-			return serve(c)
+			topics, err := readFirstTopics(cmd.Flags())
+			if err = cmp.Or(err, topics.reset(c)); err != nil {
+				return err
+			}
+			return serve(c, topics)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", os.Getenv("CHRONIK_CONFIG"), "configuration file (TOML)")
@@ -63,7 +67,7 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 }
 
 // serve runs the node until the first signal. A second signal ends the process immediately.
-func serve(c *config.Config) error {
+func serve(c *config.Config, topics firstTopics) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()
 	signal.Ignore(syscall.SIGPIPE) // the node outlives whoever reads its log
@@ -92,6 +96,10 @@ func serve(c *config.Config) error {
 		}
 		if err != nil {
 			return err
+		}
+		if topics.create(ctx, c, logger); ctx.Err() != nil {
+			cancel()
+			return stop(n, logger)
 		}
 		stdout := logging.New(logging.NewWriter(os.Stdout, c.LogFormat), c.LogFormat, "info")
 		stdout.Info("ready", n.ReadyAttrs()...)

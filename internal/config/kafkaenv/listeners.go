@@ -142,18 +142,6 @@ func (t *translation) readListeners() error {
 	return nil
 }
 
-// oldAddresses handles the settings that listeners have replaced.
-func (t *translation) oldAddresses() error {
-	for _, name := range []string{"advertised.host", "advertised.host.name", "advertised.port", "host", "host.name", "port"} {
-		v := t.take(name)
-		if v.set() && !t.described && !t.ownListeners() {
-			return v.refuse("Kafka has removed this setting; set KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS instead")
-		}
-		t.ignore(v, "listeners replace this setting")
-	}
-	return nil
-}
-
 // allListeners returns the listeners with their addresses. Like the images, it derives them from the advertised ones if there are no others.
 func (t *translation) allListeners() ([]listener, error) {
 	all, err := parseListeners(t.from.bound)

@@ -2,6 +2,7 @@ package kafkaenv
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"regexp"
@@ -67,14 +68,28 @@ func (t *translation) dataDir() error {
 		t.ignore(one, several.printable()+" is set")
 	}
 	v := several.or(one)
-	if t.overridden(v, "data_dir") {
+	if t.dir = t.own.DataDir; t.overridden(v, "data_dir") {
 		return nil
 	}
-	dirs := config.SplitList(cmp.Or(v.value, defaultDataDir))
-	if len(dirs) > 1 {
-		t.note("%s: a node has one data directory, so only %q is used", v.printable(), dirs[0])
+	first, _, more := strings.Cut(v.value, ",")
+	t.dir = strings.TrimSpace(first)
+	if more {
+		t.note("%s: a node has one data directory, so only %q is used", v.printable(), t.dir)
 	}
-	t.set("data_dir", dirs[0], v.origin())
+	origin := v.origin()
+	if !strings.HasPrefix(v.name, prefix) { // a file often has Kafka's default, in /tmp
+		dir, err := t.followVolume(t.dir)
+		if err != nil {
+			return err
+		}
+		if dir != t.dir {
+			t.ignore(v, fmt.Sprintf("the data is kept in %q, on a volume", dir))
+			if t.dir, origin = dir, imageDefault; dir != defaultDataDir {
+				origin = "mounted volume"
+			}
+		}
+	}
+	t.set("data_dir", t.dir, origin)
 	return nil
 }
 

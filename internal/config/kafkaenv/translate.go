@@ -3,6 +3,7 @@ package kafkaenv
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -24,11 +25,13 @@ const maxNamesInNote = 20
 
 // translation is the state of one call of Translate.
 type translation struct {
-	own      *config.Config
-	hostname string
-	settings map[string]variable // by Kafka's name; a step removes those that it handles
-	ignored  map[string][]string // variables, by the reason
-	out      config.Fallback
+	container Container
+	dir       string // the data directory
+	own       *config.Config
+	hostname  string
+	settings  map[string]variable // by Kafka's name; a step removes those that it handles
+	ignored   map[string][]string // variables, by the reason
+	out       config.Fallback
 
 	nodeID      int32
 	nodeIDFrom  variable
@@ -42,17 +45,27 @@ type translation struct {
 	interBroker listener
 }
 
-// Translate returns the settings that the variables in environ, each NAME=value, stand for. own holds what Chronik's own sources have set.
-// hostname is advertised for listeners without a host.
-func Translate(environ []string, hostname string, own *config.Config) (*config.Fallback, error) {
-	t := &translation{own: own, hostname: hostname, settings: map[string]variable{}, ignored: map[string][]string{},
+// Container is what a process finds around it.
+type Container struct {
+	Environ         []string // each NAME=value
+	Hostname        string   // advertised for listeners without a host
+	Files           fs.FS    // the root directory
+	Writable        func(dir string) bool
+	ParseProperties func(text []byte) (map[string]string, error)
+}
+
+// Translate returns the settings that the variables, files and volumes of a container stand for. own holds what Chronik's own sources
+// have set.
+func Translate(c Container, own *config.Config) (*config.Fallback, error) {
+	t := &translation{container: c, own: own, hostname: c.Hostname, settings: map[string]variable{}, ignored: map[string][]string{},
 		out: config.Fallback{Values: map[string]config.FallbackValue{}}}
-	if err := t.read(environ); err != nil {
+	if err := t.read(c.Environ); err != nil {
 		return nil, err
 	}
 	for _, step := range []func() error{
-		t.readVoters, t.identity, t.roles, t.dataDir, t.certificates, t.readListeners, t.quorumServers, t.zooKeeper, t.betweenNodes, t.nodePorts,
-		t.clientListeners, t.mechanisms, t.authorizer, t.replication, t.remaining,
+		t.properties, t.dataDir, t.otherImages,
+		t.readVoters, t.identity, t.roles, t.certificates, t.readListeners, t.quorumServers, t.zooKeeper, t.betweenNodes, t.nodePorts,
+		t.clientListeners, t.plaintextAllowed, t.mechanisms, t.authorizer, t.replication, t.remaining,
 	} {
 		if err := step(); err != nil {
 			return nil, err

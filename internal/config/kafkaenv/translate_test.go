@@ -1,7 +1,6 @@
 package kafkaenv
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,8 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/security/clientconfig"
 )
 
 // Variables are separated by white space, and a later one replaces an earlier one. A ~ stands for a space.
@@ -26,6 +27,16 @@ const (
 
 func load(t *testing.T, variables string) (*config.Config, error) {
 	t.Helper()
+	return loadIn(t, variables, nil)
+}
+
+// loadIn is load in a container with files, by their paths without the first slash. Only /kafka cannot be written.
+func loadIn(t *testing.T, variables string, files map[string]string) (*config.Config, error) {
+	t.Helper()
+	root := fstest.MapFS{}
+	for path, text := range files {
+		root[path] = &fstest.MapFile{Data: []byte(text)}
+	}
 	values := map[string]string{}
 	for entry := range strings.FieldsSeq(variables) {
 		name, value, _ := strings.Cut(entry, "=")
@@ -46,7 +57,10 @@ func load(t *testing.T, variables string) (*config.Config, error) {
 			environ = append(environ, name+"="+value)
 		}
 	}
-	o.Fallback = func(own *config.Config) (*config.Fallback, error) { return Translate(environ, "box", own) }
+	o.Fallback = func(own *config.Config) (*config.Fallback, error) {
+		return Translate(Container{Environ: environ, Hostname: "box", Files: root, ParseProperties: clientconfig.Properties,
+			Writable: func(dir string) bool { return !strings.HasPrefix(dir, "/kafka") }}, own)
+	}
 	return config.Load(o)
 }
 
@@ -106,6 +120,13 @@ func TestTranslations(t *testing.T) {
 			[]string{"log_level debug", "ignored KAFKA_HEAP_OPTS, KAFKA_JMX_PORT: ", "ignored KAFKA_NUM_IO_THREADS: ", `ignored KAFKA_NEW\x1b: `, "!" + secret, "!num.io"}},
 		{"Services", "KAFKA_PORT=tcp://10.0.0.1:9092 KAFKA_SERVICE_HOST=10.0.0.1 KAFKA_SSL_SERVICE_PORT_SASL=1 KAFKA_CFG_PORT_9092_TCP_ADDR=10.0.0.1 KAFKA_SSL_KEYSTORE_PORT=tcp://a:1",
 			[]string{"ignored KAFKA_CFG_PORT_9092_TCP_ADDR, KAFKA_PORT, "}},
+		{"Bitnami", "KAFKA_CFG_NODE_ID=0 KAFKA_NODE_ID=0 KAFKA_CFG_NUM_PARTITIONS=3 KAFKA_KRAFT_CLUSTER_ID=abc KAFKA_ENABLE_KRAFT=yes ALLOW_PLAINTEXT_LISTENER=yes",
+			[]string{"node_id 0", "kafka.num.partitions 3 environment KAFKA_CFG_NUM_PARTITIONS", "id of a new cluster abc"}},
+		{"wurstmeister", "KAFKA_ADVERTISED_HOST_NAME=h KAFKA_ADVERTISED_PORT=1 KAFKA_CREATE_TOPICS=a:1:1", []string{"bind.kafka 0.0.0.0:9092", "advertise.kafka h:1", "!ignored"}},
+		{"old bound address", "KAFKA_HOST_NAME=127.0.0.1 KAFKA_PORT=1", []string{"bind.kafka 127.0.0.1:1", "advertise.kafka 127.0.0.1:1", "insecure - "}},
+		{"old address beside listeners", single + "KAFKA_ADVERTISED_HOST_NAME=h HOSTNAME_COMMAND=x", []string{"advertise.kafka box:9092", "ignored KAFKA_ADVERTISED_HOST_NAME"}},
+		{"Debezium", "NODE_ID=5 NODE_ROLE=combined KAFKA_CONTROLLER_QUORUM_VOTERS=5@k:9093", []string{"node_id 5 environment NODE_ID", "advertise.kafka box:9092"}},
+		{"names of other programs", "NODE_ID=web-1 NODE_ROLE=worker BROKER_ID=3 KAFKA_BROKER_ID=4", []string{"node_id 4"}},
 
 		{"own settings win", single + "CHRONIK_NODE_ID=1 KAFKA_NODE_ID=5 CHRONIK_DATA_DIR=/own KAFKA_LOG_DIRS=/a FILE=kafka.'log.retention.hours'=1 KAFKA_LOG_RETENTION_MS=5 CHRONIK_CLUSTER_ID=a CLUSTER_ID=b",
 			[]string{"node_id 1 environment CHRONIK_NODE_ID", "data_dir /own", "ignored KAFKA_LOG_RETENTION_MS: log.retention.hours is set (line 1)", "!log.retention.ms", "!id of a new"}},
@@ -159,8 +180,18 @@ func TestRefusals(t *testing.T) {
 		{single + "KAFKA_ADVERTISED_LISTENERS=SSL://k:1", "KAFKA_ADVERTISED_LISTENERS", "not in KAFKA_LISTENERS"},
 		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://0.0.0.0:1", "KAFKA_ADVERTISED_LISTENERS", "cannot connect"},
 		{single + "KAFKA_INTER_BROKER_LISTENER_NAME=X", "KAFKA_INTER_BROKER_LISTENER_NAME", "not a listener"},
-		{"KAFKA_HOST_NAME=127.0.0.1", "KAFKA_HOST_NAME", "KAFKA_LISTENERS"},
-		{"KAFKA_CFG_LISTENERS=SSL://:1", "KAFKA_CFG_LISTENERS", "Bitnami"},
+		{"KAFKA_ADVERTISED_PORT=x", "KAFKA_ADVERTISED_PORT", "not a port"},
+		{"KAFKA_ADVERTISED_HOST_NAME=0.0.0.0", "KAFKA_ADVERTISED_HOST_NAME", "cannot connect"},
+		{"KAFKA_CFG_LISTENERS=SSL://:1", "KAFKA_CFG_LISTENERS", "CHRONIK_TLS_CERT"},
+		{"KAFKA_CFG_NUM_PARTITIONS=1 KAFKA_NUM_PARTITIONS=2", "KAFKA_NUM_PARTITIONS", "KAFKA_CFG_NUM_PARTITIONS sets the same"},
+		{"KAFKA_CFG_LISTENERS_FILE=/a", "KAFKA_CFG_LISTENERS_FILE", "without _FILE"},
+		{"KAFKA_CLIENT_PASSWORDS_FILE=/a", "KAFKA_CLIENT_PASSWORDS_FILE", "security setting"},
+		{"ALLOW_PLAINTEXT_LISTENER=no", "ALLOW_PLAINTEXT_LISTENER", "forbids"},
+		{"HOSTNAME_COMMAND=hostname", "HOSTNAME_COMMAND", "KAFKA_ADVERTISED_HOST_NAME"},
+		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://_{HOSTNAME_COMMAND}:1", "KAFKA_ADVERTISED_LISTENERS", "not run"},
+		{"NODE_ROLE=controller", "NODE_ROLE", "dedicated"},
+		{"KAFKA_CREATE_TOPICS=a:0:1", "KAFKA_CREATE_TOPICS", "NAME:PARTITIONS"},
+		{"KAFKA_CREATE_TOPICS=a:1:1:keep", "KAFKA_CREATE_TOPICS", "NAME:PARTITIONS"},
 
 		{single + "KAFKA_PROCESS_ROLES=controller", "KAFKA_PROCESS_ROLES", "remove the dedicated controllers"},
 		{single + "KAFKA_PROCESS_ROLES=broker KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES", "remove the dedicated controllers"},
@@ -248,18 +279,5 @@ func TestManyServicesMakeOneShortNote(t *testing.T) {
 	c, err := load(t, variables)
 	if err != nil || len(c.Notes) != 1 || !strings.Contains(c.Notes[0], "and 980 more") {
 		t.Fatal(c, err)
-	}
-}
-
-func TestMountedSettingsAreRefused(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := CheckFiles(t.TempDir(), file); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := CheckFiles(t.TempDir(), file); !errors.Is(err, ErrRefused) {
-		t.Fatal(err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 const prefix = "KAFKA_"
 
-// variable is an environment variable. The zero value is one that is not set.
+// variable is an environment variable, or a setting in a file. The zero value is one that is not set.
 type variable struct {
 	name, value string
 	source      string // replaces the name in origins, for a value from Chronik's own sources
@@ -31,6 +31,9 @@ func (v variable) printable() string {
 func (v variable) origin() string {
 	if !v.set() {
 		return imageDefault
+	}
+	if strings.Contains(v.name, inFile) {
+		return v.printable()
 	}
 	return cmp.Or(v.source, "environment "+v.printable())
 }
@@ -83,7 +86,7 @@ func (t *translation) read(environ []string) error {
 		v := variable{name: name, value: strings.TrimSpace(value)}
 		var err error
 		switch {
-		case v.value == "" && name != "KAFKA_LOG_CLEANUP_POLICY":
+		case v.value == "" && name != "KAFKA_LOG_CLEANUP_POLICY" && name != "KAFKA_CFG_LOG_CLEANUP_POLICY":
 		case name == "CLUSTER_ID":
 			err = t.clusterID(v)
 		case strings.HasPrefix(name, prefix):
@@ -117,13 +120,14 @@ func (t *translation) readVariable(v variable) error {
 			return nil
 		}
 	}
-	if strings.HasPrefix(v.name, "KAFKA_CFG_") {
-		return v.refuse("the variables of Bitnami's image are not read; remove CFG_ from the names")
+	return add(t.settings, settingName(strings.Replace(v.name, bitnamiPrefix, prefix, 1)), v)
+}
+
+// add records the variable of a setting, unless another spelling gives another value.
+func add(settings map[string]variable, name string, v variable) error {
+	if other := settings[name]; other.set() && other.value != v.value {
+		return v.invalid("%s sets the same setting to another value; remove one of them", other.printable())
 	}
-	name := settingName(v.name)
-	if other := t.settings[name]; other.set() && other.value != v.value {
-		return v.invalid("%s sets the same setting to another value", other.printable())
-	}
-	t.settings[name] = v
+	settings[name] = v
 	return nil
 }

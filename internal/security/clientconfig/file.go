@@ -26,8 +26,26 @@ var (
 	errorLine = regexp.MustCompile(`^properties: Line ([0-9]+)`)
 )
 
-// Parse reads the syntax of java.util.Properties. The text is UTF-8, or else ISO 8859-1. As in Kafka, values lose surrounding spaces.
+// Parse reads the properties of a client.
 func Parse(text []byte) (*File, error) {
+	f, err := parse(text)
+	if err != nil {
+		return nil, err
+	}
+	return f, f.checkSpelling()
+}
+
+// Properties returns the values in any properties file, such as a broker's.
+func Properties(text []byte) (map[string]string, error) {
+	f, err := parse(text)
+	if err != nil {
+		return nil, err
+	}
+	return f.values, nil
+}
+
+// parse reads the syntax of java.util.Properties. The text is UTF-8, or else ISO 8859-1. As in Kafka, values lose surrounding spaces.
+func parse(text []byte) (*File, error) {
 	if len(text) > MaxBytes {
 		return nil, fmt.Errorf("the file is larger than %d MiB", MaxBytes>>20)
 	}
@@ -50,7 +68,7 @@ func Parse(text []byte) (*File, error) {
 	for key, value := range p.Map() {
 		f.values[key] = strings.TrimFunc(value, func(r rune) bool { return r <= ' ' })
 	}
-	return f, f.checkSpelling()
+	return f, nil
 }
 
 // checkSpelling refuses a key that only resembles a setting for the connection. Ignoring it might connect without TLS, or to another cluster.
