@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/config/kafkaenv"
+	"github.com/chronik-io/chronik/internal/config/rendezvous"
 	"github.com/chronik-io/chronik/internal/security/clientconfig"
 )
 
@@ -38,13 +39,18 @@ func readsKafkaEnv(flags *pflag.FlagSet) (bool, error) {
 
 // loadConfig returns the configuration from all sources, or a usageError.
 func loadConfig(file string, flags *pflag.FlagSet) (*config.Config, error) {
+	return loadBroker(file, flags, nil)
+}
+
+// loadBroker is loadConfig, and also fills in b if the node names a ZooKeeper. It does not contact ZooKeeper.
+func loadBroker(file string, flags *pflag.FlagSet, b *rendezvous.Broker) (*config.Config, error) {
 	kafka, err := readsKafkaEnv(flags)
 	if err != nil {
 		return nil, usageError{err}
 	}
 	o := config.Options{File: file, Flags: flags}
 	if kafka {
-		o.Fallback = translateKafkaEnv
+		o.Fallback = func(own *config.Config) (*config.Fallback, error) { return translateKafkaEnv(own, b) }
 	}
 	c, err := config.Load(o)
 	if err == nil && kafka {
@@ -56,11 +62,11 @@ func loadConfig(file string, flags *pflag.FlagSet) (*config.Config, error) {
 	return c, nil
 }
 
-func translateKafkaEnv(own *config.Config) (*config.Fallback, error) {
+func translateKafkaEnv(own *config.Config, b *rendezvous.Broker) (*config.Fallback, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
 		return nil, fmt.Errorf("read the host name: %w", err)
 	}
-	return kafkaenv.Translate(kafkaenv.Container{Environ: os.Environ(), Hostname: hostname, Files: os.DirFS("/"), ParseProperties: clientconfig.Properties,
+	return kafkaenv.Translate(kafkaenv.Container{Environ: os.Environ(), Hostname: hostname, Broker: b, Files: os.DirFS("/"), ParseProperties: clientconfig.Properties,
 		Writable: func(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }}, own)
 }

@@ -44,7 +44,8 @@ With --kafka-env, the KAFKA_ variables of Kafka's container images give the sett
 When it serves, one line "ready" with all addresses goes to standard output; logs go to standard error.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := loadConfig(file, cmd.Flags())
+			z := &zooKeeper{reload: func() (*config.Config, error) { return loadConfig(file, cmd.Flags()) }}
+			c, err := loadBroker(file, cmd.Flags(), &z.broker)
 			if err != nil {
 				return err
 			}
@@ -56,7 +57,7 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 			if err = cmp.Or(err, topics.reset(c)); err != nil {
 				return err
 			}
-			return serve(c, topics)
+			return serve(c, topics, z)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", os.Getenv("CHRONIK_CONFIG"), "configuration file (TOML)")
@@ -67,7 +68,7 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 }
 
 // serve runs the node until the first signal. A second signal ends the process immediately.
-func serve(c *config.Config, topics firstTopics) error {
+func serve(c *config.Config, topics firstTopics, z *zooKeeper) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()
 	signal.Ignore(syscall.SIGPIPE) // the node outlives whoever reads its log
@@ -77,6 +78,14 @@ func serve(c *config.Config, topics firstTopics) error {
 	if err := resources.CoalesceTimers(); err != nil {
 		logger.Debug("cannot set the timer slack", "error", err)
 	}
+	c, leave, err := z.meet(ctx, c, logger)
+	if errors.Is(err, context.Canceled) {
+		logger.Info("stopped before the node was ready")
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer leave()
 	for _, note := range c.Notes {
 		logger.Warn("variables of Kafka", "note", note)
 	}

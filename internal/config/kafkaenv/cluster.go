@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/config/rendezvous"
 )
 
 // voter is an entry of controller.quorum.voters.
@@ -101,31 +102,61 @@ func (t *translation) quorumServers() error {
 	return nil
 }
 
-// zooKeeper refuses a broker that seems to be one of several. ZooKeeper would have brought them together; here each would found its own
-// cluster, and clients would see different records depending on the broker that they ask first.
+// zooKeeper describes a broker that finds its peers in ZooKeeper, and makes voters of the founders that it has met there.
 func (t *translation) zooKeeper() error {
 	v := t.take("zookeeper.connect")
 	if !v.set() || len(t.voters) > 0 || len(t.own.Peers) > 0 {
 		t.ignore(v, noZooKeeper)
 		return nil
 	}
-	sign := ""
+	founders, err := rendezvous.ReadFounders(t.dir)
+	if err != nil {
+		return err
+	}
+	b := cmp.Or(t.container.Broker, new(rendezvous.Broker))
+	b.Founders = founders
+	b.Connect, b.Member = v.value, rendezvous.Member{ID: t.nodeID, Address: t.interBroker.advertised.String(), Hostname: t.hostname}
 	for _, name := range []string{config.OffsetsTopicReplicationFactor, config.DefaultReplicationFactor} {
 		if n, _ := strconv.Atoi(t.settings[name].value); n > 1 {
-			sign = t.settings[name].printable() + " is " + strconv.Itoa(n)
+			b.Sign = t.settings[name].printable() + " is " + strconv.Itoa(n)
 		}
 	}
+	if t.nodeID >= 2 && t.nodeID <= 9 {
+		b.Sign = "its id is " + strconv.Itoa(int(t.nodeID))
+	}
 	switch {
-	case !t.settings[config.OffsetsTopicReplicationFactor].set():
-		sign = "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR has its default, 3"
-	case t.nodeID >= 2 && t.nodeID <= 9:
-		sign = "its id is " + strconv.Itoa(int(t.nodeID))
+	case len(b.Founders) > 1:
+		return t.foundersAsVoters(v, founders)
+	case t.ownListeners():
+		if _, err := b.Alone("Chronik's own settings give the listeners"); err != nil {
+			return v.refuse("%v", err)
+		}
+		b.Connect = ""
+		t.ignore(v, noZooKeeper+"; this node is a cluster of its own")
+	case b.Founders == nil:
+		t.note("%s: an empty node looks for other brokers in ZooKeeper when it starts; nothing else is kept there", v.printable())
 	}
-	if sign != "" {
-		return v.refuse("this seems to be one of several brokers (%s), which cannot find each other through ZooKeeper; set KAFKA_CONTROLLER_QUORUM_VOTERS=1@host:9093,... "+
-			"on 1, 3 or 5 brokers, or to %d@localhost:9093 if this is the only one", sign, t.nodeID)
+	return nil
+}
+
+// foundersAsVoters gives the founders Chronik's own port for Raft, because 9093 often belongs to a listener for clients.
+func (t *translation) foundersAsVoters(from variable, founders rendezvous.Founders) error {
+	ranks := map[string]int{} // of the next founder on a host
+	for i, host := range founders.Hosts() {
+		f, a := founders[i], address{host, mustAddress(config.DefaultRaftAddress).port + ranks[host]*portStep}
+		if a.wildcard() || !validHost.MatchString(host) {
+			return from.invalid("founder %d has the host %+.200q", f.ID, host)
+		}
+		if f.ID == t.nodeID && host == f.Hostname && host != t.hostname && host != t.interBroker.advertised.host {
+			return from.refuse("the other brokers know this one as %s, and its container now has another name; set hostname: %[1]s", host)
+		}
+		t.voters = append(t.voters, voter{f.ID, a})
+		ranks[host]++
 	}
-	t.ignore(v, noZooKeeper+"; this node is a cluster of its own")
+	if t.ownVoter() == nil {
+		return from.refuse("the data directory belongs to one of the brokers %s, and this is broker %d; correct KAFKA_BROKER_ID", founders, t.nodeID)
+	}
+	t.votersFrom, t.described, t.controllers = from, true, nil
 	return nil
 }
 

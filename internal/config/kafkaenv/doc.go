@@ -12,7 +12,7 @@
 // Concurrency: the package has no state, and only reads files.
 //
 // Files: translate.go (the steps, and what they share), variables.go (names, and variables that are no settings), settings.go (identity,
-// data directory, replication and all plain settings), listeners.go (listeners for clients), cluster.go (voters, roles, and the ports
+// data directory, replication and all plain settings), listeners.go (listeners for clients), cluster.go (voters, roles, ZooKeeper, and the ports
 // between nodes), security.go (TLS, SASL and refusals), files.go (what Kafka has left in the file system), properties.go (server.properties),
 // volumes.go (the choice of the data directory), images.go (Bitnami, Debezium and wurstmeister), topics.go (KAFKA_CREATE_TOPICS).
 package kafkaenv

@@ -170,7 +170,7 @@ func (t *translation) allListeners() ([]listener, error) {
 	}
 	if len(all) == 0 {
 		all = []listener{{name: string(config.Plaintext), bind: address{port: clientPort}}}
-		if !t.clustered() {
+		if !t.clustered() && !t.settings["zookeeper.connect"].set() { // images for ZooKeeper advertise the container
 			all[0].advertised = address{"localhost", clientPort}
 		}
 	}

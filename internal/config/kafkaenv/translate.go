@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/config/rendezvous"
 )
 
 // ErrRefused is returned for a variable that Chronik can neither honour nor safely ignore.
@@ -52,6 +53,7 @@ type Container struct {
 	Files           fs.FS    // the root directory
 	Writable        func(dir string) bool
 	ParseProperties func(text []byte) (map[string]string, error)
+	Broker          *rendezvous.Broker // receives what a node needs to meet others in ZooKeeper; may be nil
 }
 
 // Translate returns the settings that the variables, files and volumes of a container stand for. own holds what Chronik's own sources
@@ -64,7 +66,7 @@ func Translate(c Container, own *config.Config) (*config.Fallback, error) {
 	}
 	for _, step := range []func() error{
 		t.properties, t.dataDir, t.otherImages,
-		t.readVoters, t.identity, t.roles, t.certificates, t.readListeners, t.quorumServers, t.zooKeeper, t.betweenNodes, t.nodePorts,
+		t.readVoters, t.identity, t.roles, t.certificates, t.readListeners, t.quorumServers, t.betweenNodes, t.zooKeeper, t.nodePorts,
 		t.clientListeners, t.plaintextAllowed, t.mechanisms, t.authorizer, t.replication, t.remaining,
 	} {
 		if err := step(); err != nil {

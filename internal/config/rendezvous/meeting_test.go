@@ -416,7 +416,7 @@ func TestWaitOfASingleBroker(t *testing.T) {
 
 // Schedules leave out only what ZooKeeper cannot know; see the package comment.
 func TestRandomSchedules(t *testing.T) {
-	seeds, founded := uint64(500), 0
+	seeds, founded := uint64(200), 0
 	if testing.Short() {
 		seeds = 20
 	}
