@@ -45,7 +45,7 @@ step_packages() { tests/deploy/packages/run.sh; }
 step_container() { tests/deploy/container/run.sh; }
 step_chart() { tests/deploy/chart/run.sh; }
 step_prometheus() { tests/deploy/prometheus/run.sh; }
-step_race() { make race; }
+step_race() { make race && go test -count=1 -v -timeout 20m -run '^TestOutsideModule$' ./chroniktest; }
 
 step_releases() {
   CHRONIK_RELEASES=all make promises
@@ -56,7 +56,7 @@ step_releases() {
 
 # Without the tests that are parts of their own.
 step_tests() {
-  CHRONIK_SPEED=1 make test-all SKIP='TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestHosts.*|TestZones.*|TestDisks.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+  CHRONIK_SPEED=1 make test-all SKIP='TestOutsideModule|TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestHosts.*|TestZones.*|TestDisks.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 }
 
 step_cluster() {

@@ -111,7 +111,7 @@ func (n *Node) startElection() error {
 		Dial:      n.nodeDialer("raft"),
 		Addresses: n.raftAddresses,
 		OnClaim:   func(c membership.Claim) { n.meta.Claimed(c.Term, n.ballot()) },
-		OnFatal:   n.fatal,
+		OnFatal:   n.electionFatal,
 		Logger:    n.logger,
 	})
 	if err != nil {
@@ -235,7 +235,7 @@ func (n *Node) startMetadata(ctx context.Context) error {
 	n.broker.Serve()
 	n.join()
 	if n.members == nil {
-		if err := n.startElection(); err != nil {
+		if err := together(n.startElection); err != nil { // electionFatal may end the goroutine
 			return err
 		}
 	}
@@ -262,8 +262,10 @@ func (n *Node) serve(ctx context.Context) error {
 	n.run("groups", n.groups.Run)
 	n.run("transactions", n.txns.Run)
 	n.run("space", n.space.Run)
-	n.run("ballast", func(ctx context.Context) error { return n.ballast.Run(ctx, uint64(n.c.MinFreeBytes)) })
-	n.run("memory", n.memory.Watch)
+	if !n.o.Embedded {
+		n.run("ballast", func(ctx context.Context) error { return n.ballast.Run(ctx, uint64(n.c.MinFreeBytes)) })
+		n.run("memory", n.memory.Watch)
+	}
 	n.run("controller", n.controller.Run)
 	n.run("sessions", n.sessions.Run)
 	n.run("heartbeats", n.broker.Run)

@@ -72,7 +72,7 @@ func (m *mirrors) metrics() monitoring.Mirrors {
 // speedup returns the factor in a variable for tests, or 1.
 func (n *Node) speedup(variable, subject string) int {
 	value, set := os.LookupEnv(variable)
-	if !set {
+	if !set || n.o.Embedded {
 		return 1
 	}
 	speedup, err := strconv.Atoi(value)

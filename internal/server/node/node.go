@@ -65,6 +65,9 @@ type Options struct {
 	Exit func(code int)
 	// Judge provides the verdict and the findings in the metrics, which lack them if it is nil.
 	Judge survey.Judge
+	// Embedded is set for a short-lived node in another program's process. It leaves the garbage collector alone, ignores the variables for
+	// tests, and reserves no disk space. Exit may return, and the caller must then stop the node.
+	Embedded bool
 
 	disk  vfs.FS               // for tests: replaces the real file system
 	limit int                  // for tests: replaces the process's limit on open files
@@ -152,6 +155,9 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 	if o.disk == nil {
 		o.disk = vfs.OS
 	}
+	if o.Embedded {
+		o.disk = sparseFS{o.disk}
+	}
 	if o.Started.IsZero() {
 		o.Started = time.Now()
 	}
@@ -181,7 +187,9 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.memory = resources.AllocateMemory(n.logger)
-	n.memory.TuneForStart()
+	if !n.o.Embedded {
+		n.memory.TuneForStart()
+	}
 	n.space = resources.NewDiskSpace(n.disk, n.c.DataDir, uint64(n.c.MinFreeBytes), n.logger)
 	begin := n.o.Started
 	var took []any // duration of each step in milliseconds
@@ -204,7 +212,9 @@ func (n *Node) start(ctx context.Context) error {
 		begin = time.Now()
 	}
 	n.warnOfSettings()
-	n.memory.Tune()
+	if !n.o.Embedded {
+		n.memory.Tune()
+	}
 	n.readyMs = time.Since(n.o.Started).Milliseconds()
 	n.serving.Store(true)
 	n.logger.Info("started", slog.Group("ms", took...))
@@ -379,6 +389,7 @@ func together(steps ...func() error) error {
 	errs := make([]error, len(steps))
 	var wg sync.WaitGroup
 	for i, step := range steps {
+		errs[i] = errStepEnded // unless the step returns
 		wg.Go(func() { errs[i] = step() })
 	}
 	wg.Wait()

@@ -101,8 +101,8 @@ var libraries = []struct {
 	{"github.com/bufbuild/protocompile", []string{"internal/tools/registry"}},
 	{"github.com/minio/minio-go/v7", []string{"internal/remote/objstore", "internal/testkit/reals3"}},
 	{"go.etcd.io/bbolt", []string{"internal/cluster/membership"}},
-	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/testkit/realkafka", "internal/remote/mirror/source", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
-	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/testkit/realkafka", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kgo", []string{"chroniktest", "internal/testkit/realkafka", "internal/remote/mirror/source", "internal/tools/metaclient", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
+	{"github.com/twmb/franz-go/pkg/kadm", []string{"chroniktest", "internal/testkit/realkafka", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/chronikapi", "internal/server/kafkaserver", "internal/server/wire", "internal/coordinator/group", "internal/coordinator/txn", "internal/remote/mirror/source", "internal/server/monitoring", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/remote/mirror/source", "internal/server/kafkaserver", "internal/tools/metaclient", "internal/tools/mirrorcheck", "internal/tools/cli", "internal/tools/ctl", "internal/tools/bench", "internal/tools/top", "internal/testkit/testcluster", "tests/"}},
 }
