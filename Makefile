@@ -157,8 +157,8 @@ torture: ## three processes, their network and disks damaged under checked load:
 gap: ## time without an ack at acks=all when a broker is killed, stopped or shut down: KILLS=n, KINDS=kill-broker,..., CALM=seconds before each
 	CHRONIK_GAP_KILLS=$(KILLS) CHRONIK_GAP_FAULTS=$(KINDS) CHRONIK_GAP_CALM=$(CALM) $(GO) test ./tests/nemesis -count=1 -timeout 0 -v -run 'TestGap'
 
-bench: build ## the micro-benchmarks of the storage and metadata packages
-	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/meta/metadata
+bench: build ## the micro-benchmarks of the storage and metadata packages, and the start of chroniktest
+	$(GO) test -run '^$$' -bench . -benchtime 1s ./internal/storage/wal ./internal/storage/partition ./internal/meta/metalog ./internal/meta/metadata ./chroniktest
 
 bench-compare: ## Chronik beside Apache Kafka, three nodes each, into docs/reference/performance.md: ARGS='--rounds 3'
 	bench/run.sh $(ARGS)

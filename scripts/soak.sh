@@ -15,7 +15,7 @@ step_scorecards() { CHRONIK_SLOW_BUGS=1 make scorecards TESTFLAGS=-v; }
 step_fuzz() { make fuzz FUZZTIME="${FUZZTIME:-10s}"; }
 
 step_platforms() {
-  CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build ./cmd/... &&
+  CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build ./cmd/... ./chroniktest &&
     CGO_ENABLED=0 GOOS=windows GOARCH=amd64 go build ./cmd/chronikctl ./cmd/chronik-bench ./cmd/chronik-top
 }
 
