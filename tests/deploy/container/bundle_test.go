@@ -15,6 +15,7 @@ type object = map[string]any
 // writeBundle makes dir a bundle for runc, with a copy of the image. The process has no capabilities and cannot gain any.
 func (c *container) writeBundle(dir string) {
 	must(c.t, "cp", "--archive", "--link", image.root, dir+"/root")
+	must(c.t, "cp", "--archive", "--remove-destination", image.root+"/etc", dir+"/root") // containers edit these files in place
 	mounts := []object{{"destination": "/proc", "type": "proc", "source": "proc"}, {"destination": "/dev", "type": "tmpfs", "source": "tmpfs"},
 		{"destination": "/dev/pts", "type": "devpts", "source": "devpts", "options": []string{"newinstance"}}}
 	for _, m := range append([]string{c.hosts + ":/etc/hosts"}, c.mounts...) {
@@ -27,7 +28,7 @@ func (c *container) writeBundle(dir string) {
 		"root":       object{"path": "root", "readonly": c.readOnly},
 		"hostname":   c.hostname,
 		"mounts":     mounts,
-		"process": object{"user": c.ids(), "args": slices.Concat(config.Entrypoint, c.command), "env": c.env, "cwd": config.WorkingDir,
+		"process": object{"user": c.ids(), "args": slices.Concat(c.entrypoint, c.command), "env": c.env, "cwd": config.WorkingDir,
 			"capabilities": object{}, "noNewPrivileges": true},
 		"linux": object{"namespaces": []object{{"type": "pid"}, {"type": "mount"}, {"type": "uts"}, {"type": "ipc"}, {"type": "network", "path": c.path()}}},
 	})
@@ -41,7 +42,7 @@ func (c *container) writeBundle(dir string) {
 
 func (c *container) ids() object {
 	ids := object{}
-	uid, gid, _ := strings.Cut(c.user, ":")
+	uid, gid, _ := strings.Cut(strings.Replace(c.user, "root", "0:0", 1), ":")
 	for name, text := range map[string]string{"uid": uid, "gid": gid} {
 		id, err := strconv.Atoi(text)
 		if err != nil {

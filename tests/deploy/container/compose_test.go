@@ -24,7 +24,11 @@ type service struct {
 		Published string
 		Target    int
 	}
-	Volumes []struct{ Target string }
+	Volumes             []struct{ Type, Source, Target string }
+	User                string
+	Entrypoint, Command []string
+	Healthcheck         struct{ Test []string }
+	Labels              map[string]string // see TestRules
 }
 
 // project is a running Compose file.
@@ -35,16 +39,26 @@ type project struct {
 	neighbour place    // a further container, for clients
 }
 
-// up creates the containers of a Compose file, with Chronik's image in place of Kafka's, and without ZooKeeper.
-func up(t *testing.T, file string) *project {
+func readServices(t *testing.T, file string) map[string]service {
 	var config struct{ Services map[string]service }
-	if err := json.Unmarshal([]byte(must(t, "docker-compose", "--file", file, "config", "--format", "json")), &config); err != nil {
+	text := must(t, "docker-compose", "--file", file, "config", "--format", "json")
+	if err := json.Unmarshal([]byte(strings.ReplaceAll(text, "$$", "$")), &config); err != nil {
 		t.Fatal(err)
 	}
+	return config.Services
+}
+
+func newProject(t *testing.T) *project {
 	p := &project{network: newNetwork(t)}
 	p.neighbour = p.join("client")
-	for _, name := range slices.Sorted(maps.Keys(config.Services)) {
-		if s := config.Services[name]; !strings.Contains(s.Image, "zookeeper") {
+	return p
+}
+
+// up creates the containers of a Compose file, with Chronik's image in place of Kafka's, and without ZooKeeper.
+func up(t *testing.T, file string) *project {
+	p, services := newProject(t), readServices(t, file)
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		if s := services[name]; !strings.Contains(s.Image, "zookeeper") {
 			p.add(name, s)
 		}
 	}
@@ -54,20 +68,28 @@ func up(t *testing.T, file string) *project {
 	return p
 }
 
-func (p *project) add(name string, s service) {
-	o := options{hostname: s.Hostname, readOnly: s.ReadOnly}
+func (p *project) createService(name string, s service) *container {
+	o := options{hostname: s.Hostname, readOnly: s.ReadOnly, user: s.User, entrypoint: s.Entrypoint, command: s.Command}
 	for variable, value := range s.Environment {
 		o.env = append(o.env, variable+"="+value)
 	}
 	for _, v := range s.Volumes {
-		o.mounts = append(o.mounts, newVolume(p.t, v.Target))
+		if v.Type == "bind" {
+			o.mounts = append(o.mounts, v.Source+":"+v.Target)
+		} else {
+			o.mounts = append(o.mounts, newVolume(p.t, v.Target))
+		}
 	}
 	c := p.create(name, o)
 	for _, port := range s.Ports {
 		p.publish(port.Published, c.place, port.Target)
 	}
-	p.nodes = append(p.nodes, c)
-	for listener := range strings.SplitSeq(cmp.Or(s.Environment["KAFKA_ADVERTISED_LISTENERS"], s.Environment["CHRONIK_KAFKA_ADVERTISED_LISTENERS"]), ",") {
+	return c
+}
+
+func (p *project) add(name string, s service) {
+	p.nodes = append(p.nodes, p.createService(name, s))
+	for listener := range strings.SplitSeq(cmp.Or(s.Labels["advertises"], s.Environment["KAFKA_ADVERTISED_LISTENERS"], s.Environment["CHRONIK_KAFKA_ADVERTISED_LISTENERS"]), ",") {
 		_, address, _ := strings.Cut(listener, "://")
 		p.listeners = append(p.listeners, address)
 	}

@@ -31,7 +31,7 @@ func (n *network) checkClosed(c *container, ports ...string) {
 }
 
 func TestContents(t *testing.T) {
-	programs := strings.Fields(must(t, "find", image.root, "-type", "f", "-perm", "/111", "-printf", "%f\n"))
+	programs := strings.Fields(must(t, "find", image.root+"/usr/local/bin", "-type", "f", "-perm", "/111", "-printf", "%f\n"))
 	slices.Sort(programs)
 	if want := []string{"chronik-bench", "chronik-server", "chronik-top", "chronikctl"}; !slices.Equal(programs, want) {
 		t.Errorf("the image has the programs %q, want %q", programs, want)
@@ -44,7 +44,23 @@ func TestContents(t *testing.T) {
 	if roots, err := os.ReadFile(image.root + "/etc/ssl/certs/ca-certificates.crt"); err != nil || !x509.NewCertPool().AppendCertsFromPEM(roots) {
 		t.Errorf("the image has no public authorities: %v", err)
 	}
+	sources := must(t, "cat", image.root+"/usr/share/doc/chronik/SOURCES")
+	for _, name := range []string{"bash", "busybox"} {
+		if _, err := os.Stat(image.root + "/usr/share/doc/" + name + "-static/copyright"); err != nil || !strings.Contains(sources, "source "+name+" ") {
+			t.Errorf("%s lacks its notice or the version of its source: %v\n%s", name, err, sources)
+		}
+	}
+	applets := strings.Fields(must(t, image.root+"/usr/bin/busybox", "--list"))
+	for _, name := range strings.Fields(must(t, "find", image.root, "-lname", "busybox", "-printf", "%f\n")) {
+		if !slices.Contains(applets, name) {
+			t.Errorf("BusyBox has no %s", name)
+		}
+	}
+	if broken := must(t, "find", image.root, "-xtype", "l"); broken != "" {
+		t.Errorf("these links lead nowhere:\n%s", broken)
+	}
 	t.Log("size in MiB:", must(t, "du", "--summarize", "--block-size=1M", image.root))
+	t.Log("bytes with gzip:", must(t, "sh", "-c", `tar -C "$0" -cz . | wc -c`, image.root))
 }
 
 func TestWithoutSettings(t *testing.T) {
@@ -86,6 +102,15 @@ func TestSettingsOfTheContainer(t *testing.T) {
 			n.machine.read(t, "localhost:9092", "one")
 		})
 	}
+}
+
+func TestOwnUserAndDirectory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	must(t, "chown", "1001:1001", dir)
+	n, c := run(t, options{user: "1001:1001", mounts: []string{dir + ":/var/lib/kafka/data"}})
+	c.awaitHealthy()
+	n.machine.write(t, "localhost:9092", "own")
 }
 
 func TestVolumeOfRoot(t *testing.T) {

@@ -94,7 +94,7 @@ func buildImage(dir string) (err error) {
 	for _, name := range []string{"GOROOT", "GOCACHE", "GOMODCACHE"} {
 		build = append(build, "--volume", run("go", "env", name)+":/"+strings.ToLower(name))
 	}
-	for _, path := range []string{"/usr", "/bin", "/lib", "/lib64"} {
+	for _, path := range []string{"/usr", "/bin", "/lib", "/lib64", "/var/lib/dpkg"} {
 		if source, err := filepath.EvalSymlinks(path); err == nil {
 			build = append(build, "--volume", source+":"+path+":ro")
 		}

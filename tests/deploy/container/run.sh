@@ -3,7 +3,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-scripts/need.sh buildah ip=iproute2 kcat nsenter=util-linux runc
+scripts/need.sh bash-static buildah busybox=busybox-static ip=iproute2 kcat nsenter=util-linux runc
+[ -e /usr/share/java/zookeeper.jar ] || scripts/need.sh libzookeeper-java
+scripts/need.sh java=default-jre-headless
 PATH=$(scripts/need-conda.sh docker-compose docker-compose):$PATH
 root=()
 [ "$EUID" = 0 ] || root=(-exec "sudo --non-interactive env 'PATH=$PATH'")

@@ -25,12 +25,13 @@ const patience = 90 * time.Second
 
 // options are those of docker run.
 type options struct {
-	hostname string
-	user     string
-	env      []string
-	mounts   []string // SOURCE:TARGET
-	command  []string
-	readOnly bool
+	hostname   string
+	user       string
+	env        []string
+	mounts     []string // SOURCE:TARGET
+	command    []string
+	entrypoint []string
+	readOnly   bool
 }
 
 // container is a process in a copy of the image.
@@ -47,8 +48,11 @@ type container struct {
 func (n *network) create(name string, o options) *container {
 	o.hostname, o.user = cmp.Or(o.hostname, strings.ToLower(rand.Text()[:12])), cmp.Or(o.user, image.Docker.Config.User)
 	o.env = slices.Concat(image.Docker.Config.Env, []string{"HOSTNAME=" + o.hostname}, o.env)
-	if o.command == nil {
+	if o.entrypoint == nil && o.command == nil {
 		o.command = image.Docker.Config.Cmd
+	}
+	if o.entrypoint == nil {
+		o.entrypoint = image.Docker.Config.Entrypoint
 	}
 	for target := range image.Docker.Config.Volumes {
 		if !slices.ContainsFunc(o.mounts, func(m string) bool { return strings.HasSuffix(m, ":"+target) }) {
