@@ -37,18 +37,26 @@ tool() {
   for dir in usr/bin opt/kafka/bin opt/bitnami/kafka/bin; do link "$1" "$dir/$2" "$dir/$2.sh"; done
 }
 
-install -D -m 755 -t "$root/usr/libexec/chronik" $here/scripts/*
-for name in nc timeout; do link usr/libexec/chronik/$name.sh usr/bin/$name; done
-for name in kafka-server-start zookeeper-server-start; do tool usr/libexec/chronik/$name.sh $name; done
+for name in nc timeout; do install -m 755 $here/scripts/$name.sh "$root/usr/bin/$name"; done
+for name in kafka-server-start zookeeper-server-start; do
+  install -D -m 755 $here/scripts/$name.sh "$root/usr/libexec/$name"
+  tool usr/libexec/$name $name
+done
 for name in topics console-producer console-consumer consumer-groups broker-api-versions storage acls cluster configs delete-records dump-log features \
   get-offsets leader-election log-dirs metadata-quorum reassign-partitions producer-perf-test consumer-perf-test transactions; do
   tool usr/local/bin/chronikctl kafka-$name
 done
 link usr/local/bin/chronikctl usr/bin/cub
-link usr/libexec/chronik/entrypoint.sh ./docker-entrypoint.sh ./entrypoint.sh ./__cacert_entrypoint.sh opt/bitnami/scripts/kafka/entrypoint.sh
-link usr/libexec/chronik/launch.sh etc/confluent/docker/launch etc/kafka/docker/run etc/kafka/docker/launch ./run.sh opt/bitnami/scripts/kafka/run.sh \
-  usr/bin/start-kafka.sh
-link usr/libexec/chronik/run.sh etc/confluent/docker/run
+
+# Copies, because a file that is mounted over a link would replace the script under all its names.
+copy() {
+  script=$1
+  shift
+  for path; do install -D -m 755 "$here/scripts/$script" "$root/$path"; done
+}
+copy entrypoint.sh docker-entrypoint.sh entrypoint.sh __cacert_entrypoint.sh opt/bitnami/scripts/kafka/entrypoint.sh
+copy launch.sh etc/confluent/docker/launch etc/kafka/docker/run etc/kafka/docker/launch run.sh opt/bitnami/scripts/kafka/run.sh usr/bin/start-kafka.sh
+copy run.sh etc/confluent/docker/run
 
 # Testcontainers and many Compose files edit these.
 for name in bash-config configure ensure; do

@@ -19,7 +19,7 @@ import (
 // advertises (listeners), logs (a text), topic (a text of kcat -L), keeps (records outlast the container) and refused (a text).
 func TestRules(t *testing.T) {
 	files, err := filepath.Glob("testdata/rules/*.yml")
-	if err != nil || len(files) < 9 {
+	if err != nil || len(files) < 10 {
 		t.Fatalf("found %q: %v", files, err)
 	}
 	for _, file := range files {

@@ -6,7 +6,7 @@ services:
     labels: {refused: KAFKA_CFG_NUM_PARTITIONS}
   two-volumes:
     image: bitnami/kafka:3.7
-    volumes: ["a:/bitnami/kafka", "b:/tmp/kafka-logs"]
+    volumes: ["first:/bitnami/kafka", "second:/tmp/kafka-logs"]
     labels: {refused: /tmp/kafka-logs}
   scram:
     image: confluentinc/cp-kafka:7.5.0
@@ -16,5 +16,5 @@ services:
       - echo 'kafka-storage format -t x -c y --add-scram "SCRAM-SHA-512=[name=a,password=b]"' >>/etc/confluent/docker/ensure && /etc/confluent/docker/run
     labels: {refused: add-scram}
 volumes:
-  a:
-  b:
+  first:
+  second:
