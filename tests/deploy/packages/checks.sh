@@ -142,9 +142,30 @@ restarts_unless_an_operator_is_needed() {
   eventually ready
   same "$(records)" 'one two'
   override Environment=CHRONIK_LOG_LEVEL=wrong
-  systemctl restart chronik
+  fails systemctl restart chronik
   eventually has ActiveState failed
   same "$(property ExecMainStatus)" 2
+}
+
+start_waits_for_the_node() {
+  override 'ExecStart=' 'ExecStart=/bin/sh -c "sleep 2; exec /usr/bin/chronik-server start --config /etc/chronik/node.toml"'
+  systemctl restart chronik
+  ready
+  same "$(property ExecStartPost | grep -c 'code=exited ; status=0')" 2
+}
+
+# The other founders never start. A stop does not wait for the start, and the start ends without killing the node.
+outlives_the_wait_for_its_peers() {
+  override Environment=CHRONIK_DATA_DIR=/var/lib/chronik/founder Environment=CHRONIK_PEERS=1@127.0.0.1,2@127.0.0.2,3@127.0.0.3
+  systemctl stop chronik
+  systemctl start --no-block chronik
+  eventually has SubState start-post
+  eventually curl --silent --fail --output /dev/null http://127.0.0.1:6092/healthz
+  timeout 20 systemctl stop chronik
+  same "$(property Result)" success
+  timeout 100 systemctl start chronik
+  same "$(property SubState) $(property NRestarts)" 'running 0'
+  fails ready
 }
 
 # The lines are those that the manual suggests.
@@ -212,6 +233,8 @@ for format in deb rpm; do
     check is_confined
     check needs_no_refused_system_call
     check restarts_unless_an_operator_is_needed
+    check start_waits_for_the_node
+    check outlives_the_wait_for_its_peers
     check takes_overrides
     check uses_another_directory_and_tls
   fi

@@ -102,3 +102,23 @@ func TestDefaultConfigurationUsesTheUnitsDirectory(t *testing.T) {
 		t.Errorf("data_dir is %s", c.DataDir)
 	}
 }
+
+// The unit's wait runs here with a stand-in for chronik-server, which is ready when it is asked for the third time.
+func TestUnitWaitsUntilTheNodeServesOrExits(t *testing.T) {
+	unit, err := os.ReadFile("../../../deploy/package/chronik.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wait := regexp.MustCompile(`(?m)^ExecStartPost=-timeout \d+ sh -c '(.*)'$`).FindSubmatch(unit)
+	if wait == nil {
+		t.Fatal("the unit has no wait that is bounded and may fail")
+	}
+	script := strings.NewReplacer("/usr/bin/chronik-server", "sh server", "$$", "$").Replace(string(wait[1]))
+	for pid, want := range map[string]string{"MAINPID=$$": "3", "true & MAINPID=$!; wait": "1"} {
+		dir := t.TempDir()
+		write(t, filepath.Join(dir, "server"), `echo >>calls; [ $(wc -l <calls) -ge 3 ]`)
+		if got := run(t, dir, "sh", "-c", pid+"; "+script+"; wc -l <calls"); got != want {
+			t.Errorf("%s: asked %s times, want %s", pid, got, want)
+		}
+	}
+}
