@@ -33,6 +33,7 @@ const flushWithin = time.Second
 
 func startCommand() *cobra.Command {
 	var file, movedFrom string
+	var user firstUser
 	cmd := &cobra.Command{
 		Use:   "start",
 		Short: "Run the node until SIGTERM or SIGINT",
@@ -53,22 +54,26 @@ When it serves, one line "ready" with all addresses goes to standard output; log
 				return usageError{fmt.Errorf("--moved-from: %q is not a host:port address; use the one that the refusal in the log names", movedFrom)}
 			}
 			c.MovedFrom = movedFrom
+			if err := user.check(c); err != nil {
+				return usageError{err}
+			}
 			topics, err := readFirstTopics(cmd.Flags())
 			if err = cmp.Or(err, topics.reset(c)); err != nil {
 				return err
 			}
-			return serve(c, topics, z)
+			return serve(c, user, topics, z)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", os.Getenv("CHRONIK_CONFIG"), "configuration file (TOML)")
 	cmd.Flags().StringVar(&movedFrom, "moved-from", "", "former wal address of a node that has moved without a clean stop; confirms that this is its original disk, not a copy")
+	user.register(cmd.Flags())
 	config.RegisterFlags(cmd.Flags())
 	registerKafkaEnv(cmd.Flags())
 	return cmd
 }
 
 // serve runs the node until the first signal. A second signal ends the process immediately.
-func serve(c *config.Config, topics firstTopics, z *zooKeeper) error {
+func serve(c *config.Config, user firstUser, topics firstTopics, z *zooKeeper) error {
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()
 	signal.Ignore(syscall.SIGPIPE) // the node outlives whoever reads its log
@@ -105,6 +110,9 @@ func serve(c *config.Config, topics firstTopics, z *zooKeeper) error {
 		}
 		if err != nil {
 			return err
+		}
+		if err := user.create(ctx, c, n, logger); err != nil && ctx.Err() == nil {
+			return errors.Join(err, stop(n, logger))
 		}
 		if topics.create(ctx, c, logger); ctx.Err() != nil {
 			cancel()

@@ -1,6 +1,8 @@
 package servertool
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -20,4 +22,9 @@ func NewClusterCommand(app *cli.App) *cobra.Command {
 	cmd := cluster.NewCommand(app)
 	cmd.AddCommand(history.NewRollbackCommand(app), security.NewCommand(app))
 	return cmd
+}
+
+// CreateFirstUser creates a super user through the admin socket of a node. It completes an earlier call that was interrupted.
+func CreateFirstUser(ctx context.Context, socket, name, passwordFile string) error {
+	return security.CreateFirstUser(ctx, socket, name, passwordFile)
 }
