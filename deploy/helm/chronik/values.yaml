@@ -1,8 +1,11 @@
-# docs/kubernetes.md is the guide. Set the image, and either tls.secretName or insecure.
+# docs/kubernetes.md is the guide. Set either tls.secretName or insecure.
+
+# For "condition: chronik.enabled" in a chart that depends on this one.
+enabled: true
 
 image:
-  # An image that you have built from the Dockerfile and pushed.
-  repository: ""
+  repository: ghcr.io/chronik-io/chronik
+  # Empty for the version of a released chart. The chart in a clone needs a tag.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -23,6 +26,24 @@ tls:
   nodeSecrets: []
 # Run without TLS and authentication: whoever can reach a pod can do everything.
 insecure: false
+
+# The super user of a new cluster with TLS. A cluster that has a super user is left as it is.
+firstUser:
+  name: admin
+  # A Secret with the key "password". It can be deleted once the user exists.
+  secretName: ""
+
+# A listener for clients outside Kubernetes, and a Service NAME-ID-ext for each node.
+external:
+  # Where clients reach a node, such as $(POD_NAME).example.com:9094 or example.com:3009$(NODE_ID). Empty turns the listener off.
+  address: ""
+  # LoadBalancer, NodePort (the port of the address is the node port), or ClusterIP behind a proxy that passes TLS through.
+  type: LoadBalancer
+  # Of each Service; spec takes fields such as loadBalancerSourceRanges. $(POD_NAME) and $(NODE_ID) are replaced.
+  annotations: {}
+  spec: {}
+  # Confirms that a cluster without TLS is opened: whoever can reach a Service can do everything.
+  insecure: false
 
 mirrors:
   # A Secret with the logins of mirrors: NAME.properties for each, and the stores that these name. Changes need no restart.
@@ -74,6 +95,8 @@ minReadySeconds: 30
 podDisruptionBudget:
   enabled: true
 
+# OpenShift assigns ids itself, so there the ids below are left out if they are 1000: true, false, or auto to detect it.
+openshift: auto
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -98,8 +121,12 @@ podMonitor:
 clusterDomain: cluster.local
 # Replaces the name of the StatefulSet and the Services, which comes from that of the release.
 fullnameOverride: ""
+# Replaces "chronik" in that name and in the labels, for several clusters in one release. It never changes afterwards.
+nameOverride: ""
 podLabels: {}
 podAnnotations: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+# Further objects of the release, as maps or as text. They are templates.
+extraObjects: []

@@ -29,16 +29,18 @@ func TestClusters(t *testing.T) {
 	}
 }
 
-// secureCluster follows the guide: three nodes with their certificates in one Secret.
+// secureCluster follows the guide: three nodes with their certificates in one Secret, and the first user in another.
 func secureCluster(r *release) {
 	files := []string{"ca.crt", "node1.crt", "node1.key", "node2.crt", "node2.key", "node3.crt", "node3.key"}
 	r.cert("create-ca")
 	r.issue(1, 2, 3)
 	r.applySecret("chronik-tls", files...)
-	r.set("tls.secretName=chronik-tls")
+	run(r.t, r.kubectl("create", "secret", "generic", "chronik-admin", "--from-literal=password="+password))
+	r.set("tls.secretName=chronik-tls,firstUser.secretName=chronik-admin,external.address=$(POD_NAME).example.com:9094")
 	r.awaitRollout()
-	run(r.t, r.noted("user create"))
 	r.awaitHealth()
+	run(r.t, r.kubectl("delete", "secret", "chronik-admin"))
+	run(r.t, r.kubectl("get", "service", "chronik-3-ext"))
 	l := startLoad(r, r.asAdmin()...)
 	id := l.metadata().Cluster
 	l.during("a rolling restart", func() {

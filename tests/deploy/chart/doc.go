@@ -7,5 +7,6 @@
 //
 // Files: run.sh (installs the programs), main_test.go (isolation), controlplane_test.go, objects_test.go (the fields that the tests read), kubelet_test.go (pods and
 // their probes), network_test.go (addresses and DNS), container_test.go (volumes, variables and the process), release_test.go (helm and
-// kubectl), load_test.go (producers), values_test.go (lint and refused values), cluster_test.go (the life of clusters).
+// kubectl), load_test.go (producers), values_test.go (lint and refused values), dependency_test.go (within other charts, and on OpenShift),
+// external_test.go (Services for outside clients), cluster_test.go (the life of clusters).
 package chart

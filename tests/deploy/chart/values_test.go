@@ -46,6 +46,14 @@ func TestRefusedValues(t *testing.T) {
 	refused(t, helm("template", "insecure=true", "kafka: {log.retention.ms: 9223372036854775807}"), "put it in quotes")
 }
 
+func TestFirstUserSecret(t *testing.T) {
+	const set = "firstUser.name=root,firstUser.secretName=login,"
+	contains(t, run(t, helm("template", set+"tls.secretName=a", "")), "--first-user=root", "mountPath: /etc/chronik/first-user", `name: "login"`)
+	refused(t, helm("template", set+"insecure=true", ""), "firstUser needs tls")
+	refused(t, helm("template", set+"tls.secretName=a,kafka.super.users=User:a", ""), "begins closed")
+	refused(t, helm("template", set+"tls.secretName=a,kafka.authorizer.class.name=", ""), "begins closed")
+}
+
 func TestStoreSecret(t *testing.T) {
 	manifest := run(t, helm("template", "insecure=true,store.secretName=keys,settings.store.url=s3://acme/a", ""))
 	for _, want := range []string{`"s3://acme/a"`, `"/etc/chronik/store/store.keys"`, "mountPath: /etc/chronik/store", `name: "keys"`} {

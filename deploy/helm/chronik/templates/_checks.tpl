@@ -6,17 +6,32 @@
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,50}[a-z0-9])?$" $name) }}
   {{- fail (printf "%q cannot name a StatefulSet and a Service: set fullnameOverride to at most 52 lower-case letters, digits and hyphens, with a letter first" $name) }}
 {{- end }}
+{{- if eq (toString $v.enabled) "false" }}
+  {{- fail (printf "enabled=false has no effect here: give the dependency \"condition: %s.enabled\"" .Chart.Name) }}
+{{- end }}
+{{- /* All charts of a release share .Release. With equal labels, each Service would lead to both clusters. */}}
+{{- $claim := printf "chronik/%s" ($v.nameOverride | default "chronik") }}
+{{- if ne (get .Release $claim | default .Template.BasePath) .Template.BasePath }}
+  {{- fail "two clusters of this release have the same labels: give the new one its own nameOverride" }}
+{{- end }}
+{{- $_ := set .Release $claim .Template.BasePath }}
 {{- if kindIs "float64" $v.image.tag }}
   {{- fail "Helm reads 2.0 in a values file as 2: put image.tag in quotes, or use --set" }}
 {{- end }}
-{{- if not (and $v.image.repository (or $v.image.tag (kindIs "int64" $v.image.tag))) }}
-  {{- fail "set image.repository and image.tag to an image that you have built and pushed" }}
+{{- if not (and $v.image.repository (or $v.image.tag (kindIs "int64" $v.image.tag) .Chart.AppVersion)) }}
+  {{- fail "set image.repository and image.tag: only a released chart has a default tag" }}
 {{- end }}
 {{- if not (or $v.tls.secretName $v.insecure) }}
   {{- fail "set tls.secretName, or insecure=true to let everyone who can reach a pod do everything" }}
 {{- end }}
 {{- if and $v.insecure (or $v.tls.secretName $v.tls.nodeSecrets) }}
   {{- fail "tls and insecure=true contradict each other; to leave single ports open, name them in settings.insecure" }}
+{{- end }}
+{{- if and ($v.firstUser).secretName $v.insecure }}
+  {{- fail "firstUser needs tls.secretName: with insecure=true nobody logs in" }}
+{{- end }}
+{{- if and ($v.external).address $v.insecure (not $v.external.insecure) }}
+  {{- fail "external.address would open a cluster without TLS and passwords to the outside: set tls.secretName, or confirm with external.insecure=true" }}
 {{- end }}
 {{- if and (gt $replicas 0) (lt $replicas (int $v.founders)) (not $v.clusterId) }}
   {{- fail (printf "replicas is %d, but all %d founders are needed for the first start: lower founders for a new cluster, or set clusterId for one that exists" $replicas (int $v.founders)) }}

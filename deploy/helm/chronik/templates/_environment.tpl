@@ -57,9 +57,20 @@ CHRONIK_BIND_WAL: 0.0.0.0:9291
 CHRONIK_BIND_RAFT: 0.0.0.0:5001
 CHRONIK_ADVERTISE_WAL: $(POD_NAME).{{ $domain }}:9291
 CHRONIK_ADVERTISE_RAFT: $(POD_NAME).{{ $domain }}:5001
-{{- if not (hasKey $given "CHRONIK_KAFKA_LISTENERS") }}
+{{- if ($v.external).address }}
+  {{- /* The first listener keeps the name that a node gives its only one, so its clients continue during the rollout. */}}
+  {{- $auth := get $given "CHRONIK_KAFKA_SSL_CLIENT_AUTH" }}
+  {{- $inside := $v.insecure | ternary "PLAINTEXT" (empty $auth | ternary "SASL_SSL" "SSL") }}
+  {{- $outside := $v.insecure | ternary "PLAINTEXT" (eq $auth "required" | ternary "SSL" "SASL_SSL") }}
+CHRONIK_KAFKA_LISTENERS: {{ $inside }}://0.0.0.0:9092,EXTERNAL://0.0.0.0:9094
+CHRONIK_KAFKA_ADVERTISED_LISTENERS: {{ printf "%s://$(POD_NAME).%s:9092,EXTERNAL://%s" $inside $domain $v.external.address | quote }}
+CHRONIK_KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: EXTERNAL:{{ $outside }}
+{{- else if not (hasKey $given "CHRONIK_KAFKA_LISTENERS") }}
 CHRONIK_BIND_KAFKA: 0.0.0.0:9092
 CHRONIK_ADVERTISE_KAFKA: $(POD_NAME).{{ $domain }}:9092
+{{- end }}
+{{- if and ($v.firstUser).secretName (or (get $given "CHRONIK_KAFKA_SUPER_USERS") (eq (get $given "CHRONIK_KAFKA_AUTHORIZER_CLASS_NAME") "[]")) }}
+  {{- fail "firstUser needs a cluster that begins closed: remove it, or remove super.users and an empty authorizer.class.name from kafka" }}
 {{- end }}
 {{- with $v.clusterId }}
 CHRONIK_CLUSTER_ID: {{ quote . }}

@@ -1,6 +1,8 @@
 {{/* The name of the StatefulSet and of the Service for clients. */}}
 {{- define "chronik.name" -}}
-{{- .Values.fullnameOverride | default (contains "chronik" .Release.Name | ternary .Release.Name (printf "%s-chronik" .Release.Name)) -}}
+{{- $app := .Values.nameOverride | default "chronik" }}
+{{- $named := and (contains "chronik" .Release.Name) (eq $app "chronik") }}
+{{- .Values.fullnameOverride | default ($named | ternary .Release.Name (printf "%s-%s" .Release.Name $app)) -}}
 {{- end }}
 
 {{/* The DNS name of the Service for clients. */}}
@@ -14,7 +16,7 @@
 {{- end }}
 
 {{- define "chronik.selector" -}}
-app.kubernetes.io/name: chronik
+app.kubernetes.io/name: {{ .Values.nameOverride | default "chronik" | toYaml }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 

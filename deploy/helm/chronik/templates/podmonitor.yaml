@@ -21,7 +21,7 @@ spec:
         # The alert rules and the dashboard group the nodes by this label.
         - action: replace
           targetLabel: chronik_cluster
-          replacement: {{ printf "%s/%s" .Release.Namespace .Release.Name | quote }}
+          replacement: {{ list .Release.Namespace .Release.Name .Values.nameOverride | compact | join "/" | quote }}
         # A pod's address changes at each restart, and its name stays.
         - action: replace
           sourceLabels: [__meta_kubernetes_pod_name]

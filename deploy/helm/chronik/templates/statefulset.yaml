@@ -1,6 +1,15 @@
 {{- include "chronik.checkValues" . }}
 {{- include "chronik.checkUpgrade" . }}
-{{- $name := include "chronik.name" . -}}
+{{- $name := include "chronik.name" . }}
+{{- $firstUser := (.Values.firstUser).secretName }}
+{{- $security := deepCopy (.Values.podSecurityContext | default dict) }}
+{{- if or (eq (toString .Values.openshift) "true") (and (eq (toString .Values.openshift) "auto") (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
+  {{- range list "runAsUser" "runAsGroup" "fsGroup" }}
+    {{- if eq (get $security . | int) 1000 }}
+      {{- $_ := unset $security . }}
+    {{- end }}
+  {{- end }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -47,7 +56,7 @@ spec:
       {{- end }}
       {{- end }}
       securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+        {{- toYaml $security | nindent 8 }}
       {{- if eq .Values.antiAffinity "required" }}
       affinity:
         podAntiAffinity:
@@ -78,9 +87,12 @@ spec:
       {{- end }}
       containers:
         - name: chronik
-          image: {{ printf "%s:%v" .Values.image.repository .Values.image.tag | quote }}
+          image: {{ printf "%s:%v" .Values.image.repository (kindIs "int64" .Values.image.tag | ternary .Values.image.tag (.Values.image.tag | default .Chart.AppVersion)) | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [chronik-server, start]
+          {{- if $firstUser }}
+          args: [{{ printf "--first-user=%s" (.Values.firstUser.name | default "admin") | quote }}, --first-user-password-file=/etc/chronik/first-user/password]
+          {{- end }}
           env:
             {{- include "chronik.environment" . | nindent 12 }}
           ports:
@@ -88,6 +100,9 @@ spec:
             - {name: wal, containerPort: 9291}
             - {name: raft, containerPort: 5001}
             - {name: http, containerPort: 6092}
+            {{- if (.Values.external).address }}
+            - {name: external, containerPort: 9094}
+            {{- end }}
           # A rollout stops the next pod when this one is ready. A node serves (/readyz) before it has caught up (/syncz).
           readinessProbe:
             httpGet: {path: /syncz, port: http}
@@ -110,6 +125,9 @@ spec:
             - {name: data, mountPath: /var/lib/chronik}
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /etc/chronik/tls, readOnly: true}
+            {{- end }}
+            {{- if $firstUser }}
+            - {name: first-user, mountPath: /etc/chronik/first-user, readOnly: true}
             {{- end }}
             {{- if (.Values.mirrors).secretName }}
             - {name: mirrors, mountPath: /etc/chronik/mirrors, readOnly: true}
@@ -142,6 +160,16 @@ spec:
                     - {key: tls.crt, path: node{{ add1 $i }}.crt}
                     - {key: tls.key, path: node{{ add1 $i }}.key}
               {{- end }}
+        {{- end }}
+        {{- with $firstUser }}
+        - name: first-user
+          projected:
+            defaultMode: 288
+            sources:
+              - secret:
+                  name: {{ quote . }}
+                  # Node 1 does not start without it until the user exists. Afterwards no node reads it.
+                  optional: true
         {{- end }}
         {{- with (.Values.mirrors).secretName }}
         - name: mirrors
