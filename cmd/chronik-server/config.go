@@ -21,7 +21,7 @@ const (
 )
 
 func registerKafkaEnv(flags *pflag.FlagSet) {
-	flags.Bool(kafkaEnvFlag, false, "also read the KAFKA_ variables of the images apache/kafka and confluentinc/cp-kafka; or set "+kafkaEnvVariable+"=true")
+	flags.Bool(kafkaEnvFlag, false, "also read the KAFKA_ variables of Kafka's container images; or set "+kafkaEnvVariable+"=true")
 }
 
 // readsKafkaEnv reports whether the flag, or else the variable, asks for the variables of Kafka's images. flags may be nil.

@@ -31,7 +31,8 @@ func readFirstTopics(flags *pflag.FlagSet) (firstTopics, error) {
 	if on, err := readsKafkaEnv(flags); !on {
 		return nil, err
 	}
-	return kafkaenv.Topics(os.Environ())
+	topics, _ := kafkaenv.Topics(os.Environ()) // the notes of the configuration report malformed entries
+	return topics, nil
 }
 
 // reset removes the file of an earlier start. It must be called before the node serves.

@@ -40,6 +40,13 @@ func TestFilesAndVolumes(t *testing.T) {
 		{"data in the anonymous volume", "", files{mounts: mounted("/kafka"), old: identity}, "the volume at /kafka is not used"},
 		{"data at the top of a volume", "", files{mounts: mounted("/tmp/kafka-logs"), "tmp/kafka-logs/meta.properties": identity}, "data_dir /tmp/kafka-logs "},
 		{"data twice", "", files{mounts: mounted("/bitnami"), old: identity, "bitnami/chronik/founding.json": ""}, "error: /bitnami/chronik and /var/lib/kafka/data each"},
+		{"shared volume", "KAFKA_BROKER_ID=2", files{mounts: mounted("/kafka/data"), "kafka/data/chronik/meta.properties": identity, "kafka/data/chronik-2/founding.json": ""},
+			"data_dir /kafka/data/chronik-2 "},
+		{"mount of a host", "", files{"etc/fstab": "", mounts: mounted("/var/lib/kafka")}, "data_dir /var/lib/kafka/data "},
+		{"Kafka on a host", "", files{"etc/fstab": "", file: login}, "ignored /" + file},
+		{"mounted login outside the image", "", files{"etc/fstab": "", "mnt/shared/config/server.properties": login}, "error: listener.security.protocol.map in /mnt"},
+		{"no partitions", "KAFKA_CREATE_TOPICS=a:0:1", nil, "is not NAME:PARTITIONS"},
+		{"unknown policy", "KAFKA_CREATE_TOPICS=a:1:1:keep", nil, "is not NAME:PARTITIONS"},
 		{"two volumes", "", files{mounts: mounted("/bitnami", "/tmp/kafka-logs")}, "error: the volumes at /bitnami and /tmp/kafka-logs"},
 		{"unwritable volume", "", files{mounts: mounted("/kafka")}, "error: the container's user cannot write to the volume at /kafka"},
 		{"Kafka's data", "", files{mounts: mounted("/bitnami"), "bitnami/kafka/data/bootstrap.checkpoint": ""}, "error: /bitnami/kafka/data holds data of Kafka"},
@@ -73,6 +80,9 @@ func TestFilesAndVolumes(t *testing.T) {
 }
 
 func TestTopics(t *testing.T) {
+	if got, err := Topics([]string{"KAFKA_CREATE_TOPICS=a:x,b:1:1"}); err == nil || fmt.Sprint(got) != "[{b 1 1 }]" {
+		t.Errorf("after a malformed entry: %v, %v", got, err)
+	}
 	for variables, want := range map[string]string{
 		`KAFKA_CREATE_TOPICS="a:6:1, b:2:3:compact,c"`:                                   "[{a 6 1 } {b 2 3 compact} {c -1 -1 }]",
 		"KAFKA_CREATE_TOPICS=a:1:1:compact,delete;b:1:1|KAFKA_CREATE_TOPICS_SEPARATOR=;": "[{a 1 1 compact,delete} {b 1 1 }]",

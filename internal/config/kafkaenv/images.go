@@ -69,7 +69,7 @@ func (t *translation) otherImages() error {
 	t.take("create.topics")
 	t.take("create.topics.separator")
 	if _, err := Topics(t.container.Environ); err != nil {
-		return err
+		t.note("not all topics are created: %v", err)
 	}
 	v := t.take("kraft.cluster.id")
 	if v.set() && t.out.FoundAs.Text == "" && t.container.storedNode(t.dir) == "" {

@@ -17,9 +17,17 @@ import (
 // startedFile is where the image's kafka-server-start puts the file and the overrides that it was given.
 const startedFile = "/run/kafka/server.properties"
 
-// configDirs are where Kafka's images look for server.properties.
+// configDirs are where Kafka's images look for server.properties. No installation of Kafka has the first.
 var configDirs = []string{"/mnt/shared/config", "/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/kafka/config", "/kafka/config",
 	"/bitnami/kafka/conf", "/opt/bitnami/kafka/conf"}
+
+// imageMark is a file that only Chronik's image has. Elsewhere, the paths of Kafka's images may belong to an installed Kafka.
+const imageMark = "usr/libexec/kafka-server-start"
+
+func (c Container) inImage() bool {
+	_, err := fs.Stat(c.Files, imageMark)
+	return !errors.Is(err, fs.ErrNotExist)
+}
 
 // inFile separates the key from the file in the name of a setting that a file gives.
 const inFile = " in /"
@@ -82,8 +90,12 @@ func (c Container) readProperties(path string, into map[string]variable) (bool, 
 func (t *translation) properties() error {
 	file := map[string]variable{}
 	started, err := t.container.readProperties(startedFile, file)
-	for _, dir := range configDirs {
-		if err == nil && !started {
+	for i, dir := range configDirs {
+		if i > 0 && !t.container.inImage() {
+			if found := t.container.find(dir, "server.properties"); found != "" {
+				t.note("ignored %s and any security settings in it: only Chronik's image reads it", found)
+			}
+		} else if err == nil && !started {
 			_, err = t.container.readProperties(dir+"/server.properties", file)
 		}
 	}

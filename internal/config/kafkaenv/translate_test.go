@@ -33,7 +33,10 @@ func load(t *testing.T, variables string) (*config.Config, error) {
 // loadIn is load in a container with files, by their paths without the first slash. Only /kafka cannot be written.
 func loadIn(t *testing.T, variables string, files map[string]string) (*config.Config, error) {
 	t.Helper()
-	root := fstest.MapFS{}
+	root := fstest.MapFS{imageMark: {}}
+	if _, host := files["etc/fstab"]; host {
+		clear(root)
+	}
 	for path, text := range files {
 		root[path] = &fstest.MapFile{Data: []byte(text)}
 	}
@@ -190,8 +193,6 @@ func TestRefusals(t *testing.T) {
 		{"HOSTNAME_COMMAND=hostname", "HOSTNAME_COMMAND", "KAFKA_ADVERTISED_HOST_NAME"},
 		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://_{HOSTNAME_COMMAND}:1", "KAFKA_ADVERTISED_LISTENERS", "not run"},
 		{"NODE_ROLE=controller", "NODE_ROLE", "dedicated"},
-		{"KAFKA_CREATE_TOPICS=a:0:1", "KAFKA_CREATE_TOPICS", "NAME:PARTITIONS"},
-		{"KAFKA_CREATE_TOPICS=a:1:1:keep", "KAFKA_CREATE_TOPICS", "NAME:PARTITIONS"},
 
 		{single + "KAFKA_PROCESS_ROLES=controller", "KAFKA_PROCESS_ROLES", "remove the dedicated controllers"},
 		{single + "KAFKA_PROCESS_ROLES=broker KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES", "remove the dedicated controllers"},

@@ -7,6 +7,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -16,6 +17,20 @@ var volumePlaces = []string{"/bitnami", "/bitnami/kafka", "/bitnami/kafka/data",
 
 // ownSubdirectory holds the data on such a volume, which may have other files.
 const ownSubdirectory = "chronik"
+
+// subdirectory returns this node's directory on a volume. Brokers of wurstmeister's and Debezium's images can share the one at /kafka.
+func (t *translation) subdirectory(volume string) string {
+	dir := path.Join(volume, ownSubdirectory)
+	if !strings.HasPrefix(volume, "/kafka") {
+		return dir
+	}
+	v := t.settings["node.id"].or(t.settings["broker.id"]).or(lookup(t.container.Environ, "NODE_ID")).or(lookup(t.container.Environ, "BROKER_ID"))
+	id, err := strconv.ParseUint(v.value, 10, 31)
+	if err != nil || id == 1 {
+		return dir
+	}
+	return fmt.Sprintf("%s-%d", dir, id)
+}
 
 // mount is a line of /proc/self/mountinfo.
 type mount struct {
@@ -30,8 +45,11 @@ var (
 	storedID   = regexp.MustCompile(`(?m)^node\.id=(\d+)\ndisk\.id=`)
 )
 
-// mounts returns the mounts by their points. A system without the list has none.
+// mounts returns the mounts by their points. A system without the list has none, and those of a host are no volumes.
 func (c Container) mounts() (map[string]mount, error) {
+	if !c.inImage() {
+		return nil, nil
+	}
 	text, err := c.readFile("/proc/self/mountinfo")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("cannot list the volumes: %w; name the data directory in KAFKA_LOG_DIRS", err)
@@ -87,7 +105,7 @@ func (t *translation) followVolume(wish string) (string, error) {
 	}
 	for _, p := range volumePlaces {
 		if m, ok := mounts[p]; ok {
-			places = append(places, p, path.Join(p, "data"), path.Join(p, ownSubdirectory))
+			places = append(places, p, path.Join(p, "data"), t.subdirectory(p))
 			if m.lasting { // it replaces the volumes around it
 				volumes = append(slices.DeleteFunc(volumes, func(outer string) bool { return strings.HasPrefix(p, outer+"/") }), p)
 			}
@@ -106,7 +124,7 @@ func (t *translation) followVolume(wish string) (string, error) {
 	case len(used) == 1:
 		if used[0] == defaultDataDir && len(volumes) > 0 {
 			t.note("the volume at %s is not used, because %s already holds data; if that is an anonymous volume, it is lost with the container: stop the node, and move its files to %s",
-				volumes[0], defaultDataDir, path.Join(volumes[0], ownSubdirectory))
+				volumes[0], defaultDataDir, t.subdirectory(volumes[0]))
 		}
 		return used[0], nil
 	case wish != "" && covering(mounts, wish).lasting:
@@ -116,17 +134,16 @@ func (t *translation) followVolume(wish string) (string, error) {
 	case len(volumes) > 1:
 		return "", fmt.Errorf("the volumes at %s could each be meant for the data; name a directory on one of them in KAFKA_LOG_DIRS", strings.Join(volumes, " and "))
 	}
-	return c.onVolume(volumes[0])
+	return c.onVolume(volumes[0], t.subdirectory(volumes[0]))
 }
 
-// onVolume returns the directory for a new node on a volume.
-func (c Container) onVolume(volume string) (string, error) {
+// onVolume returns dir if a new node can use it on a volume.
+func (c Container) onVolume(volume, dir string) (string, error) {
 	for _, name := range kafkaFiles {
 		if found := c.find(volume, name, "*/"+name, "*/*/"+name, "kafka/*/*/"+name); found != "" {
 			return "", kafkaDataError(path.Dir(found), name)
 		}
 	}
-	dir := path.Join(volume, ownSubdirectory)
 	if !c.Writable(dir) && !c.Writable(volume) {
 		return "", fmt.Errorf("the container's user cannot write to the volume at %s; give it to that user (chown 1000:1000 for the default one), "+
 			"run the container as its owner, or mount a new volume at %s instead", volume, defaultDataDir)
