@@ -29,10 +29,11 @@ func (c *call) clientProperties(own ...string) map[string]string {
 	}
 	if c.CommandConfig = c.value("command-config"); c.CommandConfig != "" {
 		text, _ := c.CommandConfigText() // connect reports a bad file
-		if file, err := clientconfig.Parse(text); err == nil {
-			for _, key := range file.Ignored() {
-				c.require(!slices.Contains(own, key), "%s is not read from a file: move it to --command-property", key)
-			}
+		file, _ := clientconfig.Properties(text)
+		for _, key := range own {
+			// connect warns that a file's read_committed is ignored.
+			c.require(key != "isolation.level" || file[key] != "read_committed", "%s is not read from a file: move it to --command-property", key)
+			all[key] = cmp.Or(all[key], file[key])
 		}
 	}
 	return all
@@ -62,12 +63,16 @@ func produce(ctx context.Context, c *call) error {
 
 func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
 
+// defaultFormatters are the old and the new name of the class that formatRecord stands for.
+var defaultFormatters = []string{"kafka.tools.DefaultMessageFormatter", "org.apache.kafka.tools.consumer.DefaultMessageFormatter"}
+
 func consume(ctx context.Context, c *call) error {
 	format := c.properties("formatter-property", "print.timestamp", "print.partition", "print.offset", "print.headers", "print.key", "print.value",
 		"key.separator", "line.separator", "headers.separator", "null.literal", "key.deserializer", "value.deserializer")
 	for _, key := range []string{"key.deserializer", "value.deserializer"} {
 		c.require(format[key] == "" || strings.HasSuffix(format[key], ".StringDeserializer"), "%s supports only StringDeserializer", key)
 	}
+	c.require(!c.has("formatter") || slices.Contains(defaultFormatters, c.value("formatter")), "--formatter supports only DefaultMessageFormatter")
 	limit, idle := c.number("max-messages", 64), time.Duration(c.number("timeout-ms", 32))*time.Millisecond
 	opts, group := consumerOptions(c)
 	client, err := c.connect(ctx, 1, patience)

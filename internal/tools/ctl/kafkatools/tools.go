@@ -43,7 +43,7 @@ var tools = map[string]tool{
 		"property=reader-property command-property= producer-property=command-property request-required-acks= compression-codec=", 0, produce},
 	"kafka-console-consumer": {"consume", connectionFlags + "consumer.config=command-config topic= include= whitelist=include from-beginning " +
 		"group= max-messages= timeout-ms= partition= offset= isolation-level= formatter-property= property=formatter-property " +
-		"command-property= consumer-property=command-property", 0, consume},
+		"formatter= command-property= consumer-property=command-property", 0, consume},
 	"kafka-consumer-groups":     {"group", connectionFlags + "list describe group= all-groups offsets", 0, groups},
 	"kafka-broker-api-versions": {"status", connectionFlags, 0, apiVersions},
 	"cub": {"status", "b=bootstrap-server bootstrap_broker_list=bootstrap-server bootstrap-broker-list=bootstrap-server c=command-config " +

@@ -128,6 +128,25 @@ func TestGroupsContinueAndTheirTextIsInert(t *testing.T) {
 	}
 }
 
+func TestConsoleToolsReadTheirFile(t *testing.T) {
+	t.Parallel()
+	file := t.TempDir() + "/client.properties"
+	if err := os.WriteFile(file, []byte("acks=1\ncompression.type=gzip\ngroup.id=filed\nauto.offset.reset=earliest\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	address := testcluster.Start(t, testcluster.Options{Config: promptGroups}).Kafka
+	succeed(t, address, `printf 'a\n' | kafka-console-producer --broker-list $B --topic t --producer.config `+file)
+	consumer := "kafka-console-consumer --bootstrap-server $B --topic t --max-messages 1 --timeout-ms 60000 --consumer.config " + file
+	for _, flags := range []string{" --formatter kafka.tools.DefaultMessageFormatter", " --consumer-property group.id=given"} {
+		if out := succeed(t, address, consumer+flags); out != "a\n" {
+			t.Errorf("with%s: read %q", flags, out)
+		}
+	}
+	if out := succeed(t, address, "kafka-consumer-groups --bootstrap-server $B --list"); out != "filed\ngiven\n" {
+		t.Errorf("groups: %q", out)
+	}
+}
+
 // firstWrite calls a function when a tool first writes.
 type firstWrite struct{ then func() }
 
@@ -171,7 +190,7 @@ func TestZooKeeperWithoutBrokersIsAnError(t *testing.T) {
 
 func TestWhatHasNoTranslationIsRefused(t *testing.T) {
 	file := t.TempDir() + "/consumer.properties"
-	if err := os.WriteFile(file, []byte("group.id=g\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("isolation.level=read_committed\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{ // none of them gets as far as connecting
@@ -185,7 +204,8 @@ func TestWhatHasNoTranslationIsRefused(t *testing.T) {
 		"kafka-topics --alter --topic a --config x=1":                    "--config cannot be combined with --alter",
 		"kafka-console-producer --topic a --property parse.headers=true": "parse.headers is not supported\nnext: chronikctl produce --help",
 		"kafka-console-consumer --topic a --offset 1":                    "--offset needs --partition",
-		"kafka-console-consumer --topic a --consumer.config " + file:     "group.id is not read from a file",
+		"kafka-console-consumer --topic a --consumer.config " + file:     "isolation.level is not read from a file",
+		"kafka-console-consumer --topic a --formatter a.B":               "only DefaultMessageFormatter\nnext: chronikctl consume --help",
 		"kafka-consumer-groups --reset-offsets":                          "chronikctl group --help",
 		"kafka-configs.sh --describe":                                    "chronikctl config --help",
 		"kafka-storage format --add-scram=SCRAM-SHA-256=[password=s3]":   "chronikctl user create --help",
