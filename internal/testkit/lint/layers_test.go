@@ -24,7 +24,7 @@ var leaves = []string{"chronikapi", "clock", "config", "pause", "platform", "she
 // siblings lists the arrows allowed inside a layer.
 var siblings = map[string][]string{
 	"clock":  {"chronikapi", "pause"},
-	"config": {"textfile"},
+	"config": {"pause", "textfile"},
 
 	"readcache": {"offheap", "recordbatch"},
 	"wal":       {"offheap", "vfs"},
