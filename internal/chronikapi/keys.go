@@ -39,6 +39,7 @@ const (
 	ClaimStore         int16 = 20022
 	DescribeStore      int16 = 20023
 	DiscardDamage      int16 = 20024
+	ListClients        int16 = 20025
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.

@@ -36,6 +36,7 @@ var apis = [...]struct {
 	ClaimStore - FirstKey:         {"ClaimStore", new(ClaimStoreResponse).RequestKind},
 	DescribeStore - FirstKey:      {"DescribeStore", new(DescribeStoreResponse).RequestKind},
 	DiscardDamage - FirstKey:      {"DiscardDamage", new(DiscardDamageResponse).RequestKind},
+	ListClients - FirstKey:        {"ListClients", new(ListClientsResponse).RequestKind},
 }
 
 func (*NodeInfoRequest) Key() int16                    { return NodeInfo }
@@ -276,3 +277,12 @@ func (*DiscardDamageResponse) Key() int16                   { return DiscardDama
 func (r *DiscardDamageResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
 func (r *DiscardDamageResponse) ReadFrom(b []byte) error    { return decode(b, r) }
 func (r *DiscardDamageResponse) RequestKind() kmsg.Request  { return kind[DiscardDamageRequest](r) }
+
+func (*ListClientsRequest) Key() int16                    { return ListClients }
+func (r *ListClientsRequest) AppendTo(b []byte) []byte    { return appendMessage(b, r.Version, r) }
+func (r *ListClientsRequest) ReadFrom(b []byte) error     { return decode(b, r) }
+func (r *ListClientsRequest) ResponseKind() kmsg.Response { return kind[ListClientsResponse](r) }
+func (*ListClientsResponse) Key() int16                   { return ListClients }
+func (r *ListClientsResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
+func (r *ListClientsResponse) ReadFrom(b []byte) error    { return decode(b, r) }
+func (r *ListClientsResponse) RequestKind() kmsg.Request  { return kind[ListClientsRequest](r) }
