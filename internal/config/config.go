@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -128,6 +129,12 @@ func (c *Config) Nodes() int { return max(1, len(c.Peers)) }
 // Joins reports whether this node joins the cluster of its peers, because it is not one of the founders.
 func (c *Config) Joins() bool {
 	return len(c.Peers) > 0 && !slices.ContainsFunc(c.Peers, func(p Peer) bool { return p.ID == c.NodeID })
+}
+
+// founds reports whether the node would found a cluster. Otherwise Peers says nothing about the size of its cluster.
+func (c *Config) founds() bool {
+	_, err := os.Stat(filepath.Join(c.DataDir, "meta.properties"))
+	return err != nil && c.ClusterID == "" && !c.Joins()
 }
 
 // Value returns the value of a key as text, for reports.

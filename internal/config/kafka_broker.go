@@ -289,8 +289,10 @@ var ErrReadOnly = errors.New("setting is read-only")
 func NormalizeDynamicBroker(name, value string) (string, error) {
 	s := BrokerSetting(name)
 	switch {
+	case s == nil && strings.HasPrefix(name, "listener.name."):
+		return "", fmt.Errorf("%w: %s is not supported: settings apply to all listeners", ErrUnknownSetting, name)
 	case s == nil:
-		return "", fmt.Errorf("%w: %s", ErrUnknownSetting, name)
+		return "", fmt.Errorf("%w: Unknown broker config name: %s", ErrUnknownSetting, name)
 	case s.refusal(value) != nil:
 		return "", s.refusal(value)
 	case s.ReadOnly:

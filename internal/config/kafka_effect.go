@@ -37,7 +37,7 @@ func (s *Setting) Warning(value string, source ValueSource, finalized bool) stri
 	return ""
 }
 
-// Warnings returns the warnings about the Kafka settings that the node is started with, each with the origin of the value.
+// Warnings returns the warnings about the peers and the Kafka settings that the node is started with, the latter with their origins.
 func (c *Config) Warnings(finalized bool) []string {
 	var all []string
 	for _, name := range c.KafkaNames() {
@@ -49,6 +49,9 @@ func (c *Config) Warnings(finalized bool) []string {
 	if v, set := os.LookupEnv(variable); set && v == "" && c.Source(kafkaPrefix+logCleanupPolicy).Kind == FromDefault {
 		all = append(all, fmt.Sprintf("environment %s: an empty variable has no effect, so old records are deleted; to keep them, set it to %s",
 			variable, emptyVariable))
+	}
+	if c.Nodes()%2 == 0 && c.founds() {
+		all = append(all, fmt.Sprintf("a new node would not start: a cluster has 1, 3 or 5 founders, and there are %d peers; if the cluster exists, set cluster_id", c.Nodes()))
 	}
 	return all
 }

@@ -54,6 +54,7 @@ type Setting struct {
 
 	clusterWide bool     // a value for one broker is ignored
 	wasStatic   bool     // builds before metadata.EffectiveSettingsVersion refuse or ignore it in the metadata
+	anyNegative bool     // every negative number is stored as -1, the only one that earlier builds read
 	min, max    float64  // bounds of a number
 	oneOf       []string // allowed values of a string or of the elements of a list; nil allows any
 	check       func(value string) error
@@ -88,6 +89,9 @@ func (s *Setting) Normalize(value string) (string, error) {
 		n, err := strconv.ParseInt(v, 10, bits)
 		if err != nil {
 			return "", s.invalid(value, "Not a number of type "+s.Type.String())
+		}
+		if s.anyNegative {
+			n = max(n, -1)
 		}
 		if float64(n) < s.min || float64(n) > s.max {
 			return "", s.invalid(value, s.bounds())
@@ -191,6 +195,7 @@ func (s Setting) synonyms(same ...Synonym) Setting       { s.Synonyms = same; re
 func (s Setting) synonym(name string) Setting            { s.Synonyms = []Synonym{{name, 1}}; return s }
 func (s Setting) deferred(effect string) Setting         { s.Deferred = effect; return s }
 func (s Setting) newlyDynamic() Setting                  { s.wasStatic = true; return s }
+func (s Setting) orNegative() Setting                    { s.anyNegative = true; return s }
 func (s Setting) onlyClusterWide() Setting               { s.clusterWide = true; return s }
 
 // noEffect marks a setting that has no effect, for the reason that was given as its Doc.

@@ -139,6 +139,7 @@ func TestNormalize(t *testing.T) {
 		{RetentionMs, " 5 ", "5"}, {RetentionMs, "+5", "5"}, {RetentionMs, "-1", "-1"}, {RetentionMs, "-5", refused}, {RetentionMs, "", refused},
 		{RetentionMs, "abc", refused}, {RetentionMs, "1e3", refused}, {RetentionBytes, "9223372036854775807", "9223372036854775807"},
 		{RetentionBytes, "9223372036854775808", refused}, {MaxMessageBytes, "2147483648", refused}, {MaxMessageBytes, "-1", refused},
+		{RetentionBytes, "-2", "-1"}, {RetentionBytes, "-9223372036854775808", "-1"}, {RetentionMs, "-2", refused},
 		{SegmentBytes, "13", refused}, {SegmentBytes, "1048576", "1048576"}, {MinInsyncReplicas, "0", refused},
 		{CleanupPolicy, "delete , compact", "delete,compact"}, {CleanupPolicy, "shred", refused}, {CleanupPolicy, " ", ""},
 		{CleanupPolicy, "delete,delete", "delete"}, {CleanupPolicy, ",", refused}, {CleanupPolicy, "delete,", refused},

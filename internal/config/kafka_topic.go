@@ -100,7 +100,7 @@ var topicSettings = []Setting{
 		deferred("the topic's records are not uploaded to the store, so backups lack them"),
 	boolean(RemoteDeleteOnDisable, false, "Whether tiering may be turned off, which deletes the records that only the store has."),
 	boolean(RemoteStorageEnable, false, "Whether the topic is tiered: the disks keep only what local.retention.ms and local.retention.bytes allow, and the store has the rest."),
-	number(RetentionBytes, TypeLong, -1, -1, "The size of a partition above which old segments are deleted; -1 for no limit.").synonym("log.retention.bytes"),
+	number(RetentionBytes, TypeLong, -1, -1, "The size of a partition above which old segments are deleted; -1 for no limit.").orNegative().synonym("log.retention.bytes"),
 	number(RetentionMs, TypeLong, 604800000, -1, "The age above which segments are deleted; -1 for no limit.").
 		synonyms(Synonym{"log.retention.ms", 1}, Synonym{"log.retention.minutes", 60_000}, Synonym{"log.retention.hours", 3_600_000}),
 	number(SegmentBytes, TypeInt, 1073741824, 1<<20, "The size at which a new segment is started.").synonym("log.segment.bytes"),

@@ -102,7 +102,18 @@ var ignoredGroups = []unsupportedGroup{
 			producer.purgatory.purge.interval.requests queued.max.request.bytes socket.connection.setup.timeout.max.ms
 			socket.connection.setup.timeout.ms socket.listen.backlog.size socket.receive.buffer.bytes socket.send.buffer.bytes`,
 		dynamic: `background.threads num.io.threads num.network.threads num.recovery.threads.per.data.dir`},
+	{why: internalToKafka,
+		static: `controller.performance.always.log.threshold.ms controller.performance.sample.period.ms group.consumer.regex.refresh.interval.ms
+			group.share.initialize.retry.interval.ms group.share.persister.class.name internal.metadata.delete.delay.millis
+			internal.metadata.log.segment.bytes internal.metadata.max.batch.size.in.bytes log.initial.task.delay.ms
+			producer.id.expiration.check.interval.ms remote.log.index.file.cache.ttl.ms remote.log.manager.task.retry.backoff.max.ms
+			remote.log.manager.task.retry.backoff.ms remote.log.manager.task.retry.jitter server.max.startup.time.ms
+			share.coordinator.cold.partition.snapshot.interval.ms share.coordinator.state.topic.prune.interval.ms
+			unclean.leader.election.interval.ms unstable.api.versions.enable unstable.feature.versions.enable`},
 }
+
+// internalToKafka is the reason for the settings that Kafka neither documents nor describes.
+const internalToKafka = "it is internal to Kafka"
 
 // refusedGroups would weaken security, expose a listener or endanger data if they were ignored. They include all of Kafka's secrets.
 var refusedGroups = []unsupportedGroup{

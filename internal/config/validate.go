@@ -202,7 +202,7 @@ func isUnspecified(host string) bool {
 }
 
 func (c *Config) checkReplication() error {
-	nodes := c.Nodes()
+	nodes, automatic := c.Nodes(), c.ReplicationFactor == 0 && c.Kafka[DefaultReplicationFactor] == ""
 	both := []struct {
 		key, kafka string
 		value      *int
@@ -229,12 +229,17 @@ func (c *Config) checkReplication() error {
 			*b.value = b.automatic
 		}
 	}
-	if c.ReplicationFactor > nodes {
-		return c.where("replication_factor", fmt.Errorf("%w: replication_factor is %d, but the cluster has %d node(s)", ErrContradiction, c.ReplicationFactor, nodes))
+	replicas := c.ReplicationFactor
+	switch founds := c.founds(); {
+	case founds && replicas > nodes:
+		return c.where("replication_factor", fmt.Errorf("%w: replication_factor is %d, but a new cluster would have %d node(s); add [[peers]], or if the cluster exists, set cluster_id",
+			ErrContradiction, replicas, nodes))
+	case !founds && automatic: // the cluster may have grown
+		replicas = 3
 	}
-	if c.MinInsyncReplicas > c.ReplicationFactor {
+	if c.MinInsyncReplicas > replicas {
 		return c.where("min_insync_replicas", fmt.Errorf("%w: min_insync_replicas is %d, but replication_factor is %d: no write with acks=all could succeed",
-			ErrContradiction, c.MinInsyncReplicas, c.ReplicationFactor))
+			ErrContradiction, c.MinInsyncReplicas, replicas))
 	}
 	return nil
 }
