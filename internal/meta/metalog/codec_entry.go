@@ -16,6 +16,8 @@ const (
 	MaxEntryBytes = 2 << 20
 	// MaxGroupBytes bounds one proposal including the headers of its entries.
 	MaxGroupBytes = 4 << 20
+	// MaxLargeGroupBytes replaces it after AllowLarge. Only the leader checks either; any member stores a proposal that fits a slot.
+	MaxLargeGroupBytes = defaultSlotBytes - 1<<20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -261,7 +261,7 @@ func (l *Log) Propose(ctx context.Context, p Proposal) (offset int64, err error)
 		author = new(author.Bounded())
 	}
 	guard, _ := ctx.Value(guardKey{}).(func(uint64) bool)
-	return l.propose(ctx, &proposal{events: p, placed: placed, author: author, guard: guard})
+	return l.propose(ctx, &proposal{events: p, placed: placed, author: author, guard: guard, large: ctx.Value(largeKey{}) != nil})
 }
 
 // ChangeVoters replaces the voters by a set that differs by one member. It returns after the change is committed and applied.

@@ -25,6 +25,7 @@ type proposal struct {
 	placed func()                 // see NotifyPlaced; may be nil
 	author *metadata.Author       // see WithAuthor; nil for the cluster itself
 	guard  func(term uint64) bool // see WithGuard; may be nil
+	large  bool                   // see AllowLarge
 	next   *proposal              // of the same Series
 	state  atomic.Int32
 	empty  bool // has no events; only the owner uses it
@@ -48,6 +49,13 @@ type guardKey struct{}
 // Propose returns ErrNotController. admits runs on the owner goroutine and must be quick.
 func WithGuard(ctx context.Context, admits func(term uint64) bool) context.Context {
 	return context.WithValue(ctx, guardKey{}, admits)
+}
+
+type largeKey struct{}
+
+// AllowLarge returns a context with which Propose accepts MaxLargeGroupBytes. It is for rare changes that must not be split.
+func AllowLarge(ctx context.Context) context.Context {
+	return context.WithValue(ctx, largeKey{}, true)
 }
 
 type authorKey struct{}
@@ -146,7 +154,7 @@ func (o *owner) append(p *proposal) error {
 		}
 		size += core.EntryHeaderSize + len(entries[i].Payload)
 	}
-	if size > MaxGroupBytes {
+	if size > MaxGroupBytes && !p.large || size > MaxLargeGroupBytes {
 		return fmt.Errorf("propose: %w: %d bytes in %d events", ErrTooLarge, size, len(events))
 	}
 	if p.voters != nil {
