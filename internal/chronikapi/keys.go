@@ -40,6 +40,7 @@ const (
 	DescribeStore      int16 = 20023
 	DiscardDamage      int16 = 20024
 	ListClients        int16 = 20025
+	Apply              int16 = 20026
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.

@@ -37,6 +37,7 @@ var apis = [...]struct {
 	DescribeStore - FirstKey:      {"DescribeStore", new(DescribeStoreResponse).RequestKind},
 	DiscardDamage - FirstKey:      {"DiscardDamage", new(DiscardDamageResponse).RequestKind},
 	ListClients - FirstKey:        {"ListClients", new(ListClientsResponse).RequestKind},
+	Apply - FirstKey:              {"Apply", new(ApplyResponse).RequestKind},
 }
 
 func (*NodeInfoRequest) Key() int16                    { return NodeInfo }
@@ -286,3 +287,12 @@ func (*ListClientsResponse) Key() int16                   { return ListClients }
 func (r *ListClientsResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
 func (r *ListClientsResponse) ReadFrom(b []byte) error    { return decode(b, r) }
 func (r *ListClientsResponse) RequestKind() kmsg.Request  { return kind[ListClientsRequest](r) }
+
+func (*ApplyRequest) Key() int16                    { return Apply }
+func (r *ApplyRequest) AppendTo(b []byte) []byte    { return appendMessage(b, r.Version, r) }
+func (r *ApplyRequest) ReadFrom(b []byte) error     { return decode(b, r) }
+func (r *ApplyRequest) ResponseKind() kmsg.Response { return kind[ApplyResponse](r) }
+func (*ApplyResponse) Key() int16                   { return Apply }
+func (r *ApplyResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
+func (r *ApplyResponse) ReadFrom(b []byte) error    { return decode(b, r) }
+func (r *ApplyResponse) RequestKind() kmsg.Request  { return kind[ApplyRequest](r) }
