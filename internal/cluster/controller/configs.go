@@ -233,10 +233,11 @@ func checkMinISR(im *metadata.Image, ev *metadata.ConfigChanged) error {
 	if !set && !slices.Contains(ev.Remove, config.MinInsyncReplicas) {
 		return nil
 	}
-	for t := range im.Topics() {
-		if ev.Resource == metadata.ResourceTopic && t.Name != ev.Name {
-			continue
-		}
+	topics := im.Topics()
+	if ev.Resource == metadata.ResourceTopic {
+		topics = slices.Values([]*metadata.Topic{im.Topic(ev.Name)})
+	}
+	for t := range topics {
 		if _, own := im.Config(metadata.ResourceTopic, t.Name)[config.MinInsyncReplicas]; own && ev.Resource != metadata.ResourceTopic {
 			continue
 		}

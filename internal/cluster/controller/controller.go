@@ -73,6 +73,7 @@ type Controller struct {
 	Store     *Store
 	Restores  *Restores
 	Rollbacks *Rollbacks
+	Applies   *Applies
 	Healing   *Healing
 
 	*proposer
@@ -131,6 +132,7 @@ func New(o Options) *Controller {
 	c.Restores = &Restores{proposer: p, settings: c.settings, topics: c.topics, readDisks: c.readDisks, alterUser: c.alterUser,
 		createACLs: c.CreateACLs, alterConfigs: c.IncrementalAlterConfigs}
 	c.Rollbacks = &Rollbacks{proposer: p, settings: c.settings, topics: c.topics, history: o.History, readDisks: c.readDisks}
+	c.Applies = &Applies{rb: c.Rollbacks, warn: c.warnOfSettings}
 	return c
 }
 

@@ -37,6 +37,7 @@
 //	trash_requests.go what users do with the trash; trash_operations.go: what operations do not wait for
 //	partitions.go     CreatePartitions and checks of manual assignments
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go
+//	apply.go          a described state, reached in one proposal; apply_steps.go: the differences; apply_plan.go: their risks
 //	configs.go        IncrementalAlterConfigs and AlterConfigs
 //	group_configs.go  what the settings of groups must satisfy
 //	setting_warnings.go  log lines about settings that have no effect, or get one

@@ -83,7 +83,7 @@ func (rb *Rollbacks) Rollback(ctx context.Context, r Rollback) (*RollbackPlan, e
 		by.Reason = s.reason(by.Reason)
 		ctx = metalog.WithAuthor(ctx, by)
 	}
-	last, err := rb.proposeAt(ctx, "roll back", func(d *draft) error {
+	last, err := rb.proposeAt(metalog.AllowLarge(ctx), "roll back", func(d *draft) error {
 		if err := rb.draftRollback(d, &r, s, plan); err != nil {
 			return err
 		}
@@ -146,14 +146,8 @@ func (rb *Rollbacks) draftRollback(d *draft, r *Rollback, s *rollbackScope, plan
 			}
 		}
 	}
-	if err := rb.takeSteps(d, plan.Steps); err != nil {
+	if err := rb.takePlan(d, plan.Steps, s.disks); err != nil {
 		return err
-	}
-	risks := rb.topics.trashRisks(now, d.image(), s.disks)
-	for i := range plan.Steps {
-		if step := &plan.Steps[i]; step.Kind == metadata.UndoDelete && risks[step.TopicID].Reason != "" {
-			step.Reason = "the topic did not exist; " + risks[step.TopicID].Reason
-		}
 	}
 	for i := 0; r.Authorize != nil && i < len(plan.Steps); i++ {
 		if err := r.Authorize(now, &plan.Steps[i]); err != nil {

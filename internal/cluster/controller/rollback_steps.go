@@ -6,6 +6,21 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
+// takePlan is takeSteps, and notes which deletions are final.
+func (rb *Rollbacks) takePlan(d *draft, steps []metadata.UndoStep, space *disks) error {
+	now := d.image()
+	if err := rb.takeSteps(d, steps); err != nil {
+		return err
+	}
+	risks := rb.topics.trashRisks(now, d.image(), space)
+	for i := range steps {
+		if step := &steps[i]; step.Kind == metadata.UndoDelete && risks[step.TopicID].Reason != "" {
+			step.Reason = "the topic did not exist; " + risks[step.TopicID].Reason
+		}
+	}
+	return nil
+}
+
 // takeSteps adds the events of a rollback's steps. A step that would be refused as a request is left out: it is marked
 // as impossible, with the reason (B4).
 func (rb *Rollbacks) takeSteps(d *draft, steps []metadata.UndoStep) error {

@@ -316,8 +316,8 @@ func TestRollbackRefusals(t *testing.T) {
 		}
 	}
 
-	// 90 values of 60,000 bytes need more than one proposal.
-	long := "0:1" + strings.Repeat(",0:1", 15_000)
+	// 90 values of 100,000 bytes need more than one proposal.
+	long := "0:1" + strings.Repeat(",0:1", 25_000)
 	for some := range slices.Chunk(names, 30) {
 		alter(t, c, "anna", "leader.replication.throttled.replicas", &long, some...)
 	}

@@ -85,8 +85,10 @@ func (s *Server) Closed() bool {
 }
 
 // accessFor returns the access of a client to one request, nil without an authorizer.
-func (g *guard) accessFor(key int16, c authz.Client) *access {
-	im := g.image()
+func (g *guard) accessFor(key int16, c authz.Client) *access { return g.accessAt(g.image(), key, c) }
+
+// accessAt is accessFor at an image.
+func (g *guard) accessAt(im *metadata.Image, key int16, c authz.Client) *access {
 	a := g.authorizerAt(im)
 	if a == nil {
 		return nil

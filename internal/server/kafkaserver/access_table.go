@@ -102,6 +102,7 @@ func init() {
 		kmsg.Key(chronikapi.StartOperation):     onCluster(alter),
 		kmsg.Key(chronikapi.CancelOperation):    onCluster(alter),
 		kmsg.Key(chronikapi.Rollback):           all(onCluster(alter), checkMetadataLog), // and the rights of each step: refuseStep
+		kmsg.Key(chronikapi.Apply):              checkApply,
 		kmsg.Key(chronikapi.ChangeSecurity):     onCluster(alter),
 		kmsg.Key(chronikapi.ElectUnclean):       onCluster(alter),
 		kmsg.Key(chronikapi.DiscardDamage):      all(onCluster(alter), whole(metadata.OpDelete, metadata.ACLTopic, "Topic")),

@@ -101,6 +101,8 @@ func readOnly(req kmsg.Request) bool {
 		return r.ValidateOnly
 	case *chronikapi.RollbackRequest:
 		return r.ValidateOnly
+	case *chronikapi.ApplyRequest:
+		return r.ValidateOnly
 	case *chronikapi.CreateMirrorRequest:
 		return r.ValidateOnly
 	case *chronikapi.ChangeMirrorRequest:

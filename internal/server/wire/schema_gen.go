@@ -918,4 +918,39 @@ var requestSchemas = map[int16][]schemaField{
 			{name: "Outcome", kind: walkString},
 		}},
 	},
+	20026: { // ApplyRequest
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "Name", kind: walkString},
+			{name: "Partitions", kind: walkSkip, size: 4},
+			{name: "ReplicationFactor", kind: walkSkip, size: 4},
+			{name: "Settings", kind: walkArray, elem: []schemaField{
+				{name: "Name", kind: walkString},
+				{name: "Value", kind: walkString},
+			}},
+		}},
+		{name: "Settings", kind: walkArray, elem: []schemaField{
+			{name: "Type", kind: walkString},
+			{name: "Name", kind: walkString},
+			{name: "Settings", kind: walkArray, elem: []schemaField{
+				{name: "Name", kind: walkString},
+				{name: "Value", kind: walkString},
+			}},
+		}},
+		{name: "ACLs", kind: walkArray, elem: []schemaField{
+			{name: "Resource", kind: walkString},
+			{name: "Pattern", kind: walkString},
+			{name: "Name", kind: walkString},
+			{name: "Principal", kind: walkString},
+			{name: "Host", kind: walkString},
+			{name: "Operation", kind: walkString},
+			{name: "Permission", kind: walkString},
+		}},
+		{name: "Prune", kind: walkArray, elem: []schemaField{
+			{name: "Kind", kind: walkString},
+			{name: "Prefix", kind: walkString},
+		}},
+		{name: "AllowLoss", kind: walkSkip, size: 1},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+		{name: "Digest", kind: walkString},
+	},
 }

@@ -3,6 +3,8 @@ package metaclient
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,6 +19,11 @@ import (
 func (c *Client) Apply(ctx context.Context, req *chronikapi.ApplyRequest) (*chronikapi.ApplyResponse, error) {
 	if err := req.CheckSize(); err != nil {
 		return nil, cli.Failf("%v", err)
+	}
+	for _, t := range req.Topics {
+		if i := slices.IndexFunc(t.Settings, func(v chronikapi.ApplyValue) bool { return len(v.Value) > math.MaxInt16 }); i >= 0 { // encoding would cut it
+			return nil, cli.Failf("%s of topic %s is longer than %d bytes", cli.Printable(t.Settings[i].Name), cli.Printable(t.Name), math.MaxInt16)
+		}
 	}
 	opts := []kgo.Opt{kgo.RequestTimeoutOverhead(chronikapi.ApplyTime + 5*time.Second)}
 	if !req.ValidateOnly { // the refusal of a second attempt would hide that the first one may have succeeded

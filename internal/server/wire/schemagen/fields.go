@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"go/ast"
 	"go/types"
 	"regexp"
@@ -29,6 +30,9 @@ var (
 	kinds = map[string]string{"String": "String", "Bytes": "Bytes", "ArrayLen": "Array", "string": "String", "bytes": "Bytes"}
 )
 
+// literals are the function literals that encoders have assigned to variables, by name.
+var literals = map[string]ast.Node{}
+
 // read appends the fields that a part of an encoder writes. f has the name and the versions that apply there. Unknown code is skipped:
 // TestWalkerMatchesEveryRequest in wire fails if a field is missing.
 func read(out []field, node ast.Node, f field) []field {
@@ -36,6 +40,10 @@ func read(out []field, node ast.Node, f field) []field {
 	case *ast.BlockStmt:
 		for _, s := range n.List {
 			if a, ok := s.(*ast.AssignStmt); ok {
+				if fn, ok := a.Rhs[0].(*ast.FuncLit); ok {
+					literals[types.ExprString(a.Lhs[0])] = fn
+					continue
+				}
 				f = f.named(a.Rhs[0])
 			}
 			out = read(out, s, f)
@@ -114,8 +122,14 @@ func readCall(out []field, n *ast.CallExpr, f field) []field {
 	}
 	switch types.ExprString(n.Fun) {
 	case "list":
-		f.kind, f.elem = "Array", read(nil, n.Args[2], field{})
+		f.kind, f.elem = "Array", read(nil, cmp.Or(literals[types.ExprString(n.Args[2])], ast.Node(n.Args[2])), field{})
 		return append(out, f)
+	case "w.strings":
+		for _, arg := range n.Args {
+			f.kind = "String"
+			out = append(out, f.named(arg))
+		}
+		return out
 	case "w.tagged":
 		for tag, arg := range n.Args {
 			f := readTagged(arg, tag)
