@@ -62,7 +62,7 @@ var siblings = map[string][]string{
 	"ctl":         {"cli", "health", "metaclient", "mirrorcheck", "registry"},
 	"registry":    {"cli"},
 	"bench":       {"cli", "health", "metaclient"},
-	"top":         {"cli", "health", "metaclient"},
+	"top":         {"cli", "health", "metaclient", "registry"},
 	"metaclient":  {"cli", "health"},
 	"health":      {"cli"},
 	"mirrorcheck": {"cli", "health", "metaclient"},

@@ -72,7 +72,7 @@ func TestProducePlacesJSONLines(t *testing.T) {
 	}{
 		{"-o jsonl", `{"topic":"three","partition":2,"offset":0,"line":3}`, 0},
 		{"three -p 1 -o jsonl", `{"topic":"three","partition":1,"offset":1,"line":3}`, 0},
-		{"one", "line 3: topic one has no partition 2, only 0 to 0: add partitions, or let the key decide with --ignore partition (1 record written before it)", 1},
+		{"one", "line 3: topic one has no partition 2, only 0 to 0 (1 record written before it)", 1},
 		{"one --ignore partition,timestamp -o jsonl", `{"topic":"one","partition":0,"offset":2,"line":3}`, 0},
 		{"new --create --ignore partition -o jsonl", `"line":3}`, 0},
 		{"one --ignore key", "must be partition or timestamp", cli.ExitUsage},

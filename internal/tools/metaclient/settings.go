@@ -17,6 +17,8 @@ import (
 // PasswordVariable is the environment variable with the password of sasl.username, if sasl.password is not set.
 const PasswordVariable = "CHRONIK_PASSWORD"
 
+const registryURL = "schema.registry.url"
+
 // settingDocs describes the keys of -X, which have librdkafka's names and meanings, or Java's where librdkafka has none.
 var settingDocs = map[string]string{
 	"client.id":                             "the client id that brokers see",
@@ -52,6 +54,10 @@ var settingDocs = map[string]string{
 	"ssl.enabled.protocols":                 "TLSv1.2, TLSv1.3 or both",
 	"ssl.endpoint.identification.algorithm": "none accepts a trusted certificate for any host name",
 	"enable.ssl.certificate.verification":   "false trusts any broker",
+	registryURL:                             "the schema registry of consume --decode, produce --schema and chronik-top",
+	"schema.registry.username":              "its user",
+	"schema.registry.password":              "that user's password, or file:PATH; default: CHRONIK_REGISTRY_PASSWORD",
+	"schema.registry.ca.location":           "PEM file of the authorities to trust for it",
 	"request.timeout.ms":                    "how long a broker may wait for its replicas before it answers a producer",
 	"socket.timeout.ms":                     "how long to wait for a response, beyond the time that the request grants the broker",
 	"socket.connection.setup.timeout.ms":    "how long one dial may take",
@@ -69,6 +75,9 @@ func checkSettings(settings map[string]string) error {
 			return e.WithNext("-X %s=VALUE", s)
 		}
 		return e.WithNext("known settings: %s", strings.Join(known, ", "))
+	}
+	if strings.ContainsAny(settings[registryURL], "@?") { // it is shown
+		return cli.Usagef("the URL of a saved registry must have no login or query").WithNext("-X schema.registry.username=NAME -X schema.registry.password=file:PATH")
 	}
 	_, err := settingOptions(settings)
 	return err

@@ -112,12 +112,19 @@ func (t *Target) applyFlags(app *cli.App) error {
 		t.Settings["sasl.username"] = app.User
 	}
 	for _, kv := range app.Settings {
+		if u, ok := strings.CutPrefix(kv, registryURL+"="); ok && u != t.Settings[registryURL] { // a login is only for its own registry
+			maps.DeleteFunc(t.Settings, func(name, _ string) bool { return strings.HasPrefix(name, "schema.registry.") })
+		}
+	}
+	for _, kv := range app.Settings {
 		k, v, ok := strings.Cut(kv, "=")
 		if !ok {
 			return cli.Usagef("-X %s: must be key=value", kv)
 		}
 		if path, ok := strings.CutPrefix(v, "file:"); ok {
 			v = "file:" + absolute(path)
+		} else if k == "schema.registry.ca.location" && v != "" {
+			v = absolute(v)
 		}
 		clientlogin.Override(t.Settings, strings.TrimSpace(k), v)
 	}

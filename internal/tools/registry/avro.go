@@ -1,11 +1,13 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/twmb/avro"
@@ -14,6 +16,7 @@ import (
 // avroCodec converts Avro to plain JSON. The library calls convert for each value, from the leaves up.
 type avroCodec struct {
 	schema  *avro.Schema
+	writer  func() *avro.Schema // with defaults, if they are valid
 	root    *avro.SchemaNode
 	records map[string]*avro.SchemaNode // by full name
 	spent   budget
@@ -21,25 +24,37 @@ type avroCodec struct {
 
 func compileAvro(src *source) (codec, error) {
 	c := &avroCodec{records: map[string]*avro.SchemaNode{}}
-	opts := []avro.SchemaOpt{avro.WithLaxNames(nil), avro.CustomType{Decode: c.convert}}
+	opts := []avro.SchemaOpt{avro.WithLaxNames(nil), avro.CustomType{Decode: c.convert, Encode: c.restore}}
 	for _, name := range logicalTypes {
 		opts = append(opts, avro.CustomType{LogicalType: name, Decode: c.convert})
 	}
+	var err error
+	if c.schema, err = parseAvro(src, opts, withoutDefaults); err != nil {
+		return nil, err
+	}
+	c.writer = sync.OnceValue(func() *avro.Schema {
+		whole, _ := parseAvro(src, opts, func(text string) (string, error) { return text, nil }) // without it, each field must be given
+		return cmp.Or(whole, c.schema)
+	})
+	c.root = c.schema.Root()
+	c.findRecords(c.root)
+	return c, nil
+}
+
+func parseAvro(src *source, opts []avro.SchemaOpt, prepare func(string) (string, error)) (schema *avro.Schema, err error) {
 	var named avro.SchemaCache
 	parsed := map[string]*avro.Schema{} // references to several types of one schema repeat it
 	for _, ref := range append(src.references, reference{text: src.Schema.Schema}) {
-		text, err := withoutDefaults(ref.text)
+		text, err := prepare(ref.text)
 		if err == nil && parsed[text] == nil {
 			parsed[text], err = named.Parse(text, opts...)
 		}
 		if err != nil {
 			return nil, err
 		}
-		c.schema = parsed[text]
+		schema = parsed[text]
 	}
-	c.root = c.schema.Root()
-	c.findRecords(c.root)
-	return c.decode, nil
+	return schema, nil
 }
 
 func (c *avroCodec) findRecords(node *avro.SchemaNode) {

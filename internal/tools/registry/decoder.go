@@ -15,11 +15,8 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
-// The record headers that name a schema, for data without a prefix.
-const (
-	KeyHeader   = "__key_schema_id"
-	ValueHeader = "__value_schema_id"
-)
+// HeaderOf returns the record header that names the schema of a part, "key" or "value", without a prefix.
+func HeaderOf(part string) string { return "__" + part + "_schema_id" }
 
 // Schema names the schema of a decoded key or value.
 type Schema struct {
@@ -65,15 +62,18 @@ type frame struct {
 	indexes  []byte // the rest of the header. Without one, Protobuf's message indexes begin the payload.
 }
 
-// codec decodes the records of one schema. message is the name of the type, if the schema has several.
-type codec func(f frame) (doc []byte, message string, err error)
+// codec converts the records of one schema. message is the name of the type, if the schema has several.
+type codec interface {
+	decode(f frame) (doc []byte, message string, err error)
+	encode(doc []byte, message string) (payload []byte, err error)
+}
 
 // cached is a compiled schema, or the reason why there is none.
 type cached struct {
-	decode codec
-	kind   string
-	err    error
-	at     time.Time
+	codec
+	kind string
+	err  error
+	at   time.Time
 }
 
 // Decoder decodes keys and values.
@@ -92,7 +92,7 @@ func New(c Config) (*Decoder, error) {
 // Close closes the connections.
 func (d *Decoder) Close() { d.client.http.CloseIdleConnections() }
 
-// Decode decodes a key or value. header is the value of its KeyHeader or ValueHeader, or nil. The result is nil if the data names no schema.
+// Decode decodes a key or value. header is the value of its HeaderOf, or nil. The result is nil if the data names no schema.
 func (d *Decoder) Decode(ctx context.Context, data, header []byte) (*Decoded, error) {
 	f, err := unframe(data, header)
 	if f == nil {
@@ -136,7 +136,7 @@ func (d *Decoder) schema(ctx context.Context, id schemaID) (cached, error) {
 	c, size := cached{err: err, at: time.Now()}, 0
 	if err == nil {
 		c.kind, size = src.Type.String(), src.bytes
-		if c.decode, err = compile(ctx, src); err != nil {
+		if c.codec, err = compile(ctx, src); err != nil {
 			c.err = undecodablef("%s (%s) is not valid: %v", id, c.kind, err)
 		}
 	}
@@ -158,11 +158,15 @@ func compile(ctx context.Context, src *source) (codec, error) {
 	case sr.TypeProtobuf:
 		return compileProtobuf(ctx, src)
 	}
-	return decodeJSON, nil
+	return jsonCodec{}, nil
 }
 
-// decodeJSON keeps numbers and the order of fields as they are. Like Confluent's deserializer by default, it does not validate.
-func decodeJSON(f frame) ([]byte, string, error) {
+// jsonCodec keeps numbers and the order of fields as they are. Like Confluent's deserializer by default, it does not validate.
+type jsonCodec struct{}
+
+func (jsonCodec) encode(doc []byte, _ string) ([]byte, error) { return compact(doc) }
+
+func (jsonCodec) decode(f frame) ([]byte, string, error) {
 	if !utf8.Valid(f.payload) {
 		return nil, "", errors.New("it is not UTF-8")
 	}

@@ -3,6 +3,7 @@ package registry
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -39,6 +40,34 @@ func (c *protoCodec) decode(f frame) (doc []byte, name string, err error) {
 		}
 	}
 	return doc, string(message.FullName()), err
+}
+
+func (c *protoCodec) encode(doc []byte, name string) ([]byte, error) {
+	message := messageAt(c.file, []int{0}, true)
+	if name != "" {
+		message = nil
+		for _, full := range []string{name, string(c.file.Package()) + "." + name} {
+			if t, err := c.types.FindMessageByName(protoreflect.FullName(full)); err == nil && t.Descriptor().ParentFile() == c.file {
+				message = t.Descriptor()
+			}
+		}
+	}
+	if message == nil {
+		return nil, fmt.Errorf("the schema has no message %q", name)
+	}
+	m := dynamicpb.NewMessage(message)
+	if err := (protojson.UnmarshalOptions{Resolver: c.types, RecursionLimit: maxNesting + 1}).Unmarshal(doc, m); err != nil {
+		return nil, fmt.Errorf("message %s: %w", message.FullName(), err)
+	}
+	var indexes []int
+	for d := protoreflect.Descriptor(message); d.Parent() != nil; d = d.Parent() {
+		indexes = slices.Insert(indexes, 0, d.Index())
+	}
+	prefix, err := new(sr.ConfluentHeader).AppendEncode(nil, 0, indexes)
+	if err != nil {
+		return nil, err
+	}
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(prefix[5:], m) // without the id
 }
 
 // messageIndexes reads the path to the message in its file: a count and as many indexes, all zigzag varints. A count of 0 means [0].

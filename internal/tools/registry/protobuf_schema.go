@@ -56,7 +56,7 @@ func compileProtobuf(ctx context.Context, src *source) (codec, error) {
 		return nil, err
 	}
 	root, err := all.FindFileByPath(rootFile)
-	return (&protoCodec{file: root, types: dynamicpb.NewTypes(all)}).decode, err
+	return &protoCodec{file: root, types: dynamicpb.NewTypes(all)}, err
 }
 
 // register adds a file and its imports. Building them again frees the compiler's data, and checks them as the runtime library expects.

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/tools/registry"
 )
 
 // Tool is the chronik-top command.
@@ -48,6 +49,7 @@ type options struct {
 	ascii    bool
 	screen   string
 	interval time.Duration
+	registry registry.Options
 }
 
 func build(app *cli.App, root *cobra.Command) {
@@ -62,6 +64,7 @@ func build(app *cli.App, root *cobra.Command) {
 	f.BoolVar(&o.ascii, "ascii", false, "draw with ASCII only")
 	f.StringVar(&o.screen, "screen", "overview", "the first screen: "+strings.Join(screenNames(), ", "))
 	f.DurationVar(&o.interval, "interval", time.Second, "how often status and offsets are sampled")
+	o.registry.Register(f.StringVar, "instead of the profile's, decode records with")
 	_ = root.RegisterFlagCompletionFunc("theme", cobra.FixedCompletions(themeNames, cobra.ShellCompDirectiveNoFileComp))
 	_ = root.RegisterFlagCompletionFunc("screen", cobra.FixedCompletions(screenNames(), cobra.ShellCompDirectiveNoFileComp))
 	root.Use = "chronik-top"
@@ -83,6 +86,9 @@ func runTop(ctx context.Context, app *cli.App, o *options) error {
 		return cli.Usagef("--record and --replay cannot be used together")
 	case !o.once && !app.OutTTY:
 		return cli.Usagef("standard output is not a terminal").WithNext("chronik-top --once")
+	}
+	if _, err := o.registry.Config(app, nil); err != nil && o.registry.User == "" { // the profile may have a user's password
+		return err
 	}
 	if o.theme == "auto" && (app.Getenv("NO_COLOR") != "" || app.Color == "never" || app.Getenv("TERM") == "dumb") {
 		o.theme = "mono"
@@ -148,7 +154,9 @@ func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 	p := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(app.In), tea.WithOutput(app.Out), tea.WithFPS(30), tea.WithoutSignalHandler())
 	wanted := make(watches, 1)
 	inputs, target, wait, err := feed(ctx, app, o, func(client *metaclient.Client) {
-		readRecords(ctx, client, wanted, func(msg recordsMsg) { p.Send(msg) })
+		d := newDecoding(o.registry.Config(app, client.Target.Settings))
+		defer d.close()
+		readRecords(ctx, client, d, wanted, func(msg recordsMsg) { p.Send(msg) })
 	})
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@
 // all state and emits snapshots. Bubbletea's goroutine owns the model, and tells the goroutine of live_records.go which topic to read.
 //
 // Files: input.go (the inputs), live.go and live_groups.go (read a cluster), replay.go (recordings), collector.go (from inputs to snapshots),
-// groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, records.go, snapshot.go, routine.go (events of the store), past.go (the cluster as of an event),
+// groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, records.go, records_decode.go, snapshot.go, routine.go (events of the store), past.go (the cluster as of an event),
 // activity.go (groups and latencies as of a time), model.go, list.go (tables with a selected row),
 // topics.go (rows of topics and partitions), trail.go (from screen to screen), keys.go, filter.go, theme.go, layout.go, view.go, a view_*.go
 // for each screen, once.go, command.go.

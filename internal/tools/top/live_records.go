@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -38,7 +39,7 @@ func (w watches) put(next watch) {
 }
 
 // readRecords reads the records of the watched topic, and nothing while there is none. It returns when ctx is done.
-func readRecords(ctx context.Context, client *metaclient.Client, wanted watches, emit func(recordsMsg)) {
+func readRecords(ctx context.Context, client *metaclient.Client, d *decoding, wanted watches, emit func(recordsMsg)) {
 	var w watch
 	for ctx.Err() == nil {
 		reading, stop := context.WithCancel(ctx)
@@ -46,7 +47,7 @@ func readRecords(ctx context.Context, client *metaclient.Client, wanted watches,
 		go func(w watch) {
 			defer close(ended)
 			if w.topic != "" {
-				followRecords(reading, client, w, emit)
+				followRecords(reading, client, d, w, emit)
 			}
 		}(w)
 		select {
@@ -58,8 +59,11 @@ func readRecords(ctx context.Context, client *metaclient.Client, wanted watches,
 	}
 }
 
-func followRecords(ctx context.Context, client *metaclient.Client, w watch, emit func(recordsMsg)) {
+func followRecords(ctx context.Context, client *metaclient.Client, d *decoding, w watch, emit func(recordsMsg)) {
 	msg := recordsMsg{watch: w.number}
+	if d.decoder != nil {
+		d.trouble, d.failedAt = "", time.Time{}
+	}
 	newest, err := client.Newest(w.topic)
 	if err != nil {
 		msg.trouble = err.Error()
@@ -70,7 +74,9 @@ func followRecords(ctx context.Context, client *metaclient.Client, w watch, emit
 		var fresh []record
 		begin := time.Now()
 		within, cancel := context.WithTimeout(ctx, 3*partTimeout)
-		s, err := newest.Read(within, func(read []*kgo.Record, live int64) { fresh = withRecords(fresh, read, round, live) })
+		decode, done := d.round(ctx)
+		s, err := newest.Read(within, func(read []*kgo.Record, live int64) { fresh = withRecords(fresh, read, round, live, decode) })
+		done()
 		cancel()
 		if ctx.Err() != nil {
 			return
@@ -78,7 +84,7 @@ func followRecords(ctx context.Context, client *metaclient.Client, w watch, emit
 		if s.Replaced || metaclient.Missing(err) && s.Bytes == 0 {
 			msg.records, msg.skipped = nil, 0
 		}
-		msg.records, msg.skipped, msg.waiting, msg.trouble = merged(msg.records, fresh), msg.skipped+s.Skipped, s.Waiting, recordTrouble(err)
+		msg.records, msg.skipped, msg.waiting, msg.trouble = merged(msg.records, fresh), msg.skipped+s.Skipped, s.Waiting, cmp.Or(recordTrouble(err), d.trouble)
 		emit(msg)
 		if pause.For(ctx, restForRecords(s.Bytes, time.Since(begin), err)) != nil {
 			return

@@ -51,7 +51,7 @@ func newerFirst(a, b record) int {
 }
 
 // withRecords returns the newest of the kept records and those of one partition. Offsets from live on are new.
-func withRecords(kept []record, read []*kgo.Record, round int, live int64) []record {
+func withRecords(kept []record, read []*kgo.Record, round int, live int64, decode decodeFunc) []record {
 	var fresh []record
 	var latest time.Time
 	for _, r := range read[max(0, len(read)-maxRecords):] {
@@ -63,7 +63,7 @@ func withRecords(kept []record, read []*kgo.Record, round int, live int64) []rec
 			x.round = round
 		}
 		if len(kept) < maxRecords || newerFirst(x, kept[maxRecords-1]) < 0 {
-			x.copyContent(r)
+			x.copyContent(r, decode)
 			fresh = append(fresh, x)
 		}
 	}
@@ -77,8 +77,8 @@ func merged(a, b []record) []record {
 	return slices.Clone(all[:min(len(all), maxRecords)])
 }
 
-func (x *record) copyContent(r *kgo.Record) {
-	x.key, x.value, x.size = escaped(r.Key, keyBytes), escaped(r.Value, valueBytes), len(r.Value)
+func (x *record) copyContent(r *kgo.Record, decode decodeFunc) {
+	x.key, x.value, x.size = escaped(decode(r, "key", r.Key), keyBytes), escaped(decode(r, "value", r.Value), valueBytes), len(r.Value)
 	for _, h := range r.Headers[:min(len(r.Headers), maxHeaders)] {
 		x.headers = append(x.headers, escaped([]byte(h.Key), keyBytes)+"="+escaped(h.Value, keyBytes))
 	}

@@ -26,9 +26,9 @@ func recordsModel(w, h int) *model {
 	press(m, "3", "r")
 	at := epoch.Add(38 * time.Second)
 	kept := withRecords(nil, []*kgo.Record{{Offset: 7, Timestamp: at.Add(-48 * time.Hour), Key: []byte("anna")},
-		{Offset: 8, Timestamp: at, Key: []byte(hostile), Value: []byte(hostile), Headers: []kgo.RecordHeader{{Key: hostile, Value: []byte(hostile)}}}}, 1, 9)
+		{Offset: 8, Timestamp: at, Key: []byte(hostile), Value: []byte(hostile), Headers: []kgo.RecordHeader{{Key: hostile, Value: []byte(hostile)}}}}, 1, 9, undecoded)
 	kept = withRecords(kept, []*kgo.Record{{Partition: 2, Offset: 1_196_449, Timestamp: at.Add(-time.Second), Key: []byte("ben"),
-		Value: []byte(`{"order":4711,"items":[` + strings.Repeat(`{"name":"Tee","count":2},`, 200) + `]}`), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("4bf92f")}}}}, 2, 0)
+		Value: []byte(`{"order":4711,"items":[` + strings.Repeat(`{"name":"Tee","count":2},`, 200) + `]}`), Headers: []kgo.RecordHeader{{Key: "trace", Value: []byte("4bf92f")}}}}, 2, 0, undecoded)
 	m.Update(recordsMsg{watch: m.records.watch.number, records: kept, skipped: 48_000})
 	return m
 }
@@ -78,7 +78,7 @@ func TestKeptRecordsAreBounded(t *testing.T) {
 	for i := range 3 * maxRecords {
 		read = append(read, &kgo.Record{Offset: int64(i), Key: large, Value: large, Headers: make([]kgo.RecordHeader, 100)})
 	}
-	kept := withRecords(withRecords(nil, read[:maxRecords], 1, 0), read[maxRecords:], 2, 0)
+	kept := withRecords(withRecords(nil, read[:maxRecords], 1, 0, undecoded), read[maxRecords:], 2, 0, undecoded)
 	if r := kept[0]; len(kept) != maxRecords || r.offset != 3*maxRecords-1 || len(r.value) > valueBytes+3 || len(r.key) > keyBytes+3 || len(r.headers) != maxHeaders+1 {
 		t.Errorf("%d records, the first at %d with %d and %d bytes and %d headers", len(kept), r.offset, len(r.key), len(r.value), len(r.headers))
 	}
@@ -118,7 +118,7 @@ func TestRecordsOfACluster(t *testing.T) {
 	wanted, got, ended := make(watches, 1), make(chan recordsMsg, 1000), make(chan struct{})
 	go func() {
 		defer close(ended)
-		readRecords(ctx, client, wanted, func(msg recordsMsg) { got <- msg })
+		readRecords(ctx, client, new(decoding), wanted, func(msg recordsMsg) { got <- msg })
 	}()
 	defer func() { cancel(); <-ended }()
 	for i, c := range [][2]string{{"orders", "hello"}, {"gone", "does not exist"}, {"secret", "may not read"}} {

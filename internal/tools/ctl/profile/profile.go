@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/tools/registry"
 )
 
 func NewCommand(app *cli.App) *cobra.Command {
@@ -100,11 +101,13 @@ func profileListCommand(app *cli.App) *cobra.Command {
 func profileAddCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var replace bool
+	var schemas registry.Options
 	cmd := &cobra.Command{
 		Use: "add NAME -b HOST:PORT,... [-X key=value]...", Short: "Save a profile from -b and -X",
 		Long: `Save a profile from -b and -X, or from --command-config. The first profile becomes the current one.
 
-Only you can read the file. A password can also stay in a file of its own: -X sasl.password=file:PATH.`,
+Only you can read the file. A password can also stay in a file of its own: -X sasl.password=file:PATH.
+--registry is saved for consume --decode, produce --schema and chronik-top. Its password is -X schema.registry.password.`,
 		Example: "  chronikctl profile add dev -b localhost:9092\n  chronikctl profile add prod -b kafka1:9092,kafka2:9092 -X client.id=me --replace",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -125,7 +128,15 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 			env := *app.Env
 			env.ConfigDir, env.Getenv = "", func(string) string { return "" }
 			alone.Env, alone.Profile = &env, ""
+			for name, value := range map[string]string{"url": schemas.URL, "username": schemas.User, "ca.location": schemas.CA} {
+				if value != "" {
+					alone.Settings = append(slices.Clip(alone.Settings), "schema.registry."+name+"="+value)
+				}
+			}
 			target, err := metaclient.ResolveTarget(alone)
+			if err == nil { // the password may come from the environment later
+				_, err = registry.Options{URL: target.Settings["schema.registry.url"], CA: schemas.CA}.Config(alone, nil)
+			}
 			if err != nil {
 				return err
 			}
@@ -143,6 +154,7 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 		},
 	}
 	out.Register(cmd)
+	schemas.Register(cmd.Flags().StringVar, "save")
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace an existing profile")
 	return cmd
 }

@@ -28,6 +28,7 @@ type consumeOptions struct {
 	beginning  bool
 	committed  bool
 	registry   registryOptions
+	filter     filter
 	protocol   metaclient.GroupType
 	// offsetGiven is set if -o was given an offset, not only a format.
 	offsetGiven bool
@@ -45,10 +46,13 @@ Offsets: ` + metaclient.RangeHelp + `
 The format of printed records: %t topic, %p partition, %o offset, %k key, %v value, %d timestamp, %h{%k=%v } headers.
 All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
 
+--key, --header and --contains print only records that match all of them, after any decoding. -n counts matches; -o :end ends the search.
+
 ` + shareHelp + "\n\n" + registryHelp,
 		Example: `  chronikctl consume orders
   chronikctl consume orders -n 10 -f '%t %p %o %k %v\n'
   chronikctl consume orders -o :end -o json
+  chronikctl consume orders -o :end --key customer-7 --contains refund
   chronikctl consume orders -o @-1h:
   chronikctl consume orders -p 0 -o -5:end
   chronikctl consume orders --from-beginning --read-committed -o :end
@@ -76,6 +80,7 @@ All verbs: pkg.go.dev/github.com/twmb/franz-go/pkg/kgo#NewRecordFormatter
 	f.BoolVar(&o.beginning, "from-beginning", false, "begin at the start, which is the default; a group continues at its committed offsets, as in Kafka")
 	f.BoolVar(&o.committed, "read-committed", false, "leave out aborted transactions, and wait where an open one begins")
 	o.registry.register(cmd)
+	o.filter.register(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group-protocol", cobra.FixedCompletions(metaclient.GroupTypeNames(), cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("offset", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return []string{"start", "end", ":end", "@-1h:", "json", "jsonl"}, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
@@ -165,6 +170,9 @@ func runConsume(ctx context.Context, app *cli.App, o *consumeOptions, topics []s
 	if cerr := printer.Close(); err == nil {
 		err = cerr
 	}
+	if err == nil && o.filter.active() && run.printed == 0 {
+		app.Hintf("no match among %s", cli.Plural(run.examined, "record"))
+	}
 	if decoding != nil {
 		return decoding.finish(err)
 	}
@@ -180,6 +188,7 @@ type consuming struct {
 	decoding *decoding // nil without a registry
 	progress *cli.Progress
 	printed  int64
+	examined int64
 	kafka    *kgo.Client
 	open     map[string]map[int32]int64 // end offsets that were not reached yet
 	bounded  bool
@@ -381,11 +390,11 @@ func (r *consuming) print(ctx context.Context, fetches kgo.Fetches) (printed []*
 		if !r.take(rec) {
 			continue
 		}
-		var decoded decodedRecord
-		if r.decoding != nil {
-			if decoded, err = r.decoding.record(ctx, rec); err != nil {
-				return printed, err
-			}
+		decoded, ok, err := r.match(ctx, rec)
+		if err != nil {
+			return printed, err
+		} else if !ok {
+			continue
 		}
 		r.printer.Print(rec, decoded)
 		r.printed++

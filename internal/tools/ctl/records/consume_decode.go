@@ -4,69 +4,50 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/tools/registry"
 )
 
-const registryPasswordVariable = "CHRONIK_REGISTRY_PASSWORD"
-
 const registryHelp = `With --registry, keys and values that Confluent's serializers wrote (Avro, Protobuf, JSON Schema) are printed as JSON, and others as they are.
--o json and jsonl keep the original in key and value, and add keyDecoded and valueDecoded. A record that cannot be decoded ends the command.`
+-o json and jsonl keep the original in key and value, and add keyDecoded and valueDecoded. A record that cannot be decoded ends the command.
+The registry of a profile is used only with --decode.`
 
 type registryOptions struct {
-	url, user, ca string
-	parts         []string
-	keepGoing     bool
+	registry.Options
+	parts     []string
+	keepGoing bool
 }
 
 func (o *registryOptions) register(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.url, "registry", "", "decode records with the schema registry at this `URL`")
-	f.StringVar(&o.user, "registry-user", "", "log in to the registry as the user `NAME`; the password comes from "+registryPasswordVariable)
-	f.StringVar(&o.ca, "registry-ca", "", "trust the certificate authorities in this `file` for the registry")
-	f.StringSliceVar(&o.parts, "decode", nil, "with --registry, decode only this `part`: key or value")
+	o.Register(f.StringVar, "decode records with")
+	f.StringSliceVar(&o.parts, "decode", nil, "decode these `parts`, key and value or one of them, with --registry or the profile's")
 	f.BoolVar(&o.keepGoing, "keep-going", false, "with --registry, report records that cannot be decoded, continue, and exit with code 5")
 }
 
-// config checks the flags. Its errors never repeat the URL, which may contain a password.
-func (o *registryOptions) config(app *cli.App) (registry.Config, error) {
-	u, err := url.Parse(o.url)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Contains(u.Path, "@") || strings.ContainsAny(o.url, "?#") {
-		return registry.Config{}, cli.Usagef("--registry must be one URL, such as http://localhost:8081, without a query")
+// openRegistry returns the registry of the flags or the profile. neededBy are the flags that need one.
+func openRegistry(app *cli.App, o registry.Options, neededBy string) (*registry.Decoder, error) {
+	quiet := app.Quiet
+	app.Quiet = true // connecting repeats the warnings
+	target, err := metaclient.ResolveTarget(app)
+	if app.Quiet = quiet; err != nil {
+		return nil, err
 	}
-	c := registry.Config{URL: u, User: o.user, Password: app.Getenv(registryPasswordVariable), Timeout: app.Timeout}
-	if u.User != nil {
-		if o.user != "" {
-			return c, cli.Usagef("--registry-user cannot be combined with a user in the URL")
-		}
-		if password, ok := u.User.Password(); ok {
-			c.Password = password
-		}
-		c.User, u.User = u.User.Username(), nil
+	config, err := o.Config(app, target.Settings)
+	if err != nil {
+		return nil, err
 	}
-	switch {
-	case c.User != "" && c.Password == "":
-		return c, cli.Usagef("the user of the registry has no password: set %s", registryPasswordVariable)
-	case o.ca != "" && u.Scheme != "https":
-		return c, cli.Usagef("--registry-ca needs a URL with https")
-	case o.ca != "":
-		var skipped certs.Skipped
-		if c.Authorities, skipped, err = certs.ReadAuthorities(o.ca); err != nil {
-			return c, cli.Usagef("--registry-ca: %v", err)
-		} else if skipped != "" {
-			app.Hintf("warning: %s; the rest is in use", string(skipped))
-		}
+	if config.URL == nil {
+		return nil, cli.Usagef("%s need --registry, or a profile with one", neededBy)
 	}
-	return c, nil
+	return registry.New(config)
 }
 
 // decoding decodes the records of one run of consume.
@@ -82,12 +63,12 @@ type decoding struct {
 // formatVerb matches a verb of a format, or the escape for a percent sign.
 var formatVerb = regexp.MustCompile(`%.`)
 
-// newDecoding returns nil without --registry.
+// newDecoding returns nil unless a flag asks for decoding.
 func newDecoding(app *cli.App, o *consumeOptions) (*decoding, error) {
 	flags := &o.registry
-	if flags.url == "" {
-		if flags.user != "" || flags.ca != "" || len(flags.parts) > 0 || flags.keepGoing {
-			return nil, cli.Usagef("--registry-user, --registry-ca, --decode and --keep-going need --registry")
+	if flags.URL == "" && len(flags.parts) == 0 {
+		if flags.User != "" || flags.CA != "" || flags.keepGoing {
+			return nil, cli.Usagef("--registry-user, --registry-ca and --keep-going need --registry, or --decode with the registry of a profile")
 		}
 		return nil, nil
 	}
@@ -96,17 +77,16 @@ func newDecoding(app *cli.App, o *consumeOptions) (*decoding, error) {
 			return nil, cli.Usagef("--decode %s: must be key or value", part)
 		}
 	}
-	config, err := flags.config(app)
+	decoder, err := openRegistry(app, flags.Options, "--decode key and value")
 	if err != nil {
 		return nil, err
 	}
 	text := o.output.Format == textFormat
-	wanted := func(part, verb string) bool {
-		return (len(flags.parts) == 0 || slices.Contains(flags.parts, part)) && (!text || slices.Contains(formatVerb.FindAllString(o.format, -1), verb))
+	wanted := func(part, verb string, filtered bool) bool {
+		return (len(flags.parts) == 0 || slices.Contains(flags.parts, part)) && (!text || filtered || slices.Contains(formatVerb.FindAllString(o.format, -1), verb))
 	}
-	d := &decoding{app: app, key: wanted("key", "%k"), value: wanted("value", "%v"), keepGoing: flags.keepGoing, warnOfText: text && !app.OutTTY}
-	d.decoder, err = registry.New(config)
-	return d, err
+	return &decoding{app: app, decoder: decoder, key: wanted("key", "%k", len(o.filter.keys) > 0), value: wanted("value", "%v", o.filter.text != ""),
+		keepGoing: flags.keepGoing, warnOfText: text && !app.OutTTY}, nil
 }
 
 // decodedPart is a key or a value. It is zero if it names no schema.
@@ -117,20 +97,10 @@ type decodedPart struct {
 
 type decodedRecord struct{ key, value decodedPart }
 
-func (d *decoding) record(ctx context.Context, r *kgo.Record) (out decodedRecord, err error) {
-	if d.key {
-		out.key, err = d.part(ctx, r, "key", r.Key, registry.KeyHeader)
-	}
-	if d.value && err == nil {
-		out.value, err = d.part(ctx, r, "value", r.Value, registry.ValueHeader)
-	}
-	return out, err
-}
-
-func (d *decoding) part(ctx context.Context, r *kgo.Record, name string, data []byte, headerName string) (decodedPart, error) {
+func (d *decoding) part(ctx context.Context, r *kgo.Record, name string, data []byte) (decodedPart, error) {
 	var header []byte
 	for _, h := range r.Headers {
-		if h.Key == headerName {
+		if h.Key == registry.HeaderOf(name) {
 			header = h.Value
 		}
 	}

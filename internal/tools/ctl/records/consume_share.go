@@ -29,6 +29,9 @@ func (o *consumeOptions) checkGroupFlags(changed func(flag string) bool, topics 
 	switch {
 	case o.group == "" && changed("group-protocol"):
 		return cli.Usagef("--group-protocol needs --group")
+	case o.group != "" && o.filter.active():
+		return cli.Usagef("--group cannot be combined with --key, --header or --contains: the group would lose the records that do not match").
+			WithNext("search without --group, which consumes nothing")
 	case o.protocol.CheckName(o.group) != nil:
 		return o.protocol.CheckName(o.group)
 	case o.protocol != metaclient.ShareGroup:
@@ -125,10 +128,8 @@ func (r *consuming) printAcquired(ctx context.Context, records []*metaclient.Sha
 			break
 		}
 		var decoded decodedRecord
-		if r.decoding != nil {
-			if decoded, undecoded = r.decoding.record(ctx, rec.Record); undecoded != nil {
-				break
-			}
+		if decoded, _, undecoded = r.match(ctx, rec.Record); undecoded != nil { // a group has no filter
+			break
 		}
 		r.printer.SetDeliveries(rec.Deliveries)
 		r.printer.Print(rec.Record, decoded)

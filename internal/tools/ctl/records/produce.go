@@ -1,9 +1,11 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/tools/registry"
 )
 
 // deliveryTimeouts is the maximum time to wait for an acknowledgement, in multiples of --timeout. The default allows for a leader election.
@@ -26,17 +29,21 @@ const deliveryTimeouts = 3
 const maxRecordErrors = 10
 
 type produceOptions struct {
-	out         cli.Output
-	format      string
-	key         string
-	headers     []string
-	partition   int32
-	acks        string
-	compression string
-	tombstone   bool
-	create      bool
-	raw         bool
-	ignore      []string
+	out                        cli.Output
+	format                     string
+	key                        string
+	headers                    []string
+	partition                  int32
+	acks                       string
+	compression                string
+	tombstone                  bool
+	create                     bool
+	raw                        bool
+	ignore                     []string
+	keyHash                    string
+	sizes                      sizes
+	registry                   registry.Options
+	keyEncoding, valueEncoding encoding
 }
 
 // jsonl reports whether the input is the output of consume -o jsonl.
@@ -52,6 +59,10 @@ func (o *produceOptions) check(topic string) error {
 		}
 	}
 	switch {
+	case o.keyHash != "murmur2" && o.keyHash != "crc32":
+		return cli.Usagef("--key-hash %s: must be murmur2 (Java) or crc32 (kcat and librdkafka)", o.keyHash)
+	case o.sizes.stated < 0:
+		return cli.Usagef("--max-message-bytes must not be negative")
 	case o.jsonl() && (o.key != "" || o.raw):
 		return cli.Usagef("-f jsonl cannot be combined with --key or --raw: each line has its key and its encoding")
 	case o.jsonl():
@@ -79,11 +90,18 @@ A line that lacks a delimiter ends the command, unless it is blank. Other format
 
 -f jsonl reads what consume -o jsonl prints, and keeps each record's key, value, headers, timestamp and partition.
 Without TOPIC, it keeps the topic too. The first bad line ends the command; the lines before it are written.
+Create the target first, with topic create --like SOURCE: --create gives it the default number of partitions.
+
+A key's hash chooses its partition. Java uses murmur2; kcat and other clients of librdkafka use crc32. A tombstone needs the writer's hash.
+
+--schema encodes values from JSON, as consume --registry prints it, to Avro, Protobuf or JSON Schema (not validated).
+With -f jsonl it encodes valueDecoded, if the line has it.
 
 Exit code 0 means that every record was acknowledged.`,
 		Example: `  echo hello | chronikctl produce orders
   chronikctl produce orders -f '%k=%v\n' < pairs.txt
   chronikctl produce orders -k customer-7 -H trace=abc -o json < order.json -f '%v'
+  echo 'customer-7=' | chronikctl produce orders -f '%k=%v\n' -Z --key-hash crc32
   chronikctl produce -f '%t %v\n' < mixed.txt
   chronikctl consume payments -o :end -o jsonl | chronikctl produce orders -f jsonl --ignore partition`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: command.CompleteFirst(command.CompleteTopics(app)),
@@ -104,9 +122,16 @@ Exit code 0 means that every record was acknowledged.`,
 	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 lets the key decide")
 	f.StringVar(&o.acks, "acks", "all", "required `acks`: all in-sync replicas (all), the leader (1) or none (0)")
 	f.StringVarP(&o.compression, "compression", "z", "none", "`codec`: none, gzip, snappy, lz4 or zstd")
-	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "an empty value becomes null, which deletes the key in a compacted topic")
+	f.BoolVarP(&o.tombstone, "tombstone", "Z", false, "an empty value becomes null, which deletes the key in a compacted topic; see --key-hash")
 	f.BoolVar(&o.raw, "raw", false, "take lines byte for byte: keep a byte order mark and the CR of CR LF, and accept UTF-16")
 	f.BoolVar(&o.create, "create", false, "let the cluster create a missing topic")
+	f.StringVar(&o.keyHash, "key-hash", "murmur2", "the `hash` that maps keys to partitions: murmur2 (Java) or crc32 (kcat, librdkafka)")
+	f.Int32Var(&o.sizes.stated, "max-message-bytes", 0, "the topic's max.message.bytes, if it is below 1 MiB and you may not read it")
+	o.registry.Register(f.StringVar, "instead of the profile's, use")
+	f.StringVar(&o.valueEncoding.schema, "schema", "", "encode values with this `schema`: an id, or a subject for its latest version")
+	f.StringVar(&o.keyEncoding.schema, "key-schema", "", "encode keys with this `schema`")
+	f.StringVar(&o.valueEncoding.message, "message", "", "the `name` of the Protobuf message of values; default: the first")
+	f.StringVar(&o.keyEncoding.message, "key-message", "", "the `name` of the Protobuf message of keys")
 	return cmd
 }
 
@@ -126,6 +151,9 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 	if err != nil {
 		return err
 	}
+	if err := o.readSchemas(ctx, app); err != nil {
+		return err
+	}
 	c, err := metaclient.Connect(ctx, app, opts...)
 	if err != nil {
 		return err
@@ -136,7 +164,7 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 		found, err := c.RequireTopics(tctx, topic)
 		cancel()
 		if err != nil {
-			return createHint(err, topic)
+			return createHint(err, topic, o.jsonl())
 		}
 		if n := len(found[topic].Partitions); int(o.partition) >= n {
 			return cli.Usagef("topic %s has no partition %d, only 0 to %d", topic, o.partition, n-1)
@@ -147,7 +175,16 @@ func runProduce(ctx context.Context, app *cli.App, o *produceOptions, topic stri
 	if app.InTTY {
 		app.Hintf("reading records from the terminal; press Ctrl-D to finish")
 	}
-	p := &producing{app: app, topic: topic, stream: command.ListStream{W: app.Out, Kind: "ProduceResult", JSONL: o.out.Format == cli.JSONL}, structured: o.out.Format != textFormat}
+	aloneBytes := func(string) int32 { return maxRecordBytes }
+	if o.acks == "0" || o.acks == "none" { // the cluster would refuse in silence
+		aloneBytes = o.sizes.limit
+	}
+	alone, err := c.With(append(opts, kgo.ProducerBatchMaxBytesFn(aloneBytes), kgo.ProducerLinger(0))...)
+	if err != nil {
+		return err
+	}
+	defer metaclient.CloseWithin(alone.Close)
+	p := &producing{app: app, cluster: c, alone: alone, topic: topic, stream: command.ListStream{W: app.Out, Kind: "ProduceResult", JSONL: o.out.Format == cli.JSONL}, structured: o.out.Format != textFormat}
 	if o.jsonl() {
 		p.placer = &placer{app: app, o: o, cluster: c, topic: topic, partitions: map[string]int{}}
 	}
@@ -168,9 +205,12 @@ func checkLogin(ctx context.Context, app *cli.App, c *metaclient.Client) error {
 // so it cannot be used for old records.
 func (o *produceOptions) timestamps() bool { return o.jsonl() || strings.Contains(o.format, "%d") }
 
-func createHint(err error, topic string) error {
+func createHint(err error, topic string, copying bool) error {
 	var e *cli.Error
 	if errors.As(err, &e) && e.Code == cli.ExitFailed && e.Next == "" {
+		if copying {
+			return e.WithNext("%s   (or -p with as many partitions as the source has)", cli.Ctl("topic create", topic).With("--like", "SOURCE"))
+		}
 		return e.WithNext("%s   (or produce with --create)", cli.Ctl("topic create", topic))
 	}
 	return err
@@ -178,7 +218,8 @@ func createHint(err error, topic string) error {
 
 func producerOptions(o *produceOptions, timeout time.Duration) ([]kgo.Opt, error) {
 	timeout = min(max(timeout, 400*time.Millisecond), 15*time.Minute) // the range that the client library accepts
-	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(1 << 20), kgo.ProduceRequestTimeout(timeout), kgo.RequestTimeoutOverhead(timeout)}
+	o.sizes.limits = map[string]int32{}
+	opts := []kgo.Opt{kgo.ProducerBatchMaxBytesFn(o.sizes.batchBytes), kgo.ProduceRequestTimeout(timeout), kgo.RequestTimeoutOverhead(timeout)}
 	if !o.timestamps() {
 		opts = append(opts, kgo.RecordDeliveryTimeout(deliveryTimeouts*timeout))
 	}
@@ -200,10 +241,16 @@ func producerOptions(o *produceOptions, timeout time.Duration) ([]kgo.Opt, error
 		return nil, cli.Usagef("--compression %s: must be none, gzip, snappy, lz4 or zstd", o.compression)
 	}
 	opts = append(opts, kgo.ProducerBatchCompression(codec))
-	if o.partition >= 0 {
+	var hash kgo.PartitionerHasher // murmur2
+	if o.keyHash == "crc32" {
+		hash = func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) }
+	}
+	if byKey := kgo.UniformBytesPartitioner(64<<10, true, true, hash); o.partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	} else if o.jsonl() {
-		opts = append(opts, kgo.RecordPartitioner(keepPartition{}))
+		opts = append(opts, kgo.RecordPartitioner(keepPartition{byKey: byKey}))
+	} else {
+		opts = append(opts, kgo.RecordPartitioner(byKey))
 	}
 	if o.create {
 		opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(10))
@@ -227,6 +274,8 @@ func parseHeaders(pairs []string) ([]kgo.RecordHeader, error) {
 type producing struct {
 	app        *cli.App
 	topic      string
+	cluster    *metaclient.Client
+	alone      *kgo.Client // for records that fit into no batch
 	structured bool
 	placer     *placer // nil unless the input is JSON lines
 
@@ -252,15 +301,24 @@ type inputRecord struct {
 	line int
 }
 
-func (p *producing) read(ctx context.Context, reader *input) (inputRecord, error) {
+func (p *producing) read(ctx context.Context, reader *input, headers []kgo.RecordHeader) (in inputRecord, err error) {
 	r, err := reader.next()
-	if err != nil || p.placer == nil {
-		return inputRecord{Record: r}, err
+	if err != nil {
+		return in, err
 	}
-	if err := p.placer.place(ctx, r); err != nil {
-		return inputRecord{}, fmt.Errorf("line %d: %w", reader.n, err)
+	in.Record = r
+	if p.placer != nil {
+		in.line, err = reader.n, p.placer.place(ctx, r)
 	}
-	return inputRecord{r, reader.n}, nil
+	o, unit := reader.o, "record"
+	p.fill(r, o, headers)
+	if err = cmp.Or(err, o.keyEncoding.encode(r, "key", &r.Key, reader.object), o.valueEncoding.encode(r, "value", &r.Value, reader.object)); err == nil {
+		return in, nil
+	}
+	if reader.lines || o.jsonl() {
+		unit = "line"
+	}
+	return in, fmt.Errorf("%s %d: %w", unit, reader.n, err)
 }
 
 func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *produceOptions, headers []kgo.RecordHeader) error {
@@ -269,7 +327,7 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *p
 	go func() { // reading from a terminal cannot be interrupted; the process exits without waiting for this goroutine
 		defer close(records)
 		for {
-			r, err := p.read(ctx, reader)
+			r, err := p.read(ctx, reader, headers)
 			if err != nil {
 				if err != io.EOF {
 					readErr <- err
@@ -290,7 +348,6 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *p
 			open = false
 		case r, ok := <-records:
 			if open = ok; ok {
-				p.fill(r.Record, o, headers)
 				p.send(ctx, kc, r, o)
 				p.mu.Lock()
 				acked := p.acked
@@ -299,7 +356,7 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *p
 			}
 		}
 	}
-	err := kc.Flush(ctx)
+	err := cmp.Or(kc.Flush(ctx), p.alone.Flush(ctx))
 	progress.Clear()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -310,14 +367,14 @@ func (p *producing) run(ctx context.Context, kc *kgo.Client, reader *input, o *p
 	}
 	select {
 	case rerr := <-readErr:
-		return p.inputError(rerr)
+		return p.inputError(rerr, reader)
 	default:
 	}
 	return p.verdict(err)
 }
 
 // inputError says what became of the records before bad input. The caller holds mu.
-func (p *producing) inputError(err error) error {
+func (p *producing) inputError(err error, reader *input) error {
 	failed := ""
 	if p.failed > 0 {
 		failed = fmt.Sprintf(", %d failed", p.failed)
@@ -326,10 +383,21 @@ func (p *producing) inputError(err error) error {
 	if cause := (*cli.Error)(nil); errors.As(err, &cause) {
 		e.Code, e.Next = cause.Code, cause.Next
 	}
+	if p.acked > 0 && (reader.lines || reader.o.jsonl()) {
+		e.Next = strings.TrimSpace(fmt.Sprintf("%s\ncontinue with `tail -n +%d FILE` as the input: repeating the earlier lines writes duplicates", e.Next, reader.n))
+	}
 	return e
 }
 
 func (p *producing) send(ctx context.Context, kc *kgo.Client, in inputRecord, o *produceOptions) {
+	if !o.sizes.fits(ctx, p.cluster, in.Record) {
+		if err := kc.Flush(ctx); err != nil { // keeps the order
+			p.done(in.Record, in.line, err)
+			return
+		}
+		kc = p.alone
+		defer func() { _ = kc.Flush(ctx) }() // run reports an interruption
+	}
 	if !o.timestamps() {
 		kc.Produce(ctx, in.Record, func(r *kgo.Record, err error) { p.done(r, in.line, err) })
 		return
@@ -383,6 +451,9 @@ func (p *producing) done(r *kgo.Record, line int, err error) {
 func recordCause(err error) string {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return "the topic does not exist (chronikctl topic create; --create does nothing if the cluster forbids it, or if a mirror would select the name)"
+	}
+	if errors.Is(err, kerr.MessageTooLarge) {
+		return metaclient.Cause(err) + ": the record exceeds the topic's max.message.bytes; if only its batch does, state the limit with --max-message-bytes"
 	}
 	if errors.Is(err, kerr.PolicyViolation) {
 		return metaclient.Cause(err) + ": the topic may be a read-only copy (chronikctl mirror status)"

@@ -38,7 +38,8 @@ type input struct {
 	n          int // lines or records read
 	crlf       bool
 	line       []byte
-	sawDecoded bool // a JSON line had decoded fields
+	object     *object // the last JSON line
+	sawDecoded bool    // a JSON line had decoded fields
 	// lineReader reads line for reader, which would allocate a buffer for each record otherwise.
 	lineReader *bufio.Reader
 }

@@ -55,6 +55,7 @@ func (p *input) parseJSON(line []byte) (*kgo.Record, error) {
 		return nil, errors.New("it is not UTF-8")
 	}
 	o := parseObject(line, recordFields)
+	p.object = o
 	o.require("value", "use null for a tombstone")
 	r := &kgo.Record{Partition: -1, Key: o.bytes("key"), Value: o.bytes("value"), Headers: o.headers()}
 	o.get("topic", &r.Topic, "a string")
@@ -64,7 +65,7 @@ func (p *input) parseJSON(line []byte) (*kgo.Record, error) {
 	if !p.o.ignores("timestamp") {
 		r.Timestamp = o.timestamp()
 	}
-	if o.err == nil && !p.sawDecoded && (o.fields["keyDecoded"] != nil || o.fields["valueDecoded"] != nil) {
+	if o.err == nil && !p.sawDecoded && p.o.keyEncoding.schema+p.o.valueEncoding.schema == "" && (o.fields["keyDecoded"] != nil || o.fields["valueDecoded"] != nil) {
 		p.sawDecoded = true
 		p.app.Hintf("key and value are written, with the original bytes and schema ids; keyDecoded and valueDecoded are ignored")
 	}

@@ -3,7 +3,6 @@ package records
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -40,7 +39,8 @@ func (p *placer) place(ctx context.Context, r *kgo.Record) error {
 		return err
 	}
 	if p.partitions[r.Topic] = n; int(r.Partition) >= n {
-		return fmt.Errorf("topic %s has no partition %d, only 0 to %d: add partitions, or let the key decide with --ignore partition", r.Topic, r.Partition, n-1)
+		return cli.Failf("topic %s has no partition %d, only 0 to %d", r.Topic, r.Partition, n-1).
+			WithNext("%s   (N as in the source; or begin again in an empty topic with --ignore partition)", cli.Ctl("topic alter", r.Topic).With("-p", "N"))
 	}
 	return nil
 }
@@ -75,11 +75,14 @@ func (p *placer) count(ctx context.Context, topic string) (n int, err error) {
 
 var errNotCreated = errors.New("it does not exist, and the cluster has not created it")
 
-// keepPartition leaves records in the partition that they have, and spreads those with partition -1 as the client library does by default.
-type keepPartition struct{ kgo.TopicBackupPartitioner }
+// keepPartition leaves records in the partition that they have, and spreads those with partition -1 with byKey.
+type keepPartition struct {
+	kgo.TopicBackupPartitioner
+	byKey kgo.Partitioner
+}
 
-func (keepPartition) ForTopic(topic string) kgo.TopicPartitioner {
-	return keepPartition{kgo.UniformBytesPartitioner(64<<10, true, true, nil).ForTopic(topic).(kgo.TopicBackupPartitioner)}
+func (k keepPartition) ForTopic(topic string) kgo.TopicPartitioner {
+	return keepPartition{TopicBackupPartitioner: k.byKey.ForTopic(topic).(kgo.TopicBackupPartitioner)}
 }
 
 func (k keepPartition) RequiresConsistency(r *kgo.Record) bool {

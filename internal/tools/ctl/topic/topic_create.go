@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -21,6 +23,7 @@ type createOptions struct {
 	partitions  int32
 	replication int16
 	configs     []string
+	like        string
 	ifNotExists bool
 	dryRun      bool
 }
@@ -51,6 +54,8 @@ func topicCreateCommand(app *cli.App) *cobra.Command {
 	f.Int16VarP(&o.replication, "replication-factor", "r", -1, "replicas of each partition; -1 for the cluster's default")
 	f.StringArrayVarP(&o.configs, "topic-config", "c", nil, "a topic setting, `key=value`; can be repeated")
 	_ = cmd.RegisterFlagCompletionFunc("topic-config", completeTopicSettings("="))
+	f.StringVar(&o.like, "like", "", "take partitions, replicas and settings from this `topic`, unless -p, -r and -c say otherwise")
+	_ = cmd.RegisterFlagCompletionFunc("like", command.CompleteTopics(app))
 	f.BoolVar(&o.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
 	f.BoolVar(&o.dryRun, "dry-run", false, "validate the request without creating the topics")
 	return cmd
@@ -66,6 +71,11 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 	}
 	if slices.Contains(names, "") {
 		return cli.Usagef("the topic name must not be empty")
+	}
+	if o.like != "" {
+		if err := o.takeFromSource(ctx, c, configs); err != nil {
+			return err
+		}
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
@@ -93,6 +103,26 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 		app.Hintf("dry run: nothing was created")
 	}
 	return finishItems(app, &o.out, "TopicCreateResult", results)
+}
+
+// takeFromSource fills in what the flags leave open from the topic of --like, without the throttles of its moves.
+func (o *createOptions) takeFromSource(ctx context.Context, c *metaclient.Client, configs map[string]*string) error {
+	found, err := c.RequireTopics(ctx, o.like)
+	if err != nil {
+		return err
+	}
+	source := found[o.like].Partitions
+	o.partitions, o.replication = cmp.Or(max(o.partitions, 0), int32(len(source))), cmp.Or(max(o.replication, 0), int16(source.NumReplicas()))
+	all, err := c.Admin().DescribeTopicConfigs(ctx, o.like)
+	for _, resource := range all {
+		err = cmp.Or(err, resource.Err)
+		for _, s := range resource.Configs {
+			if configs[s.Key] == nil && s.Source == kmsg.ConfigSourceDynamicTopicConfig && !strings.HasSuffix(s.Key, ".throttled.replicas") {
+				configs[s.Key] = s.Value
+			}
+		}
+	}
+	return metaclient.Explain("read the settings of topic "+o.like, err)
 }
 
 func createResult(name string, r kadm.CreateTopicResponse, o createOptions) command.ItemResult {
