@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/cluster/placement"
 	"github.com/chronik-io/chronik/internal/config"
@@ -148,6 +149,8 @@ func (c *Controller) createTopics(ctx context.Context, topics []NewTopic, valida
 			r := TopicResult{Name: t.Name}
 			if times[t.Name] > 1 {
 				r.Err = refuse(ErrInvalidRequest, "Duplicate topic name.")
+			} else if !internal && (t.Name == metadata.OffsetsTopic || t.Name == metadata.TransactionsTopic) {
+				r.Err = c.topics.createForCoordinator(d, *t, &r)
 			} else {
 				r.Err = c.topics.createTopic(d, t, internal, &r)
 			}
@@ -175,6 +178,30 @@ func (tr *topicRules) createTopic(d *draft, t *NewTopic, internal bool, r *Topic
 	ev, err := tr.planTopic(d.image(), t, internal, r)
 	if err != nil {
 		return err
+	}
+	return d.add(ev)
+}
+
+// createForCoordinator drafts a coordinator's topic for a client, which chooses only partitions and replicas. Other settings, or fewer
+// replicas than the cluster would choose, could lose the state of all clients.
+func (tr *topicRules) createForCoordinator(d *draft, t NewTopic, r *TopicResult) error {
+	own, given := tr.autoTopic(d.image(), t.Name), t.Configs
+	t.Configs = own.Configs
+	if len(t.Assignment) == 0 && t.Partitions == Default {
+		t.Partitions = own.Partitions
+	}
+	if len(t.Assignment) == 0 && t.ReplicationFactor == Default {
+		t.ReplicationFactor = own.ReplicationFactor
+	}
+	ev, err := tr.planTopic(d.image(), &t, true, r)
+	if err != nil {
+		return err
+	}
+	if r.ReplicationFactor < own.ReplicationFactor {
+		return refuse(ErrInvalidReplicationFactor, "Internal topic %s needs at least %d replicas (%s).", t.Name, own.ReplicationFactor, coordinatorTopics[t.Name].replicas)
+	}
+	if slices.ContainsFunc(given, func(c ConfigValue) bool { return c.Value == nil || *c.Value != r.Configs[c.Name] }) {
+		r.Warning = strings.TrimSuffix("the given settings are ignored, because the cluster chooses those of internal topics; "+r.Warning, "; ")
 	}
 	return d.add(ev)
 }

@@ -39,7 +39,7 @@ func TestCreateTopicsRefusals(t *testing.T) {
 		{"collides", topic("a_b", 1, 1), ErrInvalidTopic},
 		{"metadata", topic(metadata.MetadataTopic, 1, 1), ErrInvalidRequest},
 		{"kafka's metadata", topic("__cluster_metadata", 1, 1), ErrInvalidRequest},
-		{"offsets", topic(metadata.OffsetsTopic, 1, 1), ErrInvalidRequest},
+		{"offsets with too few replicas", topic(metadata.OffsetsTopic, 1, 1), ErrInvalidReplicationFactor},
 		{"no partitions", topic("n", 0, 1), ErrInvalidPartitions},
 		{"negative partitions", topic("n", -2, 1), ErrInvalidPartitions},
 		{"too many partitions", topic("n", 10_001, 1), ErrInvalidPartitions},
@@ -124,6 +124,26 @@ func TestCreateTopicsDefaults(t *testing.T) {
 			t.Errorf("%d brokers, %v: got %+v", tt.brokers, tt.static, r)
 		}
 	}
+}
+
+func TestClientsCreateCoordinatorTopicsWithTheClustersSettings(t *testing.T) {
+	c, log := cluster(t, 3, nil)
+	asked := []NewTopic{topic(metadata.OffsetsTopic, 2, 3, "cleanup.policy", "delete", "retention.ms", "1"), topic(metadata.TransactionsTopic, Default, Default)}
+	results, err := c.CreateTopics(t.Context(), asked, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, partitions := range []int32{2, 50} {
+		r := results[i]
+		expect(t, r.Name, r.Err, nil)
+		if !log.Image().Topic(r.Name).Internal || r.Partitions != partitions || r.ReplicationFactor != 3 || r.Configs["cleanup.policy"] != "compact" ||
+			r.Configs["retention.ms"] != "" || (r.Warning != "") != (i == 0) {
+			t.Errorf("%+v", r)
+		}
+	}
+	results, err = c.CreateTopics(t.Context(), []NewTopic{topic(metadata.OffsetsTopic, 1, 1)}, false)
+	expect(t, "again", err, nil)
+	expect(t, "again", results[0].Err, ErrTopicExists)
 }
 
 func TestAutoCreate(t *testing.T) {

@@ -76,6 +76,9 @@ func (f *fetch) acquire(ctx context.Context, e *entry) error {
 func (f *fetch) deliver(ctx context.Context, e *entry, read *batches) (int, error) {
 	p := e.p
 	grant, err := f.lock(ctx, p, read.Read)
+	if err == nil && grant.Final {
+		f.records = 0 // if this partition has got nothing, the next fetch begins with it (Q33)
+	}
 	if err != nil || grant.Records == 0 {
 		return 0, err
 	}
@@ -126,7 +129,8 @@ func (f *fetch) lock(ctx context.Context, p *sharePartition, read queue.Read) (q
 		return queue.Grant{}, err
 	}
 	read.Confirmed = true
-	want := queue.Fetch{Member: f.s.owner, MaxRecords: int64(f.records), BatchSize: int64(f.r.BatchSize), RecordLimit: f.r.RecordLimit}
+	want := queue.Fetch{Member: f.s.owner, MaxRecords: int64(f.records), BatchSize: int64(f.r.BatchSize), RecordLimit: f.r.RecordLimit,
+		HasOthers: f.acquired}
 	grant := p.acquire(f.s, want, read)
 	f.urgent = f.urgent || f.s.isClosed() || ctx.Err() != nil
 	err := f.q.confirm(ctx, p, f.confirm)

@@ -64,13 +64,18 @@ func (h *groupAPIs) handleOffsetCommit(r *request, req *kmsg.OffsetCommitRequest
 	if err == nil {
 		results, err = h.groups.Commit(r.ctx, commit)
 	}
+	reset := auditedChange{action: "set-offsets", kind: "group", name: req.Group, regular: true}
 	for i, w := range where {
 		code := commitCode(err, r.version)
 		if err == nil {
 			code = groupCode(results[i])
 		}
 		resp.Topics[w.topic].Partitions[w.partition].ErrorCode = code
+		if o := &commit.Offsets[i]; req.MemberID == "" && req.Generation < 0 {
+			reset.add(code, o.Topic, o.Partition, o.Offset)
+		}
 	}
+	h.guard.logChange(r, &reset)
 	return resp
 }
 

@@ -43,6 +43,7 @@ func (s *Server) handleDeleteRecords(r *request, req *kmsg.DeleteRecordsRequest)
 	}
 	s.deps.Replicas.DeleteRecords(ctx, deletions)
 	for i := range resp.Topics {
+		change := auditedChange{action: "delete-records", kind: "topic", name: resp.Topics[i].Topic, regular: true}
 		for j := range resp.Topics[i].Partitions {
 			a, d := &resp.Topics[i].Partitions[j], &deletions[0]
 			deletions = deletions[1:]
@@ -52,7 +53,11 @@ func (s *Server) handleDeleteRecords(r *request, req *kmsg.DeleteRecordsRequest)
 			if a.LowWatermark, a.ErrorCode = d.LogStart, errorCode(d.Err); d.Err != nil {
 				a.LowWatermark = -1
 			}
+			if d.Replica != nil {
+				change.add(a.ErrorCode, "", a.Partition, max(a.LowWatermark, d.Offset))
+			}
 		}
+		s.guard.logChange(r, &change)
 	}
 	return resp
 }

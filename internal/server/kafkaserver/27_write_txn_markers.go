@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"cmp"
+	"strconv"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/txn"
@@ -64,10 +65,16 @@ func (h *txnAPIs) writeMarker(r *request, req *kmsg.WriteTxnMarkersRequestMarker
 		return r.Log(), nil
 	}
 	var refused error
+	change := auditedChange{action: "abort-transaction", kind: "producer", name: strconv.FormatInt(req.ProducerID, 10)}
+	if req.Committed {
+		change.action = "commit-transaction"
+	}
 	for i, err := range h.txnClient.EndHanging(r.ctx, h.txnEnds, &m, producers) {
 		resp.Topics[where[i].topic].Partitions[where[i].partition].ErrorCode = errorCode(err)
 		refused = cmp.Or(refused, err)
+		change.add(errorCode(err), resp.Topics[where[i].topic].Topic, m.Partitions[i].Partition, -1)
 	}
+	h.guard.logChange(r, &change)
 	if refused != nil { // the response has no field for the reason
 		h.log.Warn("transaction marker of a client refused", "principal", printable(r.principal()), "producer", req.ProducerID, "error", printable(refused.Error()))
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -16,7 +17,7 @@ func init() {
 }
 
 // handleDescribeConfigs lists the settings of topics, groups and this broker, with their effective values and sources.
-func (h *adminAPIs) handleDescribeConfigs(_ *request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+func (h *adminAPIs) handleDescribeConfigs(r *request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	im := h.image()
 	for i := range req.Resources {
@@ -25,6 +26,9 @@ func (h *adminAPIs) handleDescribeConfigs(_ *request, req *kmsg.DescribeConfigsR
 		res.ResourceType, res.ResourceName = want.ResourceType, want.ResourceName
 		message := "" // Kafka sends an empty message rather than none
 		configs, err := h.describe(im, want)
+		if r.conn == nil || !chronikapi.IsClient(r.conn.soft.name) {
+			configs = slices.DeleteFunc(configs, unsetThrottle)
+		}
 		if err == nil {
 			res.Configs = present(configs, req)
 		} else if res.ErrorCode = errorCode(err); res.ErrorCode != kerr.UnknownTopicOrPartition.Code {
@@ -43,6 +47,12 @@ type described struct {
 	source  config.ValueSource
 	values  []config.Value
 	fixed   bool // cannot be changed at runtime
+}
+
+// unsetThrottle reports whether Kafka leaves a setting out.
+func unsetThrottle(d described) bool {
+	return d.source == config.SourceDefault && slices.Contains([]string{config.LeaderThrottledRate, config.FollowerThrottledRate,
+		"replica.alter.log.dirs.io.max.bytes.per.second"}, d.setting.Name)
 }
 
 func (h *adminAPIs) describe(im *metadata.Image, want *kmsg.DescribeConfigsRequestResource) ([]described, error) {
@@ -75,6 +85,12 @@ func (h *adminAPIs) describe(im *metadata.Image, want *kmsg.DescribeConfigsReque
 				strconv.Itoa(int(h.nodeID)) + " or empty string, but received " + want.ResourceName}
 		}
 		all = describeBroker(h.shownLayers(im))
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		level, err := h.logLevel(want.ResourceName)
+		if err != nil {
+			return nil, err
+		}
+		all = describeLoggers(level.Level())
 	default:
 		return nil, &controller.Refusal{Reason: controller.ErrInvalidRequest, Message: "Unsupported resource type: " + want.ResourceType.String()}
 	}

@@ -12,6 +12,9 @@ func (h *groupAPIs) handleDeleteGroups(r *request, req *kmsg.DeleteGroupsRequest
 	for _, id := range distinct(req.Groups) {
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group, g.ErrorCode = id, groupCode(h.groups.DeleteGroup(r.ctx, id))
+		change := auditedChange{action: "delete-group", kind: "group", name: id}
+		change.add(g.ErrorCode, "", -1, -1)
+		h.guard.logChange(r, &change)
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp

@@ -39,18 +39,19 @@ func (h *groupAPIs) handleOffsetDelete(r *request, req *kmsg.OffsetDeleteRequest
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if len(asked) == 0 && len(resp.Topics) > 0 {
-		return resp
-	}
 	results, err := h.groups.DeleteOffsets(r.ctx, req.Group, asked)
+	change := auditedChange{action: "delete-offsets", kind: "group", name: req.Group}
+	for i, t := range asked {
+		for j, partition := range t.Partitions {
+			if *where[i][j] = groupCode(err); err == nil {
+				*where[i][j] = groupCode(results[i][j])
+			}
+			change.add(*where[i][j], t.Topic, partition, -1)
+		}
+	}
+	h.guard.logChange(r, &change)
 	if err != nil {
 		resp.ErrorCode, resp.Topics = groupCode(err), nil
-		return resp
-	}
-	for i := range results {
-		for j, err := range results[i] {
-			*where[i][j] = groupCode(err)
-		}
 	}
 	return resp
 }

@@ -15,7 +15,7 @@ func init() {
 	register(&api{key: kmsg.DescribeProducers, min: 0, max: 0}, (*Server).handleDescribeProducers)
 }
 
-// handleDescribeProducers lists the idempotent producers in the partitions' producer state.
+// handleDescribeProducers lists the idempotent producers in the producer state of this node's replicas, also of followers.
 func (s *Server) handleDescribeProducers(r *request, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	im := s.image()
@@ -48,12 +48,17 @@ func (s *Server) describeProducers(ctx context.Context, deadline time.Time, im *
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	var states []partition.ProducerState
-	err = s.asLeader(ctx, deadline, topic, n, -1, func(r *replica.Replica) error {
+	look := func(r *replica.Replica) error {
 		if states = nil; !r.ReadOnly() { // a mirror has the source's producers, whose open transactions tools would take for hanging
 			states = r.Log().Producers()
 		}
 		return nil
-	})
+	}
+	if r := s.deps.Replicas.Get(t.ID, n); r != nil && !r.Leads() && r.Log() != nil {
+		err = look(r)
+	} else {
+		err = s.asLeader(ctx, deadline, topic, n, -1, look)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -36,7 +37,7 @@ func (h *groupAPIs) handleConsumerGroupDescribe(r *request, req *kmsg.ConsumerGr
 		case errors.Is(err, group.ErrInvalidGroupID), groupCode(err) == kerr.NotCoordinator.Code: // Kafka sends no message
 			g.ErrorCode = groupCode(err)
 		case err != nil:
-			g.ErrorCode, g.ErrorMessage = groupCode(err), errorText(err)
+			g.ErrorCode, g.ErrorMessage = groupCode(err), groupErrorText(err, id)
 		case !x.seesAssignments(members):
 			g.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			g.ErrorMessage = kmsg.StringPtr("the group is assigned topics that the client may not describe")
@@ -57,7 +58,7 @@ func describeConsumers(im *metadata.Image, members []consumer.MemberDescription)
 		m := &members[i]
 		d := kmsg.ConsumerGroupDescribeResponseGroupMember{MemberID: m.ID, InstanceID: instancePtr(m.InstanceID), MemberEpoch: m.Epoch,
 			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopics: m.Topics, SubscribedTopicRegex: &m.Regex,
-			Assignment: namedPartitions(im, m.Assignment), TargetAssignment: namedPartitions(im, m.Target), MemberType: consumerMember}
+			Assignment: namedPartitions(im, m.Held), TargetAssignment: namedPartitions(im, m.Target), MemberType: consumerMember}
 		if m.Rack != "" {
 			d.RackID = &m.Rack
 		}
@@ -94,4 +95,12 @@ func (x *access) seesAssignments(members []kmsg.ConsumerGroupDescribeResponseGro
 		}
 	}
 	return true
+}
+
+// groupErrorText is errorText with Kafka's message for a missing group.
+func groupErrorText(err error, id string) *string {
+	if err == group.ErrGroupNotFound { // wrapped, it says what kind of group has the id
+		return new(fmt.Sprintf("Group %.512s not found.", printable(id)))
+	}
+	return errorText(err)
 }

@@ -12,11 +12,11 @@ func init() {
 	register(&api{key: kmsg.ListConfigResources, min: 0, max: 1}, (*adminAPIs).handleListConfigResources)
 }
 
-// listedTypes are the supported resource types. Loggers and client metrics have no settings, so none of them are listed.
+// listedTypes are the supported resource types. Client metrics have no settings, so none of them are listed.
 var listedTypes = []int8{int8(kmsg.ConfigResourceTypeTopic), int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeBrokerLogger),
 	int8(kmsg.ConfigResourceTypeClientMetrics), int8(kmsg.ConfigResourceTypeGroupConfig)}
 
-// handleListConfigResources lists the topics, the brokers and the groups that have settings.
+// handleListConfigResources lists the topics, the brokers, their loggers and the groups that have settings.
 // Version 0 requests only client metrics, of which there are none.
 func (h *adminAPIs) handleListConfigResources(r *request, req *kmsg.ListConfigResourcesRequest) kmsg.Response {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
@@ -43,9 +43,11 @@ func (h *adminAPIs) handleListConfigResources(r *request, req *kmsg.ListConfigRe
 			add(t.Name, kmsg.ConfigResourceTypeTopic)
 		}
 	}
-	if wants(kmsg.ConfigResourceTypeBroker) {
+	for _, t := range []kmsg.ConfigResourceType{kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger} {
 		for b := range im.Brokers() {
-			add(strconv.Itoa(int(b.ID)), kmsg.ConfigResourceTypeBroker)
+			if wants(t) {
+				add(strconv.Itoa(int(b.ID)), t)
+			}
 		}
 	}
 	if wants(kmsg.ConfigResourceTypeGroupConfig) {

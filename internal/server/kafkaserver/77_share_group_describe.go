@@ -40,7 +40,7 @@ func (h *groupAPIs) describeShareGroup(r *request, id string) kmsg.ShareGroupDes
 	d, err := h.groups.DescribeShareGroup(r.ctx, id)
 	if err != nil {
 		if g.ErrorCode = groupCode(err); !errors.Is(err, group.ErrInvalidGroupID) { // for which Kafka sends no message
-			g.ErrorMessage = errorText(err)
+			g.ErrorMessage = groupErrorText(err, id)
 		}
 		return g
 	}

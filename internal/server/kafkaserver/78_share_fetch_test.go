@@ -30,6 +30,7 @@ func TestShareFetch(t *testing.T) {
 		"window":              testShareWindow,
 		"fetching ahead":      testShareFetchingAhead,
 		"partitions in turn":  testSharePartitionsInTurn,
+		"near the limit":      testShareNearTheLimit,
 		"minimum bytes":       testShareMinBytes,
 		"first offset":        testShareFirstOffset,
 		"one first offset":    testShareOneFirstOffset,
@@ -220,6 +221,27 @@ func testSharePartitionsInTurn(t *testing.T) {
 		a.want(fmt.Sprintf("%d:%d-%dx1", n%3, n/3, n/3), maxRecords(1))
 	}
 	a.want("0:2-2x1 1:2-2x1 2:2-2x1")
+}
+
+func testShareNearTheLimit(t *testing.T) {
+	r := newShareRig(t, 3)
+	a := r.member("a", 1, 0, 2)
+	a.want("")
+	r.produce(0, 1)
+	a.want("0:0-0x1")
+	release := a.acking(0, 0, queue.Release)
+	a.want("0:0-0x2", release)
+	a.want("0:0-0x3", release)
+	r.produce(1, 1)
+	r.produce(2, 1)
+	for _, again := range []string{"0:0-0x4", "0:0-0x5"} { // neither joins other records, nor waits for them to end
+		if got := a.begin(release)(); got == "" || strings.Contains(" "+got, " 0:") {
+			t.Fatalf("got %q", got)
+		}
+		r.produce(1, 1)
+		r.produce(2, 1)
+		a.want(again)
+	}
 }
 
 func testShareMinBytes(t *testing.T) {

@@ -2,6 +2,8 @@ package kafkaserver
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,7 +45,15 @@ func (h *groupAPIs) handleAlterShareGroupOffsets(r *request, req *kmsg.AlterShar
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if err := h.groups.ResetShareOffsets(r.ctx, req.GroupID, resets); err != nil {
+	err := h.groups.ResetShareOffsets(r.ctx, req.GroupID, resets)
+	change := auditedChange{action: "set-offsets", kind: "group", name: req.GroupID}
+	for _, reset := range resets {
+		for _, partition := range slices.Sorted(maps.Keys(reset.Offsets)) {
+			change.add(groupCode(err), reset.Topic.Name, partition, reset.Offsets[partition])
+		}
+	}
+	h.guard.logChange(r, &change)
+	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = groupCode(err), errorText(err), nil
 	}
 	return resp

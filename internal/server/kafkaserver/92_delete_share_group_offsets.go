@@ -27,6 +27,13 @@ func (h *groupAPIs) handleDeleteShareGroupOffsets(r *request, req *kmsg.DeleteSh
 		}
 	}
 	deleted, err := h.groups.DeleteShareOffsets(r.ctx, req.GroupID, distinct(ids))
+	change := auditedChange{action: "delete-offsets", kind: "group", name: req.GroupID}
+	for _, id := range ids {
+		if err != nil || deleted[id] {
+			change.add(groupCode(err), im.LabelOf(id), -1, -1)
+		}
+	}
+	h.guard.logChange(r, &change)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = groupCode(err), errorText(err)
 		return resp

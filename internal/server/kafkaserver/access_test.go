@@ -371,7 +371,7 @@ func TestClusterSecurity(t *testing.T) {
 		t.Error("a topic was not created")
 	}
 	for _, d := range []denial{{metadata.Anonymous, metadata.OpWrite, metadata.ACLTopic, "orders"}, {metadata.Anonymous, metadata.OpCreate, metadata.ACLTopic, "new"}} {
-		if _, noted := s.guard.audit.seen[d]; !noted {
+		if s.guard.audit.denials.due(d, s.now.Load()) {
 			t.Errorf("%v was not noted", &d)
 		}
 	}

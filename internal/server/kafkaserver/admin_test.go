@@ -378,7 +378,7 @@ func TestListConfigResourcesAndDeleteRecords(t *testing.T) {
 		types []int8
 		count int
 		want  int16
-	}{{nil, 2, 0}, {[]int8{2}, 1, 0}, {[]int8{4}, 1, 0}, {[]int8{8, 16, 32}, 0, 0}, {[]int8{99}, 0, kerr.UnsupportedVersion.Code}} {
+	}{{nil, 3, 0}, {[]int8{2}, 1, 0}, {[]int8{4}, 1, 0}, {[]int8{8, 16, 32}, 1, 0}, {[]int8{99}, 0, kerr.UnsupportedVersion.Code}} {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = tt.types
 		if got := ask[*kmsg.ListConfigResourcesResponse](t, s, 1, req); got.ErrorCode != tt.want || len(got.ConfigResources) != tt.count {

@@ -26,7 +26,8 @@
 // bodies are in package wire), login*.go (authentication with SASL), pending.go (connections that have not authenticated),
 // principal.go (the names of a client with a certificate),
 // access.go (what a client may do), access_table.go (what
-// each API requires) with the other access_*.go, visibility.go (what lists leave out), dispatch.go (registration), response.go (encoding), budget.go,
+// each API requires) with the other access_*.go, visibility.go (what lists leave out), audit.go (who did what), loggers.go (the log level),
+// dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go, limits*.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go,
 // fetch_shared.go (records that consumers share), fetch_stored.go (records of tiered topics), metadata_topic.go (the metadata log as a topic),
 // share_response.go (what ShareFetch and ShareAcknowledge have in common), share_coordinator.go (the topic of share state),

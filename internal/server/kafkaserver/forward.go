@@ -38,7 +38,7 @@ func (s *Server) throughController(a *api, r *request, body []byte) (*buffer, er
 	if err != nil {
 		return nil, err
 	}
-	v := r.access(s.guard).verdictOn(call.req)
+	v := s.admin.alterLoggers(r, call.req, r.access(s.guard).verdictOn(call.req))
 	if resp := call.refusal(&v); resp != nil {
 		return encode(a, r, resp), nil
 	}

@@ -20,7 +20,7 @@ func (c *conn) streamChange(a *api, body []byte) error {
 	}
 	size := len(body)
 	c.changes.begin(size)
-	v := r.access(s.guard).verdictOn(call.req)
+	v := s.admin.alterLoggers(r, call.req, r.access(s.guard).verdictOn(call.req))
 	if resp := call.refusal(&v); resp != nil {
 		c.finishChange(a, r, encode(a, r, resp), nil)
 		c.changes.end(size)

@@ -36,6 +36,7 @@ type groupAPIs struct {
 // txnAPIs serves the requests about transactions and producer IDs.
 type txnAPIs struct {
 	clusterView
+	guard          *guard
 	creator        *topicCreator
 	groups         *group.Coordinator
 	txns           *txn.Coordinator
@@ -100,7 +101,7 @@ func (s *Server) buildParts() {
 	s.creator = &topicCreator{clusterView: v, guard: s.guard, controller: d.Controller, client: d.Client, limiter: s.limiter}
 	s.finder = &coordinatorFinder{clusterView: v, creator: s.creator, groups: d.Groups, txns: d.Txns}
 	s.group = &groupAPIs{clusterView: v, guard: s.guard, groups: d.Groups, offsets: d.Offsets, commitLatency: &s.latencies.commit}
-	s.txn = &txnAPIs{clusterView: v, creator: s.creator, groups: d.Groups, txns: d.Txns, txnClient: d.TxnClient, txnEnds: d.TxnEnds,
+	s.txn = &txnAPIs{clusterView: v, guard: s.guard, creator: s.creator, groups: d.Groups, txns: d.Txns, txnClient: d.TxnClient, txnEnds: d.TxnEnds,
 		replicas: d.Replicas, clock: d.Clock, leaderOf: s.leaderOf, nextProducerID: s.NextProducerID}
 	s.admin = &adminAPIs{clusterView: v, guard: s.guard, controller: d.Controller, limiter: s.limiter, clusterID: d.ClusterID}
 	s.operator = &operatorAPIs{clusterView: v, guard: s.guard, controller: d.Controller, limiter: s.limiter, clock: d.Clock,

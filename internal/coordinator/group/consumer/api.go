@@ -156,4 +156,5 @@ type MemberDescription struct {
 	Regex                string
 	Assignment, Target   assign.Assignment
 	Classic              bool
+	Held                 assign.Assignment // Assignment, and the partitions that the member has yet to give up
 }

@@ -1,5 +1,7 @@
 package consumer
 
+import "slices"
+
 // Len returns the number of members.
 func (g *Group) Len() int { return g.size }
 
@@ -28,7 +30,8 @@ func (g *Group) Describe() Description {
 		if m.complete() {
 			d.Members = append(d.Members, MemberDescription{ID: m.id, InstanceID: m.metadata.instanceID, Rack: m.metadata.rack,
 				Epoch: m.current.epoch, Client: m.metadata.client, Topics: m.metadata.topics, Regex: m.metadata.regex,
-				Assignment: m.current.assigned.assignment(), Target: m.targetPartitions(), Classic: m.classic()})
+				Assignment: m.current.assigned.assignment(), Held: slices.Concat(m.current.assigned, m.current.revoked).sort().assignment(),
+				Target: m.targetPartitions(), Classic: m.classic()})
 		}
 	}
 	return d

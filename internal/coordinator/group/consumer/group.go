@@ -51,7 +51,9 @@ type member struct {
 	current  *current
 
 	subscription *subscription
-	connection   uint64    // C11
+	connection   uint64    // the newest (C11)
+	answered     uint64    // the connection of the last heartbeat (C10)
+	informed     bool      // it has reported its current assignment (C10)
 	sessionEnd   time.Time // C7
 	rebalanceEnd time.Time // C8; zero if the group does not wait for the member
 }

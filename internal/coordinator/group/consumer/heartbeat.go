@@ -29,6 +29,9 @@ func (g *Group) Heartbeat(r *HeartbeatRequest) (HeartbeatResult, error) {
 		} else if m, err = g.sender(r); err == nil {
 			before = m.current
 			err = g.beat(m, r, owned)
+		} else if err == ErrStaleConnection && m.learnsNothing(r, owned) {
+			before = m.current
+			err = g.beat(m, r, report{})
 		}
 		return err
 	})
@@ -39,7 +42,12 @@ func (g *Group) Heartbeat(r *HeartbeatRequest) (HeartbeatResult, error) {
 	if m.mayLackAssignment(r, before, owned) {
 		result.Assignment = m.current.assigned.assignment()
 	}
-	m.connection = r.Connection
+	m.connection, m.answered = max(m.connection, r.Connection), r.Connection
+	if owned.sent {
+		m.informed = slices.EqualFunc(owned.owned, m.current.assigned, samePartition)
+	} else if m.current != before {
+		m.informed = m.informed && before != nil && slices.Equal(before.assigned, m.current.assigned)
+	}
 	g.extendSession(m)
 	if m.current.state != unrevoked {
 		m.rebalanceEnd = time.Time{}
@@ -52,7 +60,7 @@ func (g *Group) Heartbeat(r *HeartbeatRequest) (HeartbeatResult, error) {
 // mayLackAssignment reports whether the answer must contain the assignment (C10). before is nil for a join.
 func (m *member) mayLackAssignment(r *HeartbeatRequest, before *current, owned report) bool {
 	full := r.RebalanceTimeoutMs != -1 && (r.Topics != nil || r.Regex != nil) && owned.sent
-	if before == nil || full || r.Epoch != before.epoch || r.Connection != m.connection {
+	if before == nil || full || r.Epoch != before.epoch || r.Connection != m.answered {
 		return true
 	}
 	if m.current != before && !slices.Equal(before.assigned, m.current.assigned) {
@@ -103,6 +111,12 @@ func (m *member) checkConnection(connection uint64) error {
 	return nil
 }
 
+// learnsNothing reports whether a heartbeat can be served as if it were empty, so that it does no harm if it is out of date (C11).
+func (m *member) learnsNothing(r *HeartbeatRequest, owned report) bool {
+	d, c := r.applyTo(*m.metadata), m.current
+	return r.Epoch == c.epoch && m.metadata.equal(&d) && (len(c.revoked) == 0 || owned.mayOwn(c.revoked))
+}
+
 // beat handles a heartbeat with an epoch above 0.
 func (g *Group) beat(m *member, r *HeartbeatRequest, owned report) error {
 	c := m.current
@@ -112,7 +126,7 @@ func (g *Group) beat(m *member, r *HeartbeatRequest, owned report) error {
 	g.extendSession(m) // even if the log refuses the step
 	g.update(m.id, m.metadata, r.applyTo(*m.metadata))
 	g.updateTarget()
-	missedAnswer := r.Epoch != c.epoch || r.Connection != m.connection && !owned.sent // C9, C10
+	missedAnswer := r.Epoch != c.epoch || r.Connection != m.answered && !owned.sent && !m.informed // C9, C10
 	if !missedAnswer {
 		g.reconcile(m, c, owned)
 	}

@@ -12,6 +12,7 @@ type Fetch struct {
 	MaxRecords  int64
 	BatchSize   int64 // 0 does not split ranges
 	RecordLimit bool  // record-limit mode instead of batch-optimised mode
+	HasOthers   bool  // the response has records of other partitions
 }
 
 // Grant is what a fetch acquired.
@@ -19,6 +20,7 @@ type Grant struct {
 	Ranges  []Range // in order
 	Records int64   // offsets in Ranges
 	Batches []int   // indexes of the batches of the read that the member needs, in order
+	Final   bool    // the response must get no further records (Q9)
 }
 
 // Next returns the lowest offset that can be acquired, if there is one. The log may not have it
@@ -165,6 +167,9 @@ func (p *Partition) nearLimit(r *run) bool { return r.deliveries >= p.cautionFro
 // part may extend over the following batches.
 func (a *acquisition) lockNearLimit(r run, b *Batch) bool {
 	if a.grant.Records == 0 {
+		if a.grant.Final = true; a.fetch.HasOthers {
+			return false
+		}
 		limit := a.p.settings.DeliveryLimit
 		a.cautious = max(1, (a.rest[0].last-r.first+1)>>(r.deliveries-a.p.cautionFrom()+1))
 		if limit > 2 && r.deliveries >= limit-1 {
