@@ -59,7 +59,7 @@ func TestOperatorsSeeTheStore(test *testing.T) {
 	r.shows(0, "chronikctl store status clicks -o json", `"blocked": \[\]`, `"mode": "tiered"`)
 	r.shows(1, "chronikctl store status nothing", `does not exist`)
 	r.shows(0, "chronikctl status", `\nstore +\d+ KiB stored`)
-	r.shows(0, "chronikctl topic describe clicks", `tiered: \d+ KiB stored`, `LOCAL START`, `ok +100\n`)
+	r.shows(0, "chronikctl topic describe clicks", `tiered: \d+ KiB stored`, `LOCAL START`, `ok +100 +[\d.]+ \w*B\n`)
 	r.shows(0, "chronikctl topic list", `TIERED`, `clicks .* \d+ KiB\n`)
 	r.shows(0, "chronik-top --once", `STORE`, `KiB stored`)
 	r.publishes("chronik_store_stored_bytes", 290_000)

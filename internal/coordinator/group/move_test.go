@@ -83,6 +83,7 @@ func TestMovesWithoutRebalance(t *testing.T) {
 					Offsets: []CommitOffset{{Topic: "t", Offset: offset, LeaderEpoch: int32(n)}}})
 				return errors.Join(append(res, err)...)
 			}
+			commitMs := time.Now().UnixMilli()
 			if err := commit(p.now(), n); err != nil {
 				t.Fatalf("move %d: commit: %v", n, err)
 			}
@@ -101,7 +102,7 @@ func TestMovesWithoutRebalance(t *testing.T) {
 				wantErr(t, "static member's", p.now().Heartbeat(ctx, HeartbeatRequest{Group: "s", MemberID: staticID, InstanceID: "instance", Generation: staticGeneration}), nil)
 			}
 			got, err := p.now().FetchOffsets(ctx, "g", nil)
-			if err != nil || len(got) != 1 || got[0].Partitions[0] != (PartitionOffset{Offset: n, LeaderEpoch: int32(n)}) {
+			if err != nil || len(got) != 1 || got[0].Partitions[0] != (PartitionOffset{Offset: n, LeaderEpoch: int32(n), CommitMs: commitMs}) {
 				t.Fatalf("move %d: offsets %v, %v", n, got, err)
 			}
 		}

@@ -58,7 +58,7 @@ func TestCommitMetadata(t *testing.T) {
 	r.reload()
 	all := collect(r, func(rep *statelog.Reply[[]TopicOffsets]) { r.m.fetch("g", anyone, nil, rep) })
 	wantAnswer(t, "fetch", all, nil)
-	want := PartitionOffset{Partition: 0, Offset: 1, LeaderEpoch: 7, Metadata: "12345678"}
+	want := PartitionOffset{Partition: 0, Offset: 1, LeaderEpoch: 7, Metadata: "12345678", CommitMs: r.m.journal.Now.UnixMilli()}
 	if len(all.v) != 1 || len(all.v[0].Partitions) != 1 || all.v[0].Partitions[0] != want {
 		t.Fatalf("fetched %+v", all.v)
 	}

@@ -2,7 +2,9 @@ package kafkaserver
 
 import (
 	"context"
+	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/coordinator/group"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -69,6 +71,7 @@ func (h *groupAPIs) fetchGroupOffsets(ctx context.Context, version int16, req *k
 	requireStable bool) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = req.Group
+	_, withAges := chronikapi.CommitAge(&req.UnknownTags)
 	by := group.Fetcher{Epoch: -1}
 	if version >= 9 {
 		if by.Epoch = req.MemberEpoch; req.MemberID != nil {
@@ -79,7 +82,7 @@ func (h *groupAPIs) fetchGroupOffsets(ctx context.Context, version int16, req *k
 		found, err := h.groups.FetchOffsetsAs(ctx, req.Group, by, nil)
 		resp.ErrorCode = groupCode(err)
 		for _, t := range found {
-			out := offsetTopic(t, requireStable)
+			out := offsetTopic(t, requireStable, withAges)
 			if version >= 10 {
 				topic := h.image().ClientTopic(t.Topic)
 				if topic == nil {
@@ -112,7 +115,7 @@ func (h *groupAPIs) fetchGroupOffsets(ctx context.Context, version int16, req *k
 		return resp
 	}
 	for _, t := range found {
-		out := offsetTopic(t, requireStable)
+		out := offsetTopic(t, requireStable, withAges)
 		if topic := im.ClientTopic(t.Topic); version >= 10 && topic != nil {
 			out.TopicID = topic.ID
 		}
@@ -121,7 +124,7 @@ func (h *groupAPIs) fetchGroupOffsets(ctx context.Context, version int16, req *k
 	return resp
 }
 
-func offsetTopic(t group.TopicOffsets, requireStable bool) kmsg.OffsetFetchResponseGroupTopic {
+func offsetTopic(t group.TopicOffsets, requireStable, withAges bool) kmsg.OffsetFetchResponseGroupTopic {
 	out := kmsg.NewOffsetFetchResponseGroupTopic()
 	out.Topic = t.Topic
 	for i := range t.Partitions {
@@ -132,6 +135,9 @@ func offsetTopic(t group.TopicOffsets, requireStable bool) kmsg.OffsetFetchRespo
 			continue
 		}
 		outp.Partition, outp.Offset, outp.LeaderEpoch, outp.Metadata = p.Partition, p.Offset, p.LeaderEpoch, &p.Metadata
+		if withAges && p.CommitMs > 0 {
+			chronikapi.SetCommitAge(&outp.UnknownTags, max(0, time.Now().UnixMilli()-p.CommitMs))
+		}
 		out.Partitions = append(out.Partitions, outp)
 	}
 	return out

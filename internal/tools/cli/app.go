@@ -182,9 +182,17 @@ func versionCommand(app *App) *cobra.Command {
 
 // flagError adds a suggestion to cobra's flag errors.
 func flagError(c *cobra.Command, err error) error {
+	if args := c.Flags().Args(); len(args) > 0 && args[0] != "help" && c.Annotations["group"] != "" { // the flag belongs to that command
+		return unknownCommand(c, args[0])
+	}
 	e := &Error{Code: ExitUsage, What: FlagError(err).Error(), Next: c.CommandPath() + " --help"}
 	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: --"); ok {
 		e.What += flagHint(c, name)
+	}
+	if rest, ok := strings.CutPrefix(err.Error(), "unknown shorthand flag: '"); ok {
+		if hint := kcatFlags[c.Name()+" -"+rest[:1]]; hint != "" {
+			e.What += " (" + hint + ")"
+		}
 	}
 	if _, value, ok := strings.Cut(err.Error(), "missing unit in duration "); ok {
 		e.What += fmt.Sprintf(" (did you mean %ss?)", strings.Trim(value, `"`))
@@ -257,11 +265,7 @@ func requireKnownCommands(c *cobra.Command) {
 		if args[0] == "help" {
 			return showHelp(cmd, args[1:])
 		}
-		e := Usagef("unknown command %q for %s", args[0], cmd.CommandPath())
-		if s := Nearest(args[0], commandNames(cmd)); s != "" {
-			return e.WithNext("%s %s", cmd.CommandPath(), s)
-		}
-		return e.WithNext("%s --help", cmd.CommandPath())
+		return unknownCommand(cmd, args[0])
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"strings"
@@ -53,6 +54,37 @@ func distance(a, b string, limit int) int {
 		two, one, row = one, row, two
 	}
 	return one[len(b)]
+}
+
+// rpkCommands maps commands of rpk to those that do the same in chronikctl.
+var rpkCommands = map[string]string{
+	"topic consume": "consume TOPIC", "topic produce": "produce TOPIC", "topic alter-config": "config set TOPIC SETTING=VALUE",
+	"topic trim-prefix": "topic trim --help", "topic describe-storage": "store status", "group offset-delete": "group delete-offsets GROUP TOPIC",
+	"cluster health": "status", "cluster info": "status", "cluster metadata": "status", "cluster config": "config get cluster",
+	"cluster partitions": "partition list", "cluster logdirs": "partition list --sort size", "cluster maintenance": "cluster drain --help",
+	"cluster quotas": "quota --help", "cluster txn": "txn --help", "cluster connections": "client list",
+	"acl user": "user --help", "security": "acl --help   (also: user, cluster security)", "debug": "doctor --bundle report.tar.gz",
+}
+
+// kcatFlags says what to write instead of a flag of kcat, by command.
+var kcatFlags = map[string]string{
+	"chronikctl -C": "to read, write chronikctl consume TOPIC", "chronikctl -P": "to write, use chronikctl produce TOPIC",
+	"chronikctl -L": "for metadata, write chronikctl status or chronikctl topic list", "chronikctl -Q": "for offsets, write chronikctl topic offsets TOPIC",
+	"chronikctl -G": "to read as a group, write chronikctl consume TOPIC -g GROUP", "chronikctl -t": "write chronikctl consume TOPIC or chronikctl produce TOPIC",
+	"consume -e": "to stop at the end, write -o :end", "consume -c": "did you mean -n?", "consume -G": "did you mean -g?", "consume -J": "did you mean -o jsonl?",
+	"consume -t": "the topic is an argument: consume TOPIC", "consume -K": `to print keys, write -f '%k:%v\n'`, "consume -r": "did you mean --registry?",
+	"produce -t": "the topic is an argument: produce TOPIC", "produce -K": `to read keys, write -f '%k:%v\n'`, "produce -l": "redirect the file: produce TOPIC < FILE",
+}
+
+// unknownCommand returns the error for a name that is no command below parent. It suggests the equivalent of rpk's command, or a similar name.
+func unknownCommand(parent *cobra.Command, name string) error {
+	e, root := Usagef("unknown command %q for %s", name, parent.CommandPath()), parent.Root()
+	if same := rpkCommands[strings.TrimPrefix(parent.CommandPath()+" "+name, root.Name()+" ")]; same != "" {
+		if first, _, _ := strings.Cut(same, " "); slices.Contains(commandNames(root), first) {
+			return e.WithNext("%s %s", root.Name(), same)
+		}
+	}
+	return e.WithNext("%s %s", parent.CommandPath(), cmp.Or(Nearest(name, commandNames(parent)), "--help"))
 }
 
 // kafkaFlags maps flags of Kafka's scripts to the flags that do the same here.

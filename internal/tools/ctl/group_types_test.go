@@ -45,7 +45,7 @@ func TestShareGroupCommands(t *testing.T) {
 	sh.expect(t, "group list", 0, `billing +Empty +0 +1 +6 .* classic\nworkers +Empty +0 +1 +10 .* share\n`)
 	sh.expect(t, "group list --type share,Consumer -o name", 0, `^group/workers\n$`)
 	sh.expect(t, "group list --type queue", cli.ExitUsage, "must be classic, consumer or share")
-	sh.expect(t, "group describe workers", 0, `share group · epoch \d+ .*assignor simple\nTOPIC +PARTITION +START OFFSET .*\njobs +0 +0 +10 +10 `)
+	sh.expect(t, "group describe workers", 0, `share group · epoch \d+ .*assignor simple\nwhy: the group has no members\nTOPIC +PARTITION +START OFFSET .*\njobs +0 +0 +10 +10 `)
 	if r := sh.run(t, "__complete", "group", "list", "--type", "consumer,"); !strings.Contains(r.out, "consumer,share\n") {
 		t.Errorf("%+v", r)
 	}

@@ -146,6 +146,8 @@ type GroupPartition struct {
 	Error         string `json:"error,omitempty"`
 	// Members is the number of members of a share group that read the partition. ClientID and Host are those of the first.
 	Members int `json:"members,omitempty"`
+	// CommitAgeMs is the time since the last commit. Only ReadCommitAges sets it.
+	CommitAgeMs *int64 `json:"commitAgeMs,omitempty"`
 }
 
 // Next returns the offset of the next record that the group is to read.

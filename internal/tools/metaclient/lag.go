@@ -3,6 +3,7 @@ package metaclient
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -11,10 +12,63 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
 // timeReaders is the number of concurrent requests for the times of records.
 const timeReaders = 16
+
+// Consumers commit every few seconds, so the rates of groups are measured over a longer time.
+const (
+	RateWindow  = 45 * time.Second
+	RateSpacing = 15 * time.Second // between the samples that are kept
+	RateMinimum = 8 * time.Second
+)
+
+// keepsUp is the age up to which unread records do not count as a backlog: consumers commit what they have read every few seconds.
+const keepsUp = 10 * time.Second
+
+// CaughtUpIn returns the time until a backlog is gone, -1 if it is not shrinking. behindMs is the age of the oldest unread record.
+func CaughtUpIn(lag, behindMs int64, read, written float64) time.Duration {
+	switch {
+	case lag <= 0, behindMs >= 0 && behindMs < keepsUp.Milliseconds():
+		return 0
+	case read < 0 || read <= written:
+		return -1
+	}
+	return time.Duration(min(float64(lag)/(read-written)*float64(time.Second), math.MaxInt64/2))
+}
+
+// ReadCommitAges sets CommitAgeMs of the partitions for which the coordinator reports it. Kafka and earlier releases do not.
+func (c *Client) ReadCommitAges(ctx context.Context, g *Group) {
+	if g.Type == ShareGroup {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
+	defer cancel()
+	req, asked := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = g.Name
+	chronikapi.SetCommitAge(&asked.UnknownTags, 0)
+	req.Groups = append(req.Groups, asked)
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil || len(resp.Groups) != 1 {
+		return
+	}
+	ages := map[string]map[int32]*int64{}
+	for _, t := range resp.Groups[0].Topics {
+		ages[t.Topic] = map[int32]*int64{}
+		for _, p := range t.Partitions {
+			if ms, ok := chronikapi.CommitAge(&p.UnknownTags); ok {
+				ages[t.Topic][p.Partition] = &ms
+			}
+		}
+	}
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		p.CommitAgeMs = ages[p.Topic][p.Partition]
+	}
+}
 
 // measureLag sets the offsets and the lag of the groups' partitions.
 func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, topics []string) error {

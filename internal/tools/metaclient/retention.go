@@ -56,6 +56,17 @@ func (c *Client) Retentions(ctx context.Context, topics []string) (map[string]Re
 	return out, nil
 }
 
+// TopicValues returns the values of a setting by topic. Those that could not be read are missing.
+func (c *Client) TopicValues(ctx context.Context, topics []string, setting string) map[string]string {
+	values := map[string]string{}
+	c.eachTopicSetting(ctx, topics, []string{setting}, func(topic, name, value string) {
+		if name == setting {
+			values[topic] = value
+		}
+	})
+	return values
+}
+
 // eachTopicSetting calls got with settings of topics. It returns false if a request failed.
 func (c *Client) eachTopicSetting(ctx context.Context, topics, settings []string, got func(topic, name, value string)) bool {
 	for len(topics) > 0 {

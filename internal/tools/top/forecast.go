@@ -17,20 +17,6 @@ type forecast struct {
 	lossIn time.Duration
 }
 
-// keepsUp is the age up to which unread records do not count as a backlog: consumers commit what they have read every few seconds.
-const keepsUp = 10 * time.Second
-
-// caughtUpIn returns the time until a backlog is gone, -1 if it is not shrinking. behindMs is the age of the oldest unread record.
-func caughtUpIn(lag, behindMs int64, read, written float64) time.Duration {
-	switch {
-	case lag <= 0, behindMs >= 0 && behindMs < keepsUp.Milliseconds():
-		return 0
-	case read < 0 || read <= written:
-		return -1
-	}
-	return seconds(float64(lag) / (read - written))
-}
-
 // seconds converts seconds to a duration, capped at the maximum duration.
 func seconds(s float64) time.Duration {
 	return time.Duration(min(s*float64(time.Second), math.MaxInt64/2))

@@ -13,7 +13,7 @@ func TestCaughtUpIn(t *testing.T) {
 		read, written float64
 		want          time.Duration
 	}{{0, 0, 0, 0, 0}, {1000, 60_000, 300, 200, 10 * time.Second}, {1000, 60_000, 200, 200, -1}, {1000, 60_000, 100, 200, -1}, {1000, -1, -1, -1, -1}, {1000, 4000, 200, 200, 0}} {
-		if got := caughtUpIn(c.lag, c.behindMs, c.read, c.written); got != c.want {
+		if got := metaclient.CaughtUpIn(c.lag, c.behindMs, c.read, c.written); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

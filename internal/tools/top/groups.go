@@ -8,13 +8,8 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
-// Consumers commit every few seconds, so the rates of groups are measured over a longer time.
-const (
-	rateWindow  = 45 * time.Second
-	rateSpacing = 15 * time.Second // between the samples that are kept
-	rateMinimum = 8 * time.Second
-	groupSeries = 60
-)
+// groupSeries is the number of samples in the trend of a group.
+const groupSeries = 60
 
 // GroupRate is a group with its rates and the trend of its lag.
 type GroupRate struct {
@@ -40,7 +35,7 @@ type groupSample struct {
 }
 
 func (f *groupFold) take(at time.Time, g *GroupGauges, topics map[string]*TopicRate) {
-	for len(f.kept) > 1 && at.Sub(f.kept[0].at) > rateWindow {
+	for len(f.kept) > 1 && at.Sub(f.kept[0].at) > metaclient.RateWindow {
 		f.kept = f.kept[1:]
 	}
 	rates := make([]GroupRate, len(g.Groups))
@@ -53,7 +48,7 @@ func (f *groupFold) take(at time.Time, g *GroupGauges, topics map[string]*TopicR
 			since = at.Sub(f.kept[0].at)
 			old = findGroup(f.kept[0].groups, r.Name)
 		}
-		if since < rateMinimum {
+		if since < metaclient.RateMinimum {
 			old = nil
 		}
 		if k, ok := slices.BinarySearchFunc(f.rates, r.Name, func(g GroupRate, name string) int { return strings.Compare(g.Name, name) }); ok {
@@ -65,7 +60,7 @@ func (f *groupFold) take(at time.Time, g *GroupGauges, topics map[string]*TopicR
 		r.predict(old, since, g.Retention, topics)
 	}
 	f.at, f.err, f.rates, f.retention = at, "", rates, g.Retention
-	if n := len(f.kept); n == 0 || at.Sub(f.kept[n-1].at) >= rateSpacing {
+	if n := len(f.kept); n == 0 || at.Sub(f.kept[n-1].at) >= metaclient.RateSpacing {
 		f.kept = append(f.kept, groupSample{at, g.Groups})
 	}
 }
@@ -87,7 +82,7 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 	k := 0 // place in old, which is sorted in the same way
 	for i := range r.Group.Partitions {
 		p, f := &r.Group.Partitions[i], &r.forecasts[i]
-		*f = forecast{read: -1, written: -1, left: caughtUpIn(p.Lag, p.BehindMs, -1, -1), lossIn: -1}
+		*f = forecast{read: -1, written: -1, left: metaclient.CaughtUpIn(p.Lag, p.BehindMs, -1, -1), lossIn: -1}
 		for old != nil && k < len(old.Partitions) && before(&old.Partitions[k], p) {
 			k++
 		}
@@ -98,7 +93,7 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 			f.read, f.written = float64(max(0, p.Progress()-o.Progress()))/since.Seconds(), float64(p.End-o.End)/since.Seconds()
 			r.read, r.written = r.read+f.read, r.written+f.written
 		}
-		f.left = caughtUpIn(p.Lag, p.BehindMs, f.read, f.written)
+		f.left = metaclient.CaughtUpIn(p.Lag, p.BehindMs, f.read, f.written)
 		kept := time.Duration(-1)
 		if limit, ok := retention[p.Topic]; ok {
 			bytes, records := logSize(topics[p.Topic], p.Partition)
@@ -113,7 +108,7 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 	if r.LagError != "" || old != nil && old.LagError != "" { // the sums lack some partitions
 		r.read, r.written = -1, -1
 	}
-	r.left = caughtUpIn(r.Lag, r.BehindMs, r.read, r.written)
+	r.left = metaclient.CaughtUpIn(r.Lag, r.BehindMs, r.read, r.written)
 	if r.LagError != "" {
 		r.left = -1
 	}

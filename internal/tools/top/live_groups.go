@@ -106,5 +106,5 @@ func restForLag(g *Gauges) time.Duration {
 			}
 		}
 	}
-	return min(rest, rateSpacing)
+	return min(rest, metaclient.RateSpacing)
 }

@@ -30,6 +30,7 @@ type PartitionOffset struct {
 	Metadata    string
 	// Unstable is set while a transaction is open that may change the offset.
 	Unstable bool
+	CommitMs int64 // wall clock time; 0 if nothing is committed
 }
 
 // Fetch returns the offsets of the given partitions in the given order. If topics is nil it returns those of all topics that clients can
@@ -81,7 +82,7 @@ func (s *Set) fetchAll() []TopicOffsets {
 
 func fetchOne(from map[int32]Offset, partition int32) PartitionOffset {
 	if o, ok := from[partition]; ok {
-		return PartitionOffset{Partition: partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
+		return PartitionOffset{Partition: partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitMs: o.CommitMs}
 	}
 	return PartitionOffset{Partition: partition, Offset: -1, LeaderEpoch: -1}
 }

@@ -38,15 +38,21 @@ type doctorDoc struct {
 	Problems  int         `json:"problems"`
 	Notes     int         `json:"notes"`
 	Checks    []diagnosis `json:"checks"`
+	// NotChecked counts the skipped items of the production checklist.
+	NotChecked int `json:"notChecked,omitempty"`
 }
 
 func NewDoctorCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var bundle string
+	var production bool
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Look for problems with the cluster, its groups and this client",
 		Long: `Look for problems with the cluster, its groups and this client. Each result has a stable code, evidence, and the command that helps.
 docs/reference/findings.md lists the codes.
+
+--production also checks the list in docs/production.md: voters, replicas, min.insync.replicas, unclean elections, TLS, ACLs, backups and the trash.
+It needs describe and describe-configs on the cluster and the topics. If it finds no problem but could not check an item, the exit code is 5.
 
 --bundle also writes a file for a bug report: the results, the state of nodes, topics, groups and settings, and the types of the latest
 metadata changes. It has names and addresses, but no records, passwords or other secrets.
@@ -60,6 +66,9 @@ The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node 
 			}
 			if x.cluster != nil {
 				defer x.cluster.Close()
+			}
+			if production {
+				x.readProduction(cmd.Context())
 			}
 			doc := x.diagnose()
 			for i := range doc.Checks {
@@ -79,12 +88,15 @@ The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node 
 				return cli.SilentExit(cli.ExitCode(x.err))
 			case doc.Problems > 0:
 				return cli.SilentExit(cli.ExitNo)
+			case doc.NotChecked > 0:
+				return cli.SilentExit(cli.ExitPartial)
 			}
 			return nil
 		},
 	}
 	out.Register(cmd)
 	cmd.Flags().StringVar(&bundle, "bundle", "", "also write a `file` (.tar.gz) for a bug report")
+	cmd.Flags().BoolVar(&production, "production", false, "also check whether the cluster is ready for production")
 	return cmd
 }
 
@@ -101,6 +113,7 @@ type examination struct {
 	someGroups bool
 
 	ineffective *command.StoredSettings
+	production  *productionFacts // nil without --production
 }
 
 func examine(parent context.Context, app *cli.App) *examination {
@@ -150,6 +163,11 @@ func (x *examination) diagnose() doctorDoc {
 		}
 		found = append(found, d)
 	}
+	for _, d := range x.checkProduction() {
+		if found = append(found, d); d.Result == checkSkipped {
+			doc.NotChecked++
+		}
+	}
 	for _, result := range []string{checkProblem, checkNote, checkOK, checkSkipped} {
 		for _, d := range found {
 			if d.Result == result {
@@ -197,6 +215,8 @@ func doctorView(doc doctorDoc) cli.View {
 		head := st.Mark(cli.LevelGood, "no problems")
 		if doc.Problems > 0 {
 			head = st.Mark(cli.LevelBad, cli.Plural(doc.Problems, "problem"))
+		} else if doc.NotChecked > 0 {
+			head = st.Mark(cli.LevelWarn, cli.Plural(doc.NotChecked, "item")+" not checked")
 		}
 		fmt.Fprintf(&b, "%s   %s\n", head, st.Dim(cli.Plural(doc.Notes, "note")))
 		passed, skipped := []string{}, []string{}
@@ -205,7 +225,9 @@ func doctorView(doc doctorDoc) cli.View {
 			case checkOK:
 				passed = append(passed, d.Check)
 			case checkSkipped:
-				skipped = append(skipped, d.Check)
+				if skipped = append(skipped, d.Check); strings.HasPrefix(d.Check, productionPrefix) && len(d.Evidence) > 0 {
+					writeDiagnosis(&b, st, &d)
+				}
 			default:
 				writeDiagnosis(&b, st, &d)
 			}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -152,6 +153,7 @@ func groupDescribeCommand(app *cli.App) *cobra.Command {
 		Long: `Show the members, offsets and lag of groups by partition.
 
 LAG is the number of records between the committed offset and the end of the partition, or all of its records if no offset is committed. BEHIND is the age of the next record to read.
+Lines that begin with "why" name what is known about the cause: no members, a rebalance, partitions without a member, no commits, or one hot partition.
 
 A share group has a start offset instead, below which it has finished all records. Its LAG leaves out later records that it has finished too.
 
@@ -167,9 +169,10 @@ Consumer and share groups also show their epochs and members. TARGET is what a m
 					if err != nil {
 						return err
 					}
+					c.ReadCommitAges(ctx, g)
 					groups = append(groups, *g)
 				}
-				if err := app.Print(&out, groupDescribeView(groups, out.Format == cli.Wide)); err != nil {
+				if err := app.Print(&out, groupDescribeView(groups, app.Now(), out.Format == cli.Wide)); err != nil {
 					return err
 				}
 				return command.Partly(metaclient.UnknownLag(groups))
@@ -180,10 +183,17 @@ Consumer and share groups also show their epochs and members. TARGET is what a m
 	return cmd
 }
 
-func groupDescribeView(groups []metaclient.Group, wide bool) cli.View {
-	flat := groupGrid(true)
-	v := cli.View{Kind: "GroupDescription", Doc: groups, Table: flat}
+// groupDoc is a group in `group describe`.
+type groupDoc struct {
+	metaclient.Group
+	Causes []lagCause `json:"causes,omitempty"`
+}
+
+func groupDescribeView(groups []metaclient.Group, now time.Time, wide bool) cli.View {
+	flat, docs := groupGrid(true), make([]groupDoc, len(groups))
+	v := cli.View{Kind: "GroupDescription", Doc: docs, Table: flat}
 	for i := range groups {
+		docs[i] = groupDoc{groups[i], lagCauses(&groups[i], now)}
 		v.Names = append(v.Names, "group/"+groups[i].Name)
 		addGroupPartitions(flat, &groups[i], true)
 	}
@@ -192,7 +202,7 @@ func groupDescribeView(groups []metaclient.Group, wide bool) cli.View {
 			if i > 0 {
 				fmt.Fprintln(w)
 			}
-			if err := writeGroup(w, st, &groups[i], wide); err != nil {
+			if err := writeGroup(w, st, &groups[i], docs[i].Causes, wide); err != nil {
 				return err
 			}
 		}
@@ -201,7 +211,7 @@ func groupDescribeView(groups []metaclient.Group, wide bool) cli.View {
 	return v
 }
 
-func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error {
+func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, causes []lagCause, wide bool) error {
 	state := groupState(g)
 	facts := []string{g.MembersText(), lagText(g)}
 	if g.Lag > 0 && g.LagError == "" {
@@ -222,6 +232,9 @@ func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, wide bool) error
 	}
 	if g.Error != "" {
 		fmt.Fprintln(w, st.Mark(cli.LevelBad, cli.Printable(g.Error)))
+	}
+	for _, c := range causes {
+		fmt.Fprintln(w, st.Bold("why:"), cli.Printable(c.Text))
 	}
 	grid := groupGrid(false)
 	addGroupPartitions(grid, g, false)
@@ -284,6 +297,8 @@ func partitionNote(g *metaclient.Group, p *metaclient.GroupPartition) cli.Cell {
 		return cli.Cell{Text: "no committed offset", Level: cli.LevelWarn}
 	case p.Committed > p.End && p.End >= 0:
 		return cli.Cell{Text: "committed beyond the end", Level: cli.LevelWarn}
+	case stalled(p):
+		return cli.Cell{Text: "no commit for " + command.Behind(*p.CommitAgeMs), Level: cli.LevelWarn}
 	}
 	return cli.Cell{}
 }

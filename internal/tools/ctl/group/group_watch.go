@@ -44,7 +44,7 @@ func groupWatchCommand(app *cli.App) *cobra.Command {
 	return cmd
 }
 
-// groupSample is the progress of a group in a topic between two samples. Rates are per second, -1 before the second sample.
+// groupSample is the progress of a group in a topic during up to metaclient.RateWindow. Rates are per second, -1 before the second sample.
 type groupSample struct {
 	Topic     string  `json:"topic"`
 	Lag       int64   `json:"lag"`
@@ -54,8 +54,11 @@ type groupSample struct {
 	LeftMs    int64   `json:"leftMs"` // until the group has caught up; -1 if it does not catch up
 	// LagIncomplete is set if the lag of a partition is unknown. Lag is then a lower bound or -1, and the other values are -1.
 	LagIncomplete bool `json:"lagIncomplete,omitempty"`
-	read, ended   int64
-	lag           metaclient.LagSum
+	// CaughtUp is now, later or never, and empty while it is unknown.
+	CaughtUp    string `json:"caughtUp,omitempty"`
+	at          time.Time
+	read, ended int64
+	lag         metaclient.LagSum
 }
 
 type groupProgress struct {
@@ -70,7 +73,7 @@ type groupProgress struct {
 }
 
 func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *groupWatchOptions, name string) error {
-	before, at := map[string]groupSample{}, time.Time{}
+	kept, at := map[string][]groupSample{}, time.Time{}
 	read := func(ctx context.Context, app *cli.App) (*metaclient.Group, error) {
 		ctx, cancel := app.WithTimeout(ctx)
 		defer cancel()
@@ -84,9 +87,8 @@ func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *grou
 			app.Hintf("%v; retrying", err)
 			return false, nil
 		}
-		now := time.Now()
-		p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, before, now.Sub(at)), LagError: g.LagError, Type: g.Type}
-		at = now
+		at = time.Now()
+		p := groupProgress{Group: name, State: g.State, Time: app.Now().UTC(), Lag: g.Lag, Topics: sampleTopics(g, kept, at), LagError: g.LagError, Type: g.Type}
 		newPage()
 		if err := app.Print(&o.out, progressView(g, p)); err != nil || !o.until {
 			return false, err
@@ -98,8 +100,8 @@ func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *grou
 	})
 }
 
-// sampleTopics sums up the partitions by topic and compares them with the previous samples, which it replaces.
-func sampleTopics(g *metaclient.Group, before map[string]groupSample, since time.Duration) []groupSample {
+// sampleTopics sums up the partitions by topic and compares them with the kept samples, which it updates.
+func sampleTopics(g *metaclient.Group, kept map[string][]groupSample, now time.Time) []groupSample {
 	samples := []groupSample{}
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
@@ -113,19 +115,49 @@ func sampleTopics(g *metaclient.Group, before map[string]groupSample, since time
 	}
 	for i := range samples {
 		s := &samples[i]
-		if s.Lag, s.LagIncomplete = s.lag.Lag(), s.lag.Incomplete; s.LagIncomplete {
-			s.BehindMs = -1
-		} else if old, ok := before[s.Topic]; ok && since > 0 && !old.LagIncomplete {
-			s.ReadRate, s.WriteRate = float64(s.read-old.read)/since.Seconds(), float64(s.ended-old.ended)/since.Seconds()
-			if gain := s.ReadRate - s.WriteRate; s.Lag == 0 {
-				s.LeftMs = 0
-			} else if gain > 0 {
-				s.LeftMs = int64(float64(s.Lag) / gain * 1000)
-			}
+		s.at, s.Lag, s.LagIncomplete = now, s.lag.Lag(), s.lag.Incomplete
+		past := kept[s.Topic]
+		for len(past) > 1 && now.Sub(past[0].at) > metaclient.RateWindow {
+			past = past[1:]
 		}
-		before[s.Topic] = *s
+		switch {
+		case s.LagIncomplete:
+			s.BehindMs, kept[s.Topic] = -1, nil
+			continue
+		case len(past) > 0 && now.After(past[0].at) && s.read >= past[0].read && s.ended >= past[0].ended:
+			s.predict(&past[0], g.HasMembers())
+		default: // the first sample, or the offsets have gone back
+			past = nil
+			s.predict(nil, g.HasMembers())
+		}
+		if len(past) == 0 || now.Sub(past[len(past)-1].at) >= metaclient.RateSpacing {
+			past = append(past, *s)
+		}
+		kept[s.Topic] = past
 	}
 	return samples
+}
+
+// predict sets the rates since an older sample, which may be nil, and the forecast, by the rules of chronik-top.
+func (s *groupSample) predict(old *groupSample, members bool) {
+	var since time.Duration
+	if old != nil {
+		since = s.at.Sub(old.at)
+		s.ReadRate, s.WriteRate = float64(s.read-old.read)/since.Seconds(), float64(s.ended-old.ended)/since.Seconds()
+		if gain := s.ReadRate - s.WriteRate; s.Lag == 0 {
+			s.LeftMs = 0
+		} else if gain > 0 {
+			s.LeftMs = int64(float64(s.Lag) / gain * 1000)
+		}
+	}
+	switch left := metaclient.CaughtUpIn(s.Lag, s.BehindMs, s.ReadRate, s.WriteRate); {
+	case left == 0 && (s.Lag == 0 || members || s.ReadRate > 0):
+		s.CaughtUp = "now"
+	case left > 0:
+		s.CaughtUp = "later"
+	case since >= metaclient.RateMinimum:
+		s.CaughtUp = "never"
+	}
 }
 
 func progressView(g *metaclient.Group, p groupProgress) cli.View {
@@ -138,7 +170,11 @@ func progressView(g *metaclient.Group, p groupProgress) cli.View {
 		return cli.Rate(v)
 	}
 	for _, s := range p.Topics {
-		grid.Add(s.Topic, command.AtLeast(command.CountOrDash(s.Lag), s.LagIncomplete), command.Behind(s.BehindMs), rate(s.ReadRate), rate(s.WriteRate), command.Behind(s.LeftMs))
+		left := s.CaughtUp
+		if left == "later" {
+			left = command.Behind(s.LeftMs)
+		}
+		grid.Add(s.Topic, command.AtLeast(command.CountOrDash(s.Lag), s.LagIncomplete), command.Behind(s.BehindMs), rate(s.ReadRate), rate(s.WriteRate), command.OrDash(left))
 	}
 	return cli.View{Kind: "GroupProgress", Doc: p, Table: grid, Text: func(w io.Writer, st cli.Style) error {
 		state := groupState(g)

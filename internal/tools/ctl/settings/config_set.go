@@ -92,6 +92,9 @@ type ConfigChange struct {
 	files []*string
 }
 
+// Unchanged reports whether the resource already has the value as its own, or has none to unset.
+func (r ConfigChange) Unchanged() bool { return r.Result == "unchanged" || r.Result == "was not set" }
+
 func changeConfigs(parent context.Context, app *cli.App, out *cli.Output, change cli.Change, arg string, alter []kadm.AlterConfig) error {
 	c, err := command.Connect(parent, app)
 	if err != nil {
@@ -111,9 +114,11 @@ func changeConfigs(parent context.Context, app *cli.App, out *cli.Output, change
 	if err := Warn(ctx, app, c, resources, alter); err != nil {
 		return err
 	}
-	proceed, err := confirmConfigs(ctx, app, c, change, len(resources), rows)
-	if err != nil {
-		return err
+	proceed := slices.ContainsFunc(rows, func(r ConfigChange) bool { return r.Result != "unchanged" })
+	if proceed {
+		if proceed, err = confirmConfigs(ctx, app, c, change, len(resources), rows); err != nil {
+			return err
+		}
 	}
 	ctx, cancel = app.WithTimeout(parent) // the timeout does not include the time at the prompt
 	defer cancel()
@@ -149,7 +154,12 @@ func PlanConfigs(ctx context.Context, c *metaclient.Client, resources []metaclie
 					if !v.Own {
 						row.To = v.Value
 					}
+				} else if v.Own && v.Via == "" && v.Value != nil && a.Value != nil && *v.Value == *a.Value {
+					row.Result = "unchanged"
 				}
+			}
+			if row.inherits && !row.own {
+				row.Result = "was not set"
 			}
 			for k := range nodes {
 				if v := nodes[k].Value(a.Name); v != nil {
@@ -226,9 +236,7 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 			switch {
 			case err != nil:
 				row.Result, row.Error = "failed", err.Error()
-			case !validateOnly && row.inherits && !row.own:
-				row.Result = "was not set"
-			case !validateOnly:
+			case !validateOnly && !row.Unchanged():
 				row.Result = "changed"
 			}
 		}

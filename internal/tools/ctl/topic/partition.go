@@ -44,21 +44,57 @@ func (f *partitionFilter) takes(p *health.Partition) bool {
 func partitionListCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var f partitionFilter
+	sorted := order[sizedPartition]{keys: map[string]func(sizedPartition) int64{"size": func(p sizedPartition) int64 { return p.Bytes }}}
 	cmd := &cobra.Command{
-		Use: "list [TOPIC...]", Short: "List partitions with their leaders and in-sync replicas",
-		Example:           "  chronikctl partition list\n  chronikctl partition list orders -o wide\n  chronikctl partition list --under-replicated -o name",
+		Use: "list [TOPIC...]", Short: "List partitions with their leaders, in-sync replicas and sizes",
+		Example:           "  chronikctl partition list --sort size\n  chronikctl partition list orders -o wide\n  chronikctl partition list --under-replicated -o name",
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, topics []string) error {
-			_, some, err := readPartitions(cmd.Context(), app, topics)
+			s, some, err := readPartitions(cmd.Context(), app, topics)
 			if err != nil {
 				return err
 			}
-			return app.Print(&out, partitionListView(slices.DeleteFunc(some, func(p health.Partition) bool { return !f.takes(&p) }), "no such partition"))
+			rows := withSizes(s, slices.DeleteFunc(some, func(p health.Partition) bool { return !f.takes(&p) }))
+			sorted.sort(app, rows)
+			return app.Print(&out, sizedListView(rows))
 		},
 	}
+	sorted.register(cmd)
 	out.Register(cmd)
 	f.register(cmd)
 	return cmd
+}
+
+// sizedPartition is a partition in `partition list`.
+type sizedPartition struct {
+	health.Partition
+	Bytes int64 `json:"bytes"` // of its largest replica on a disk; -1 if unknown
+}
+
+func withSizes(s *health.Status, some []health.Partition) []sizedPartition {
+	rows := make([]sizedPartition, len(some))
+	for i, p := range some {
+		rows[i] = sizedPartition{p, -1}
+		for k := range s.Nodes {
+			if size, ok := s.Nodes[k].Sizes[p.Topic][p.Partition]; ok && !p.Offline { // else only stale replicas have answered
+				rows[i].Bytes = max(rows[i].Bytes, size)
+			}
+		}
+	}
+	return rows
+}
+
+func sizedListView(rows []sizedPartition) cli.View {
+	some := make([]health.Partition, len(rows))
+	for i := range rows {
+		some[i] = rows[i].Partition
+	}
+	v := partitionListView(some, "no such partition")
+	v.Doc, v.Table.Columns = rows, append(v.Table.Columns, sizeColumn)
+	for i := range rows {
+		v.Table.Rows[i] = append(v.Table.Rows[i], cli.BytesCell(rows[i].Bytes))
+	}
+	return v
 }
 
 func partitionStatusCommand(app *cli.App) *cobra.Command {

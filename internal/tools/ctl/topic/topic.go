@@ -49,9 +49,11 @@ type topicRow struct {
 func topicListCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var internal, trash bool
+	sorted := order[topicRow]{keys: map[string]func(topicRow) int64{
+		"size": func(r topicRow) int64 { return r.Bytes }, "partitions": func(r topicRow) int64 { return int64(r.Partitions) }}}
 	cmd := &cobra.Command{
 		Use: "list [PATTERN...]", Aliases: []string{"ls"}, Short: "List topics",
-		Example:           "  chronikctl topic list\n  chronikctl topic list 'orders*' -o name\n  chronikctl topic list --internal -o json\n  chronikctl topic list --trash",
+		Example:           "  chronikctl topic list\n  chronikctl topic list 'orders*' -o name\n  chronikctl topic list --sort size\n  chronikctl topic list --internal -o json\n  chronikctl topic list --trash",
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := command.Connect(cmd.Context(), app)
@@ -69,12 +71,15 @@ func topicListCommand(app *cli.App) *cobra.Command {
 				return err
 			}
 			defer command.NoteFiltered(ctx, app, c, command.Topics)
+			sorted.sort(app, rows)
 			return app.Print(&out, topicListView(rows))
 		},
 	}
 	out.Register(cmd)
 	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
 	cmd.Flags().BoolVar(&trash, "trash", false, "list deleted topics, which can be restored")
+	sorted.register(cmd)
+	cmd.MarkFlagsMutuallyExclusive("sort", "trash")
 	return cmd
 }
 

@@ -260,6 +260,7 @@ func planAlter(ctx context.Context, c *metaclient.Client, o *alterOptions, alter
 			if ch.configs, err = settings.PlanConfigs(ctx, c, []metaclient.Resource{{Topic: n}}, alter); err != nil {
 				return nil, err
 			}
+			ch.configs = slices.DeleteFunc(ch.configs, settings.ConfigChange.Unchanged)
 		}
 		if o.replication > 0 {
 			if ch.moves, err = planFactor(ctx, c, status, ch.topic, o.replication); err != nil {

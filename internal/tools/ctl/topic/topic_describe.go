@@ -43,6 +43,7 @@ type partitionDoc struct {
 	Error       string  `json:"error,omitempty"`
 	// LocalStartOffset is where the leader's disk begins, -1 if that is unknown. Only tiered topics have it.
 	LocalStartOffset *int64 `json:"localStartOffset,omitempty"`
+	Bytes            int64  `json:"bytes"` // of its largest replica on a disk; -1 if unknown
 }
 
 type configDoc struct {
@@ -55,7 +56,7 @@ func topicDescribeCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var all bool
 	cmd := &cobra.Command{
-		Use: "describe TOPIC...", Short: "Show partitions, leaders, replicas, offsets and settings of topics",
+		Use: "describe TOPIC...", Short: "Show partitions, leaders, replicas, offsets, sizes and settings of topics",
 		Example:           "  chronikctl topic describe orders\n  chronikctl topic describe orders --all-configs -o yaml",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: command.CompleteTopics(app),
@@ -97,13 +98,16 @@ func describeTopics(ctx context.Context, c *metaclient.Client, names []string, a
 	if ctx.Err() != nil {
 		return nil, metaclient.Explain("describe "+strings.Join(names, ", "), ctx.Err())
 	}
-	mirrors := readMirrors(ctx, c, topics)
+	mirrors, sizes := readMirrors(ctx, c, topics), partitionSizes(ctx, c, topics.TopicsSet())
 	docs := []topicDoc{}
 	for _, n := range names {
 		t := topics[n]
 		d := topicDoc{Name: n, ID: uuid.UUID(t.ID).String(), Internal: t.IsInternal, Partitions: []partitionDoc{}, Configs: []configDoc{}, Mirror: mirrors[n]}
 		for _, p := range t.Partitions.Sorted() {
-			pd := partitionDoc{Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, StartOffset: -1, EndOffset: -1}
+			pd := partitionDoc{Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, StartOffset: -1, EndOffset: -1, Bytes: -1}
+			if size, ok := sizes[command.PartitionID{Topic: n, Partition: p.Partition}]; ok && !leaderless(p) { // else only stale replicas have answered
+				pd.Bytes = size
+			}
 			pd.StartOffset, pd.Error = listed(starts, startErr, n, p.Partition, pd.Error)
 			pd.EndOffset, pd.Error = listed(ends, endErr, n, p.Partition, pd.Error)
 			if p.Err != nil {
@@ -162,6 +166,7 @@ func topicConfigs(rc *kadm.ResourceConfig, all bool) []configDoc {
 func describeView(docs []topicDoc, wide bool) cli.View {
 	flat := partitionGrid(true)
 	addLocalStart(flat, docs...)
+	flat.Columns = append(flat.Columns, sizeColumn)
 	v := cli.View{Kind: "TopicDescription", Doc: docs, Table: flat}
 	for _, d := range docs {
 		v.Names = append(v.Names, "topic/"+d.Name)
@@ -205,6 +210,7 @@ func writeTopic(w io.Writer, st cli.Style, d topicDoc, wide bool) error {
 	}
 	g := partitionGrid(false)
 	addLocalStart(g, d)
+	g.Columns = append(g.Columns, sizeColumn)
 	addPartitions(g, d, false)
 	if err := g.Write(w, st, wide); err != nil {
 		return err
@@ -223,6 +229,8 @@ func writeTopic(w io.Writer, st cli.Style, d topicDoc, wide bool) error {
 	}
 	return cg.Write(w, st, wide)
 }
+
+var sizeColumn = cli.Column{Title: "SIZE", Plain: "size_bytes", Right: true}
 
 func partitionGrid(withTopic bool) *cli.Grid {
 	g := &cli.Grid{Columns: []cli.Column{{Title: "PARTITION", Right: true}, {Title: "LEADER", Right: true}, {Title: "EPOCH", Right: true}, {Title: "REPLICAS"}, {Title: "ISR"},
@@ -258,7 +266,7 @@ func addPartitions(g *cli.Grid, d topicDoc, withTopic bool) {
 		if withTopic {
 			row = append([]any{d.Name}, row...)
 		}
-		g.Add(row...)
+		g.Add(append(row[:len(g.Columns)-1], cli.BytesCell(p.Bytes))...) // LOCAL START is optional
 	}
 }
 

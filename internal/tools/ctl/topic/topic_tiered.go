@@ -71,7 +71,7 @@ func addTiered(ctx context.Context, c *metaclient.Client, docs []topicDoc, confi
 	}
 }
 
-// addLocalStart adds the last column of a table of partitions, if one of the topics is tiered.
+// addLocalStart adds a column to a table of partitions, if one of the topics is tiered.
 func addLocalStart(g *cli.Grid, docs ...topicDoc) {
 	if slices.ContainsFunc(docs, func(d topicDoc) bool { return d.Tiered != nil }) {
 		g.Columns = append(g.Columns, cli.Column{Title: "LOCAL START", Right: true})
