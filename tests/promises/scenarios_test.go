@@ -25,6 +25,7 @@ func topics(s *script) {
 		seq 5 | chronikctl produce t-$O -p 0 -k key -H a=b -o $O
 		chronikctl consume t-$O -g g-$O -n 2 -o $O
 		chronikctl topic list -o $O
+		echo 'topics: [{name: new}]' | chronikctl apply - --dry-run -o $O
 		chronikctl topic describe t-$O -o $O
 		chronikctl topic offsets t-$O -o $O
 		chronikctl topic offsets t-$O --at @-1h -o $O

@@ -113,6 +113,11 @@ var commandRows = []commandRow{
 	{want: "DDDC", args: "config diff app-orders hr-pay", whole: `segment\.bytes`, code: cli.ExitNo},
 	{want: "CCCC", args: "config explain retention.ms", whole: `retention\.ms`},
 
+	// Files.
+	{want: "DDPC", args: "export", whole: `hr-pay(?s:.*)User:app(?s:.*)hr-bot`},
+	{want: "PPPC", args: "export --only topics", whole: `hr-pay`, part: `app-orders`},
+	{want: "DCDC", args: "apply APP_FILE --dry-run", whole: `retention\.ms .*app-orders`, code: cli.ExitNo},
+
 	// Groups. The lag of app-mixed is in hr-pay.
 	{want: "PPDC", args: "group list", whole: `app-mixed +Empty +0 +2 +3 (?s:.*)hr-payroll`, part: `app-billing +Empty +0 +1 +2 (?s:.*)app-mixed +Empty +0 +1 +- `},
 	{want: "-P-C", args: "group list app-mixed -o json", whole: `^[^\]]*"lag": 3,`, part: `^[^\]]*"lag": -1,(?s:.*)"lagError"`},

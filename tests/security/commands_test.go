@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -136,6 +137,8 @@ func (c *company) fill(t *testing.T) {
 	c.begin(t, "app-stuck", "app-events")
 	c.must(t, "root", "config set hr-pay segment.bytes=8888888")
 	c.values["LAST"] = regexp.MustCompile(`"offset": ?(\d+)`).FindStringSubmatch(c.must(t, "root", "metadata tail -n 1 -o jsonl"))[1]
+	c.values["APP_FILE"] = c.homes["app"] + "/app.yaml"
+	must(t, os.WriteFile(c.values["APP_FILE"], []byte("topics: [{name: app-orders, settings: {retention.ms: 30d}}]"), 0o600))
 	c.values["OWN_KAFKA"] = c.Nodes[0].Kafka
 	fourth := c.Prepare()
 	c.values["NEW_KAFKA"], c.values["NEW_WAL"], c.values["NEW_RAFT"] = fourth.Kafka, fourth.WAL, fourth.Raft

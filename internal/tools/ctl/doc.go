@@ -11,6 +11,6 @@
 // Concurrency: each command runs in one goroutine. The acknowledgements of produce arrive on the client's goroutines and share one mutex.
 //
 // Files: root.go assembles the command tree from one subpackage for each subject: cluster, topic, group, txn, records, settings, security,
-// history, mirror and profile. What they share is in command, and servertool assembles the part that chronik-server has too.
+// history, manifest, mirror and profile. What they share is in command, and servertool assembles the part that chronik-server has too.
 // kafkatools answers to the names of Kafka's tools. The tests here run whole command lines; unit tests are with their subjects.
 package ctl

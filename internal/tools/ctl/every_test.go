@@ -23,6 +23,7 @@ var forms = []struct{ command, works, fails string }{
 	{"acl create", "anna read,describe-configs orders-* group/billing", "anna fly orders"},
 	{"acl delete", "ben write --dry-run", "carl"},
 	{"acl list", "", "a b"},
+	{"apply", "", "-"},
 	{"backup delete", "", "x"},
 	{"backup keep", "", "x"},
 	{"backup list", "", "x"},
@@ -56,6 +57,7 @@ var forms = []struct{ command, works, fails string }{
 	{"config unset", "orders retention.ms", "orders retenton.ms"},
 	{"consume", "orders -p 0 -o :end", "orders -o now"},
 	{"doctor", "", "now"},
+	{"export", "", "--only users"},
 	{"group delete", "billing --dry-run", "billing"},
 	{"group delete-offsets", "billing orders --dry-run", "billing log"},
 	{"group describe", "billing", "biling"},
@@ -126,7 +128,7 @@ var forms = []struct{ command, works, fails string }{
 }
 
 // elsewhere finds the commands whose output other tests check, or that have none.
-var elsewhere = regexp.MustCompile(`^(backup|store|cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition [dv]|txn [acd]|unsafe|version)`)
+var elsewhere = regexp.MustCompile(`^(apply|export|backup|store|cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition [dv]|txn [acd]|unsafe|version)`)
 
 // TestEveryCommandHasGoldens compares the table, the JSON document and an error of every command.
 func TestEveryCommandHasGoldens(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/ctl/group"
 	"github.com/chronik-io/chronik/internal/tools/ctl/history"
+	"github.com/chronik-io/chronik/internal/tools/ctl/manifest"
 	"github.com/chronik-io/chronik/internal/tools/ctl/mirror"
 	"github.com/chronik-io/chronik/internal/tools/ctl/profile"
 	"github.com/chronik-io/chronik/internal/tools/ctl/records"
@@ -41,5 +42,5 @@ func build(app *cli.App, root *cobra.Command) {
 		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
 		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
 		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app),
-		mirror.NewCommand(app), backup.NewCommand(app), store.NewCommand(app))
+		mirror.NewCommand(app), backup.NewCommand(app), store.NewCommand(app), manifest.NewExportCommand(app), manifest.NewApplyCommand(app))
 }

@@ -43,16 +43,43 @@ type rollbackItem struct {
 	Before *string `json:"before"`
 	Reason string  `json:"reason,omitempty"`
 	By     string  `json:"by,omitempty"`
+	// note is shown in place of the risk.
+	note string
+}
+
+// Text returns a value of a step for documents: nil if there is none.
+func Text(t chronikapi.OptionalText) *string {
+	if !t.Exists {
+		return nil
+	}
+	return &t.Text
+}
+
+// ApplyLines describes the plan of an apply like that of a rollback.
+func ApplyLines(steps []chronikapi.ApplyStep, wide bool) []string {
+	doc := &rollbackDoc{}
+	for _, s := range steps {
+		item := rollbackItem{Kind: s.Kind, Class: s.Class, Entity: s.Entity, Field: s.Field, Now: Text(s.Now), Before: Text(s.After), note: s.Reason}
+		if s.Class != string(metadata.UndoSafe) {
+			item.Reason = s.Reason
+		}
+		if s.Kind == chronikapi.StepNone {
+			item.Field += " " + s.Now.Text + " -> " + s.After.Text
+		}
+		if s.Undo == string(metadata.UndoImpossible) {
+			item.note += "; cannot be undone: " + s.UndoReason
+		}
+		if s.Denied != "" {
+			item.note += "; denied: " + s.Denied
+		}
+		item.note = strings.TrimPrefix(item.note, "; ")
+		doc.Steps = append(doc.Steps, item)
+	}
+	return newRollbackView(doc).lines(wide)
 }
 
 func newRollbackItem(s *chronikapi.RollbackStep) rollbackItem {
-	text := func(t *chronikapi.OptionalText) *string {
-		if !t.Exists {
-			return nil
-		}
-		return &t.Text
-	}
-	return rollbackItem{Kind: s.Kind, Class: s.Class, Entity: s.Entity, Field: s.Field, Now: text(&s.Now), Before: text(&s.Before), Reason: s.Reason,
+	return rollbackItem{Kind: s.Kind, Class: s.Class, Entity: s.Entity, Field: s.Field, Now: Text(s.Now), Before: Text(s.Before), Reason: s.Reason,
 		By: metadata.Author{Principal: s.By, ClientID: s.ClientID, Address: s.Address}.String()}
 }
 
@@ -161,14 +188,16 @@ func (v *rollbackView) lines(wide bool) []string {
 	}
 	collect := func(items []rollbackItem, text func(*rollbackItem) (string, string)) []group {
 		var groups []group
+		index := map[[2]string]int{}
 		for i := range items {
 			t, reason := text(&items[i])
 			if t == "" {
 				continue
 			}
-			n := slices.IndexFunc(groups, func(g group) bool { return g.text == t && g.reason == reason })
-			if n < 0 {
+			n, ok := index[[2]string{t, reason}]
+			if !ok {
 				n, groups = len(groups), append(groups, group{text: t, reason: reason})
+				index[[2]string{t, reason}] = n
 			}
 			groups[n].names = append(groups[n].names, nameOnly(items[i].Entity))
 		}
@@ -230,6 +259,7 @@ func stepText(s *rollbackItem) (text, risk string) {
 	if s.loses() {
 		risk = s.Reason
 	}
+	risk = cmp.Or(s.note, risk)
 	value := func(v *string, missing string) string {
 		if v == nil {
 			return missing
@@ -239,7 +269,11 @@ func stepText(s *rollbackItem) (text, risk string) {
 	switch metadata.UndoKind(s.Kind) {
 	case metadata.UndoSetting:
 		return fmt.Sprintf("%s  %s -> %s", s.Field, value(s.Now, "default"), value(s.Before, "default")), risk
-	case metadata.UndoACLs:
+	case chronikapi.StepCreateTopic:
+		return fmt.Sprintf("create topic (%s)", value(s.Before, "")), risk
+	case chronikapi.StepAddPartitions:
+		return fmt.Sprintf("partitions  %s -> %s", value(s.Now, "none"), value(s.Before, "none")), risk
+	case metadata.UndoACLs, chronikapi.StepCreateACL, chronikapi.StepDeleteACL:
 		return fmt.Sprintf("acls  %s -> %s", value(s.Now, "none"), value(s.Before, "none")), risk
 	case metadata.UndoReplicas:
 		return fmt.Sprintf("replicas  %s -> %s", value(s.Now, "none"), value(s.Before, "none")), risk

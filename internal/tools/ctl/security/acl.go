@@ -121,7 +121,7 @@ func aclView(all []metadata.ACL) cli.View {
 func aclCreateCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var host string
-	var deny bool
+	var deny, dryRun bool
 	cmd := &cobra.Command{
 		Use: "create USER OPERATION RESOURCE...", Aliases: []string{"add"}, Short: "Allow or deny operations to a user", Args: cobra.MinimumNArgs(3),
 		Long: `Allow or deny operations to a user.
@@ -140,6 +140,20 @@ Read, write, delete and alter include describe. A deny ACL takes precedence over
 				return err
 			}
 			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
+				if dryRun {
+					existing, err := c.ACLs(ctx)
+					if err != nil {
+						return err
+					}
+					results := aclResults(acls, nil, "would be created")
+					for i := range acls {
+						if slices.Contains(existing, acls[i]) {
+							results[i].Result = "exists"
+						}
+					}
+					app.Hintf("dry run: nothing was created, and the permission to create ACLs was not checked")
+					return command.FinishNamed(app, &out, "ACLCreateResult", "acl", results)
+				}
 				errs, err := c.CreateACLs(ctx, acls)
 				if err != nil {
 					return err
@@ -151,6 +165,7 @@ Read, write, delete and alter include describe. A deny ACL takes precedence over
 	out.Register(cmd)
 	cmd.Flags().StringVar(&host, "host", metadata.Wildcard, "only for clients from this IP `address`")
 	cmd.Flags().BoolVar(&deny, "deny", false, "deny the operations")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the ACLs without creating them")
 	return cmd
 }
 

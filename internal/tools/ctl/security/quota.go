@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -92,6 +93,15 @@ func entityText(e metadata.QuotaEntity) string {
 	return strings.Join(text, " ")
 }
 
+// ParseQuota returns the value of a quota that the entity can have.
+func ParseQuota(e metadata.QuotaEntity, quota, text string) (float64, error) {
+	if err := e.CheckQuota(quota, 1); err != nil { // an unknown quota has no unit
+		return 0, err
+	}
+	v, err := parseQuota(quota, text)
+	return v, cmp.Or(err, e.CheckQuota(quota, v))
+}
+
 // parseQuota parses the value of a quota, which may have a unit: 10MiB, 5MB/s, 50%.
 func parseQuota(quota, text string) (float64, error) {
 	switch quota {
@@ -163,10 +173,10 @@ func quotaView(all kadm.DescribedClientQuotas) cli.View {
 	g := &cli.Grid{Empty: "no quotas", Columns: []cli.Column{{Title: "WHO"}, {Title: "QUOTA"}, {Title: "LIMIT", Right: true}}}
 	v := cli.View{Kind: "QuotaList", Table: g}
 	slices.SortFunc(all, func(a, b kadm.DescribedClientQuota) int { // clusters return them in any order
-		return strings.Compare(entityText(describedEntity(a.Entity)), entityText(describedEntity(b.Entity)))
+		return strings.Compare(entityText(DescribedEntity(a.Entity)), entityText(DescribedEntity(b.Entity)))
 	})
 	for _, q := range all {
-		e := describedEntity(q.Entity)
+		e := DescribedEntity(q.Entity)
 		d := quotaDoc{User: e.User, ClientID: e.ClientID, Address: e.Address, Quotas: map[string]float64{}}
 		for _, value := range q.Values {
 			d.Quotas[value.Key] = value.Value
@@ -179,8 +189,8 @@ func quotaView(all kadm.DescribedClientQuotas) cli.View {
 	return v
 }
 
-// describedEntity returns the entity of a response.
-func describedEntity(described kadm.ClientQuotaEntity) metadata.QuotaEntity {
+// DescribedEntity returns the entity of a response.
+func DescribedEntity(described kadm.ClientQuotaEntity) metadata.QuotaEntity {
 	var e metadata.QuotaEntity
 	for _, c := range described {
 		for _, p := range quotaParts {
@@ -242,14 +252,7 @@ A client may use ten seconds' worth of its quota in one burst. Then it has to wa
 				if !ok {
 					return cli.Usagef("%q: must be QUOTA=VALUE", kv)
 				}
-				err := e.CheckQuota(k, 1) // an unknown quota has no unit
-				var v float64
-				if err == nil {
-					v, err = parseQuota(k, text)
-				}
-				if err == nil {
-					err = e.CheckQuota(k, v)
-				}
+				v, err := ParseQuota(e, k, text)
 				if err != nil {
 					return cli.Usagef("%s: %v", kv, err)
 				}

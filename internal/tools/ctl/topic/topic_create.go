@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/ctl/settings"
@@ -56,7 +58,7 @@ func topicCreateCommand(app *cli.App) *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("topic-config", completeTopicSettings("="))
 	f.StringVar(&o.like, "like", "", "take partitions, replicas and settings from this `topic`, unless -p, -r and -c say otherwise")
 	_ = cmd.RegisterFlagCompletionFunc("like", command.CompleteTopics(app))
-	f.BoolVar(&o.ifNotExists, "if-not-exists", false, "succeed if the topic already exists")
+	f.BoolVar(&o.ifNotExists, "if-not-exists", false, "succeed if the topic already exists, and warn if it differs")
 	f.BoolVar(&o.dryRun, "dry-run", false, "validate the request without creating the topics")
 	return cmd
 }
@@ -98,6 +100,13 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 			app.Hintf("%s   (chronikctl status)", r.ErrMessage)
 		}
 		results = append(results, createResult(n, resp[n], o))
+		if o.ifNotExists && errors.Is(resp[n].Err, kerr.TopicAlreadyExists) && (o.partitions > 0 || o.replication > 0 || len(configs) > 0) {
+			if found, err := differences(ctx, c, n, o, configs); err != nil {
+				app.Hintf("warning: topic %s exists, and may differ: %s", n, err.Error())
+			} else if len(found) > 0 {
+				app.Hintf("warning: topic %s exists with %s   (chronikctl topic alter --help)", n, strings.Join(found, "; "))
+			}
+		}
 	}
 	if o.dryRun {
 		app.Hintf("dry run: nothing was created")
@@ -123,6 +132,35 @@ func (o *createOptions) takeFromSource(ctx context.Context, c *metaclient.Client
 		}
 	}
 	return metaclient.Explain("read the settings of topic "+o.like, err)
+}
+
+// differences describes where an existing topic differs from what the flags ask for.
+func differences(ctx context.Context, c *metaclient.Client, name string, o createOptions, configs map[string]*string) (found []string, err error) {
+	topics, err := c.RequireTopics(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if n := len(topics[name].Partitions); o.partitions > 0 && n != int(o.partitions) {
+		found = append(found, fmt.Sprintf("%s, not %d", cli.Plural(n, "partition"), o.partitions))
+	}
+	if n := len(topics[name].Partitions[0].Replicas); o.replication > 0 && n != int(o.replication) {
+		found = append(found, fmt.Sprintf("%s, not %d", cli.Plural(n, "replica"), o.replication))
+	}
+	if len(configs) == 0 {
+		return found, nil
+	}
+	now, err := c.Configs(ctx, metaclient.Resource{Topic: name})
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range now[0].Values {
+		if want := configs[v.Name]; want != nil && v.Value != nil && *v.Value != *want {
+			if normal, err := config.NormalizeTopic(v.Name, *want); err != nil || normal != *v.Value {
+				found = append(found, fmt.Sprintf("%s=%s, not %s", v.Name, settings.WithUnits(v.Name, v.Value), settings.WithUnits(v.Name, want)))
+			}
+		}
+	}
+	return found, nil
 }
 
 func createResult(name string, r kadm.CreateTopicResponse, o createOptions) command.ItemResult {

@@ -1,0 +1,215 @@
+package manifest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/ctl/security"
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
+)
+
+// NewExportCommand returns `chronikctl export`.
+func NewExportCommand(app *cli.App) *cobra.Command {
+	var only []string
+	cmd := &cobra.Command{
+		Use: "export [PATTERN...]", Short: "Print topics, settings, ACLs and quotas as a file for apply",
+		Long: `Print topics, settings, ACLs and quotas as a YAML file for chronikctl apply. This also works against Kafka.
+
+Patterns select topics; --only topics leaves out the rest. The file has what is set on topics and the cluster, but no secrets, users, internal
+topics, replication throttles, or settings of nodes and groups. Its first lines name what else is left out. If a read fails, nothing is printed.`,
+		Example:           "  chronikctl export > cluster.yaml\n  chronikctl export 'log-*' --only topics",
+		ValidArgsFunction: command.CompleteTopics(app),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, s := range only {
+				if !slices.Contains(sections, s) {
+					return cli.Usagef("--only %s: must be one of %s", s, strings.Join(sections, ", "))
+				}
+			}
+			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
+				return (&export{app: app, c: c, patterns: command.TopicNames(args)}).print(ctx, only)
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&only, "only", sections, "only these `sections`")
+	_ = cmd.RegisterFlagCompletionFunc("only", cobra.FixedCompletions(sections, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+// export reads the sections of a file from a cluster.
+type export struct {
+	app      *cli.App
+	c        *metaclient.Client
+	patterns []string
+	omitted  string // the comments at the top of the file
+}
+
+func (x *export) omit(format string, args ...any) {
+	x.app.Hintf("left out: "+format, args...)
+	x.omitted += "# left out: " + cli.Printable(fmt.Sprintf(format, args...)) + "\n"
+}
+
+func (x *export) print(ctx context.Context, only []string) error {
+	read := map[string]func(context.Context) (any, error){"cluster": x.cluster, "topics": x.topics, "acls": x.acls, "quotas": x.quotas}
+	text := bytes.NewBufferString("version: 1\n")
+	for _, section := range sections {
+		if !slices.Contains(only, section) {
+			continue
+		}
+		content, err := read[section](ctx)
+		if cli.ExitCode(err) == cli.ExitDenied && len(only) > 1 {
+			return &cli.Error{Code: cli.ExitDenied, Err: err, Next: "select what you may read with patterns or --only, such as --only topics"}
+		}
+		if err == nil && content != nil {
+			encoder := yaml.NewEncoder(text)
+			encoder.SetIndent(2)
+			err = cmp.Or(encoder.Encode(map[string]any{section: content}), encoder.Close())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprint(x.app.Out, x.omitted, text)
+	return err
+}
+
+// topic is a topic in a file.
+type topic struct {
+	Name              string         `yaml:"name"`
+	Partitions        int            `yaml:"partitions"`
+	ReplicationFactor int            `yaml:"replicationFactor"`
+	Settings          map[string]any `yaml:"settings,omitempty"`
+}
+
+// own returns the settings that are set on each resource itself.
+func (x *export) own(ctx context.Context, resources ...metaclient.Resource) ([]topic, error) {
+	configs, err := x.c.Configs(ctx, resources...)
+	all := make([]topic, len(configs))
+	for i, r := range configs {
+		all[i] = topic{Name: r.Resource.Topic, Settings: map[string]any{}}
+		for _, v := range r.Values {
+			switch s := config.BrokerSetting(v.Name); {
+			case !v.Own, v.Name == config.LeaderThrottledReplicas, v.Name == config.FollowerThrottledReplicas:
+			case v.Value == nil || cli.Secret(v.Name, *v.Value):
+				x.omit("%s of %s, which is secret", v.Name, r.Name)
+			case r.Resource.Cluster && (s == nil || s.ReadOnly):
+				x.omit("%s of the cluster, which apply cannot set", v.Name)
+			default:
+				all[i].Settings[v.Name] = scalar(*v.Value)
+			}
+		}
+	}
+	return all, err
+}
+
+// scalar returns a value that is printed without quotes where that is possible.
+func scalar(value string) any {
+	if value == "" {
+		return value
+	}
+	return &yaml.Node{Kind: yaml.ScalarNode, Value: value}
+}
+
+func (x *export) cluster(ctx context.Context) (any, error) {
+	all, err := x.own(ctx, metaclient.Resource{Cluster: true})
+	if err != nil || len(all[0].Settings) == 0 {
+		return nil, err
+	}
+	return all[0].Settings, nil
+}
+
+func (x *export) topics(ctx context.Context) (any, error) {
+	details, err := x.c.Admin().ListTopics(ctx)
+	if err = cmp.Or(err, details.Error()); err != nil {
+		return nil, metaclient.Explain("list topics", err)
+	}
+	var resources []metaclient.Resource
+	for _, name := range command.SortedTopics(details) {
+		if command.MatchesAny(name, x.patterns) {
+			resources = append(resources, metaclient.Resource{Topic: name})
+		}
+	}
+	for _, p := range x.patterns {
+		if !slices.ContainsFunc(resources, func(r metaclient.Resource) bool { ok, _ := path.Match(p, r.Topic); return ok }) {
+			return nil, cli.Failf("%s matches no topic that this user may describe", p).WithNext("chronikctl topic list")
+		}
+	}
+	v, known := x.c.Visibility(ctx)
+	if !known { // Kafka hides topics without saying so, unless it has no authorizer
+		_, err := x.c.ACLs(ctx)
+		v.TopicsFiltered = !errors.Is(err, metaclient.ErrNoAuthorizer)
+	}
+	if v.TopicsFiltered {
+		x.omit("any topics that this user may not describe")
+	}
+	all, err := x.own(ctx, resources...)
+	for i := range all {
+		t := &all[i]
+		t.Partitions = len(details[t.Name].Partitions)
+		for _, p := range details[t.Name].Partitions { // a partition has more replicas while it moves
+			t.ReplicationFactor = min(cmp.Or(t.ReplicationFactor, len(p.Replicas)), len(p.Replicas))
+		}
+	}
+	return all, err
+}
+
+func (x *export) acls(ctx context.Context) (any, error) {
+	all, err := x.c.ACLs(ctx)
+	if errors.Is(err, metaclient.ErrNoAuthorizer) {
+		x.omit("ACLs, because the cluster has no authorizer")
+		return nil, nil
+	}
+	var rows [][]string
+	for _, a := range all {
+		rows = append(rows, []string{"principal", a.Principal, "resource", string(a.Resource), "name", a.Name, "pattern", string(a.Type),
+			"operation", string(a.Operation), "permission", string(a.Permission), "host", a.Host})
+	}
+	slices.SortFunc(rows, slices.Compare)
+	list := []*yaml.Node{}
+	for _, row := range rows {
+		line := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
+		for _, word := range row {
+			line.Content = append(line.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: word})
+		}
+		list = append(list, line)
+	}
+	return list, err
+}
+
+func (x *export) quotas(ctx context.Context) (any, error) {
+	type quota struct {
+		User     string         `yaml:"user,omitempty"`
+		ClientID string         `yaml:"clientId,omitempty"`
+		Address  string         `yaml:"address,omitempty"`
+		Limits   map[string]any `yaml:"limits"`
+	}
+	described, err := x.c.Admin().DescribeClientQuotas(ctx, false, nil)
+	all := []quota{}
+	for _, d := range described {
+		e := security.DescribedEntity(d.Entity)
+		if len(d.Entity) != (strings.Count(e.Name(), "/")+1)/2 { // without that part, the quota would apply to others
+			return nil, cli.Failf("cannot export the quota of %s: a name is empty", d.Entity.String()).WithNext("remove it, or leave quotas out with --only")
+		}
+		q := quota{e.User, e.ClientID, e.Address, map[string]any{}}
+		for _, v := range d.Values {
+			q.Limits[v.Key] = scalar(strconv.FormatFloat(v.Value, 'f', -1, 64))
+		}
+		all = append(all, q)
+	}
+	slices.SortFunc(all, func(a, b quota) int {
+		return slices.Compare([]string{a.Address, a.User, a.ClientID}, []string{b.Address, b.User, b.ClientID})
+	})
+	return all, metaclient.Explain("read the quotas", err)
+}

@@ -1,0 +1,84 @@
+package ctl
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
+)
+
+func TestExportFromKafka(t *testing.T) {
+	_, sh := newShell(t, kfake.SeedTopics(2, "no", "1e3", "007", "null"))
+	c := clientOf(t, sh)
+	setQuotas(t, c)
+	allow(t, c, "anna", "write,read", "orders*")
+	sh.run(t, "topic", "create", "orders", "-p", "3", "-c", "retention.ms=7d", "-c", "cleanup.policy=compact,delete")
+	r := sh.run(t, "export")
+	ctltest.Golden(t, "export", r.out+r.err)
+	if r := sh.run(t, "export", "orders", "odrers"); r.code != cli.ExitFailed || r.out != "" {
+		t.Errorf("a pattern without a match: %+v", r)
+	}
+	sh.in = r.out
+	if r := sh.run(t, "apply", "-", "--yes"); r.code != cli.ExitFailed || !strings.Contains(r.err, "other Kafka-compatible clusters do not have it") {
+		t.Errorf("apply: %+v", r)
+	}
+}
+
+func TestApplyShowsThePlanAndAsks(t *testing.T) {
+	text := func(s string) chronikapi.OptionalText { return chronikapi.OptionalText{Exists: true, Text: s} }
+	steps := []chronikapi.ApplyStep{
+		{Kind: chronikapi.StepCreateTopic, Class: "safe", Entity: "topic/a", Field: "name", After: text("3 partitions, replication factor 3"), Undo: "lossy"},
+		{Kind: chronikapi.StepAddPartitions, Class: "safe", Entity: "topic/b", Field: "partitions", Now: text("1"), After: text("2"), Undo: "impossible", UndoReason: "they stay"},
+		{Kind: chronikapi.StepNone, Class: "impossible", Entity: "topic/b", Field: "replication-factor", Now: text("1"), After: text("3"), Reason: "it moves data"},
+		{Kind: chronikapi.StepDeleteTopic, Class: "lossy", Entity: "topic/c", Field: "name", Now: text("c"), Reason: "it goes to the trash", Undo: "safe"},
+		{Kind: chronikapi.StepCreateACL, Class: "safe", Entity: "acl/topic/literal/a", Field: "acls", After: text("allow User:a read"), Undo: "safe"},
+	}
+	applied := make(chan *chronikapi.ApplyRequest, 8)
+	_, sh := newChronikShell(t, func(req kmsg.Request) kmsg.Response {
+		apply, ok := req.(*chronikapi.ApplyRequest)
+		if !ok {
+			return req.ResponseKind()
+		}
+		resp := &chronikapi.ApplyResponse{Digest: "d1", Steps: steps, First: -1, Last: -1}
+		if !apply.ValidateOnly {
+			resp.First, resp.Last = 40, 44
+			applied <- apply
+		}
+		return resp
+	})
+	sh.in = "topics: [{name: a}]"
+	all := ""
+	for _, tt := range []struct {
+		flags string
+		code  int
+	}{{"--dry-run", cli.ExitNo}, {"--dry-run -o json", cli.ExitNo}, {"--yes", cli.ExitFailed}, {"--allow-data-loss", cli.ExitUsage}, {"--allow-data-loss --yes", cli.ExitPartial}} {
+		r := sh.run(t, strings.Fields("apply - --prune topic/c* "+tt.flags)...)
+		if all += "$ " + tt.flags + "\n" + r.err + r.out; r.code != tt.code || (len(applied) == 1) != (tt.code == cli.ExitPartial) {
+			t.Fatalf("%s: %+v after %d changes", tt.flags, r, len(applied))
+		}
+	}
+	ctltest.Golden(t, "apply", all)
+	if req := <-applied; req.Digest != "d1" || !req.AllowLoss || len(req.Prune) != 1 || req.Prune[0] != (chronikapi.ApplyScope{Kind: "topics", Prefix: "c"}) {
+		t.Errorf("%+v", req)
+	}
+}
+
+func TestCreateSaysWhatExists(t *testing.T) {
+	_, sh := newShell(t)
+	sh.run(t, "topic", "create", "orders", "-p", "3", "-c", "retention.ms=7d")
+	for flags, want := range map[string]string{"-p 3 -c retention.ms=168h": "", "-p 12 -c retention.ms=1d": "warning: topic orders exists with 3 partitions, not 12; retention.ms=604800000"} {
+		if r := sh.run(t, strings.Fields("topic create orders --if-not-exists "+flags)...); r.code != 0 || !strings.HasPrefix(r.err, want) || want == "" && r.err != "" {
+			t.Errorf("%s: %+v", flags, r)
+		}
+	}
+	allow(t, clientOf(t, sh), "anna", "write", "orders")
+	r := sh.run(t, "acl", "create", "anna", "read,write", "orders", "--dry-run")
+	if strings.Count(r.out, "would be created") != 1 || strings.Count(r.out, "exists") != 1 || strings.Contains(sh.run(t, "acl", "list").out, "read") {
+		t.Errorf("acl create --dry-run: %+v", r)
+	}
+}
