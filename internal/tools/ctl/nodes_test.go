@@ -46,6 +46,27 @@ func TestDryRunDoesNotWaitForANode(t *testing.T) {
 	}
 }
 
+// TestAWaitOutlastsOneRefusal checks that a wait goes on when a node has just started, and not all members reach it yet.
+func TestAWaitOutlastsOneRefusal(t *testing.T) {
+	var asked atomic.Int32
+	_, sh := newChronikShell(t, func(kreq kmsg.Request) kmsg.Response {
+		resp := kreq.ResponseKind().(*chronikapi.AddNodeResponse)
+		switch asked.Add(1) {
+		case 1:
+			resp.ErrorCode, resp.ErrorMessage, resp.Unreachable = kerr.RequestTimedOut.Code, "Node 0 does not answer at h:2.", true
+		case 2:
+			resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, "These nodes cannot reach it: [3]."
+		default:
+			resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, "Its clock differs."
+		}
+		return resp
+	})
+	r := sh.run(t, strings.Fields("cluster add-node 0 --kafka h:1 --wal h:2 --raft h:3 --patience 60s")...)
+	if r.code == 0 || !strings.Contains(r.err, "Its clock differs") || asked.Load() != 5 {
+		t.Errorf("after %d questions: %+v", asked.Load(), r)
+	}
+}
+
 // TestUnknownNodes checks that changes name the node that does not exist, and the command that lists the nodes.
 func TestUnknownNodes(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))

@@ -188,7 +188,7 @@ func addressOf(e metadata.Endpoint) string {
 func findNode(ctx context.Context, app *cli.App, c *metaclient.Client, req *chronikapi.AddNodeRequest, change cli.Change, patience time.Duration) (*chronikapi.AddNodeResponse, error) {
 	check := *req
 	check.ValidateOnly = true
-	for began, said := time.Now(), false; ; {
+	for began, said, doubts := time.Now(), false, 0; ; {
 		resp, err := admitNode(ctx, app, c, &check)
 		switch {
 		case err == nil:
@@ -199,6 +199,8 @@ func findNode(ctx context.Context, app *cli.App, c *metaclient.Client, req *chro
 		case ctx.Err() != nil:
 			app.Hintf("nothing has changed")
 			return nil, ctx.Err()
+		case said && resp != nil && !resp.Unreachable && doubts < 3: // it has just started, and its name may not resolve on every node yet
+			doubts++
 		case resp == nil || !resp.Unreachable || change.DryRun || time.Since(began) > patience:
 			return nil, err
 		case !said:
