@@ -89,6 +89,21 @@ ok 'records: it is shown as text' within 30 shows records '\\x1b\[2Jwiped'
 term send-keys -t records: q
 ok 'records: none is in the recording' unrecorded confidential
 
+# flood: writes to orders with a hostile client id, and looks at the screen.
+flood() { ctl produce orders -X client.id=$'\e[2Jflood' <<<"$(seq 5000)" && shows clients "$@"; }
+open clients 120 24 --screen topics
+ok 'clients: connected' within 30 shows clients orders
+term send-keys -t clients: / orders Enter u
+ok 'clients: the producer of the topic, as text' within 30 flood 'ANONYMOUS +·\[2Jflood +127.0.0.1 .*KiB .*orders'
+term send-keys -t clients: '!'
+ok 'clients: the command for its quota' within 30 flood 'quota set .*user/ANONYMOUS .*client/.*2Jflood'
+term send-keys -t clients: 7
+ok 'clients: all of them' within 30 shows clients 'ANONYMOUS +chronik' 'CLIENTS OF'
+ok 'clients: a node is killed' dead node4
+ok 'clients: it is named' within 30 shows clients 'node 4 is missing'
+ok 'also by client list' gives 'node 4 is missing' ctl client list
+term kill-session -t clients:
+
 ok 'a rollback preview' ctl rollback --to-time -1s --dry-run
 ok 'metadata: its bookkeeping' within 30 shows metadata 'no change: the controller'
 ok 'overview: it is hidden' within 30 shows overview 'b shows bookkeeping' 'no change'

@@ -143,6 +143,7 @@ var commandRows = []commandRow{
 	{want: "DDCC", args: "acl check app read hr-pay", whole: `app`, code: cli.ExitNo},
 	{want: "DDCC", args: "acl check root read hr-pay", whole: `super`},
 	{want: "DDCC", args: "user list", whole: `(?s)app.*none.*ops.*root`},
+	{want: "DDPC", args: "client list", whole: `root +\S+ +127\.0\.0\.1`},
 	{want: "DDCC", args: "quota list", whole: `hr-bot`},
 	{want: "DDCC", args: "cluster security status", whole: `root`},
 

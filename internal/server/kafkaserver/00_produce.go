@@ -123,6 +123,7 @@ func (s *Server) produce(r *request, body []byte) error {
 			}
 		}
 	}
+	p.meter()
 	p.throttleMs = 0
 	if q := r.quotas(s); q != nil {
 		p.throttleMs = r.conn.throttle(max(q.Use(quota.Produce, float64(len(body)), p.began), useTime(q, p.began)))
@@ -132,6 +133,20 @@ func (s *Server) produce(r *request, body []byte) error {
 	}
 	p.settle(false)
 	return nil
+}
+
+// meter counts the records for the client, also those that were refused.
+func (p *produceCall) meter() {
+	for i := range p.topics {
+		t, name, n := &p.topics[i], "", 0
+		for k := t.from; k < t.to; k++ {
+			n += len(p.parts[k].records)
+		}
+		if t.topic != nil {
+			name = t.topic.Name
+		}
+		p.conn.meter.Records(name, n, 0)
+	}
 }
 
 // parse reads the request. It returns false if the body is malformed, which wire.WalkRequest has already ruled out.
@@ -421,7 +436,7 @@ func (p *produceCall) complete(inCommit bool) {
 	buf := p.respond()
 	p.s.latencies.produce.observe(time.Since(p.began))
 	s, c, slot := p.s, p.conn, p.slot
-	s.stats.countProduce(p.parts)
+	s.stats.countProduce(p.conn, p.parts)
 	p.logUnknown()
 	p.recycle()
 	if !c.out.fill(slot, buf) {
@@ -443,7 +458,7 @@ func (p *produceCall) finishSilently() error {
 			err = errAcksZero
 		}
 	}
-	p.s.stats.countProduce(p.parts)
+	p.s.stats.countProduce(p.conn, p.parts)
 	p.logUnknown()
 	c, slot := p.conn, p.slot
 	p.recycle()

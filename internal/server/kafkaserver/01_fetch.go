@@ -104,7 +104,7 @@ func (s *Server) fetch(r *request, body []byte) error {
 	f.since, f.sent = time.Now(), 0
 	session, err := s.sessions.begin(q)
 	if err != nil {
-		s.stats.errors.count(r.key, errorCode(err))
+		s.stats.errors.count(c, r.key, errorCode(err))
 		c.out.completeBlocking(r.slot, fetchError(r, err))
 		return nil
 	}

@@ -60,7 +60,7 @@ func (s *Server) answerFetch(r *request, f *fetcher, session *fetchSession) erro
 	}
 	buf = s.encodeFetch(r, f, session, left, memory > 0, buf)
 	s.chargeFetch(r, f, buf.b)
-	s.stats.countFetch(f.parts)
+	s.stats.countFetch(r.conn, f.parts)
 	f.release()
 	r.conn.out.completeBlocking(r.slot, buf)
 	return nil

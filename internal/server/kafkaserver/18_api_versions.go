@@ -50,6 +50,7 @@ func (s *Server) handleAPIVersions(r *request, req *kmsg.ApiVersionsRequest) kms
 			return resp
 		}
 		r.conn.soft = software{name: req.ClientSoftwareName, version: req.ClientSoftwareVersion}
+		r.conn.meter.Software(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 	}
 	resp.ApiKeys = advertised(chronikapi.IsClient(r.conn.soft.name), s.image().Cluster().MetadataVersion)
 	s.addFeatures(r.version, resp)

@@ -19,7 +19,7 @@ type sharePart struct {
 	ackErr error
 }
 
-// encode encodes the response, and counts its errors.
+// encode encodes the response, and counts its errors and records.
 func (f *shareFetcher) encode(throttleMs int32, refusal error) *buffer {
 	resp := kmsg.ShareFetchResponse{Version: f.r.version, ThrottleMillis: throttleMs, ErrorCode: f.code(refusal), ErrorMessage: shareErrorText(refusal),
 		AcquisitionLockTimeoutMillis: milliseconds(f.result.LockDuration)}
@@ -32,6 +32,9 @@ func (f *shareFetcher) encode(throttleMs int32, refusal error) *buffer {
 			}
 			t := &resp.Topics[len(resp.Topics)-1]
 			t.Partitions = append(t.Partitions, f.partition(&p, &hints))
+			if topic := f.s.image().ClientTopicByID(p.Topic); topic != nil && len(p.Records) > 0 {
+				f.r.conn.meter.Records(topic.Name, 0, len(p.Records))
+			}
 			size += sharePartitionBytes + acquiredRangeBytes*len(p.Acquired)
 		}
 		for _, e := range hints.endpoints(f.r) {
@@ -90,6 +93,6 @@ func (f *shareFetcher) partition(p *sharePart, hints *shareHints) kmsg.ShareFetc
 // code returns the code of an error in the response, and counts it.
 func (f *shareFetcher) code(err error) int16 {
 	code := errorCode(err)
-	f.s.stats.errors.count(int16(kmsg.ShareFetch), code)
+	f.s.stats.errors.count(f.r.conn, int16(kmsg.ShareFetch), code)
 	return code
 }

@@ -92,10 +92,6 @@ func init() {
 		kmsg.AlterUserSCRAMCredentials:    onCluster(alter),
 
 		// Chronik's own.
-		kmsg.Key(chronikapi.NodeInfo):           onCluster(describe),
-		kmsg.Key(chronikapi.NodeStats):          onCluster(describe),
-		kmsg.Key(chronikapi.GetImage):           checkMetadataLog,
-		kmsg.Key(chronikapi.PartitionChecksum):  on(checkPartitionChecksum),
 		kmsg.Key(chronikapi.DescribeOperations): onCluster(describe),
 		kmsg.Key(chronikapi.AddNode):            on(checkAddNode),
 		kmsg.Key(chronikapi.CordonNode):         onCluster(alter),
@@ -110,9 +106,20 @@ func init() {
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
 	}
+	maps.Copy(checks, nodeChecks())
 	maps.Copy(checks, shareGroupChecks())
 	maps.Copy(checks, mirrorChecks())
 	maps.Copy(checks, backupChecks())
+}
+
+func nodeChecks() map[kmsg.Key]check {
+	return map[kmsg.Key]check{
+		kmsg.Key(chronikapi.NodeInfo):          onCluster(metadata.OpDescribe),
+		kmsg.Key(chronikapi.NodeStats):         onCluster(metadata.OpDescribe),
+		kmsg.Key(chronikapi.ListClients):       onCluster(metadata.OpDescribe), // and on each topic: handleListClients
+		kmsg.Key(chronikapi.GetImage):          checkMetadataLog,
+		kmsg.Key(chronikapi.PartitionChecksum): on(checkPartitionChecksum),
+	}
 }
 
 func shareGroupChecks() map[kmsg.Key]check {

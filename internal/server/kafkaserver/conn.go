@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/server/clientload"
 	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -61,6 +62,7 @@ type conn struct {
 	fetcher  fetcher
 	changes  changes
 	quotas   clientQuotas
+	meter    clientload.Meter // any goroutine may use it
 
 	// For the janitor. Times are in nanoseconds of the server's coarse clock.
 	lastActive atomic.Int64
@@ -93,6 +95,7 @@ func newConn(s *Server, l *Listener, nc net.Conn, host string) (*conn, error) {
 		return nil, err
 	}
 	c.nc = t
+	c.meter.Open(s.clients, host)
 	if l.Name == AdminListener {
 		c.user = metadata.AdminSocket
 	}
@@ -172,6 +175,7 @@ func (c *conn) close() {
 		_ = c.nc.Close()
 	}
 	c.changes.inFlight.Wait()
+	c.meter.Close()
 }
 
 // readable is the callback of Transport.Serve. It returns true to end the connection.
@@ -520,7 +524,7 @@ func (c *conn) respond(n uint64, buf *buffer) {
 	c.out.completeBlocking(n, buf)
 }
 
-// begin sets up c.req for the handler.
+// begin sets up c.req for the handler, and counts the request for its client.
 func (c *conn) begin(h header, n uint64) {
 	r := &c.req
 	var id *string
@@ -534,4 +538,9 @@ func (c *conn) begin(h header, n uint64) {
 	}
 	*r = request{ctx: c.ctx, key: h.key, version: h.version, corrID: h.corrID, clientID: id, host: c.host,
 		conn: c, slot: n}
+	user := c.user
+	if c.login == nil {
+		user = c.principal()
+	}
+	c.meter.Request(user, r.clientName())
 }

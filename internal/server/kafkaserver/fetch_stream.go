@@ -134,7 +134,7 @@ func (s *Server) streamFetch(r *request, f *fetcher, heads *buffer) error {
 		c.out.fail(err)
 		return err
 	}
-	s.stats.countFetch(f.parts)
+	s.stats.countFetch(c, f.parts)
 	c.out.yield(r.slot)
 	return nil
 }

@@ -79,7 +79,7 @@ func (s *Server) relay(a *api, r *request, call *adminCall, v *verdict, b []byte
 		}
 		return encode(a, r, v.complete(resp)), nil
 	}
-	s.stats.errors.countEncoded(call.req, b)
+	s.stats.errors.countEncoded(r.conn, call.req, b)
 	buf := getBuffer(len(b) + 16)
 	buf.b = finishFrame(append(appendResponseHeader(buf.b, r.corrID, r.version >= a.flexFrom), b...))
 	return buf, nil

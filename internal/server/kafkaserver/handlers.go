@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-io/chronik/internal/remote/tier/owner"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/server/clientload"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -88,6 +89,8 @@ type nodeAPIs struct {
 	stats                       func() Stats
 	latencies                   func() []chronikapi.Latency
 	syncLatency                 func() chronikapi.Latency
+	clients                     *clientload.Table
+	connections                 func([]*conn) []*conn
 
 	fetchBudget   *byteBudget
 	encodingImage chan struct{} // bound 1: held while an image is encoded for a client
@@ -108,7 +111,7 @@ func (s *Server) buildParts() {
 		mirrors: d.Mirrors, backups: d.Backups, restores: d.Restores, claims: d.Claims, forgetter: d.Forgetter}
 	s.node = &nodeAPIs{clusterView: v, guard: s.guard, clusterID: d.ClusterID, config: d.Config, replicas: d.Replicas, store: d.Store,
 		storeStatus: d.StoreStatus, certs: d.Certs, started: d.Started, mirrorSpeedup: d.MirrorSpeedup, storeSpeedup: d.StoreSpeedup,
-		peers: d.Peers, troubles: s.Troubles, stats: s.Stats, latencies: s.Latencies, syncLatency: d.SyncLatency,
+		peers: d.Peers, troubles: s.Troubles, stats: s.Stats, latencies: s.Latencies, syncLatency: d.SyncLatency, clients: s.clients, connections: s.connections,
 		fetchBudget: s.fetchBudget, encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1)}
 }
 

@@ -28,9 +28,12 @@ func (s *Server) janitor(ctx context.Context) {
 		users = s.endOldLogins(users)
 		if n%int(janitorPeriod/clockPeriod) == 0 {
 			conns = s.connections(conns)
+			now := time.Now()
 			for _, c := range conns {
 				c.inspect(s.now.Load())
+				c.meter.Flush(now)
 			}
+			s.clients.Advance(now)
 			clear(conns)
 			s.shared.Trim()
 		}

@@ -51,6 +51,7 @@ func (c *conn) throttle(d time.Duration) int32 {
 		return 0
 	}
 	c.s.stats.throttled.Add(1)
+	c.meter.Throttle(time.Now(), d)
 	until := time.Now().Add(d).UnixNano()
 	for old := c.throttledUntil.Load(); old < until && !c.throttledUntil.CompareAndSwap(old, until); {
 		old = c.throttledUntil.Load()

@@ -12,7 +12,7 @@ const maxSizeHint = 1 << 20
 // encode encodes a response with its frame and header. It counts the errors in it if the request has a connection.
 func encode(a *api, r *request, resp kmsg.Response) *buffer {
 	if r.conn != nil {
-		r.conn.s.stats.errors.countResponse(resp)
+		r.conn.s.stats.errors.countResponse(r.conn, resp)
 	}
 	resp.SetVersion(r.version)
 	buf := getBuffer(int(min(a.lastSize.Load(), maxSizeHint)))

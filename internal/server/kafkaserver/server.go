@@ -29,6 +29,7 @@ import (
 	"github.com/chronik-io/chronik/internal/security/authn"
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/security/quota"
+	"github.com/chronik-io/chronik/internal/server/clientload"
 	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -156,6 +157,7 @@ type Server struct {
 	names        config.PrincipalRules // of clients with certificates
 	rackAware    bool                  // replica.selector.class: consumers are directed to a replica in their rack
 	stats        counters
+	clients      *clientload.Table
 	latencies    latencies
 	producerIDs  producerIDs
 	authn        *authn.Authenticator
@@ -198,7 +200,7 @@ func New(d Deps, l Limits) (*Server, error) {
 		sessions: newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))
-	s.limiter = quota.New()
+	s.limiter, s.clients = quota.New(), clientload.New(time.Now())
 	s.buildParts()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))

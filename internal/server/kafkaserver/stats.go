@@ -58,22 +58,25 @@ func (c *counters) countRefusal(err error) {
 }
 
 // countFetch counts the errors and the records in the response to a fetch.
-func (c *counters) countFetch(parts []fetchPart) {
+func (c *counters) countFetch(from *conn, parts []fetchPart) {
 	for i := range parts {
 		switch p := &parts[i]; {
 		case !p.include:
 		case p.code != 0:
-			c.errors.count(int16(kmsg.Fetch), p.code)
+			c.errors.count(from, int16(kmsg.Fetch), p.code)
 		case p.sent > 0 && p.replica != nil:
 			p.replica.Traffic().Out.Add(int64(p.sent), p.sentRecords)
+			from.meter.Records(p.replica.Topic(), 0, p.sent)
+		case p.sent > 0: // the metadata log
+			from.meter.Records("", 0, p.sent)
 		}
 	}
 }
 
 // countProduce counts the errors of a produce request, even if it gets no response.
-func (c *counters) countProduce(parts []producePart) {
+func (c *counters) countProduce(from *conn, parts []producePart) {
 	for i := range parts {
-		c.errors.count(int16(kmsg.Produce), parts[i].code)
+		c.errors.count(from, int16(kmsg.Produce), parts[i].code)
 	}
 }
 

@@ -60,10 +60,13 @@ func errorName(code int16) string {
 }
 
 // count increments the counter for a nonzero error code of a supported API. It ignores UNSUPPORTED_VERSION for ApiVersions, which is part
-// of version negotiation.
-func (c *errorCounts) count(key, code int16) {
+// of version negotiation. The error also counts for the client of from, unless that is nil.
+func (c *errorCounts) count(from *conn, key, code int16) {
 	if code == 0 || key == int16(kmsg.ApiVersions) && code == kerr.UnsupportedVersion.Code {
 		return
+	}
+	if from != nil {
+		from.meter.Failed(code)
 	}
 	if code < 0 || code >= codePlaces {
 		code = 0
@@ -72,29 +75,29 @@ func (c *errorCounts) count(key, code int16) {
 }
 
 // countResponse counts all error codes in a response.
-func (c *errorCounts) countResponse(resp kmsg.Response) {
+func (c *errorCounts) countResponse(from *conn, resp kmsg.Response) {
 	v := reflect.Indirect(reflect.ValueOf(resp))
-	c.countFields(resp.Key(), v, codeFieldsOf(v.Type()))
+	c.countFields(from, resp.Key(), v, codeFieldsOf(v.Type()))
 }
 
 // countEncoded counts the error codes in the body of a response that another node has encoded.
-func (c *errorCounts) countEncoded(req kmsg.Request, body []byte) {
+func (c *errorCounts) countEncoded(from *conn, req kmsg.Request, body []byte) {
 	if resp := req.ResponseKind(); resp.ReadFrom(body) == nil { // otherwise it is for the client to complain
-		c.countResponse(resp)
+		c.countResponse(from, resp)
 	}
 }
 
-func (c *errorCounts) countFields(key int16, v reflect.Value, fields []codeField) {
+func (c *errorCounts) countFields(from *conn, key int16, v reflect.Value, fields []codeField) {
 	for _, f := range fields {
 		switch field := v.Field(f.index); field.Kind() {
 		case reflect.Int16:
-			c.count(key, int16(field.Int()))
+			c.count(from, key, int16(field.Int()))
 		case reflect.Slice:
 			for i := range field.Len() {
-				c.countFields(key, field.Index(i), f.below)
+				c.countFields(from, key, field.Index(i), f.below)
 			}
 		default:
-			c.countFields(key, field, f.below)
+			c.countFields(from, key, field, f.below)
 		}
 	}
 }

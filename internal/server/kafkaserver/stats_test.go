@@ -58,7 +58,7 @@ func TestForwardedErrorsAreCounted(t *testing.T) {
 func TestErrorNames(t *testing.T) {
 	var s Server
 	for _, code := range []int16{-1, -7, codePlaces - 1, codePlaces, kerr.NotLeaderForPartition.Code} {
-		s.stats.errors.count(int16(kmsg.Metadata), code)
+		s.stats.errors.count(nil, int16(kmsg.Metadata), code)
 	}
 	want := map[RequestError]int64{{int16(kmsg.Metadata), "UNKNOWN_SERVER_ERROR"}: 4, {int16(kmsg.Metadata), "NOT_LEADER_OR_FOLLOWER"}: 1}
 	if got := occurred(&s); !maps.Equal(got, want) {

@@ -918,6 +918,9 @@ var requestSchemas = map[int16][]schemaField{
 			{name: "Outcome", kind: walkString},
 		}},
 	},
+	20025: { // ListClientsRequest
+		{name: "Topic", kind: walkString},
+	},
 	20026: { // ApplyRequest
 		{name: "Topics", kind: walkArray, elem: []schemaField{
 			{name: "Name", kind: walkString},

@@ -55,7 +55,7 @@ var siblings = map[string][]string{
 	"tier":   {"objstore"},
 	"backup": {"objstore", "tier"},
 
-	"kafkaserver": {"logging", "resources", "transport", "wire"},
+	"kafkaserver": {"clientload", "logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
 	"node":        {"findings", "kafkaserver", "logging", "monitoring", "resources"},
 

@@ -34,6 +34,7 @@ var forms = []struct{ command, works, fails string }{
 	{"cert create-client", "", "node1"},
 	{"cert create-node", "", "--id 1 --host h:1"},
 	{"cert revoke", "", "carl"},
+	{"client list", "", ""},
 	{"cluster add-node", "", "4 --kafka h --wal h:1 --raft h:2"},
 	{"cluster cordon", "", "x"},
 	{"cluster drain", "", "2"},
@@ -128,7 +129,7 @@ var forms = []struct{ command, works, fails string }{
 }
 
 // elsewhere finds the commands whose output other tests check, or that have none.
-var elsewhere = regexp.MustCompile(`^(apply|export|backup|store|cert|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition [dv]|txn [acd]|unsafe|version)`)
+var elsewhere = regexp.MustCompile(`^(apply|export|backup|store|cert|client|cluster [a-r]|cluster security|cluster up|cluster un|mirror|operation|rollback|completion|help|metadata [dhsv]|profile (remove|use|test)|topic restore|partition [dv]|txn [acd]|unsafe|version)`)
 
 // TestEveryCommandHasGoldens compares the table, the JSON document and an error of every command.
 func TestEveryCommandHasGoldens(t *testing.T) {

@@ -41,6 +41,6 @@ func build(app *cli.App, root *cobra.Command) {
 	root.AddCommand(cluster.NewStatusCommand(app), servertool.NewClusterCommand(app), topic.NewCommand(app), topic.NewPartitionCommand(app), group.NewCommand(app),
 		txn.NewCommand(app), security.NewUserCommand(app), security.NewACLCommand(app), security.NewQuotaCommand(app), settings.NewCommand(app),
 		records.NewProduceCommand(app), consume, profile.NewCommand(app), cluster.NewDoctorCommand(app), history.NewMetadataCommand(app),
-		security.NewCertCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app),
+		security.NewCertCommand(app), security.NewClientCommand(app), cluster.NewOperationCommand(app), history.NewRollbackCommand(app), cluster.NewUnsafeRecoverCommand(app),
 		mirror.NewCommand(app), backup.NewCommand(app), store.NewCommand(app), manifest.NewExportCommand(app), manifest.NewApplyCommand(app))
 }

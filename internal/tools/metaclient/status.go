@@ -179,10 +179,14 @@ func (c *Client) FencedNodes(ctx context.Context) (ids []int32) {
 // learnNodes records the addresses of the brokers.
 func (c *Client) learnNodes(m *kmsg.MetadataResponse) {
 	for _, b := range m.Brokers {
-		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		c.nodes.learn(b.NodeID, address)
-		c.relays.learn(b.NodeID, address)
+		c.learnNode(b.NodeID, b.Host, b.Port)
 	}
+}
+
+func (c *Client) learnNode(id int32, host string, port int32) {
+	address := net.JoinHostPort(host, strconv.Itoa(int(port)))
+	c.nodes.learn(id, address)
+	c.relays.learn(id, address)
 }
 
 // describeCluster returns all brokers, including fenced ones, or nil if the cluster does not support the request or does not respond.

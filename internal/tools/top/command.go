@@ -25,9 +25,9 @@ var Tool = cli.Tool{
 	Short: "Watch a cluster live in the terminal",
 	Long: `chronik-top watches a cluster live in the terminal: throughput, health, every change of its metadata with what it changed,
 nodes with their disks and running operations, partitions and replicas, the newest records of a topic, consumer groups
-with a forecast of their lag, and the latency of requests. It is read-only.
+with a forecast of their lag, the latency of requests, and the busiest clients. It is read-only.
 
-It also works with other Kafka-compatible clusters, which lack the metadata log and latencies.
+It also works with other Kafka-compatible clusters, which lack the metadata log, latencies and clients.
 
 Exit codes: 0 ok, 1 failed, 2 usage, 3 unreachable, 4 denied, 10 (with --once) the cluster is not healthy.`,
 	Build: build,
@@ -153,9 +153,13 @@ func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 	defer cancel()
 	p := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(app.In), tea.WithOutput(app.Out), tea.WithFPS(30), tea.WithoutSignalHandler())
 	wanted := make(watches, 1)
+	clients := make(watches, 1)
 	inputs, target, wait, err := feed(ctx, app, o, func(client *metaclient.Client) {
 		d := newDecoding(o.registry.Config(app, client.Target.Settings))
 		defer d.close()
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { readClients(ctx, client, o.interval, clients, func(msg clientsMsg) { p.Send(msg) }) })
 		readRecords(ctx, client, d, wanted, func(msg recordsMsg) { p.Send(msg) })
 	})
 	if err != nil {
@@ -167,6 +171,8 @@ func runLive(ctx context.Context, app *cli.App, o *options, m *model) error {
 	m.snap = &Snapshot{Target: target, At: app.Now(), HashOffset: -1, Replay: o.replay != ""}
 	if o.replay == "" {
 		m.connection, m.records.wanted = new(app.Connection()), wanted
+		m.clients.wanted = clients
+		m.refreshClients()
 	}
 	c := newCollector(target, o.replay != "")
 	collected := make(chan struct{})
@@ -197,6 +203,9 @@ func runOnce(ctx context.Context, app *cli.App, o *options, m *model) error {
 		client, err := metaclient.Connect(ctx, app) // so that an unreachable cluster gives exit code 3 instead of an empty frame
 		if err != nil {
 			return err
+		}
+		if m.screen == screenClients || o.out.Format != textFormat {
+			m.clients.newest = new(askForClients(ctx, client, watch{number: 1}))
 		}
 		client.Close()
 	}

@@ -11,10 +11,11 @@
 //  5. Colour is never the only indication of a state: there is always a symbol and a word. All themes and --ascii show the same words.
 //  6. View returns at most height lines of at most width columns, whatever the size.
 //  7. The program is read-only. `!` shows the chronikctl command for the selection.
-//  8. Records are read only while they are on the screen. They go straight to the model, never to the collector or a recording.
+//  8. Records and clients are read only while they are on the screen. They go straight to the model, never to the collector or a recording.
 //
 // Concurrency: the goroutines of live.go, live_groups.go and latency.go send inputs to one channel with 64 slots, and wait if it is full. The collector's goroutine owns
-// all state and emits snapshots. Bubbletea's goroutine owns the model, and tells the goroutine of live_records.go which topic to read.
+// all state and emits snapshots. Bubbletea's goroutine owns the model, and tells the goroutine of live_records.go which topic to read,
+// and that of view_clients.go which clients.
 //
 // Files: input.go (the inputs), live.go and live_groups.go (read a cluster), replay.go (recordings), collector.go (from inputs to snapshots),
 // groups.go (lag and rates of groups over time), forecast.go (when a group will have caught up), latency.go, records.go, records_decode.go, snapshot.go, routine.go (events of the store), past.go (the cluster as of an event),

@@ -79,6 +79,7 @@ func init() {
 		{[]string{"r"}, "r", "newest records of the topic, live", do((*model).topicRecords), screenTopics},
 		{[]string{"enter"}, "enter", "open a topic; again: its history", do((*model).enterTopic), screenTopics},
 		{[]string{"c"}, "c", "groups of the topic", do((*model).topicGroups), screenTopics},
+		{[]string{"u"}, "u", "clients that use the topic", do((*model).topicClients), screenTopics},
 		{[]string{"h"}, "h", "history of the topic", do((*model).topicEvents), screenTopics},
 		{[]string{"enter"}, "enter", "open a group: its lag in each partition", do((*model).enterGroup), screenGroups},
 		{[]string{"w"}, "w", "what is wrong: all findings and next steps", do((*model).showFindings), 0},

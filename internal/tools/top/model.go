@@ -21,11 +21,12 @@ const (
 	screenGroups   screen = 4
 	screenMetadata screen = 5
 	screenLatency  screen = 6
+	screenClients  screen = 7
 )
 
 // These screens are opened from others.
 const (
-	screenRecords screen = 7 + iota
+	screenRecords screen = 8 + iota
 	screenFindings
 )
 
@@ -52,6 +53,7 @@ var screens = []screenInfo{
 	{screenGroups, "groups", "consumer and share groups, and open transactions"},
 	{screenMetadata, "metadata", "metadata, live"},
 	{screenLatency, "latency", "latency of requests and syncs"},
+	{screenClients, "clients", "clients, the busiest first"},
 }
 
 func screenNames() []string {
@@ -121,6 +123,7 @@ type model struct {
 	groupList     list[GroupRate]
 	positionList  list[positionRow]
 	latencyList   list[latencyRow]
+	clients       clientPane
 	then          moment
 }
 
@@ -134,12 +137,13 @@ type shownEvents struct {
 func newModel(themeName string, ascii bool, start screen) *model {
 	return &model{snap: &Snapshot{HashOffset: -1}, screen: start, themeName: themeName, dark: true, ascii: ascii, follow: true, diff: true, cursor: -1, asOf: -1,
 		nodeList: newNodeList(), topicList: newTopicList(), partitionList: newPartitionList(), groupList: newGroupList(), positionList: newPositionList(), latencyList: newLatencyList(),
-		lagList: newGroupList(), records: newRecordPane()}
+		lagList: newGroupList(), clients: newClientPane(), records: newRecordPane()}
 }
 
 // refresh updates the rows of the displayed screen. It is called after everything that may change them.
 func (m *model) refresh() {
 	m.watchRecords()
+	m.refreshClients()
 	switch {
 	case m.screen == screenRecords:
 		m.refreshRecords()
@@ -174,6 +178,8 @@ func (m *model) list() selector {
 		return &m.topicList
 	case m.screen == screenLatency:
 		return &m.latencyList
+	case m.screen == screenClients:
+		return &m.clients.list
 	case m.screen == screenGroups && m.item != "":
 		return &m.positionList
 	case m.screen == screenGroups:
@@ -195,6 +201,9 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 	case recordsMsg:
 		m.takeRecords(msg)
+	case clientsMsg:
+		m.clients.newest = &msg
+		m.refreshClients()
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height
 	case tea.BackgroundColorMsg:

@@ -28,6 +28,9 @@ type onceDoc struct {
 	// GroupsTrouble and TransactionsTrouble say what may be missing in those lists.
 	GroupsTrouble       string `json:"groupsTrouble,omitempty"`
 	TransactionsTrouble string `json:"transactionsTrouble,omitempty"`
+	// Clients is nil in a replay, and with ClientsTrouble.
+	Clients        *metaclient.ClientList `json:"clients,omitempty"`
+	ClientsTrouble string                 `json:"clientsTrouble,omitempty"`
 }
 
 type onceTopic struct {
@@ -129,7 +132,7 @@ func (c *collector) complete(s screen) bool {
 		return false
 	}
 	switch s {
-	case screenNodes:
+	case screenNodes, screenClients:
 		return true
 	case screenGroups:
 		return groups
@@ -145,7 +148,13 @@ func (c *collector) complete(s screen) bool {
 
 // printOnce prints one snapshot, either as on the screen or as a document.
 func printOnce(app *cli.App, out *cli.Output, m *model) error {
-	return app.Print(out, cli.View{Kind: "TopSnapshot", Doc: newOnceDoc(m.snap), Painted: true, Text: func(w io.Writer, _ cli.Style) error {
+	doc := newOnceDoc(m.snap)
+	if msg := m.clients.newest; msg != nil {
+		if doc.Clients = msg.list; msg.err != nil {
+			doc.ClientsTrouble = msg.err.Error()
+		}
+	}
+	return app.Print(out, cli.View{Kind: "TopSnapshot", Doc: doc, Painted: true, Text: func(w io.Writer, _ cli.Style) error {
 		_, err := io.WriteString(w, trimBlankEnd(m.render())+"\n")
 		return err
 	}})

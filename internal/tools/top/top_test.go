@@ -274,7 +274,7 @@ func TestDisconnectedKeepsTheLastData(t *testing.T) {
 // TestEverySizeFits renders random sizes, screens, states and themes. The result must fit into the window.
 func TestEverySizeFits(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	keys := []string{"1", "2", "3", "4", "c", "5", "6", "?", "esc", "d", "[", "]", "up", "pgdown", "home", "enter", "h", "0", "t", "!", "space", "s", "S", "J", "f", "tab", "end", "r", "w", "b"}
+	keys := []string{"1", "2", "3", "4", "c", "5", "6", "7", "u", "?", "esc", "d", "[", "]", "up", "pgdown", "home", "enter", "h", "0", "t", "!", "space", "s", "S", "J", "f", "tab", "end", "r", "w", "b"}
 	for range rounds.Of(3000) {
 		w, h := 1+r.IntN(240), 1+r.IntN(80)
 		m := testModelShared()

@@ -55,6 +55,8 @@ func (m *model) render() string {
 		body = m.topicsView(t, m.width, room)
 	case m.screen == screenLatency:
 		body = m.latencyView(t, m.width, room)
+	case m.screen == screenClients:
+		body = m.clientsView(t, m.width, room)
 	case m.screen == screenGroups:
 		body = m.groupsView(t, m.width, room)
 	default:
@@ -270,7 +272,7 @@ func (m *model) keyLine(t theme) string {
 		for _, s := range screens {
 			text, st := fmt.Sprint(int(s.screen)), t.dim
 			shown := m.tab() == s.screen && !m.help
-			if names || shown {
+			if names && (s.screen != screenClients || m.width >= twoColumns+len(" clients")) || shown { // 80 columns have room for six names
 				text += " " + s.name
 			}
 			if shown {
@@ -294,6 +296,8 @@ func (m *model) keyLine(t theme) string {
 		own = []string{"esc back", "r records", "enter history"}
 	case m.screen == screenTopics:
 		own = []string{"enter open", "r records", "s sort"}
+	case m.screen == screenClients:
+		own = []string{"! quota", "s sort"}
 	case m.screen == screenRecords, m.screen == screenFindings:
 		own = []string{"esc back"}
 	case m.screen == screenGroups && m.item != "":
@@ -340,6 +344,8 @@ func (m *model) commandLine() string {
 		command = cli.Ctl("consume", m.item).With("--offset", -10)
 	case screenGroups:
 		command = m.groupCommand()
+	case screenClients:
+		command = m.clientCommand()
 	}
 	if m.connection == nil {
 		return command.With("-b", m.snap.Target).String()

@@ -235,7 +235,7 @@ func quotaSetCommand(app *cli.App) *cobra.Command {
   controller_mutation_rate  created and deleted partitions per second
   connection_creation_rate  new connections per second, of an address
 
-A client may use ten seconds' worth of its quota in one burst. Then it has to wait.`,
+A client may use ten seconds' worth of its quota in one burst. Then it has to wait. chronikctl client list shows who causes the load.`,
 		Example: "  chronikctl quota set user/anna producer_byte_rate=10MiB consumer_byte_rate=20MiB\n  chronikctl quota set client request_percentage=50%\n" +
 			"  chronikctl quota set ip connection_creation_rate=10",
 		RunE: func(cmd *cobra.Command, args []string) error {
