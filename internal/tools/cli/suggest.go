@@ -101,12 +101,9 @@ func flagHint(c *cobra.Command, name string) string {
 		return " (the topic is an argument: " + c.Use + ")"
 	}
 	known := flagNames(c)
-	meant := kafkaFlags[name]
-	if !slices.Contains(known, meant) {
-		meant = Nearest(name, known)
-	}
+	meant := cmp.Or(kafkaFlags[name], Nearest(name, known)) // a flag of Kafka is no misspelling
 	switch {
-	case meant == "":
+	case !slices.Contains(known, meant):
 		return ""
 	case name == "isolation-level" && meant == kafkaFlags[name]:
 		return " (for read_committed, write --read-committed; read_uncommitted is the default)"
