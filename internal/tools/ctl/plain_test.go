@@ -14,6 +14,9 @@ import (
 
 var formatted = regexp.MustCompile(`^[0-9]{1,3}(,[0-9]{3})+$|^[0-9.]+ ?([KMGT]?i?B|us|ms|[smhd%])|^[0-9]+ \(| -> `)
 
+// randomID matches the id of a topic, which may begin like a duration.
+var randomID = regexp.MustCompile(`^[\w-]{22}$`)
+
 func TestPlainCSVHasExactNumbers(t *testing.T) {
 	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
 	c := clientOf(t, sh)
@@ -44,7 +47,7 @@ func TestPlainCSVHasExactNumbers(t *testing.T) {
 		if i := slices.Index(rows[0], x.column); i < 0 || rows[1][i] == "" || x.plain != "" && rows[1][i] != x.plain {
 			t.Errorf("%s: %s is not %q:\n%s", x.command, x.column, x.plain, r.out)
 		}
-		if slices.ContainsFunc(slices.Concat(rows...), formatted.MatchString) {
+		if slices.ContainsFunc(slices.DeleteFunc(slices.Concat(rows...), randomID.MatchString), formatted.MatchString) {
 			t.Errorf("%s has a formatted number:\n%s", x.command, r.out)
 		}
 	}
