@@ -24,6 +24,7 @@ func topics(s *script) {
 		chronikctl topic create t-$O v-$O -o $O
 		seq 5 | chronikctl produce t-$O -p 0 -k key -H a=b -o $O
 		chronikctl consume t-$O -g g-$O -n 2 -o $O
+		chronikctl client list -o $O
 		chronikctl topic list -o $O
 		echo 'topics: [{name: new}]' | chronikctl apply - --dry-run -o $O
 		chronikctl topic describe t-$O -o $O
