@@ -20,8 +20,14 @@ func (c *Client) Apply(ctx context.Context, req *chronikapi.ApplyRequest) (*chro
 	if err := req.CheckSize(); err != nil {
 		return nil, cli.Failf("%v", err)
 	}
+	tooLong := func(v chronikapi.ApplyValue) bool { return len(v.Value) > math.MaxInt16 } // encoding would cut it
+	for _, r := range req.Settings {
+		if i := slices.IndexFunc(r.Settings, tooLong); i >= 0 {
+			return nil, cli.Failf("%s is longer than %d bytes", cli.Printable(r.Settings[i].Name), math.MaxInt16)
+		}
+	}
 	for _, t := range req.Topics {
-		if i := slices.IndexFunc(t.Settings, func(v chronikapi.ApplyValue) bool { return len(v.Value) > math.MaxInt16 }); i >= 0 { // encoding would cut it
+		if i := slices.IndexFunc(t.Settings, tooLong); i >= 0 {
 			return nil, cli.Failf("%s of topic %s is longer than %d bytes", cli.Printable(t.Settings[i].Name), cli.Printable(t.Name), math.MaxInt16)
 		}
 	}
