@@ -90,7 +90,9 @@ func (sr *settingRules) inherited(im *metadata.Image, r metadata.Resource, setti
 		if r.Name == "" {
 			l.Default = nil
 		}
-		if s := config.BrokerSetting(setting); s != nil {
+		if setting == "log.retention.ms" { // it is null by default, and then the minutes or hours apply
+			v, _ = config.Topic(config.TopicSetting(config.RetentionMs), l)
+		} else if s := config.BrokerSetting(setting); s != nil {
 			v, _ = config.Broker(s, l)
 		}
 	}

@@ -344,3 +344,14 @@ func TestRollbackKnowsNoDefaultIfBrokersDiffer(t *testing.T) {
 		}
 	}
 }
+
+// The brokers' retention is 7 days while log.retention.ms is null, so only less than that loses records.
+func TestRollbackKnowsTheDefaultRetentionOfBrokers(t *testing.T) {
+	w := newWorld(t, 2)
+	for _, name := range []string{"", "2"} {
+		r := metadata.Resource{Type: metadata.ResourceBroker, Name: name}
+		if v, known := w.c.settings.inherited(w.log.Image(), r, "log.retention.ms"); v != "604800000" || !known {
+			t.Errorf("broker %q: %q, %t", name, v, known)
+		}
+	}
+}
