@@ -63,7 +63,7 @@ func (a *audit) add(x *access, d *denial) {
 		"resource", string(d.resource), "name", printable(d.name))
 }
 
-// auditedChange is a change of records or offsets, which the metadata log does not show (A14).
+// auditedChange is a change of records or offsets, which the metadata log does not show.
 type auditedChange struct {
 	action     string
 	kind, name string // of the resource

@@ -12,6 +12,7 @@ var subjectImports = map[string][]string{
 	"cluster": {"history", "profile", "topic"},
 
 	"kafkatools": {"records"},
+	"manifest":   {"history", "security", "settings"},
 	"servertool": {"cluster", "history", "security"},
 }
 

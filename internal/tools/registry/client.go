@@ -17,15 +17,14 @@ import (
 
 	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/registry/endpoint"
 )
 
-// Config says how to reach a registry.
-type Config struct {
-	URL            *url.URL // without a user
-	User, Password string
-	Authorities    *x509.CertPool // nil for those of the system
-	Timeout        time.Duration  // for a schema with its references
-}
+// Options and Config say how to reach a registry.
+type (
+	Options = endpoint.Options
+	Config  = endpoint.Config
+)
 
 // client reads schemas.
 type client struct {

@@ -11,7 +11,7 @@
 //
 // Concurrency: a Decoder with its Encoders belongs to one goroutine.
 //
-// Files: decoder.go (the wire format and the cache), encoder.go, options.go (flags and profiles), client.go (requests),
+// Files: decoder.go (the wire format and the cache), encoder.go, client.go (requests),
 // avro.go, avro_encode.go, avro_logical.go and avro_json.go, protobuf.go (records),
 // protobuf_schema.go (compiling), protobuf_check.go (unknown fields and size), limits.go.
 package registry

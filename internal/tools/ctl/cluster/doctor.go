@@ -190,6 +190,9 @@ func (x *examination) diagnose() doctorDoc {
 func (x *examination) findings() []diagnosis {
 	if x.status == nil {
 		d := diagnosis{Check: string(health.ClusterUnreachable), Result: checkProblem, Evidence: []string{x.err.Error()}, Next: "chronikctl profile show   (says which address is used, and why)"}
+		if cli.ExitCode(x.err) == cli.ExitDenied {
+			d.Next = "check the login, or ask an administrator for describe on the cluster"
+		}
 		return []diagnosis{d}
 	}
 	var all []diagnosis

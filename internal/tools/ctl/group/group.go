@@ -297,7 +297,7 @@ func partitionNote(g *metaclient.Group, p *metaclient.GroupPartition) cli.Cell {
 		return cli.Cell{Text: "no committed offset", Level: cli.LevelWarn}
 	case p.Committed > p.End && p.End >= 0:
 		return cli.Cell{Text: "committed beyond the end", Level: cli.LevelWarn}
-	case stalled(p):
+	case stalled(p) && g.HasMembers():
 		return cli.Cell{Text: "no commit for " + command.Behind(*p.CommitAgeMs), Level: cli.LevelWarn}
 	}
 	return cli.Cell{}

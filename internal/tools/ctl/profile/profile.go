@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
-	"github.com/chronik-io/chronik/internal/tools/registry"
+	"github.com/chronik-io/chronik/internal/tools/registry/endpoint"
 )
 
 func NewCommand(app *cli.App) *cobra.Command {
@@ -101,7 +101,7 @@ func profileListCommand(app *cli.App) *cobra.Command {
 func profileAddCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var replace bool
-	var schemas registry.Options
+	var schemas endpoint.Options
 	cmd := &cobra.Command{
 		Use: "add NAME -b HOST:PORT,... [-X key=value]...", Short: "Save a profile from -b and -X",
 		Long: `Save a profile from -b and -X, or from --command-config. The first profile becomes the current one.
@@ -135,7 +135,7 @@ Only you can read the file. A password can also stay in a file of its own: -X sa
 			}
 			target, err := metaclient.ResolveTarget(alone)
 			if err == nil { // the password may come from the environment later
-				_, err = registry.Options{URL: target.Settings["schema.registry.url"], CA: schemas.CA}.Config(alone, nil)
+				_, err = endpoint.Options{URL: target.Settings["schema.registry.url"], CA: schemas.CA}.Config(alone, nil)
 			}
 			if err != nil {
 				return err

@@ -1,9 +1,12 @@
-package registry
+// Package endpoint says how to reach a schema registry, from flags and profiles. It links no decoder, so chronik-server may import it.
+package endpoint
 
 import (
 	"cmp"
+	"crypto/x509"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/security/certs"
 	"github.com/chronik-io/chronik/internal/textfile"
@@ -11,6 +14,14 @@ import (
 )
 
 const passwordVariable = "CHRONIK_REGISTRY_PASSWORD"
+
+// Config says how to reach a registry.
+type Config struct {
+	URL            *url.URL // without a user
+	User, Password string
+	Authorities    *x509.CertPool // nil for those of the system
+	Timeout        time.Duration  // for a schema with its references
+}
 
 // Options are the flags that name a registry.
 type Options struct{ URL, User, CA string }
