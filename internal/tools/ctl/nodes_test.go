@@ -62,7 +62,7 @@ func TestAWaitOutlastsOneRefusal(t *testing.T) {
 		return resp
 	})
 	r := sh.run(t, strings.Fields("cluster add-node 0 --kafka h:1 --wal h:2 --raft h:3 --patience 60s")...)
-	if r.code == 0 || !strings.Contains(r.err, "Its clock differs") || asked.Load() != 5 {
+	if r.code == 0 || !strings.Contains(r.err, "Its clock differs") || asked.Load() != 3 {
 		t.Errorf("after %d questions: %+v", asked.Load(), r)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -199,8 +200,8 @@ func findNode(ctx context.Context, app *cli.App, c *metaclient.Client, req *chro
 		case ctx.Err() != nil:
 			app.Hintf("nothing has changed")
 			return nil, ctx.Err()
-		case said && resp != nil && !resp.Unreachable && doubts < 3: // it has just started, and its name may not resolve on every node yet
-			doubts++
+		case said && resp != nil && strings.Contains(resp.ErrorMessage, "cannot reach it") && doubts < 30:
+			doubts++ // it has just started, and members may remember its name's old address for 30 s
 		case resp == nil || !resp.Unreachable || change.DryRun || time.Since(began) > patience:
 			return nil, err
 		case !said:
