@@ -228,7 +228,8 @@ func (c *coordinator) tick(at time.Time) {
 		c.w.counts["expired members"]++
 		c.w.joins[m.id]++
 		end := c.heard[m.id].Add(c.w.settings.SessionTimeout)
-		endedInPause := end.After(c.pausedAt) && c.paused.Sub(end) > time.Second && c.w.now.Sub(c.paused) < 10*ms
+		endedInPause := end.After(c.pausedAt) && c.paused.Sub(end) > time.Second && c.w.now.Sub(c.paused) < 10*ms &&
+			c.paused.Sub(at) > time.Second // an earlier pause may have prolonged the session until at
 		if c.w.now.Before(end) || endedInPause {
 			c.w.fail("E5: %s was removed %v after its heartbeat", m.id, c.w.now.Sub(c.heard[m.id]))
 		}
