@@ -106,9 +106,9 @@ func (w *WAL) spaceTaken() {
 var errSpace = errors.New("no space to fill")
 
 // spaceError marks temporary errors with errSpace. A lack of file descriptors is one of them: clients must not be able
-// to stop the node by opening connections.
+// to stop the node by opening connections. So is a lack of memory.
 func spaceError(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || vfs.OutOfDescriptors(err) {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.ENOMEM) || vfs.OutOfDescriptors(err) {
 		return fmt.Errorf("%w: %w", errSpace, err)
 	}
 	return err
