@@ -8,6 +8,8 @@ const (
 	silentMs = 1500
 	// lagMs is how long a responsive follower may lag behind the leader's log. It corresponds to Kafka's replica.lag.time.max.ms.
 	lagMs = 5000
+	// receivingLagMs is how long it may lag while it keeps acknowledging the pieces of a large batch.
+	receivingLagMs = 30_000
 )
 
 // Proposal is a change of the ISR that is proposed to the controller. It is retried unchanged until the
@@ -127,7 +129,22 @@ func (c *Leader) lagging(id int32, nowMs int64) bool {
 	case nowMs-f.heardMs > silentMs:
 		return true
 	}
-	return nowMs-f.caughtUpMs > lagMs && f.match < c.log.End()
+	return nowMs-f.caughtUpMs > f.allowedLagMs(nowMs) && f.match < c.log.End()
+}
+
+// allowedLagMs returns how long the follower may lag. One batch may need longer than lagMs on a slow link.
+func (f *followerState) allowedLagMs(nowMs int64) int64 {
+	if f.receivingMs != 0 && nowMs-f.receivingMs <= lagMs {
+		return receivingLagMs
+	}
+	return lagMs
+}
+
+// Receiving records that an incarnation of a follower has acknowledged a piece of this partition's next batch.
+func (c *Leader) Receiving(id int32, brokerEpoch, nowMs int64) {
+	if f := c.follower(id); f != nil && f.brokerEpoch == brokerEpoch {
+		f.receivingMs = nowMs
+	}
 }
 
 // joins reports whether a follower should join the ISR now. One that hangs may have all committed records, and would

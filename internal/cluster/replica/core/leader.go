@@ -64,6 +64,8 @@ type followerState struct {
 	// caughtUpMs is when the follower last had the whole log, heardMs when it last sent anything.
 	caughtUpMs int64
 	heardMs    int64
+	// receivingMs is when it last acknowledged a piece of a large batch; 0 if it never did.
+	receivingMs int64
 	// markEnd was the log's end at markMs. When match reaches it, the follower was caught up at markMs.
 	markEnd, markMs int64
 }
@@ -152,6 +154,16 @@ func (c *Leader) HighWatermark() int64 { return c.hw }
 
 // Durable records that the local log is durable up to end.
 func (c *Leader) Durable(end int64) { c.durable = max(c.durable, end) }
+
+// DurableEnd returns the end of the local log that is durable.
+func (c *Leader) DurableEnd() int64 { return c.durable }
+
+// Paces reports whether writers have to keep to the pace of a follower, because it is in the ISR and takes
+// pushes. A follower that is disconnected or refuses pushes would hold their bytes without any progress.
+func (c *Leader) Paces(id int32) bool {
+	f := c.follower(id)
+	return f != nil && f.connected && f.next >= 0 && c.view.InISR(id)
+}
 
 // Connected records a stream to an incarnation of a follower; current is the last frame begun on it. Pushing
 // starts at the end that the follower acknowledged, or at the start of the epoch; the follower refuses what
@@ -284,6 +296,7 @@ func (c *Leader) Refused(id int32, brokerEpoch int64, seq uint64, r Refusal, cur
 	}
 	if r.Full { // waiting for it would stall each partition in turn
 		f.caughtUpMs = min(f.caughtUpMs, nowMs-lagMs)
+		f.receivingMs = 0
 	}
 	if r.NotReady {
 		f.next = -1

@@ -1,0 +1,251 @@
+package flow
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+const (
+	// LightBytes is the most that a light writer has in flight, including the request that it is sending.
+	LightBytes = 128 << 10
+	// A writer that has had more than bulkBytes in flight within bulkFor is a bulk writer. Its small
+	// requests do not shorten the windows. The limit is well above LightBytes, because a light writer
+	// that arrives behind a long queue exceeds that for a moment.
+	bulkBytes = 512 << 10
+	bulkFor   = time.Second
+	// promptWithin is how soon after an admission the next batch of a writer arrives if it was already sent.
+	promptWithin = 5 * time.Millisecond
+	// maxCredit is how many bytes a writer may catch up on those that have passed it.
+	maxCredit = 2 << 20
+)
+
+// Writer is the account of one connection. The zero value is ready for use. A writer has at most one
+// waiting ticket.
+type Writer struct {
+	inFlight  int64 // bytes that have not left all of their queues
+	served    int64 // where its next turn begins, on the scale of Gate.round
+	bulkUntil time.Duration
+
+	admittedAt time.Duration // of its last batch
+	prompt     bool          // that batch had followed the one before it at once
+	waited     bool          // that batch had to take its turn
+	expected   bool          // it is in Gate.expected
+}
+
+// Ticket is one batch, from its request for admission until it has left all of its queues. The caller
+// sets the exported fields and calls Use for each queue.
+type Ticket struct {
+	Writer *Writer
+	Bytes  int64
+	// Following is the size of the batches that come after this one in the same request.
+	Following int64
+	// Owner is for the caller.
+	Owner any
+
+	charges []charge
+	open    int   // charges that are in flight
+	light   bool  // it passed as light
+	start   int64 // its position in the line, on the scale of Gate.round
+}
+
+// charge is a ticket's share of one queue.
+type charge struct {
+	queue   *Queue
+	entry   Entry
+	cleared bool // the queue had room while the ticket was first in line
+}
+
+// Use adds a queue that the batch will enter. Queues are numbered from 0 in the order of the calls.
+func (t *Ticket) Use(q *Queue) { t.charges = append(t.charges, charge{queue: q}) }
+
+// Reset prepares a ticket that is neither waiting nor in flight for another batch.
+func (t *Ticket) Reset() { *t = Ticket{Owner: t.Owner, charges: t.charges[:0]} }
+
+// Gate admits batches to the queues of one node. Heavy writers take turns by start-time fair queueing
+// (Goyal, Vin and Cheng, 1996), so each gets the same number of bytes. The zero value is ready for use.
+type Gate struct {
+	line  []*Ticket // by rank, then by arrival; bound: one for each writer
+	round int64     // the latest start that was admitted: the bytes that a writer that always waits has had
+	// expected are the writers whose next batch is probably about to be read. Those with later turns wait
+	// for them briefly. Otherwise every writer would get one batch in each round, whatever its size.
+	expected []*Writer
+}
+
+// Waiting returns the number of tickets in the line.
+func (g *Gate) Waiting() int { return len(g.line) }
+
+// Request admits a light ticket, or a heavy one that has room while no other one waits. Otherwise it puts
+// the ticket into the line and returns false. Call Admit after it in either case.
+func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
+	t.notePresence(now)
+	t.Writer.prompt = now-t.Writer.admittedAt <= promptWithin
+	g.stopExpecting(t.Writer)
+	t.start = max(t.Writer.served, g.round-t.Writer.credit())
+	if t.passesAsLight(now) {
+		t.Writer.waited = false
+		t.enter(true, now)
+		return true
+	}
+	if len(g.line) == 0 && t.start <= g.firstExpected(now) && t.passesAsHeavy(false, now) {
+		g.takeTurn(t, false, now)
+		return true
+	}
+	at, _ := slices.BinarySearchFunc(g.line, t, func(waiting, added *Ticket) int {
+		return cmp.Or(cmp.Compare(waiting.rank(), added.rank()), -1)
+	})
+	g.line = slices.Insert(g.line, at, t)
+	return false
+}
+
+// Admit admits the waiting tickets that have room, and calls admitted for each. Call it after Request and
+// Release, and regularly while tickets wait, because a follower stalls without any event.
+func (g *Gate) Admit(now time.Duration, admitted func(*Ticket)) {
+	if len(g.line) == 0 {
+		return
+	}
+	latest := g.firstExpected(now)
+	waiting := g.line[:0]
+	for _, t := range g.line {
+		light := t.passesAsLight(now)
+		heavy := !light && t.start <= latest && t.passesAsHeavy(len(waiting) == 0, now)
+		if !light && !heavy {
+			waiting = append(waiting, t)
+			continue
+		}
+		g.takeTurn(t, light, now)
+		if t.Writer.expected {
+			latest = min(latest, t.Writer.served)
+		}
+		admitted(t)
+	}
+	clear(g.line[len(waiting):])
+	g.line = waiting
+}
+
+// firstExpected returns where the earliest turn of an expected writer begins, or the largest number if
+// there is none. It stops expecting those that are late.
+func (g *Gate) firstExpected(now time.Duration) int64 {
+	first := int64(math.MaxInt64)
+	g.expected = slices.DeleteFunc(g.expected, func(w *Writer) bool {
+		w.expected = now-w.admittedAt <= promptWithin
+		if w.expected {
+			first = min(first, w.served)
+		}
+		return !w.expected
+	})
+	return first
+}
+
+func (g *Gate) stopExpecting(w *Writer) {
+	if w.expected {
+		w.expected = false
+		g.expected = slices.DeleteFunc(g.expected, func(other *Writer) bool { return other == w })
+	}
+}
+
+// Withdraw removes a ticket from the line. It returns false if the ticket has been admitted.
+func (g *Gate) Withdraw(t *Ticket) bool {
+	at := slices.Index(g.line, t)
+	if at < 0 {
+		return false
+	}
+	g.line = slices.Delete(g.line, at, at+1)
+	return true
+}
+
+// Release takes an admitted ticket out of one of its queues, which must happen exactly once for each.
+// durable is false if the batch was not appended, or if nothing waits for that queue any more. Release
+// reports whether the ticket has now left all queues.
+func (t *Ticket) Release(queue int, durable bool, now time.Duration) (finished bool) {
+	c := &t.charges[queue]
+	c.queue.remove(c.entry, t.light, durable, now)
+	t.open--
+	if t.open == 0 {
+		t.Writer.inFlight -= t.Bytes
+	}
+	return t.open == 0
+}
+
+// FromBulkWriter reports whether the ticket's writer has recently had much in flight.
+func (t *Ticket) FromBulkWriter(now time.Duration) bool { return now < t.Writer.bulkUntil }
+
+// takeTurn admits a ticket and counts it against its writer's share.
+func (g *Gate) takeTurn(t *Ticket, light bool, now time.Duration) {
+	if !light {
+		g.round = max(g.round, t.start)
+	}
+	t.Writer.served = t.start + t.Bytes
+	t.Writer.waited = true
+	if t.Writer.prompt || t.Following > 0 {
+		t.Writer.expected = true
+		g.expected = append(g.expected, t.Writer)
+	}
+	t.enter(light, now)
+}
+
+// rank orders the line. A small batch goes before larger ones of the same round. Beyond LightBytes the size
+// does not count, or a large batch would wait until every other writer has had as many bytes.
+func (t *Ticket) rank() int64 { return t.start + min(t.Bytes, LightBytes) }
+
+// credit returns how far a writer's turn may lie before the current round. A writer that has paused gets
+// nothing for that. One that was passed while it waited for a full queue may catch up.
+func (w *Writer) credit() int64 {
+	if w.prompt && w.waited {
+		return maxCredit
+	}
+	return 0
+}
+
+// outstanding returns what the writer has in flight, together with the rest of its request.
+func (t *Ticket) outstanding() int64 { return t.Writer.inFlight + t.Bytes + t.Following }
+
+// notePresence shortens the windows of the ticket's queues, unless it comes from a bulk writer.
+func (t *Ticket) notePresence(now time.Duration) {
+	if t.outstanding() > bulkBytes {
+		t.Writer.bulkUntil = now + bulkFor
+	}
+	if t.FromBulkWriter(now) {
+		return
+	}
+	for i := range t.charges {
+		t.charges[i].queue.Share(now)
+	}
+}
+
+func (t *Ticket) passesAsLight(now time.Duration) bool {
+	if t.outstanding() > LightBytes {
+		return false
+	}
+	for i := range t.charges {
+		if !t.charges[i].queue.takesLight(t.Bytes, now) {
+			return false
+		}
+	}
+	return true
+}
+
+// passesAsHeavy reports whether all queues of the ticket have room. The first ticket of the line needs
+// room in each only once: others may keep its queues full in turn, so that they never have room together.
+func (t *Ticket) passesAsHeavy(first bool, now time.Duration) bool {
+	passes := true
+	for i := range t.charges {
+		c := &t.charges[i]
+		room := c.cleared || c.queue.takesHeavy(now)
+		c.cleared = room && first
+		passes = passes && room
+	}
+	return passes
+}
+
+func (t *Ticket) enter(light bool, now time.Duration) {
+	t.light = light
+	t.open = len(t.charges)
+	t.Writer.inFlight += t.Bytes
+	t.Writer.admittedAt = now
+	for i := range t.charges {
+		c := &t.charges[i]
+		c.entry = c.queue.add(t.Bytes, light, now)
+	}
+}
