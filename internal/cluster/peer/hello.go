@@ -21,6 +21,10 @@ type Member = metadata.Voter
 // ProtocolVersion is the version of the handshake and the frames.
 const ProtocolVersion = 1
 
+// StreamVersion is the version of the frames on replication streams that this build understands. Package
+// replica describes them. Unlike ProtocolVersion, it may differ between two nodes.
+const StreamVersion = 1
+
 // Class is the purpose of a connection.
 type Class uint8
 
@@ -87,6 +91,8 @@ type Hello struct {
 	DiskFull bool    `json:"diskFull,omitempty"`
 	StoreURL *string `json:"storeUrl,omitempty"`
 	Rack     *string `json:"rack,omitempty"`
+	// StreamVersion is the StreamVersion of the process's build; 0 for builds that do not report one.
+	StreamVersion int32 `json:"streamVersion,omitempty"`
 }
 
 // Marks show that a process runs on the original disk of its node, not on a copy that was taken while the node ran (H2).

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -18,6 +19,9 @@ type Stream interface {
 	Flush() error
 	// ReadFrame reads the next frame and appends its payload to dst.
 	ReadFrame(dst []byte) (FrameType, []byte, error)
+	// OnRead sets a function that ReadFrame calls whenever bytes have arrived, also in the middle of a
+	// frame. It must be set before the first ReadFrame.
+	OnRead(fn func())
 	// SetDeadline sets the deadline of reads and writes, like net.Conn.
 	SetDeadline(t time.Time) error
 	Close() error
@@ -39,11 +43,27 @@ type stream struct {
 	w    *bufio.Writer
 	head [frameHeader]byte
 	once sync.Once
+	in   notifyingReader // below r
+}
+
+// notifyingReader calls a function after each read that has returned bytes.
+type notifyingReader struct {
+	r      io.Reader
+	notify func() // may be nil
+}
+
+func (r *notifyingReader) Read(p []byte) (int, error) {
+	n, err := r.r.Read(p)
+	if n > 0 && r.notify != nil {
+		r.notify()
+	}
+	return n, err
 }
 
 func newStream(m *Mesh, nc net.Conn, other *Hello) (*stream, error) {
 	tune(nc)
-	s := &stream{m: m, nc: nc, peer: *other, r: bufio.NewReaderSize(nc, streamBuffer), w: bufio.NewWriterSize(nc, streamBuffer)}
+	s := &stream{m: m, nc: nc, peer: *other, in: notifyingReader{r: nc}, w: bufio.NewWriterSize(nc, streamBuffer)}
+	s.r = bufio.NewReaderSize(&s.in, streamBuffer)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.ctx == nil || m.ctx.Err() != nil {
@@ -113,6 +133,8 @@ func (s *stream) ReadFrame(dst []byte) (FrameType, []byte, error) {
 	h, b, err := readFrame(s.r, dst)
 	return h.typ, b, err
 }
+
+func (s *stream) OnRead(fn func()) { s.in.notify = fn }
 
 func (s *stream) SetDeadline(t time.Time) error { return s.nc.SetDeadline(t) }
 

@@ -26,6 +26,9 @@ const (
 // knowsCredits reports whether a process handles the frames of credits.
 func knowsCredits(h *peer.Hello) bool { return h.MetadataMax >= creditsSince }
 
+// knowsFlow reports whether a process handles pieces, and the frames that report progress and light writers.
+func knowsFlow(h *peer.Hello) bool { return h.StreamVersion >= 1 }
+
 // copies are the catch-up streams of this node. A stream needs credits from both of its ends: a new node has no clients to
 // yield to, but the nodes that it copies from do.
 type copies struct {

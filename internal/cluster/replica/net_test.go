@@ -81,6 +81,7 @@ type netNode struct {
 	file     map[string]string // the settings that it is started with
 	lag      bool              // does not follow the metadata
 	version  int32             // metadata.version of its build
+	frames   int32             // peer.StreamVersion of its build
 	cancel   context.CancelFunc
 	done     chan struct{}
 	fatal    error
@@ -99,7 +100,7 @@ func newNetworkAt(t testing.TB, nodes, version int32) *network {
 	n.apply(&metadata.ClusterFounded{ClusterID: "c", TimestampMs: 1, MetadataVersion: version, Founders: founders})
 	n.apply(&metadata.ConfigChanged{Resource: metadata.ResourceBroker, Set: map[string]string{"min.insync.replicas": "2"}})
 	for id := int32(1); id <= nodes; id++ {
-		n.nodes[id] = &netNode{id: id, fs: vfs.NewMem(), slot: 1 << 20, version: metadata.LatestVersion}
+		n.nodes[id] = &netNode{id: id, fs: vfs.NewMem(), slot: 1 << 20, version: metadata.LatestVersion, frames: peer.StreamVersion}
 		n.start(id)
 	}
 	t.Cleanup(func() {
@@ -391,7 +392,8 @@ func (n *network) dial(ctx context.Context, from, to int32, class peer.Class) (p
 	deaf := &atomic.Bool{}
 	ab, ba := make(chan memFrame, 16), make(chan memFrame, 16)
 	hello := func(x *netNode) peer.Hello {
-		return peer.Hello{Member: peer.Member{NodeID: x.id, DiskID: uuid.UUID{byte(x.id)}}, Nonce: x.nonce, MetadataMax: x.version}
+		return peer.Hello{Member: peer.Member{NodeID: x.id, DiskID: uuid.UUID{byte(x.id)}}, Nonce: x.nonce, MetadataMax: x.version,
+			StreamVersion: x.frames}
 	}
 	near := &memStream{owner: from, hello: hello(y), in: ba, out: ab, quit: make(chan struct{}), deaf: deaf}
 	far := &memStream{owner: to, hello: hello(x), in: ab, out: ba, quit: make(chan struct{}), deaf: deaf, other: near}
@@ -418,6 +420,8 @@ func (s *memStream) WriteFrame(t peer.FrameType, payload []byte) error {
 		return peer.ErrClosed
 	}
 }
+
+func (s *memStream) OnRead(func()) {} // frames arrive whole
 
 func (s *memStream) Flush() error { return nil }
 

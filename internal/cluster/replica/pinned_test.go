@@ -12,6 +12,7 @@ import (
 func TestPinnedMessages(t *testing.T) {
 	s := pinned.Open(t)
 	s.Values("frames", framePush, framePing, frameAck, frameRefuse, frameReady, frameDemand, frameCredit, frameReached, frameRate)
+	s.Values("frames of flow control", framePiece, frameReceiving, frameLight, flagPieces)
 	s.Values("urgencies", urgentInternal, urgentRedundant, urgentMove)
 	type part struct {
 		ID      partition.ID

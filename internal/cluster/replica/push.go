@@ -63,7 +63,7 @@ func (r *Replica) connectAll(v *core.View, nowMs int64) {
 			continue
 		}
 		if s := r.set.sender(id, peer.ClassLive); s != nil {
-			l := &link{r: r, node: id, sentHW: -1, sentStart: -1, carried: -1}
+			l := &link{r: r, node: id, live: s, sentHW: -1, sentStart: -1, carried: -1}
 			s.attach(l, nowMs)
 			links = append(links, l)
 		}
@@ -72,10 +72,19 @@ func (r *Replica) connectAll(v *core.View, nowMs int64) {
 		for _, l := range *old {
 			if linkTo(&links, l.node) != l {
 				l.lane.Load().detach(r)
+				l.forgetTurns()
 			}
 		}
 	}
 	r.links.Store(&links)
+}
+
+// allLinks returns the links to the followers. The slice must not be modified.
+func (r *Replica) allLinks() []*link {
+	if links := r.links.Load(); links != nil {
+		return *links
+	}
+	return nil
 }
 
 func linkTo(links *[]*link, node int32) *link {
@@ -95,6 +104,7 @@ func (r *Replica) disconnectAll() {
 	if old := r.links.Swap(nil); old != nil {
 		for _, l := range *old {
 			l.lane.Load().detach(r)
+			l.forgetTurns()
 		}
 	}
 }
@@ -128,6 +138,7 @@ func (r *Replica) disconnect(l *link, s *sender) {
 	if r.leading != nil && l.lane.Load() == s {
 		r.leading.Heard(l.node, s.heardMs.Load(), r.set.nowMs())
 		r.leading.Ended(l.node)
+		r.settleTurns()
 	}
 }
 
@@ -215,6 +226,10 @@ func (r *Replica) appendPush(frame []byte, l *link, s *sender, x *session, maxBy
 		r.ReportCorrupt(p.Base, err)
 		return frame[:at], false
 	}
+	inPieces := x.extended && limits == noRates && len(out)-at-head > wholeBytes
+	if inPieces && !x.pieces.offer(l, out[at+head:]) {
+		return frame[:at], false
+	}
 	p.PrevEpoch = prevEpoch
 	from := p.Base
 	if batches := out[at+head:]; len(batches) > 0 {
@@ -241,7 +256,13 @@ func (r *Replica) appendPush(frame []byte, l *link, s *sender, x *session, maxBy
 	l.probe, l.sentHW, l.sentStart, l.sentPoints = false, p.HighWatermark, p.LogStart, p.Points
 	l.last = lastPart{x, seq}
 	l.carries(x, seq, min(p.LogStart, next))
+	if inPieces {
+		out = out[:at+head]
+	}
 	putPushHead(out[at:], r.id, &p, len(out)-at-head)
+	if inPieces {
+		markPieces(out[at:])
+	}
 	return appendProducers(out, &p), next < r.log.End()
 }
 
@@ -280,6 +301,7 @@ func (r *Replica) followerAcked(node int32, x *session, upTo uint64, epoch int32
 		return
 	}
 	c.Ack(node, x.brokerEpoch, epoch, end, nowMs)
+	r.settleTurns()
 	all := r.advanceLocked()
 	own := r.stepHandOver(nowMs)
 	r.kickHandOver()
@@ -322,6 +344,7 @@ func (r *Replica) answered(s *sender, x *session, fn func(c *core.Leader, curren
 	s.mu.Unlock()
 	if here {
 		fn(c, current)
+		r.settleTurns()
 	}
 	l.forgetStarts()
 	l.last = lastPart{}

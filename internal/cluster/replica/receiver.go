@@ -23,10 +23,15 @@ type receiver struct {
 	wake   chan struct{} // capacity 1
 	intake *intake       // of a catch-up stream, else nil; guarded by Set.copies
 
+	// Owned by the goroutine that reads the stream.
+	pieces     []byte    // of a large batch, for the push that follows them
+	arrivingAt time.Time // when the current frame began to arrive or was last reported; zero before its first bytes
+
 	mu       sync.Mutex // guards the rest; after Replica.mu in the lock order
 	queue    core.AckQueue
 	flight   flight // only on a catch-up stream
 	pinged   bool
+	arriving bool // a frame is arriving slowly, and the leader has to hear of it
 	refusals []refusalOf
 	readies  []*Replica
 	reached  []reachedOf
@@ -43,6 +48,9 @@ type refusalOf struct {
 // leader waits for an answer.
 const aliveEvery = time.Second
 
+// receivingEvery is how often a follower reports that a frame is still arriving.
+const receivingEvery = 100 * time.Millisecond
+
 // Serve handles the pushes of another node on a live stream until it ends. It is a peer.StreamHandler.
 func (s *Set) Serve(ctx context.Context, stream peer.Stream) { s.serve(ctx, stream, nil) }
 
@@ -56,6 +64,7 @@ func (s *Set) serve(ctx context.Context, stream peer.Stream, x *intake) {
 		defer s.copies.remove(x)
 		poke(v.wake) // for the first credit
 	}
+	stream.OnRead(v.bytesArrived)
 	s.addReceiver(v)
 	defer s.removeReceiver(v)
 	ctx, cancel := context.WithCancel(ctx)
@@ -105,13 +114,39 @@ func (v *receiver) next(buf []byte) (peer.FrameType, []byte, error) {
 	if err := v.stream.SetDeadline(time.Now().Add(streamSilence)); err != nil {
 		return 0, nil, err
 	}
+	v.arrivingAt = time.Time{}
 	return v.stream.ReadFrame(buf[:0])
+}
+
+// bytesArrived is called whenever a part of a frame has been read. While that continues, the link is
+// alive, however long the frame takes. The leader cannot ask, because its pings queue behind the frame.
+func (v *receiver) bytesArrived() {
+	now := time.Now()
+	if v.arrivingAt.IsZero() {
+		v.arrivingAt = now
+	}
+	if now.Sub(v.arrivingAt) < receivingEvery {
+		return
+	}
+	v.arrivingAt = now
+	_ = v.stream.SetDeadline(now.Add(streamSilence)) // fails only on a closed stream, and so does the next read
+	v.mu.Lock()
+	v.arriving = true
+	v.mu.Unlock()
+	poke(v.wake)
 }
 
 func (v *receiver) handle(ctx context.Context, t peer.FrameType, payload []byte) error {
 	switch t {
 	case framePush:
 		return v.take(ctx, payload)
+	case framePiece:
+		if v.intake == nil {
+			return v.takePiece(payload)
+		}
+	case frameLight:
+		v.set.admission.share(&v.set.admission.disk)
+		return nil
 	case framePing:
 		v.mu.Lock()
 		v.pinged = true
@@ -138,13 +173,9 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 	}
 	size := len(b)
 	seq, b := binary.BigEndian.Uint64(b), b[8:]
-	v.mu.Lock()
-	if seq <= v.queue.Last() {
-		v.mu.Unlock()
-		return fmt.Errorf("frame %d after %d: %w", seq, v.queue.Last(), errFrame)
+	if err := v.beginFrame(seq); err != nil {
+		return err
 	}
-	v.queue.Begin(seq)
-	v.mu.Unlock()
 	nowMs := v.set.o.Now().UnixMilli()
 	peer := v.stream.Peer()
 	records := false // else the frame only has high watermarks
@@ -152,6 +183,12 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 		id, p, batches, rest, err := nextPart(b)
 		if err != nil {
 			return err
+		}
+		if hasPieces(b) {
+			if len(batches) > 0 || len(v.pieces) == 0 {
+				return fmt.Errorf("push of %s refers to pieces that were not sent: %w", id, errFrame)
+			}
+			batches, v.pieces = v.pieces, nil
 		}
 		b, records = rest, records || len(batches) > 0 && !v.set.mirrors(id, &p)
 		p.Leader, p.LeaderNonce = peer.Member.NodeID, peer.Nonce
@@ -170,18 +207,34 @@ func (v *receiver) take(ctx context.Context, b []byte) error {
 			}
 		}
 	}
-	v.mu.Lock()
-	v.queue.Received(v.set.o.Store.LastSeq())
-	if v.intake != nil {
-		v.flight.add(seq, size)
-	}
-	v.mu.Unlock()
+	v.endFrame(size)
 	if v.intake == nil && records {
 		v.set.copies.appended(v.set.o.Store)
 	}
 	v.set.wakes.flush()
-	v.wakeIfDue()
 	return nil
+}
+
+// beginFrame checks and records the sequence of a push or a piece.
+func (v *receiver) beginFrame(seq uint64) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if seq <= v.queue.Last() {
+		return fmt.Errorf("frame %d after %d: %w", seq, v.queue.Last(), errFrame)
+	}
+	v.queue.Begin(seq)
+	return nil
+}
+
+// endFrame has the frame acknowledged when all that this node has appended so far is durable.
+func (v *receiver) endFrame(size int) {
+	v.mu.Lock()
+	v.queue.Received(v.set.o.Store.LastSeq())
+	if v.intake != nil {
+		v.flight.add(v.queue.Last(), size)
+	}
+	v.mu.Unlock()
+	v.wakeIfDue()
 }
 
 // wakeIfDue wakes the goroutine that answers if there is a refusal to send, or a durable frame to acknowledge. It is called
@@ -249,6 +302,7 @@ func (v *receiver) answer(ctx context.Context) error {
 	var buf, ack []byte
 	acked, credited := uint64(0), int64(0)
 	var alive <-chan struct{}
+	var lightAt time.Time
 	if v.intake != nil {
 		t := pause.NewTicker(aliveEvery)
 		defer t.Stop()
@@ -271,13 +325,14 @@ func (v *receiver) answer(ctx context.Context) error {
 		}
 		v.mu.Lock()
 		upTo, ok := v.queue.Durable(v.set.o.Store.DurableSeq())
-		ok = ok || v.pinged || repeat
+		arriving := v.arriving
+		ok = ok || v.pinged || repeat || arriving // to an earlier release, the repeated ack is the sign of life
 		acked = max(acked, upTo)
 		ackedBytes := v.flight.acknowledge(acked)
 		refusals, v.refusals = v.refusals, refusals[:0]
 		readies, v.readies = v.readies, readies[:0]
 		reached, v.reached = v.reached, reached[:0]
-		v.pinged = false
+		v.pinged, v.arriving = false, false
 		v.mu.Unlock()
 		for i := range refusals {
 			buf = refuseFrame(buf, refusals[i].seq, refusals[i].id, &refusals[i].r)
@@ -315,8 +370,29 @@ func (v *receiver) answer(ctx context.Context) error {
 				return err
 			}
 		}
+		if err := v.reportFlow(arriving, &lightAt); err != nil {
+			return err
+		}
 		if err := v.stream.Flush(); err != nil {
 			return err
 		}
 	}
+}
+
+// reportFlow writes what the leader's admission needs to know: that a frame is arriving, and that light
+// writers depend on this node's disk. lightAt is when the latter was last reported.
+func (v *receiver) reportFlow(arriving bool, lightAt *time.Time) error {
+	if v.intake != nil || !knowsFlow(v.stream.Peer()) {
+		return nil
+	}
+	if arriving {
+		if err := v.stream.WriteFrame(frameReceiving, nil); err != nil {
+			return err
+		}
+	}
+	if a := &v.set.admission; time.Since(*lightAt) >= lightEvery && a.shared(&a.disk) {
+		*lightAt = time.Now()
+		return v.stream.WriteFrame(frameLight, nil)
+	}
+	return nil
 }

@@ -98,6 +98,7 @@ type Replica struct {
 	corrupt    error       // damage of the log, until it is reset or intact again
 	all        waitQueue   // acks=all: wait for the high watermark
 	own        waitQueue   // acks=1: wait for the local durable end
+	unsynced   shareList   // admitted batches that are not durable here
 	watches    *fetchWatch // waiting fetches
 }
 
@@ -307,6 +308,7 @@ func (r *Replica) AppendTransactional(batch []byte, epoch int32, started int64, 
 	if err != nil {
 		return false, fmt.Errorf("append to %s-%d: %w", r.Topic(), r.id.Partition, err)
 	}
+	r.noteInternalWrite()
 	r.markLinks()
 	w := &Waiter{Done: DoneFunc(func(_ *Waiter, err error) { done(err) })}
 	r.Await(w, epoch, res.LastOffset+1, true, now+r.set.o.InternalTimeout.Milliseconds())
@@ -422,6 +424,7 @@ func (r *Replica) durable(end int64) {
 		r.mu.Unlock()
 		return
 	}
+	r.settleTurns()
 	own := r.own.takeUpTo(min(end, r.leading.AckLimit()))
 	all := r.advanceLocked()
 	r.kickHandOver()
@@ -462,6 +465,7 @@ func (r *Replica) wakeLocked() {
 // expire ends waits whose deadline has passed.
 func (r *Replica) expire(nowMs int64) {
 	r.mu.Lock()
+	r.settleTurns() // for changes that do not settle at once, such as a leader that has become unusable
 	if r.all.first == nil && r.own.first == nil {
 		r.mu.Unlock()
 		return
@@ -479,6 +483,7 @@ func (r *Replica) drop() {
 	r.dropped = true
 	r.disconnectAll()
 	r.leading, r.following = nil, nil
+	r.settleTurns()
 	r.resume()
 	r.ticks.Store(false)
 	all, own := r.all.takeAll(), r.own.takeAll()

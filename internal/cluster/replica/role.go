@@ -32,6 +32,7 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 		r.ledUntil.Store(max(1, r.set.since()))
 	}
 	r.view = v
+	r.settleTurns()
 	r.leader.Store(v.Leader)
 	r.epoch.Store(v.LeaderEpoch)
 	r.mu.Unlock()
@@ -53,6 +54,7 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 	}
 	r.mu.Lock()
 	var short *Waiter
+	r.settleTurns()
 	all := r.advanceLocked()
 	if !r.enoughLocked() {
 		short = r.all.takeAll() // it is unknown whether they will be committed

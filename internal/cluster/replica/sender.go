@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/cluster/replica/flow"
 	"github.com/chronik-io/chronik/internal/pause"
 )
 
@@ -34,6 +35,7 @@ const (
 type link struct {
 	r      *Replica
 	node   int32
+	live   *sender                // of the live stream to the node
 	lane   atomic.Pointer[sender] // changed with r.mu held: live, or catch-up while the follower is far behind
 	queued atomic.Bool            // in the lane's dirty list
 	marked atomic.Bool            // in the lane's marks
@@ -49,6 +51,7 @@ type link struct {
 	starts     []carriedStart // in flight; bounded by the number of changes of the log start
 	last       lastPart
 	chase      chase
+	unacked    shareList // admitted batches that the follower has not acknowledged
 
 	// Owned by the goroutine that writes to the catch-up stream.
 	left     int64 // bytes that the follower lacks, as of the last report
@@ -91,6 +94,10 @@ type sender struct {
 	heardMs  atomic.Int64 // when the follower's node last sent anything on the stream
 	fileRate atomic.Int64 // the follower.replication.throttled.rate that the node was started with; 0 until it has reported it
 
+	// Only for a live stream.
+	queue flow.Queue  // guarded by admission.mu
+	light atomic.Bool // light writers have appended since the last report of them
+
 	mu      sync.Mutex // guards the rest; after Replica.mu in the lock order
 	links   map[*Replica]*link
 	dirty   []*link
@@ -99,7 +106,15 @@ type sender struct {
 }
 
 func newSender(s *Set, node int32, class peer.Class) *sender {
-	return &sender{set: s, node: node, class: class, wake: make(chan struct{}, 1), poked: make(chan struct{}, 1), links: map[*Replica]*link{}}
+	return &sender{
+		set:   s,
+		node:  node,
+		class: class,
+		wake:  make(chan struct{}, 1),
+		poked: make(chan struct{}, 1),
+		queue: flow.Queue{Follower: true},
+		links: map[*Replica]*link{},
+	}
 }
 
 func (s *sender) enqueue(l *link) {
@@ -220,6 +235,7 @@ func (s *sender) once(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = stream.Close() })
 	defer stop()
 	x := &session{brokerEpoch: epoch, credits: knowsCredits(stream.Peer()), part: frameBytes}
+	x.extended = s.class == peer.ClassLive && knowsFlow(stream.Peer())
 	s.heardMs.Store(s.set.nowMs())
 	s.begin(x)
 	done := make(chan error, 1)

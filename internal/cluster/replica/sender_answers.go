@@ -69,6 +69,10 @@ func (s *sender) readAnswers(stream peer.Stream, x *session) error {
 				return fmt.Errorf("read rate of %d bytes: %w", len(payload), errFrame)
 			}
 			s.fileRate.Store(int64(binary.BigEndian.Uint64(payload) & unlimited))
+		case frameReceiving:
+			s.set.admission.progress(&s.queue)
+		case frameLight:
+			s.set.admission.share(&s.queue)
 		default:
 			return fmt.Errorf("frame of type %d: %w", t, errFrame)
 		}
@@ -87,13 +91,22 @@ func (s *sender) acked(x *session, upTo uint64, parts []ackedPart, nowMs int64) 
 	})
 	x.flight.acknowledge(upTo)
 	x.delay.Done(upTo, nowMs)
+	advanced := upTo > x.acked
 	x.acked = max(x.acked, upTo)
+	pieceOf := x.live.acknowledge(upTo, s.set.admission.now())
+	awaited := x.live.awaited
 	s.mu.Unlock()
-	if s.class == peer.ClassCatchUp {
+	if s.class == peer.ClassCatchUp || awaited {
 		poke(s.wake)
 	}
 	if !ok {
 		return parts, fmt.Errorf("ack of frame %d, which was not sent: %w", upTo, errFrame)
+	}
+	if advanced {
+		s.set.admission.progress(&s.queue)
+	}
+	if pieceOf != nil {
+		pieceOf.receivedPiece(s.node, x, nowMs)
 	}
 	for _, p := range parts {
 		p.r.followerAcked(s.node, x, upTo, p.epoch, p.end, nowMs)

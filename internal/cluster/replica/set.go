@@ -77,6 +77,7 @@ type Set struct {
 	taking      atomic.Bool   // the image shows this incarnation: pushes may be accepted
 	reports     chan report   // capacity maxReports
 	copies      copies        // to this node
+	admission   admission
 	throttles   throttles
 	store       storeLink
 	hold        atomic.Pointer[DeleteHold] // nil unless a backup runs
@@ -146,6 +147,7 @@ func NewSet(o Options) *Set {
 	}
 	s := &Set{o: o, log: o.Logger, topics: map[uuid.UUID]*topicReplicas{}, drops: map[partition.ID]*partition.Log{},
 		wake: make(chan struct{}, 1), started: time.Now(), isr: make(chan struct{}, 1), reports: make(chan report, maxReports), senders: map[senderID]*sender{}, receivers: map[*receiver]struct{}{}}
+	s.admission.started = s.started
 	s.compaction = time.NewTicker(o.CompactEvery)
 	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]chan struct{}{}
 	s.throttles.wake, s.throttles.followers = make(chan struct{}, 1), map[int32]*bucket{}

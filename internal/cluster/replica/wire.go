@@ -17,6 +17,7 @@ import (
 //	  push    sequence 8, then for each partition a part: head of pushHead, points of pointsSize if flagged, batches,
 //	          length 4 and producer table if flagged
 //	  ping
+//	  piece   sequence 8, position 4, bytes of a large batch; only on live streams
 //	  demand  urgency 1, bytes left 8, bytes written 8; only on catch-up streams, as credit
 //	follower to leader
 //	  ack     sequence 8: all parts of frames up to it are durable as accepted, or were refused before
@@ -25,16 +26,22 @@ import (
 //	  reached leader epoch 4, partition 20, purge point 8
 //	  credit  bytes 8: the leader may send up to so many since the beginning of the stream
 //	  rate    bytes per second 8: the follower's throttle unless the metadata has one; the first frame
+//	  receiving  a frame is arriving slowly
+//	both directions
+//	  light   light writers depend on the follower's disk; only on live streams
 const (
-	framePush    = peer.FrameOther + iota // 48
-	framePing                             // 49
-	frameAck                              // 50
-	frameRefuse                           // 51
-	frameReady                            // 52
-	frameDemand                           // 53
-	frameCredit                           // 54
-	frameReached                          // 55
-	frameRate                             // 56
+	framePush      = peer.FrameOther + iota // 48
+	framePing                               // 49
+	frameAck                                // 50
+	frameRefuse                             // 51
+	frameReady                              // 52
+	frameDemand                             // 53
+	frameCredit                             // 54
+	frameReached                            // 55
+	frameRate                               // 56
+	framePiece                              // 57
+	frameReceiving                          // 58
+	frameLight                              // 59
 )
 
 const (
@@ -53,6 +60,7 @@ const (
 	flagReset    = 1
 	flagPoints   = 2
 	flagProducer = 4
+	flagPieces   = 8 // the batch was sent ahead, in pieces
 
 	flagNotReady = 1
 	flagFaulty   = 2
@@ -104,6 +112,12 @@ func putPushHead(b []byte, id partition.ID, p *core.Push, n int) {
 		}
 	}
 }
+
+// markPieces marks the part that begins at b as one whose batch was sent in pieces.
+func markPieces(b []byte) { b[pushHead-1] |= flagPieces }
+
+// hasPieces reports whether the batch of the part that begins at b was sent in pieces.
+func hasPieces(b []byte) bool { return len(b) >= pushHead && b[pushHead-1]&flagPieces != 0 }
 
 // appendProducers appends the producer table of a part, which follows the batches.
 func appendProducers(b []byte, p *core.Push) []byte {

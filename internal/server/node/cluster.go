@@ -87,7 +87,8 @@ func (n *Node) callers() (ids []int32) {
 func (n *Node) join() {
 	connected := n.hello.Load() != nil // since founding
 	n.hello.Store(&peer.Hello{ClusterID: n.id.ClusterID, Genesis: n.genesis.Hash(), Member: n.self(), Boot: n.id.Boot, Nonce: n.nonce,
-		Address: n.advertised().WAL, Boots: n.meta.Boots(), Version: version.Version, MetadataMax: metadata.LatestVersion})
+		Address: n.advertised().WAL, Boots: n.meta.Boots(), Version: version.Version, MetadataMax: metadata.LatestVersion,
+		StreamVersion: peer.StreamVersion})
 	founding.Founded(n.id, n.genesis, n.nodes.Disk).Serve(n.mesh.Handle)
 	if from, to := n.nodes.Registration(n.self()).Address, n.advertised().WAL; from != "" && from != to && !n.single() {
 		n.logger.Info("wal address changed; unless the old one still leads here, the other nodes need the new one in [[peers]]", "from", from, "to", to)
