@@ -36,6 +36,8 @@ type ClientLoad struct {
 	// Topics has only topics that the caller may describe. MoreTopics is set if the node has not kept all of the client's topics.
 	Topics     []TopicLoad
 	MoreTopics bool
+	// WaitedMs is how long the client's connections have waited to append, together.
+	WaitedMs int64
 }
 
 // TopicLoad is the bytes that a client produced to a topic and fetched from it.
@@ -68,6 +70,7 @@ func (r *ListClientsResponse) fields(w *wire) {
 			w.i64(&t.BytesOut)
 		})
 		w.bool(&c.MoreTopics)
+		w.tagged(func(w *wire) { w.i64(&c.WaitedMs) })
 	})
 	w.i32(&r.Unchecked)
 }

@@ -54,7 +54,7 @@ func short(name string) string {
 type load struct {
 	software                               string
 	connections, requests, in, out, errors int64
-	throttled                              time.Duration
+	throttled, waited                      time.Duration
 	lastError                              int16
 	moreTopics                             bool
 	topics                                 []topicLoad
@@ -73,6 +73,7 @@ func (l *load) add(o *load) {
 	l.software, l.lastError = cmp.Or(o.software, l.software), cmp.Or(o.lastError, l.lastError)
 	l.connections, l.requests, l.in, l.out = l.connections+o.connections, l.requests+o.requests, l.in+o.in, l.out+o.out
 	l.errors, l.throttled, l.moreTopics = l.errors+o.errors, l.throttled+o.throttled, l.moreTopics || o.moreTopics
+	l.waited += o.waited
 	for _, t := range o.topics {
 		l.addTopic(t.name, t.in, t.out)
 	}
@@ -108,7 +109,7 @@ func (l *load) narrow(topic string) bool {
 func (l *load) export(k key) chronikapi.ClientLoad {
 	c := chronikapi.ClientLoad{User: k.user, ClientID: k.id, Address: k.address, Software: l.software, Others: k.others, Cut: k.cut,
 		Connections: l.connections, Requests: l.requests, BytesIn: l.in, BytesOut: l.out, Errors: l.errors, ThrottledMs: l.throttled.Milliseconds(),
-		LastError: l.lastError, MoreTopics: l.moreTopics}
+		WaitedMs: l.waited.Milliseconds(), LastError: l.lastError, MoreTopics: l.moreTopics}
 	for _, t := range l.topics {
 		c.Topics = append(c.Topics, chronikapi.TopicLoad{Name: t.name, BytesIn: t.in, BytesOut: t.out})
 	}

@@ -13,6 +13,7 @@ type Meter struct {
 	user, id, address string
 	load              load
 	throttledUntil    time.Time // load.throttled includes the time until then
+	waitingSince      time.Time // load.waited includes the current wait until then; zero if there is none
 }
 
 // Open counts a new connection.
@@ -66,9 +67,33 @@ func (m *Meter) Throttle(now time.Time, d time.Duration) {
 	m.mu.Unlock()
 }
 
+// BeginWait counts the time from now until EndWait as spent waiting to append.
+func (m *Meter) BeginWait(now time.Time) {
+	m.mu.Lock()
+	m.waitingSince = now
+	m.mu.Unlock()
+}
+
+// EndWait ends that wait.
+func (m *Meter) EndWait(now time.Time) {
+	m.mu.Lock()
+	m.countWait(now)
+	m.waitingSince = time.Time{}
+	m.mu.Unlock()
+}
+
+// countWait counts the current wait up to now. mu is held.
+func (m *Meter) countWait(now time.Time) {
+	if !m.waitingSince.IsZero() && now.After(m.waitingSince) {
+		m.load.waited += now.Sub(m.waitingSince)
+		m.waitingSince = now
+	}
+}
+
 // Flush moves the counts to the table. Of a wait it moves the part that has passed, so that a client stays listed while it waits.
 func (m *Meter) Flush(now time.Time) {
 	m.mu.Lock()
+	m.countWait(now)
 	if m.user != "" {
 		m.flush(min(max(m.throttledUntil.Sub(now), 0), m.load.throttled))
 	}
@@ -85,7 +110,7 @@ func (m *Meter) Close() {
 // flush moves all counts, except for the part of a wait that is still ahead.
 func (m *Meter) flush(ahead time.Duration) {
 	l := &m.load
-	if l.throttled -= ahead; m.table != nil && l.weight(false)+l.errors+int64(l.throttled) > 0 {
+	if l.throttled -= ahead; m.table != nil && l.weight(false)+l.errors+int64(l.throttled+l.waited) > 0 {
 		m.table.add(key{user: short(cmp.Or(m.user, Unknown)), id: short(m.id), address: m.address, cut: max(len(m.user), len(m.id)) > MaxName}, l)
 	}
 	*l = load{software: l.software, throttled: ahead, topics: l.topics[:0]}

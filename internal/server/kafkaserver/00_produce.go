@@ -34,9 +34,6 @@ const (
 	produceAbortable = 11 // first version whose clients know TRANSACTION_ABORTABLE
 	produceBegins    = 12 // first version that adds the partition to the transaction itself (KIP-890)
 
-	// admitPatience is how long a producer waits while the WAL is full, before it gets an error.
-	admitPatience = 5 * time.Second
-	admitRetry    = 5 * time.Millisecond
 	// leadershipWait is how long a produce request waits in case the producer has learned of a leader change before this node. If this node
 	// lost the leadership less than ledRecently ago, the producer's metadata is the stale one.
 	leadershipWait = 100 * time.Millisecond
@@ -57,7 +54,8 @@ type produceCall struct {
 	// throttleMs is how long the client has to wait because of a quota.
 	throttleMs int32
 	began      time.Time
-	nowMs      int64 // began in Unix milliseconds
+	nowMs      int64 // in Unix milliseconds: began, or when the last wait for admission ended
+	deadlineMs int64 // when its timeout ends, in Unix milliseconds
 
 	topics             []produceTopic
 	parts              []producePart
@@ -65,6 +63,11 @@ type produceCall struct {
 	askedController    bool         // see ledElsewhere
 	caughtUp           bool         // this node has the metadata that the controller had then
 	pending            atomic.Int32 // partitions without an outcome, plus one while batches are being appended
+
+	following    int           // bytes of the batches after the one that is being appended
+	roomDeadline time.Time     // deadline for awaitRoom; zero: no partition has waited yet
+	waitBegan    time.Time     // of the current wait for room or for a turn
+	waited       time.Duration // all such waits together
 }
 
 // produceTopic is one topic of a request; its partitions are parts[from:to].
@@ -100,6 +103,7 @@ func (s *Server) produce(r *request, body []byte) error {
 	}
 	p.began = time.Now()
 	p.nowMs = s.deps.Clock.StampMs(p.began)
+	p.deadlineMs = p.nowMs + int64(max(p.timeout, 0))
 	p.pending.Store(1)
 	x := r.access(s.guard)
 	if err := p.refuseAll(x); err != nil {
@@ -115,18 +119,12 @@ func (s *Server) produce(r *request, body []byte) error {
 		if x != nil {
 			p.authorize(x)
 		}
-		for t := range p.topics {
-			for i := p.topics[t].from; i < p.topics[t].to; i++ {
-				if p.parts[i].err == nil {
-					p.append(&p.topics[t], &p.parts[i], i)
-				}
-			}
-		}
+		p.appendAll()
 	}
 	p.meter()
 	p.throttleMs = 0
 	if q := r.quotas(s); q != nil {
-		p.throttleMs = r.conn.throttle(max(q.Use(quota.Produce, float64(len(body)), p.began), useTime(q, p.began)))
+		p.throttleMs = r.conn.throttle(max(q.Use(quota.Produce, float64(len(body)), p.began), useTime(q, p.began.Add(p.waited))))
 	}
 	if p.acks == 0 {
 		return p.finishSilently()
@@ -254,6 +252,22 @@ func reservedName(name string) bool {
 	return strings.HasPrefix(name, "__chronik")
 }
 
+// appendAll appends the batches that have not been refused.
+func (p *produceCall) appendAll() {
+	p.following = 0
+	for i := range p.parts {
+		p.following += len(p.parts[i].records)
+	}
+	for t := range p.topics {
+		for i := p.topics[t].from; i < p.topics[t].to; i++ {
+			p.following -= len(p.parts[i].records)
+			if p.parts[i].err == nil {
+				p.append(&p.topics[t], &p.parts[i], i)
+			}
+		}
+	}
+}
+
 // append validates one batch, appends it, and registers a waiter for its commit.
 func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 	r := part.replica
@@ -266,8 +280,7 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 		part.fail(err, -1)
 		return
 	}
-	log := r.Log()
-	config := log.Config()
+	config := r.Log().Config()
 	info, err := p.s.validator.validate(p.conn.ctx, part.records, config.Limits(p.nowMs))
 	if err == nil && info.Codec() == recordbatch.Zstd && p.version < produceZstd {
 		err = kerr.UnsupportedCompressionType
@@ -286,25 +299,20 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 			return
 		}
 	}
-	if err := p.admit(log, len(batch)); err != nil {
+	turn, err := p.admit(r, len(batch))
+	if err != nil {
 		part.fail(err, -1)
 		return
 	}
-	if config.Compression.Changes(info.Codec()) { // after the wait for room, during which the result would take memory
+	if config.Compression.Changes(info.Codec()) { // after the waits, during which the result would take memory
 		if batch, info, err = p.s.recompressor.convert(p.conn.ctx, batch, info, config.Compression, config.MaxMessageBytes); err != nil {
+			turn.Cancel()
 			part.fail(err, -1)
 			return
 		}
 		defer p.s.recompressor.release(batch)
 	}
-	res, epoch, err := r.Append(batch, info, p.nowMs, p.acks == -1)
-	for errors.Is(err, partition.ErrHeld) && p.conn.ctx.Err() == nil { // at most a second, until this or another broker leads
-		r.AwaitHandOver(p.conn.ctx)
-		res, epoch, err = r.Append(batch, info, p.nowMs, p.acks == -1)
-	}
-	if errors.Is(err, partition.ErrUnverified) {
-		res, epoch, err = p.begin(t, part, batch, info)
-	}
+	res, epoch, err := p.appendInTurn(turn, t, part, batch, info)
 	if err != nil {
 		err = p.s.refusal(r, epoch, err)
 		if p.txnID != "" { // as in Kafka, which checks the transaction before the log
@@ -323,18 +331,48 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 	}
 	p.pending.Add(1)
 	part.waiter.Done, part.waiter.Index = p, i
-	r.Await(&part.waiter, epoch, res.LastOffset+1, p.acks == -1, p.nowMs+int64(max(p.timeout, 0)))
+	r.Await(&part.waiter, epoch, res.LastOffset+1, p.acks == -1, p.deadlineMs)
 }
 
-// begin appends the first batch of a transaction to a partition, after asking the coordinator whether the partition is part of it (T14).
-func (p *produceCall) begin(t *produceTopic, part *producePart, batch []byte, info recordbatch.Info) (partition.AppendResult, int32, error) {
+// appendInTurn appends a batch and ends its turn. If the batch has to wait for a hand-over or for its coordinator, it gives up its turn
+// meanwhile, so that it delays no other writer.
+func (p *produceCall) appendInTurn(turn *replica.Turn, t *produceTopic, part *producePart, batch []byte, info recordbatch.Info) (partition.AppendResult, int32, error) {
+	r := part.replica
+	var verified replica.Verified
+	askedCoordinator := false
+	for {
+		res, epoch, err := r.AppendVerified(batch, info, p.nowMs, p.acks == -1, verified)
+		if err == nil && !res.Duplicate {
+			turn.Appended(epoch, res.LastOffset+1)
+		} else {
+			turn.Cancel()
+		}
+		switch {
+		case errors.Is(err, partition.ErrHeld) && p.conn.ctx.Err() == nil:
+			r.AwaitHandOver(p.conn.ctx) // at most a second, until this or another broker leads
+		case errors.Is(err, partition.ErrUnverified) && !askedCoordinator:
+			askedCoordinator = true
+			if verified, err = p.verify(t, part, info); err != nil {
+				return partition.AppendResult{}, verified.LeaderEpoch, err
+			}
+		default:
+			return res, epoch, err
+		}
+		if turn, err = p.admit(r, len(batch)); err != nil {
+			return partition.AppendResult{}, epoch, err
+		}
+	}
+}
+
+// verify asks the coordinator whether a partition is part of the transaction whose first batch has arrived there (T14).
+func (p *produceCall) verify(t *produceTopic, part *producePart, info recordbatch.Info) (replica.Verified, error) {
 	epoch := part.replica.LeaderEpoch()
 	started, err := p.s.deps.TxnClient.BeginIn(p.conn.ctx, p.txnID, txn.Producer{ID: info.ProducerID, Epoch: info.ProducerEpoch},
 		txn.Partition{Topic: t.topic.Name, Partition: part.index}, t.topic.ID, p.version >= produceBegins)
 	if err != nil {
-		return partition.AppendResult{}, epoch, produceTxnError(err, p.version)
+		return replica.Verified{LeaderEpoch: epoch}, produceTxnError(err, p.version)
 	}
-	return part.replica.AppendVerified(batch, info, p.nowMs, p.acks == -1, replica.Verified{Started: started, LeaderEpoch: epoch})
+	return replica.Verified{Started: started, LeaderEpoch: epoch}, nil
 }
 
 // awaitLeadership waits briefly for this node to learn that it leads. A leader that shuts down redirects its clients, and they may arrive here
@@ -370,24 +408,6 @@ func (p *produceCall) ledElsewhere(r *replica.Replica) bool {
 	}
 	_, state := p.s.image().Partition(r.ID().Topic, r.ID().Partition)
 	return p.caughtUp && (state == nil || state.Leader != p.s.deps.NodeID)
-}
-
-// admit waits up to admitPatience for room in the WAL and for lagging followers. Delaying one producer costs less than making all producers
-// retry.
-func (p *produceCall) admit(log *partition.Log, n int) error {
-	look := func() (again bool, err error) {
-		if err := p.s.deps.Store.Admit(n); err != nil {
-			return errors.Is(err, partition.ErrWALFull), err
-		}
-		err = log.AdmitUncommitted(n)
-		return err != nil, err
-	}
-	again, err := look()
-	for deadline := time.Now().Add(admitPatience); again && time.Now().Before(deadline) && p.conn.ctx.Err() == nil; {
-		time.Sleep(admitRetry)
-		again, err = look()
-	}
-	return err
 }
 
 // logStartFor returns the log start offset to send with an error. As in Kafka, it is set only if the log itself rejected the batch.
@@ -481,6 +501,7 @@ func (p *produceCall) recycle() {
 	clear(p.parts)
 	p.topics, p.parts = p.topics[:0], p.parts[:0]
 	p.conn, p.s, p.leadershipDeadline = nil, nil, time.Time{}
+	p.roomDeadline, p.waited = time.Time{}, 0
 	if cap(p.parts) <= 256 {
 		produceCalls.Put(p)
 	}

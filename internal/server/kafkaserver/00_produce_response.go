@@ -163,6 +163,7 @@ func init() {
 		errorMapping{replica.ErrNotEnoughReplicas, kerr.NotEnoughReplicas},
 		errorMapping{replica.ErrNotEnoughReplicasAfterAppend, kerr.NotEnoughReplicasAfterAppend},
 		errorMapping{replica.ErrTimeout, kerr.RequestTimedOut},
+		errorMapping{replica.ErrNotAdmitted, kerr.RequestTimedOut},
 		errorMapping{replica.ErrOffline, kerr.KafkaStorageError},
 		errorMapping{replica.ErrHighWatermarkUnknown, kerr.OffsetNotAvailable},
 		errorMapping{replica.ErrDiverged, kerr.KafkaStorageError},

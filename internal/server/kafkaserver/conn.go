@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/server/clientload"
 	"github.com/chronik-io/chronik/internal/server/transport"
@@ -62,6 +63,7 @@ type conn struct {
 	fetcher  fetcher
 	changes  changes
 	quotas   clientQuotas
+	writer   replica.Writer   // its batches that are queued on this node
 	meter    clientload.Meter // any goroutine may use it
 
 	// For the janitor. Times are in nanoseconds of the server's coarse clock.
@@ -73,6 +75,7 @@ type conn struct {
 	heldIn     atomic.Pointer[byteBudget]
 	lent       atomic.Int64 // size of the buffer held by a streamed response
 	waiting    atomic.Bool  // waiting for read buffer memory
+	admitting  atomic.Bool  // a produce request waits to append
 	serving    atomic.Bool  // a handler is running
 	peeked     atomic.Bool  // checked for a missed end of stream since the last activity
 	holds      atomic.Bool  // an empty buffer is retained

@@ -69,6 +69,9 @@ func (c *conn) inspect(now int64) {
 			}
 		}
 	}
+	if c.admitting.Load() {
+		return // with acks=0 the client may have hung up, and its batches must still be appended
+	}
 	quiet := now - c.lastProgress(now)
 	if quiet < int64(janitorPeriod) {
 		return

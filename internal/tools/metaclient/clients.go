@@ -47,6 +47,8 @@ type ClientRates struct {
 	// Quota is the argument of `quota set` that covers the client; empty if there is none.
 	Quota  []string `json:"quotaEntity"`
 	Weight float64  `json:"-"` // see clientload.Weight
+	// Queued is the share of the time that the client waits to append, from 0 to 1, on the node where it is highest.
+	Queued float64 `json:"queuedShare"`
 }
 
 // TopicRates is what a client produces to a topic and fetches from it.
@@ -170,6 +172,7 @@ func (r *ClientRates) add(node int32, l *chronikapi.ClientLoad, scale float64, o
 	r.In, r.Out, r.Requests = r.In+rate(l.BytesIn), r.Out+rate(l.BytesOut), r.Requests+rate(l.Requests)
 	r.Connections, r.Errors, r.Weight = r.Connections+rate(l.Connections), r.Errors+rate(l.Errors), r.Weight+rate(clientload.Weight(l, ofTopic))
 	r.Throttled = min(max(r.Throttled, rate(l.ThrottledMs)/1000), 1)
+	r.Queued = min(max(r.Queued, rate(l.WaitedMs)/1000), 1)
 	r.Software, r.MoreTopics, r.Nodes = cmp.Or(r.Software, l.Software), r.MoreTopics || l.MoreTopics, append(r.Nodes, node)
 	if l.LastError != 0 {
 		r.LastError = Cause(kerr.ErrorForCode(l.LastError))
@@ -213,6 +216,14 @@ func (r *ClientRates) Limit() (cli.Command, bool) {
 		quota = metadata.QuotaFetch
 	}
 	return cli.Ctl("quota set", r.Quota, quota+"=LIMIT"), len(r.Quota) > 0
+}
+
+// QueuedText returns the share of the time that the client waits to append, for a table.
+func (r *ClientRates) QueuedText() string {
+	if r.Queued == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f %%", max(100*r.Queued, 1))
 }
 
 // Texts returns the user, client ID, address, topics and the share of the time that the client is throttled, for a table.

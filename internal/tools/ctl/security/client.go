@@ -22,7 +22,8 @@ func NewClientCommand(app *cli.App) *cobra.Command {
 
 A row is a user with one client ID and address, over all nodes. IN and OUT are produced and fetched records; with --topic, those of
 the topic. For the order, a request counts as 1 KiB and a new connection as 8 KiB. THROTTLED is the share of the time that a quota
-makes its connections wait. -o wide adds new connections, the last error and the nodes.
+makes its connections wait. QUEUED is the share of the time that it waits because it writes faster than the disks or the followers
+take its records. -o wide adds new connections, the last error and the nodes.
 
 A node keeps up to 4,096 clients with 32 topics each, and lists 100 client IDs of a user and address. It sums up the rest as (others).
 The command needs describe on the cluster, and names only topics that the user may describe. If a node is missing, the exit code is 5.`,
@@ -79,14 +80,16 @@ func clientView(list *metaclient.ClientList) cli.View {
 		{Title: "IN/S", Plain: "in_bytes_per_second", Right: true}, {Title: "OUT/S", Plain: "out_bytes_per_second", Right: true},
 		{Title: "REQUESTS/S", Plain: "requests_per_second", Right: true}, {Title: "ERRORS/S", Plain: "errors_per_second", Right: true},
 		{Title: "THROTTLED", Plain: "throttled_share", Right: true}, {Title: "TOPICS"}, {Title: "SOFTWARE"},
-		{Title: "CONNECTS/S", Plain: "connections_per_second", Right: true, Wide: true}, {Title: "LAST ERROR", Wide: true}, {Title: "NODES", Wide: true}}}
+		{Title: "CONNECTS/S", Plain: "connections_per_second", Right: true, Wide: true}, {Title: "LAST ERROR", Wide: true}, {Title: "NODES", Wide: true},
+		{Title: "QUEUED", Plain: "queued_share", Right: true}}}
 	v := cli.View{Kind: "ClientList", Doc: list, Items: list.Clients, Table: g}
 	rate := func(n float64) cli.Cell { return cli.Amount(cli.Rate(n), n) }
 	for i := range list.Clients {
 		r := &list.Clients[i]
 		user, id, address, topics, throttled := r.Texts()
 		g.Add(user, id, address, cli.BytesCell(int64(r.In)), cli.BytesCell(int64(r.Out)), rate(r.Requests), rate(r.Errors), cli.Amount(throttled, r.Throttled),
-			topics, command.OrDash(r.Software), rate(r.Connections), command.OrDash(r.LastError), health.IDs(r.Nodes))
+			topics, command.OrDash(r.Software), rate(r.Connections), command.OrDash(r.LastError), health.IDs(r.Nodes),
+			cli.Amount(r.QueuedText(), r.Queued))
 		if len(r.Quota) > 0 {
 			v.Names = append(v.Names, strings.Join(r.Quota, " "))
 		}
