@@ -510,6 +510,8 @@ func TestStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
+	reads := 0
+	s.OnRead(func() { reads++ })
 	for _, p := range []string{"", "x", strings.Repeat("y", 300<<10)} {
 		if err := s.WriteFrame(60, []byte(p)); err != nil {
 			t.Fatal(err)
@@ -521,6 +523,9 @@ func TestStream(t *testing.T) {
 		if err != nil || typ != 61 || string(got) != p {
 			t.Errorf("%d, %d bytes, %v", typ, len(got), err)
 		}
+	}
+	if reads <= 3 { // the last frame is larger than the buffer
+		t.Errorf("%d reads were reported for three frames", reads)
 	}
 	b.stop()
 	if _, _, err := s.ReadFrame(nil); err == nil {

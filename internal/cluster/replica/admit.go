@@ -25,6 +25,7 @@ type Writer = flow.Writer
 // admission is the gate through which clients' batches enter this node's disk and streams.
 type admission struct {
 	started time.Time
+	spare   sync.Pool    // of *Turn
 	waits   atomic.Int64 // batches that had to wait
 	waited  atomic.Int64 // nanoseconds, summed over those whose wait has ended
 
@@ -117,17 +118,21 @@ type turnShare struct {
 	next  *turnShare
 }
 
-var turns = sync.Pool{New: func() any {
+// newTurn returns an unused turn.
+func (a *admission) newTurn() *Turn {
+	if t, ok := a.spare.Get().(*Turn); ok {
+		return t
+	}
 	t := &Turn{admitted: make(chan struct{}, 1)}
 	t.ticket.Owner = t
 	return t
-}}
+}
 
 // RequestTurn asks for the permission to append a batch of n bytes, after which the same request has
 // following more. If admitted is false, the caller must call Wait.
 func (r *Replica) RequestTurn(w *Writer, n, following int) (t *Turn, admitted bool) {
 	a := &r.set.admission
-	t = turns.Get().(*Turn)
+	t = a.newTurn()
 	t.r = r
 	t.ticket.Writer = w
 	t.ticket.Bytes = int64(n)
@@ -231,11 +236,12 @@ func (t *Turn) Appended(epoch int32, end int64) {
 }
 
 func (t *Turn) recycle() {
+	a := &t.r.set.admission
 	t.r = nil
 	t.ticket.Reset()
 	clear(t.shares)
 	t.shares = t.shares[:0]
-	turns.Put(t)
+	a.spare.Put(t)
 }
 
 // paces reports whether writers have to keep to the pace of a follower: it is in sync and takes pushes.

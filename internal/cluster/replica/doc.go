@@ -45,6 +45,8 @@
 //  13. A planned change of leader is a hand-over. The old leader holds clients' appends for at most 1 s, the
 //     next leader receives the rest of the log, and then the new epoch begins. While the outcome of a
 //     hand-over is unknown, acks=1 is answered only for records that the next leader has (G20).
+//  14. A client's batch counts in the queues of package flow from its admission until it is durable there, or
+//     until that can no longer happen. Admission delays appends, and has no effect on what is acknowledged.
 //
 // Package core makes the decisions, in pure state machines without clock, I/O or locks. The simulator
 // (internal/testkit/sim) runs the same code and models only the effect of this package: separate catch-up streams and
@@ -59,7 +61,7 @@
 // goroutine that reads a follower's answers, or on the one that applies metadata. They must not block.
 //
 // Lock order: mendState.mu; Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
-// receiver.mu, commitWakes.mu, copies.mu, throttles.mu, pace.mu and the log's locks. No other lock is acquired while one of the last
+// receiver.mu, commitWakes.mu, admission.mu, copies.mu, throttles.mu, pace.mu and the log's locks. No other lock is acquired while one of the last
 // group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so
 // the log does not call it during a change of the log.
 //
@@ -72,8 +74,9 @@
 // Files: set.go (the table, metadata deltas, drops), view.go (a partition's state in an image), replica.go
 // (append, reads), role.go (changes of role), role_changes.go (only for the partitions that have changed),
 // waiter.go (waits for the high watermark and for data to fetch), config.go (topic
-// settings to log settings); leader: push.go, isr.go; planned changes of leader: handover.go; follower:
-// follow.go, full.go; streams: peers.go, sender*.go, receiver.go, wire.go; limits of copies (G5): credit.go,
+// settings to log settings); leader: push.go, isr.go; heavy writers: admit.go;
+// planned changes of leader: handover.go; follower:
+// follow.go, full.go; streams: peers.go, sender*.go, receiver.go, pieces.go, wire.go; limits of copies (G5): credit.go,
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
 // damage and the log start: damage.go, damage_check.go, compare.go, logstart.go;

@@ -40,6 +40,7 @@ type network struct {
 	lies  bool              // followers' checksums are answered wrongly
 	idle  bool              // nodes start without comparisons, which read the logs
 	open  []*memStream
+	links slowLinks
 	// refuse delays changes of the ISR that include node 3 until it is closed, and then refuses them; nil
 	// disables this.
 	refuse  chan struct{}
@@ -120,7 +121,7 @@ func (n *network) start(id int32) {
 	incarnation[15] = byte(x.nonce)
 	x.disk = vfs.NewFaulty(x.fs)
 	store, err := partition.OpenStore(partition.StoreOptions{FS: x.disk, Dir: "d", Logger: slog.New(slog.DiscardHandler),
-		WAL: wal.Options{SlotBytes: x.slot, ZeroStep: x.slot, MaxBytes: 16 << 20, OnFatal: func(err error) { n.t.Error(err) }}})
+		WAL: wal.Options{SlotBytes: x.slot, ZeroStep: x.slot, MaxBytes: max(16<<20, 16*x.slot), OnFatal: func(err error) { n.t.Error(err) }}})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -375,6 +376,14 @@ type memStream struct {
 	deaf  *atomic.Bool // frames are silently lost in both directions
 
 	deadline atomic.Int64 // of reads, Unix nanoseconds
+	link     *slowLinks
+	onRead   func()
+}
+
+// slowLinks limits and counts the bytes that followers receive.
+type slowLinks struct {
+	bytesPerSecond atomic.Int64     // of each stream; 0 for no limit
+	delivered      [10]atomic.Int64 // by node
 }
 
 type memFrame struct {
@@ -396,7 +405,7 @@ func (n *network) dial(ctx context.Context, from, to int32, class peer.Class) (p
 			StreamVersion: x.frames}
 	}
 	near := &memStream{owner: from, hello: hello(y), in: ba, out: ab, quit: make(chan struct{}), deaf: deaf}
-	far := &memStream{owner: to, hello: hello(x), in: ab, out: ba, quit: make(chan struct{}), deaf: deaf, other: near}
+	far := &memStream{owner: to, hello: hello(x), in: ab, out: ba, quit: make(chan struct{}), deaf: deaf, other: near, link: &n.links}
 	near.other = far
 	n.open = append(n.open, near)
 	serve := y.set.Serve
@@ -421,7 +430,23 @@ func (s *memStream) WriteFrame(t peer.FrameType, payload []byte) error {
 	}
 }
 
-func (s *memStream) OnRead(func()) {} // frames arrive whole
+func (s *memStream) OnRead(fn func()) { s.onRead = fn }
+
+// receiveSlowly takes as long as n bytes need on the links of the network.
+func (s *memStream) receiveSlowly(n int) error {
+	const step = 16 << 10
+	for ; n > 0; n -= step {
+		if rate := s.link.bytesPerSecond.Load(); rate > 0 {
+			time.Sleep(time.Duration(min(n, step)) * time.Second / time.Duration(rate))
+		}
+		if deadline := s.deadline.Load(); deadline != 0 && time.Now().UnixNano() > deadline {
+			return os.ErrDeadlineExceeded
+		}
+		s.link.delivered[s.owner].Add(int64(min(n, step)))
+		s.onRead()
+	}
+	return nil
+}
 
 func (s *memStream) Flush() error { return nil }
 
@@ -433,6 +458,11 @@ func (s *memStream) ReadFrame(dst []byte) (peer.FrameType, []byte, error) {
 	}
 	select {
 	case f := <-s.in:
+		if s.onRead != nil { // only at the follower
+			if err := s.receiveSlowly(len(f.b)); err != nil {
+				return 0, dst, err
+			}
+		}
 		return f.t, append(dst, f.b...), nil
 	case <-late.C:
 		return 0, dst, os.ErrDeadlineExceeded

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// frameBytes is the approximate size of a frame; a larger batch is sent alone.
+	// frameBytes is the approximate size of a frame; a larger batch is sent alone, or in pieces.
 	frameBytes = 1 << 20
 	// turnBytes is how much of one partition is put into a frame while others wait.
 	turnBytes = 256 << 10
