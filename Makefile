@@ -7,7 +7,7 @@ BINARIES := chronik-server chronikctl chronik-bench chronik-top
 # tests/promises builds earlier releases from git, so it has a target of its own.
 PACKAGES  = $(filter-out %/tests/promises,$(shell $(GO) list ./tests/... ./internal/cluster/replica ./internal/server/... ./...))
 # The race detector checks every internal package but these, which compute a lot and start no goroutine in a node or tool.
-NO_RACE  := %/sim %/txnsim %/consumersim %/sharesim %/mirrorsim %/storesim %/repairsim %/lint %/mutation %/schemagen %/core %/placement
+NO_RACE  := %/sim %/txnsim %/consumersim %/sharesim %/mirrorsim %/storesim %/repairsim %/flowsim %/lint %/mutation %/schemagen %/core %/placement
 RACE_IN  ?= ./internal/...
 RACE      = $(filter-out $(NO_RACE),$(shell $(GO) list $(RACE_IN)))
 # The tests that build seeded mistakes into a package; internal/testkit/mutation refuses other names.
@@ -124,7 +124,7 @@ conformance-cluster: ## the same with a cluster of three, as Kafka's was
 	tests/conformance/run.sh 3
 
 sim: sim-consumers sim-shares sim-mirrors sim-store sim-transactions ## the simulators: SEEDS=n
-	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/testkit/sim ./internal/testkit/sim/repairsim -count=1 -timeout 0 -v -run 'TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+	CHRONIK_SEEDS=$(SEEDS) $(GO) test ./internal/testkit/sim ./internal/testkit/sim/repairsim ./internal/testkit/sim/flowsim -count=1 -timeout 0 -v -run 'TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 
 sim-consumers: ## the simulator of consumer groups alone: SEEDS=n
 	CHRONIK_SEEDS=$(SEEDS) GOGC=800 $(GO) test ./internal/testkit/sim/consumersim -count=1 -timeout 0 -v -run 'TestSeeds'

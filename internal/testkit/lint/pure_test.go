@@ -20,6 +20,7 @@ var pure = map[string][]string{
 	"internal/remote/mirror/promotion":  {"cmp", "errors", "fmt", "slices", module + "/internal/remote/mirror/round"},
 	"internal/remote/mirror/reconcile":  {"fmt", "maps", "slices", "strconv", "strings", module + "/internal/config", module + "/internal/meta/metadata", module + "/internal/shellword", module + "/internal/uuid"},
 	"internal/cluster/ordering":         {"cmp", "slices"},
+	"internal/cluster/replica/flow":     {"cmp", "math", "slices", "time"},
 	"internal/cluster/replica/core":     {"errors", "fmt", "math", "slices"},
 }
 

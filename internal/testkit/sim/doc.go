@@ -68,6 +68,6 @@
 //	plane_live.go     the end of a run
 //	plane_bugs.go     the scorecard: mutations of replica/core, and bugs in the code around it
 //
-// Transactions have their own simulation, in package txnsim, and damaged ranges in package repairsim. Package seeds runs all
-// simulators and lists their variables, and package events is the queue of those with a clock.
+// Transactions have their own simulation, in package txnsim, damaged ranges in package repairsim, and the admission of
+// heavy writers in package flowsim. Package seeds runs all simulators and lists their variables, and package events is the queue of those with a clock.
 package sim
