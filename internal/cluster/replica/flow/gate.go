@@ -17,6 +17,8 @@ const (
 	bulkFor   = time.Second
 	// promptWithin is how soon after an admission the next batch of a writer arrives if it was already sent.
 	promptWithin = 5 * time.Millisecond
+	// scarceFor is how long room counts as scarce after a queue was full.
+	scarceFor = time.Second
 	// maxCredit is how many bytes a writer may catch up on those that have passed it.
 	maxCredit = 2 << 20
 )
@@ -30,7 +32,7 @@ type Writer struct {
 
 	admittedAt time.Duration // of its last batch
 	prompt     bool          // that batch had followed the one before it at once
-	waited     bool          // that batch had to take its turn
+	tookTurn   bool          // that batch counted against its share
 	expected   bool          // it is in Gate.expected
 }
 
@@ -71,6 +73,9 @@ type Gate struct {
 	// expected are the writers whose next batch is probably about to be read. Those with later turns wait
 	// for them briefly. Otherwise every writer would get one batch in each round, whatever its size.
 	expected []*Writer
+	// scarceUntil is a while after a batch has found a queue full. Later, no writer is expected: there is
+	// room for all, and keeping them in step would only slow them down.
+	scarceUntil time.Duration
 }
 
 // Waiting returns the number of tickets in the line.
@@ -84,7 +89,7 @@ func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
 	g.stopExpecting(t.Writer)
 	t.start = max(t.Writer.served, g.round-t.Writer.credit())
 	if t.passesAsLight(now) {
-		t.Writer.waited = false
+		t.Writer.tookTurn = false
 		t.enter(true, now)
 		return true
 	}
@@ -109,7 +114,11 @@ func (g *Gate) Admit(now time.Duration, admitted func(*Ticket)) {
 	waiting := g.line[:0]
 	for _, t := range g.line {
 		light := t.passesAsLight(now)
-		heavy := !light && t.start <= latest && t.passesAsHeavy(len(waiting) == 0, now)
+		due := !light && t.start <= latest
+		heavy := due && t.passesAsHeavy(len(waiting) == 0, now)
+		if due && !heavy {
+			g.scarceUntil = now + scarceFor
+		}
 		if !light && !heavy {
 			waiting = append(waiting, t)
 			continue
@@ -177,8 +186,9 @@ func (g *Gate) takeTurn(t *Ticket, light bool, now time.Duration) {
 		g.round = max(g.round, t.start)
 	}
 	t.Writer.served = t.start + t.Bytes
-	t.Writer.waited = true
-	if t.Writer.prompt || t.Following > 0 {
+	t.Writer.tookTurn = true
+	hasMore := t.Writer.prompt || t.Following > 0
+	if hasMore && now < g.scarceUntil {
 		t.Writer.expected = true
 		g.expected = append(g.expected, t.Writer)
 	}
@@ -192,7 +202,7 @@ func (t *Ticket) rank() int64 { return t.start + min(t.Bytes, LightBytes) }
 // credit returns how far a writer's turn may lie before the current round. A writer that has paused gets
 // nothing for that. One that was passed while it waited for a full queue may catch up.
 func (w *Writer) credit() int64 {
-	if w.prompt && w.waited {
+	if w.prompt && w.tookTurn {
 		return maxCredit
 	}
 	return 0
