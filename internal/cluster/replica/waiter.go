@@ -136,7 +136,8 @@ type FetchWaiter struct {
 	C       chan struct{}
 	notify  func() // replaces C if it is set
 	watches []fetchWatch
-	queued  bool // in commitWakes.waiters; guarded by its mu
+	queued  bool   // in commitWakes.waiters; guarded by its mu
+	proxyOf *Watch // if it is set, an event marks that watch and wakes the waiter of its group
 }
 
 // fetchWatch is one partition that a waiter watches, linked into the replica's list.
@@ -182,7 +183,19 @@ func (w *FetchWaiter) Stop() {
 	}
 }
 
+// target records an event, and returns the waiter to wake for it, or nil.
+func (w *FetchWaiter) target() *FetchWaiter {
+	if w.proxyOf != nil {
+		return w.proxyOf.mark()
+	}
+	return w
+}
+
 func (w *FetchWaiter) wake() {
+	w = w.target()
+	if w == nil {
+		return
+	}
 	if w.notify != nil {
 		w.notify()
 		return
@@ -201,6 +214,10 @@ type commitWakes struct {
 }
 
 func (c *commitWakes) add(w *FetchWaiter) {
+	w = w.target() // now: a producer may get its answer, and fetch, before the flush
+	if w == nil {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !w.queued {

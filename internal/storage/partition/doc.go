@@ -38,7 +38,7 @@
 // checksums), inspect.go (stopped nodes), extent.go (sizes before reading), lookup.go (timestamps), lineage.go
 // (leader epochs), producer.go (idempotence), producer_window.go (the last batches of a producer), producer_order.go (eviction
 // within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
-// payloads), replay.go (recovery), store.go, drop.go, reclaim.go (space of dropped logs),
+// payloads), replay.go (recovery), move_watch.go (who is notified when the start moves), store.go, drop.go, reclaim.go (space of dropped logs),
 // maintain.go (Run), tails.go (which logs to write), group.go and buffers.go (several at once), materialize.go (WAL to segments),
 // pace.go (those writes give way to commits), space.go and clean_space.go (a disk that fills up),
 // roll.go (where a segment ends), place.go (batches that go straight to a segment), place_write.go (writes that may hang),

@@ -114,6 +114,8 @@ type Log struct {
 	subGen    uint32
 	hook      atomic.Pointer[func(int64)]
 
+	moves moveWatches
+
 	withdrawn atomic.Bool // see Withdraw
 	follower  atomic.Bool // see SetLeading
 	fetched   atomic.Bool // a snapshot was read since the last write to a segment
@@ -303,6 +305,7 @@ func (l *Log) moveStart(n int64) {
 		return
 	}
 	l.start.Store(n)
+	l.moves.notify()
 	l.dirty = true
 	i := 0
 	for i < len(l.epochs)-1 && l.epochs[i+1].start <= n {

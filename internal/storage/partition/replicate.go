@@ -155,6 +155,7 @@ func (l *Log) makeEmpty(offset int64) {
 	l.end.Store(offset)
 	l.segEnd.Store(offset)
 	l.hw.Store(offset)
+	l.moves.notify()
 	l.viewGen++
 	l.dirty = true
 	if segs := l.segs.Load(); segs == nil || len(*segs) > 0 {

@@ -72,6 +72,7 @@ func (l *Log) truncate(to int64, unclean bool) error {
 	}
 	l.beforeRemoval()
 	l.cut(to)
+	l.moves.notify()
 	l.rewrites.Add(1)
 	l.lowerDurable(to)
 	return nil
