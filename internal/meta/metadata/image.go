@@ -174,6 +174,10 @@ func (im *Image) Configs() iter.Seq2[Resource, map[string]string] {
 	}
 }
 
+// SharesACLs reports whether two images have the same ACLs because no event between them has
+// changed one. It takes constant time, and may return false for ACLs that are equal.
+func (im *Image) SharesACLs(other *Image) bool { return im.acls.radix == other.acls.radix }
+
 // brokerIndex returns a key that sorts brokers by id. Ids are not negative.
 func brokerIndex(id int32) []byte { return binary.BigEndian.AppendUint32(nil, uint32(id)) }
 

@@ -54,6 +54,7 @@ type fetchPart struct {
 	meta    bool                // the metadata log
 	unknown bool                // no such partition, or the client may not read it; does not end a wait
 	held    bool                // the response waits for the confirmation that this node leads; err is returned if there is none
+	audited bool                // the client may read it only because denials are merely logged
 	unsure  bool                // there are no records to serve, and the end is not known (H11); does not end a wait
 	stored  bool                // the offset is only in the store; an error does not end a wait, or clients would spin during an outage
 
@@ -88,6 +89,8 @@ type fetcher struct {
 	reserved  float64         // those that reserveFetch has counted
 	named     map[partKey]int // for dropRepeated; empty between fetches
 	held      bool            // the response of a partition is held, see fetchPart
+	hasIdle   bool            // the session has idle partitions besides parts
+	sessionID int32           // of the last session that was to wake waiter; 0 for none
 	store     storedReads
 	unwatch   context.CancelFunc // stops watching the metadata log; nil if it is not watched
 }
@@ -109,8 +112,9 @@ func (s *Server) fetch(r *request, body []byte) error {
 		return nil
 	}
 	f.parts = f.parts[:0]
+	f.hasIdle = false
 	if session != nil {
-		f.parts = session.snapshot(f.parts)
+		s.loadSession(r, f, session)
 	} else {
 		f.dropRepeated()
 		for i := range q.wants {
@@ -119,7 +123,7 @@ func (s *Server) fetch(r *request, body []byte) error {
 	}
 	c.dropIfEmpty() // the body has been parsed: do not hold a read buffer while waiting
 	c.serving.Store(true)
-	s.awaitFetch(r, f)
+	s.awaitFetch(r, f, session)
 	c.serving.Store(false)
 	c.lastActive.Store(s.now.Load())
 	if c.ctx.Err() != nil && s.ctx.Err() == nil {
@@ -268,8 +272,8 @@ func readReplicaState(r *wire.BodyReader) int32 {
 	return id
 }
 
-// awaitFetch checks all partitions until the response is due.
-func (s *Server) awaitFetch(r *request, f *fetcher) {
+// awaitFetch checks the partitions until the response is due. session is nil for none.
+func (s *Server) awaitFetch(r *request, f *fetcher, session *fetchSession) {
 	q := &f.query
 	im := s.image()
 	s.resolveFetch(im, r, f)
@@ -289,17 +293,24 @@ func (s *Server) awaitFetch(r *request, f *fetcher) {
 		if least := began.Add(storeWait); f.store.awaits && least.After(until) {
 			until = least
 		}
+		over := false
 		if f.held && time.Until(deadline) > confirmPoll && time.Since(began) < confirmWait {
 			f.sleep(r.ctx, confirmPoll)
-		} else if f.held || !f.sleepForRecords(r.ctx, until) {
-			f.look(s, q)
-			break
+		} else {
+			over = f.held || !f.sleepForRecords(r.ctx, until)
 		}
-		if now := s.image(); now != im {
-			im = now
-			f.stopWatching() // the new image may have other replicas
+		if s.sessionWoken(r, f, session) || (!over && s.image() != im) {
+			f.stopWatching() // there may be other replicas now
+			if f.hasIdle {
+				s.reloadSession(r, f, session) // after stopWatching, which discards a wake-up
+			}
+			im = s.image()
 			s.resolveFetch(im, r, f)
 			f.watch(s, r.ctx)
+		}
+		if over {
+			f.look(s, q)
+			break
 		}
 	}
 	if watching {
@@ -318,41 +329,49 @@ func (f *fetcher) sleepForRecords(ctx context.Context, deadline time.Time) bool 
 func (s *Server) resolveFetch(im *metadata.Image, r *request, f *fetcher) {
 	x := r.access(s.guard)
 	for i := range f.parts {
-		p := &f.parts[i]
-		p.lookedEpoch = -1
-		p.replica, p.state, p.meta, p.unknown, p.unsure, p.stored, p.err = nil, nil, false, false, false, false, nil
-		if x != nil {
-			x.im = im
-			if p.err = x.refuseFetch(p); p.err != nil {
-				p.unknown = true
-				continue
-			}
+		s.resolvePart(im, r, x, &f.parts[i])
+	}
+}
+
+// resolvePart finds the replica of one partition.
+func (s *Server) resolvePart(im *metadata.Image, r *request, x *access, p *fetchPart) {
+	p.lookedEpoch = -1
+	p.replica, p.state, p.err = nil, nil, nil
+	p.meta, p.unknown, p.unsure, p.stored, p.audited = false, false, false, false, false
+	if x != nil {
+		x.im = im
+		p.err = x.refuseFetch(p)
+		if p.err != nil {
+			p.unknown = true
+			return
 		}
-		if p.name == metadata.MetadataTopic || p.id == metadata.MetadataTopicID {
-			p.meta = p.index == 0
-			if !p.meta {
-				p.unknown, p.err = true, kerr.UnknownTopicOrPartition
-			}
-			continue
-		}
-		var t *metadata.Topic
-		unknown := kerr.UnknownTopicOrPartition
-		if f.query.version >= fetchTopicIDs {
-			t = im.ClientTopicByID(p.id)
-			unknown = kerr.UnknownTopicID
-		} else {
-			t = r.conn.topics.byNameString(im, p.name)
-		}
-		switch {
-		case t == nil:
-			p.unknown, p.err = true, unknown
-		case t.Partition(p.index) == nil:
+		p.audited = x.auditsFetch(p)
+	}
+	if p.name == metadata.MetadataTopic || p.id == metadata.MetadataTopicID {
+		p.meta = p.index == 0
+		if !p.meta {
 			p.unknown, p.err = true, kerr.UnknownTopicOrPartition
-		default:
-			p.state = t.Partition(p.index)
-			if p.replica = s.deps.Replicas.Get(t.ID, p.index); p.replica == nil {
-				p.err = replica.ErrNotLeader
-			}
+		}
+		return
+	}
+	var t *metadata.Topic
+	unknown := kerr.UnknownTopicOrPartition
+	if r.version >= fetchTopicIDs {
+		t = im.ClientTopicByID(p.id)
+		unknown = kerr.UnknownTopicID
+	} else {
+		t = r.conn.topics.byNameString(im, p.name)
+	}
+	switch {
+	case t == nil:
+		p.unknown, p.err = true, unknown
+	case t.Partition(p.index) == nil:
+		p.unknown, p.err = true, kerr.UnknownTopicOrPartition
+	default:
+		p.state = t.Partition(p.index)
+		p.replica = s.deps.Replicas.Get(t.ID, p.index)
+		if p.replica == nil {
+			p.err = replica.ErrNotLeader
 		}
 	}
 }
@@ -362,7 +381,7 @@ func (s *Server) resolveFetch(im *metadata.Image, r *request, f *fetcher) {
 func (f *fetcher) look(s *Server, q *fetchQuery) bool {
 	f.held, f.store.ready = false, false
 	var total int64
-	due := true // there is nothing to wait for without partitions, or if all are unknown
+	due := !f.hasIdle // there is nothing to wait for without partitions, or if all are unknown
 	failed, stored := false, false
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"fmt"
 	"math/bits"
+	"reflect"
 	"strings"
 	"sync/atomic"
 
@@ -37,19 +38,39 @@ type policy struct {
 	im         *metadata.Image
 	authorizer *authz.Authorizer
 	overridden string // see overriddenSecurity
+	// rulesSince is the offset of an image with the same authorizer and ACLs. Policies with the
+	// same value make the same decisions.
+	rulesSince int64
 }
 
 // authorizerAt returns the authorizer configured by the settings of this node and of the cluster, nil for none.
 func (g *guard) authorizerAt(im *metadata.Image) *authz.Authorizer {
+	return g.policyAt(im).authorizer
+}
+
+// policyAt returns the policy at an image.
+func (g *guard) policyAt(im *metadata.Image) *policy {
 	p := g.policy.Load()
 	if p == nil || p.im != im {
 		l := g.brokerLayers(im)
-		p = &policy{im, newAuthorizer(l), overriddenSecurity(l)}
+		last := p
+		p = &policy{im, newAuthorizer(l), overriddenSecurity(l), im.Offset()}
+		if last != nil && last.decidesLike(p) {
+			p.rulesSince = last.rulesSince
+		}
 		if old := g.policy.Swap(p); p.overridden != "" && (old == nil || old.overridden != p.overridden) {
 			g.log.Warn("the cluster overrides security settings of this node", "settings", p.overridden, "next", "chronikctl cluster security status")
 		}
 	}
-	return p.authorizer
+	return p
+}
+
+// decidesLike reports whether two policies are known to make the same decisions.
+func (p *policy) decidesLike(other *policy) bool {
+	if p.authorizer == nil || other.authorizer == nil {
+		return p.authorizer == other.authorizer
+	}
+	return p.im.SharesACLs(other.im) && reflect.DeepEqual(p.authorizer, other.authorizer)
 }
 
 // overriddenSecurity lists the node's own settings of the authorizer that have no effect, because the cluster has other values.

@@ -30,6 +30,11 @@ func (x *access) refuseFetch(p *fetchPart) error {
 	return nil
 }
 
+// auditsFetch reports whether a client may read a partition only because denials are merely logged.
+func (x *access) auditsFetch(p *fetchPart) bool {
+	return x.authorizer.Audit && !x.allows(metadata.OpRead, metadata.ACLTopic, x.topicName(p.name, p.id))
+}
+
 // checkMetadata lets clients see the topics that they may describe. Auto-creating a topic also requires the permission to create it.
 func checkMetadata(x *access, req *kmsg.MetadataRequest) verdict {
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {

@@ -166,6 +166,7 @@ func (c *conn) endWithin(linger time.Duration, why error) {
 // close releases the connection's resources. Responses that are still pending are dropped when they complete.
 func (c *conn) close() {
 	c.fetcher.store.close()
+	c.s.sessions.disconnected(&c.fetcher)
 	c.dropBuffer()
 	// Answer the requests accepted so far, so that an invalid request does not discard the responses to earlier ones.
 	c.out.end(lingerOnClose)

@@ -29,6 +29,7 @@
 // each API requires) with the other access_*.go, visibility.go (what lists leave out), audit.go (who did what), loggers.go (the log level),
 // dispatch.go (registration), response.go (encoding), budget.go,
 // buffer.go, limits*.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go,
+// fetch_idle.go (partitions of a session that a fetch need not visit),
 // fetch_shared.go (records that consumers share), fetch_stored.go (records of tiered topics), metadata_topic.go (the metadata log as a topic),
 // share_response.go (what ShareFetch and ShareAcknowledge have in common), share_coordinator.go (the topic of share state),
 // mirror_requests.go (what the requests about mirrors have in common), topics.go (lookups), read_only.go (partitions of mirrors), admin_call.go and forward*.go (requests to the controller),

@@ -1,11 +1,14 @@
 package kafkaserver
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -27,10 +30,11 @@ type partKey struct {
 
 // fetchSessions are the incremental fetch sessions (KIP-227) of this node. As in Kafka, sessions are not bound to a connection.
 type fetchSessions struct {
-	max int
-	now func() time.Time
+	max  int
+	now  func() time.Time
+	idle idleBudget
 
-	mu   sync.Mutex // guards byID; acquired before fetchSession.mu
+	mu   sync.Mutex // guards byID; not held together with fetchSession.mu
 	byID map[int32]*fetchSession
 }
 
@@ -42,17 +46,20 @@ type fetchSession struct {
 	usedAt    time.Time // guarded by fetchSessions.mu
 	size      int       // guarded by fetchSessions.mu: number of partitions, for eviction
 
-	mu    sync.Mutex // guards the rest
-	epoch int32      // epoch expected in the next request
-	parts map[partKey]*sessionPart
-	first *sessionPart // list in the order in which partitions get their share of a response
-	last  *sessionPart
+	mu     sync.Mutex // guards the rest
+	epoch  int32      // epoch expected in the next request
+	parts  map[partKey]*sessionPart
+	active []*sessionPart // those that are not idle, in any order; see fetch_idle.go
+	idle   idleParts
+	turns  uint64 // the last turn that a partition was given
 }
 
 // sessionPart is one partition of a session.
 type sessionPart struct {
-	want       fetchWant
-	prev, next *sessionPart
+	want  fetchWant
+	turn  uint64         // partitions get their share of a response in ascending order
+	at    int            // its position in active, unless it is idle
+	watch *replica.Watch // nil unless it is idle
 	// Values last sent to the client; -1 forces an update.
 	hw, logStart int64
 }
@@ -124,22 +131,34 @@ func (f *fetchSessions) create(q *fetchQuery) *fetchSession {
 	now := f.now()
 	s := &fetchSession{topicIDs: q.version >= fetchTopicIDs, createdAt: now, usedAt: now, epoch: 1,
 		parts: make(map[partKey]*sessionPart, len(q.wants))}
+	s.idle.budget = &f.idle
+	s.active = make([]*sessionPart, 0, min(len(q.wants), maxSessionParts))
 	s.update(q)
 	s.size = len(s.parts)
+	var evicted *fetchSession
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.byID) >= f.max && !f.evictLocked(s.size, now) {
-		return nil
+	if len(f.byID) >= f.max {
+		evicted = f.evictableLocked(s.size, now)
+		if evicted == nil {
+			f.mu.Unlock()
+			return nil
+		}
+		delete(f.byID, evicted.id)
 	}
 	for s.id == 0 || f.byID[s.id] != nil {
 		s.id = 1 + rand.Int32N(math.MaxInt32-1)
 	}
 	f.byID[s.id] = s
+	f.mu.Unlock()
+	if evicted != nil {
+		evicted.close()
+	}
 	return s
 }
 
-// evictLocked evicts the least recently used session if it is old enough, otherwise a smaller one that has existed for long enough.
-func (f *fetchSessions) evictLocked(size int, now time.Time) bool {
+// evictableLocked returns the least recently used session if it is old enough, otherwise a smaller
+// one that has existed for long enough, otherwise nil.
+func (f *fetchSessions) evictableLocked(size int, now time.Time) *fetchSession {
 	var oldest, smallest *fetchSession
 	for _, s := range f.byID {
 		if oldest == nil || s.usedAt.Before(oldest.usedAt) {
@@ -151,19 +170,21 @@ func (f *fetchSessions) evictLocked(size int, now time.Time) bool {
 	}
 	switch {
 	case oldest != nil && now.Sub(oldest.usedAt) > sessionEviction:
-		delete(f.byID, oldest.id)
+		return oldest
 	case smallest != nil && smallest.size < size:
-		delete(f.byID, smallest.id)
-	default:
-		return false
+		return smallest
 	}
-	return true
+	return nil
 }
 
 func (f *fetchSessions) remove(id int32) {
 	f.mu.Lock()
+	s := f.byID[id]
 	delete(f.byID, id)
 	f.mu.Unlock()
+	if s != nil {
+		s.close()
+	}
 }
 
 // count returns the number of sessions.
@@ -178,58 +199,59 @@ func (s *fetchSession) update(q *fetchQuery) {
 	for i := range q.wants {
 		w := &q.wants[i]
 		if p := s.parts[w.partKey]; p != nil {
-			p.want = *w
+			if p.want != *w {
+				p.want = *w
+				s.activate(p)
+			}
 			continue
 		}
 		if len(s.parts) >= maxSessionParts {
 			return
 		}
-		p := &sessionPart{want: *w, hw: -1, logStart: -1}
+		p := &sessionPart{want: *w, turn: s.nextTurn(), hw: -1, logStart: -1}
 		s.parts[w.partKey] = p
-		s.push(p)
+		s.addActive(p)
 	}
 	for _, k := range q.forgotten {
 		if p := s.parts[k]; p != nil {
 			delete(s.parts, k)
-			s.unlink(p)
+			s.activate(p) // ends its watch
+			s.removeActive(p)
 		}
 	}
 }
 
-func (s *fetchSession) push(p *sessionPart) {
-	p.prev, p.next = s.last, nil
-	if s.last == nil {
-		s.first = p
-	} else {
-		s.last.next = p
-	}
-	s.last = p
+func (s *fetchSession) nextTurn() uint64 {
+	s.turns++
+	return s.turns
 }
 
-func (s *fetchSession) unlink(p *sessionPart) {
-	if p.prev == nil {
-		s.first = p.next
-	} else {
-		p.prev.next = p.next
-	}
-	if p.next == nil {
-		s.last = p.prev
-	} else {
-		p.next.prev = p.prev
-	}
+func (s *fetchSession) addActive(p *sessionPart) {
+	p.at = len(s.active)
+	s.active = append(s.active, p)
 }
 
-// snapshot appends all partitions of the session in order.
+func (s *fetchSession) removeActive(p *sessionPart) {
+	end := len(s.active) - 1
+	last := s.active[end]
+	last.at = p.at
+	s.active[p.at] = last
+	s.active[end] = nil
+	s.active = s.active[:end]
+}
+
+// snapshot appends the active partitions in the order of their turns. mu is held.
 func (s *fetchSession) snapshot(parts []fetchPart) []fetchPart {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for p := s.first; p != nil; p = p.next {
+	slices.SortFunc(s.active, func(a, b *sessionPart) int { return cmp.Compare(a.turn, b.turn) })
+	parts = slices.Grow(parts, len(s.active))
+	for i, p := range s.active {
+		p.at = i
 		parts = append(parts, fetchPart{fetchWant: p.want, session: p, knownHW: p.hw, knownStart: p.logStart})
 	}
 	return parts
 }
 
-// markSent records what the response contains, and moves partitions with records to the end of the list.
+// markSent records what the response contains, and gives partitions with records the last turns.
 func (s *fetchSession) markSent(parts []fetchPart) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -238,13 +260,16 @@ func (s *fetchSession) markSent(parts []fetchPart) {
 		if p.session == nil || s.parts[p.partKey] != p.session {
 			continue // removed by a concurrent request
 		}
+		if p.session.watch != nil { // a later request has made it idle, but the client may see this
+			s.activate(p.session)
+			s.idle.wake()
+		}
 		p.session.hw, p.session.logStart = p.hw, p.logStart
 		if p.code != 0 {
 			p.session.hw = -1 // forces an update once the error is gone
 		}
 		if p.sent > 0 {
-			s.unlink(p.session)
-			s.push(p.session)
+			p.session.turn = s.nextTurn()
 		}
 	}
 }

@@ -204,6 +204,7 @@ func New(d Deps, l Limits) (*Server, error) {
 	s.buildParts()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))
+	s.sessions.idle.max = l.scale(maxIdleParts)
 	var err error
 	if s.names, err = config.ParsePrincipalRules(config.BrokerString(config.SSLPrincipalRules, config.Layers{Static: s.given})); err != nil {
 		return nil, fmt.Errorf("%s: %w", config.SSLPrincipalRules, err)
