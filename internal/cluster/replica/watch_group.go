@@ -39,7 +39,7 @@ func (g *WatchGroup) Watch(r *Replica, owner any) *Watch {
 	w.proxy.proxyOf = w
 	w.link = fetchWatch{w: &w.proxy, r: r}
 	r.watch(&w.link)
-	r.log.WatchMoves(&w.moves, w)
+	w.moves.Start(r.log, w)
 	r.mu.Lock()
 	dropped := r.dropped
 	r.mu.Unlock()
@@ -75,7 +75,7 @@ func (g *WatchGroup) TakeChanged(fn func(*Watch)) {
 func (w *Watch) Stop() {
 	r := w.link.r
 	r.unwatch(&w.link)
-	r.log.UnwatchMoves(&w.moves)
+	w.moves.Stop(r.log)
 }
 
 // LogMoved implements partition.MoveWatcher.

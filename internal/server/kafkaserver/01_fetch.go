@@ -114,7 +114,7 @@ func (s *Server) fetch(r *request, body []byte) error {
 	f.parts = f.parts[:0]
 	f.hasIdle = false
 	if session != nil {
-		s.loadSession(r, f, session)
+		f.loadSession(s, r, session)
 	} else {
 		f.dropRepeated()
 		for i := range q.wants {
@@ -299,10 +299,10 @@ func (s *Server) awaitFetch(r *request, f *fetcher, session *fetchSession) {
 		} else {
 			over = f.held || !f.sleepForRecords(r.ctx, until)
 		}
-		if s.sessionWoken(r, f, session) || (!over && s.image() != im) {
+		if f.sessionWoken(s, r, session) || (!over && s.image() != im) {
 			f.stopWatching() // there may be other replicas now
 			if f.hasIdle {
-				s.reloadSession(r, f, session) // after stopWatching, which discards a wake-up
+				f.reloadSession(s, r, session) // after stopWatching, which discards a wake-up
 			}
 			im = s.image()
 			s.resolveFetch(im, r, f)

@@ -113,7 +113,7 @@ func (s *Server) encodeFetch(r *request, f *fetcher, session *fetchSession, left
 	}
 	if session != nil {
 		session.markSent(f.parts)
-		s.idleAtEnd(r, f, session)
+		f.idleAtEnd(s, r, session)
 	}
 	buf.b = finishFrame(b)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4+records))

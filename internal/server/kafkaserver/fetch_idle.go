@@ -82,7 +82,7 @@ type fetchTerms struct {
 	suspects   []int32 // they are not preferred replicas
 }
 
-func (s *Server) fetchTerms(r *request, q *fetchQuery) fetchTerms {
+func (q *fetchQuery) terms(s *Server, r *request) fetchTerms {
 	t := fetchTerms{
 		version:    q.version,
 		replicaID:  q.replicaID,
@@ -124,23 +124,23 @@ func (s *fetchSession) mayIdle() bool {
 
 // loadSession fills f.parts with the active partitions of a session, and has f woken when an idle
 // one changes. Read the image afterwards, so that it is not older than these changes.
-func (s *Server) loadSession(r *request, f *fetcher, session *fetchSession) {
+func (f *fetcher) loadSession(s *Server, r *request, session *fetchSession) {
 	session.mu.Lock()
 	defer session.mu.Unlock()
-	s.loadSessionLocked(r, f, session)
+	f.loadSessionLocked(s, r, session)
 }
 
 // reloadSession repeats loadSession while a fetch waits, unless another request has changed the
 // session's partitions since.
-func (s *Server) reloadSession(r *request, f *fetcher, session *fetchSession) {
+func (f *fetcher) reloadSession(s *Server, r *request, session *fetchSession) {
 	session.mu.Lock()
 	defer session.mu.Unlock()
 	if session.isLatest(&f.query) {
-		s.loadSessionLocked(r, f, session)
+		f.loadSessionLocked(s, r, session)
 	}
 }
 
-func (s *Server) loadSessionLocked(r *request, f *fetcher, session *fetchSession) {
+func (f *fetcher) loadSessionLocked(s *Server, r *request, session *fetchSession) {
 	if session.mayIdle() && session.isLatest(&f.query) {
 		if f.waiter == nil {
 			f.waiter = replica.NewFetchWaiter()
@@ -148,7 +148,7 @@ func (s *Server) loadSessionLocked(r *request, f *fetcher, session *fetchSession
 		f.sessionID = session.id
 		session.idle.waiter = f.waiter.C
 		session.idle.watches.Wake(f.waiter)
-		session.activateChanged(s.fetchTerms(r, &f.query))
+		session.activateChanged(f.query.terms(s, r))
 		if session.idle.unused != nil {
 			session.idle.unused.Reset(sessionEviction)
 		}
@@ -162,7 +162,7 @@ func (s *Server) loadSessionLocked(r *request, f *fetcher, session *fetchSession
 }
 
 // sessionWoken reports whether partitions have become active since loadSession.
-func (s *Server) sessionWoken(r *request, f *fetcher, session *fetchSession) bool {
+func (f *fetcher) sessionWoken(s *Server, r *request, session *fetchSession) bool {
 	if !f.hasIdle {
 		return false
 	}
@@ -171,7 +171,7 @@ func (s *Server) sessionWoken(r *request, f *fetcher, session *fetchSession) boo
 	if !session.isLatest(&f.query) {
 		return false
 	}
-	session.activateChanged(s.fetchTerms(r, &f.query))
+	session.activateChanged(f.query.terms(s, r))
 	return session.idle.woken
 }
 
@@ -226,7 +226,7 @@ func (p *fetchPart) atEnd() bool {
 
 // idleAtEnd makes those partitions of a response idle in which the client is at the end. It
 // follows markSent.
-func (s *Server) idleAtEnd(r *request, f *fetcher, session *fetchSession) {
+func (f *fetcher) idleAtEnd(s *Server, r *request, session *fetchSession) {
 	session.mu.Lock()
 	defer session.mu.Unlock()
 	idle := &session.idle

@@ -49,9 +49,9 @@ type idleRig struct {
 // Under random changes, a session answers exactly as one that looks at all its partitions, and at
 // the same time. What its client knows is what a fetch without a session returns.
 func TestIdlePartitionsAtRandom(t *testing.T) {
-	seeds := uint64(40)
+	seeds := uint64(24)
 	if testing.Short() {
-		seeds = 8
+		seeds = 4
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

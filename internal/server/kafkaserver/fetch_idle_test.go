@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,7 +123,7 @@ func TestIncrementalFetchCostsWhatHasChanged(t *testing.T) {
 			c, producer := s.openSession(t, "t"), s.dial(t)
 			before := c.watches()
 			var moved map[int32]int64
-			var bytes uint64
+			var bytes []uint64
 			for round := range int32(rounds) {
 				other := fmt.Sprint("other-", round)
 				s.topic(t, other, 1)
@@ -137,10 +138,11 @@ func TestIncrementalFetchCostsWhatHasChanged(t *testing.T) {
 				producer.produceOne("t", round%busy)
 				wantRecordAtOnce(t, read, round%busy)
 				runtime.ReadMemStats(&to)
-				bytes += to.TotalAlloc - from.TotalAlloc
+				bytes = append(bytes, to.TotalAlloc-from.TotalAlloc)
 				moved = map[int32]int64{round % busy: int64(round/busy + 1)}
 			}
-			allocated = append(allocated, bytes/rounds)
+			slices.Sort(bytes) // the median leaves out the rounds in which a file of the WAL grows
+			allocated = append(allocated, bytes[rounds/2])
 			visited := int(size)
 			for w := range c.watches() {
 				if before[w] {

@@ -20,8 +20,8 @@ type moveWatches struct {
 	first *MoveWatch
 }
 
-// WatchMoves notifies watcher of every move until UnwatchMoves is called with w.
-func (l *Log) WatchMoves(w *MoveWatch, watcher MoveWatcher) {
+// Start notifies watcher of every move of l, until Stop.
+func (w *MoveWatch) Start(l *Log, watcher MoveWatcher) {
 	l.moves.mu.Lock()
 	defer l.moves.mu.Unlock()
 	*w = MoveWatch{watcher: watcher, next: l.moves.first}
@@ -31,8 +31,8 @@ func (l *Log) WatchMoves(w *MoveWatch, watcher MoveWatcher) {
 	l.moves.first = w
 }
 
-// UnwatchMoves ends a watch. Its watcher is not called afterwards.
-func (l *Log) UnwatchMoves(w *MoveWatch) {
+// Stop ends the watch of l. Its watcher is not called afterwards.
+func (w *MoveWatch) Stop(l *Log) {
 	l.moves.mu.Lock()
 	defer l.moves.mu.Unlock()
 	if w.prev == nil {

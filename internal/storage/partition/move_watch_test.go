@@ -19,7 +19,7 @@ func TestWatchMoves(t *testing.T) {
 	l := f.create(testID(1, 0))
 	var watchers [4]moveCounter
 	for i := range watchers {
-		l.WatchMoves(&watchers[i].watch, &watchers[i])
+		watchers[i].watch.Start(l, &watchers[i])
 	}
 	for range 5 {
 		f.append(l, makeBatch(1, 10, testTime, nil))
@@ -36,7 +36,7 @@ func TestWatchMoves(t *testing.T) {
 		if err := move(); err != nil {
 			t.Fatal(err)
 		}
-		l.UnwatchMoves(&watchers[stopped[i]].watch)
+		watchers[stopped[i]].watch.Stop(l)
 	}
 	for i, w := range stopped {
 		if got := watchers[w].moves; got != i+1 {
