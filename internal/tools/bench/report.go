@@ -52,6 +52,8 @@ type Report struct {
 	Group        *Group       `json:"group,omitempty"`     // mode queue, and mode consume with a group
 	Rebalance    *Rebalance   `json:"rebalance,omitempty"` // mode rebalance
 	Machine      *Machine     `json:"machine,omitempty"`
+	// LoadStarted is the time from which the intervals count, so that concurrent runs can be aligned.
+	LoadStarted time.Time `json:"loadStarted,omitzero"`
 
 	histograms []byte // of all intervals, as a log; nil unless it is written
 	failedAcks int64
@@ -202,6 +204,7 @@ func (rep *Report) measure(r *run, s *sampler, u usageBetween) {
 		}
 	}
 	rep.Rows, rep.Usage = s.rows, u
+	rep.LoadStarted = r.clock.base.Add(time.Duration(s.begin)).UTC()
 	rep.histograms = s.log.bytes()
 }
 
