@@ -2,7 +2,8 @@
 import base64, contextlib, glob, json, os, shutil, signal, socket, subprocess, sys, time, uuid
 
 NODES = (1, 2, 3)
-KAFKA = "4.3.1"
+KAFKA = "4.4.0"
+MIRROR_MAKER = "4.3.1"  # the release whose MirrorMaker the tests use
 LOG4J = "2.24.3"
 
 
@@ -130,13 +131,17 @@ class Chronik(Cluster):
     def ports(self, n, kinds=tuple(PORTS)):
         return "".join(f'{kind} = "{self.address(n, kind)}"\n' for kind in kinds)
 
+    def peer_ports(self, n):
+        """Returns the addresses at which the other nodes reach a node."""
+        return self.ports(n)
+
     def add(self, n):
         """Starts a node. Unless it is one of the first nodes, it waits for chronikctl cluster add-node."""
         config = os.path.join(self.work, f"node{n}.toml")
         with open(config, "w") as f:
             own = self.ports(n, ("wal", "raft")) if self.certs else self.ports(n)
             f.write(f'node_id = {n}\ndata_dir = "{self.work}/data{n}"\nhttp = "off"\n[bind]\n{own}')
-            f.writelines(f"[[peers]]\nid = {p}\n{self.ports(p)}" for p in self.nodes)
+            f.writelines(f"[[peers]]\nid = {p}\n{self.peer_ports(p)}" for p in self.nodes)
             if self.certs:
                 f.write(f'[tls]\nca = "{self.certs}/ca.crt"\ncert = "{self.certs}/node{n}.crt"\nkey = "{self.certs}/node{n}.key"\n'
                         f'[kafka]\nlisteners = "SSL://127.0.0.1:{self.base + n}"\n"authorizer.class.name" = ""\n')
@@ -147,6 +152,7 @@ class Kafka(Cluster):
     """KAFKA_HOME is an unpacked release. Without it, the jars are loaded by their Maven coordinates and kept in .venv/."""
 
     name = "Kafka"
+    release = KAFKA
     segments = "data*/*/*.log*"
     memory = ["-Xmx1G", "-Xms1G"]  # this and the garbage collector as in Kafka's own start scripts
     collector = ["-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent"]
@@ -160,7 +166,7 @@ class Kafka(Cluster):
         """Starts a broker. The first nodes are controllers too."""
         if not shutil.which("java"):
             sys.exit("Kafka needs Java 17 or newer")
-        base, jars = self.base, load_jars()
+        base, jars = self.base, load_jars(self.release)
         with open(os.path.join(self.work, "log4j2.properties"), "w") as f:
             f.write("status=error\nrootLogger.level=warn\nrootLogger.appenderRef.s.ref=S\nappender.s.type=Console\nappender.s.name=S\n"
                     "appender.s.layout.type=PatternLayout\nappender.s.layout.pattern=%d %p %c %m%n\n")
@@ -227,19 +233,21 @@ def output(command):
     return out.stdout
 
 
-def load_jars():
-    """Returns the folder with the jars of Kafka and its tools."""
+def load_jars(release=KAFKA):
+    """Returns the folder with the jars of Kafka and its tools. Those of the release MIRROR_MAKER include it."""
     if home := os.environ.get("KAFKA_HOME"):
         return os.path.join(home, "libs")
-    folder = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), ".venv", f"kafka-{KAFKA}")
+    folder = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), ".venv", f"kafka-{release}")
     jars = os.path.join(folder, "libs")
-    if os.path.exists(os.path.join(folder, "complete")) and os.path.exists(os.path.join(jars, f"connect-mirror-{KAFKA}.jar")):
+    parts = ["kafka_2.13", "kafka-tools"] + (["connect-mirror"] if release == MIRROR_MAKER else [])
+    files = [os.path.join(folder, "complete")] + [os.path.join(jars, f"{part}-{release}.jar") for part in parts]
+    if all(map(os.path.exists, files)):
         return jars
     if not shutil.which("mvn"):
-        sys.exit(f"Kafka {KAFKA} is missing: set KAFKA_HOME to an unpacked release, or install Maven, which loads it")
+        sys.exit(f"Kafka {release} is missing: set KAFKA_HOME to an unpacked release, or install Maven, which loads it")
     os.makedirs(folder, exist_ok=True)
-    wanted = [("org.apache.kafka", "kafka_2.13", KAFKA), ("org.apache.logging.log4j", "log4j-core", LOG4J), ("org.apache.logging.log4j", "log4j-slf4j-impl", LOG4J),
-              ("org.apache.logging.log4j", "log4j-1.2-api", LOG4J), ("org.apache.kafka", "kafka-tools", KAFKA), ("org.apache.kafka", "connect-mirror", KAFKA)]
+    wanted = [("org.apache.kafka", part, release) for part in parts]
+    wanted += [("org.apache.logging.log4j", f"log4j-{part}", LOG4J) for part in ("core", "slf4j-impl", "1.2-api")]
     with open(os.path.join(folder, "pom.xml"), "w") as f:
         f.write('<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
                 "<groupId>chronik</groupId><artifactId>kafka</artifactId><version>1</version><dependencies>")

@@ -89,6 +89,8 @@ def say(text: str) -> None:
 class Source(clusters.Kafka):
     """One node of Kafka, which keeps its data when it stops."""
 
+    release = clusters.MIRROR_MAKER
+
     def __init__(self, work: str, base: int) -> None:
         super().__init__(work, base, nodes=(1,))
         self.saved = os.path.join(self.work, "command.json")
@@ -136,7 +138,7 @@ class MirrorMaker(clusters.Cluster):
         for name, text in files.items():
             with open(os.path.join(self.work, name), "w") as f:
                 f.write(text.format(**self.values))
-        self.launch(n, ["java", "-Xms256M", "-Xmx2G", *clusters.Kafka.collector, "-cp", f"{clusters.load_jars()}/*",
+        self.launch(n, ["java", "-Xms256M", "-Xmx2G", *clusters.Kafka.collector, "-cp", f"{clusters.load_jars(clusters.MIRROR_MAKER)}/*",
                         f"-Dlog4j2.configurationFile={self.work}/log4j2.properties", "org.apache.kafka.connect.cli.ConnectStandalone",
                         f"{self.work}/worker.properties", f"{self.work}/connector.properties"])
 

@@ -49,12 +49,17 @@ def sees_everything(proc: str = "/proc") -> bool:
         return False
 
 
+def steal(before: Sample, after: Sample) -> float:
+    """Returns the share of the machine's processor time that its host took."""
+    return (after.steal - before.steal) / max(after.total - before.total, 0.01)
+
+
 def disturbance(before: Sample, after: Sample, own_clusters: bool = True) -> str:
     """Returns what disturbed a run, or "". Clusters that the script has not started would count as other load, so then only steal time does."""
-    steal = (after.steal - before.steal) / max(after.total - before.total, 0.01)
+    stolen = steal(before, after)
     other = (after.other - before.other) / (after.at - before.at)
-    if steal > MOST_STEAL:
-        return f"steal time {steal:.0%}"
+    if stolen > MOST_STEAL:
+        return f"steal time {stolen:.0%}"
     return f"other programs used {other:.2f} cores" if own_clusters and other > MOST_OTHER_CORES else ""
 
 

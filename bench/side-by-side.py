@@ -11,9 +11,11 @@ it, Maven loads one. The reports of all runs stay in --results, for chronik-benc
 A round in which either run was disturbed (quiet.py) is discarded and replaced. Each row is saved when it is complete: --only with --append measures
 rows again, and --report writes the table without measuring. The exit code is 1 if a row has a failure, or no undisturbed round.
 """
-import argparse, collections, concurrent.futures, contextlib, itertools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
+import argparse, collections, contextlib, itertools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
 
-import clusters, compaction, counts, disk, java_producer, python_topics, quiet
+import clusters, compaction, counts, disk, intervals, java_producer, python_topics, quiet
+
+Outcome = tuple[counts.Report | None, str]  # a report, or the reason why there is none
 
 BACKLOG = "--topic side-by-side-backlog"  # written once, and read by several rows
 FILL = f"{BACKLOG} --messages 500000 --async --keyed --create-topic"
@@ -21,6 +23,9 @@ TOPIC = "side-by-side"  # of the runs whose topic this script deletes
 # These rows are measured in ways of their own.
 BULK = "async 1 KiB"
 BESIDE = "1,000 records/s beside a bulk writer"
+BESIDE_MANY = "1,000 records/s beside 100 bulk connections"
+BESIDE_ACKS_1 = "1,000 records/s beside a bulk writer with acks=1"
+WRITERS = {BESIDE: "--async", BESIDE_MANY: "--async --clients 100", BESIDE_ACKS_1: "--async --acks 1"}
 JAVA = "Java producer, default settings"
 PYTHON = "kafka-python, 1,000 new topics: waiting for Metadata"  # minutes on Kafka, so only for the first cluster
 COLD = "consume from disk"
@@ -42,7 +47,7 @@ TABLE = [  # name, figure (sum: the p50 of each operation, added), arguments of 
     ("async, 100 partitions, batches of 16 KiB", "throughput", "--async --partitions 100 --batch-bytes 16384 --warmup 4s"),  # Kafka needs seconds for new partitions
     ("async JSON, lz4", "throughput", "--async --payload json --compression lz4"),
     ("async JSON, zstd", "throughput", "--async --payload json --compression zstd"),
-    (BESIDE, "p99", "--rate 1000"),
+    (BESIDE, "p50", "--rate 1000"),
     (JAVA, "throughput", None),
     ("consume from memory", "throughput", f"--mode consume {BACKLOG}"),
     (COLD, "throughput", f"--mode consume {BACKLOG} --messages 500000"),
@@ -57,6 +62,8 @@ MORE = [  # only with --only. Kafka serves each connection in turn, so rows with
     ("128 synchronous, keyed, 1 client", "throughput", "--concurrency 128 --keyed"),
     ("128 synchronous, unkeyed, 1 client", "throughput", "--concurrency 128"),
     ("128 clients", "throughput", "--concurrency 128 --clients 128 --keyed"),
+    (BESIDE_MANY, "p50", "--rate 1000"),
+    (BESIDE_ACKS_1, "p50", "--rate 1000"),
     ("async 100 B", "throughput", "--async --message-size 100"),
     ("16 consumers of one topic", "throughput", f"--mode consume {BACKLOG} --fan-out --clients 16"),
     ("alter config, 64-way, forwarded", "throughput", counts.FORWARDED),
@@ -68,10 +75,14 @@ MORE = [  # only with --only. Kafka serves each connection in turn, so rows with
 ]
 WORK = TABLE + MORE
 CPU = "nodes' CPU per record", "{:.2f} µs", counts.cpu_microseconds
+MEANWHILE = [
+    ("p99", "{:.2f} ms", lambda _, __, report: value(report, "p99")),
+    ("the bulk writer meanwhile", "{:,.0f}/s", lambda _, __, report: report["bulk"]),
+]
 COUNTS = {  # the rows below a row, for clusters that are started here: title, format, function
     MAIN: [CPU],
     BULK: [("memory of a node afterwards", "{:,.0f} MiB", counts.memory_mib), ("disk bytes per record byte and replica", "{:.2f}", counts.disk_bytes)],
-    BESIDE: [("the bulk writer", "{:,.0f}/s", lambda _, __, report: report["bulk"])],
+    **dict.fromkeys(WRITERS, MEANWHILE),
     "consume from memory": [CPU],
     "16 consumers of one topic": [CPU],
     "alter config, 64-way, forwarded": [("read and write calls per change", "{:.1f}", counts.calls)],
@@ -82,6 +93,8 @@ IDLE_STEP = 0.5  # seconds for which the clusters must be idle
 IDLE_CORES = 0.4  # the clusters together use less when they have nothing to do
 IDLE_DISK = 0.1  # share of the time in which their disk is busy then
 FIRST_ROUND = 2  # seconds of the runs that only warm a kind of work
+BULK_LEAD = 1  # seconds for which a bulk writer runs before the producer beside it starts
+BULK_SPARE = 60  # seconds that it may run longer than planned, until that producer has ended
 DISK_RUN = 2  # seconds for which the disk alone is measured
 # Otherwise Kafka deletes the files of a run a minute later, during a run of the other cluster.
 KAFKA_SETTINGS = ["log.segment.delete.delay.ms=1000"]
@@ -96,15 +109,27 @@ def say(text):
     print(text, file=sys.stderr, flush=True)
 
 
+def command(a: argparse.Namespace, address: str, arguments: str, seconds: float, *more: str) -> list[str]:
+    """Returns the command line of chronik-bench."""
+    warmup = "0s" if "--messages" in arguments else f"{a.warmup}s"
+    words = [f"{a.bin}/chronik-bench", "-b", address, "--duration", f"{seconds}s", "--warmup", warmup]
+    words += ["-o", "json", "-q", "--timeout", "60s", *arguments.split(), *more]
+    if a.replication_factor:
+        words += ["--replication-factor", str(a.replication_factor)]
+    return words
+
+
+def outcome(stdout: str, stderr: str, code: int) -> Outcome:
+    """Returns the report that chronik-bench has printed, or the reason why there is none."""
+    if stdout:
+        return json.loads(stdout), ""
+    return None, stderr.strip().splitlines()[0] if stderr.strip() else f"exit code {code}"
+
+
 def bench(a, address, arguments, seconds, *more):
     """Runs chronik-bench and returns its report, or the reason why there is none."""
-    cmd = [f"{a.bin}/chronik-bench", "-b", address, "--duration", f"{seconds}s", "--warmup", "0s" if "--messages" in arguments else f"{a.warmup}s", "-o", "json", "-q", "--timeout", "60s", *arguments.split(), *more]
-    if a.replication_factor:
-        cmd += ["--replication-factor", str(a.replication_factor)]
-    out = subprocess.run(cmd, capture_output=True, text=True)
-    if out.stdout:
-        return json.loads(out.stdout), ""
-    return None, out.stderr.strip().splitlines()[0] if out.stderr.strip() else f"exit code {out.returncode}"
+    out = subprocess.run(command(a, address, arguments, seconds, *more), capture_output=True, text=True)
+    return outcome(out.stdout, out.stderr, out.returncode)
 
 
 def flaw(report):
@@ -135,7 +160,7 @@ def warm(a, name, address, most):
 
 def chronik_bench_rows(only):
     """Returns the rows of chronik-bench that match a regular expression, kill no node and need no second client."""
-    return [(name, figure, arguments) for name, figure, arguments in WORK if re.search(only, name) and arguments and name not in (KILL, BESIDE)]
+    return [(name, figure, arguments) for name, figure, arguments in WORK if re.search(only, name) and arguments and name not in (KILL, *WRITERS)]
 
 
 def settle(a, cluster):
@@ -208,6 +233,12 @@ def cell(reports, whys, figure, arguments):
     return text + (f" **{failed:,} FAILED**" if failed else "") + (f" **{len(whys)} more did not finish**: {whys[-1]}" if whys else "")
 
 
+def marked(factor: float, more_is_better: bool) -> str:
+    """Returns a ratio, in bold if it is worse than 1."""
+    worse = round(factor, 2) < 1 if more_is_better else round(factor, 2) > 1
+    return f"**{factor:.2f}**" if worse else f"{factor:.2f}"
+
+
 def ratio(a, folder, first, other, figure, medians):
     """Returns the figure of the first cluster divided by that of the other one, with the 95 % interval if there are enough runs. Bold is worse."""
     if not medians[first] or not medians[other]:
@@ -215,8 +246,7 @@ def ratio(a, folder, first, other, figure, medians):
     out = subprocess.run([f"{a.bin}/chronik-bench", "compare", f"{folder}/{other}-*.json", f"{folder}/{first}-*.json", "-o", "json"], capture_output=True, text=True)
     metric = next((m for m in json.loads(out.stdout)["metrics"] if m["name"] == {"gap": "longest gap"}.get(figure, figure)), None) if out.stdout else None
     if not metric or "interval" not in metric or json.loads(out.stdout)["basis"] != "runs":
-        factor = medians[first] / medians[other]
-        return f"**{factor:.2f}**" if (factor < 1) == (figure == "throughput") else f"{factor:.2f}"
+        return marked(medians[first] / medians[other], figure == "throughput")
     text = f"{1 + metric['change']:.2f}"
     return (f"**{text}**" if metric["verdict"] == "worse" else text) + " ({:.2f} to {:.2f})".format(*(1 + v for v in metric["interval"]))
 
@@ -241,23 +271,36 @@ def plain(figure, why=""):
     return (None if why else {"value": figure, "result": {"recordsPerSecond": figure, "failed": 0}, "verdicts": []}), why
 
 
-def beside_bulk(a, address, arguments, seconds):
-    """Measures a producer while another one writes as fast as it can, from a second before until after its end."""
-    with concurrent.futures.ThreadPoolExecutor() as pool, topic(a, address) as small, topic(a, address) as large:
-        bulk = pool.submit(bench, a, address, f"--async --topic {large}", seconds + 1.5)
-        time.sleep(1)
-        report, why = bench(a, address, f"{arguments} --topic {small}", seconds)
-        other, other_why = bulk.result()
+def beside_bulk(a, address, arguments, writer, seconds):
+    """Measures a producer while another one, with the arguments writer, writes as fast as it can. The report
+    also has that writer's rate in the producer's measured time, and counts its failed records."""
+    with topic(a, address) as small, topic(a, address) as large:
+        words = command(a, address, f"{writer} --topic {large} --interval 250ms", seconds + BULK_SPARE)
+        with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as bulk:
+            try:
+                time.sleep(BULK_LEAD)
+                report, why = bench(a, address, f"{arguments} --topic {small}", seconds)
+            finally:
+                bulk.send_signal(signal.SIGINT)
+                stdout, stderr = bulk.communicate()
+    other, other_why = outcome(stdout, stderr, bulk.returncode)
     if why := why or other_why or flaw(other):
         return None, why
-    return report | {"bulk": other["result"]["recordsPerSecond"]}, ""
+    rate = intervals.rate_during(other, report)
+    if rate is None:
+        return None, "the bulk writer did not run for all of the measured time"
+    report["result"]["failed"] += other["result"]["failed"]
+    return report | {"bulk": rate}, ""
 
 
 def counted(a, name, address, cluster, arguments, seconds):
     """Runs chronik-bench, and adds the counts of the row to its report."""
     before = cluster and counts.Usage.of(cluster)
     arguments += "" if "--mode" in arguments else " --verify"
-    report, why = (beside_bulk if name == BESIDE else bench)(a, address, arguments, seconds)
+    if name in WRITERS:
+        report, why = beside_bulk(a, address, arguments, WRITERS[name], seconds)
+    else:
+        report, why = bench(a, address, arguments, seconds)
     if cluster and report and not flaw(report):
         report["counts"] = {title: count(cluster, before, report) for title, _, count in COUNTS.get(name, ())}
     return report, why
@@ -318,7 +361,8 @@ def count_lines(name, reports):
     lines = []
     for title, form, _ in COUNTS.get(name, ()):
         values = [statistics.median([r["counts"][title] for r in some] or [0]) for some in reports]
-        lines.append([f"↳ {title}", *(form.format(v) if v else "-" for v in values), *(f"{values[0] / v:.2f}" if values[0] and v else "-" for v in values[1:]), ""])
+        ratios = [marked(values[0] / v, form.endswith("/s")) if values[0] and v else "-" for v in values[1:]]
+        lines.append([f"↳ {title}", *(form.format(v) if v else "-" for v in values), *ratios, ""])
     return lines
 
 
