@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -77,12 +78,15 @@ func (o *operations) prepareAlter(ctx context.Context) error {
 		}
 	}
 	for i := 1; i < r.o.AlterTopics; i++ {
-		o.further = append(o.further, fmt.Sprintf("chronik-bench-%08x-%d", uint32(r.id), i))
+		o.further = append(o.further, fmt.Sprintf("%s-%d", r.ownName(), i))
 	}
 	if len(o.further) == 0 {
 		return nil
 	}
 	created, err := r.meta.Admin().CreateTopics(ctx, r.topicPartitions(), r.o.Replication, nil, o.further...)
+	maps.DeleteFunc(created, func(topic string, resp kadm.CreateTopicResponse) bool {
+		return r.createdEarlier(topic, resp.Err)
+	})
 	if err = errors.Join(err, created.Error()); err != nil {
 		return metaclient.Explain("create the topics to change", err)
 	}

@@ -18,10 +18,11 @@
 //  6. Ctrl-C ends the load, waits for outstanding records, and reports.
 //  7. compare refuses runs whose figures mean different things, and says what limits its conclusions.
 //  8. A run with a group uses a new one and deletes it. It changes no setting of a group.
+//  9. No topic has one of the run's own names when it starts. So "already exists" for such a name is the answer to a repeated request.
 //
 // Concurrency: recorder.go describes the exchange of histograms, ring.go the queue of free records in the open loop.
 //
-// Files: options.go and command.go (flags), run.go (phases), topic.go, limit.go, end.go (runs whose cluster is gone).
+// Files: options.go and command.go (flags), run.go (phases), topic.go, names.go (the run's own topics), limit.go, end.go (runs whose cluster is gone).
 // Load: produce.go (closed loop), pump.go (open loop, async), consume.go, endtoend.go, transactions.go, operations.go and alter.go (metadata),
 // mixed.go, failover.go.
 // Groups: group.go (flags, cleaning up), group_join.go, group_read.go (members that read; mode queue), group_backlog.go (mode consume), and for

@@ -65,6 +65,8 @@ type opWorker struct {
 	errors   errorCounts
 	leftover []string // topics that were created but not deleted
 	left     int64
+	created  string // the topic of this round, from its creation until its deletion
+	repeated int64  // creations and deletions that were answered as repetitions
 }
 
 func (r *run) openOperations(ctx context.Context) (*operations, error) {
@@ -118,7 +120,7 @@ func (w *opWorker) rounds(ctx context.Context) {
 	for i := 0; w.left != 0; i++ {
 		topic := run.topic
 		if own {
-			topic = fmt.Sprintf("chronik-bench-%08x-%d-%d", uint32(run.id), w.id, i)
+			topic = fmt.Sprintf("%s-%d-%d", run.ownName(), w.id, i)
 		}
 		for _, op := range run.o.Ops {
 			begin := run.clock.now()
@@ -152,9 +154,7 @@ func (w *opWorker) do(ctx context.Context, op, topic string) error {
 	defer cancel()
 	switch op {
 	case opCreate:
-		w.leftover = append(w.leftover, topic)
-		resp, err := w.admin.CreateTopic(ctx, w.ops.run.topicPartitions(), w.ops.run.o.Replication, nil, topic)
-		return errors.Join(err, resp.Err)
+		return w.create(ctx, topic)
 	case opVisible:
 		return w.visible(ctx, topic)
 	case opMetadata:
@@ -167,13 +167,39 @@ func (w *opWorker) do(ctx context.Context, op, topic string) error {
 		offsets.AddOffset(topic, 0, time.Now().UnixMilli(), -1)
 		return w.admin.CommitAllOffsets(ctx, fmt.Sprintf("chronik-bench-%08x-%d", uint32(w.ops.run.id), w.id), offsets)
 	case opDelete:
-		resp, err := w.admin.DeleteTopic(ctx, topic)
-		if err == nil && resp.Err == nil && len(w.leftover) > 0 {
-			w.leftover = w.leftover[:len(w.leftover)-1]
-		}
-		return errors.Join(err, resp.Err)
+		return w.delete(ctx, topic)
 	}
 	return fmt.Errorf("unknown operation %q", op)
+}
+
+// create creates the topic of a round. It fails if the round has created it already.
+func (w *opWorker) create(ctx context.Context, topic string) error {
+	r := w.ops.run
+	w.leftover = append(w.leftover, topic)
+	resp, err := w.admin.CreateTopic(ctx, r.topicPartitions(), r.o.Replication, nil, topic)
+	err = errors.Join(err, resp.Err)
+	if w.created != topic && r.createdEarlier(topic, err) {
+		w.repeated++
+	} else if err != nil {
+		return err
+	}
+	w.created = topic
+	return nil
+}
+
+// delete deletes a topic. If the round has created it, only a repeated request can find it missing.
+func (w *opWorker) delete(ctx context.Context, topic string) error {
+	_, err := w.admin.DeleteTopic(ctx, topic)
+	if w.created == topic && errors.Is(err, kerr.UnknownTopicOrPartition) {
+		w.repeated++
+	} else if err != nil {
+		return err
+	}
+	w.created = ""
+	if len(w.leftover) > 0 {
+		w.leftover = w.leftover[:len(w.leftover)-1]
+	}
+	return nil
 }
 
 // visible queries every broker until it returns the topic with a leader for each partition.
@@ -224,6 +250,7 @@ func (r *run) topicPartitions() int32 {
 func (o *operations) finish() map[string]*hdrhistogram.Histogram {
 	sum := map[string]*hdrhistogram.Histogram{}
 	leftover := slices.Clone(o.further)
+	var repeated int64
 	for _, w := range o.workers {
 		for op, h := range w.byOp {
 			if sum[op] == nil {
@@ -233,6 +260,11 @@ func (o *operations) finish() map[string]*hdrhistogram.Histogram {
 		}
 		o.run.errors.merge(w.errors)
 		leftover = append(leftover, w.leftover...)
+		repeated += w.repeated
+	}
+	if repeated > 0 {
+		o.run.app.Hintf("%d of the creations and deletions had already taken effect, as after a repeated request; "+
+			"they count as successes", repeated)
 	}
 	o.restoreSetting()
 	if !o.run.o.KeepTopic {
@@ -265,7 +297,7 @@ func (o *operations) clean(leftover []string) {
 			}
 		}
 	}
-	own := fmt.Sprintf("chronik-bench-%08x-", uint32(o.run.id))
+	own := o.run.ownName() + "-"
 	if err := o.run.meta.PurgeDeleted(ctx, func(name string, _ uuid.UUID) bool { return strings.HasPrefix(name, own) }); err != nil {
 		o.run.app.Hintf("could not permanently delete the run's topics: %s   (chronikctl topic list --trash 'chronik-bench-*')",
 			metaclient.Cause(err))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // run is one run of the tool.
@@ -25,7 +26,9 @@ type run struct {
 	brokers kadm.BrokerDetails // at the start
 
 	topic        string
+	topicID      uuid.UUID
 	ownTopic     bool
+	topicExisted bool // the topic of --create-topic existed before the run
 	partitions   int
 	replicas     int
 	startOffsets []int64
@@ -61,6 +64,13 @@ func execute(ctx context.Context, app *cli.App, o *Options) (*Report, error) {
 	rep := &Report{Started: app.Now().UTC(), Load: newLoad(o), Environment: r.readEnvironment(ctx)}
 	if err := r.requireGroup(ctx); err != nil {
 		return nil, err
+	}
+	if o.createsTopics() {
+		tctx, cancel := app.WithTimeout(ctx)
+		defer cancel()
+		if err := r.reserveNames(tctx, rand.Uint64); err != nil {
+			return nil, err
+		}
 	}
 	if o.Keyed {
 		r.keys = makeKeys(o.Keys)

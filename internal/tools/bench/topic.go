@@ -22,7 +22,7 @@ func (r *run) prepareTopic(ctx context.Context) error {
 	defer cancel()
 	r.topic = r.o.Topic
 	if r.topic == "" {
-		r.topic = fmt.Sprintf("chronik-bench-%08x", uint32(r.id))
+		r.topic = r.ownName()
 		r.ownTopic = true
 	}
 	if r.ownTopic || r.o.CreateTopic {
@@ -38,6 +38,7 @@ func (r *run) prepareTopic(ctx context.Context) error {
 		}
 		return err
 	}
+	r.topicID = uuid.UUID(topics[r.topic].ID)
 	r.partitions = len(topics[r.topic].Partitions)
 	for _, p := range topics[r.topic].Partitions {
 		r.replicas = max(r.replicas, len(p.Replicas))
@@ -59,9 +60,15 @@ func (r *run) createTopic(ctx context.Context) error {
 	if err == nil {
 		err = resp.Err
 	}
+	if r.createdEarlier(r.topic, err) {
+		return r.awaitLeaders(ctx)
+	}
 	if errors.Is(err, kerr.TopicAlreadyExists) && !r.ownTopic {
 		r.app.Hintf("topic %s exists; using it with its current settings", r.topic)
-		return nil
+		if r.topicExisted {
+			return nil
+		}
+		return r.awaitLeaders(ctx) // it has just been created, perhaps by this request
 	}
 	if err != nil {
 		if resp.ErrMessage != "" { // it contains more details than the error code
@@ -116,14 +123,12 @@ func (r *run) removeTopic() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), bound)
 	defer cancel()
-	resp, err := r.meta.Admin().DeleteTopic(ctx, r.topic)
-	if err == nil {
-		err = resp.Err
+	_, err := r.meta.Admin().DeleteTopic(ctx, r.topic)
+	// A repeated request does not find the topic, which the first one has moved to the trash.
+	if err == nil || errors.Is(err, kerr.UnknownTopicOrPartition) {
+		err = r.meta.PurgeDeleted(ctx, func(_ string, id uuid.UUID) bool { return id == r.topicID })
 	}
-	if err == nil { // no need to keep it in the trash
-		err = r.meta.PurgeDeleted(ctx, func(_ string, id uuid.UUID) bool { return id == uuid.UUID(resp.ID) })
-	}
-	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	if err != nil {
 		r.app.Hintf("could not remove %s: %s\nnext: %s", r.topic, metaclient.Cause(err), cli.Ctl("topic delete", r.topic).With("--now"))
 	}
 }
