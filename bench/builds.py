@@ -14,7 +14,7 @@ DISTANT = [
     (f"async 1 KiB, {ROUND_TRIP_MS} ms between the nodes", "throughput", "--async"),
     (f"1 synchronous, {ROUND_TRIP_MS} ms between the nodes", "p50", "--concurrency 1"),
 ]
-ROWS = [row for row in side_by_side.WORK if row[2] and row[0] != side_by_side.COLD] + DISTANT
+ROWS = [row for row in side_by_side.WORK if row[2] and row[0] not in (side_by_side.COLD, side_by_side.TLS)] + DISTANT
 
 
 def new_cluster(a: argparse.Namespace, work: str, binaries: str, row: tuple[str, str, str]) -> clusters.Chronik:
@@ -82,7 +82,7 @@ def main():
     p.add_argument("--seconds", type=int, default=2, help="length of a run")
     p.add_argument("--warmup", type=float, default=0.5, help="seconds of load before each run")
     p.add_argument("--base", type=int, default=22000, help="first port")
-    p.set_defaults(replication_factor=3)
+    p.set_defaults(replication_factor=3, ca=None)
     a = p.parse_args()
     if a.rounds < 1 or a.seconds < 1:
         p.error("--rounds and --seconds must be at least 1")

@@ -1,5 +1,5 @@
 """Clusters on this machine, to measure them side by side: Chronik and Apache Kafka, both with their defaults."""
-import base64, contextlib, glob, json, os, shutil, signal, socket, subprocess, sys, time, uuid
+import base64, contextlib, glob, json, os, re, shutil, signal, socket, subprocess, sys, time, uuid
 
 NODES = (1, 2, 3)
 KAFKA = "4.4.0"
@@ -157,9 +157,12 @@ class Kafka(Cluster):
     memory = ["-Xmx1G", "-Xms1G"]  # this and the garbage collector as in Kafka's own start scripts
     collector = ["-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent"]
 
-    def __init__(self, work, base, settings=(), certs=None, nodes=NODES):
+    def __init__(self, work, base, settings=(), certs=None, nodes=NODES, second_certs=None):
+        """With second_certs instead of certs, only a second listener for clients uses TLS, at second_addresses."""
         super().__init__(work, base, certs, nodes)
         self.settings = settings
+        self.second_certs = second_certs and os.path.abspath(second_certs)
+        self.second_addresses = ",".join(f"127.0.0.1:{base + 20 + n}" for n in self.nodes)
         self.id = base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
 
     def add(self, n):
@@ -173,26 +176,30 @@ class Kafka(Cluster):
         java = ["java", "-cp", f"{jars}/*", f"-Dlog4j2.configurationFile={self.work}/log4j2.properties"]
         protocol = "SSL" if self.certs else "PLAINTEXT"
         role, listener = (",controller", f",CONTROLLER://127.0.0.1:{base + 10 + n}") if n in self.nodes else ("", "")
+        protocols = f"CONTROLLER:{protocol},{protocol}:{protocol}"
+        if self.second_certs:
+            listener += f",SSL://127.0.0.1:{base + 20 + n}"
+            protocols += ",SSL:SSL"
         config = os.path.join(self.work, f"node{n}.properties")
         with open(config, "w") as f:
             f.write(f"process.roles=broker{role}\nnode.id={n}\nlog.dirs={self.work}/data{n}\n"
                     f"listeners={protocol}://127.0.0.1:{base + n}{listener}\n"
-                    f"controller.listener.names=CONTROLLER\nlistener.security.protocol.map=CONTROLLER:{protocol},{protocol}:{protocol}\n"
+                    f"controller.listener.names=CONTROLLER\nlistener.security.protocol.map={protocols}\n"
                     f"security.inter.broker.protocol={protocol}\n"
                     f"controller.quorum.voters={','.join(f'{p}@127.0.0.1:{base + 10 + p}' for p in self.nodes)}\n")
-            if self.certs:
-                f.write(f"ssl.keystore.type=PEM\nssl.keystore.location={self.keys(n)}\n"
-                        f"ssl.truststore.type=PEM\nssl.truststore.location={self.certs}/ca.crt\n")
+            if certs := self.certs or self.second_certs:
+                f.write(f"ssl.keystore.type=PEM\nssl.keystore.location={self.keys(certs, n)}\n"
+                        f"ssl.truststore.type=PEM\nssl.truststore.location={certs}/ca.crt\n")
             f.writelines(f"{s}\n" for s in self.settings)
         subprocess.run(java + ["kafka.tools.StorageTool", "format", f"--cluster-id={self.id}", "-c", config], check=True, stdout=subprocess.DEVNULL)
         self.launch(n, java[:1] + self.memory + self.collector + java[1:] + ["kafka.Kafka", config])
 
-    def keys(self, n):
+    def keys(self, certs, n):
         """Writes the key and the certificate of a node to one file, as Kafka expects them."""
         path = os.path.join(self.work, f"node{n}.pem")
         with open(path, "w") as out:
             for kind in ("key", "crt"):
-                with open(f"{self.certs}/node{n}.{kind}") as f:
+                with open(f"{certs}/node{n}.{kind}") as f:
                     out.write(f.read())
         return path
 
@@ -231,6 +238,22 @@ def output(command):
     if out.returncode:
         sys.exit(f"{' '.join(command)}: {out.stderr}")
     return out.stdout
+
+
+def create_certs(binaries: str, work: str) -> str:
+    """Creates an authority and a certificate for each node, and returns their folder."""
+    certs = os.path.join(work, "certs")
+    for command in ["create-ca"] + [f"create-node --id {n} --host 127.0.0.1" for n in NODES]:
+        output([f"{binaries}/chronikctl", "cert", *command.split(), "--dir", certs])
+    return certs
+
+
+def kafka_release() -> str:
+    """Returns the release that Kafka runs, which KAFKA_HOME may choose."""
+    for name in os.listdir(load_jars()):
+        if found := re.fullmatch(r"kafka-clients-([\d.]+)\.jar", name):
+            return found[1]
+    sys.exit(f"cannot find kafka-clients in {load_jars()}")
 
 
 def load_jars(release=KAFKA):

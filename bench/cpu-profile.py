@@ -72,7 +72,7 @@ def main():
     p.add_argument("--results", default="dist/profiles", help="where the profiles are kept, for perf report")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--base", type=int, default=22000, help="first port")
-    p.set_defaults(replication_factor=3, warmup=0)
+    p.set_defaults(replication_factor=3, ca=None, warmup=0)
     a = p.parse_args()
     os.makedirs(a.results, exist_ok=True)
     print(f"| work | per second | nodes | client | idle | steal | {' | '.join(EVENTS)} | kernel | in the nodes |\n" + "|---" * 11 + "|")

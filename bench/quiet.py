@@ -1,5 +1,6 @@
 """The rule by which side-by-side.py discards disturbed measurements. It looks only at the machine, never at a result."""
 import dataclasses
+import math
 import os
 import time
 from collections.abc import Callable
@@ -70,16 +71,21 @@ class Spare:
     seconds: float
 
 
-def pairs(measure: Callable[[int], tuple[Pair, bool]], rounds: int, spare: Spare) -> tuple[list[Pair], list[Pair]]:
+def pairs(
+    measure: Callable[[int], tuple[Pair, bool]], rounds: int, spare: Spare, until: float = math.inf
+) -> tuple[list[Pair], list[Pair]]:
     """Returns the pairs that count, and the discarded ones. measure gets a number from 1 on, and says whether a run of its pair was disturbed.
 
-    At most as many replacements as rounds are measured, and none once the spare time is used up."""
+    At most as many replacements as rounds are measured, and none once the spare time is used up.
+    Once a pair counts, no other begins after until, a time of the monotonic clock."""
     kept: list[Pair] = []
     discarded: list[Pair] = []
     for i in range(1, 2 * rounds + 1):
         if len(kept) == rounds or i > rounds and spare.seconds <= 0:
             break
         begin = time.monotonic()
+        if kept and begin > until:
+            break
         pair, disturbed = measure(i)
         (discarded if disturbed else kept).append(pair)
         if i > rounds:

@@ -9,12 +9,14 @@ to round. Client and clusters share the machine, so only ratios within one run m
 it, Maven loads one. The reports of all runs stay in --results, for chronik-bench compare.
 
 A round in which either run was disturbed (quiet.py) is discarded and replaced. Each row is saved when it is complete: --only with --append measures
-rows again, and --report writes the table without measuring. The exit code is 1 if a row has a failure, or no undisturbed round.
+rows again, and --report writes the table without measuring. A run that is interrupted writes the rows that it has. The exit code is 1 then,
+and if a row has a failure or no undisturbed round.
 """
-import argparse, collections, contextlib, itertools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time
+import argparse, collections, contextlib, copy, itertools, json, math, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, time, traceback
 
-import clusters, compaction, counts, disk, intervals, java_producer, python_topics, quiet
+import clusters, compaction, counts, disk, intervals, java_producer, method, python_topics, quiet
 
+Row = tuple[str, str, str | None]  # see TABLE
 Outcome = tuple[counts.Report | None, str]  # a report, or the reason why there is none
 
 BACKLOG = "--topic side-by-side-backlog"  # written once, and read by several rows
@@ -29,30 +31,37 @@ WRITERS = {BESIDE: "--async", BESIDE_MANY: "--async --clients 100", BESIDE_ACKS_
 JAVA = "Java producer, default settings"
 PYTHON = "kafka-python, 1,000 new topics: waiting for Metadata"  # minutes on Kafka, so only for the first cluster
 COLD = "consume from disk"
+TLS = "consume from memory over TLS"
 COMPACTION = "compaction of a million records"
 IDLE = "context switches of an idle node"
 KILL = "kill -9 of a node"
 MAIN = "128 synchronous, 3 partitions"
-ALTER = "setting changes, 64-way"
-ONLY_OWN = (COLD, COMPACTION, IDLE, KILL)  # for clusters that are started here
+MAIN_LOAD = "--concurrency 128 --message-size 1024 --acks all --partitions 3"
+MAIN_COMMAND = f"chronik-bench {MAIN_LOAD} --duration 30s"
+ALTER = "setting changes, 128 outstanding"
+ALTER_64 = "setting changes, 64-way"
+ONLY_OWN = (COLD, TLS, COMPACTION, IDLE, KILL)  # for clusters that are started here
 SLOW = (IDLE, KILL, PYTHON)  # a third of the rounds, and no first round
-NO_RATIO = (ALTER,)  # each broker of Kafka forwards changes over one connection, one at a time, however many clients it has
+NO_RATIO = (ALTER, ALTER_64)  # each broker of Kafka forwards changes over one connection, one at a time, however many clients it has
 TABLE = [  # name, figure (sum: the p50 of each operation, added), arguments of chronik-bench
     (IDLE, "switches", None),  # first, while the nodes have no topics
-    (MAIN, "throughput", "--concurrency 128 --partitions 3"),
+    (MAIN, "throughput", MAIN_LOAD),
+    ("128 synchronous, 3 partitions, acks=1", "throughput", "--concurrency 128 --partitions 3 --acks 1"),
     ("1 synchronous", "p50", "--concurrency 1"),
     ("end to end at 5,000/s", "p99", "--mode e2e --rate 5000"),
     ("transactions of 10 records, 64 clients", "throughput", "--mode transactions --clients 64"),
     (BULK, "throughput", "--async"),
+    ("async 1 KiB, acks=1", "throughput", "--async --acks 1"),
     ("async, 100 partitions, batches of 16 KiB", "throughput", "--async --partitions 100 --batch-bytes 16384 --warmup 4s"),  # Kafka needs seconds for new partitions
     ("async JSON, lz4", "throughput", "--async --payload json --compression lz4"),
     ("async JSON, zstd", "throughput", "--async --payload json --compression zstd"),
     (BESIDE, "p50", "--rate 1000"),
     (JAVA, "throughput", None),
     ("consume from memory", "throughput", f"--mode consume {BACKLOG}"),
+    (TLS, "throughput", f"--mode consume {BACKLOG}"),
     (COLD, "throughput", f"--mode consume {BACKLOG} --messages 500000"),
     (COMPACTION, "seconds", None),
-    (ALTER, "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
+    (ALTER, "throughput", "--mode metadata --ops alter --concurrency 128 --partitions 3"),
     # Deleting many partitions keeps Kafka busy, and a killed JVM is cold, so these come last.
     ("create topic, one by one", "p50", "--mode metadata --ops create --concurrency 1 --partitions 3"),
     (KILL, "gap", "--mode failover"),
@@ -66,6 +75,7 @@ MORE = [  # only with --only. Kafka serves each connection in turn, so rows with
     (BESIDE_ACKS_1, "p50", "--rate 1000"),
     ("async 100 B", "throughput", "--async --message-size 100"),
     ("16 consumers of one topic", "throughput", f"--mode consume {BACKLOG} --fan-out --clients 16"),
+    (ALTER_64, "throughput", "--mode metadata --ops alter --concurrency 64 --partitions 3"),
     ("alter config, 64-way, forwarded", "throughput", counts.FORWARDED),
     ("alter config, 100 topics a request", "throughput", "--mode metadata --ops alter --concurrency 8 --alter-topics 100"),
     ("create topic and see its leaders on every broker, one by one", "sum", "--mode metadata --ops create,visible --concurrency 1 --partitions 3"),
@@ -84,6 +94,7 @@ COUNTS = {  # the rows below a row, for clusters that are started here: title, f
     BULK: [("memory of a node afterwards", "{:,.0f} MiB", counts.memory_mib), ("disk bytes per record byte and replica", "{:.2f}", counts.disk_bytes)],
     **dict.fromkeys(WRITERS, MEANWHILE),
     "consume from memory": [CPU],
+    TLS: [CPU],
     "16 consumers of one topic": [CPU],
     "alter config, 64-way, forwarded": [("read and write calls per change", "{:.1f}", counts.calls)],
 }
@@ -93,14 +104,19 @@ IDLE_STEP = 0.5  # seconds for which the clusters must be idle
 IDLE_CORES = 0.4  # the clusters together use less when they have nothing to do
 IDLE_DISK = 0.1  # share of the time in which their disk is busy then
 FIRST_ROUND = 2  # seconds of the runs that only warm a kind of work
-BULK_LEAD = 1  # seconds for which a bulk writer runs before the producer beside it starts
+BULK_LEAD = 1.5  # seconds for which a bulk writer runs before the producer beside it starts
 BULK_SPARE = 60  # seconds that it may run longer than planned, until that producer has ended
 DISK_RUN = 2  # seconds for which the disk alone is measured
-# Otherwise Kafka deletes the files of a run a minute later, during a run of the other cluster.
-KAFKA_SETTINGS = ["log.segment.delete.delay.ms=1000"]
+REPLICAS = 3  # the default of both clusters that are started here
+KAFKA_SETTINGS = [
+    "log.segment.delete.delay.ms=1000",  # or it deletes the files of a run a minute later, during another one
+    f"default.replication.factor={REPLICAS}",  # for MAIN_COMMAND
+]
+TLS_WARM = 15  # seconds for which Kafka is read over TLS before that row
+TLS_PORTS = 200  # added to --base for the Chronik of that row
+SHARES = {MAIN: 2.5, IDLE: 0.3}  # of --minutes; every other row has 1
 CHRONIK_WARM = 10  # seconds of warming at most for a Chronik that is started here: it only has to fill its write-ahead log
 NOTHING = "nothing was measured"
-DAMAGE = ("lost", "duplicated", "reordered", "corrupt")
 TITLES = {"p50": ", p50", "p99": ", p99", "gap": ": longest time without an acknowledgement of a partition"}
 BEGIN, END = "<!-- side-by-side: begin, written by make bench-compare -->", "<!-- side-by-side: end -->"
 
@@ -114,6 +130,8 @@ def command(a: argparse.Namespace, address: str, arguments: str, seconds: float,
     warmup = "0s" if "--messages" in arguments else f"{a.warmup}s"
     words = [f"{a.bin}/chronik-bench", "-b", address, "--duration", f"{seconds}s", "--warmup", warmup]
     words += ["-o", "json", "-q", "--timeout", "60s", *arguments.split(), *more]
+    if a.ca:
+        words += ["--ca", a.ca]
     if a.replication_factor:
         words += ["--replication-factor", str(a.replication_factor)]
     return words
@@ -130,6 +148,19 @@ def bench(a, address, arguments, seconds, *more):
     """Runs chronik-bench and returns its report, or the reason why there is none."""
     out = subprocess.run(command(a, address, arguments, seconds, *more), capture_output=True, text=True)
     return outcome(out.stdout, out.stderr, out.returncode)
+
+
+def main_row(a: argparse.Namespace, address: str, own: bool) -> Outcome:
+    """Runs MAIN_COMMAND as users type it: with its own warm-up, and without reading back."""
+    words = [f"{a.bin}/chronik-bench", *MAIN_COMMAND.split()[1:], "-b", address, "-o", "json"]
+    is_default = own and a.replication_factor == REPLICAS
+    if a.replication_factor and not is_default:
+        words += ["--replication-factor", str(a.replication_factor)]
+    out = subprocess.run(words, capture_output=True, text=True)
+    report, why = outcome(out.stdout, out.stderr, out.returncode)
+    if report and is_default and report["load"]["replicas"] != REPLICAS:
+        return None, f"the topic had {report['load']['replicas']} replicas"
+    return report, why
 
 
 def flaw(report):
@@ -149,7 +180,9 @@ def warm(a, name, address, most):
             return f"{name} stopped getting faster after {time.monotonic() - begin:.0f} s of load."
         report, why = bench(a, address, "--concurrency 128 --partitions 3", min(8, most))
         if not report:
-            sys.exit(f"{name}: {why}")
+            say(f"{name}: warming: {why}")  # a cluster that stays broken fails in the rows
+            time.sleep(1)
+            continue
         bench(a, address, next(others), 1)
         rates.append(report["result"]["recordsPerSecond"])
         say(f"{name}: warming, {rates[-1]:,.0f}/s")
@@ -159,18 +192,23 @@ def warm(a, name, address, most):
 
 
 def chronik_bench_rows(only):
-    """Returns the rows of chronik-bench that match a regular expression, kill no node and need no second client."""
-    return [(name, figure, arguments) for name, figure, arguments in WORK if re.search(only, name) and arguments and name not in (KILL, *WRITERS)]
+    """Returns the rows of chronik-bench that match a regular expression, kill no node, and need neither a second client nor TLS."""
+    return [(name, figure, arguments) for name, figure, arguments in WORK if re.search(only, name) and arguments and name not in (KILL, TLS, *WRITERS)]
 
 
 def settle(a, cluster):
     """Waits until all nodes are in service, which a topic with a replica on each of them shows."""
+    environment(a, cluster.name, cluster.addresses)
+
+
+def environment(a: argparse.Namespace, name: str, address: str) -> counts.Report:
+    """Returns how chronik-bench describes a cluster, as soon as it can write to a new topic."""
     for _ in range(60):
-        report, why = bench(a, cluster.addresses, "--messages 1", 1)
+        report, why = bench(a, address, "--messages 1", 1)
         if report:
-            return
+            return report["environment"]
         time.sleep(1)
-    sys.exit(f"{cluster.name}: not all nodes are in service: {why}")
+    sys.exit(f"{name}: not all nodes are in service: {why}")
 
 
 def await_idle(a, own, most_bytes=None):
@@ -275,7 +313,7 @@ def beside_bulk(a, address, arguments, writer, seconds):
     """Measures a producer while another one, with the arguments writer, writes as fast as it can. The report
     also has that writer's rate in the producer's measured time, and counts its failed records."""
     with topic(a, address) as small, topic(a, address) as large:
-        words = command(a, address, f"{writer} --topic {large} --interval 250ms", seconds + BULK_SPARE)
+        words = command(a, address, f"{writer} --topic {large} --interval 500ms", seconds + BULK_SPARE)
         with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as bulk:
             try:
                 time.sleep(BULK_LEAD)
@@ -287,8 +325,8 @@ def beside_bulk(a, address, arguments, writer, seconds):
     if why := why or other_why or flaw(other):
         return None, why
     rate = intervals.rate_during(other, report)
-    if rate is None:
-        return None, "the bulk writer did not run for all of the measured time"
+    if not rate:
+        return None, "the bulk writer was not writing in the measured time"
     report["result"]["failed"] += other["result"]["failed"]
     return report | {"bulk": rate}, ""
 
@@ -297,7 +335,9 @@ def counted(a, name, address, cluster, arguments, seconds):
     """Runs chronik-bench, and adds the counts of the row to its report."""
     before = cluster and counts.Usage.of(cluster)
     arguments += "" if "--mode" in arguments else " --verify"
-    if name in WRITERS:
+    if name == MAIN:
+        report, why = main_row(a, address, bool(cluster))
+    elif name in WRITERS:
         report, why = beside_bulk(a, address, arguments, WRITERS[name], seconds)
     else:
         report, why = bench(a, address, arguments, seconds)
@@ -349,7 +389,10 @@ def watched(a, row, name, address, own, seconds):
         report, why = run(a, row, address, own.get(name), seconds)
     except (Exception, SystemExit) as error:
         report, why = None, reason(error)
-    disturbed = quiet.disturbance(before, quiet.Sample.now(), bool(own))
+    after = quiet.Sample.now()
+    disturbed = quiet.disturbance(before, after, bool(own))
+    if report:
+        report["steal"] = quiet.steal(before, after)
     why = why or flaw(report)
     say(f"  {name}: {why or format(value(report, row[1]), ',.2f')}{disturbed and ', disturbed: ' + disturbed}")
     await_idle(a, list(own.values()), size + (256 << 20))
@@ -370,8 +413,8 @@ def folder_of(a, name):
     return os.path.join(a.results, re.sub(r"\W+", "-", name))
 
 
-def measure_row(a, names, row, own, spare):
-    """Measures a row on all clusters in turn, and returns what the table needs of it."""
+def measure_row(a, names, row, own, spare, until):
+    """Measures a row on all clusters in turn, and returns what the table needs of it. until is the end of its share of --minutes."""
     name, figure, arguments = row
     measured = names[:1] if name == PYTHON else names
     whys, checked = {n: [] for n, _ in names}, collections.Counter()
@@ -384,16 +427,16 @@ def measure_row(a, names, row, own, spare):
             report, why, by = watched(a, row, n, address, own, a.seconds if i else min(a.seconds, FIRST_ROUND))
             disturbed = disturbed or bool(by)
             if report and arguments and BACKLOG not in arguments:  # which is read many times, and not compared with what was acknowledged
-                checked.update({k: report["integrity"][k] for k in ("read",) + DAMAGE})
+                checked.update({k: report["integrity"][k] for k in ("read",) + method.DAMAGE})
             if why and (i or why != NOTHING):  # also of discarded pairs; the first round may be too short for a cold cluster
                 whys[n].append(why)
             if not why:
                 reports[n] = report
         return reports, disturbed
 
-    if name not in SLOW + (JAVA, COMPACTION):
+    if name not in SLOW + (JAVA, COMPACTION, MAIN):  # the load of MAIN has warmed the clusters
         pair(0)
-    kept, discarded = quiet.pairs(pair, max(1, a.rounds // 3) if name in SLOW else a.rounds, spare)
+    kept, discarded = quiet.pairs(pair, max(1, a.rounds // 3) if name in SLOW else a.rounds, spare, until)
     reports = {n: [p[n] for p in kept or discarded if n in p] for n, _ in names}
     for n, some in reports.items():
         for i, report in enumerate(some, 1):
@@ -404,7 +447,33 @@ def measure_row(a, names, row, own, spare):
     cells += ["-" if name in NO_RATIO else ratio(a, folder_of(a, name), names[0][0], n, figure, medians) for n, _ in names[1:]]
     rounds = str(len(kept)) + (f", {len(discarded)} discarded" if discarded else "") if kept else f"**{len(discarded)}, all disturbed**"
     return {"lines": [[name + TITLES.get(figure, ""), *cells, rounds]] + (count_lines(name, reports.values()) if own else []), "checked": checked,
+            "steal": max((r["steal"] for rs in reports.values() for r in rs), default=0),
             "discarded": len(discarded), "good": bool(kept) and not any(whys.values()) and not any(r["result"]["failed"] for rs in reports.values() for r in rs)}
+
+
+def measure_tls(
+    a: argparse.Namespace, row: Row, own: dict[str, clusters.Cluster], spare: quiet.Spare, until: float
+) -> counts.Report:
+    """Is measure_row for the row TLS. The warm Kafka has a second listener for it. Nodes of Chronik that
+    have a certificate also use it between them, which would slow down the other rows, so new ones are started."""
+    kafka = own["Kafka"]
+    secure = copy.copy(a)
+    secure.ca = f"{kafka.second_certs}/ca.crt"
+    with clusters.Chronik(os.path.dirname(kafka.work), a.base + TLS_PORTS, a.bin, kafka.second_certs) as chronik:
+        settle(secure, chronik)
+        bench(secure, chronik.addresses, FILL, 600)  # if it fails, so does the row
+        if a.warm:
+            bench(secure, kafka.second_addresses, row[2], min(a.warm, TLS_WARM))
+        await_idle(a, [chronik, kafka])
+        names = [("Chronik", chronik.addresses), ("Kafka", kafka.second_addresses)]
+        return measure_row(secure, names, row, own | {"Chronik": chronik}, spare, until)
+
+
+def end_of_share(a: argparse.Namespace, rows: list[Row]) -> float:
+    """Returns when the first of the remaining rows has used its share of what is left of --minutes."""
+    shares = [SHARES.get(name, 1) for name, _, _ in rows]
+    now = time.monotonic()
+    return now + (a.deadline - now) * shares[0] / sum(shares)
 
 
 def measure(a, names, rows, own, setting):
@@ -421,9 +490,13 @@ def measure(a, names, rows, own, setting):
             try:
                 for c in own.values():
                     c.revive()
-                result = measure_row(a, names, row, own, spare)
+                until = end_of_share(a, rows[rows.index(row):])
+                if row[0] == TLS:
+                    result = measure_tls(a, row, own, spare, until)
+                else:
+                    result = measure_row(a, names, row, own, spare, until)
             except (Exception, SystemExit) as error:
-                result = {"lines": [[row[0], f"**did not finish**: {reason(error)}"]], "checked": {}, "discarded": 0, "good": False}
+                result = {"lines": [[row[0], f"**did not finish**: {reason(error)}"]], "checked": {}, "steal": 0, "discarded": 0, "good": False}
             with open(os.path.join(folder_of(a, row[0]), "row"), "w") as f:
                 json.dump(result | setting, f)
             say("\n".join(map(line, result["lines"])))
@@ -436,17 +509,23 @@ def measure(a, names, rows, own, setting):
     return good
 
 
-def describe(a, names, sync, warmed):
-    """Returns the setting of the rows that are measured now."""
-    environments = {}
-    for n, address in names:
-        report, why = bench(a, address, "--messages 1", 1)
-        environments[n] = report["environment"] if report else sys.exit(f"{n}: {why}")
+def describe(a, names, own, sync, warmed):
+    """Returns the setting of the rows that are measured now, for method.statement."""
+    environments = {n: environment(a, n, address) for n, address in names}
+    if own:  # chronik-bench can only guess the release from the APIs
+        environments["Kafka"]["server"] = f"Apache Kafka {clusters.kafka_release()}"
     e = environments[names[0][0]]
-    test = "Ratios have 95 % confidence intervals" if a.rounds > 3 else "These are too few for a significance test"
-    return {"names": [n for n, _ in names], "servers": "; ".join(f"{e['server']}, {e['brokers']} nodes" for e in environments.values()) + ".",
-            "method": "\n".join([f"`{shlex.join(['bench/side-by-side.py'] + sys.argv[1:])}`", f"on {e['cpu']}, {e['cores']} cores, {e['memoryBytes'] / 2**30:.1f} GiB, Linux {e['kernel']}.",
-                                 sync, *warmed, f"Figures are medians of runs of {a.seconds:g} s. {test}; bold ratios are worse."])}
+    return {
+        "names": [n for n, _ in names],
+        "servers": " and ".join(f"{e['server']} ({e['brokers']} nodes)" for e in environments.values()),
+        "machine": f"{e['cpu']}, {e['cores']} cores, {e['memoryBytes'] / 2**30:.1f} GiB, Linux {e['kernel']}",
+        "own": bool(own),
+        "disk": sync,
+        "settings": a.kafka_setting,
+        "warmed": warmed,
+        "seconds": a.seconds,
+        "othersJudged": bool(own) and quiet.sees_everything(),
+    }
 
 
 def line(cells):
@@ -455,7 +534,7 @@ def line(cells):
 
 def table(a, rows):
     """Returns the table of the rows that are saved in --results."""
-    saved, lines, checked = [], [], collections.Counter()
+    saved, lines, main_measured = [], [], False
     for name, figure, _ in sorted(rows, key=lambda row: row[0] == IDLE):
         try:
             with open(os.path.join(folder_of(a, name), "row")) as f:
@@ -464,17 +543,11 @@ def table(a, rows):
             lines.append([name + TITLES.get(figure, ""), "not measured", "not measured"])
             continue
         lines += saved[-1]["lines"]
-        checked.update(saved[-1]["checked"])
+        main_measured = main_measured or name == MAIN
     names = saved[0]["names"] if saved else ["Chronik", "Kafka"]
     head = ["work", *names, *(f"{names[0]} / {n}" for n in names[1:]), "rounds"]
     text = "\n".join([line(head), "|---" * len(head) + "|", *(line(cells + [""] * (len(head) - len(cells))) for cells in lines)]) + "\n"
-    if not saved:
-        return text
-    servers, methods = (list(dict.fromkeys(row[key] for row in saved)) for key in ("servers", "method"))
-    text = "\n".join(["**The rows are from different builds.**"] * (len(servers) > 1) + servers + methods) + "\n\n" + text
-    rule = f"steal time above {quiet.MOST_STEAL * 100:g} % or other load above {quiet.MOST_OTHER_CORES:g} cores"
-    return (text + f"\nRounds discarded for {rule}: {sum(row['discarded'] for row in saved)}.\n"
-            + f"{checked['read']:,} acknowledged records were read back: " + ", ".join(f"{k} {checked[k]:,}" for k in DAMAGE) + ".\n")
+    return f"{text}\n{method.statement(saved, MAIN_COMMAND if main_measured else '')}" if saved else text
 
 
 @contextlib.contextmanager
@@ -505,15 +578,18 @@ def options():
     p.add_argument("--warm", type=float, default=900, help="seconds after which warming a cluster ends in any case; 0 for clusters that are warm")
     p.add_argument("--idle", type=int, default=60, help="seconds to wait at most after each run until the clusters are idle")
     p.add_argument("--spare", type=float, default=900, help="seconds in all for rounds that replace disturbed ones")
+    p.add_argument("--minutes", type=float, default=math.inf, help="time for the whole run: a row that has used its share gets no further rounds")
     p.add_argument("--write", metavar="FILE", help="replace the table in this document, such as docs/reference/performance.md")
     p.add_argument("--results", default="dist/side-by-side", metavar="DIR", help="where the reports of all runs are kept")
     p.add_argument("--bin", default="bin", help="folder of the binaries")
     p.add_argument("--work", help="folder for the data of both clusters (default: the system's temporary folder)")
-    p.add_argument("--base", type=int, default=23000, help="ports: +1 to +23 for Chronik, +101 to +113 for Kafka")
+    p.add_argument("--base", type=int, default=23000, help="ports: +1 to +23 for Chronik, +101 to +123 for Kafka, +201 to +223 for TLS")
     p.add_argument("--kafka-setting", action="append", default=[], metavar="KEY=VALUE", help="such as log.flush.interval.messages=1, which makes Kafka sync every batch")
     p.add_argument("--replication-factor", type=int, default=0, help="of every topic (default: 3 for clusters started here, else that of the cluster)")
     p.add_argument("clusters", nargs="*", metavar="NAME=HOST:PORT")
+    p.set_defaults(ca=None)
     a = p.parse_args()
+    a.deadline = time.monotonic() + a.minutes * 60
     if a.rounds < 1 or a.seconds <= 0:
         p.error("--rounds and --seconds must be above 0")
     return a
@@ -525,7 +601,13 @@ def main():
     if a.list or not rows:
         print("\n".join(w[0] + ("" if w in TABLE else " (not in the table)") for w in WORK))
         sys.exit(0 if a.list else f"--only {a.only}: no row matches; all rows are above")
-    good = a.report or start(a, rows)
+    try:
+        good = a.report or start(a, rows)
+    except (KeyboardInterrupt, Exception, SystemExit) as error:
+        say(traceback.format_exc() if isinstance(error, Exception) else str(error) or "interrupted")
+        good = False
+    if not any(os.path.exists(os.path.join(folder_of(a, w[0]), "row")) for w in rows):
+        sys.exit(f"{a.results} has none of the rows, so no table is written")
     whole = a.append or a.report or not a.only  # some rows must not replace the whole table
     text = table(a, TABLE if a.append or a.report else rows)
     if a.write and whole:
@@ -537,19 +619,20 @@ def main():
 
 def start(a, rows):
     """Measures rows, on new clusters unless some are given. It reports whether all went well."""
+    for w in rows if a.only or a.append else WORK:  # or a run that is interrupted would write rows of an earlier one
+        shutil.rmtree(folder_of(a, w[0]), ignore_errors=True)
     if any(w[0] == PYTHON for w in rows):
         python_topics.install()  # fails now instead of at the end
-    for w in () if a.only or a.append else WORK:  # or a run that is interrupted would leave rows of an earlier one
-        shutil.rmtree(folder_of(a, w[0]), ignore_errors=True)
     with tempfile.TemporaryDirectory(prefix="side-by-side-", dir=a.work) as work:
-        sync = "Overwriting 4 KiB with fdatasync took {:.2f} ms (p50) and {:.2f} ms (p99)".format(*sync_times(work))
-        sync += f", and three writers synced {disk.sync_rate(work, DISK_RUN) / 1e6:,.0f} MB/s."
-        if a.clusters or not quiet.sees_everything():
-            sync += " Other load was not judged, only steal time."
+        os.sync()
+        sync = "{:.2f} ms (p50) and {:.2f} ms (p99)".format(*sync_times(work))
+        sync += f", and three writers synced {disk.sync_rate(work, DISK_RUN) / 1e6:,.0f} MB/s"
         if a.clusters:
             return compare(a, [tuple(c.split("=", 1)) for c in a.clusters], rows, sync, {})
-        a.replication_factor = a.replication_factor or 3
-        own = [clusters.Chronik(work, a.base, a.bin), clusters.Kafka(work, a.base + 100, KAFKA_SETTINGS + a.kafka_setting)]
+        a.replication_factor = a.replication_factor or REPLICAS
+        certs = clusters.create_certs(a.bin, work)
+        kafka = clusters.Kafka(work, a.base + 100, KAFKA_SETTINGS + a.kafka_setting, second_certs=certs)
+        own = [clusters.Chronik(work, a.base, a.bin), kafka]
         with running(own):
             return compare(a, [(c.name, c.addresses) for c in own], rows, sync, {c.name: c for c in own})
 
@@ -558,7 +641,8 @@ def compare(a, names, rows, sync, own):
     for c in own.values():
         settle(a, c)
     warmed = [warm(a, n, address, min(a.warm, CHRONIK_WARM) if own and n == "Chronik" else a.warm) for n, address in names if a.warm]
-    setting = describe(a, names, sync, warmed)
+    setting = describe(a, names, own, sync, warmed)
+    os.sync()
     await_idle(a, list(own.values()))
     return measure(a, names, rows, own, setting)
 

@@ -35,3 +35,6 @@ class Rule(unittest.TestCase):
         self.assertEqual(numbers(set(range(99)), 1000), ([], [1, 2, 3, 4, 5, 6]))
         self.assertEqual(numbers({2}, 0), ([1, 3], [2]))
         self.assertEqual(numbers({1, 2}, 1e-12), ([3, 4], [1, 2]))
+
+    def test_a_row_without_time_gets_one_pair_that_counts(self) -> None:
+        self.assertEqual(quiet.pairs(lambda i: (i, i == 1), 3, quiet.Spare(1000), until=0), ([2], [1]))

@@ -2,7 +2,7 @@
 """Measures what TLS costs: three nodes each of Chronik and of Apache Kafka, with TLS on all connections and without.
 
 The four clusters run side by side and are measured in turn, after the JVMs are warm. Prints a table of medians."""
-import argparse, contextlib, os, statistics, subprocess, sys, tempfile
+import argparse, contextlib, statistics, sys, tempfile
 
 import clusters
 
@@ -24,9 +24,7 @@ def main():
     p.add_argument("--base", type=int, default=22000, help="first port")
     a = p.parse_args()
     with tempfile.TemporaryDirectory(prefix="tls-cost-") as work, contextlib.ExitStack() as running:
-        certs = os.path.join(work, "certs")
-        for command in ["create-ca"] + [f"create-node --id {n} --host 127.0.0.1" for n in clusters.NODES]:
-            subprocess.run([f"{a.bin}/chronikctl", "cert", *command.split(), "--dir", certs], check=True, stdout=subprocess.DEVNULL)
+        certs = clusters.create_certs(a.bin, work)
         all = [clusters.Chronik(work, a.base, a.bin), clusters.Chronik(work, a.base + 100, a.bin, certs),
                clusters.Kafka(work, a.base + 200), clusters.Kafka(work, a.base + 300, certs=certs)]
         for c in all:
