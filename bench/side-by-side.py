@@ -112,9 +112,9 @@ KAFKA_SETTINGS = [
     "log.segment.delete.delay.ms=1000",  # or it deletes the files of a run a minute later, during another one
     f"default.replication.factor={REPLICAS}",  # for MAIN_COMMAND
 ]
-TLS_WARM = 15  # seconds for which Kafka is read over TLS before that row
+TLS_WARM_RUNS = 10  # of 4 s, at most: a JVM encrypts slowly until it has compiled its ciphers
 TLS_PORTS = 200  # added to --base for the Chronik of that row
-SHARES = {MAIN: 2.5, IDLE: 0.3}  # of --minutes; every other row has 1
+SHARES = {MAIN: 2.5, TLS: 2, IDLE: 0.3}  # of --minutes; every other row has 1
 CHRONIK_WARM = 10  # seconds of warming at most for a Chronik that is started here: it only has to fill its write-ahead log
 NOTHING = "nothing was measured"
 TITLES = {"p50": ", p50", "p99": ", p99", "gap": ": longest time without an acknowledgement of a partition"}
@@ -451,6 +451,18 @@ def measure_row(a, names, row, own, spare, until):
             "discarded": len(discarded), "good": bool(kept) and not any(whys.values()) and not any(r["result"]["failed"] for rs in reports.values() for r in rs)}
 
 
+def warm_tls(a: argparse.Namespace, address: str, arguments: str) -> bool:
+    """Reads until two runs in a row are less than 5 % faster than the best before them, and reports whether that happened."""
+    rates = []
+    for _ in range(TLS_WARM_RUNS):
+        report, _ = bench(a, address, arguments, 4, "--warmup", "0s")
+        rates.append(report["result"]["recordsPerSecond"] if report else 0)
+        say(f"Kafka: warming TLS, {rates[-1]:,.0f}/s")
+        if len(rates) > 3 and max(rates[-2:]) < 1.05 * max(rates[:-2]):
+            return True
+    return False
+
+
 def measure_tls(
     a: argparse.Namespace, row: Row, own: dict[str, clusters.Cluster], spare: quiet.Spare, until: float
 ) -> counts.Report:
@@ -462,11 +474,13 @@ def measure_tls(
     with clusters.Chronik(os.path.dirname(kafka.work), a.base + TLS_PORTS, a.bin, kafka.second_certs) as chronik:
         settle(secure, chronik)
         bench(secure, chronik.addresses, FILL, 600)  # if it fails, so does the row
-        if a.warm:
-            bench(secure, kafka.second_addresses, row[2], min(a.warm, TLS_WARM))
+        is_warm = a.warm and warm_tls(secure, kafka.second_addresses, row[2])
         await_idle(a, [chronik, kafka])
         names = [("Chronik", chronik.addresses), ("Kafka", kafka.second_addresses)]
-        return measure_row(secure, names, row, own | {"Chronik": chronik}, spare, until)
+        result = measure_row(secure, names, row, own | {"Chronik": chronik}, spare, until)
+    if not is_warm:
+        result["lines"][0][2] += " **may not be warm**"  # the cell of Kafka
+    return result
 
 
 def end_of_share(a: argparse.Namespace, rows: list[Row]) -> float:
