@@ -62,8 +62,8 @@
 //
 // Lock order: mendState.mu; Set.applying; Replica.receiving; Replica.mu; then any one of Set.mu, Set.peersMu, sender.mu,
 // receiver.mu, commitWakes.mu, admission.mu, copies.mu, throttles.mu, pace.mu and the log's locks. No other lock is acquired while one of the last
-// group is held, except receiver.mu under Set.peersMu. The log's hook (Replica.durable) acquires Replica.mu, so
-// the log does not call it during a change of the log.
+// group is held, except receiver.mu under Set.peersMu, and WatchGroup.mu, which is last of all.
+// The log's hook (Replica.durable) acquires Replica.mu, so the log does not call it during a change of the log.
 //
 // Goroutines. Set.Run starts one goroutine each for expired waits, dropped logs, offline logs, ISRs, repairs of followers and of leaders,
 // credits, throttles, comparisons, markers of stored transactions and log starts of tiered mirrors. Per other node and stream class it runs one sender, plus one goroutine that reads
@@ -73,7 +73,7 @@
 //
 // Files: set.go (the table, metadata deltas, drops), view.go (a partition's state in an image), replica.go
 // (append, reads), role.go (changes of role), role_changes.go (only for the partitions that have changed),
-// waiter.go (waits for the high watermark and for data to fetch), config.go (topic
+// waiter.go (waits for the high watermark and for data to fetch), watch_group.go (for fetch sessions), config.go (topic
 // settings to log settings); leader: push.go, isr.go; heavy writers: admit.go;
 // planned changes of leader: handover.go; follower:
 // follow.go, full.go; streams: peers.go, sender*.go, receiver.go, pieces.go, wire.go; limits of copies (G5): credit.go,

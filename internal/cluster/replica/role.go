@@ -50,6 +50,7 @@ func (r *Replica) update(v *core.View, leads bool) (follows bool, err error) {
 	}
 	r.endRenewal()
 	if err != nil {
+		r.wakeFetches() // it no longer leads
 		return false, err
 	}
 	r.mu.Lock()

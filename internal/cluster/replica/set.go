@@ -255,6 +255,7 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	for _, h := range d.Heads {
 		if r := s.Get(h.Topic.ID, h.Partition); r != nil {
 			r.setHead(h.New)
+			r.wakeFetches() // the head has the log start of a tiered partition
 		}
 	}
 	if registered := s.isRegistered(cur); registered != s.registered {

@@ -3,7 +3,6 @@ package replica
 import (
 	"sync"
 
-	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
@@ -94,26 +93,7 @@ func (w *Watch) mark() *FetchWaiter {
 	return g.waiter
 }
 
-// NotifyWatches reports the changes of an image for which Apply wakes no fetch: a new head, which
-// has the log start of a tiered partition, and a change of role that has failed halfway. It is a
-// metalog subscriber, and must follow Apply.
-func (s *Set) NotifyWatches(_, _ *metadata.Image, d *metadata.Delta) {
-	s.applying.Lock()
-	failed := s.offline
-	s.applying.Unlock()
-	if failed {
-		for _, r := range s.All() {
-			r.wakeFetches()
-		}
-		return
-	}
-	for _, h := range d.Heads {
-		if r := s.Get(h.Topic.ID, h.Partition); r != nil {
-			r.wakeFetches()
-		}
-	}
-}
-
+// wakeFetches notifies the fetches and sessions that watch the replica.
 func (r *Replica) wakeFetches() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -55,10 +55,16 @@ func TestWatchGroupReportsChangedReplicas(t *testing.T) {
 	wantChanged(t, &g, "watched after its deletion", "b")
 
 	g.Watch(a, "a")
-	c.set.NotifyWatches(nil, c.im, &metadata.Delta{})
+	c.topic("c", 9, led)
 	wantChanged(t, &g, "after an unrelated image")
-	c.set.offline = true // a change of role has failed before it could wake anything
-	c.set.NotifyWatches(nil, c.im, &metadata.Delta{})
+	next := *a.view
+	next.LeaderEpoch++
+	if err := a.log.NoteLeaderEpoch(next.LeaderEpoch + 1); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := a.update(&next, true); err == nil {
+		t.Fatal("the replica leads in an epoch before that of its log")
+	}
 	wantChanged(t, &g, "after a failure", "a")
 
 	if a.watches != nil || b.watches != nil {

@@ -197,7 +197,6 @@ func (n *trioNode) open(founders []metalog.Member) net.Listener {
 	n.sessions = session.NewSessions(session.SessionsOptions{Controller: n.ctl})
 	n.meta.SubscribeRole(n.ctl.Lead)
 	n.meta.Subscribe(replicas.Apply)
-	n.meta.Subscribe(replicas.NotifyWatches)
 	n.meta.Subscribe(func(_, cur *metadata.Image, _ *metadata.Delta) {
 		for _, other := range n.trio.nodes {
 			if !n.off.Load() && !other.off.Load() {

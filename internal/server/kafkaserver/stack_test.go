@@ -101,7 +101,6 @@ func newStackWith(t testing.TB, l Limits, kafka map[string]string) *stack {
 			return im.Config(metadata.ResourceTopic, topic)[name]
 		}})
 	meta.Subscribe(replicas.Apply)
-	meta.Subscribe(replicas.NotifyWatches)
 	leads := make(chan struct{}, 1)
 	meta.SubscribeRole(func(is bool, _ uint64) {
 		if is {

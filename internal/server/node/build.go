@@ -165,7 +165,6 @@ func (n *Node) build(context.Context) error {
 	n.buildTransactions()
 	n.followCleanerSettings()
 	n.meta.Subscribe(n.replicas.Apply)
-	n.meta.Subscribe(n.replicas.NotifyWatches)
 	n.meta.Subscribe(n.controller.Apply)
 	n.meta.SubscribeRole(n.controller.Lead)
 	n.meta.Subscribe(n.groups.Apply)
