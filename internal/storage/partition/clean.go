@@ -125,7 +125,7 @@ func (s *Store) cleanLog(l *Log) (done bool, err error) {
 	began := time.Now()
 	r, done, err := s.beginClean(l)
 	if r == nil {
-		return done, err
+		return done, worse(err, s.freeReplaced(l))
 	}
 	if err := r.findLatest(); err != nil {
 		return false, r.outcome(err)
@@ -142,6 +142,15 @@ func (s *Store) cleanLog(l *Log) (done bool, err error) {
 	s.logger.Debug("partition compacted", "partition", l.id.String(), "clean", r.clean, "purge", r.purge, "keys", len(r.latest),
 		"removed_records", r.removed, "removed_bytes", r.bytesRemoved, "took", time.Since(began))
 	return done, nil
+}
+
+// freeReplaced removes the log's obsolete segments now, because the cleaner may need their space
+// next. A damaged file does not stop the cleaner: the background removal retries and reports it.
+func (s *Store) freeReplaced(l *Log) error {
+	if err := s.removeObsolete(l.id); !isDamage(err) {
+		return err
+	}
+	return nil
 }
 
 // outcome wraps the error of a run. It returns nil if a change of the log has invalidated the run; the next run starts over.
@@ -179,8 +188,8 @@ func (s *Store) beginClean(l *Log) (r *cleanRun, done bool, err error) {
 	s.maint.Lock()
 	defer s.maint.Unlock()
 	if idle {
-		err := s.removeReplaced(l)
-		return nil, len(l.replaced) == 0, err
+		s.removeReplaced(l)
+		return nil, len(l.replaced) == 0, nil
 	}
 	if err = s.roomToClean(l.unwrittenBytes()); err == nil {
 		err = s.materializeSome(l, allBytes, r.clean)
@@ -202,7 +211,7 @@ func (r *cleanRun) ready() bool {
 	return r.l.segEnd.Load() >= r.clean && (r.l.active.base >= r.clean || r.l.active.bytes == 0)
 }
 
-// saveState makes the current list of segments durable, and removes files that were replaced before. Store.maint is held.
+// saveState makes the current list of segments durable, so that replaced segments can be removed. Store.maint is held.
 func (s *Store) saveState(l *Log) error {
 	if err := s.renewState(l, 0); err != nil {
 		return err
@@ -213,5 +222,6 @@ func (s *Store) saveState(l *Log) error {
 	for _, v := range l.replaced {
 		v.durable = true
 	}
-	return s.removeReplaced(l)
+	s.removeReplaced(l)
+	return nil
 }

@@ -248,5 +248,8 @@ func (r *cleanRun) replace(segs []*segment.Segment, limit int64) (n int, err err
 	if err != nil {
 		return 0, errors.Join(err, w.discard())
 	}
-	return n, r.publish(w, segs[:n])
+	if err := r.publish(w, segs[:n]); err != nil {
+		return 0, err
+	}
+	return n, r.s.freeReplaced(r.l)
 }

@@ -33,6 +33,9 @@ func (r *cleanRun) create(old *segment.Segment) (*cleanedSegment, error) {
 	if err := r.setPoints(func() {}); err != nil {
 		return nil, err
 	}
+	if err := r.l.clearName(seg.Name); err != nil {
+		return nil, err
+	}
 	// A crash may have orphaned this file: recovery finds segments only by their .log files.
 	if err := r.s.fs.Remove(seg.Path + segment.AbortedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("create segment %s: %w", seg.Path, err)
@@ -235,7 +238,7 @@ func (r *cleanRun) keepAborted(w *cleanedSegment, old []*segment.Segment) error 
 	return nil
 }
 
-// publish replaces segments of the log by a finished one (K8), in the list, in a durable State, and then on disk.
+// publish replaces segments of the log by a finished one (K8), in the list and in a durable State.
 func (r *cleanRun) publish(w *cleanedSegment, old []*segment.Segment) error {
 	s, l := r.s, r.l
 	s.maint.Lock()

@@ -23,14 +23,15 @@
 //  8. Corrupt data is reported, never truncated and never served.
 //  9. Index memory, open files, producers, carried bytes and the bytes admitted above the high watermark are bounded.
 //  10. Data from before a Reset never reappears: files are removed once the Reset is durable, and no segment is created
-//     before they are removed.
+//     before the old ones between the log's first segment and its own base offset are removed.
 //  11. Code that works on a log without its mutex checks viewGen before its result is used. If it has changed, there was a
 //     Reset, a truncation below the high watermark, or a log start beyond the segments.
 //
 // Concurrency: one mutex per Log guards its fields; offsets that others poll are atomics. The mutex is held while
 // records are appended to the WAL, but not while files are read or written, except to place a batch. Store.maint serializes everything else that
-// writes or deletes segment files, except that the cleaner writes new ones without it, and readers repair indexes. Its
-// holder may write the segments of several logs in parallel, and waits for all of them. Lock order: Log.rewriting, Store.maint,
+// writes segment files, except that the cleaner writes new ones without it, and readers repair indexes. Obsolete segments
+// are removed without it, each under its own mutex, which comes after Store.maint in the lock order. The holder of
+// Store.maint may write the segments of several logs in parallel, and waits for all of them. Lock order: Log.rewriting, Store.maint,
 // Log.segMu, Log.mu, Store.mu, then the WAL's. Log.durableMu and the mutexes of package segment are leaves.
 //
 // Files: api.go (types, errors), log.go (the struct, offsets), append.go, replicate.go (followers: appends, Reset,
@@ -38,7 +39,8 @@
 // checksums), inspect.go (stopped nodes), extent.go (sizes before reading), lookup.go (timestamps), lineage.go
 // (leader epochs), producer.go (idempotence), producer_window.go (the last batches of a producer), producer_order.go (eviction
 // within a log), producer_budget.go (eviction within the node), progress.go (pausing a producer), uncommitted.go (limits above the high watermark), record.go (WAL
-// payloads), replay.go (recovery), move_watch.go (who is notified when the start moves), store.go, drop.go, reclaim.go (space of dropped logs),
+// payloads), replay.go (recovery), move_watch.go (who is notified when the start moves), store.go, drop.go,
+// drop_renew.go (keeping Drop records in the WAL), reclaim.go (space of dropped logs), obsolete.go (removing segments),
 // maintain.go (Run), tails.go (which logs to write), group.go and buffers.go (several at once), materialize.go (WAL to segments),
 // pace.go (those writes give way to commits), space.go and clean_space.go (a disk that fills up),
 // roll.go (where a segment ends), place.go (batches that go straight to a segment), place_write.go (writes that may hang),

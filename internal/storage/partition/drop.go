@@ -14,7 +14,7 @@ import (
 )
 
 // Drop durably removes partitions, then their directories. It skips IDs that do not exist. One sync of the WAL covers
-// all of them, and the maintenance can run between the removals of two directories.
+// all of them, and the maintenance continues while their segments are removed.
 func (s *Store) Drop(ids ...ID) error {
 	var errs []error
 	var dropped []*Log
@@ -39,6 +39,8 @@ func (s *Store) Drop(ids ...ID) error {
 	for _, l := range dropped {
 		if s.closeSegments(l) {
 			withFiles = append(withFiles, l.id)
+		} else {
+			s.finishDrops(l.id)
 		}
 	}
 	return errors.Join(append(errs, s.removeOrRetry(withFiles))...)
@@ -47,11 +49,13 @@ func (s *Store) Drop(ids ...ID) error {
 // removeOrRetry is removeDirs, which removeLeftovers repeats after an error.
 func (s *Store) removeOrRetry(ids []ID) error {
 	err := s.removeDirs(ids)
-	if err != nil {
-		s.space.mu.Lock()
-		defer s.space.mu.Unlock()
-		s.space.leftovers = append(s.space.leftovers, ids...)
+	if err == nil {
+		s.finishDrops(ids...)
+		return nil
 	}
+	s.space.mu.Lock()
+	defer s.space.mu.Unlock()
+	s.space.leftovers = append(s.space.leftovers, ids...)
 	return err
 }
 
@@ -84,6 +88,7 @@ func (s *Store) forget(id ID) (*Log, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.logs, id)
+	s.beginDrop(l)
 	if l.heapIndex >= 0 {
 		heap.Remove(&s.byNeed, l.heapIndex)
 	}
@@ -171,7 +176,7 @@ func (s *Store) topicsOnDisk() (map[uuid.UUID]bool, error) {
 }
 
 // usesDir reports whether a dropped partition was recreated and uses its directory again. Its first segment has then
-// emptied it. Store.maint is held.
+// made the old ones obsolete. Store.maint is held.
 func (s *Store) usesDir(id ID) bool {
 	l := s.Get(id)
 	if l == nil {
@@ -181,7 +186,7 @@ func (s *Store) usesDir(id ID) bool {
 	return segs == nil || len(*segs) > 0
 }
 
-// removeDir removes a dropped partition's directory, unless it is in use again.
+// removeDir removes a dropped partition's directory after its segments, unless it is in use again.
 func (s *Store) removeDir(id ID) (removed bool, err error) {
 	s.maint.Lock()
 	defer s.maint.Unlock()

@@ -194,14 +194,11 @@ func (r *Inspected) segmentBatches(take func(*recordbatch.Batch) error) error {
 	if err != nil {
 		return err
 	}
-	names, _ = currentSegments(names, r.log.recorded, active.base)
+	names, _ = currentSegments(names, r.log.recorded, r.Start, active.base)
 	if err := checkCover(names, r.Start, r.SegmentEnd, active); err != nil {
 		return err
 	}
-	for i, name := range names {
-		if i+1 < len(names) && names[i+1].Base <= r.Start {
-			continue // deleted by retention
-		}
+	for _, name := range names {
 		size, recorded, sum := int64(-1), uint32(0), uint32(0)
 		if name.Base == active.base {
 			size = active.bytes

@@ -88,6 +88,7 @@ func (s *Store) runRemoval(ctx context.Context) {
 	defer retention.Stop()
 	retry := time.NewTicker(removalRetry)
 	defer retry.Stop()
+	resume := sync.OnceFunc(s.resumeRemovals) // not at once, because the start needs the disk
 	var complainedAt time.Time
 	for {
 		remove := s.trimPending
@@ -97,6 +98,7 @@ func (s *Store) runRemoval(ctx context.Context) {
 		case <-retention.C:
 			remove = s.applyRetention
 		case <-retry.C:
+			resume()
 			s.removeLeftovers()
 		case <-s.cleanup:
 		}

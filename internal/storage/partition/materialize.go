@@ -328,9 +328,11 @@ func (m *materializer) roll(base int64) error {
 	dir := m.l.dir()
 	first := len(m.segs) == 0
 	if first {
-		if err := m.emptyDir(dir); err != nil {
+		if err := m.takeOverDir(dir, base); err != nil {
 			return err
 		}
+	} else if err := m.l.clearOffsets(m.last.Base, base); err != nil {
+		return err
 	}
 	seg := segment.New(dir, base)
 	seg.OpenedMs = s.opts.Now().UnixMilli()
@@ -349,8 +351,9 @@ func (m *materializer) roll(base int64) error {
 	return nil
 }
 
-// emptyDir creates the partition's directory and removes what an earlier residency may have left there.
-func (m *materializer) emptyDir(dir string) error {
+// takeOverDir prepares the partition's directory for a first segment at offset base. All segments
+// that it finds there are obsolete.
+func (m *materializer) takeOverDir(dir string, base int64) error {
 	fsys := m.l.store.fs
 	if err := fsys.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("make directory of %s: %w", m.l.id, err)
@@ -359,12 +362,16 @@ func (m *materializer) emptyDir(dir string) error {
 	if err != nil {
 		return fmt.Errorf("list directory of %s: %w", m.l.id, err)
 	}
+	m.l.store.removeLater(m.l.id, segmentsIn(dir, names))
+	// The old segment before base may have offsets above it. It must not stand in for the new
+	// segment if that is lost.
+	first := base
 	for _, name := range names {
-		if err := segment.Remove(fsys, name.In(dir).Path); err != nil {
-			return fmt.Errorf("empty directory of %s: %w", m.l.id, err)
+		if name.Base < base {
+			first = name.Base
 		}
 	}
-	return nil
+	return m.l.clearOffsets(first, base)
 }
 
 // finish writes and syncs the rest of the last segment.

@@ -26,22 +26,29 @@ type filedPieces struct {
 	segs   *[]*segment.Segment // every write to segments replaces this list
 	pieces []piece
 	err    error
+	// modifiedMs has the times of the last writes to sealed segments without timestamps.
+	modifiedMs map[*segment.Segment]int64
 }
 
 // readFiledPieces reads the pieces of the segments. It needs no lock, which matters because it opens each of them after a start.
-func (l *Log) readFiledPieces() (f filedPieces) {
+func (l *Log) readFiledPieces() filedPieces {
+	f := filedPieces{modifiedMs: map[*segment.Segment]int64{}}
+	f.read(l)
+	return f
+}
+
+func (f *filedPieces) read(l *Log) {
 	if _, f.err = l.segments(); f.err == nil {
 		f.segs = l.segs.Load()
-		f.pieces, f.err = l.segmentPieces()
+		f.pieces, f.err = l.segmentPieces(f.modifiedMs)
 	}
-	return f
 }
 
 // pieces returns the parts of the log. It uses filed unless the segments have changed since; those that were there already
 // are not read again. Store.maint is held.
 func (l *Log) pieces(cfg *LogConfig, filed filedPieces) ([]piece, error) {
 	if filed.segs != l.segs.Load() {
-		filed = l.readFiledPieces()
+		filed.read(l)
 	}
 	out, err := filed.pieces, filed.err
 	if err != nil {
@@ -65,7 +72,7 @@ func (l *Log) pieces(cfg *LogConfig, filed filedPieces) ([]piece, error) {
 	return out, nil
 }
 
-func (l *Log) segmentPieces() ([]piece, error) {
+func (l *Log) segmentPieces(modifiedMs map[*segment.Segment]int64) ([]piece, error) {
 	segs, err := l.segments()
 	if err != nil {
 		return nil, err
@@ -83,12 +90,17 @@ func (l *Log) segmentPieces() ([]piece, error) {
 		if err != nil {
 			return nil, err
 		}
-		if ts < 0 {
+		if ms, known := modifiedMs[seg]; ts < 0 && known {
+			ts = ms
+		} else if ts < 0 {
 			info, err := l.store.fs.Stat(seg.Path + segment.LogSuffix)
 			if err != nil {
 				return nil, fmt.Errorf("find age of segment %s: %w", seg.Path, err)
 			}
 			ts = info.ModTime().UnixMilli()
+			if seg != segs[len(segs)-1] {
+				modifiedMs[seg] = ts
+			}
 		}
 		out = append(out, piece{end: seg.End.Load(), bytes: seg.Size.Load(), maxTs: ts})
 	}

@@ -17,7 +17,8 @@ const (
 	smallSegment = 64 << 20
 )
 
-// reclaim removes the large segments of a dropped partition and frees their space in steps, so that commits are not held up.
+// reclaim removes the segments of a dropped partition. It frees the space of large ones in steps, so that commits are not
+// held up.
 func (s *Store) reclaim(id ID) error {
 	dir := s.partitionDir(id)
 	names, err := segment.Names(s.fs, dir)
@@ -33,17 +34,30 @@ func (s *Store) reclaim(id ID) error {
 			s.shrink(f, size)
 		}
 	}
-	return nil
+	segs := segmentsIn(dir, names)
+	s.maint.Lock()
+	unused := !s.usesDir(id)
+	if unused {
+		s.obsolete.add(id, segs)
+	}
+	s.maint.Unlock()
+	if !unused {
+		return nil
+	}
+	return s.removeNow(s.obsolete.all(id)...)
 }
 
 // detach removes a segment and returns its open file, which still occupies its space. It leaves the segment alone, and
 // returns nil, if it is small or must not be truncated: a reader may still use it, or a backup may have a hard link to it.
 func (s *Store) detach(id ID, path string) (f vfs.File, size int64, err error) {
-	s.maint.Lock()
-	defer s.maint.Unlock()
 	info, err := s.fs.Stat(path + segment.LogSuffix)
-	if err != nil || info.Size() <= smallSegment || vfs.Linked(info) || s.usesDir(id) {
+	if err != nil || info.Size() <= smallSegment || vfs.Linked(info) {
 		return nil, 0, nil // the removal of the directory reports errors
+	}
+	s.maint.Lock() // unlinking an open file frees nothing, so this is short
+	defer s.maint.Unlock()
+	if s.usesDir(id) {
+		return nil, 0, nil
 	}
 	if f, err = s.fs.OpenFile(path+segment.LogSuffix, os.O_RDWR, 0); err != nil {
 		return nil, 0, nil

@@ -62,6 +62,9 @@ func (s *Store) recycleOldest() (bool, error) {
 			return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
 		}
 	}
+	if err := s.renewDrops(last); err != nil {
+		return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
+	}
 	if err := s.syncWAL(); err != nil {
 		return false, err
 	}

@@ -140,7 +140,7 @@ func (l *Log) reset(offset int64) error {
 }
 
 // makeEmpty removes the content of the log, including the list of segments. The next user of that list reads the
-// directory. Because no active mark names a segment there, all files are removed once the reset is durable, and none is
+// directory. Because no active mark names a segment there, all files are obsolete once the reset is durable, and none is
 // created before. The caller holds mu.
 func (l *Log) makeEmpty(offset int64) {
 	l.dropViewBack(0)

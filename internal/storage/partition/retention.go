@@ -143,8 +143,8 @@ func (c *LogConfig) age(timestampMs, nowMs int64) int64 {
 	return nowMs - timestampMs
 }
 
-// trimPending removes segments below the start of logs that were registered for it. After an error other than damage
-// of one log, the remaining logs are retried in the next round.
+// trimPending trims the logs that were registered for it, and then removes the files of all obsolete segments. After an
+// error other than damage of one log, the remaining logs are retried in the next round.
 func (s *Store) trimPending() error {
 	s.mu.Lock()
 	logs := s.toTrim
@@ -159,9 +159,7 @@ func (s *Store) trimPending() error {
 	for i, l := range logs {
 		err := s.ending()
 		if err == nil {
-			s.maint.Lock()
-			err = s.trimLog(l)
-			s.maint.Unlock()
+			err = s.listAndTrim(l)
 		}
 		switch {
 		case isDamage(err):
@@ -170,13 +168,29 @@ func (s *Store) trimPending() error {
 			s.mu.Lock()
 			s.toTrim = append(s.toTrim, logs[i:]...)
 			s.mu.Unlock()
-			return err
+			return worse(err, s.removeObsolete(s.obsolete.dueIDs()...))
 		}
 	}
-	return damaged
+	return worse(damaged, s.removeObsolete(s.obsolete.dueIDs()...))
 }
 
-// trimLog removes the segments below the log's start, after making the start durable. Store.maint is held.
+// listAndTrim is trimLog for a caller without Store.maint. It first reads the list of segments,
+// which touches every file after a start.
+func (s *Store) listAndTrim(l *Log) error {
+	_, err := l.segments()
+	l.mu.Lock()
+	usable := l.usable() == nil
+	l.mu.Unlock()
+	if err != nil && usable && !isDamage(err) {
+		return err
+	}
+	s.maint.Lock()
+	defer s.maint.Unlock()
+	return s.trimLog(l)
+}
+
+// trimLog takes the segments below the log's start out of its list, after making the start durable. Their files are
+// removed later. Store.maint is held.
 func (s *Store) trimLog(l *Log) (err error) {
 	l.mu.Lock()
 	dirty, start, active, gen, gone, seq := l.dirty, l.start.Load(), l.active, l.viewGen, l.usable(), l.dirtySeq
@@ -221,10 +235,8 @@ func (s *Store) trimLog(l *Log) (err error) {
 	}
 	for _, seg := range (*segs)[:n] {
 		s.files.Forget(seg)
-		if err := segment.Remove(s.fs, seg.Path); err != nil {
-			return fmt.Errorf("trim %s: %w", l.id, err)
-		}
 	}
+	s.removeLater(l.id, (*segs)[:n])
 	return nil
 }
 

@@ -50,24 +50,25 @@ func (l *Log) segments() ([]*segment.Segment, error) {
 	return nil, fmt.Errorf("open segments of %s: the log changed on every attempt", l.id)
 }
 
-// listSegments reads the directory, removes segments above the synced end and leftovers of the cleaner, and truncates the
-// last segment to the synced end or the last placed batch (W6).
+// listSegments reads the directory, hands obsolete segments to the background removal, and truncates the last segment to
+// the synced end or the last placed batch (W6).
 func (l *Log) listSegments(start, segEnd int64, active activeMark, recorded []sealedFile) ([]*segment.Segment, error) {
 	names, err := segment.Names(l.store.fs, l.dir())
 	if err != nil {
 		return nil, err
 	}
-	names, old := currentSegments(names, recorded, active.base)
+	names, old := currentSegments(names, recorded, start, active.base)
 	if len(old) > 0 {
 		// The record that made them obsolete must be durable first.
 		if err := l.store.syncWAL(); err != nil {
 			return nil, err
 		}
-		for _, name := range old {
-			if err := segment.Remove(l.store.fs, name.In(l.dir()).Path); err != nil {
-				return nil, err
-			}
+		obsolete := segmentsIn(l.dir(), old)
+		l.mu.Lock()
+		if l.gone == nil { // otherwise the files may belong to a recreated log
+			l.store.removeLater(l.id, obsolete)
 		}
+		l.mu.Unlock()
 	}
 	if active.base < 0 {
 		return nil, checkCover(names, start, segEnd, active)
@@ -170,8 +171,8 @@ func checkCover(names []segment.Name, start, segEnd int64, active activeMark) er
 }
 
 // currentSegments separates the segments of a log whose last one begins at active from old ones: those after the last
-// one, and those that the cleaner has replaced or not finished.
-func currentSegments(names []segment.Name, recorded []sealedFile, active int64) (current, old []segment.Name) {
+// one, those that the cleaner has replaced or not finished, and those that end at or below start.
+func currentSegments(names []segment.Name, recorded []sealedFile, start, active int64) (current, old []segment.Name) {
 	for _, name := range names {
 		f := findSealed(recorded, name.Base)
 		if name.Base <= active && (f == nil && name.Gen == 0 || f != nil && f.Name == name) {
@@ -179,6 +180,10 @@ func currentSegments(names []segment.Name, recorded []sealedFile, active int64) 
 		} else {
 			old = append(old, name)
 		}
+	}
+	for len(current) > 1 && current[1].Base <= start {
+		old = append(old, current[0])
+		current = current[1:]
 	}
 	return current, old
 }

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -94,23 +93,24 @@ func (v *version) replace(l *Log, segs, old []*segment.Segment) {
 	v.next.Store(&version{})
 }
 
-// removeReplaced removes the files of segments that the cleaner has replaced, if the latest durable State does not contain
-// them and no snapshot uses them. Store.maint is held.
-func (s *Store) removeReplaced(l *Log) error {
+// removeReplaced hands the segments that the cleaner has replaced to the background removal, if the latest durable State
+// does not contain them and no snapshot uses them. Store.maint is held.
+func (s *Store) removeReplaced(l *Log) {
 	segs := l.segs.Load()
 	for len(l.replaced) > 0 && l.replaced[0].durable && l.replaced[0].snapshots.Load() == 0 {
 		v := l.replaced[0]
 		l.replaced = l.replaced[1:]
+		var obsolete []*segment.Segment
 		for _, old := range v.old {
 			s.files.Forget(old)
 			// After a Reset the directory is emptied, and may have a new segment with this name.
-			if segs == nil || slices.ContainsFunc(*segs, func(seg *segment.Segment) bool { return seg.Name == old.Name }) {
+			if segs == nil {
 				continue
 			}
-			if err := segment.Remove(s.fs, old.Path); err != nil {
-				return fmt.Errorf("remove replaced segment %s: %w", old.Path, err)
+			if i := segment.Find(*segs, old.Base); i < 0 || (*segs)[i].Name != old.Name {
+				obsolete = append(obsolete, old)
 			}
 		}
+		s.removeLater(l.id, obsolete)
 	}
-	return nil
 }

@@ -51,6 +51,9 @@ type Store struct {
 	space   spaceState
 	placing placing
 
+	obsolete obsoleteSet
+	dropping map[ID]unfinishedDrop // guarded by mu
+
 	recordsLists atomic.Bool // see RecordListSums
 
 	producers   producerBudget
@@ -58,7 +61,7 @@ type Store struct {
 	dedupeBytes atomic.Int64 // see SetCleanerLimits
 	cleanRate   atomic.Int64
 
-	maint   sync.Mutex // held while segment files are written or removed; guards the next group
+	maint   sync.Mutex // held while segment files are written; guards the next group
 	buffers bufferList
 
 	mu      sync.Mutex // guards the following fields
