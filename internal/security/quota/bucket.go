@@ -8,12 +8,16 @@ import (
 
 // bucket is a token bucket. A token is one unit of its kind.
 type bucket struct {
-	maxWait time.Duration // 0: no bound
+	kind Kind
 
 	mu     sync.Mutex // guards the fields below
 	rate   float64    // per second
 	tokens float64    // at the time at; negative if more was used than the quota allows
 	at     time.Time
+
+	// Only for Produce.
+	waiters int     // open connections whose last request had to wait
+	excess  float64 // debt that the bound has taken off tokens; only the waiters pay it
 }
 
 // parseRate returns the rate per second for the value of a quota, which the controller has checked.
@@ -34,20 +38,70 @@ func (b *bucket) capacity() float64 { return b.rate * burst.Seconds() }
 // refill adds the tokens for the time since the last use.
 func (b *bucket) refill(now time.Time) {
 	if d := now.Sub(b.at); d > 0 {
-		b.tokens, b.at = min(b.tokens+b.rate*d.Seconds(), b.capacity()), now
+		tokens := b.tokens + b.rate*d.Seconds()
+		b.tokens = min(tokens, b.capacity())
+		b.excess = max(b.excess-(tokens-b.tokens), 0)
+		b.at = now
 	}
 }
 
-// use takes n tokens, or returns them if n is negative, and returns the time until the number of tokens is no longer negative.
-func (b *bucket) use(n float64, now time.Time) time.Duration {
+// take takes n tokens, or returns them if n is negative. It returns how many it forgave because
+// the debt is bounded.
+func (b *bucket) take(n float64) (forgiven float64) {
+	least := -b.rate * b.kind.maxDebt().Seconds()
+	if b.kind.admitted() {
+		least -= max(n, 0)
+	}
+	tokens := min(b.tokens-n, b.capacity())
+	b.tokens = max(tokens, min(least, b.tokens))
+	return b.tokens - tokens
+}
+
+// use takes n tokens, or returns them if n is negative. It returns the time until the number of
+// tokens is no longer negative, and the rate.
+func (b *bucket) use(n float64, now time.Time) (wait time.Duration, rate float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refill(now)
-	b.tokens = min(b.tokens-n, b.capacity())
-	if b.maxWait > 0 {
-		b.tokens = max(b.tokens, -b.rate*b.maxWait.Seconds())
+	b.take(n)
+	return b.wait(), b.rate
+}
+
+// produce is use for n bytes that a connection has produced. unpaid is n, plus the bytes that the
+// connection is still waiting for. counted says whether it is one of the waiters. Afterwards it is
+// one if it has to wait.
+func (b *bucket) produce(n, unpaid float64, counted bool, now time.Time) (wait time.Duration, rate float64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.refill(now)
+	b.excess += b.take(n)
+	if b.wait() == 0 {
+		if counted {
+			b.dropWaiter()
+		}
+		return 0, b.rate
 	}
-	return b.wait()
+	if !counted {
+		b.waiters++
+	}
+	debt := -b.tokens
+	share := unpaid * float64(b.waiters)
+	return b.timeFor(min(max(debt, share), debt+b.excess)), b.rate
+}
+
+// leave removes a waiter, and forgives the excess of the bytes that it has not paid.
+func (b *bucket) leave(unpaid float64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.excess = max(b.excess-unpaid, 0)
+	b.dropWaiter()
+}
+
+func (b *bucket) dropWaiter() {
+	b.waiters--
+	if b.waiters == 0 {
+		b.excess = 0
+	}
 }
 
 // reserve takes n tokens, or at most one more than a full bucket has, unless the number of tokens is negative.
@@ -64,8 +118,20 @@ func (b *bucket) reserve(n float64, now time.Time) (taken float64, wait time.Dur
 }
 
 // wait returns the time until the number of tokens is no longer negative.
-func (b *bucket) wait() time.Duration {
-	return time.Duration(min(max(-b.tokens/b.rate, 0), longestWait.Seconds()) * float64(time.Second))
+func (b *bucket) wait() time.Duration { return b.timeFor(-b.tokens) }
+
+// timeFor returns the time in which the bucket gains n tokens.
+func (b *bucket) timeFor(n float64) time.Duration {
+	return time.Duration(min(max(n/b.rate, 0), longestWait.Seconds()) * float64(time.Second))
+}
+
+// rescale returns what becomes of a wait when the rate of its quota changes. A rate of 0 stands
+// for no quota. A lower rate extends the wait at most to the bound of the debt.
+func rescale(k Kind, wait time.Duration, from, to float64) time.Duration {
+	if to == 0 {
+		return 0
+	}
+	return time.Duration(min(float64(wait)*from/to, float64(max(wait, k.maxDebt()))))
 }
 
 // setRate changes the rate. The new rate also applies to tokens that the client already owes.
@@ -73,6 +139,10 @@ func (b *bucket) setRate(rate float64, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refill(now)
+	if rate < b.rate {
+		b.tokens = max(b.tokens, -rate*rescale(b.kind, b.wait(), b.rate, rate).Seconds())
+		b.excess *= rate / b.rate
+	}
 	b.rate = rate
 	b.tokens = min(b.tokens, b.capacity())
 	b.at = now // see forgotten
@@ -85,5 +155,5 @@ func (b *bucket) forgotten(now time.Time) bool {
 	if now.Sub(b.at) < forgetAfter {
 		return false
 	}
-	return b.tokens+b.rate*now.Sub(b.at).Seconds() >= b.capacity()
+	return b.tokens+b.rate*now.Sub(b.at).Seconds() >= b.capacity()+b.excess
 }

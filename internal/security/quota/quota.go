@@ -26,6 +26,8 @@ var settings = [kinds]string{metadata.QuotaProduce, metadata.QuotaFetch, metadat
 const (
 	// burst is the capacity of a bucket, as the time in which it fills up. Kafka averages rates over the same time.
 	burst = 10 * time.Second
+	// maxDebt bounds the debt of a bucket, as the time in which it is paid. Kafka forgets a use after the same time.
+	maxDebt = 11 * time.Second
 	// maxRequestsWait bounds the wait because of Requests: one slow request must not block a client for minutes.
 	maxRequestsWait = time.Second
 	// maxConnectWait is how long a new connection waits until the address may open one. Beyond that, it is refused.
@@ -37,6 +39,17 @@ const (
 	// maxBuckets bounds the memory for clients that change their client ID all the time. Beyond it, new clients share one bucket of each kind.
 	maxBuckets = 100_000
 )
+
+// maxDebt returns the bound of the debt for a kind, as the time in which it is paid.
+func (k Kind) maxDebt() time.Duration {
+	if k == Requests {
+		return maxRequestsWait
+	}
+	return maxDebt
+}
+
+// admitted reports whether uses of a kind are refused while the client is in debt.
+func (k Kind) admitted() bool { return k == Fetch || k == Mutations || k == connections }
 
 // Limiter holds the buckets of all clients of a node.
 type Limiter struct {
@@ -55,16 +68,30 @@ type key struct {
 func New() *Limiter { return &Limiter{buckets: map[key]*bucket{}} }
 
 // Client holds the token buckets of a client. A bucket without a quota is nil. A client without quotas is nil.
-type Client [kinds]*bucket
+type Client struct {
+	buckets        [kinds]*bucket
+	user, clientID string
+	waits          *Waits // nil if the uses belong to no connection
+}
+
+// On returns the client for the uses of one connection, whose waits it records in w.
+func (c *Client) On(w *Waits) *Client {
+	if c == nil {
+		return nil
+	}
+	on := *c
+	on.waits = w
+	return &on
+}
 
 // Client returns the buckets of a user's client under the quotas in an image. They are valid for half a minute.
 func (l *Limiter) Client(im *metadata.Image, user, clientID string, now time.Time) *Client {
-	c, limited := &Client{}, false
+	c, limited := &Client{user: user, clientID: clientID}, false
 	for _, e := range entities(user, clientID) {
 		quotas := im.Config(metadata.ResourceQuota, e.Name())
 		for k, name := range settings {
 			text, ok := quotas[name]
-			if !ok || c[k] != nil {
+			if !ok || c.buckets[k] != nil {
 				continue
 			}
 			id := key{kind: Kind(k)}
@@ -74,7 +101,7 @@ func (l *Limiter) Client(im *metadata.Image, user, clientID string, now time.Tim
 			if e.ClientID != "" {
 				id.clientID = clientID
 			}
-			c[k], limited = l.bucket(id, text, now), true
+			c.buckets[k], limited = l.bucket(id, text, now), true
 		}
 	}
 	if !limited {
@@ -101,28 +128,35 @@ func entities(user, clientID string) []metadata.QuotaEntity {
 
 // Use counts n units of a kind, which may be negative after Reserve, and returns how long the client has to wait.
 func (c *Client) Use(k Kind, n float64, now time.Time) time.Duration {
-	if c == nil || c[k] == nil {
+	if c == nil || c.buckets[k] == nil {
 		return 0
 	}
-	return c[k].use(n, now)
+	if k == Produce && c.waits != nil {
+		return c.waits.produce(c, n, now)
+	}
+	d, rate := c.buckets[k].use(n, now)
+	if d > 0 && c.waits != nil {
+		c.waits.extend(wait{kind: k, user: c.user, clientID: c.clientID, rate: rate, until: now.Add(d)})
+	}
+	return d
 }
 
 // Reserve counts a use that is about to begin and is estimated at n units, so that concurrent uses see it. If the client is over its quota,
 // it counts nothing and returns how long that lasts. A huge estimate is counted in part, enough to exhaust the quota. The caller passes the
 // difference between the actual use and taken to Use.
 func (c *Client) Reserve(k Kind, n float64, now time.Time) (taken float64, wait time.Duration) {
-	if c == nil || c[k] == nil {
+	if c == nil || c.buckets[k] == nil {
 		return 0, 0
 	}
-	return c[k].reserve(n, now)
+	return c.buckets[k].reserve(n, now)
 }
 
 // Burst returns how much the client may use at once if it has used nothing for a while, or false without a quota.
 func (c *Client) Burst(k Kind) (n float64, limited bool) {
-	if c == nil || c[k] == nil {
+	if c == nil || c.buckets[k] == nil {
 		return 0, false
 	}
-	a := c[k]
+	a := c.buckets[k]
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.capacity(), true
@@ -131,18 +165,27 @@ func (c *Client) Burst(k Kind) (n float64, limited bool) {
 // Connect counts a new connection from an address and returns how long it has to wait. ok is false if that is too long; then the
 // connection is to be refused and does not count.
 func (l *Limiter) Connect(im *metadata.Image, address string, now time.Time) (wait time.Duration, ok bool) {
-	for _, a := range [...]string{address, metadata.QuotaDefault} {
-		text, limited := im.Config(metadata.ResourceQuota, metadata.QuotaEntity{Address: a}.Name())[metadata.QuotaConnections]
-		if !limited {
-			continue
-		}
-		all := l.bucket(key{kind: connections, user: address}, text, now)
-		if all.use(0, now) > maxConnectWait {
-			return 0, false
-		}
-		return all.use(1, now), true
+	text, limited := connectQuota(im, address)
+	if !limited {
+		return 0, true
 	}
-	return 0, true
+	all := l.bucket(key{kind: connections, user: address}, text, now)
+	if wait, _ = all.use(0, now); wait > maxConnectWait {
+		return 0, false
+	}
+	wait, _ = all.use(1, now)
+	return wait, true
+}
+
+// connectQuota returns the value of the quota for new connections from an address.
+func connectQuota(im *metadata.Image, address string) (value string, limited bool) {
+	for _, a := range [...]string{address, metadata.QuotaDefault} {
+		quotas := im.Config(metadata.ResourceQuota, metadata.QuotaEntity{Address: a}.Name())
+		if value, limited = quotas[metadata.QuotaConnections]; limited {
+			return value, true
+		}
+	}
+	return "", false
 }
 
 // bucket returns the bucket with a key, at the rate of a quota's value.
@@ -164,11 +207,8 @@ func (l *Limiter) bucket(id key, value string, now time.Time) *bucket {
 		a = l.buckets[id]
 	}
 	if a == nil {
-		a = &bucket{rate: rate, at: now}
+		a = &bucket{kind: id.kind, rate: rate, at: now}
 		a.tokens = a.capacity()
-		if id.kind == Requests {
-			a.maxWait = maxRequestsWait
-		}
 		l.buckets[id] = a
 		return a
 	}

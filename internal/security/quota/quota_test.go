@@ -63,10 +63,11 @@ func TestRate(t *testing.T) {
 			l := New()
 			sent := 0.0
 			free := make([]time.Time, connections) // when each may send again
+			waits := make([]Waits, connections)
 			for now := start; now.Before(start.Add(time.Hour)); now = now.Add(100 * time.Millisecond) {
 				for i := range free {
 					if !free[i].After(now) {
-						c := l.Client(im, "anna", fmt.Sprint(i), now)
+						c := l.Client(im, "anna", fmt.Sprint(i), now).On(&waits[i])
 						free[i] = now.Add(c.Use(Produce, size, now))
 						sent += size
 					}
@@ -109,14 +110,14 @@ func TestWaits(t *testing.T) {
 
 // What a client owes is not forgotten before it is paid.
 func TestForget(t *testing.T) {
-	im := image(t, map[string]map[string]string{"users/anna": {metadata.QuotaProduce: "100"}, "users/bob": {metadata.QuotaProduce: "100"}})
+	im := image(t, map[string]map[string]string{"users/anna": {metadata.QuotaFetch: "100"}, "users/bob": {metadata.QuotaProduce: "100"}})
 	l := New()
-	l.Client(im, "anna", "", start).Use(Produce, 100*200, start)
+	l.Client(im, "anna", "", start).Use(Fetch, 100*200, start)
 	l.Client(im, "bob", "", start).Use(Produce, 1, start)
 	later := start.Add(2 * time.Minute)
 	l.Client(im, "carl", "", later)
 	c := l.Client(im, "anna", "", later)
-	if d := c.Use(Produce, 0, later); d != 70*time.Second {
+	if d := c.Use(Fetch, 0, later); d != 70*time.Second {
 		t.Errorf("after two minutes anna waits for %v", d)
 	}
 	if len(l.buckets) != 1 {
@@ -157,7 +158,7 @@ func TestManyClientIDs(t *testing.T) {
 	if len(l.buckets) > maxBuckets+1 {
 		t.Errorf("%d buckets are kept", len(l.buckets))
 	}
-	if wait != 990*time.Second {
+	if wait != maxDebt {
 		t.Errorf("the last client waits for %v", wait)
 	}
 }

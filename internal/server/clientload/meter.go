@@ -90,6 +90,15 @@ func (m *Meter) countWait(now time.Time) {
 	}
 }
 
+// Rethrottle replaces the part of a wait that is still ahead by d.
+func (m *Meter) Rethrottle(now time.Time, d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ahead := min(max(m.throttledUntil.Sub(now), 0), m.load.throttled)
+	m.load.throttled += d - ahead
+	m.throttledUntil = now.Add(d)
+}
+
 // Flush moves the counts to the table. Of a wait it moves the part that has passed, so that a client stays listed while it waits.
 func (m *Meter) Flush(now time.Time) {
 	m.mu.Lock()

@@ -152,7 +152,8 @@ func (c *conn) finishChange(a *api, r *request, buf *buffer, err error) {
 		buf.release()
 	default:
 		if createsOrDeletes(a.key) {
-			c.throttle(time.Duration(binary.BigEndian.Uint32(buf.b[throttleAt(r.version >= a.flexFrom):])) * time.Millisecond)
+			ms := binary.BigEndian.Uint32(buf.b[throttleAt(r.version >= a.flexFrom):])
+			c.throttleMutations(r, time.Duration(ms)*time.Millisecond)
 		}
 		c.s.charge(buf)
 		c.out.complete(r.slot, buf)

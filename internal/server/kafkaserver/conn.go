@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/security/quota"
 	"github.com/chronik-io/chronik/internal/server/clientload"
 	"github.com/chronik-io/chronik/internal/server/transport"
 	"github.com/chronik-io/chronik/internal/server/wire"
@@ -65,6 +66,7 @@ type conn struct {
 	quotas   clientQuotas
 	writer   replica.Writer   // its batches that are queued on this node
 	meter    clientload.Meter // any goroutine may use it
+	waits    quota.Waits      // any goroutine may use it
 
 	// For the janitor. Times are in nanoseconds of the server's coarse clock.
 	lastActive atomic.Int64
@@ -180,6 +182,7 @@ func (c *conn) close() {
 	}
 	c.changes.inFlight.Wait()
 	c.meter.Close()
+	c.waits.Close(time.Now())
 }
 
 // readable is the callback of Transport.Serve. It returns true to end the connection.

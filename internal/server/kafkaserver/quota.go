@@ -18,6 +18,9 @@ import (
 // quotasFresh is how long a connection uses the same buckets. Changed quotas apply after that time.
 const quotasFresh = time.Second
 
+// quotasRecheck is how often a waiting connection looks for changed quotas.
+const quotasRecheck = 250 * time.Millisecond
+
 // clientQuotas caches the buckets of a connection's client. Only the connection's goroutine uses it.
 type clientQuotas struct {
 	buckets  *quota.Client
@@ -33,7 +36,11 @@ func (r *request) quotas(s *Server) *quota.Client {
 	}
 	q, now := &r.conn.quotas, s.now.Load()
 	if now >= q.until || q.clientID != r.clientName() {
-		*q = clientQuotas{quotasOf(s.limiter, im, r.principal(), r.clientName()), r.clientName(), now + int64(quotasFresh)}
+		*q = clientQuotas{
+			buckets:  quotasOf(s.limiter, im, r.principal(), r.clientName()).On(&r.conn.waits),
+			clientID: r.clientName(),
+			until:    now + int64(quotasFresh),
+		}
 	}
 	return q.buckets
 }
@@ -42,7 +49,22 @@ func quotasOf(limiter *quota.Limiter, im *metadata.Image, principal, clientID st
 	if principal == metadata.AdminSocket {
 		return nil
 	}
-	return limiter.Client(im, strings.TrimPrefix(principal, "User:"), clientID, time.Now())
+	return limiter.Client(im, quotaUserOf(principal), clientID, time.Now())
+}
+
+// quotaUserOf returns the name that quotas use for a principal.
+func quotaUserOf(principal string) string { return strings.TrimPrefix(principal, "User:") }
+
+// throttleMutations is throttle for the time in the controller's response to a request.
+func (c *conn) throttleMutations(r *request, d time.Duration) {
+	c.waits.AddMutations(c.s.image(), quotaUserOf(r.principal()), r.clientName(), d, time.Now())
+	c.throttle(d)
+}
+
+// throttleConnect is throttle for a new connection.
+func (c *conn) throttleConnect(d time.Duration) {
+	c.waits.AddConnect(c.s.image(), c.host, d, time.Now())
+	c.throttle(d)
 }
 
 // throttle stops reading from the connection for a time, which it returns in milliseconds. Any goroutine may call it.
@@ -82,17 +104,36 @@ func (c *conn) awaitQuotaFor(key int16) {
 func (c *conn) pause() {
 	c.serving.Store(true)
 	defer c.serving.Store(false)
+	revisedAt := int64(-1) // the offset of the last image that was applied
 	for until := c.throttledUntil.Load(); until != 0; until = c.throttledUntil.Load() {
-		if d := time.Until(time.Unix(0, until)); d > 0 && pause.For(c.ctx, d) != nil {
+		d := time.Until(time.Unix(0, until))
+		switch im := c.s.image(); {
+		case d <= 0:
+			c.throttledUntil.CompareAndSwap(until, 0)
+		case im.Offset() != revisedAt:
+			revisedAt = im.Offset()
+			c.reviseWait(im)
+		case pause.For(c.ctx, min(d, quotasRecheck)) != nil:
 			return
 		}
-		c.throttledUntil.CompareAndSwap(until, 0)
 	}
 	now := c.s.now.Load()
 	c.lastActive.Store(now)
 	if c.frameSince.Load() != 0 { // the server has not read the rest of the frame
 		c.frameSince.Store(now)
 	}
+}
+
+// reviseWait applies changed quotas to the time that the connection still has to wait.
+func (c *conn) reviseWait(im *metadata.Image) {
+	now := time.Now()
+	left, changed := c.waits.Revise(im, now)
+	if !changed {
+		return
+	}
+	c.quotas = clientQuotas{} // the next request must not use the old rates
+	c.throttledUntil.Store(now.Add(left).UnixNano())
+	c.meter.Rethrottle(now, left)
 }
 
 // useTime charges the time since began to the client's request quota, and returns the throttle time.

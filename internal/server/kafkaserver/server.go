@@ -304,7 +304,7 @@ func (s *Server) start(l *Listener, nc net.Conn) {
 		_ = nc.Close()
 		return
 	}
-	c.throttle(wait)
+	c.throttleConnect(wait)
 	s.stats.accepted.Add(1)
 	s.conns[c] = struct{}{}
 	s.perIP[host]++
