@@ -331,7 +331,7 @@ func (m *materializer) roll(base int64) error {
 		if err := m.takeOverDir(dir, base); err != nil {
 			return err
 		}
-	} else if err := m.l.clearOffsets(m.last.Base, base); err != nil {
+	} else if err := m.l.clearOffsets(m.segs[len(m.segs)-1].Base, base); err != nil {
 		return err
 	}
 	seg := segment.New(dir, base)
