@@ -33,7 +33,7 @@ func (r *cleanRun) create(old *segment.Segment) (*cleanedSegment, error) {
 	if err := r.setPoints(func() {}); err != nil {
 		return nil, err
 	}
-	if err := r.l.clearName(seg.Name); err != nil {
+	if err := r.s.clearName(r.l.id, seg.Name); err != nil {
 		return nil, err
 	}
 	// A crash may have orphaned this file: recovery finds segments only by their .log files.

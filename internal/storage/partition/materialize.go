@@ -331,7 +331,7 @@ func (m *materializer) roll(base int64) error {
 		if err := m.takeOverDir(dir, base); err != nil {
 			return err
 		}
-	} else if err := m.l.clearOffsets(m.segs[len(m.segs)-1].Base, base); err != nil {
+	} else if err := s.clearOffsets(m.l.id, m.segs[len(m.segs)-1].Base, base); err != nil {
 		return err
 	}
 	seg := segment.New(dir, base)
@@ -371,7 +371,7 @@ func (m *materializer) takeOverDir(dir string, base int64) error {
 			first = name.Base
 		}
 	}
-	return m.l.clearOffsets(first, base)
+	return m.l.store.clearOffsets(m.l.id, first, base)
 }
 
 // finish writes and syncs the rest of the last segment.

@@ -67,7 +67,7 @@ func (m *mender) roll() error {
 	} else if err := m.cutTail(last); err != nil {
 		return err
 	}
-	if err := l.clearOffsets(last.Base, next.Base); err != nil {
+	if err := s.clearOffsets(l.id, last.Base, next.Base); err != nil {
 		return err
 	}
 	if err := segment.Remove(s.fs, next.Path); err != nil {

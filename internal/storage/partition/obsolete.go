@@ -181,15 +181,15 @@ func (s *Store) removeObsolete(ids ...ID) (damage error) {
 // clearOffsets removes the obsolete segments whose base offsets are in [first, last], before a new
 // active segment is created at last. A start would take them for segments of the log otherwise. The
 // sync of the directory that follows the creation makes the removals durable. Store.maint is held.
-func (l *Log) clearOffsets(first, last int64) error {
-	return l.store.removeNow(l.store.obsolete.between(l.id, first, last)...)
+func (s *Store) clearOffsets(id ID, first, last int64) error {
+	return s.removeNow(s.obsolete.between(id, first, last)...)
 }
 
 // clearName removes the obsolete segment with a name, if there is one. Store.maint is held.
-func (l *Log) clearName(name segment.Name) error {
-	list := l.store.obsolete.between(l.id, name.Base, name.Base)
+func (s *Store) clearName(id ID, name segment.Name) error {
+	list := s.obsolete.between(id, name.Base, name.Base)
 	if i, found := findObsolete(list, name); found {
-		return l.store.removeNow(list[i])
+		return s.removeNow(list[i])
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (s *Store) resumeRemovals() {
 		if s.ending() != nil {
 			return
 		}
-		if err := l.resumeRemoval(); err != nil && !errors.Is(err, ErrDropped) {
+		if err := s.resumeRemoval(l); err != nil && !errors.Is(err, ErrDropped) {
 			s.stopIfFailed(err)
 			failed = cmp.Or(failed, err)
 		}
@@ -214,7 +214,7 @@ func (s *Store) resumeRemovals() {
 
 // resumeRemoval reads the list of segments, which finds the obsolete ones, but only if there are
 // any: reading it touches every segment.
-func (l *Log) resumeRemoval() error {
+func (s *Store) resumeRemoval(l *Log) error {
 	l.mu.Lock()
 	start, active, recorded := l.start.Load(), l.active, l.recorded
 	skip := l.usable() != nil || l.segs.Load() != nil
@@ -222,7 +222,7 @@ func (l *Log) resumeRemoval() error {
 	if skip {
 		return nil
 	}
-	names, err := segment.Names(l.store.fs, l.dir())
+	names, err := segment.Names(s.fs, l.dir())
 	if err != nil {
 		return fmt.Errorf("list directory of %s: %w", l.id, err)
 	}
