@@ -45,4 +45,15 @@ func TestPinnedMessages(t *testing.T) {
 		AccessNoSection, AccessOtherURL, AccessUnreachable, AccessDenied, AccessNoBucket, AccessNoConditions, AccessNoOwner, AccessNotOwned,
 		TopicTiered, TopicBackedUp, TopicExcluded)
 	s.Values("words of trouble", TroubleDiskHangs, TroubleNoMetadata, TroubleCutOff, TroubleSlowFollower, TroubleSlowLeader)
+	s.Values("tags in Kafka's messages", AllMechanismsTag, commitAgeTag, visibilityTag, storeTag)
+	s.Values("lists of apply", ApplyTopics, ApplySettings, ApplyACLs, ApplyQuotas)
+	s.Values("steps of apply", StepCreateTopic, StepAddPartitions, StepSetting, StepDeleteTopic,
+		StepCreateACL, StepDeleteACL, StepNone)
+	s.Values("words of a deletion of a backup", BackupDelete, BackupDeleteAny)
+	s.Values("words of a claim of topics in the trash", ClaimLostInTrash)
+	s.Values("words of a full store", AccessFull)
+	s.Values("words of clocks", TroubleClockWrong, TroubleClocksDiffer, TroubleClockJumped,
+		TroubleClockAlone, TroubleLongOff)
+	s.Values("words of differences of a mirror", MirrorAccept, AccessOpen, AccessAccepted, AccessWarning)
+	s.Values("words of healing", HealingOff, HealingWaits, HealingPrevented, HealingRuns)
 }
