@@ -52,6 +52,7 @@ step_releases() {
   PREVIOUS_RELEASE=4b1480e tests/cluster/upgrade_test.sh
   PREVIOUS_RELEASE=7ea4ee4f tests/cluster/upgrade_test.sh
   PREVIOUS_RELEASE=9e56dad2 tests/cluster/upgrade_test.sh
+  PREVIOUS_RELEASE=06dc712b tests/cluster/upgrade_test.sh
 }
 
 # Without the tests that are parts of their own.

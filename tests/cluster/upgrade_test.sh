@@ -3,7 +3,7 @@
 # upgrade is finalized. PREVIOUS_RELEASE names another commit.
 set -uo pipefail
 cd "$(dirname "$0")"
-release=${PREVIOUS_RELEASE:-06dc712b}
+release=${PREVIOUS_RELEASE:-06a010c3}
 PREVIOUS=$(../../scripts/release-binaries.sh "$release")/chronik-server || { echo "Bail out! release $release cannot be built"; exit 1; }
 . ./tap.sh
 python

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,6 +21,9 @@ func (u *upgrade) contents() contents {
 	topics, groups := []string{"records", "empty", "bulk", "idempotent", "transactions"}, []string{"early", "late"}
 	if u.version >= 4 {
 		topics, groups = append(topics, "mirrored", "tiered", "jobs"), append(groups, "copied", "readers")
+	}
+	if u.version >= 5 {
+		topics = append(topics, "discarded", "renamed", "cut", "cold")
 	}
 	records := u.read(false, topics...)
 	c["number of records"] = fmt.Sprint(len(records))
@@ -59,18 +63,33 @@ func (u *upgrade) contents() contents {
 		shown["group describe workers -o json"] = "jobs"
 		shown["config get group/workers share.auto.offset.reset -o json"] = "earliest"
 	}
+	if u.version >= 5 {
+		shown["config get cluster healing.delay.ms -o json"] = "1800000"
+		c["earlier names"] = u.inMetadata(`"earlierNames":\["misnamed"\]`)
+		c["tiered copies"] = u.inMetadata(`"tier":\["cold"\]`)
+	}
+	u.addShown(c, shown)
+	return c
+}
+
+// inMetadata returns the parts of the metadata that match a pattern of grep. There must be one.
+func (r *rig) inMetadata(pattern string) string {
+	return r.await(`chronikctl metadata dump -o jsonl | grep -o "$PATTERN"`, "PATTERN="+pattern)
+}
+
+// addShown adds the JSON output of commands, each of which must show its word.
+func (r *rig) addShown(c contents, shown map[string]string) {
 	for command, word := range shown {
-		out := u.await("chronikctl " + command)
+		out := r.await("chronikctl " + command)
 		if !strings.Contains(out, word) {
-			u.t.Fatalf("%s does not show %s:\n%s", command, word, out)
+			r.t.Fatalf("%s does not show %s:\n%s", command, word, out)
 		}
 		for i, d := 0, json.NewDecoder(strings.NewReader(out)); d.More(); i++ {
 			var doc any
-			u.check(d.Decode(&doc))
+			r.check(d.Decode(&doc))
 			c.flatten(fmt.Sprintf("%s: %d", command, i), doc)
 		}
 	}
-	return c
 }
 
 // notStored are the JSON fields that are prose, or that change with a restart or with time.
@@ -150,4 +169,17 @@ func (u *upgrade) awaitCommitted(want ...string) {
 		}
 		return err
 	})
+}
+
+// wantContents fails the test unless got has every value of want.
+func (r *rig) wantContents(when string, got, want contents) {
+	r.t.Helper()
+	for _, path := range slices.Sorted(maps.Keys(want)) {
+		if value, ok := got[path]; !ok || value != want[path] {
+			r.t.Errorf("%s: %s is %q, was %q", when, path, value, want[path])
+		}
+	}
+	if r.t.Failed() {
+		r.t.FailNow()
+	}
 }

@@ -2,10 +2,8 @@ package promises
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,7 +16,7 @@ import (
 var releases = []struct {
 	commit  string
 	version int
-}{{"06dc712b", 4}, {"9e56dad2", 3}, {"7ea4ee4f", 2}, {"4b1480e", 1}}
+}{{"06a010c3", 5}, {"06dc712b", 4}, {"9e56dad2", 3}, {"7ea4ee4f", 2}, {"4b1480e", 1}}
 
 // upgrade is a cluster that a release fills and this build takes over.
 type upgrade struct {
@@ -42,6 +40,12 @@ func TestData(t *testing.T) {
 	for _, release := range releases {
 		t.Run(release.commit, func(t *testing.T) {
 			bin := releaseBuild(t, release.commit)
+			if release.version >= 5 {
+				t.Run("incidents", func(t *testing.T) {
+					t.Parallel()
+					upgradeAfterIncidents(newRig(t, bin), release.version)
+				})
+			}
 			for _, nodes := range []int{3, 1} {
 				for how, stop := range map[string]func(*testcluster.Server) error{"stopped": (*testcluster.Server).Stop, "killed": kill} {
 					t.Run(fmt.Sprintf("%d-%s", nodes, how), func(t *testing.T) {
@@ -98,23 +102,31 @@ func (u *upgrade) run(nodes int, stop func(*testcluster.Server) error) {
 	}
 	u.await("chronikctl partition verify")
 	u.await("chronikctl metadata verify")
+	if u.version >= 5 {
+		u.continueVersion5()
+	}
 	if u.version >= 4 {
 		u.continueVersion4(3)
 		u.restoreBackup(nodes)
 	}
 }
 
-func (u *upgrade) metadataVersions() (current, latest int) {
+func (r *rig) metadataVersions() (current, latest int) {
 	var plan struct{ MetadataVersion, LatestMetadataVersion int }
-	u.decode("chronikctl cluster upgrade --plan -o json", &plan)
+	r.decode("chronikctl cluster upgrade --plan -o json", &plan)
 	return max(plan.MetadataVersion, 1), plan.LatestMetadataVersion // the first release stored no version
 }
 
-func (u *upgrade) reopen(when string, want contents) {
-	u.eachNode(func(s *testcluster.Server) error {
-		s.SetBinary(filepath.Join(u.bin, "chronik-server"))
+// startAll starts the stopped nodes with the binaries of the rig.
+func (r *rig) startAll() {
+	r.eachNode(func(s *testcluster.Server) error {
+		s.SetBinary(filepath.Join(r.bin, "chronik-server"))
 		return s.TryRestart()
 	})
+}
+
+func (u *upgrade) reopen(when string, want contents) {
+	u.startAll()
 	u.await("chronikctl status")
 	u.verify(when, want)
 }
@@ -125,19 +137,16 @@ func (u *upgrade) verify(when string, want contents) {
 	u.sendSequence(0)
 	u.sendSequence(1)
 	got := u.contents()
-	for _, path := range slices.Sorted(maps.Keys(want)) {
-		value, ok := got[path]
-		if u.hidesDigests && digestInLog.MatchString(path) {
-			if value == want[path] {
-				u.t.Errorf("%s: %s is still %q", when, path, value)
-			}
-		} else if !ok || value != want[path] {
-			u.t.Errorf("%s: %s is %q, was %q", when, path, value, want[path])
+	unchanged := contents{}
+	for path, value := range want {
+		hidden := u.hidesDigests && digestInLog.MatchString(path)
+		if !hidden {
+			unchanged[path] = value
+		} else if got[path] == value {
+			u.t.Errorf("%s: %s is still %q", when, path, value)
 		}
 	}
-	if u.t.Failed() {
-		u.t.FailNow()
-	}
+	u.wantContents(when, got, unchanged)
 	if u.version >= 2 {
 		u.awaitCommitted("early-commit", "late-commit")
 	}

@@ -43,14 +43,14 @@ func (s *surface) addJSON(source, text string) error {
 		if version, ok := head.Version.(float64); ok && head.Kind != nil {
 			path += fmt.Sprintf("%v/%v", head.Kind, version)
 		}
-		if err := s.addValue(json.NewDecoder(strings.NewReader(string(doc))), path+"$"); err != nil {
+		if err := s.addValue("json", json.NewDecoder(strings.NewReader(string(doc))), path+"$"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *surface) addValue(d *json.Decoder, path string) error {
+func (s *surface) addValue(list string, d *json.Decoder, path string) error {
 	token, err := d.Token()
 	if err != nil || token == nil { // null has no type
 		return err
@@ -59,20 +59,20 @@ func (s *surface) addValue(d *json.Decoder, path string) error {
 	switch token {
 	case json.Delim('['):
 		for kind = "array"; err == nil && d.More(); {
-			err = s.addValue(d, path+"[]")
+			err = s.addValue(list, d, path+"[]")
 		}
 	case json.Delim('{'):
-		kind, err = "object", s.addFields(d, path)
+		kind, err = "object", s.addFields(list, d, path)
 	}
 	if _, open := token.(json.Delim); open && err == nil {
 		_, err = d.Token()
 	}
-	s.put("json", path+" is "+kind, !incidental.MatchString(path))
+	s.put(list, path+" is "+kind, !incidental.MatchString(path))
 	return err
 }
 
 // addFields records that each field follows all earlier ones. Only neighbours are listed; a new field may come between them.
-func (s *surface) addFields(d *json.Decoder, path string) error {
+func (s *surface) addFields(list string, d *json.Decoder, path string) error {
 	var earlier []string
 	neighbour := ""
 	for d.More() {
@@ -84,13 +84,13 @@ func (s *surface) addFields(d *json.Decoder, path string) error {
 		field := path + "." + name
 		stable := !incidental.MatchString(field)
 		for _, other := range earlier {
-			s.put("json", field+" follows "+other, stable && other == neighbour)
+			s.put(list, field+" follows "+other, stable && other == neighbour)
 		}
 		earlier = append(earlier, name)
 		if stable {
 			neighbour = name
 		}
-		if err := s.addValue(d, field); err != nil {
+		if err := s.addValue(list, d, field); err != nil {
 			return err
 		}
 	}

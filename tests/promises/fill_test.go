@@ -36,13 +36,17 @@ func (u *upgrade) fill() {
 	u.check(err)
 	u.write("early", 0)
 	bulk := u.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if u.version >= 5 {
+		u.writeDamageable(bulk)
+	}
 	written, filler := 0, "bulk"
 	if u.version >= 4 { // only the bulk of a compacted topic is sure to pass through the WAL
 		filler = "filler"
 		u.must("chronikctl topic create filler -p 1 -c cleanup.policy=compact")
 	}
 	u.eventually(func() error {
-		if u.nodesWithSegment("early record") == len(u.Nodes) {
+		moved := func(text string) bool { return u.nodesWithSegment(text) == len(u.Nodes) }
+		if moved("early record") && (u.version < 5 || moved(damageableText)) {
 			return nil
 		}
 		var records []*kgo.Record
@@ -56,6 +60,9 @@ func (u *upgrade) fill() {
 	if u.version >= 4 {
 		u.must("chronikctl topic delete filler --now --yes")
 		u.fillVersion4()
+		if u.version >= 5 {
+			u.fillVersion5()
+		}
 		u.place(bulk)
 		trimmed = 1
 	}

@@ -21,13 +21,25 @@ func (r *rig) replace(s *testcluster.Server, stop func(*testcluster.Server) erro
 	r.await("chronikctl status")
 }
 
-// The nodes and tools of the last release and of this build work together under a controller of either, and all nodes can go back.
+// The nodes and tools of a release and of this build work together under a controller of either,
+// and all nodes can go back. The test uses features of metadata.version 4.
 func TestMixedClusterAndDowngrade(t *testing.T) {
 	t.Parallel()
-	release, build := releaseBuild(t, releases[0].commit), thisBuild(t)
+	for _, release := range releases {
+		if release.version >= 4 {
+			t.Run(release.commit, func(t *testing.T) {
+				t.Parallel()
+				mixAndDowngrade(t, release.commit, release.version)
+			})
+		}
+	}
+}
+
+func mixAndDowngrade(t *testing.T, commit string, version int) {
+	release, build := releaseBuild(t, commit), thisBuild(t)
 	r := newRig(t, release)
 	r.addStore()
-	r.start(3, releases[0].version)
+	r.start(3, version)
 	r.fillVersion4()
 	count, stop := 3, (*testcluster.Server).Stop
 	use := func(tools ...string) {

@@ -2,7 +2,10 @@ package promises
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,6 +17,7 @@ import (
 var scenarios = map[string]func(*script){
 	"topics": topics, "security": security, "server": server, "bench": bench, "node-down": nodeDown, "membership": membership, "mirrors": mirrors,
 	"backups": backups, "damaged-backup": damagedBackup, "racks": racks,
+	"export": export, "certificates": certificates, "variables": variables,
 }
 
 func topics(s *script) {
@@ -70,6 +74,8 @@ func topics(s *script) {
 		s.setenv("PRODUCER_"+format, fmt.Sprintf("--producer %d --epoch %d", id, epoch))
 	}
 	s.joinGroup("members", "t-json")
+	s.recordMetrics("chronik_group_", "chronik_group_lag_records", "chronik_group_members",
+		"chronik_group_lag_unknown_partitions")
 	s.run(`
 		chronik-top --once --record session.jsonl -o json
 		chronik-top --once --replay session.jsonl --speed 0 --screen metadata --ascii --theme mono`)
@@ -172,6 +178,43 @@ func server(s *script) {
 		echo 'data_dir = "formatted"' >node.toml && CHRONIK_CONFIG=node.toml chronik-server format && test -d formatted`)
 }
 
+// certificates has the metrics that only a node with TLS reports.
+func certificates(s *script) {
+	s.must("chronikctl cert create-ca && chronikctl cert create-node --id 1 --host 127.0.0.1")
+	config := fmt.Sprintf(`wal_max_bytes = 268435456
+[tls]
+ca = '%[1]s/ca.crt'
+cert = '%[1]s/node1.crt'
+key = '%[1]s/node1.key'
+`, filepath.Join(s.dir, "certs"))
+	binary := filepath.Join(s.bin, "chronik-server")
+	node := testcluster.Start(s.t, testcluster.Options{Binary: binary, Config: config})
+	s.Cluster = &testcluster.Cluster{Nodes: []*testcluster.Server{node}}
+	s.recordMetrics("chronik_certificate_", "chronik_certificate_expiry_timestamp_seconds",
+		"chronik_certificate_renewal_timestamp_seconds")
+}
+
+// variables has the environment variables that do not stand for a single setting.
+func variables(s *script) {
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, given, _ := r.BasicAuth(); given != password {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		fmt.Fprint(w, `{"schema": "\"string\""}`)
+	}))
+	defer registry.Close()
+	s.setenv("REGISTRY", "--registry "+registry.URL+" --registry-user anna")
+	s.start(1, 3)
+	s.must("chronikctl topic create t -p 1 && touch empty.toml")
+	s.run(`
+		CHRONIK_PEERS=1@127.0.0.1,2@127.0.0.2,3@127.0.0.3/wal=15000 chronik-server config check empty.toml | grep -F 127.0.0.3:15000
+		CHRONIK_READ_KAFKA_ENV=true KAFKA_NUM_PARTITIONS=7 chronik-server config check empty.toml | grep 'num.partitions  *7 '
+		echo '"a"' | CHRONIK_REGISTRY_PASSWORD=$PASSWORD chronikctl produce t --schema 1 $REGISTRY
+		echo '"a"' | CHRONIK_REGISTRY_PASSWORD=wrong chronikctl produce t --schema 1 $REGISTRY
+		chronik-bench --mode failover --duration 2s --warmup 0s --partitions 1 --fault 'echo $CHRONIK_BENCH_NODE $CHRONIK_BENCH_ADDRESS >fault'; grep -Fx "1 $CHRONIK_BOOTSTRAP" fault`)
+}
+
 func bench(s *script) {
 	s.start(1, 3)
 	s.run(`
@@ -204,6 +247,7 @@ func nodeDown(s *script) {
 		chronikctl topic describe t -o $O
 		chronikctl doctor -o $O`)
 	s.run(`chronik-top --once -o json`)
+	s.recordMetrics("chronik_node_findings", "chronik_node_findings")
 	s.eachNode(kill)
 	s.inEachFormat(`chronikctl unsafe-recover --dir "$DATA" --dry-run -o $O`)
 }
@@ -287,6 +331,9 @@ func mirrors(s *script) {
 	s.must("chronikctl mirror create --from $SOURCE --name m --topics measured")
 	s.recordMetrics("chronik_mirror", "chronik_mirror_copied_bytes_total", "chronik_mirror_lag_records", "chronik_mirror_behind_seconds",
 		"chronik_mirror_source_reachable", "chronik_mirror_round_age_seconds")
+	s.await("chronikctl mirror promote measured")
+	s.must("echo x | chronikctl produce measured -b $SOURCE")
+	s.recordMetrics("chronik_mirror_source_grown", "chronik_mirror_source_grown_records")
 }
 
 func backups(s *script) {

@@ -20,6 +20,7 @@ var (
 var lists = map[string]bool{
 	"commands": true, "flags": true, "settings": true, "variables": true, "routes": true, "metrics": true, "apis": true,
 	"exits": true, "text": true, "csv": true, "codes": true, "json": false,
+	"export": true, "chroniktest": true,
 }
 
 // surface is what a build offers, as lines of the lists.
@@ -87,6 +88,7 @@ func TestSurface(t *testing.T) {
 		all.readHelp(newRig(t, bin), s, tool)
 	}
 	s.recordCodes(t)
+	s.recordChroniktest(t)
 	t.Run("scenario", func(t *testing.T) {
 		for name, scenario := range scenarios {
 			t.Run(name, func(t *testing.T) {
