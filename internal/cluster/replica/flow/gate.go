@@ -21,6 +21,14 @@ const (
 	scarceFor = time.Second
 	// maxCredit is how many bytes a writer may catch up on those that have passed it.
 	maxCredit = 2 << 20
+
+	// A steady light writer sends large requests after any pause of the cluster. If it then got only the
+	// share of a heavy writer, which may be less than its rate, it would never catch up. So a writer whose
+	// last burstAfter requests have passed at once may put burstBytes of much larger requests first in
+	// line, once in burstEvery.
+	burstAfter = 4
+	burstBytes = 4 << 20
+	burstEvery = 2 * time.Second
 )
 
 // Writer is the account of one connection. The zero value is ready for use. A writer has at most one
@@ -34,6 +42,12 @@ type Writer struct {
 	prompt     bool          // that batch had followed the one before it at once
 	tookTurn   bool          // that batch counted against its share
 	expected   bool          // it is in Gate.expected
+
+	lightStreak   int           // requests in a row that have passed at once
+	streakLargest int64         // the largest of those requests
+	burst         int64         // bytes that may still go first in line
+	burstFrom     int64         // the smallest request that counts as a burst
+	nextBurst     time.Duration // when burst may be renewed
 }
 
 // Ticket is one batch, from its request for admission until it has left all of its queues. The caller
@@ -49,6 +63,7 @@ type Ticket struct {
 	charges []charge
 	open    int   // charges that are in flight
 	light   bool  // it passed as light
+	burst   bool  // it goes first in line
 	start   int64 // its position in the line, on the scale of Gate.round
 }
 
@@ -87,11 +102,17 @@ func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
 	t.notePresence(now)
 	t.Writer.prompt = now-t.Writer.admittedAt <= promptWithin
 	g.stopExpecting(t.Writer)
-	t.start = max(t.Writer.served, g.round-t.Writer.credit())
+	t.start = max(t.Writer.served, g.earliestStart(t.Writer))
 	if t.passesAsLight(now) {
-		t.Writer.tookTurn = false
+		t.passedAtOnce(now)
 		t.enter(true, now)
 		return true
+	}
+	t.Writer.lightStreak = 0
+	if t.catchesUp() {
+		t.Writer.burst -= t.Bytes
+		t.burst = true
+		t.start = g.front()
 	}
 	if len(g.line) == 0 && t.start <= g.firstExpected(now) && t.passesAsHeavy(false, now) {
 		g.takeTurn(t, false, now)
@@ -131,6 +152,23 @@ func (g *Gate) Admit(now time.Duration, admitted func(*Ticket)) {
 	}
 	clear(g.line[len(waiting):])
 	g.line = waiting
+}
+
+// front returns the start that puts a ticket at the front of the line.
+func (g *Gate) front() int64 {
+	if len(g.line) == 0 {
+		return g.round
+	}
+	return max(min(g.round, g.line[0].start), g.round-maxCredit)
+}
+
+// earliestStart returns where a writer's turn begins at the earliest. A writer that has paused gets nothing
+// for that. One that was passed while it waited for a full queue may catch up.
+func (g *Gate) earliestStart(w *Writer) int64 {
+	if w.prompt && w.tookTurn {
+		return g.round - maxCredit
+	}
+	return g.front()
 }
 
 // firstExpected returns where the earliest turn of an expected writer begins, or the largest number if
@@ -185,6 +223,9 @@ func (g *Gate) takeTurn(t *Ticket, light bool, now time.Duration) {
 	if !light {
 		g.round = max(g.round, t.start)
 	}
+	if t.burst { // the round advances as if all had had their part of it, or bursts could starve the others
+		g.round += t.Bytes / int64(len(g.line)+1)
+	}
 	t.Writer.served = t.start + t.Bytes
 	t.Writer.tookTurn = true
 	hasMore := t.Writer.prompt || t.Following > 0
@@ -197,15 +238,35 @@ func (g *Gate) takeTurn(t *Ticket, light bool, now time.Duration) {
 
 // rank orders the line. A small batch goes before larger ones of the same round. Beyond LightBytes the size
 // does not count, or a large batch would wait until every other writer has had as many bytes.
-func (t *Ticket) rank() int64 { return t.start + min(t.Bytes, LightBytes) }
-
-// credit returns how far a writer's turn may lie before the current round. A writer that has paused gets
-// nothing for that. One that was passed while it waited for a full queue may catch up.
-func (w *Writer) credit() int64 {
-	if w.prompt && w.tookTurn {
-		return maxCredit
+func (t *Ticket) rank() int64 {
+	if t.burst {
+		return t.start
 	}
-	return 0
+	return t.start + min(t.Bytes, LightBytes)
+}
+
+// passedAtOnce records that a light ticket did not have to wait. That does not count against its share.
+func (t *Ticket) passedAtOnce(now time.Duration) {
+	w := t.Writer
+	w.tookTurn = false
+	if w.lightStreak == 0 {
+		w.streakLargest = 0
+	}
+	w.streakLargest = max(w.streakLargest, t.Bytes+t.Following)
+	if t.Following == 0 {
+		w.lightStreak++
+	}
+	if w.lightStreak >= burstAfter && now >= w.nextBurst {
+		w.burst = burstBytes
+		w.burstFrom = 2 * w.streakLargest
+		w.lightStreak = 0
+		w.nextBurst = now + burstEvery
+	}
+}
+
+// catchesUp reports whether the ticket is part of a light writer's burst.
+func (t *Ticket) catchesUp() bool {
+	return t.Bytes+t.Following >= t.Writer.burstFrom && t.Bytes <= t.Writer.burst
 }
 
 // outstanding returns what the writer has in flight, together with the rest of its request.
@@ -229,7 +290,7 @@ func (t *Ticket) passesAsLight(now time.Duration) bool {
 		return false
 	}
 	for i := range t.charges {
-		if !t.charges[i].queue.takesLight(t.Bytes, now) {
+		if !t.charges[i].queue.takesLight(t.Bytes+t.Following, now) {
 			return false
 		}
 	}

@@ -4,7 +4,9 @@ import "time"
 
 const (
 	// minLightAllowance is what light writers together may always have in a queue.
-	minLightAllowance = 4 * LightBytes
+	minLightAllowance = lightShare * LightBytes
+	// lightShare is the inverse of the part of the free allowance that one request may take.
+	lightShare = 4
 	// sharedFor is how long a queue keeps its short window after the last record of a light writer.
 	sharedFor = 2 * time.Second
 	// StallAfter is the shortest time without progress after which a follower counts as stalled.
@@ -53,9 +55,11 @@ func (q *Queue) takesHeavy(now time.Duration) bool {
 	return q.InFlight()-q.lightBytes < q.Limit(now) || q.stalled(now)
 }
 
-// takesLight reports whether n bytes of a light writer may enter.
+// takesLight reports whether a light writer's request of n bytes may enter. It may take only a part of
+// what is free, so that a crowd of writers always leaves room for those with smaller requests.
 func (q *Queue) takesLight(n int64, now time.Duration) bool {
-	return q.lightBytes+n <= max(q.Limit(now), minLightAllowance) || q.stalled(now)
+	free := max(q.Limit(now), minLightAllowance) - q.lightBytes
+	return n <= free/lightShare || q.stalled(now)
 }
 
 func (q *Queue) add(n int64, light bool, now time.Duration) Entry {

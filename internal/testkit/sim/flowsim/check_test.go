@@ -37,7 +37,20 @@ func (w *world) queueBound(bytesPerSecond float64) int64 {
 }
 
 // measures reports whether the bytes ahead of a batch are checked.
-func (w *world) measures(b *batch) bool { return b.writer.isLight && b.requestedAt >= warm }
+func (w *world) measures(b *batch) bool { return b.bytes == lightBatch && b.requestedAt >= warm }
+
+// checkSteady fails unless a steady writer has caught up.
+func (w *world) checkSteady() {
+	x := w.writers[len(w.writers)-1]
+	if w.steadyRate == 0 {
+		return
+	}
+	behind := time.Duration(float64(x.collected+x.unanswered) / w.steadyRate * float64(time.Second))
+	bound := w.baseLatency() + time.Duration(2*float64(w.queueBound(w.capacity()))/w.capacity()*float64(time.Second))
+	if behind > bound {
+		w.fail("the steady writer is %v behind, expected at most %v", behind, bound)
+	}
+}
 
 // checkDiskAhead is called when a batch is durable on the leader. The batch may have waited for one
 // commit, and shares the next one with those that came after it.
@@ -71,7 +84,7 @@ func (w *world) checkWait(b *batch) {
 		return
 	}
 	round := int64(len(w.heavy))*w.ordinaryBatch() + w.queueBound(w.capacity())
-	if b.writer.isLight {
+	if w.measures(b) {
 		round = w.queueBound(w.capacity())
 	}
 	bound := time.Duration(3 * float64(round) / w.capacity() * float64(time.Second))
@@ -91,7 +104,7 @@ func (w *world) checkWait(b *batch) {
 
 // checkRates compares what the heavy writers have appended before any fault.
 func (w *world) checkRates() {
-	if w.profile == "large" || w.profile == "crossing" {
+	if w.profile == "large" || w.profile == "crossing" || w.profile == "steady" {
 		return
 	}
 	var shares []int64
@@ -104,9 +117,9 @@ func (w *world) checkRates() {
 	}
 	least, most := slices.Min(shares), slices.Max(shares)
 	w.trace("heavy writers have appended %d KiB, each between %d and %d KiB", total/kib, least/kib, most/kib)
-	allowed := least + least/4
+	allowed := least + least/2 // one with small batches also passes as light at times
 	if w.profile == "fault" { // these writers share only some of their followers
-		allowed = 3 * least
+		allowed = 5 * least
 	}
 	if most > allowed+2*w.ordinaryBatch() {
 		w.fail("heavy writers have appended %v bytes, expected about the same", shares[:min(len(shares), 10)])

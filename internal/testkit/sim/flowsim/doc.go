@@ -14,7 +14,8 @@
 //  3. Together they use most of the slowest disk or link.
 //  4. A follower that has failed delays no partition that it does not have, and no writer for long.
 //  5. A follower that works never leaves an ISR, however large a batch is. One that hangs leaves in time.
-//  6. When the writers stop, no batch waits and all queues are empty.
+//  6. A steady light writer keeps up, also after a pause, even if it needs more than an equal share.
+//  7. When the writers stop, no batch waits and all queues are empty.
 //
 // A run uses one goroutine and depends only on its seed. CHRONIK_SEED traces one, and CHRONIK_BUG selects a
 // seeded mistake.

@@ -265,6 +265,8 @@ func simulate(run seeds.Run) (failure string, seen map[string]int) {
 	w.every(100*time.Millisecond, w.tick)
 	w.every(50*time.Millisecond, w.admit)
 	w.after(faultAt, w.checkRates)
+	w.after(faultAt, w.checkSteady)
+	w.after(stopAt, w.checkSteady)
 	w.after(faultAt, w.followers[faultyID].beginFault)
 	for w.failure == "" && (w.now < stopAt || !w.drained()) {
 		var do func()

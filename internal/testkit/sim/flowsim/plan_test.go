@@ -53,6 +53,9 @@ type plan struct {
 	fault      fault
 	heavy      []heavyPlan
 	light      bool // a light writer is present
+	// steadyRate is the light writer's bytes per second if it collects records while its requests are
+	// unanswered, as clients do. With 0 it sends requests of one size.
+	steadyRate float64
 }
 
 // heavyPlan is a connection that sends batches as fast as it may.
@@ -69,7 +72,7 @@ func pick[T any](rng *rand.Rand, options ...T) T { return options[rng.IntN(len(o
 
 func newPlan(rng *rand.Rand) plan {
 	p := plan{
-		profile: pick(rng, "bulk", "bulk", "alone", "crowd", "crossing", "large", "fault", "fault"),
+		profile: pick(rng, "bulk", "bulk", "alone", "crowd", "steady", "crossing", "large", "fault", "fault"),
 		disk:    device{pick[float64](rng, 8, 20, 40) * mib, pick(rng, 200*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond)},
 		link:    device{pick[float64](rng, 4, 12, 100) * mib, pick(rng, 50*time.Microsecond, time.Millisecond, 10*time.Millisecond)},
 		fault:   noFault,
@@ -98,6 +101,13 @@ func newPlan(rng *rand.Rand) plan {
 		size := pick[int64](rng, 64*kib, 100*kib)
 		for range pick(rng, 100, 300) {
 			p.heavy = append(p.heavy, heavyPlan{batch: size, outstanding: size, acksAll: true, followers: withFaulty, partitions: 1})
+		}
+	case "steady": // the light writer needs more than an equal share, and falls behind during a pause
+		p.fault = pauses
+		p.steadyRate = p.capacity() / 40
+		for range 100 {
+			size := pick[int64](rng, 32*kib, 64*kib, 200*kib)
+			p.heavy = append(p.heavy, heavyPlan{batch: size, outstanding: 5 * size, acksAll: true, followers: withFaulty, partitions: 1})
 		}
 	case "crossing": // the last writer needs two links, each of which another writer keeps full
 		p.link.bytesPerSecond = 3 * mib

@@ -23,7 +23,7 @@ var modelMistakes = []string{
 }
 
 var situations = []string{
-	"bulk", "alone", "crowd", "crossing", "large",
+	"bulk", "alone", "crowd", "steady", "crossing", "large",
 	string(dies), string(pauses), string(diskHangs),
 	"a batch waits",
 	"a partition joins the backlog",

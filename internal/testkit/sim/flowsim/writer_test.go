@@ -9,6 +9,8 @@ import (
 const (
 	lightBatch = kib
 	lightEvery = 20 * time.Millisecond
+	// maxRequests is how many requests a steady writer has unanswered.
+	maxRequests = 5
 )
 
 // batch is one batch of a request.
@@ -37,6 +39,8 @@ type writer struct {
 	sent       int
 	serving    bool  // a batch waits for admission
 	unanswered int64 // bytes
+	requests   int   // unanswered
+	collected  int64 // bytes that a steady writer has not sent yet
 	steady     int64 // bytes that were appended between warm and faultAt
 }
 
@@ -52,7 +56,7 @@ func (w *world) startWriters() {
 		}
 		x := w.newWriter(heavyPlan{batch: lightBatch, outstanding: mib, acksAll: true, followers: followers, partitions: 1})
 		x.isLight = true
-		w.after(time.Second, func() { w.every(lightEvery, x.sendNext) }) // it arrives behind a wide window
+		w.after(time.Second, func() { w.every(lightEvery, x.produce) }) // it arrives behind a wide window
 	}
 }
 
@@ -65,8 +69,21 @@ func (w *world) newWriter(plan heavyPlan) *writer {
 	return x
 }
 
+// produce is the application of a light writer.
+func (x *writer) produce() {
+	x.collected += int64(x.w.steadyRate * lightEvery.Seconds())
+	x.sendNext()
+}
+
 func (x *writer) sendNext() {
 	w := x.w
+	if x.isLight && w.steadyRate > 0 {
+		if x.collected == 0 || x.requests == maxRequests {
+			return
+		}
+		x.batch = min(x.collected, mib)
+		x.outstanding = maxRequests * mib
+	}
 	if x.serving || x.unanswered+x.batch > x.outstanding || w.now >= stopAt {
 		return
 	}
@@ -79,6 +96,8 @@ func (x *writer) sendNext() {
 		b.following = (x.request - int64(x.sent)*x.batch%x.request) % x.request
 	}
 	x.serving = true
+	x.requests++
+	x.collected = max(0, x.collected-b.bytes)
 	x.unanswered += b.bytes
 	w.request(b)
 }
@@ -93,11 +112,12 @@ func (x *writer) appended(b *batch) {
 
 func (x *writer) answered(b *batch) {
 	x.unanswered -= b.bytes
+	x.requests--
 	x.continueSoon()
 }
 
 func (x *writer) continueSoon() {
-	if !x.isLight {
+	if !x.isLight || x.collected > 0 {
 		x.w.after(time.Duration(20+x.w.rng.IntN(80))*time.Microsecond, x.sendNext)
 	}
 }
