@@ -100,6 +100,13 @@ func (a *admission) shared(q *flow.Queue) bool {
 	return q.Shared(a.now())
 }
 
+// diskSharedRecently reports whether light writers have used this node's disk a moment ago.
+func (a *admission) diskSharedRecently() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.disk.SharedRecently(a.now())
+}
+
 // Turn is the permission to append one batch. Its holder must end it with Appended or Cancel, and must
 // not wait for anything slow before that, because the batch already counts as queued.
 type Turn struct {
@@ -135,6 +142,7 @@ func (r *Replica) RequestTurn(w *Writer, n, following int) (t *Turn, admitted bo
 	t = a.newTurn()
 	t.r = r
 	t.ticket.Writer = w
+	t.ticket.Topic = &r.traffic.turns
 	t.ticket.Bytes = int64(n)
 	t.ticket.Following = int64(following)
 	t.use(&a.disk, nil)
@@ -150,7 +158,7 @@ func (r *Replica) RequestTurn(w *Writer, n, following int) (t *Turn, admitted bo
 	defer a.mu.Unlock()
 	now := a.now()
 	admitted = a.gate.Request(&t.ticket, now)
-	if !t.ticket.FromBulkWriter(now) {
+	if t.ticket.FromLightWriter(now) {
 		for i := range t.shares[1:] {
 			t.shares[i+1].link.live.noteLight()
 		}

@@ -207,7 +207,7 @@ func TestHeavyWriterYieldsToAnotherLeadersClient(t *testing.T) {
 		n.flood(1<<20, bulk)
 		time.Sleep(2500 * time.Millisecond)
 		alone := n.nodes[4].store.UncommittedBytes()
-		for range 3 {
+		for range 6 {
 			n.ahead(commit)
 		}
 		if beside := n.nodes[4].store.UncommittedBytes(); alone < 3<<20 || beside > 2100<<10 {

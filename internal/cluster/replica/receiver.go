@@ -390,7 +390,7 @@ func (v *receiver) reportFlow(arriving bool, lightAt *time.Time) error {
 			return err
 		}
 	}
-	if a := &v.set.admission; time.Since(*lightAt) >= lightEvery && a.shared(&a.disk) {
+	if time.Since(*lightAt) >= lightEvery && v.set.admission.diskSharedRecently() {
 		*lightAt = time.Now()
 		return v.stream.WriteFrame(frameLight, nil)
 	}

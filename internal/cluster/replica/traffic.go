@@ -3,12 +3,16 @@ package replica
 import (
 	"sync/atomic"
 
+	"github.com/chronik-io/chronik/internal/cluster/replica/flow"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 // Traffic counts what clients have written to the replicas of one topic on this node, and read from them. It lasts as long as the topic, also
 // when replicas come and go. Any goroutine may use it.
-type Traffic struct{ In, Out Flow }
+type Traffic struct {
+	In, Out Flow
+	turns   flow.Topic // guarded by admission.mu
+}
 
 // Flow is one direction of Traffic.
 type Flow struct {

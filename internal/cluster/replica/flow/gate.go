@@ -21,14 +21,13 @@ const (
 	scarceFor = time.Second
 	// maxCredit is how many bytes a writer may catch up on those that have passed it.
 	maxCredit = 2 << 20
-
-	// A steady light writer sends large requests after any pause of the cluster. If it then got only the
-	// share of a heavy writer, which may be less than its rate, it would never catch up. So a writer whose
-	// last burstAfter requests have passed at once may put burstBytes of much larger requests first in
-	// line, once in burstEvery.
-	burstAfter = 4
-	burstBytes = 4 << 20
-	burstEvery = 2 * time.Second
+	// forgetAfter is the pause after which a writer owes nothing for its last batch. Rounds advance only
+	// while others write, so the debt for a huge batch could otherwise last for days.
+	forgetAfter = 5 * time.Second
+	// minTopicShare is the inverse of the share that the writers of one topic get at least, together. A job
+	// with a hundred connections would otherwise leave another topic's only producer less than its usual
+	// rate, and that producer could never catch up after a pause.
+	minTopicShare = 8
 )
 
 // Writer is the account of one connection. The zero value is ready for use. A writer has at most one
@@ -37,23 +36,24 @@ type Writer struct {
 	inFlight  int64 // bytes that have not left all of their queues
 	served    int64 // where its next turn begins, on the scale of Gate.round
 	bulkUntil time.Duration
+	newUntil  time.Duration // bulkFor after its first request; 0 before that
 
 	admittedAt time.Duration // of its last batch
 	prompt     bool          // that batch had followed the one before it at once
 	tookTurn   bool          // that batch counted against its share
 	expected   bool          // it is in Gate.expected
+}
 
-	lightStreak   int           // requests in a row that have passed at once
-	streakLargest int64         // the largest of those requests
-	burst         int64         // bytes that may still go first in line
-	burstFrom     int64         // the smallest request that counts as a burst
-	nextBurst     time.Duration // when burst may be renewed
+// Topic is the account of one topic. The zero value is ready for use.
+type Topic struct {
+	waiting int // its tickets in the line
 }
 
 // Ticket is one batch, from its request for admission until it has left all of its queues. The caller
 // sets the exported fields and calls Use for each queue.
 type Ticket struct {
 	Writer *Writer
+	Topic  *Topic
 	Bytes  int64
 	// Following is the size of the batches that come after this one in the same request.
 	Following int64
@@ -63,7 +63,7 @@ type Ticket struct {
 	charges []charge
 	open    int   // charges that are in flight
 	light   bool  // it passed as light
-	burst   bool  // it goes first in line
+	cost    int64 // what it adds to the bytes that its writer has had
 	start   int64 // its position in the line, on the scale of Gate.round
 }
 
@@ -83,8 +83,9 @@ func (t *Ticket) Reset() { *t = Ticket{Owner: t.Owner, charges: t.charges[:0]} }
 // Gate admits batches to the queues of one node. Heavy writers take turns by start-time fair queueing
 // (Goyal, Vin and Cheng, 1996), so each gets the same number of bytes. The zero value is ready for use.
 type Gate struct {
-	line  []*Ticket // by rank, then by arrival; bound: one for each writer
-	round int64     // the latest start that was admitted: the bytes that a writer that always waits has had
+	line   []*Ticket // by rank, then by arrival; bound: one for each writer
+	topics int       // that have tickets in the line
+	round  int64     // the latest start that was admitted: the bytes that a writer that always waits has had
 	// expected are the writers whose next batch is probably about to be read. Those with later turns wait
 	// for them briefly. Otherwise every writer would get one batch in each round, whatever its size.
 	expected []*Writer
@@ -102,18 +103,16 @@ func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
 	t.notePresence(now)
 	t.Writer.prompt = now-t.Writer.admittedAt <= promptWithin
 	g.stopExpecting(t.Writer)
-	t.start = max(t.Writer.served, g.earliestStart(t.Writer))
 	if t.passesAsLight(now) {
-		t.passedAtOnce(now)
+		t.Writer.tookTurn = false
 		t.enter(true, now)
 		return true
 	}
-	t.Writer.lightStreak = 0
-	if t.catchesUp() {
-		t.Writer.burst -= t.Bytes
-		t.burst = true
-		t.start = g.front()
+	if now-t.Writer.admittedAt > forgetAfter {
+		t.Writer.served = 0
 	}
+	t.start = max(t.Writer.served, g.earliestStart(t.Writer))
+	t.cost = g.costOf(t)
 	if len(g.line) == 0 && t.start <= g.firstExpected(now) && t.passesAsHeavy(false, now) {
 		g.takeTurn(t, false, now)
 		return true
@@ -122,6 +121,7 @@ func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
 		return cmp.Or(cmp.Compare(waiting.rank(), added.rank()), -1)
 	})
 	g.line = slices.Insert(g.line, at, t)
+	g.countWaiting(t, 1)
 	return false
 }
 
@@ -144,6 +144,7 @@ func (g *Gate) Admit(now time.Duration, admitted func(*Ticket)) {
 			waiting = append(waiting, t)
 			continue
 		}
+		g.countWaiting(t, -1)
 		g.takeTurn(t, light, now)
 		if t.Writer.expected {
 			latest = min(latest, t.Writer.served)
@@ -152,6 +153,23 @@ func (g *Gate) Admit(now time.Duration, admitted func(*Ticket)) {
 	}
 	clear(g.line[len(waiting):])
 	g.line = waiting
+}
+
+// costOf returns the size of a ticket's batch, or less if other topics have many more waiting writers than
+// its own. The first writer of each topic does not count, so writers with a topic each get equal shares.
+func (g *Gate) costOf(t *Ticket) int64 {
+	ofTopic := int64(t.Topic.waiting + 1)
+	crowd := int64(len(g.line) - g.topics + 1)
+	return min(t.Bytes, t.Bytes*minTopicShare*ofTopic/crowd)
+}
+
+// countWaiting records that a ticket has joined the line (1) or left it (-1).
+func (g *Gate) countWaiting(t *Ticket, change int) {
+	before := t.Topic.waiting
+	t.Topic.waiting += change
+	if before == 0 || t.Topic.waiting == 0 {
+		g.topics += change
+	}
 }
 
 // front returns the start that puts a ticket at the front of the line.
@@ -199,6 +217,7 @@ func (g *Gate) Withdraw(t *Ticket) bool {
 		return false
 	}
 	g.line = slices.Delete(g.line, at, at+1)
+	g.countWaiting(t, -1)
 	return true
 }
 
@@ -215,18 +234,17 @@ func (t *Ticket) Release(queue int, durable bool, now time.Duration) (finished b
 	return t.open == 0
 }
 
-// FromBulkWriter reports whether the ticket's writer has recently had much in flight.
-func (t *Ticket) FromBulkWriter(now time.Duration) bool { return now < t.Writer.bulkUntil }
+// FromLightWriter reports whether the ticket's writer has been writing for a while without having much in flight.
+func (t *Ticket) FromLightWriter(now time.Duration) bool {
+	return now >= t.Writer.newUntil && now >= t.Writer.bulkUntil
+}
 
 // takeTurn admits a ticket and counts it against its writer's share.
 func (g *Gate) takeTurn(t *Ticket, light bool, now time.Duration) {
 	if !light {
 		g.round = max(g.round, t.start)
 	}
-	if t.burst { // the round advances as if all had had their part of it, or bursts could starve the others
-		g.round += t.Bytes / int64(len(g.line)+1)
-	}
-	t.Writer.served = t.start + t.Bytes
+	t.Writer.served = t.start + t.cost
 	t.Writer.tookTurn = true
 	hasMore := t.Writer.prompt || t.Following > 0
 	if hasMore && now < g.scarceUntil {
@@ -238,50 +256,26 @@ func (g *Gate) takeTurn(t *Ticket, light bool, now time.Duration) {
 
 // rank orders the line. A small batch goes before larger ones of the same round. Beyond LightBytes the size
 // does not count, or a large batch would wait until every other writer has had as many bytes.
-func (t *Ticket) rank() int64 {
-	if t.burst {
-		return t.start
-	}
-	return t.start + min(t.Bytes, LightBytes)
-}
-
-// passedAtOnce records that a light ticket did not have to wait. That does not count against its share.
-func (t *Ticket) passedAtOnce(now time.Duration) {
-	w := t.Writer
-	w.tookTurn = false
-	if w.lightStreak == 0 {
-		w.streakLargest = 0
-	}
-	w.streakLargest = max(w.streakLargest, t.Bytes+t.Following)
-	if t.Following == 0 {
-		w.lightStreak++
-	}
-	if w.lightStreak >= burstAfter && now >= w.nextBurst {
-		w.burst = burstBytes
-		w.burstFrom = 2 * w.streakLargest
-		w.lightStreak = 0
-		w.nextBurst = now + burstEvery
-	}
-}
-
-// catchesUp reports whether the ticket is part of a light writer's burst.
-func (t *Ticket) catchesUp() bool {
-	return t.Bytes+t.Following >= t.Writer.burstFrom && t.Bytes <= t.Writer.burst
-}
+func (t *Ticket) rank() int64 { return t.start + min(t.cost, LightBytes) }
 
 // outstanding returns what the writer has in flight, together with the rest of its request.
 func (t *Ticket) outstanding() int64 { return t.Writer.inFlight + t.Bytes + t.Following }
 
 // notePresence shortens the windows of the ticket's queues, unless it comes from a bulk writer.
 func (t *Ticket) notePresence(now time.Duration) {
-	if t.outstanding() > bulkBytes {
-		t.Writer.bulkUntil = now + bulkFor
+	w := t.Writer
+	if w.newUntil == 0 {
+		w.newUntil = now + bulkFor
 	}
-	if t.FromBulkWriter(now) {
-		return
+	if t.outstanding() > bulkBytes {
+		w.bulkUntil = now + bulkFor
 	}
 	for i := range t.charges {
-		t.charges[i].queue.Share(now)
+		if t.FromLightWriter(now) {
+			t.charges[i].queue.Share(now)
+		} else if now >= w.bulkUntil {
+			t.charges[i].queue.shareBriefly(now)
+		}
 	}
 }
 

@@ -7,8 +7,13 @@ const (
 	minLightAllowance = lightShare * LightBytes
 	// lightShare is the inverse of the part of the free allowance that one request may take.
 	lightShare = 4
-	// sharedFor is how long a queue keeps its short window after the last record of a light writer.
-	sharedFor = 2 * time.Second
+	// sharedFor is how long a queue keeps its short window after the last record of a light writer. It is
+	// longer than the usual time between two offset commits.
+	sharedFor = 12 * time.Second
+	// brieflyFor is that time for a new writer, because a bulk writer begins with small requests too.
+	brieflyFor = 200 * time.Millisecond
+	// recentFor is how long other nodes are notified of a light writer's record.
+	recentFor = time.Second
 	// StallAfter is the shortest time without progress after which a follower counts as stalled.
 	StallAfter = 500 * time.Millisecond
 	// stallFactor times the base latency is that time for a distant or slow follower.
@@ -24,6 +29,7 @@ type Queue struct {
 	window      Window
 	lightBytes  int64         // the part of the bytes in flight that passed as light
 	sharedUntil time.Duration // until then, light writers count as present
+	recentUntil time.Duration // until then, that is reported to other nodes
 	progressAt  time.Duration // the last progress, or when the queue stopped being empty
 }
 
@@ -34,7 +40,16 @@ func (q *Queue) InFlight() int64 { return q.window.InFlight() }
 func (q *Queue) Limit(now time.Duration) int64 { return q.window.Limit(q.Shared(now)) }
 
 // Share records that a light writer uses the queue. It may be a client of another node.
-func (q *Queue) Share(now time.Duration) { q.sharedUntil = now + sharedFor }
+func (q *Queue) Share(now time.Duration) {
+	q.sharedUntil = now + sharedFor
+	q.recentUntil = now + recentFor
+}
+
+// shareBriefly is Share for a writer that may yet turn out to be a bulk writer.
+func (q *Queue) shareBriefly(now time.Duration) { q.sharedUntil = max(q.sharedUntil, now+brieflyFor) }
+
+// SharedRecently reports whether Share was called a moment ago.
+func (q *Queue) SharedRecently(now time.Duration) bool { return now < q.recentUntil }
 
 // Shared reports whether a light writer has used the queue recently.
 func (q *Queue) Shared(now time.Duration) bool { return now < q.sharedUntil }

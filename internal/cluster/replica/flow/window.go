@@ -16,6 +16,11 @@ const (
 	// base latency stands for that duration, up to slowestSync. More than that is distance or transfer.
 	syncFactor  = 2
 	slowestSync = 20 * time.Millisecond
+	// Much of the cost of a commit does not depend on its size, and varies too much to show in the lowest
+	// latency. So a window has efficientBytes if the queue completes them in efficientWithin. That is
+	// just below the usual largest batch, which light records have to wait for anyway.
+	efficientBytes  = 896 << 10
+	efficientWithin = 100 * time.Millisecond
 
 	// ratePeriod is the shortest busy time over which one sample of the rate is taken.
 	ratePeriod = 20 * time.Millisecond
@@ -122,5 +127,8 @@ func (w *Window) Limit(shared bool) int64 {
 		delay = sharedDelay
 	}
 	target := w.base + syncFactor*min(w.base, slowestSync) + delay
-	return min(max(int64(w.rate*target.Seconds()), MinWindow), MaxWindow)
+	efficient := min(w.bytesIn(efficientWithin), efficientBytes)
+	return min(max(w.bytesIn(target), efficient, MinWindow), MaxWindow)
 }
+
+func (w *Window) bytesIn(d time.Duration) int64 { return int64(w.rate * d.Seconds()) }

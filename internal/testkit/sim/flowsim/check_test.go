@@ -46,7 +46,8 @@ func (w *world) checkSteady() {
 		return
 	}
 	behind := time.Duration(float64(x.collected+x.unanswered) / w.steadyRate * float64(time.Second))
-	bound := w.baseLatency() + time.Duration(2*float64(w.queueBound(w.capacity()))/w.capacity()*float64(time.Second))
+	// At worst, each of its unanswered requests waits for one turn.
+	bound := w.baseLatency() + time.Duration((maxRequests+1)*float64(w.queueBound(w.capacity()))/w.capacity()*float64(time.Second))
 	if behind > bound {
 		w.fail("the steady writer is %v behind, expected at most %v", behind, bound)
 	}
@@ -118,7 +119,7 @@ func (w *world) checkRates() {
 	least, most := slices.Min(shares), slices.Max(shares)
 	w.trace("heavy writers have appended %d KiB, each between %d and %d KiB", total/kib, least/kib, most/kib)
 	allowed := least + least/2 // one with small batches also passes as light at times
-	if w.profile == "fault" { // these writers share only some of their followers
+	if w.profile == "fault" {  // these writers share only some of their followers
 		allowed = 5 * least
 	}
 	if most > allowed+2*w.ordinaryBatch() {

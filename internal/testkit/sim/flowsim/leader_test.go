@@ -145,7 +145,7 @@ func (w *world) newPartition(followers []int32) *partition {
 
 // request asks for the admission of a batch, as replica.RequestTurn does.
 func (w *world) request(b *batch) {
-	b.ticket = flow.Ticket{Writer: &b.writer.account, Bytes: b.bytes, Following: b.following, Owner: b}
+	b.ticket = flow.Ticket{Writer: &b.writer.account, Topic: b.writer.topic, Bytes: b.bytes, Following: b.following, Owner: b}
 	b.ticket.Use(&w.diskQueue)
 	for _, l := range b.p.links {
 		if b.p.leader.Paces(l.to.id) {

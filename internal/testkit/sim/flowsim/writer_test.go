@@ -34,6 +34,7 @@ type writer struct {
 	heavyPlan
 	w          *world
 	isLight    bool
+	topic      *flow.Topic
 	account    flow.Writer
 	partitions []*partition
 	sent       int
@@ -45,8 +46,12 @@ type writer struct {
 }
 
 func (w *world) startWriters() {
+	oneJob, jobTopic := w.profile == "steady" || w.rng.IntN(2) == 0, new(flow.Topic)
 	for _, plan := range w.heavy {
 		x := w.newWriter(plan)
+		if oneJob {
+			x.topic = jobTopic
+		}
 		w.after(time.Duration(w.rng.Int64N(int64(time.Second))), x.sendNext)
 	}
 	if w.light {
@@ -61,7 +66,7 @@ func (w *world) startWriters() {
 }
 
 func (w *world) newWriter(plan heavyPlan) *writer {
-	x := &writer{heavyPlan: plan, w: w}
+	x := &writer{heavyPlan: plan, w: w, topic: new(flow.Topic)}
 	for range plan.partitions {
 		x.partitions = append(x.partitions, w.newPartition(plan.followers))
 	}
