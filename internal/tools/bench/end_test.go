@@ -131,7 +131,12 @@ func TestVerifyWaitsForANewLeader(t *testing.T) {
 }
 
 // Records acknowledged with acks=1 become readable when the in-sync replicas have them, which may be after the load.
-func TestVerifyWaitsForReplicas(t *testing.T) {
+func TestVerifyWaitsForReplicas(t *testing.T) { testVerifyWaits(t, "1") }
+
+// With acks=0, the records may not even have been read from the sockets.
+func TestVerifyWaitsForRecordsWithoutAcks(t *testing.T) { testVerifyWaits(t, "0") }
+
+func testVerifyWaits(t *testing.T, acks string) {
 	cl := newCluster(t, kfake.SeedTopics(1, "perf"))
 	var produced atomic.Bool
 	cl.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -154,7 +159,7 @@ func TestVerifyWaitsForReplicas(t *testing.T) {
 		return resp, nil, true
 	})
 	code, rep, errOut := benchRun(t, t.Context(), cl.ListenAddrs(),
-		strings.Fields("--topic perf --acks 1 --messages 50 --warmup 0 --concurrency 4 --verify")...)
+		strings.Fields("--topic perf --messages 50 --warmup 0 --concurrency 4 --verify --acks "+acks)...)
 	if code != cli.ExitOK || rep.Integrity.Read != 50 || behind != 0 {
 		t.Errorf("exit code %d, %+v, %d stale answers not asked for, %q", code, rep.Integrity, behind, errOut)
 	}

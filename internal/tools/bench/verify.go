@@ -96,6 +96,9 @@ func (r *run) readableEnds(ctx context.Context) ([]int64, error) {
 			sum += end
 			missing += max(0, r.ackedEnd(p)-end)
 		}
+		if r.o.Acks == "0" {
+			missing = r.notArrived(ends)
+		}
 		if sum > last {
 			last, advancedAt = sum, time.Now()
 		}
@@ -107,6 +110,16 @@ func (r *run) readableEnds(ctx context.Context) ([]int64, error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// notArrived returns how many more records were sent than the topic has received. With acks=0 their offsets are unknown, and
+// they may still be in sockets when the load ends.
+func (r *run) notArrived(ends []int64) int64 {
+	missing := r.acked
+	for p, start := range r.startOffsets {
+		missing -= ends[p] - start
+	}
+	return max(0, missing)
 }
 
 // ackedEnd returns the offset after the last acknowledged record of a partition, 0 if there is none.
