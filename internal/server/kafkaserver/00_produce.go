@@ -68,6 +68,7 @@ type produceCall struct {
 	roomDeadline time.Time     // deadline for awaitRoom; zero: no partition has waited yet
 	waitBegan    time.Time     // of the current wait for room or for a turn
 	waited       time.Duration // all such waits together
+	lostTurn     bool          // a batch with a sequence number has not had its turn, so the next one must not be appended
 }
 
 // produceTopic is one topic of a request; its partitions are parts[from:to].
@@ -129,8 +130,14 @@ func (s *Server) produce(r *request, body []byte) error {
 	if p.acks == 0 {
 		return p.finishSilently()
 	}
+	var err error
+	if p.lostTurn {
+		// A partition that does not know the producer would accept its next batch, and then never this one. On a
+		// new connection, the client sends both again in order.
+		err = errNoTurn
+	}
 	p.settle(false)
-	return nil
+	return err
 }
 
 // meter counts the records for the client, also those that were refused.
@@ -299,20 +306,19 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 			return
 		}
 	}
-	turn, err := p.admit(r, len(batch))
-	if err != nil {
+	if err := p.awaitRoom(r, len(batch)); err != nil {
 		part.fail(err, -1)
 		return
 	}
-	if config.Compression.Changes(info.Codec()) { // after the waits, during which the result would take memory
+	// After the wait for room, during which the result would take memory. Before the turn, which must not wait for that memory.
+	if config.Compression.Changes(info.Codec()) {
 		if batch, info, err = p.s.recompressor.convert(p.conn.ctx, batch, info, config.Compression, config.MaxMessageBytes); err != nil {
-			turn.Cancel()
 			part.fail(err, -1)
 			return
 		}
 		defer p.s.recompressor.release(batch)
 	}
-	res, epoch, err := p.appendInTurn(turn, t, part, batch, info)
+	res, epoch, err := p.appendInTurn(t, part, batch, info)
 	if err != nil {
 		err = p.s.refusal(r, epoch, err)
 		if p.txnID != "" { // as in Kafka, which checks the transaction before the log
@@ -334,13 +340,18 @@ func (p *produceCall) append(t *produceTopic, part *producePart, i int) {
 	r.Await(&part.waiter, epoch, res.LastOffset+1, p.acks == -1, p.deadlineMs)
 }
 
-// appendInTurn appends a batch and ends its turn. If the batch has to wait for a hand-over or for its coordinator, it gives up its turn
+// appendInTurn waits for the turn of a batch, and appends it. If the batch has to wait for a hand-over or for its coordinator, it gives up its turn
 // meanwhile, so that it delays no other writer.
-func (p *produceCall) appendInTurn(turn *replica.Turn, t *produceTopic, part *producePart, batch []byte, info recordbatch.Info) (partition.AppendResult, int32, error) {
+func (p *produceCall) appendInTurn(t *produceTopic, part *producePart, batch []byte, info recordbatch.Info) (partition.AppendResult, int32, error) {
 	r := part.replica
 	var verified replica.Verified
 	askedCoordinator := false
 	for {
+		turn, err := p.takeTurn(r, len(batch))
+		if err != nil {
+			p.lostTurn = p.lostTurn || (info.HasProducer() && errors.Is(err, replica.ErrNotAdmitted))
+			return partition.AppendResult{}, r.LeaderEpoch(), err
+		}
 		res, epoch, err := r.AppendVerified(batch, info, p.nowMs, p.acks == -1, verified)
 		if err == nil && !res.Duplicate {
 			turn.Appended(epoch, res.LastOffset+1)
@@ -357,9 +368,6 @@ func (p *produceCall) appendInTurn(turn *replica.Turn, t *produceTopic, part *pr
 			}
 		default:
 			return res, epoch, err
-		}
-		if turn, err = p.admit(r, len(batch)); err != nil {
-			return partition.AppendResult{}, epoch, err
 		}
 	}
 }
@@ -501,7 +509,9 @@ func (p *produceCall) recycle() {
 	clear(p.parts)
 	p.topics, p.parts = p.topics[:0], p.parts[:0]
 	p.conn, p.s, p.leadershipDeadline = nil, nil, time.Time{}
-	p.roomDeadline, p.waited = time.Time{}, 0
+	p.roomDeadline = time.Time{}
+	p.waited = 0
+	p.lostTurn = false
 	if cap(p.parts) <= 256 {
 		produceCalls.Put(p)
 	}

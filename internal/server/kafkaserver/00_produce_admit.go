@@ -22,12 +22,12 @@ const (
 	silentTurnPatience = 5 * time.Minute
 )
 
-// admit waits until a batch of n bytes may be appended. The caller has to end the turn.
-func (p *produceCall) admit(r *replica.Replica, n int) (*replica.Turn, error) {
+// errNoTurn closes the connection of an idempotent producer whose batch was not admitted.
+var errNoTurn = errors.New("a batch has waited for its turn until the request timed out")
+
+// takeTurn waits until a batch of n bytes may be appended. It follows awaitRoom. The caller has to end the turn.
+func (p *produceCall) takeTurn(r *replica.Replica, n int) (*replica.Turn, error) {
 	for {
-		if err := p.awaitRoom(r, n); err != nil {
-			return nil, err
-		}
 		turn, admitted := r.RequestTurn(&p.conn.writer, n, p.following)
 		if admitted {
 			return turn, nil
@@ -39,6 +39,9 @@ func (p *produceCall) admit(r *replica.Replica, n int) (*replica.Turn, error) {
 			return turn, nil
 		}
 		turn.Cancel() // others have taken the room meanwhile
+		if err := p.awaitRoom(r, n); err != nil {
+			return nil, err
+		}
 	}
 }
 

@@ -1,7 +1,9 @@
 package kafkaserver
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -185,4 +188,58 @@ func TestRequestWaitsOnceForPartitionsThatAreNotCommitted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The partition does not know the producer, so it would accept any sequence number.
+func TestBatchDoesNotOvertakeOneThatTimedOut(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		s := newStack(t, Limits{})
+		s.topic(t, "t", 1)
+		open := s.fillWindow(t)
+		var requests []*kmsg.ProduceRequest
+		for sequence, size := range []int{200 << 10, 100} {
+			batch := records(1, size)
+			binary.BigEndian.PutUint64(batch[43:], 7) // producer ID
+			binary.BigEndian.PutUint16(batch[51:], 0) // its epoch
+			binary.BigEndian.PutUint32(batch[53:], uint32(sequence))
+			binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
+			req := produceRequest("t", -1, map[int32][]byte{0: batch})
+			req.TimeoutMillis = 2000
+			requests = append(requests, req)
+		}
+		c := s.dial(t)
+		c.sendAside(requests...)
+		resp, _ := c.answer(9, requests[0], 1)
+		wantProduced(t, "the first batch", resp, kerr.RequestTimedOut)
+		open()
+		c.closed(time.Minute)
+		if end := s.replica("t", 0).End(); end != 0 {
+			t.Errorf("%d records were appended", end)
+		}
+	})
+}
+
+// Another batch may hold that memory while it waits for its turn.
+func TestWaitForConversionHoldsNoTurn(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		s := newStack(t, Limits{})
+		if err := s.deps.Controller.FinalizeVersion(t.Context(), metadata.EffectiveSettingsVersion, false); err != nil {
+			t.Fatal(err)
+		}
+		s.topic(t, "plain", 1)
+		converted := controller.NewTopic{Name: "converted", Partitions: 1, ReplicationFactor: 1,
+			Configs: []controller.ConfigValue{{Name: "compression.type", Value: new("lz4")}}}
+		if res, err := s.deps.Controller.CreateTopics(t.Context(), []controller.NewTopic{converted}, false); err != nil || res[0].Err != nil {
+			t.Fatal(err, res)
+		}
+		results := s.recompressor.results
+		results.force(results.limit)
+		defer results.give(results.limit)
+		s.dial(t).sendAside(produceOf("converted", 1, 500<<10))
+		synctest.Wait()
+		if !results.contended() {
+			t.Fatal("the batch is not being converted")
+		}
+		wantProduced(t, "another heavy writer", s.dial(t).ask(9, produceOf("plain", 1, 500<<10)), nil)
+	})
 }

@@ -395,7 +395,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // clientsFault reports whether a connection ended because of a client error, rather than a normal close by either side.
 func clientsFault(err error) bool {
 	for _, e := range []error{errFrameSize, errHeader, errUnknownKey, errVersion, wire.ErrBody, wire.ErrBodyTooBig, errNoHeader, errStalled,
-		errNoMemory, errAcksZero} {
+		errNoMemory, errAcksZero, errNoTurn} {
 		if errors.Is(err, e) {
 			return true
 		}
