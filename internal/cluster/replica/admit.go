@@ -13,9 +13,6 @@ import (
 
 // This file makes heavy writers wait before they append. Package flow decides who waits.
 
-// stallCheck is how often the line is checked while batches wait, because a follower stalls without an event.
-const stallCheck = 50 * time.Millisecond
-
 // ErrNotAdmitted is returned when a batch has waited for its turn until its deadline. It was not appended.
 var ErrNotAdmitted = errors.New("not admitted in time")
 
@@ -29,10 +26,11 @@ type admission struct {
 	waits   atomic.Int64 // batches that had to wait
 	waited  atomic.Int64 // nanoseconds, summed over those whose wait has ended
 
-	mu       sync.Mutex // guards the rest, all writers, and sender.queue; after Replica.mu in the lock order
-	gate     flow.Gate
-	disk     flow.Queue
-	checking bool // a timer will call checkLine
+	mu      sync.Mutex // guards the rest, all writers, and sender.queue; after Replica.mu in the lock order
+	gate    flow.Gate
+	disk    flow.Queue
+	check   *time.Timer   // calls checkLine; nil until a batch has waited
+	checkAt time.Duration // when it will; 0 if it is not running
 }
 
 // AdmissionStats describes the waits of heavy writers.
@@ -58,25 +56,29 @@ func (s *Set) Admission() AdmissionStats {
 
 func (a *admission) now() time.Duration { return time.Since(a.started) }
 
-// admit wakes the waiting turns that have room. mu is held.
+// admit wakes the waiting turns that have room, and makes sure that the others are checked again. mu is held.
 func (a *admission) admit(now time.Duration) {
 	a.gate.Admit(now, func(t *flow.Ticket) { t.Owner.(*Turn).admitted <- struct{}{} })
-}
-
-// watchLine makes sure that the line is checked while it is not empty. mu is held.
-func (a *admission) watchLine() {
-	if a.gate.Waiting() > 0 && !a.checking {
-		a.checking = true
-		time.AfterFunc(stallCheck, a.checkLine)
+	if a.gate.Waiting() == 0 {
+		return
+	}
+	within := a.gate.CheckWithin()
+	if a.checkAt != 0 && a.checkAt <= now+within {
+		return
+	}
+	a.checkAt = now + within
+	if a.check == nil {
+		a.check = time.AfterFunc(within, a.checkLine)
+	} else {
+		a.check.Reset(within)
 	}
 }
 
 func (a *admission) checkLine() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.checking = false
+	a.checkAt = 0
 	a.admit(a.now())
-	a.watchLine()
 }
 
 // progress records that a follower's node has received or persisted more bytes.
@@ -172,7 +174,6 @@ func (r *Replica) RequestTurn(w *Writer, n, following int) (t *Turn, admitted bo
 		return t, true
 	default:
 		a.waits.Add(1)
-		a.watchLine()
 		return t, false
 	}
 }

@@ -434,3 +434,42 @@ func TestMalformedPiecesEndTheStream(t *testing.T) {
 		t.Errorf("a push without its pieces: %v", err)
 	}
 }
+
+// The other partitions are written without admission, as by a mirror, and keep the stream full.
+func TestBusyStreamStillCarriesPieces(t *testing.T) {
+	withNeighbours(t, 4<<20, func(t *testing.T, n *neighbours) {
+		n.restartAll(roomForLargeBatches)
+		files, busy := n.newTopic(2, 3), n.newTopic(2, 3)
+		for range 80 {
+			n.produce(busy, string(make([]byte, 200<<10)), false)
+		}
+		if err := ended(t, n.produce(files, string(make([]byte, 2<<20)), true)); err != nil {
+			t.Fatal(err)
+		}
+		if committed := busy.HighWatermark(); committed > 60 {
+			t.Errorf("the large batch has waited for %d of 80 batches of another partition", committed)
+		}
+	})
+}
+
+func TestExpectedWriterIsNotAwaitedForLong(t *testing.T) {
+	withNeighbours(t, 0, func(t *testing.T, n *neighbours) {
+		r := n.newTopic(2, 3)
+		blocker, _ := r.RequestTurn(new(Writer), 1<<20, 0)
+		var behind, ahead Writer
+		first, _ := r.RequestTurn(&ahead, 4<<20, 0)
+		blocker.Cancel()
+		second, _ := r.RequestTurn(&behind, 1000, 1<<20) // the rest of this request is never appended
+		last, _ := r.RequestTurn(&ahead, 1<<20, 0)
+		began := time.Now()
+		for _, turn := range []*Turn{first, second, last} {
+			if err := turn.Wait(t.Context(), began.Add(time.Second)); err != nil {
+				t.Fatal(err)
+			}
+			turn.Cancel()
+		}
+		if waited := time.Since(began); waited == 0 || waited > 10*time.Millisecond {
+			t.Errorf("the last batch has waited %v for an empty queue", waited)
+		}
+	})
+}

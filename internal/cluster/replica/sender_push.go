@@ -112,6 +112,7 @@ func (p *pusher) round(links []*link) error {
 		return err
 	}
 	p.room = p.s.liveRoom(p.x, false)
+	pieceIsDue := p.hasRoom() // decided first, because a busy backlog would leave no room for it
 	for _, l := range links {
 		if p.backlog.Len() > 0 || !p.hasRoom() {
 			if n := l.r.unsent(l); n > flow.SmallBacklog {
@@ -132,7 +133,7 @@ func (p *pusher) round(links []*link) error {
 	if err := p.write(); err != nil {
 		return err
 	}
-	if p.x.pieces.running() && p.hasRoom() {
+	if p.x.pieces.running() && pieceIsDue {
 		return p.writePiece()
 	}
 	return nil

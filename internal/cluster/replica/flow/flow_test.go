@@ -106,3 +106,20 @@ func TestBacklogServesTheSmallestAndTheOldest(t *testing.T) {
 		t.Errorf("the order is %v, want %v", order, want)
 	}
 }
+
+func TestSmallBatchGoesFirst(t *testing.T) {
+	var r rig
+	blocker, _ := r.request(new(Writer), MaxWindow)
+	for range 5 {
+		r.request(new(Writer), 1<<20)
+	}
+	small := &Ticket{Writer: new(Writer), Topic: &r.topic, Bytes: 1000, Following: LightBytes}
+	small.Use(&r.disk)
+	r.gate.Request(small, r.now)
+	blocker.Release(0, false, r.now)
+	var order []*Ticket
+	r.gate.Admit(r.now, func(t *Ticket) { order = append(order, t) })
+	if len(order) == 0 || order[0] != small {
+		t.Error("a small batch waits for the large ones of its round")
+	}
+}

@@ -33,10 +33,11 @@ const (
 // Writer is the account of one connection. The zero value is ready for use. A writer has at most one
 // waiting ticket.
 type Writer struct {
-	inFlight  int64 // bytes that have not left all of their queues
-	served    int64 // where its next turn begins, on the scale of Gate.round
-	bulkUntil time.Duration
-	newUntil  time.Duration // bulkFor after its first request; 0 before that
+	inFlight   int64 // bytes that have not left all of their queues
+	served     int64 // where its next turn begins, on the scale of Gate.round
+	bulkUntil  time.Duration
+	newUntil   time.Duration // bulkFor after its first request; 0 before that
+	midRequest bool          // more batches of a large request follow
 
 	admittedAt time.Duration // of its last batch
 	prompt     bool          // that batch had followed the one before it at once
@@ -97,6 +98,15 @@ type Gate struct {
 // Waiting returns the number of tickets in the line.
 func (g *Gate) Waiting() int { return len(g.line) }
 
+// CheckWithin returns how soon Admit has to be called while tickets wait, even if nothing is released. A
+// follower stalls without any event, and an expected writer may send nothing more.
+func (g *Gate) CheckWithin() time.Duration {
+	if len(g.expected) > 0 {
+		return promptWithin + time.Millisecond
+	}
+	return StallAfter / 10
+}
+
 // Request admits a light ticket, or a heavy one that has room while no other one waits. Otherwise it puts
 // the ticket into the line and returns false. Call Admit after it in either case.
 func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
@@ -126,7 +136,7 @@ func (g *Gate) Request(t *Ticket, now time.Duration) (admitted bool) {
 }
 
 // Admit admits the waiting tickets that have room, and calls admitted for each. Call it after Request and
-// Release, and regularly while tickets wait, because a follower stalls without any event.
+// Release, and as CheckWithin says.
 func (g *Gate) Admit(now time.Duration, admitted func(*Ticket)) {
 	if len(g.line) == 0 {
 		return
@@ -270,6 +280,10 @@ func (t *Ticket) notePresence(now time.Duration) {
 	if t.outstanding() > bulkBytes {
 		w.bulkUntil = now + bulkFor
 	}
+	if w.midRequest { // the first batches of a large request may have waited for longer than bulkFor
+		w.bulkUntil = now + bulkFor
+	}
+	w.midRequest = t.Following > 0 && (w.midRequest || t.outstanding() > bulkBytes)
 	for i := range t.charges {
 		if t.FromLightWriter(now) {
 			t.charges[i].queue.Share(now)

@@ -46,8 +46,8 @@ func (w *world) checkSteady() {
 		return
 	}
 	behind := time.Duration(float64(x.collected+x.unanswered) / w.steadyRate * float64(time.Second))
-	// At worst, each of its unanswered requests waits for one turn.
-	bound := w.baseLatency() + time.Duration((maxRequests+1)*float64(w.queueBound(w.capacity()))/w.capacity()*float64(time.Second))
+	// At worst, each of its unanswered requests waits for a turn, and for the queue behind that.
+	bound := 2*time.Second + time.Duration(maxRequests*float64(w.queueBound(w.capacity()))/w.capacity()*float64(time.Second))
 	if behind > bound {
 		w.fail("the steady writer is %v behind, expected at most %v", behind, bound)
 	}

@@ -110,6 +110,7 @@ func (f *follower) round() {
 	links, next := f.dirty, &frame{}
 	f.dirty = nil
 	hasRoom := func() bool { return next.bytes < f.room() }
+	pieceIsDue := hasRoom()
 	for _, l := range links {
 		if n := l.unsentBytes(); (f.backlog.Len() > 0 || !hasRoom()) && n > flow.SmallBacklog {
 			f.w.seen["a partition joins the backlog"]++
@@ -126,7 +127,7 @@ func (f *follower) round() {
 		f.add(next, f.backlog.Next())
 	}
 	f.send(next)
-	if f.large != nil && f.room() > 0 {
+	if f.large != nil && pieceIsDue {
 		f.sendPiece()
 	}
 	if (f.backlog.Len() > 0 || f.large != nil) && f.room() > 0 {
