@@ -22,8 +22,9 @@ func NewClientCommand(app *cli.App) *cobra.Command {
 
 A row is a user with one client ID and address, over all nodes. IN and OUT are produced and fetched records; with --topic, those of
 the topic. For the order, a request counts as 1 KiB and a new connection as 8 KiB. THROTTLED is the share of the time that a quota
-makes its connections wait. QUEUED is the share of the time that it waits because it writes faster than the disks or the followers
-take its records. -o wide adds new connections, the last error and the nodes.
+makes its connections wait. QUEUED is the share of the time that they wait because the client writes faster than the disks or the
+followers take its records. Both add up the connections to a node, to at most 100 %.
+-o wide adds new connections, the last error and the nodes.
 
 A node keeps up to 4,096 clients with 32 topics each, and lists 100 client IDs of a user and address. It sums up the rest as (others).
 The command needs describe on the cluster, and names only topics that the user may describe. If a node is missing, the exit code is 5.`,
