@@ -473,3 +473,25 @@ func TestExpectedWriterIsNotAwaitedForLong(t *testing.T) {
 		}
 	})
 }
+
+// The pieces that a follower has collected must never end up at an offset of another epoch.
+func TestLeaderChangesDuringPieces(t *testing.T) {
+	withNeighbours(t, 2<<20, func(t *testing.T, n *neighbours) {
+		n.restartAll(roomForLargeBatches)
+		r := n.newTopic(2, 3)
+		first := n.produce(r, string(bytes.Repeat([]byte("a"), 4<<20)), true)
+		time.Sleep(200 * time.Millisecond)
+		n.lead(r.Topic(), 2, 1, 2, 3)
+		if err := ended(t, first); !errors.Is(err, ErrNotLeader) {
+			t.Fatalf("the record of the former leader: %v", err)
+		}
+		if err := ended(t, n.produce(n.replica(2, r.id.Topic), "replaces it", true)); err != nil {
+			t.Fatal(err)
+		}
+		n.lead(r.Topic(), 1, 1, 2, 3) // while its first batch is still being sent
+		if err := ended(t, n.produce(r, string(bytes.Repeat([]byte("b"), 4<<20)), true)); err != nil {
+			t.Fatal(err)
+		}
+		n.equal(r.id.Topic, 3, 1, 2, 3)
+	})
+}
