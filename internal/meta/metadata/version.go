@@ -7,7 +7,7 @@ import (
 
 // LatestVersion is the highest metadata.version that this build supports. New clusters are founded with it. See *Versions* in the package
 // comment for what each version adds.
-const LatestVersion int32 = 5
+const LatestVersion int32 = 6
 
 // CompactionVersion is the first metadata.version with compacted topics. Replicas of earlier builds do not support gaps in their logs.
 const CompactionVersion int32 = 2
@@ -72,6 +72,10 @@ const ForgetVersion int32 = 5
 
 // MirrorAlarmVersion is the first metadata.version that stores a mirror's losses, the growth of its source, and what was accepted (X23).
 const MirrorAlarmVersion int32 = 5
+
+// WALDamageVersion is the first metadata.version in which a node replaces a damaged record of its WAL by
+// one that names the damaged offsets. Earlier builds cannot replay that record.
+const WALDamageVersion int32 = 6
 
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
