@@ -102,6 +102,13 @@ type Options struct {
 	// until its slot is recycled. If OnFault returns an error, Open fails.
 	OnFault func(Fault) error
 
+	// Salvage, if set, makes Open and Read get what they can from a damaged commit. The log itself
+	// corrects one flipped bit in a header. For a damaged payload it calls Salvage, which changes the
+	// payload in place into one that the caller can use, and reports whether it could. Otherwise the
+	// commit is a fault, or Read returns ErrCorrupt. Either way the slot counts in Usage.DamagedSlots
+	// until it is recycled. Salvage may be called from any goroutine.
+	Salvage func(*DamagedRecord) bool
+
 	// OnFatal is called once, after an I/O error that leaves the state of the disk unknown. It must not return. If it
 	// does, the log stays stopped and no further record becomes durable. [log the error, exit with status 1]
 	OnFatal func(error)
@@ -130,6 +137,8 @@ type Recovery struct {
 	Records  int64   // records replayed
 	Bytes    int64   // bytes of commits verified
 	Elapsed  time.Duration
+
+	Salvaged bool // damage was passed over, as Options.Salvage allows
 }
 
 // Usage describes the space that a log uses.
@@ -147,6 +156,8 @@ type Usage struct {
 	NoSpace     bool   // the last attempt to fill a slot found the disk full, or less than Options.KeepFree
 	Commits     uint64 // commits made durable since Open
 	Records     uint64 // records appended since Open
+
+	DamagedSlots int // live slots in which Open, Read or Verify have found damage
 }
 
 // SlotInfo describes a live slot.

@@ -26,6 +26,6 @@
 // background.go (other writers give way to commits), filler.go (space ahead of the writer),
 // space.go (a disk that is short of it), ring.go (recent
 // commits in memory), read.go, slot.go and format.go (the format on disk), scan.go (what is at a position), recover.go,
-// replay.go and settle.go (recovery), inspect.go (reading a stopped log). README.md describes the format, the rules of
-// recovery and the locks.
+// replay.go and settle.go (recovery), inspect.go (reading a stopped log), salvage.go and bitflip.go (using damaged
+// commits), verify.go (finding them). README.md describes the format, the rules of recovery and the locks.
 package wal

@@ -1,13 +1,14 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
 
 // Read appends the payload of ref to dst, from memory if the commit is still there, else verified from the file. It
-// returns ErrNotFound if there is no such record, ErrCorrupt if its bytes are damaged, or ErrClosed; dst is then
-// unchanged.
+// returns ErrNotFound if there is no such record, ErrCorrupt if its bytes are damaged (see Options.Salvage), or
+// ErrClosed; dst is then unchanged.
 func (w *WAL) Read(ref Ref, dst []byte) ([]byte, error) {
 	w.mu.Lock()
 	if w.closing {
@@ -34,7 +35,11 @@ func (w *WAL) Read(ref Ref, dst []byte) ([]byte, error) {
 	s.pins.Add(1)
 	w.mu.Unlock()
 	defer w.unpinSlot(s)
-	return readFrame(s, pos, ref, dst)
+	out, err := readFrame(s, pos, ref, dst)
+	if errors.Is(err, ErrCorrupt) && w.o.Salvage != nil {
+		return w.readDamaged(s, pos, ref, dst, err)
+	}
+	return out, err
 }
 
 // findSlot returns the slot of a commit and the commit's position in it. mu is held.

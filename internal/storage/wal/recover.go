@@ -160,6 +160,13 @@ func (r *recovery) readHeader(f *slotFile) (err error) {
 		return fmt.Errorf("read header of %s: %w", f.path, err)
 	}
 	f.hdr, err = decodeSlotHeader(block[:n], f.number)
+	if errors.Is(err, ErrCorrupt) && r.w.o.Salvage != nil {
+		correctHeader(block[:slotHeaderSize])
+		f.hdr, err = decodeSlotHeader(block[:n], f.number)
+		if err == nil && f.hdr.State == slotLive {
+			r.salvaged(f, 0)
+		}
+	}
 	switch {
 	case errors.Is(err, ErrVersion):
 		return fmt.Errorf("%s: %w", f.path, err)

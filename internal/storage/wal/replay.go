@@ -12,7 +12,7 @@ func (r *recovery) scanSlot(f, next *slotFile) (tail, error) {
 	}
 	t := tail{pos: blockSize, seq: f.firstSeq}
 	for t.pos+blockSize <= f.size {
-		v, h, data, why, err := f.examine(rd, t.pos, t.seq)
+		v, h, data, why, err := r.examine(f, next, rd, t)
 		if err != nil {
 			return t, err
 		}

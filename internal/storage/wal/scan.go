@@ -76,7 +76,7 @@ func (s *slot) examine(r *reader, pos int64, seq uint64) (v verdict, h commitHea
 	if h.Seq != seq {
 		return commitBad, h, nil, fmt.Sprintf("found commit %d, expected %d", h.Seq, seq), nil
 	}
-	if pos+h.size() > s.size {
+	if pos+h.size() > r.size {
 		return commitBad, h, nil, "commit longer than its slot", nil
 	}
 	data, err = r.view(pos, int(h.size()))

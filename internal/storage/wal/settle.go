@@ -95,7 +95,8 @@ func (r *recovery) rewriteLast(active *slotFile) error {
 			}
 		}
 		h, ok := decodeCommitHeader(b, l.s.salt)
-		if !ok || !verifyBody(h, b[commitHeaderSize:]) {
+		intact := ok && verifyBody(h, b[commitHeaderSize:])
+		if !intact && !l.s.damaged.Load() {
 			return fmt.Errorf("%s at %d: last commit changed while it was read: %w", l.s.path, l.pos, ErrCorrupt)
 		}
 		if _, err := l.s.f.WriteAt(b, l.pos); err != nil {

@@ -36,6 +36,9 @@ type slot struct {
 	end       int64    // end of the last commit placed
 	rolled    bool     // the Roll is durable and the slot complete
 
+	// damaged is set when a read has found damage in this generation; see Options.Salvage.
+	damaged atomic.Bool
+
 	// pins counts readers of the file. It increases only under WAL.mu.
 	pins atomic.Int32
 }
@@ -99,4 +102,5 @@ func (s *slot) writeHeader(state byte, oldestGen uint64) error {
 func (s *slot) enter(gen, firstSeq uint64, prevRoll int64, salt uint64) {
 	s.gen, s.salt, s.firstSeq, s.prevRoll = gen, salt, firstSeq, uint64(prevRoll)
 	s.positions, s.end, s.rolled = nil, blockSize, false
+	s.damaged.Store(false)
 }

@@ -263,6 +263,9 @@ func (w *WAL) Usage() Usage {
 	}
 	for i, s := range w.slots {
 		u.DiskBytes += max(s.filled, s.end)
+		if s.damaged.Load() {
+			u.DamagedSlots++
+		}
 		if i < len(w.slots)-1 {
 			u.UsedBytes += s.size
 		} else {
@@ -298,18 +301,28 @@ func (w *WAL) Slots() []SlotInfo {
 }
 
 // Recycle frees complete, sealed slots, oldest first, whose last sequence is at most upToSeq. After a crash some of
-// them may be replayed again.
+// them may be replayed again, but not a damaged one. Only one goroutine may call it at a time.
 func (w *WAL) Recycle(upToSeq uint64) error {
+	damaged, err := w.retireUpTo(upToSeq)
+	if damaged {
+		return w.saveOldest() // the filler may not get to the slot before the next start
+	}
+	return err
+}
+
+// retireUpTo passes the slots of Recycle to the filler, and reports whether one of them is damaged.
+func (w *WAL) retireUpTo(upToSeq uint64) (damaged bool, _ error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.failed != nil {
-		return w.failed
+		return false, w.failed
 	}
 	if w.closing {
-		return ErrClosed
+		return false, ErrClosed
 	}
 	n := 0
 	for n < len(w.slots)-1 /* never the active one */ && w.slots[n].rolled && w.slots[n].lastSeq() <= upToSeq {
+		damaged = damaged || w.slots[n].damaged.Load()
 		n++
 	}
 	if n > 0 {
@@ -318,7 +331,7 @@ func (w *WAL) Recycle(upToSeq uint64) error {
 		w.oldest = w.slots[0].gen
 		poke(w.kickFill)
 	}
-	return nil
+	return damaged, nil
 }
 
 // Close makes everything appended durable, marks the shutdown as clean, and stops the goroutines.
