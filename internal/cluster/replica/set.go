@@ -249,6 +249,9 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 	if s.mends() {
 		s.o.Store.RecordListSums()
 	}
+	if cur.Cluster().MetadataVersion >= metadata.WALDamageVersion {
+		s.o.Store.AllowPlaceholders()
+	}
 	for _, t := range d.TopicsDeleted {
 		s.dropTopic(t)
 	}

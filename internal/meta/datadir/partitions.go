@@ -33,6 +33,8 @@ type Partitions struct {
 	Identity Identity
 	Torn     bool // the last write is incomplete; nothing in it was acknowledged
 	Logs     []Log
+
+	WALDamaged bool // see partition.Inspection
 }
 
 // ReadPartitions reads the logs that want selects from the data directory of a stopped node. It returns a *vfs.LockedError if the node is running.
@@ -52,6 +54,7 @@ func ReadPartitions(dataDir string, want func(topic uuid.UUID, n int32) bool) (*
 		return nil, fmt.Errorf("read directory %s: %w", dataDir, err)
 	}
 	d.Torn = in.Torn
+	d.WALDamaged = in.WALDamaged
 	for i := range in.Logs {
 		r := &in.Logs[i]
 		if !want(r.ID.Topic, r.ID.Partition) {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -130,7 +131,11 @@ func TestReadPartitionsRefuses(t *testing.T) {
 			}
 		}
 	}
-	if _, err := ReadPartitions(dir, all); !errors.Is(err, wal.ErrCorrupt) {
-		t.Errorf("a flipped bit: %v", err)
+	read, err := ReadPartitions(dir, all)
+	if err != nil {
+		t.Fatalf("a flipped bit: %v", err)
+	}
+	if !read.WALDamaged || !slices.ContainsFunc(read.Logs, func(l Log) bool { return errors.Is(l.Err, partition.ErrCorrupt) }) {
+		t.Errorf("a flipped bit is not reported: %+v", read)
 	}
 }

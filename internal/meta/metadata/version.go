@@ -73,8 +73,8 @@ const ForgetVersion int32 = 5
 // MirrorAlarmVersion is the first metadata.version that stores a mirror's losses, the growth of its source, and what was accepted (X23).
 const MirrorAlarmVersion int32 = 5
 
-// WALDamageVersion is the first metadata.version in which a node replaces a damaged record of its WAL by
-// one that names the damaged offsets. Earlier builds cannot replay that record.
+// WALDamageVersion is the first metadata.version in which a node writes placeholders for damaged batches
+// to its WAL. Earlier builds would serve them.
 const WALDamageVersion int32 = 6
 
 // VersionFeature is the name under which Kafka's tools see the version.

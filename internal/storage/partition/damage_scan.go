@@ -128,7 +128,7 @@ func (l *Log) scanView(from, segEnd int64) (next int64, err error) {
 	var found []Damage
 	for i := range view {
 		e := &view[i]
-		switch buf, err = l.fetch(buf[:0], view[i:i+1], e.base); {
+		switch buf, err = fetch(l, buf[:0], view[i:i+1]); {
 		case err == nil:
 		case !l.holds(e):
 			return from, errMoved

@@ -19,6 +19,8 @@ import (
 type Inspection struct {
 	Torn bool        // the last commit is torn; it was never acknowledged, and the next start truncates it
 	Logs []Inspected // ordered by topic id and partition
+
+	WALDamaged bool // the next start gets past the damage; a log that needs a damaged batch cannot be read
 }
 
 // Inspected describes one replica's log on disk.
@@ -67,7 +69,7 @@ func Inspect(fsys vfs.FS, dir string) (*Inspection, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inspect partitions: %w", err)
 	}
-	out := &Inspection{Torn: rec.TornSeq != 0}
+	out := &Inspection{Torn: rec.TornSeq != 0, WALDamaged: rec.Salvaged}
 	for _, l := range s.logs {
 		out.Logs = append(out.Logs, Inspected{ID: l.id, Start: l.Start(), End: l.End(), SegmentEnd: l.segEnd.Load(),
 			HighWatermark: max(l.HighWatermark(), l.segEnd.Load(), l.Start()), LeaderEpoch: l.leaderEpoch, Fault: l.fault,

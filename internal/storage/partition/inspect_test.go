@@ -8,7 +8,6 @@ import (
 
 	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
-	"github.com/chronik-io/chronik/internal/storage/wal"
 )
 
 // inspected reads the directory of a closed store.
@@ -145,7 +144,7 @@ func flipBits(t *testing.T, mem *vfs.Mem, r *Inspected) {
 			flipBit(t, mem, filepath.Join("/data/wal", e.Name()), 5000)
 		}
 	}
-	if _, err := Inspect(mem, "/data"); !errors.Is(err, wal.ErrCorrupt) {
+	if in, err := Inspect(mem, "/data"); err != nil || !in.WALDamaged {
 		t.Errorf("flipped bits in the WAL: %v", err)
 	}
 }

@@ -56,7 +56,7 @@ func (s *Store) Run(ctx context.Context) error {
 			releasedAt, old = now, s.wal.DurableSeq()
 		}
 		// Each error is handled separately, so that a temporary one does not hide a fatal one.
-		for _, step := range []func() error{s.publishBusy, s.materializeReady, s.recycle} {
+		for _, step := range []func() error{s.publishBusy, s.materializeReady, s.recycleDamagedIfDue, s.recycle} {
 			if closed := s.judge(step(), &complainedAt); closed {
 				return nil
 			}

@@ -206,7 +206,7 @@ func (m *materializer) step(bound int64) (int, error) {
 		}
 		before := len(m.buf)
 		var err error
-		if m.buf, err = l.fetch(m.buf, some[n:run], m.next); err != nil {
+		if m.buf, _, err = fetchForSegment(l, m.buf, some[n:run]); err != nil {
 			return 0, fmt.Errorf("materialize %s at %d: %w", l.id, some[n].base, err)
 		}
 		m.left -= int64(len(m.buf) - before)

@@ -68,6 +68,9 @@ func Mend(ctx context.Context, l *Log, donors Donors, loss *Loss) (replaced int,
 	if loss == nil {
 		loss = new(Loss)
 	}
+	if err := moveWALDamageToSegments(ctx, l); err != nil {
+		return 0, err
+	}
 	m, err := newMender(ctx, l, donors, loss)
 	if err != nil {
 		return 0, err

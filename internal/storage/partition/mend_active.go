@@ -12,19 +12,19 @@ import (
 )
 
 // sealActive ends a damaged active segment at its published size, even if its file is gone, so that it can be replaced like any other.
-// Placed batches move to the WAL first.
+// First the damaged batches of the view are replaced, and placed batches move to the WAL.
 func (m *mender) sealActive(ctx context.Context) error {
 	l, s := m.l, m.l.store
 	segs, err := l.segments()
-	if err != nil || len(segs) == 0 {
+	if err != nil {
 		return err
 	}
-	last := segs[len(segs)-1]
-	placed := &placedPatches{mender: m, holes: m.holesFrom(last.End.Load()), batches: map[int64][]byte{}}
 	l.mu.Lock()
-	writable := l.damaged == nil
+	writable, segEnd := l.damaged == nil, l.segEnd.Load()
 	l.mu.Unlock()
-	if writable && len(placed.holes) == 0 && len(m.holesOf(last)) == 0 {
+	placed := &placedPatches{mender: m, holes: m.holesFrom(segEnd), batches: map[int64][]byte{}}
+	activeDamaged := len(segs) > 0 && (!writable || len(m.holesOf(segs[len(segs)-1])) > 0)
+	if !activeDamaged && len(placed.holes) == 0 {
 		return nil
 	}
 	for _, h := range placed.holes {
@@ -45,8 +45,10 @@ func (m *mender) sealActive(ctx context.Context) error {
 	if err := placed.moveToWAL(); err != nil {
 		return fmt.Errorf("move placed batches of %s: %w", l.id, err)
 	}
-	if err := m.roll(); err != nil {
-		return fmt.Errorf("seal the active segment of %s: %w", l.id, err)
+	if activeDamaged || placed.leftSegment {
+		if err := m.roll(); err != nil {
+			return fmt.Errorf("seal the active segment of %s: %w", l.id, err)
+		}
 	}
 	return s.saveState(l)
 }
@@ -115,11 +117,13 @@ func (m *mender) cutTail(seg *segment.Segment) error {
 	return m.wrote(f.Sync())
 }
 
-// placedPatches collects the replacements of damaged placed batches. They are limited like the view.
+// placedPatches collects the replacements of the damaged batches of the view, placed or not. They are limited like the view.
 type placedPatches struct {
 	*mender
 	holes   []Span
 	batches map[int64][]byte // by base offset
+
+	leftSegment bool // the active segment has bytes that nothing refers to any more
 }
 
 func (p *placedPatches) batch(_ context.Context, b *recordbatch.Batch) error {
@@ -129,8 +133,8 @@ func (p *placedPatches) batch(_ context.Context, b *recordbatch.Batch) error {
 
 func (p *placedPatches) lost(_ context.Context, s Span) error { return p.giveUp(s) }
 
-// moveToWAL durably replaces each placed batch by a Move record. It begins with the newest, because a batch of another size shifts the
-// positions of all later ones. Store.maint is held.
+// moveToWAL durably replaces each placed or damaged batch by a Move record. It begins with the newest, because a batch of another size
+// shifts the positions of all later ones. Store.maint is held.
 func (p *placedPatches) moveToWAL() error {
 	l, s := p.l, p.l.store
 	if _, _, err := l.settlePlaced(); err != nil {
@@ -146,14 +150,14 @@ func (p *placedPatches) moveToWAL() error {
 	view := slices.Clone(l.view)
 	l.mu.Unlock()
 	for _, e := range slices.Backward(view) {
-		if !e.placed() {
+		patched := slices.ContainsFunc(p.holes, Span{e.base, e.last() + 1}.overlaps)
+		if !e.placed() && !patched {
 			continue
 		}
-		batch, err := l.readPlaced(nil, &e)
-		if patched := slices.ContainsFunc(p.holes, Span{e.base, e.last() + 1}.overlaps); patched || err != nil && e.last() < l.Start() {
-			if batch, err = p.batches[e.base], nil; batch == nil {
-				batch, err = p.gapFor(&e)
-			}
+		p.leftSegment = p.leftSegment || e.placed()
+		batch, err := fetch(l, nil, []entry{e})
+		if patched || (err != nil && e.last() < l.Start()) {
+			batch, err = p.replacementFor(&e)
 		}
 		if err == nil {
 			err = p.move(&e, batch)
@@ -165,10 +169,17 @@ func (p *placedPatches) moveToWAL() error {
 	return s.syncWAL()
 }
 
-// gapFor returns what replaces a lost batch. Consumers reach the end offset only by a batch (K3), so the last one becomes a filler.
-func (p *placedPatches) gapFor(e *entry) ([]byte, error) {
+// replacementFor returns a donor's batch, a new marker, or a gap. Consumers reach the end offset only by a batch (K3), so the last
+// gap becomes a filler.
+func (p *placedPatches) replacementFor(e *entry) ([]byte, error) {
+	if batch := p.batches[e.base]; batch != nil {
+		return batch, nil
+	}
 	if err := p.l.RaiseVerbatim(e.last() + 1); err != nil {
 		return nil, err
+	}
+	if markers := p.loss.markersIn(Span{e.base, e.last() + 1}); len(markers) > 0 {
+		return markers[0].build(p.l)
 	}
 	if e.last()+1 < p.l.End() {
 		return recordbatch.AppendGap(nil, e.base, e.last(), e.epoch), nil

@@ -55,6 +55,20 @@ type gapMarker struct {
 	guessed                       bool // it aborts a transaction that no list has
 }
 
+// build returns the marker as a batch of the log.
+func (k *gapMarker) build(l *Log) ([]byte, error) {
+	// With this epoch, a mirror does not compare the marker with its source's record (X7).
+	marker := recordbatch.Marker{Commit: k.commit, CoordinatorEpoch: recordbatch.MirrorCoordinatorEpoch, Started: -1}
+	b, err := recordbatch.BuildMarker(k.producer, k.epoch, marker, k.timestampMs)
+	if err != nil {
+		return nil, fmt.Errorf("build marker of producer %d: %w", k.producer, err)
+	}
+	epoch, _ := l.EpochAt(k.offset)
+	recordbatch.PatchBaseOffset(b, k.offset)
+	recordbatch.PatchLeaderEpoch(b, epoch)
+	return b, nil
+}
+
 // unlisted is a transaction that neither the producer table nor a list of aborted transactions has.
 type unlisted struct {
 	gapMarker
@@ -73,12 +87,15 @@ type lossPlanner struct {
 	taken       map[int64]gapMarker  // by offset
 	timestampMs int64                // of the last batch: a marker must not prolong the retention
 	listLost    bool                 // of the segment being walked
-	segEnd      int64                // no marker is lost above it, because none is placed (W4)
+	segEnd      int64                // above it, the producer table knows every marker
 }
 
-// PlanLoss reads the whole log, and its known damage from the donors, and returns what only a discard can get past. It changes nothing.
+// PlanLoss reads the whole log, and its known damage from the donors, and returns what only a discard can get past. It changes no record.
 // If it finds more damage, it records that and returns ErrCorrupt.
 func PlanLoss(ctx context.Context, l *Log, donors Donors) (*Loss, error) {
+	if err := moveWALDamageToSegments(ctx, l); err != nil {
+		return nil, err
+	}
 	m, err := newMender(ctx, l, donors, new(Loss))
 	if err != nil {
 		return nil, err
@@ -194,8 +211,13 @@ func (p *lossPlanner) lost(_ context.Context, s Span) error {
 	p.Ranges = clipSpans(append(p.Ranges, s), Span{0, s.To})
 	for producer, txns := range p.known {
 		for _, t := range txns {
-			if s.From <= t.marker && t.marker < min(s.To, p.segEnd) {
-				p.taken[t.marker] = gapMarker{producer: producer, epoch: p.epochs[producer], timestampMs: p.timestampMs}
+			if s.From <= t.marker && t.marker < s.To {
+				p.taken[t.marker] = gapMarker{
+					producer:    producer,
+					epoch:       p.epochs[producer],
+					timestampMs: p.timestampMs,
+					commit:      !t.aborted,
+				}
 			}
 		}
 	}

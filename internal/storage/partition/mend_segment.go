@@ -127,15 +127,10 @@ func (r *replacement) lost(ctx context.Context, s Span) error {
 		return err
 	}
 	for _, k := range r.loss.markersIn(s) {
-		// With this epoch, a mirror does not compare the marker with its source's record (X7).
-		marker := recordbatch.Marker{Commit: k.commit, CoordinatorEpoch: recordbatch.MirrorCoordinatorEpoch, Started: -1}
-		b, err := recordbatch.BuildMarker(k.producer, k.epoch, marker, k.timestampMs)
+		b, err := k.build(r.l)
 		if err != nil {
-			return fmt.Errorf("build marker of producer %d: %w", k.producer, err)
+			return err
 		}
-		epoch, _ := r.l.EpochAt(k.offset)
-		recordbatch.PatchBaseOffset(b, k.offset)
-		recordbatch.PatchLeaderEpoch(b, epoch)
 		if _, err := visitBatches(ctx, b, r.batch); err != nil {
 			return err
 		}

@@ -80,6 +80,7 @@ type mendCase struct {
 	mem      *vfs.Mem
 	disk     *vfs.Faulty
 	l, donor *Log
+	model    txnModel
 	all      []txnRecord
 
 	mu      sync.Mutex // guards the next two
@@ -104,36 +105,46 @@ func newMendCase(t *testing.T, seed int64, keyed bool) *mendCase {
 	cfg := smallSegments()
 	cfg.SegmentBytes = 100 + c.rng.Int63n(900)
 	c.l.SetConfig(cfg)
-	m := txnModel{started: map[int64]int64{}}
-	end := func(pid int64) {
-		outcome := 1 + c.rng.Intn(2)
-		for i := range c.all {
-			if r := &c.all[i]; r.pid == pid && r.outcome == 0 {
-				r.outcome = outcome
-			}
-		}
-		succeed(t, m.end(c.l, pid, outcome == 1))
-	}
-	for range 50 {
-		r := txnRecord{offset: c.l.End(), pid: 1 + c.rng.Int63n(4), key: fmt.Sprint(c.l.End()), value: fmt.Sprint(c.l.End())}
-		if keyed {
-			r.key, r.value = fmt.Sprint(c.rng.Intn(8)), []string{"", r.value}[c.rng.Intn(2)]
-		}
-		succeed(t, m.produceKeyed(c.l, r.pid, r.key, r.value))
-		if c.all = append(c.all, r); c.rng.Intn(3) == 0 {
-			end(r.pid)
-		}
-	}
+	c.writeTransactions(keyed)
 	c.settle(c.l)
 	c.materialize(c.l)
-	for pid := range int64(5) { // these markers stay in the WAL
-		end(pid)
-	}
+	c.endTransactions() // these markers stay in the WAL
 	c.settle(c.l)
 	c.state(c.l)
 	c.settle()
 	c.donor = replicaOf(t, c.l)
 	return c
+}
+
+// writeTransactions writes 50 records of four producers, and leaves some transactions open.
+func (c *mendCase) writeTransactions(keyed bool) {
+	c.model = txnModel{started: map[int64]int64{}}
+	for range 50 {
+		r := txnRecord{offset: c.l.End(), pid: 1 + c.rng.Int63n(4), key: fmt.Sprint(c.l.End()), value: fmt.Sprint(c.l.End())}
+		if keyed {
+			r.key, r.value = fmt.Sprint(c.rng.Intn(8)), []string{"", r.value}[c.rng.Intn(2)]
+		}
+		succeed(c.t, c.model.produceKeyed(c.l, r.pid, r.key, r.value))
+		if c.all = append(c.all, r); c.rng.Intn(3) == 0 {
+			c.endTransaction(r.pid)
+		}
+	}
+}
+
+func (c *mendCase) endTransaction(pid int64) {
+	outcome := 1 + c.rng.Intn(2)
+	for i := range c.all {
+		if r := &c.all[i]; r.pid == pid && r.outcome == 0 {
+			r.outcome = outcome
+		}
+	}
+	succeed(c.t, c.model.end(c.l, pid, outcome == 1))
+}
+
+func (c *mendCase) endTransactions() {
+	for pid := range int64(5) {
+		c.endTransaction(pid)
+	}
 }
 
 // replicaOf copies a log as a follower does.

@@ -51,7 +51,7 @@ func (s *Store) moveTail(l *Log, last uint64) error {
 		}
 		if buf = buf[:0]; !e.placed() {
 			var err error
-			if buf, err = l.fetch(buf, some[i:i+1], e.base); err != nil {
+			if buf, err = fetchForWAL(l, buf, some[i:i+1]); err != nil {
 				return fmt.Errorf("move batch %d of %s: %w", e.base, l.id, err)
 			}
 		}

@@ -71,8 +71,11 @@ func (l *Log) readView(dst []byte, from, limit int64, maxBytes int, minOne bool)
 		if len(batch) == 0 {
 			return dst, nil
 		}
-		dst, err = l.fetch(dst, batch, from)
+		dst, err = fetch(l, dst, batch)
 		if err != nil {
+			if batch[0].carried() {
+				dst = l.trim(dst, begin, maxBytes, minOne)
+			}
 			if errors.Is(err, wal.ErrNotFound) || errors.Is(err, errMoved) {
 				if len(dst) > begin { // return the complete batches read so far
 					return dst, nil
@@ -120,8 +123,22 @@ func (l *Log) pick(some []entry, from, limit int64, maxBytes int, minOne bool) (
 	return some, nil
 }
 
-// fetch appends the bytes of the given batches to dst.
-func (l *Log) fetch(dst []byte, entries []entry, from int64) ([]byte, error) {
+// fetch appends the bytes of the given batches to dst, up to the first one that is damaged.
+func fetch(l *Log, dst []byte, entries []entry) ([]byte, error) {
+	at := len(dst)
+	dst, failed := l.fetchStored(dst, entries)
+	for b, err := range recordbatch.Batches(dst[at:]) {
+		if err != nil || b.Placeholder() {
+			return dst[:at], placeholderError(l.id, &entries[0])
+		}
+		at += len(b.Bytes)
+		entries = entries[1:]
+	}
+	return dst, failed
+}
+
+// fetchStored is fetch that returns placeholders like other batches.
+func (l *Log) fetchStored(dst []byte, entries []entry) ([]byte, error) {
 	if entries[0].carried() {
 		return l.fetchCarried(dst, entries)
 	}

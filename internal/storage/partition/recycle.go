@@ -59,9 +59,11 @@ func (s *Store) recycleOldest() (bool, error) {
 	}
 	for l := s.neediest(last); l != nil; l = s.neediest(last) {
 		if err := s.releaseOne(l, last); err != nil {
+			s.walDamage.held.Store(isDamage(err))
 			return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
 		}
 	}
+	s.walDamage.held.Store(false)
 	if err := s.renewDrops(last); err != nil {
 		return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
 	}
@@ -112,16 +114,20 @@ func (s *Store) releaseOne(l *Log, last uint64) error {
 		return nil
 	}
 	err := s.release(l, last)
-	if isDamage(err) { // a reset or a trim frees the slot
+	if errors.Is(err, errNoPlaceholders) { // the damage is known now, so it may go to a segment
+		err = s.release(l, last)
+	}
+	if isDamage(err) && !errors.Is(err, errNoPlaceholders) { // a reset or a trim frees the slot
 		l.setDamaged(err)
 	}
 	return err
 }
 
 // release makes l independent of WAL records up to sequence last. Batches below the high watermark go to segments. A
-// small rest is carried in a State, a larger one is moved. Store.maint is held.
+// small rest is carried in a State, a larger one is moved. A small rest with damage also goes to a
+// segment if it can. Store.maint is held.
 func (s *Store) release(l *Log, last uint64) error {
-	if limit := s.carryLimit(); l.tailBytes(last) > limit {
+	if limit := s.carryLimit(); l.tailBytes(last) > limit || committedWALDamage(l).To > 0 {
 		switch err := s.materializeSome(l, s.toRelease(l, last), noSeal); {
 		case refusedForSpace(err): // the batches are moved instead
 		case isDamage(err): // one partition must not stop the node
@@ -175,8 +181,11 @@ func (l *Log) RecoveredEnd() int64 { return l.recoveredEnd }
 
 // renewState writes a State that refers to nothing up to sequence last. Store.maint is held.
 func (s *Store) renewState(l *Log, last uint64) error {
-	for range stateAttempts {
+	for attempt := range stateAttempts {
 		done, err := s.writeState(l, last)
+		if attempt == 0 && errors.Is(err, errNoPlaceholders) { // the next State carries only what it must
+			continue
+		}
 		if done || err != nil {
 			return err
 		}
@@ -219,7 +228,7 @@ func (s *Store) writeState(l *Log, last uint64) (bool, error) {
 			n++
 		}
 		var err error
-		if carried, err = l.fetch(carried, entries[i:n], entries[i].base); err != nil {
+		if carried, err = fetchForWAL(l, carried, entries[i:n]); err != nil {
 			return false, fmt.Errorf("carry batch %d of %s: %w", entries[i].base, l.id, err)
 		}
 		i = n
@@ -241,7 +250,8 @@ func (s *Store) writeState(l *Log, last uint64) (bool, error) {
 }
 
 // toCarry copies the entries at the front of the view that a State must carry because they are at or below sequence
-// last. If the whole durable tail is small, it returns all of it, so that an idle log does not soon need another State.
+// last. If the whole durable tail is small and intact, it returns all of it, so that an idle log does not soon need
+// another State.
 func (l *Log) toCarry(last uint64, limit int64, durableSeq uint64) []entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -250,7 +260,7 @@ func (l *Log) toCarry(last uint64, limit int64, durableSeq uint64) []entry {
 		bytes += l.view[i].size()
 	}
 	n := must
-	for ; n < len(l.view) && l.view[n].seq <= durableSeq; n++ {
+	for ; n < len(l.view) && l.view[n].seq <= durableSeq && len(l.damage.view) == 0; n++ {
 		if bytes += l.view[n].size(); bytes > limit || l.view[n].placed() {
 			n = must
 			break

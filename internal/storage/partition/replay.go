@@ -17,6 +17,21 @@ type replayer struct {
 	nowMs   int64
 	onDisk  map[uuid.UUID]bool // topics with a directory
 	dropped map[ID]struct{}    // of these; their directories may still exist
+
+	placeholders []replayedPlaceholder // later records may have removed some
+}
+
+// replayedPlaceholder is the entry of a batch whose records are damaged.
+type replayedPlaceholder struct {
+	l *Log
+	e entry
+}
+
+// watch remembers the entry of a replayed batch if that is a placeholder.
+func (r *replayer) watch(l *Log, b recordbatch.Batch, e entry) {
+	if b.Placeholder() {
+		r.placeholders = append(r.placeholders, replayedPlaceholder{l, e})
+	}
 }
 
 var errNoAnchor = fmt.Errorf("the WAL has no Reset or State record for the partition: %w", ErrCorrupt)
@@ -100,7 +115,9 @@ func (r *replayer) append(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 	if err != nil || h.Size() != len(batch) || h.BaseOffset != p.offset {
 		return fmt.Errorf("replay append to %s at %d: %w", p.id, p.offset, ErrCorrupt)
 	}
-	r.add(l, batch, &h, viewEntry(&h, p.epoch, ref))
+	e := viewEntry(&h, p.epoch, ref)
+	r.watch(l, recordbatch.Batch{Header: h, Bytes: batch}, e)
+	r.add(l, batch, &h, e)
 	return nil
 }
 
@@ -123,7 +140,9 @@ func (r *replayer) move(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 	if err != nil || h.Size() != len(batch) || h.BaseOffset != p.offset {
 		return fmt.Errorf("replay move in %s at %d: %w", p.id, p.offset, ErrCorrupt)
 	}
-	r.replace(l, viewEntry(&h, p.epoch, ref))
+	e := viewEntry(&h, p.epoch, ref)
+	r.watch(l, recordbatch.Batch{Header: h, Bytes: batch}, e)
+	r.replace(l, e)
 	return nil
 }
 
@@ -195,6 +214,7 @@ func (r *replayer) state(l *Log, p prefix, rest []byte, ref wal.Ref) error {
 		}
 		e := viewEntry(&b.Header, b.LeaderEpoch, ref)
 		e.delta |= inState
+		r.watch(l, b, e)
 		next = r.keep(l, next, e)
 	}
 	for _, e := range kept {
@@ -239,6 +259,9 @@ func (r *replayer) finish() error {
 		s.logger.Warn("cannot remove the directory of a deleted partition", "error", err)
 	} else if err != nil {
 		return err
+	}
+	for _, p := range r.placeholders { // so the damage is known before anything is served
+		notePlaceholder(p.l, &p.e)
 	}
 	for _, l := range s.logs {
 		l.hw.Store(max(l.hw.Load(), l.segEnd.Load(), l.start.Load()))

@@ -48,8 +48,9 @@ type Store struct {
 
 	costlyAt atomic.Uint64 // where the WAL was being written when cheapToRecycle last refused
 
-	space   spaceState
-	placing placing
+	space     spaceState
+	placing   placing
+	walDamage walDamageState
 
 	obsolete obsoleteSet
 	dropping map[ID]unfinishedDrop // guarded by mu
@@ -139,6 +140,7 @@ func newStore(o StoreOptions) *Store {
 	o.MaxUncommittedBytes = cmp.Or(o.MaxUncommittedBytes, min(defaultMaxUncommitted, o.MaxNodeUncommittedBytes))
 	o.MinFreeBytes = cmp.Or(o.MinFreeBytes, uint64(2*o.WAL.SlotBytes)+64<<20)
 	o.WAL.KeepFree = uint64(o.reserve())
+	o.WAL.Salvage = salvageRecord
 	s := &Store{opts: o, fs: o.FS, topicsDir: filepath.Join(o.Dir, "topics"), logger: o.Logger, logs: map[ID]*Log{},
 		configs: map[LogConfig]*LogConfig{}, wake: make(chan struct{}, 1), cleanup: make(chan struct{}, 1),
 		compact: make(chan struct{}, 1), fatal: o.WAL.OnFatal}
@@ -260,11 +262,16 @@ func (s *Store) Admit(n int) error {
 	if s.noSpace.Load() || u.NoSpace {
 		return ErrNoSpace
 	}
-	if u.UsedBytes+u.Pending+int64(n) > u.MaxBytes/100*admitPercent {
+	if !admits(&u, n) {
 		s.poke()
 		return ErrWALFull
 	}
 	return nil
+}
+
+// admits reports whether n more bytes fit into the share of the WAL for client appends.
+func admits(u *wal.Usage, n int) bool {
+	return u.UsedBytes+u.Pending+int64(n) <= u.MaxBytes/100*admitPercent
 }
 
 // OnNotified sets a function that is called on the WAL's completion goroutine after the OnDurable hooks of each commit.

@@ -63,6 +63,9 @@ func Directories(dirs []string, topics ...string) (*Report, error) {
 			r.Notes = append(r.Notes, fmt.Sprintf("node %d: the last write is incomplete; it was never acknowledged, and the next start removes it",
 				n.node))
 		}
+		if held.WALDamaged {
+			r.Notes = append(r.Notes, fmt.Sprintf("node %d: its write-ahead log has damage; the node can start, and then replaces that part", n.node))
+		}
 		for i := range held.Logs {
 			n.logs[partitionKey{held.Logs[i].Topic, held.Logs[i].Partition}] = &held.Logs[i]
 		}
