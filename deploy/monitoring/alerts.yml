@@ -150,6 +150,13 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node_id }} of {{ $labels.chronik_cluster }} accepts no records: its disk is full.'
           runbook_url: docs/reference/alerts.md#chronikdiskfull
+      - alert: ChronikWALDamaged
+        expr: max by (chronik_cluster, node_id) (chronik_cluster_node:chronik_node_findings:max{code="node-wal-damaged"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Node {{ $labels.node_id }} of {{ $labels.chronik_cluster }} cannot replace a damaged part of its write-ahead log.'
+          runbook_url: docs/reference/alerts.md#chronikwaldamaged
       - alert: ChronikDiskLow
         expr: |
           chronik_disk_free_bytes < 2^30

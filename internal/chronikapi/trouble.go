@@ -9,6 +9,12 @@ const (
 	TroubleSlowLeader   = "slow-leader"   // the node's own commits are much slower than the acks of its followers
 )
 
+// The causes of a Trouble with the reporting node's own WAL.
+const (
+	TroubleWALDamaged = "wal-damaged" // a damaged slot is not recycled yet
+	TroubleWALBlocked = "wal-blocked" // that slot has filled the WAL, so the node accepts no records
+)
+
 // MaxTroubles bounds NodeInfoResponse.Troubles.
 const MaxTroubles = 256
 

@@ -47,6 +47,8 @@ type Options struct {
 	Detector    *Detector
 	// DiskFull reports whether this node accepts no records because its disk is full; nil if that never happens.
 	DiskFull func() bool
+	// WALBlocked reports whether it accepts none because damage has filled its WAL; nil if that never happens.
+	WALBlocked func() bool
 	// MinFreeBytes is the setting min_free_bytes.
 	MinFreeBytes int64
 	// StoreFaults reports whether this node lacks the cluster's store, or fails to read it; nil if that never happens.
@@ -173,6 +175,7 @@ func (b *Broker) beat(ctx context.Context) {
 	sent, asked := b.clock(), time.Now()
 	h := session.Heartbeat{Ready: b.ready.Load(), PausedMs: b.pausedMs(), DiskFull: b.o.DiskFull != nil && b.o.DiskFull(),
 		Commits: b.commits(), Verdict: b.standing.Verdict(), Unanswered: time.Duration(sent-b.answered.Load()) > session.UnansweredAfter}
+	h.WALBlocked = b.o.WALBlocked != nil && b.o.WALBlocked()
 	if b.o.StoreFaults != nil {
 		h.NoStore, h.StoreFails = b.o.StoreFaults()
 	}

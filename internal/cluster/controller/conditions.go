@@ -21,6 +21,8 @@ const (
 // Condition is what a broker's heartbeat says about its ability to serve. Earlier builds report only DiskFull.
 type Condition struct {
 	DiskFull bool
+	// WALBlocked is set if the broker accepts no records, because damage has filled its WAL.
+	WALBlocked bool
 	// NoStore is set if the broker is not configured for the cluster's store, and StoreFails if its last check of the store has failed.
 	NoStore, StoreFails bool
 }
@@ -98,6 +100,9 @@ func (c *conditions) fitness(now time.Time) Fitness {
 	fit := Fitness{}
 	for id, b := range c.brokers {
 		f := b.disk.flaws(now, diskFull, unsteadyDisk) | b.store.flaws(now, noStore, unsteadyStore)
+		if b.WALBlocked {
+			f |= walBlocked
+		}
 		if b.StoreFails {
 			f |= unsteadyStore
 		}

@@ -18,15 +18,19 @@ const (
 	unsteadyDisk
 	noStore
 	diskFull
+	walBlocked
 
 	// unfit are the flaws with which a broker cannot serve. The others move no leadership away, and only keep one from coming.
-	unfit = noStore | diskFull
+	unfit = noStore | diskFull | walBlocked
 )
 
 // reason says why an unfit broker cannot serve, as a clause.
 func (f flaws) reason() string {
 	if f&diskFull != 0 {
 		return "its disk is full"
+	}
+	if f&walBlocked != 0 {
+		return "damage has filled its WAL"
 	}
 	return "it cannot read the store"
 }

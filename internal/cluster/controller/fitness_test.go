@@ -34,6 +34,16 @@ func TestFullDisksLeadNothing(t *testing.T) {
 	}
 }
 
+func TestBlockedWALHandsOver(t *testing.T) {
+	w := newWorld(t, 3)
+	w.topic("t", 9, 3, gib)
+	w.c.ReportCondition(2, Condition{WALBlocked: true})
+	w.c.relieve(t.Context())
+	if n := w.leaders(2); n != 0 {
+		t.Errorf("node 2 leads %d partitions", n)
+	}
+}
+
 // tieredWorld has three brokers and the topics local and tiered. Each broker leads one partition of each.
 func tieredWorld(t *testing.T) *world {
 	w := newWorld(t, 3)

@@ -53,6 +53,8 @@ type Heartbeat struct {
 	PausedMs int64 `json:"pausedMs,omitempty"`
 	// DiskFull: the broker accepts no records, because its disk is full.
 	DiskFull bool `json:"diskFull,omitempty"`
+	// WALBlocked: the broker accepts no records, because damage has filled its WAL.
+	WALBlocked bool `json:"walBlocked,omitempty"`
 	// Commits describes the node WAL and the metadata log. Earlier builds do not send it.
 	Commits []Commits `json:"commits,omitempty"`
 	// Verdict is the last one that the broker has received, so that a new controller continues its probation.

@@ -286,7 +286,7 @@ type BrokerState struct {
 // if this node does not lead, or has not heard from a majority of the voters recently.
 func (s *Sessions) Heartbeat(ctx context.Context, h Heartbeat) (BrokerState, error) {
 	s.Applied(h.BrokerID, h.Applied)
-	s.c.ReportCondition(h.BrokerID, controller.Condition{DiskFull: h.DiskFull, NoStore: h.NoStore, StoreFails: h.StoreFails})
+	s.c.ReportCondition(h.BrokerID, controller.Condition{DiskFull: h.DiskFull, WALBlocked: h.WALBlocked, NoStore: h.NoStore, StoreFails: h.StoreFails})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.leads {

@@ -50,7 +50,7 @@ func (n *Node) openStore() error {
 		return fmt.Errorf("recover partitions: %w", n.withHint(err))
 	}
 	n.store = store
-	n.onStop("partitions", func(context.Context) error { return store.Close() })
+	n.onStop("partitions", n.closeStore)
 	return nil
 }
 
@@ -218,7 +218,7 @@ func (n *Node) buildBroker() {
 		Sessions: n.sessions, Followed: n.detector.Followed, Logger: n.logger})
 	n.client.Serve()
 	n.broker = broker.New(broker.Options{NodeID: n.id.NodeID, Incarnation: n.incarnation, DataDir: n.c.DataDir, Log: n.meta, Client: n.client, Replicas: n.replicas,
-		Mesh: n.mesh, Detector: n.detector, DiskFull: n.store.NoSpace, Disk: []broker.CommitLog{n.store, n.meta}, Interrupt: n.store.Interrupt, Changed: n.refreshCoordinators, Logger: n.logger,
+		Mesh: n.mesh, Detector: n.detector, DiskFull: n.store.NoSpace, WALBlocked: n.store.WALBlocked, Disk: []broker.CommitLog{n.store, n.meta}, Interrupt: n.store.Interrupt, Changed: n.refreshCoordinators, Logger: n.logger,
 		MinFreeBytes: n.c.MinFreeBytes, StoreFaults: func() (lacks, fails bool) { return n.remote.status.Faults() }})
 }
 
@@ -312,7 +312,7 @@ func (n *Node) startKafka() error {
 	server, err := kafkaserver.New(kafkaserver.Deps{
 		NodeID: n.id.NodeID, ClusterID: n.id.ClusterID, Config: n.c, Clock: n.clock, Meta: n.meta, Controller: n.controller,
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Offsets: n.broker.Offsets, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
-		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, Forgetter: n.remote.forgetter, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.clock.Troubles, n.replicas.Troubles},
+		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, Forgetter: n.remote.forgetter, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.clock.Troubles, n.replicas.Troubles, n.walTroubles},
 		MirrorSpeedup: n.mirrors.speedup, StoreSpeedup: n.remote.speedup,
 	}, n.limits())
 	if err != nil {

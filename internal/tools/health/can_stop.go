@@ -22,6 +22,9 @@ type StopCheck struct {
 func (s *Status) CanStop(id int32) StopCheck {
 	c := StopCheck{Node: id, Reasons: []string{}}
 	s.spareKnown(&c)
+	if s.Finding(NodeWALDamaged, id) != nil {
+		c.add(false, "node %d has damage in its write-ahead log, and may not start again", id)
+	}
 	s.spareVoter(&c)
 	s.spareReplicas(&c)
 	c.CanStop = len(c.Reasons) == 0

@@ -3,6 +3,8 @@ package health
 import (
 	"strings"
 	"testing"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
 )
 
 func TestCanStop(t *testing.T) {
@@ -18,6 +20,7 @@ func TestCanStop(t *testing.T) {
 		{"it lags itself", func(f *Facts) { f.Partitions[0].ISR = []int32{1, 3} }, "", false},
 		{"another node is down", func(f *Facts) { f.Nodes[3].State = Fenced }, "the metadata would have 1 voter and needs 2 (node 3 is away or behind)", false},
 		{"another voter is behind", func(f *Facts) { f.VoterEnds[3], f.Quorum.HighWatermark = 50, 50_000; f.VoterEnds[1] = 50_000 }, "node 3 is away or behind", false},
+		{"its WAL is damaged", func(f *Facts) { reportWAL(f, 2, chronikapi.TroubleWALDamaged) }, "may not start again", false},
 		{"unknown settings", func(f *Facts) { f.MinISR = nil }, "min.insync.replicas of 3 partitions is not known yet", false},
 		{"unknown voters", func(f *Facts) { f.Quorum = nil }, "are not known yet", false},
 		{"the only replica", func(f *Facts) { f.Partitions[1].Replicas, f.Partitions[1].ISR = []int32{2}, []int32{2} }, "1 partition has no replica on another node: orders-1", true},

@@ -31,6 +31,7 @@ const (
 	NodeSlow            Code = "node-slow"             // it delays the partitions that it has replicas of
 	LinkBroken          Code = "link-broken"           // nodes run, and cannot reach each other
 	NodeHealed          Code = "node-healed"           // it is back, and its replicas were rebuilt on other nodes
+	NodeWALDamaged      Code = "node-wal-damaged"
 	NodeDiskFull        Code = "node-disk-full"
 	CompactionNoSpace   Code = "compaction-no-space" // the cleaner of a node waits for free space
 	TrashOnFullDisk     Code = "trash-on-full-disk"  // deleted topics use space on a disk that is nearly full

@@ -26,6 +26,7 @@ func Judge(f *Facts) *Status {
 	s.judgeNodes(f, faults)
 	s.judgeFaults(f, faults)
 	s.judgeDisks(f)
+	s.judgeWALs(f)
 	s.judgeTrash(f)
 	s.judgeCertificates(f)
 	s.judgeClocks(f)

@@ -12,7 +12,7 @@ var nodeCodes = []health.Code{
 	health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused, health.NodeDiskLost,
 	health.NodeLagging, health.NodeMetadataDamaged, health.NodeStalled, health.NodeSlow, health.LinkBroken, health.ClockWrong, health.ExpiryWaits, health.NodeDiskFull,
 	health.CertificateEnds, health.CertificateNotLoaded, health.CertificateUnfit, health.CertificateForeignList,
-	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled, health.NodeHealed,
+	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled, health.NodeHealed, health.NodeWALDamaged,
 }
 
 // mirrorCodes need the controller's answer.

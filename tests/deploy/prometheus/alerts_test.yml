@@ -204,6 +204,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikDiskFull",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikWALDamaged
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_node_findings{chronik_cluster="a",instance="n1",code="node-wal-damaged",node_id="3"}', values: _x10 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="ChronikWALDamaged",chronik_cluster="a"}', value: 1}
+
   - name: ChronikDiskLow
     interval: 1m
     input_series:
