@@ -70,7 +70,7 @@ func (l *Log) Append(batch []byte, o AppendOptions) (AppendResult, error) {
 			return res, err
 		}
 	}
-	if !l.store.fitsWAL(len(batch), 0) { // other appends may have been admitted concurrently
+	if !l.store.fitsAppend(len(batch)) { // other appends may have been admitted concurrently
 		l.store.poke()
 		return res, fmt.Errorf("append to %s: %w", l.id, ErrWALFull)
 	}

@@ -38,7 +38,7 @@ func (l *Log) AppendCommitted(leaderEpoch int32, batches []byte, nowMs int64) (a
 	if s.noSpace.Load() {
 		return false, fmt.Errorf("append to %s: %w", l.id, ErrNoSpace)
 	}
-	if !s.fitsWAL(0, 0) { // for the State
+	if !s.fitsAppend(0) { // for the State
 		s.poke()
 		return false, fmt.Errorf("append to %s: %w", l.id, ErrWALFull)
 	}

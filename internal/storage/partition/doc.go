@@ -51,7 +51,8 @@
 // points.go (points of compaction), clean.go (the cleaner), clean_run.go (one run),
 // clean_live.go (which offsets may survive), clean_segment.go (replacing segments), clean_pace.go (its share of the disk), clean_due.go (when to clean),
 // damage.go (damaged ranges), damage_scan.go (finding them), damage_hints.go (again after a start), severity.go (which errors are fatal),
-// salvage.go (what is left of a damaged WAL record), placeholder.go (storing that), recycle_damaged.go (freeing its slot),
+// salvage.go (what is left of a damaged WAL record), placeholder.go (storing that), replay_damage.go (replaying it),
+// recycle_damaged.go (freeing its slot),
 // mend.go (replacing damage), mend_segment.go, mend_active.go, mend_loss.go (planning a discard),
 // gap.go, snapshot.go (reads while segments are replaced), digest.go. Package segment has the files of one segment. README.md
 // describes the format.

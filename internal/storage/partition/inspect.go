@@ -66,6 +66,9 @@ func Inspect(fsys vfs.FS, dir string) (*Inspection, error) {
 	}
 	in := inspecting{r, map[batchPlace]placedSum{}}
 	rec, err := wal.Inspect(s.opts.WAL, in.take)
+	if err == nil {
+		err = r.checkPlaceholders()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("inspect partitions: %w", err)
 	}

@@ -76,7 +76,8 @@ func Mend(ctx context.Context, l *Log, donors Donors, loss *Loss) (replaced int,
 		return 0, err
 	}
 	defer m.close()
-	if err := l.SyncMended(); err != nil {
+	// Without placeholders, no State can be written until sealActive has replaced the damage of the view.
+	if err := l.SyncMended(); err != nil && !errors.Is(err, errNoPlaceholders) {
 		return 0, err
 	}
 	unsealed := m.sealActive(ctx)

@@ -158,7 +158,7 @@ func (l *Log) beginMirrored(epoch int32, span mirroredSpan, size int) error {
 		return fmt.Errorf("append to %s at %d, batch has base offset %d: %w", l.id, end, span.base, ErrOutOfRange)
 	case span.end-end > MaxGap:
 		return fmt.Errorf("append to %s, offsets from %d to %d: %w", l.id, end, span.end, ErrTooLarge)
-	case !l.store.fitsWAL(size, 0):
+	case !l.store.fitsAppend(size):
 		l.store.poke()
 		return fmt.Errorf("append to %s: %w", l.id, ErrWALFull)
 	case span.base > end:

@@ -30,7 +30,7 @@ func placeholderError(id ID, e *entry) error {
 func fetchForSegment(l *Log, dst []byte, entries []entry) (_ []byte, damaged bool, _ error) {
 	out, err := l.fetchStored(dst, entries)
 	if errors.Is(err, ErrCorrupt) {
-		out, err = appendPlaceholders(dst, entries), nil
+		out, err = appendPlaceholders(dst, entries, carriedRest(l, entries)), nil
 	}
 	if err != nil {
 		return dst, false, err
@@ -59,17 +59,40 @@ func fetchForWAL(l *Log, dst []byte, entries []entry) ([]byte, error) {
 }
 
 // appendPlaceholders appends what the view knows about batches whose record cannot be read at all. Each
-// keeps its size, because the positions of placed batches depend on it.
-func appendPlaceholders(dst []byte, entries []entry) []byte {
+// keeps its size, because the positions of placed batches depend on it. The view lacks the sizes of carried
+// batches: the last one gets lastBytes.
+func appendPlaceholders(dst []byte, entries []entry, lastBytes int64) []byte {
 	for i := range entries {
 		e := &entries[i]
+		size := e.size()
+		if e.carried() && i == len(entries)-1 {
+			size = lastBytes
+		}
 		if e.gap() {
 			dst = recordbatch.AppendGap(dst, e.base, e.last(), e.epoch)
 		} else {
-			dst = recordbatch.AppendPlaceholder(dst, e.base, e.last(), e.epoch, e.maxTs, int(e.size()))
+			dst = recordbatch.AppendPlaceholder(dst, e.base, e.last(), e.epoch, e.maxTs, int(size))
 		}
 	}
 	return dst
+}
+
+// carriedRest returns the size that the last of some carried entries needs, so that the next placed batch
+// keeps its position. It is 0 if none is placed, or if more carried entries follow.
+func carriedRest(l *Log, entries []entry) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	position := l.active.bytes + int64(len(entries)-1)*recordbatch.HeaderSize
+	for _, e := range l.view[l.find(entries[len(entries)-1].last()+1):] {
+		switch {
+		case e.carried():
+			return 0
+		case e.placed():
+			return int64(e.off) - position
+		}
+		position += e.size()
+	}
+	return 0
 }
 
 // notePlaceholder adds the offsets of an entry to the log's known damage, if the view still has it.

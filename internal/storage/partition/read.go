@@ -73,8 +73,8 @@ func (l *Log) readView(dst []byte, from, limit int64, maxBytes int, minOne bool)
 		}
 		dst, err = fetch(l, dst, batch)
 		if err != nil {
-			if batch[0].carried() {
-				dst = l.trim(dst, begin, maxBytes, minOne)
+			if batch[0].carried() && len(dst)-begin > maxBytes { // the intact batches are enough
+				return l.trim(dst, begin, maxBytes, minOne), nil
 			}
 			if errors.Is(err, wal.ErrNotFound) || errors.Is(err, errMoved) {
 				if len(dst) > begin { // return the complete batches read so far

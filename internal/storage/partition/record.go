@@ -21,6 +21,7 @@ const (
 	kindProducers                             // prefix with the log end, a producerTable
 	kindPlaced                                // prefix, placement, header of the batch
 	kindMovePlaced                            // prefix, placement, the rest of its entry: placed before, and now referred to here
+	kindEnd                                   // not a kind: all are below it
 )
 
 const (

@@ -59,11 +59,13 @@ func (s *Store) recycleOldest() (bool, error) {
 	}
 	for l := s.neediest(last); l != nil; l = s.neediest(last) {
 		if err := s.releaseOne(l, last); err != nil {
-			s.walDamage.held.Store(isDamage(err))
+			if isDamage(err) {
+				s.walDamage.setHeld(true)
+			}
 			return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
 		}
 	}
-	s.walDamage.held.Store(false)
+	s.walDamage.setHeld(false)
 	if err := s.renewDrops(last); err != nil {
 		return false, fmt.Errorf("recycle WAL up to %d: %w", last, err)
 	}

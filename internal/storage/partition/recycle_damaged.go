@@ -18,6 +18,7 @@ const damagedRetry = time.Second
 type walDamageState struct {
 	placeholders atomic.Bool // see AllowPlaceholders
 	held         atomic.Bool // a damaged log could not release the oldest slot
+	refused      atomic.Bool // an append has been refused since then
 	retryAt      time.Time   // owned by Run
 }
 
@@ -30,7 +31,26 @@ func (s *Store) WALDamaged() bool {
 // WALBlocked reports whether such a slot has filled the WAL, so that client appends fail.
 func (s *Store) WALBlocked() bool {
 	u := s.wal.Usage()
-	return s.walDamage.held.Load() && !admits(&u, 0)
+	return s.walDamage.held.Load() && (s.walDamage.refused.Load() || !admits(&u, 0))
+}
+
+// setHeld records whether a damaged log holds the oldest slot.
+func (d *walDamageState) setHeld(held bool) {
+	if d.held.Swap(held) != held {
+		d.refused.Store(false)
+	}
+}
+
+// fitsAppend is fitsWAL for new batches. While a damaged log holds the oldest slot, they leave the room that its repair needs.
+func (s *Store) fitsAppend(n int) bool {
+	if !s.walDamage.held.Load() {
+		return s.fitsWAL(n, 0)
+	}
+	fits := s.fitsWAL(n, moveSlots*s.opts.WAL.SlotBytes)
+	if !fits {
+		s.walDamage.refused.Store(true)
+	}
+	return fits
 }
 
 // recycleDamagedIfDue is the step of the maintenance that calls recycleDamaged.
@@ -77,6 +97,7 @@ func (s *Store) CheckWAL(ctx context.Context) error {
 		return unchecked
 	}
 	err := s.recycleDamaged()
+	LoadDamageHints(s).Save() // placeholders may have gone to segments
 	if err == nil && s.WALDamaged() {
 		err = fmt.Errorf("recycle the damaged WAL slot: %w", ErrNoSpace)
 	}

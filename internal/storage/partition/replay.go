@@ -18,20 +18,7 @@ type replayer struct {
 	onDisk  map[uuid.UUID]bool // topics with a directory
 	dropped map[ID]struct{}    // of these; their directories may still exist
 
-	placeholders []replayedPlaceholder // later records may have removed some
-}
-
-// replayedPlaceholder is the entry of a batch whose records are damaged.
-type replayedPlaceholder struct {
-	l *Log
-	e entry
-}
-
-// watch remembers the entry of a replayed batch if that is a placeholder.
-func (r *replayer) watch(l *Log, b recordbatch.Batch, e entry) {
-	if b.Placeholder() {
-		r.placeholders = append(r.placeholders, replayedPlaceholder{l, e})
-	}
+	placeholders []replayedPlaceholder
 }
 
 var errNoAnchor = fmt.Errorf("the WAL has no Reset or State record for the partition: %w", ErrCorrupt)
@@ -116,8 +103,11 @@ func (r *replayer) append(l *Log, p prefix, batch []byte, ref wal.Ref) error {
 		return fmt.Errorf("replay append to %s at %d: %w", p.id, p.offset, ErrCorrupt)
 	}
 	e := viewEntry(&h, p.epoch, ref)
-	r.watch(l, recordbatch.Batch{Header: h, Bytes: batch}, e)
-	r.add(l, batch, &h, e)
+	if b := (recordbatch.Batch{Header: h, Bytes: batch}); b.Placeholder() {
+		r.addPlaceholder(l, h, e)
+	} else {
+		r.add(l, batch, &h, e)
+	}
 	return nil
 }
 
@@ -248,6 +238,9 @@ func (r *replayer) keep(l *Log, next int64, e entry) int64 {
 
 // finish prepares the logs for use and completes drops that a crash interrupted.
 func (r *replayer) finish() error {
+	if err := r.checkPlaceholders(); err != nil {
+		return err
+	}
 	s := r.s
 	var gone []ID
 	for id := range r.dropped {

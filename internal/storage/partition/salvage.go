@@ -47,16 +47,11 @@ func salvageBatches(d *wal.DamagedRecord, batches []recordbatch.Batch) bool {
 		b := &batches[i]
 		explained = afterBytes(explained, len(b.Bytes))
 		difference := recordbatch.Checksum(b.Bytes) ^ b.CRC
-		if difference == 0 || b.Placeholder() {
-			continue
+		storedAsDamaged := d.Kind != kindAppend && b.Placeholder()
+		if difference != 0 && !storedAsDamaged {
+			explained ^= difference
+			recordbatch.MakeUnverifiedPlaceholder(b.Bytes)
 		}
-		// The second half of the header may be damaged too. These two fields are at its ends. The outcome
-		// of a transaction cannot be left out.
-		if b.Count != b.LastOffsetDelta+1 || b.Control() {
-			return false
-		}
-		explained ^= difference
-		recordbatch.MakePlaceholder(b.Bytes)
 	}
 	return explained == unexplained
 }
@@ -84,7 +79,7 @@ func batchesOfRecord(kind uint8, payload []byte) (batches []recordbatch.Batch, o
 		}
 		rest = st.carried
 	default:
-		return nil, true
+		return nil, kind < kindEnd
 	}
 	for b, err := range recordbatch.Batches(rest) {
 		if err != nil {

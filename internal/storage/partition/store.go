@@ -263,6 +263,7 @@ func (s *Store) Admit(n int) error {
 		return ErrNoSpace
 	}
 	if !admits(&u, n) {
+		s.walDamage.refused.Store(true)
 		s.poke()
 		return ErrWALFull
 	}

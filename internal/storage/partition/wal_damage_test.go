@@ -2,11 +2,14 @@ package partition
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -313,6 +316,183 @@ func TestWALDamageKeepsOutcomes(t *testing.T) {
 			c.check(t, c.l, loss)
 			c.materialize(c.l)
 			c.restart()
+		}
+	})
+}
+
+func TestAdjacentDamageCostsNoOtherBatch(t *testing.T) {
+	q := newQuietLog(t, formAppended, true)
+	q.spoil(q.lastInWAL(q.batches[1]), 100, 1, 0x10)
+	q.spoil(q.lastInWAL(q.batches[2]), 100, 1, 0x10)
+	if loss := mendAll(t, q.l, logDonor{}); !slices.Equal(loss.Ranges, []Span{{1, 3}}) {
+		t.Fatalf("gave up %v", loss.Ranges)
+	}
+}
+
+// Several bits of a batch's header are damaged. A start may refuse that, but must not believe the header.
+func TestStartBelievesNoDamagedHeader(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		batch, at  int64
+		mask       byte
+		superseded bool
+		starts     bool
+	}{
+		{name: "producer", at: 48, mask: 0x5a},
+		{name: "producer of a later batch", batch: 1, at: 50, mask: 0x5a},
+		{name: "epoch", batch: 1, at: 51, mask: 0x5a},
+		{name: "last offset", batch: 3, at: 26, mask: 0x03},
+		{name: "transactional flag", at: 22, mask: 0x18},
+		{name: "transactional flag of a later batch", batch: 1, at: 22, mask: 0x18},
+		{name: "control flag", batch: 2, at: 22, mask: 0x28},
+		{name: "marker", batch: 2, at: 66, mask: 0x03},
+		{name: "marker before a State", batch: 2, at: 66, mask: 0x03, superseded: true, starts: true},
+		{name: "records of a known producer", batch: 1, at: 63, mask: 0x03, starts: true},
+	} {
+		f := newFixture(t, vfs.NewMem(), nil)
+		l := f.create(testID(1, 0))
+		m := txnModel{started: map[int64]int64{7: 1}}
+		for sequence := range int32(2) {
+			b := makeBatch(1, 20, testTime, func(b *recordbatch.Builder) {
+				b.SetProducer(7, 0, sequence)
+				b.SetTransactional()
+			})
+			info, err := recordbatch.Validate(b, recordbatch.Limits{})
+			succeed(t, err)
+			_, err = l.Append(b, AppendOptions{Info: info, NowMs: testTime, Transaction: 1})
+			succeed(t, err)
+		}
+		succeed(t, errors.Join(m.end(l, 7, false), m.produce(l, 8, true)))
+		f.settle(l)
+		batch, err := l.Read(nil, c.batch, l.End(), 1, true)
+		succeed(t, err)
+		if c.superseded {
+			f.materialize(l)
+			f.state(l)
+		}
+		f.reopen()
+		f.spoil(f.lastInWAL(batch), c.at, 1, c.mask)
+		succeed(t, f.s.Close())
+		f.s, err = OpenStore(f.opts)
+		if (err == nil) != c.starts || errors.Is(err, ErrCorrupt) == c.starts {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestDamageFoundAtAStopIsRemembered(t *testing.T) {
+	q := newQuietLog(t, formMoved, true)
+	q.spoil(q.lastInWAL(q.batches[2]), 100, 1, 0x10)
+	succeed(t, q.s.CheckWAL(t.Context()))
+	q.restart(true)
+	LoadDamageHints(q.s).Check(t.Context(), func(ID) {})
+	mustLack(t, q.l, q.batches, 2)
+}
+
+// Appends of coordinators do not ask Admit. They must leave the room that ends the blockage.
+func TestBlockedWALHasRoomForTheRemedy(t *testing.T) {
+	for form := range forms {
+		q := newQuietLog(t, form, false)
+		q.spoil(q.lastInWAL(q.batches[2]), 100, 1, 0x10)
+		busy := q.create(testID(2, 0))
+		for {
+			refused := q.s.Admit(100_000) != nil
+			if q.s.WALBlocked() != refused {
+				t.Fatalf("form %d: refused %t, but blocked %t", form, refused, !refused)
+			}
+			if _, err := appendBatch(busy, makeBatch(1, 100, testTime, nil), 0); err != nil {
+				break
+			}
+			q.settle(busy)
+			if err := q.s.maintain(); err != nil && !isDamage(err) {
+				t.Fatal(err)
+			}
+		}
+		q.s.AllowPlaceholders()
+		succeed(t, q.s.recycleDamaged())
+		mustLack(t, q.l, q.batches, 2)
+	}
+}
+
+func TestLostCarriedBatchKeepsPositions(t *testing.T) {
+	withBusyStore(t, tinyThresholds, func(t *testing.T, b *busyStore) {
+		b.begin()
+		small := makeBatch(1, 50, testTime, nil)
+		b.append(b.l, small)
+		b.settle()
+		last := b.s.wal.DurableSeq()
+		b.tail(2)
+		succeed(t, b.s.releaseOne(b.l, last))
+		b.restart()
+		if !b.l.view[0].carried() || !b.l.view[len(b.l.view)-1].placed() {
+			t.Fatalf("view %+v", b.l.view)
+		}
+		b.settle(b.l)
+		b.spoil(b.lastInWAL(small), -8, 20, 0x5a)
+		succeed(t, b.s.CheckWAL(t.Context()))
+		if got := scanAll(t, b.l); len(got) != 1 || got[0].To-got[0].From != 1 || b.l.segEnd.Load() != b.l.End() {
+			t.Fatalf("damage %v, segments end at %d of %d", got, b.l.segEnd.Load(), b.l.End())
+		}
+	})
+}
+
+func TestSmallReadBeforeCarriedDamageSucceeds(t *testing.T) {
+	q := newQuietLog(t, formCarried, true)
+	q.spoil(q.lastInWAL(q.batches[2]), 100, 1, 0x10)
+	_, err := q.l.Read(nil, 0, 5, 100, false)
+	succeed(t, err)
+}
+
+// Garbage in a frame's header points to a bit of an intact batch once in 512 times, if that has 1 MiB.
+func TestGarbledChecksumChangesNoRecord(t *testing.T) {
+	q := newQuietLog(t, formAppended, true)
+	p := q.lastInWAL(q.batches[0])
+	content, err := vfs.ReadFile(q.fs, p.path)
+	succeed(t, err)
+	payload := content[p.at-prefixSize:][:prefixSize+len(q.batches[0])]
+	payload[200] ^= 1
+	garbage := binary.LittleEndian.AppendUint32(nil, crc32.Checksum(payload, castagnoli))
+	for _, kind := range [][]byte{{2, 0}, {0x77, 0}, {kindTruncate, 0x12}} {
+		damage(t, q.fs, p.path, p.at-prefixSize-8, slices.Concat(garbage, kind))
+		if got, err := q.l.Read(nil, 0, 1, 1, true); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("kind %v: read %d bytes, %v", kind, len(got), err)
+		}
+	}
+}
+
+// The power fails before each write and sync of recycling the slot, and of the repair.
+func TestWALDamageSurvivesCrashes(t *testing.T) {
+	eachForm(t, func(t *testing.T, form int, committed bool) {
+		q := newQuietLog(t, form, committed)
+		donor := logDonor{l: replicaOf(t, q.l)}
+		q.spoil(q.lastInWAL(q.batches[2]), 100, 1, 0x10)
+		mem := q.fs.(*vfs.Mem)
+		succeed(t, mem.SyncDir("/"))
+		var mu sync.Mutex
+		var images []*vfs.Mem
+		rng := rand.New(rand.NewSource(1))
+		disk := vfs.NewFaulty(mem)
+		disk.Before = func(op vfs.Op, _ string) {
+			mu.Lock()
+			defer mu.Unlock()
+			if op == vfs.OpSync || op == vfs.OpWrite {
+				images = append(images, mem.CrashWith(rng.Intn))
+			}
+		}
+		repair := func(q *quietLog) {
+			q.s.AllowPlaceholders()
+			succeed(t, q.s.recycleDamaged())
+			mendAll(t, q.l, donor)
+			q.restart(committed)
+			mustLack(t, q.l, q.batches)
+			succeed(t, q.s.Close())
+		}
+		q.fs, q.opts.FS = disk, disk
+		q.restart(committed)
+		repair(q)
+		for _, image := range images {
+			f := newFixture(t, image, func(o *StoreOptions) { o.CarryBytes = q.opts.CarryBytes })
+			repair(&quietLog{fixture: f, l: f.s.Get(q.l.id), batches: q.batches})
 		}
 	})
 }

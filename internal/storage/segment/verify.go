@@ -49,8 +49,12 @@ func (v *Verifier) Run(ctx context.Context, intact func(h *recordbatch.Header, p
 		if errors.Is(err, errOrder) && at > 0 && previous.From < h.BaseOffset && h.BaseOffset < min(next, v.GapsTo) {
 			f.From, f.At = previous.From, previous.At // among gaps, either of the two may have the wrong offset
 		}
+		first := h
 		if len(flaws) < maxFlaws-1 {
 			v.narrow(&f, &h, at)
+		}
+		if h != first { // the flaw has several batches
+			next = h.BaseOffset
 		}
 		wasLast := next+int64(h.Count) == v.End || next+int64(h.LastOffsetDelta)+1 == v.End
 		f.Missing = f.To == v.End && f.From < f.To && v.inferredEnd() && !wasLast
@@ -78,7 +82,7 @@ func (v *Verifier) Persists() bool {
 }
 
 // narrow ends a flaw at the first intact batch after the damaged one, which has header bad and position at. It never searches
-// the bytes for one, because a record's value may look like a batch.
+// the bytes for one, because a record's value may look like a batch. It sets bad to the last header that it has followed.
 func (v *Verifier) narrow(f *Flaw, bad *recordbatch.Header, at int64) {
 	endsAt := func(position int64, proof func(base int64) bool) bool {
 		if position < at+recordbatch.HeaderSize || position >= v.Size {
@@ -98,8 +102,15 @@ func (v *Verifier) narrow(f *Flaw, bad *recordbatch.Header, at int64) {
 			return
 		}
 	}
-	if endsAt(at+int64(bad.Size()), func(int64) bool { return true }) {
-		return
+	for position := at + int64(bad.Size()); ; position += int64(bad.Size()) {
+		if endsAt(position, func(int64) bool { return true }) {
+			return
+		}
+		next, ok := v.successor(bad, position)
+		if !ok {
+			break
+		}
+		*bad = next
 	}
 	n, err := v.Files.storedEntries()
 	v.note(err)
@@ -108,6 +119,21 @@ func (v *Verifier) narrow(f *Flaw, bad *recordbatch.Header, at int64) {
 			return
 		}
 	}
+}
+
+// successor returns the header at a position, if its offsets follow those of the batch before it. A lost sector may have
+// damaged the records of several small batches in a row.
+func (v *Verifier) successor(before *recordbatch.Header, position int64) (recordbatch.Header, bool) {
+	if before.Size() < recordbatch.HeaderSize || position+recordbatch.HeaderSize > v.Size {
+		return recordbatch.Header{}, false
+	}
+	b, err := v.read(position, recordbatch.HeaderSize)
+	if err != nil {
+		return recordbatch.Header{}, false
+	}
+	h, err := recordbatch.ParseHeader(b)
+	next := before.LastOffset() + 1
+	return h, err == nil && next <= h.BaseOffset && h.BaseOffset <= max(next, v.GapsTo)
 }
 
 // batch verifies the batch at a position, whose base offset must be from lowest to highest. It returns the header even if that is wrong.

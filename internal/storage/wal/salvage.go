@@ -124,9 +124,14 @@ func (w *WAL) readDamaged(s *slot, pos int64, ref Ref, dst []byte, cause error) 
 	if n, err := s.f.ReadAt(frame, pos+int64(ref.Off)-frameHeaderSize); n < len(frame) {
 		return dst, fmt.Errorf("read commit %d from %s again: %w", ref.Seq, s.path, err)
 	}
-	f, _ := getFrameHeader(frame) // the length is known, and the reserved bytes mean nothing
+	f, ok := getFrameHeader(frame)
 	payload := frame[frameHeaderSize:]
-	if !w.o.salvagePayload(f, payload) {
+	if intactButForSum(payload, f.CRC) {
+		return append(dst, payload...), nil
+	}
+	// With a damaged header, the checksum would point to a bit that is intact.
+	headerIntact := ok && f.Len == ref.Len && f.Kind >= FirstUserKind
+	if !headerIntact || !w.o.salvagePayload(f, payload) {
 		return dst, cause
 	}
 	return append(dst, payload...), nil
