@@ -16,7 +16,7 @@ import (
 // avroCodec converts Avro to plain JSON. The library calls convert for each value, from the leaves up.
 type avroCodec struct {
 	schema  *avro.Schema
-	writer  func() *avro.Schema // with defaults, if they are valid
+	writer  func() *avroTypes // with defaults, if they are valid
 	root    *avro.SchemaNode
 	records map[string]*avro.SchemaNode // by full name
 	spent   budget
@@ -24,7 +24,7 @@ type avroCodec struct {
 
 func compileAvro(src *source) (codec, error) {
 	c := &avroCodec{records: map[string]*avro.SchemaNode{}}
-	opts := []avro.SchemaOpt{avro.WithLaxNames(nil), avro.CustomType{Decode: c.convert, Encode: c.restore}}
+	opts := []avro.SchemaOpt{avro.WithLaxNames(nil), avro.CustomType{Decode: c.convert}}
 	for _, name := range logicalTypes {
 		opts = append(opts, avro.CustomType{LogicalType: name, Decode: c.convert})
 	}
@@ -32,12 +32,16 @@ func compileAvro(src *source) (codec, error) {
 	if c.schema, err = parseAvro(src, opts, withoutDefaults); err != nil {
 		return nil, err
 	}
-	c.writer = sync.OnceValue(func() *avro.Schema {
+	c.writer = sync.OnceValue(func() *avroTypes {
 		whole, _ := parseAvro(src, opts, func(text string) (string, error) { return text, nil }) // without it, each field must be given
-		return cmp.Or(whole, c.schema)
+		return newAvroTypes(cmp.Or(whole, c.schema))
 	})
 	c.root = c.schema.Root()
-	c.findRecords(c.root)
+	walkTypes(c.root, "", func(node *avro.SchemaNode, _ string) {
+		if node.Type == "record" || node.Type == "error" {
+			c.records[fullName(node)] = node
+		}
+	})
 	return c, nil
 }
 
@@ -55,28 +59,6 @@ func parseAvro(src *source, opts []avro.SchemaOpt, prepare func(string) (string,
 		schema = parsed[text]
 	}
 	return schema, nil
-}
-
-func (c *avroCodec) findRecords(node *avro.SchemaNode) {
-	switch node.Type {
-	case "record", "error":
-		name := node.Name
-		if node.Namespace != "" && !strings.Contains(name, ".") {
-			name = node.Namespace + "." + name
-		}
-		c.records[name] = node
-		for i := range node.Fields {
-			c.findRecords(&node.Fields[i].Type)
-		}
-	case "array":
-		c.findRecords(node.Items)
-	case "map":
-		c.findRecords(node.Values)
-	case "union":
-		for i := range node.Branches {
-			c.findRecords(&node.Branches[i])
-		}
-	}
 }
 
 // withoutDefaults removes the defaults of fields. Decoding does not need them, and registries accept invalid ones, which the library refuses.
@@ -106,7 +88,7 @@ func dropDefaults(node any) {
 	}
 }
 
-func (c *avroCodec) decode(f frame) ([]byte, string, error) {
+func (c *avroCodec) decode(f frame) (content, error) {
 	c.spent = 0
 	var value any
 	var rest []byte
@@ -120,11 +102,11 @@ func (c *avroCodec) decode(f frame) ([]byte, string, error) {
 		err = fmt.Errorf("%d bytes are left over", len(rest))
 	}
 	if err != nil {
-		return nil, "", err
+		return content{}, err
 	}
 	w := newAvroWriter(c.records)
 	w.value(value, c.root)
-	return w.Bytes(), "", w.err
+	return content{doc: w.Bytes()}, w.err
 }
 
 // record tells the value of a record from that of a map.
@@ -156,7 +138,9 @@ func (c *avroCodec) convert(v any, node *avro.SchemaNode) (any, error) {
 			return nil, errNotUTF8
 		}
 	case []byte:
-		size = len(value)
+		if size = len(value); looksLikeDecimal(value, node) {
+			return nil, errors.New("a decimal is damaged or has too many digits")
+		}
 	case float32:
 		v = finite(v, float64(value))
 	case float64:

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"math/big"
@@ -33,14 +34,14 @@ func logical(v any, node *avro.SchemaNode) any {
 	case int64:
 		text = longTime(value, node.LogicalType)
 	case []byte:
-		switch kind := node.LogicalType; {
-		case kind == "decimal" && node.Precision > 0:
+		switch bytesKind(node) {
+		case "decimal":
 			text = decimal(value, int64(node.Scale))
-		case kind == "big-decimal":
+		case "big-decimal":
 			text = bigDecimal(value)
-		case kind == "uuid" && node.Size == 16:
+		case "uuid":
 			text = fmt.Sprintf("%x-%x-%x-%x-%x", value[:4], value[4:6], value[6:8], value[8:10], value[10:])
-		case kind == "duration" && node.Size == 12:
+		case "duration":
 			part := binary.LittleEndian.Uint32
 			return duration{part(value), part(value[4:]), part(value[8:])}
 		}
@@ -49,6 +50,29 @@ func logical(v any, node *avro.SchemaNode) any {
 		return v
 	}
 	return text
+}
+
+// bytesKind returns the logical type of bytes or a fixed, or "" if it has none that applies.
+func bytesKind(node *avro.SchemaNode) string {
+	switch kind := node.LogicalType; {
+	case kind == "decimal" && node.Precision > 0 && node.Scale <= maxDecimalDigits:
+	case kind == "big-decimal" && node.Type == "bytes":
+	case kind == "uuid" && node.Size == 16:
+	case kind == "duration" && node.Size == 12:
+	default:
+		return ""
+	}
+	return node.LogicalType
+}
+
+// looksLikeDecimal reports whether the bytes of a decimal that cannot be converted would be taken for
+// another number in base64.
+func looksLikeDecimal(b []byte, node *avro.SchemaNode) bool {
+	if !strings.HasSuffix(bytesKind(node), "decimal") {
+		return false
+	}
+	_, isNumber := parseDecimal(base64.StdEncoding.EncodeToString(b))
+	return isNumber
 }
 
 func intTime(n int64, kind string) string {
@@ -117,9 +141,12 @@ func decimal(b []byte, scale int64) string {
 	if b[0]&0x80 != 0 {
 		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
 	}
-	power := new(big.Int).Exp(big.NewInt(10), big.NewInt(max(scale, -scale)), nil)
-	if scale < 0 {
-		return n.Mul(n, power).String()
+	if scale < 0 { // zeros in place of the exponent would be read back with the scale 0
+		return fmt.Sprintf("%dE+%d", n, -scale)
 	}
-	return new(big.Rat).SetFrac(n, power).FloatString(int(scale))
+	return new(big.Rat).SetFrac(n, powerOfTen(scale)).FloatString(int(scale))
+}
+
+func powerOfTen(exponent int64) *big.Int {
+	return new(big.Int).Exp(big.NewInt(10), big.NewInt(exponent), nil)
 }

@@ -24,6 +24,8 @@ type Schema struct {
 	GUID    string `json:"guid,omitempty"`
 	Type    string `json:"type"`              // AVRO, PROTOBUF or JSON
 	Message string `json:"message,omitempty"` // the full name of a Protobuf message
+	// OrMessage is another message that the record may be, with the same JSON.
+	OrMessage string `json:"orMessage,omitempty"`
 }
 
 // Decoded is a key or value as one line of JSON.
@@ -59,12 +61,19 @@ type frame struct {
 	id       schemaID
 	payload  []byte
 	inHeader bool
-	indexes  []byte // the rest of the header. Without one, Protobuf's message indexes begin the payload.
+	indexes  []byte   // the rest of the header. Without one, Protobuf's message indexes begin the payload.
+	messages []string // see Decoder.Messages
+}
+
+// content is a decoded payload. The other fields are those of Schema.
+type content struct {
+	doc                []byte
+	message, orMessage string
 }
 
 // codec converts the records of one schema. message is the name of the type, if the schema has several.
 type codec interface {
-	decode(f frame) (doc []byte, message string, err error)
+	decode(f frame) (content, error)
 	encode(doc []byte, message string) (payload []byte, err error)
 }
 
@@ -78,6 +87,9 @@ type cached struct {
 
 // Decoder decodes keys and values.
 type Decoder struct {
+	// Messages names the Protobuf messages to choose where a record fits two. The first match wins.
+	Messages []string
+
 	client      *client
 	cache       map[schemaID]cached
 	cachedBytes int
@@ -102,11 +114,13 @@ func (d *Decoder) Decode(ctx context.Context, data, header []byte) (*Decoded, er
 	if err != nil {
 		return nil, err
 	}
-	doc, message, err := schema.decode(*f)
+	f.messages = d.Messages
+	c, err := schema.decode(*f)
 	if err != nil {
 		return nil, undecodablef("it cannot be read with %s (%s): %v", f.id, schema.kind, err)
 	}
-	return &Decoded{Schema{f.id.number, f.id.guid, schema.kind, message}, doc}, nil
+	named := Schema{ID: f.id.number, GUID: f.id.guid, Type: schema.kind, Message: c.message, OrMessage: c.orMessage}
+	return &Decoded{Schema: named, JSON: c.doc}, nil
 }
 
 // unframe returns nil for data that names no schema. The prefix is a zero byte and a positive 32-bit id in big-endian order.
@@ -166,12 +180,12 @@ type jsonCodec struct{}
 
 func (jsonCodec) encode(doc []byte, _ string) ([]byte, error) { return compact(doc) }
 
-func (jsonCodec) decode(f frame) ([]byte, string, error) {
+func (jsonCodec) decode(f frame) (content, error) {
 	if !utf8.Valid(f.payload) {
-		return nil, "", errors.New("it is not UTF-8")
+		return content{}, errors.New("it is not UTF-8")
 	}
 	doc, err := compact(f.payload)
-	return doc, "", err
+	return content{doc: doc}, err
 }
 
 func compact(doc []byte) ([]byte, error) {

@@ -176,7 +176,8 @@ func TestSchemasAndDamage(t *testing.T) {
 		{"PROTOBUF", withMap, "\x04\x00\x02\x08\x01", `{"a":1}`, ""},
 		{"PROTOBUF", withMap, "\x04\x00\x02\x0a\x01x", `{"b":"x"}`, ""},
 		{"PROTOBUF", withMap, "\x04\x00\x02", "", "can mean M.A or M.B"},
-		{"PROTOBUF", withAny, "\x00\x0a\x05\x0a\x03a/B", "", `holds "a/B"`},
+		{"PROTOBUF", withAny, "\x00\x0a\x05\x0a\x03a/B", `{"a":{"@type":"a/B","value_base64":""}}`, ""},
+		{"", field(`{"type":"bytes","logicalType":"big-decimal"}`), "\x06\xd7\x6d\xf8", "", "a decimal is damaged"}, // 1234 in base64
 		{"PROTOBUF", withAny, "\x00\x0a\x09\x0a\x03a/M\x12\x02\x10\x01", "", "M has no field 2"},
 		{"PROTOBUF", proto3 + `message M { repeated .M.KvEntry kv = 1; message KvEntry { option map_entry = true; string key = 1; int32 value = 2; } }`,
 			"\x00\x0a\x05\x0a\x01a\x10\x01", `{"kv":{"a":1}}`, ""},

@@ -42,7 +42,7 @@ func (d *Decoder) Encoder(ctx context.Context, name string) (Encoder, error) {
 		}
 		payload, err := schema.encode(doc, message)
 		if err == nil { // write nothing that cannot be read
-			_, _, err = schema.decode(frame{payload: payload})
+			_, err = schema.decode(frame{payload: payload, messages: []string{message}})
 		}
 		if err != nil {
 			return nil, undecodablef("it does not fit %s (%s): %v", id, schema.kind, err)

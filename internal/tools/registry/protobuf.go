@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,28 +20,45 @@ type protoCodec struct {
 	types *dynamicpb.Types
 }
 
-func (c *protoCodec) decode(f frame) (doc []byte, name string, err error) {
+func (c *protoCodec) decode(f frame) (content, error) {
 	indexes, payload, err := messageIndexes(f)
 	if err != nil {
-		return nil, "", err
+		return content{}, err
 	}
 	// The hidden entry type of a map is a nested message. A descriptor lists it and source text does not, so writers may count either way.
-	message, other := messageAt(c.file, indexes, true), messageAt(c.file, indexes, false)
-	if message == nil {
-		message = other
+	candidates := slices.Compact([]protoreflect.MessageDescriptor{messageAt(c.file, indexes, true), messageAt(c.file, indexes, false)})
+	var fits []content
+	var firstErr error
+	for _, message := range candidates {
+		if message == nil {
+			continue
+		}
+		doc, err := c.convert(message, payload)
+		if err == nil {
+			fits = append(fits, content{doc: doc, message: string(message.FullName())})
+		}
+		firstErr = cmp.Or(firstErr, err)
 	}
-	if message == nil {
-		return nil, "", fmt.Errorf("the schema has no message with the indexes %v", indexes)
+	switch len(fits) {
+	case 0:
+		return content{}, cmp.Or(firstErr, fmt.Errorf("the schema has no message with the indexes %v", indexes))
+	case 1:
+		return fits[0], nil
 	}
-	doc, err = c.convert(message, payload)
-	if other != nil && other != message {
-		if otherDoc, otherErr := c.convert(other, payload); otherErr == nil && err == nil {
-			return nil, "", fmt.Errorf("the indexes %v can mean %s or %s, and both fit", indexes, message.FullName(), other.FullName())
-		} else if otherErr == nil {
-			return otherDoc, string(other.FullName()), nil
+	for _, name := range f.messages {
+		for _, fit := range fits {
+			if fit.message == name || fit.message == string(c.file.Package())+"."+name {
+				return fit, nil
+			}
 		}
 	}
-	return doc, string(message.FullName()), err
+	first, second := fits[0], fits[1]
+	if !bytes.Equal(first.doc, second.doc) {
+		return content{}, fmt.Errorf("the indexes %v can mean %s or %s, and both fit; choose one with consume --message",
+			indexes, first.message, second.message)
+	}
+	first.orMessage = second.message // encode writes the same indexes for the first
+	return first, nil
 }
 
 func (c *protoCodec) encode(doc []byte, name string) ([]byte, error) {
@@ -56,7 +75,7 @@ func (c *protoCodec) encode(doc []byte, name string) ([]byte, error) {
 		return nil, fmt.Errorf("the schema has no message %q", name)
 	}
 	m := dynamicpb.NewMessage(message)
-	if err := (protojson.UnmarshalOptions{Resolver: c.types, RecursionLimit: maxNesting + 1}).Unmarshal(doc, m); err != nil {
+	if err := (protojson.UnmarshalOptions{Resolver: anyResolver{c.types}, RecursionLimit: maxNesting + 1}).Unmarshal(doc, m); err != nil {
 		return nil, fmt.Errorf("message %s: %w", message.FullName(), err)
 	}
 	var indexes []int
@@ -115,7 +134,7 @@ func (c *protoCodec) convert(message protoreflect.MessageDescriptor, payload []b
 	if err := (proto.UnmarshalOptions{Resolver: c.types}).Unmarshal(payload, m); err != nil {
 		return nil, err
 	}
-	doc, err := protojson.MarshalOptions{Resolver: c.types, UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
+	doc, err := protojson.MarshalOptions{Resolver: anyResolver{c.types}, UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
 	if err != nil {
 		return nil, err
 	}

@@ -77,8 +77,8 @@ func (c *wireCheck) any(b []byte, depth int) error {
 		return err
 	}
 	inner, err := c.types.FindMessageByURL(packed.TypeUrl)
-	if err != nil {
-		return fmt.Errorf("an Any holds %.200q, which the schema does not import", packed.TypeUrl)
+	if err != nil { // it is printed as bytes, which are counted already
+		return nil
 	}
 	return c.message(inner.Descriptor(), packed.Value, depth+1)
 }

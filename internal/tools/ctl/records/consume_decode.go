@@ -22,6 +22,7 @@ The registry of a profile is used only with --decode.`
 type registryOptions struct {
 	registry.Options
 	parts     []string
+	messages  []string
 	keepGoing bool
 }
 
@@ -29,6 +30,7 @@ func (o *registryOptions) register(cmd *cobra.Command) {
 	f := cmd.Flags()
 	o.Register(f.StringVar, "decode records with")
 	f.StringSliceVar(&o.parts, "decode", nil, "decode these `parts`, key and value or one of them, with --registry or the profile's")
+	f.StringSliceVar(&o.messages, "message", nil, "with --registry, choose the Protobuf message with one of these `names` where a record fits two")
 	f.BoolVar(&o.keepGoing, "keep-going", false, "with --registry, report records that cannot be decoded, continue, and exit with code 5")
 }
 
@@ -70,6 +72,9 @@ func newDecoding(app *cli.App, o *consumeOptions) (*decoding, error) {
 		if flags.User != "" || flags.CA != "" || flags.keepGoing {
 			return nil, cli.Usagef("--registry-user, --registry-ca and --keep-going need --registry, or --decode with the registry of a profile")
 		}
+		if len(flags.messages) > 0 {
+			return nil, cli.Usagef("--message needs --registry, or --decode with the registry of a profile")
+		}
 		return nil, nil
 	}
 	for _, part := range flags.parts {
@@ -81,6 +86,7 @@ func newDecoding(app *cli.App, o *consumeOptions) (*decoding, error) {
 	if err != nil {
 		return nil, err
 	}
+	decoder.Messages = flags.messages
 	text := o.output.Format == textFormat
 	wanted := func(part, verb string, filtered bool) bool {
 		return (len(flags.parts) == 0 || slices.Contains(flags.parts, part)) && (!text || filtered || slices.Contains(formatVerb.FindAllString(o.format, -1), verb))
