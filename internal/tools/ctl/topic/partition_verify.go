@@ -26,10 +26,10 @@ func partitionVerifyCommand(app *cli.App) *cobra.Command {
 
 Without --dir, each node reads and verifies its own log below the high watermark. An in-sync replica must have all committed records. One
 that is not in sync is compared up to the high watermark that it has received. Of a compacted topic, the records are compared where all
-replicas have compacted them. Other parts with gaps are only read.
+replicas have compacted them. In other parts with gaps, a replica is equal if it has the same batches, and otherwise unchecked.
 With --dir, given once for each node, the command reads the data directories of stopped nodes with the server's recovery code, without
 changing them. It fails if a node is running.
-The exit code is 0 if all replicas are equal, 10 if one differs, is damaged or lacks records, and 5 if one could not be read.`,
+The exit code is 0 if all replicas are equal, 10 if one differs, is damaged or lacks records, and 5 if one could not be read or compared.`,
 		Example:           "  chronikctl partition verify\n  chronikctl partition verify orders -o json\n  chronikctl partition verify --dir node1/data --dir node2/data --dir node3/data",
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, topics []string) error {

@@ -26,7 +26,7 @@ type Verdict string
 // The verdicts, from best to worst.
 const (
 	Equal     Verdict = "equal"     // the same batches at the same offsets, all of them read and their CRCs verified
-	Unchecked Verdict = "unchecked" // the replica could not be read
+	Unchecked Verdict = "unchecked" // the replica could not be read, or not be compared
 	Short     Verdict = "short"     // in sync, but lacks committed records
 	Damaged   Verdict = "damaged"   // the replica's log is unreadable
 	Differs   Verdict = "differs"   // batches differ from those of the first replica
@@ -78,7 +78,7 @@ type Partition struct {
 	Replicas  []Replica `json:"replicas"`
 }
 
-// Uncompared returns how many offsets before From all readable replicas have. They were read, but may differ without a fault.
+// Uncompared returns how many offsets before From all readable replicas have. They may differ without a fault: see gaps.go.
 func (p *Partition) Uncompared() int64 {
 	start := int64(-1)
 	for i := range p.Replicas {
@@ -190,9 +190,9 @@ func (r *Report) sum() {
 		if len(p.Replicas) > 0 {
 			r.Batches += p.Replicas[0].Batches
 		}
-		if n := p.Uncompared(); n > 0 && len(p.Replicas) > 1 {
-			r.Notes = append(r.Notes, fmt.Sprintf("%s-%d: offsets %d to %d were checked for damage but not compared, because they have gaps "+
-				"or the replicas have compacted them unequally", p.Topic, p.Partition, p.From-n, p.From-1))
+		if n := p.Uncompared(); n > 0 && len(p.Replicas) > 1 && p.Verdict != Equal {
+			r.Notes = append(r.Notes, fmt.Sprintf("%s-%d: offsets %d to %d were checked for damage, but a difference there proves nothing: "+
+				"they have gaps, or the replicas have compacted them unequally", p.Topic, p.Partition, p.From-n, p.From-1))
 		}
 		r.Verdict = worse(r.Verdict, p.Verdict)
 	}
@@ -243,9 +243,13 @@ func (x *comparison) run(ctx context.Context) (again bool) {
 		x.out.Replicas = append(x.out.Replicas, x.bounds(ctx, id))
 	}
 	again = x.limits()
-	again = x.readUncompared(ctx) || again
-	if x.compare(ctx) {
+	inGaps, deleted := x.readGaps(ctx)
+	if x.compare(ctx) || deleted {
 		again = true
+	}
+	for _, u := range inGaps {
+		u.replica.leaveUnchecked(u.reference, x.out.From-x.out.Uncompared(), u.to)
+		again = again || x.compactedMeanwhile(ctx, u.replica) || x.compactedMeanwhile(ctx, u.reference)
 	}
 	x.out.To = -1
 	for i := range x.out.Replicas {
@@ -317,7 +321,7 @@ func (x *comparison) limits() (again bool) {
 
 // comparedFrom returns where a comparison of replicas that have the offsets from start on can begin, and up to where their records are to be
 // compared instead of their batches (K13). Replicas of a compacted topic that have not reached the same clean point yet have different
-// records below it. Only the rest is then compared.
+// records below it. Only the rest must then be equal.
 func comparedFrom(all []Replica, start int64) (from, clean int64) {
 	from, clean = start, -1
 	same := true
@@ -331,19 +335,6 @@ func comparedFrom(all []Replica, start int64) (from, clean int64) {
 		return start, clean
 	}
 	return from, -1
-}
-
-// readUncompared has each replica verify its own batches before the compared ones.
-func (x *comparison) readUncompared(ctx context.Context) (again bool) {
-	from := x.out.From - x.out.Uncompared()
-	for i := range x.out.Replicas {
-		if r := &x.out.Replicas[i]; r.Verdict == Equal || r.Verdict == Short {
-			if _, err := x.until(ctx, &Replica{Node: r.Node}, from, min(x.out.From, r.EndOffset)); err != nil {
-				again = x.failed(r, x.out.From, err) || again
-			}
-		}
-	}
-	return again
 }
 
 // compare compares the replicas in parts whose size the first replica chooses.

@@ -167,6 +167,9 @@ func compareStopped(out *Partition, logs []*datadir.Log) {
 			continue
 		}
 		compareLog(r, logs[i], logs[first], out, first, committed)
+		if digested := clean >= 0 && r.StartOffset == logs[first].Start; !digested {
+			compareStoppedGaps(r, &out.Replicas[first], logs[i], logs[first], out.From-out.Uncompared(), max(out.From, clean))
+		}
 		out.To = max(out.To, r.ComparedTo)
 	}
 }

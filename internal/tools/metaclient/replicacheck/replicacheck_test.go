@@ -169,6 +169,9 @@ func TestCompactedReplicasAreCompared(t *testing.T) {
 		{"another batch above", func(l *fakeLog) { l.batches[50].CRC++ }, Differs, 0},
 		{"cleaned less far", func(l *fakeLog) { l.clean, l.verbatim, l.digest = 1, 1, 9 }, Equal, clean},
 		{"copied from a cleaned log", func(l *fakeLog) { l.clean, l.verbatim, l.digest = 0, base[45].Base, 9 }, Equal, base[45].Base},
+		{"cleaned less far, with other batches", func(l *fakeLog) { l.clean, l.verbatim, l.batches[20].CRC = 1, 1, 9 }, Unchecked, clean},
+		{"copied, and lacks a batch", func(l *fakeLog) { l.clean, l.batches = 0, l.batches[1:] }, Unchecked, clean},
+		{"other batches below and above", func(l *fakeLog) { l.clean, l.batches[20].CRC, l.batches[50].CRC = 0, 9, 9 }, Differs, clean},
 		{"copied, and another batch above", func(l *fakeLog) { l.clean, l.verbatim, l.batches[50].CRC = 0, base[45].Base, 9 }, Differs, base[45].Base},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -232,6 +235,7 @@ func stopped(logs ...*datadir.Log) Partition {
 	out := Partition{From: -1, To: -1}
 	for i, l := range logs {
 		c := Replica{Node: int32(i + 1), InSync: l.Partition == 1, StartOffset: l.Start, EndOffset: l.End, HighWatermark: l.Committed, ComparedTo: -1, DiffersAt: -1, Verdict: Equal}
+		c.clean, c.verbatim = l.Points.Clean, l.Points.Verbatim
 		out.Replicas = append(out.Replicas, c)
 	}
 	compareStopped(&out, logs)
@@ -300,6 +304,47 @@ func TestUncomparedOffsetsAreRead(t *testing.T) {
 			if r.sum(); by[damaged].Verdict != Damaged || by[damaged%3+1].Verdict != Equal || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "offsets 0 to 29") {
 				t.Errorf("node %d: %+v", damaged, r)
 			}
+		}
+	}
+}
+
+// A replica that ends among the gaps is compared as far as it reaches.
+func TestShortReplicaIsComparedAmongGaps(t *testing.T) {
+	base := someLog(3, 60)
+	for want, batches := range map[Verdict][]datadir.Batch{Equal: base[:10], Unchecked: base[1:10]} {
+		logs := map[int32]*fakeLog{3: {batches: batches, hw: endOf(batches), end: endOf(batches), perAsk: 9}}
+		for id := int32(1); id <= 2; id++ {
+			logs[id] = &fakeLog{batches: base, hw: endOf(base), end: endOf(base), perAsk: 9, verbatim: base[40].Base}
+		}
+		if by, p, again := partitionOf(t, []int32{1, 2}, logs); by[3].Verdict != want || by[2].Verdict != Equal || again {
+			t.Errorf("want %s: %+v, again %v", want, p, again)
+		}
+	}
+}
+
+func TestDirectoriesAreComparedAmongGaps(t *testing.T) {
+	base := someLog(9, 50)
+	gapsTo := base[30].Base
+	for _, c := range []struct {
+		name         string
+		start, clean int64 // of the second log
+		lacks        bool
+		want         Verdict
+	}{
+		{"another clean point", 0, 0, false, Equal},
+		{"another clean point, and other batches", 0, 0, true, Unchecked},
+		{"another start", base[5].Base, gapsTo, false, Equal},
+		{"another start, and other batches", base[5].Base, gapsTo, true, Unchecked},
+	} {
+		first := datadir.Log{Batches: base, End: endOf(base), Partition: 1}
+		first.Points.Clean, first.Points.Verbatim = gapsTo, gapsTo
+		second := first
+		second.Start, second.Points.Clean = c.start, c.clean
+		if c.lacks {
+			second.Batches = slices.Delete(slices.Clone(base), 20, 21)
+		}
+		if p := stopped(&first, &second); p.Verdict != c.want {
+			t.Errorf("%s: %+v", c.name, p)
 		}
 	}
 }
