@@ -262,7 +262,9 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 			c.missed = true // the follower lags, or waits for repair
 			continue
 		}
-		c.s.stats.compared.Add(1)
+		if !x.Scrub { // such a range was only read
+			c.s.stats.compared.Add(1)
+		}
 		if !answer.equal(&x) && r.checkEpoch(epoch) == nil && r.log.Start() <= from && x.comparable(r.log) {
 			c.s.differs(r, &x, l, answer)
 		}

@@ -80,6 +80,11 @@ func (r *Replica) describe() core.Copy {
 	if l.Unrecovered() {
 		c.Damaged = []core.Range{{From: c.Start, To: c.End}}
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.following != nil {
+		c.VerifiedIn = r.following.VerifiedIn()
+	}
 	return c
 }
 

@@ -137,7 +137,8 @@ func TestIncompleteCopyIsResetOncePerUncleanElection(t *testing.T) {
 		epoch, unclean int32
 		verbatim       int64
 		reset          bool
-	}{{2, 0, 20, false}, {3, 3, 20, true}, {3, 3, 20, false}, {4, 3, 20, false}, {6, 5, 20, true}, {7, 7, 10, false}} {
+	}{{2, 0, 20, false}, {3, 3, 20, true}, {3, 3, 20, false}, {4, 3, 20, false}, {6, 5, 20, true}, {7, 7, 10, true},
+		{8, 8, 0, false}} {
 		l.verbatim = c.verbatim
 		f.Follow(testView(c.epoch, c.unclean))
 		p := Push{Leader: 1, LeaderNonce: 1, LeaderEpoch: c.epoch, PrevEpoch: 1, Base: l.end}
@@ -145,6 +146,42 @@ func TestIncompleteCopyIsResetOncePerUncleanElection(t *testing.T) {
 			t.Errorf("%+v: fits %v, %+v, %v", c, fits, r, err)
 		}
 		f.Verify(&p, l.end) // after a reset, the new copy gets as far
+	}
+}
+
+func TestFollowerOfACompactedLeaderIsResetAfterUncleanElection(t *testing.T) {
+	for _, c := range []struct {
+		name                string
+		log                 testLineage
+		logStart, leaderGap int64
+		reset               bool
+	}{
+		{"the leader has gaps", testLineage{end: 10, epoch: 1}, 0, 5, true},
+		{"its gaps are deleted", testLineage{end: 10, epoch: 1}, 5, 5, false},
+		{"the follower is empty", testLineage{}, 0, 5, false},
+		{"it has a record from after the election", testLineage{end: 10, epoch: 3, verbatim: 5}, 0, 5, false},
+	} {
+		f := NewFollower(2, testView(4, 3), &c.log)
+		p := Push{Leader: 1, LeaderNonce: 1, LeaderEpoch: 4, PrevEpoch: -1, Base: c.log.end, LogStart: c.logStart,
+			Compacted: true, Points: Points{Verbatim: c.leaderGap}}
+		if fits, r, err := f.Check(&p, 0); err != nil || fits == c.reset || c.reset && r.End != -1 {
+			t.Errorf("%s: fits %v, %+v, %v", c.name, fits, r, err)
+		}
+	}
+}
+
+// The follower may have the only intact copy of what the leader cannot read.
+func TestDamagedLeaderDelaysTheResetOfAnOverruledFollower(t *testing.T) {
+	c := NewLeader(1, testView(3, 3), &testLineage{end: 60, epoch: 1}, 60, 60, 0)
+	c.Connected(2, 2, 0, 0)
+	c.Resign(false)
+	c.Refused(2, 2, 1, Refusal{LastEpoch: -1, End: -1, LogEnd: 40}, 1, 0)
+	if _, _, ok := c.Next(2); ok {
+		t.Error("a damaged leader resets the follower")
+	}
+	c.Recovered()
+	if from, reset, ok := c.Next(2); from != 0 || !reset || !ok {
+		t.Errorf("after the repair it pushes from %d, reset %v, %v", from, reset, ok)
 	}
 }
 

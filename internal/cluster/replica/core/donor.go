@@ -32,6 +32,8 @@ type Copy struct {
 	Damaged []Range
 	// Faulty: it waits to be rebuilt, even if it has no damaged range.
 	Faulty bool
+	// VerifiedIn is Follower.VerifiedIn; 0 for a leader, and for a release that does not report it.
+	VerifiedIn int32
 }
 
 // epochAt returns the leader epoch of the record at an offset, or -1.
@@ -130,7 +132,7 @@ func offer(v *View, own, donor *Copy, r Range) Piece {
 	if r.From < donor.Verbatim {
 		p.Verbatim = donor.Verbatim
 	}
-	if (p.Settle || p.Verbatim > 0) && !sameOutcomes(v, own, donor) {
+	if (p.Settle || p.Verbatim > 0) && !sameOutcomes(v, donor) {
 		return p
 	}
 	// The leader's cleaner never again looks up the keys below its clean point, so an older value would outlive its tombstone.
@@ -146,13 +148,11 @@ func offer(v *View, own, donor *Copy, r Range) Piece {
 	return p
 }
 
-// sameOutcomes reports whether the leader's history contains the later records and markers for which the donor drops or keeps
-// batches. An unclean election may have lost them.
-func sameOutcomes(v *View, own, donor *Copy) bool {
-	if donor.End < donor.Verbatim { // it has not copied them yet
-		return donor.Verbatim <= own.End && donor.epochAt(donor.End-1) >= v.UncleanEpoch
-	}
-	return own.agrees(donor, max(donor.Verbatim, donor.HighWatermark))
+// sameOutcomes reports whether a donor and its leader drop and keep batches because of the same
+// later records and markers. That is only certain if the donor has followed a leader since the last
+// unclean election (K7).
+func sameOutcomes(v *View, donor *Copy) bool {
+	return max(donor.VerifiedIn, donor.epochAt(donor.End-1)) >= v.UncleanEpoch
 }
 
 // MayDiscard reports whether an operator may give up the Lost ones of the pieces: there are some, and all others can be repaired now.

@@ -12,7 +12,7 @@ var ErrDiverged = errors.New("replica has diverged from its leader below what wa
 // FollowerLog is what a follower reads of its log.
 type FollowerLog interface {
 	Lineage
-	// Verbatim returns the offset below which the log may have gaps. An incomplete copy ends below it (K7).
+	// Verbatim returns the offset below which the log may have gaps.
 	Verbatim() int64
 }
 
@@ -118,13 +118,28 @@ func (f *Follower) Check(p *Push, hw int64) (fits bool, r Refusal, err error) {
 // overruled reports whether an unclean election has discarded records of this log. The log must then be reset
 // before anything is acknowledged: the high watermark of those records is void, and segments can only be
 // removed as a whole. An election may even move a partition back to before the local log start.
-//
-// An incomplete copy has gaps for values whose successors the election may have lost, even if it is a prefix of the leader's
-// log (K7). The copy that replaces it looks the same, so only verifiedIn lets that one continue under later leaders.
 func (f *Follower) overruled(p *Push) bool {
 	end := f.log.End()
-	incomplete := end < f.log.Verbatim() && f.verifiedIn < f.view.UncleanEpoch
-	return f.verified < 0 && !f.view.Counts(f.self) && f.view.UncleanEpoch > epochBefore(f.log, end) && (incomplete || p.Base < end || p.Base < f.log.Start())
+	if f.verified >= 0 || f.view.Counts(f.self) || f.view.UncleanEpoch <= epochBefore(f.log, end) {
+		return false
+	}
+	return p.Base < end || p.Base < f.log.Start() || f.compactedForOtherHistory(p)
+}
+
+// compactedForOtherHistory reports whether compaction may have made this log differ from the
+// leader's, although their leader epochs agree (K7). The log ends before the last unclean election.
+//
+// A log that was copied from a compacted one has lost values because of later records, and has
+// committed or dropped transactions because of later markers. The election may have lost both. No
+// log records how far these dependencies reach, so any gaps count, in this log or in the leader's.
+// The copy that replaces this log looks the same, so only verifiedIn lets that one continue.
+func (f *Follower) compactedForOtherHistory(p *Push) bool {
+	if f.verifiedIn >= f.view.UncleanEpoch {
+		return false
+	}
+	ownGaps := f.log.Verbatim() > f.log.Start()
+	leaderGaps := p.Points.Verbatim > p.LogStart && f.log.End() > f.log.Start()
+	return ownGaps || leaderGaps
 }
 
 // below refuses a push from below the log's start. While nothing above the start is known to be committed,
@@ -206,3 +221,6 @@ func (f *Follower) Verify(p *Push, end int64) (hw int64) {
 
 // Verified returns the end up to which the log is known to match the leader's; -1 if nothing is verified.
 func (f *Follower) Verified() int64 { return f.verified }
+
+// VerifiedIn returns the last leader epoch in which this process has verified the log, or 0.
+func (f *Follower) VerifiedIn() int32 { return f.verifiedIn }

@@ -45,6 +45,8 @@ type followerState struct {
 	guess bool
 	// reset: no part of the follower's log matches; the follower resets its log to next.
 	reset bool
+	// overruled: the reset is due to an unclean election, and removes records that this log has too.
+	overruled bool
 	// resume is the frame that was being built when the last refusal arrived. Refusals of earlier frames are
 	// ignored.
 	resume uint64
@@ -195,6 +197,9 @@ func (c *Leader) Next(id int32) (from int64, reset, ok bool) {
 	if f == nil || !f.connected || f.next < 0 {
 		return 0, false, false
 	}
+	if f.reset && f.overruled && c.resign { // it may have the only intact copy of the damaged records
+		return 0, false, false
+	}
 	if start := c.log.Start(); f.next < start {
 		f.next, f.reset = start, !f.guess
 	}
@@ -205,6 +210,7 @@ func (c *Leader) Next(id int32) (from int64, reset, ok bool) {
 func (c *Leader) Sent(id int32, p *Push, end int64, seq uint64) {
 	if f := c.follower(id); f != nil && f.next >= 0 {
 		f.next, f.reset = end, false
+		f.overruled = false
 		if c.view.Mirror.Recorded() != Writable {
 			// Gaps do not count: the source's producers never retry here, and no follower could join while a compacted log is copied.
 			p = &Push{Reset: p.Reset, Producers: p.Producers}
@@ -340,6 +346,7 @@ func (c *Leader) place(f *followerState, r Refusal) {
 		next = min(next, end)
 	}
 	f.next, f.guess, f.reset = next, false, false
+	f.overruled = r.End < 0 && r.LogEnd > c.log.Start()
 	if start := c.log.Start(); next < start {
 		f.next, f.reset = start, true
 	}

@@ -55,6 +55,17 @@ func (w *world) check(n *node) {
 	}
 }
 
+// checkCaughtUp verifies that a follower with all records of its leader shows the same table.
+func (w *world) checkCaughtUp(f, l *node) {
+	if f.end() < l.end() || l.halfway {
+		return
+	}
+	stable := min(f.stable(f.end()), l.stable(l.end()))
+	if got, want := tableOf(f.consume(stable)).values(), tableOf(l.consume(stable)).values(); got != want {
+		w.fail("K13: node %d has caught up with the values %v, but its leader has %v", f.id, got, want)
+	}
+}
+
 // checkDiscard verifies that no follower had a part of a range to offer, now or after cleaning.
 func (w *world) checkDiscard(n *node, r *repair, lost core.Range) {
 	for _, c := range r.answers {
@@ -67,7 +78,12 @@ func (w *world) checkDiscard(n *node, r *repair, lost core.Range) {
 			f = &w.nodes[id].log
 		}
 		verbatim := lost.From >= max(n.verbatim, f.verbatim) && f.common(&n.log) > lost.From && !f.slots[lost.From].bad
-		whole := !w.nodes[id].withdrawn && len(f.damage()) == 0 && f.common(&n.log) == f.end() && f.end() >= f.basis && f.stable(f.hw) >= max(lost.To, n.clean, n.goal)
+		// A replica can prove its outcomes only by a push since the last unclean election (K7).
+		lastEpoch, _ := f.EpochAt(f.end() - 1)
+		followed := lastEpoch >= n.view.UncleanEpoch || slices.ContainsFunc(r.answers, func(c core.Copy) bool {
+			return c.Node == int32(id) && c.VerifiedIn >= n.view.UncleanEpoch
+		})
+		whole := followed && !w.nodes[id].withdrawn && len(f.damage()) == 0 && f.common(&n.log) == f.end() && f.end() >= f.basis && f.stable(f.hw) >= max(lost.To, n.clean, n.goal)
 		if verbatim || whole {
 			w.fail("node %d discards %v, which node %d has", n.id, lost, id)
 		}

@@ -67,6 +67,28 @@ type log struct {
 
 func (l *log) end() int64 { return int64(len(l.slots)) }
 
+// Start, End, Verbatim, EpochAt and EpochEnd implement core.FollowerLog.
+func (l *log) Start() int64    { return 0 }
+func (l *log) End() int64      { return l.end() }
+func (l *log) Verbatim() int64 { return l.verbatim }
+
+func (l *log) EpochAt(offset int64) (epoch int32, ok bool) {
+	if offset < 0 || offset >= l.end() {
+		return -1, false
+	}
+	return l.slots[offset].epoch, true
+}
+
+func (l *log) EpochEnd(epoch int32) (found int32, end int64) {
+	if l.end() == 0 || epoch > l.slots[l.end()-1].epoch {
+		return -1, -1
+	}
+	for found = epoch; end < l.end() && l.slots[end].epoch <= epoch; end++ {
+		found = l.slots[end].epoch
+	}
+	return found, end
+}
+
 func (l *log) clone() *log {
 	c := *l
 	c.slots = slices.Clone(l.slots)

@@ -20,7 +20,8 @@ type repair struct {
 // describe reads a whole log, and so finds its damage.
 func (w *world) describe(n *node) core.Copy {
 	c := core.Copy{Node: n.id, LeaderEpoch: n.view.LeaderEpoch, End: n.end(), HighWatermark: n.hw, Stable: n.stable(n.hw), Clean: n.clean,
-		Verbatim: n.verbatim, Faulty: n.withdrawn, Goal: n.goal, Compacts: w.compacts, Damaged: n.damage()}
+		Verbatim: n.verbatim, Faulty: n.withdrawn, Goal: n.goal, Compacts: w.compacts, Damaged: n.damage(),
+		VerifiedIn: n.follower.VerifiedIn()}
 	for i, s := range n.slots {
 		if i == 0 || s.epoch != n.slots[i-1].epoch {
 			c.Epochs = append(c.Epochs, core.EpochStart{Epoch: s.epoch, Start: int64(i)})

@@ -18,7 +18,8 @@ var modelMistakes = []string{"index-from-donor", "abort-not-replaced", "commit-n
 	"short-follower-continues", "withdrawal-forgotten"}
 
 var situations = []string{"repairs", "discards", "compacts", "unclean election", "crash during a repair", "deposed leader replaces a segment",
-	"a batch makes room for a marker"}
+	"a batch makes room for a marker", "reset after an unclean election", "a reset waits for a repair",
+	"an incomplete copy is elected"}
 
 func TestSeeds(t *testing.T) {
 	seeds.Range{Seeds: rounds.Of[uint64](3000), Situations: situations, Enough: 1000}.Check(t, run)

@@ -19,9 +19,12 @@ type node struct {
 	view        *core.View
 	goal, purge int64   // the leader's clean point and purge point
 	faulty      bool    // the process knows of its damage
-	overruled   bool    // it was an incomplete copy at an unclean election, and must not continue
 	withdrawn   bool    // it stays faulty until it is rebuilt, also after a crash
 	repair      *repair // in progress
+	follower    *core.Follower
+	// joined is the last leader epoch in which it has led or accepted a push. An unclean election
+	// removes all others from the ISR.
+	joined int32
 }
 
 func (n *node) leads() bool { return n.view.Leader == n.id }
@@ -45,6 +48,7 @@ func run(o seeds.Run) (failure string, seen map[string]int) {
 	w.view, w.compacts = &core.View{Members: []core.Member{{ID: 0}, {ID: 1}, {ID: 2}}}, !w.oneIn(5)
 	for i := range w.nodes {
 		w.nodes[i] = &node{id: int32(i), view: w.view}
+		w.nodes[i].startFollower()
 	}
 	var events []func(*node)
 	weigh := func(event func(*node), weights ...int) {
@@ -62,11 +66,29 @@ func run(o seeds.Run) (failure string, seen map[string]int) {
 	weigh(w.crash, 1, 4)
 	weigh(w.damage, 1, 3)
 	weigh(w.stepRepair, 30, 60)
+	if w.compacts && o.Seed%8 == 6 {
+		w.failDuringCopy()
+	}
 	for i := 0; i < steps && w.failure == ""; i++ {
 		events[w.rng.IntN(len(events))](w.nodes[w.rng.IntN(len(w.nodes))])
 	}
 	w.heal()
 	return w.failure, w.seen
+}
+
+// failDuringCopy begins a run with what random events rarely reach: one follower has copied a part of
+// the log before it was compacted, the other one after, and then one of them is elected uncleanly.
+func (w *world) failDuringCopy() {
+	l := w.leader()
+	for range 4 + w.rng.IntN(8) {
+		w.produce(l)
+	}
+	w.push(w.nodes[1])
+	w.commit(l)
+	l.goal = w.rng.Int64N(l.stable(l.hw) + 1)
+	w.clean(l)
+	w.push(w.nodes[2])
+	w.electUnclean(w.nodes[1+w.rng.IntN(2)])
 }
 
 func (w *world) oneIn(n int) bool { return w.rng.IntN(n) == 0 }
@@ -126,13 +148,29 @@ func (w *world) commit(n *node) {
 // push copies some batches to a follower. A damaged one is rebuilt once the leader is intact (R16).
 func (w *world) push(f *node) {
 	l := w.nodes[f.view.Leader]
-	if l == f || l.view != f.view || f.faulty && (l.view != w.view || len(l.damage()) > 0) {
+	if l == f || l.view != f.view || f.faulty && len(l.damage()) > 0 {
 		return
 	}
-	if common := f.common(&l.log); f.faulty || f.overruled || common < f.hw {
+	p := core.Push{Leader: l.id, LeaderEpoch: l.view.LeaderEpoch, PrevEpoch: -1, Base: f.common(&l.log),
+		Compacted: true, Points: core.Points{Verbatim: l.verbatim}}
+	fits, _, err := f.follower.Check(&p, f.hw)
+	switch {
+	case err != nil:
+		w.fail("node %d stops: %v", f.id, err)
+		return
+	case f.faulty:
 		f.reset()
-	} else {
-		f.slots = f.slots[:common]
+	case !fits && l.faulty:
+		w.seen["a reset waits for a repair"]++
+		return
+	case !fits:
+		w.seen["reset after an unclean election"]++
+		f.reset()
+	case p.Base < f.hw:
+		w.fail("node %d truncates to %d, below its high watermark %d", f.id, p.Base, f.hw)
+		return
+	default:
+		f.slots = f.slots[:p.Base]
 	}
 	for n := w.rng.IntN(12); n > 0 && f.end() < l.end() && !l.slots[f.end()].bad; n-- {
 		if f.end() < l.verbatim {
@@ -143,12 +181,18 @@ func (w *world) push(f *node) {
 		f.append(s)
 	}
 	f.hw, f.goal, f.purge = max(f.hw, min(l.hw, f.end())), l.goal, l.purge
+	f.follower.Verify(&p, f.end())
+	f.joined = l.view.LeaderEpoch
 	w.note(f, "copies")
+	w.checkCaughtUp(f, l)
 }
 
 func (n *node) reset() {
-	n.log, n.faulty, n.overruled, n.withdrawn, n.repair = log{}, false, false, false, nil
+	n.log, n.faulty, n.withdrawn, n.repair = log{}, false, false, nil
 }
+
+// startFollower gives the node a follower that has verified nothing.
+func (n *node) startFollower() { n.follower = core.NewFollower(n.id, n.view, &n.log) }
 
 func (w *world) clean(n *node) {
 	if n.faulty = n.faulty || len(n.damage()) > 0; n.faulty || n.goal < max(n.clean, 1) || n.goal > n.stable(n.hw) {
@@ -163,16 +207,9 @@ func (w *world) clean(n *node) {
 }
 
 func (w *world) learn(n *node) {
-	if n.view.UncleanEpoch != w.view.UncleanEpoch && n.id != w.view.Leader {
-		// An incomplete copy may have gaps for records that the election has lost. A real follower is reset, and refused as a donor, if
-		// it ends below its verbatim point (K7). The model also rebuilds one that lacks only markers above that point.
-		if n.end() >= n.verbatim && n.hw < n.basis {
-			n.reset()
-		}
-		n.overruled, n.purge = n.end() < n.basis, 0
-	}
 	if n.view != w.view {
 		n.view, n.repair = w.view, nil
+		n.follower.Follow(n.view)
 	}
 }
 
@@ -182,20 +219,30 @@ func (w *world) crash(n *node) {
 	}
 	n.withdrawn = n.withdrawn && w.Mistake != "withdrawal-forgotten"
 	n.faulty, n.repair = n.withdrawn, nil
+	n.startFollower()
 }
 
 func (w *world) elect(n *node) {
-	if !n.faulty && !n.overruled && n.end() >= n.basis && n.common(&w.leader().log) >= w.committed && n.hw <= w.committed {
+	if !n.faulty && n.joined >= w.view.UncleanEpoch && n.end() >= n.basis && n.common(&w.leader().log) >= w.committed && n.hw <= w.committed {
 		w.lead(n, w.view.UncleanEpoch)
 	}
 }
 
-// electUnclean elects any complete copy (K7).
+// electUnclean elects any copy. What an incomplete one lacks is lost, and the transactions that it
+// has settled keep their outcome: its batches become the history that all replicas must agree on.
 func (w *world) electUnclean(n *node) {
-	if n.end() < n.basis || n.withdrawn {
+	incomplete := n.end() < n.basis
+	if n.withdrawn || incomplete && n.halfway {
 		return
 	}
-	w.committed, n.goal, n.purge = n.hw, n.clean, 0
+	if incomplete {
+		for i := range n.slots {
+			n.slots[i].written = n.slots[i].batch
+		}
+		n.basis = n.end()
+		w.seen["an incomplete copy is elected"]++
+	}
+	w.committed = n.hw
 	w.lead(n, w.view.LeaderEpoch+1)
 	w.seen["unclean election"]++
 }
@@ -204,6 +251,8 @@ func (w *world) lead(n *node, uncleanEpoch int32) {
 	w.view = &core.View{Leader: n.id, LeaderEpoch: w.view.LeaderEpoch + 1, UncleanEpoch: uncleanEpoch, Members: w.view.Members}
 	n.goal, n.purge = min(n.goal, n.end()), min(n.purge, n.end())
 	w.learn(n)
+	n.joined = w.view.LeaderEpoch
+	n.startFollower()
 	w.note(n, "leads")
 }
 
