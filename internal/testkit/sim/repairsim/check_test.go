@@ -93,11 +93,7 @@ func (w *world) checkDiscard(n *node, r *repair, lost core.Range) {
 // heal stops the faults. All damage must end, and the replicas must become equal.
 func (w *world) heal() {
 	l := w.leader()
-	for p := 1; p <= producers; p++ {
-		if l.openAt(p, l.end()) != none {
-			w.write(l, batch{kind: abort, producer: p})
-		}
-	}
+	w.abortOpen(l)
 	behind := func(n *node) bool {
 		return n.common(&l.log) < max(l.end(), n.end()) || len(n.damage()) > 0 || n.clean < l.goal
 	}

@@ -88,7 +88,21 @@ func (w *world) failDuringCopy() {
 	l.goal = w.rng.Int64N(l.stable(l.hw) + 1)
 	w.clean(l)
 	w.push(w.nodes[2])
-	w.electUnclean(w.nodes[1+w.rng.IntN(2)])
+	elected := 1 + w.rng.IntN(2)
+	other := w.nodes[3-elected]
+	w.electUnclean(w.nodes[elected])
+	w.abortOpen(w.leader())
+	w.learn(other)
+	w.push(other) // before later values hide a difference
+}
+
+// abortOpen aborts the open transactions of a leader.
+func (w *world) abortOpen(l *node) {
+	for p := 1; p <= producers; p++ {
+		if l.openAt(p, l.end()) != none {
+			w.write(l, batch{kind: abort, producer: p})
+		}
+	}
 }
 
 func (w *world) oneIn(n int) bool { return w.rng.IntN(n) == 0 }
