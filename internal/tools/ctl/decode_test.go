@@ -54,11 +54,31 @@ func TestConsumeDecodes(t *testing.T) {
 		{"--registry-user bob", "", "cannot be combined", cli.ExitUsage},
 		{"--registry-ca ca.crt", "", "https", cli.ExitUsage},
 		{"--registry= --keep-going", "", "need --registry", cli.ExitUsage},
+		{"--registry= --message M", "", "needs --registry", cli.ExitUsage},
 	} {
 		r := sh.run(t, strings.Fields("consume orders --registry "+url+" "+c.args)...)
 		if r.code != c.code || r.out != c.out || !strings.Contains(r.err, c.err) || strings.Contains(r.err, "s3cret") {
 			t.Errorf("%s: %+v", c.args, r)
 		}
+	}
+}
+
+func TestConsumeChoosesAmongTwoMessages(t *testing.T) {
+	t.Parallel()
+	_, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	const schema = `syntax = "proto3"; message M { map<string, string> m = 1;
+		message A { string a = 1; } message B { string b = 1; } }`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"schemaType":"PROTOBUF","schema":%q}`, schema)
+	}))
+	t.Cleanup(server.Close)
+	produceAll(t, recordClient(t, sh, kgo.DefaultProduceTopic("orders")), kgo.StringRecord("\x00\x00\x00\x00\x01\x04\x00\x02\x0a\x01x"))
+	consume := "consume orders -n 1 --registry " + server.URL
+	if r := sh.run(t, strings.Fields(consume)...); r.code != cli.ExitFailed || !strings.Contains(r.err, "--message") {
+		t.Errorf("without a choice: %+v", r)
+	}
+	if r := sh.run(t, strings.Fields(consume+" --message M.B")...); r.code != 0 || r.out != `{"b":"x"}`+"\n" {
+		t.Errorf("with a choice: %+v", r)
 	}
 }
 
