@@ -20,7 +20,7 @@ type reading struct {
 
 // union appends a value of a union. The form that avroWriter prints has priority: the bare value if
 // the union has one type besides null, and otherwise an object that names the type. The other form
-// is accepted if it has exactly one reading.
+// is accepted too. An object must then have exactly one reading.
 func (e *avroEncoder) union(out []byte, v any, node *avro.SchemaNode) ([]byte, error) {
 	var bare, named, nicknamed []reading
 	var names []string
@@ -63,6 +63,8 @@ func (e *avroEncoder) branch(out []byte, r reading, union *avro.SchemaNode) ([]b
 }
 
 // onlyFit appends the one reading of v that fits. names are the types of the union besides null.
+// A number or string means the same in every type that it fits, so it takes the first, as is usual
+// in Avro.
 func (e *avroEncoder) onlyFit(out []byte, v any, readings []reading, union *avro.SchemaNode, names []string) ([]byte, error) {
 	if len(readings) == 1 {
 		return e.branch(out, readings[0], union)
@@ -73,6 +75,9 @@ func (e *avroEncoder) onlyFit(out []byte, v any, readings []reading, union *avro
 		encoded, err := e.branch(nil, r, union)
 		if endsSearch(err) {
 			return nil, err
+		}
+		if _, object := v.(map[string]any); err == nil && !object {
+			return append(out, encoded...), nil
 		}
 		if err == nil {
 			found = encoded
