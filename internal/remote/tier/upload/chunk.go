@@ -47,11 +47,12 @@ func (p *Partition) chunk(ctx context.Context, v View, onlyFull bool) (int64, er
 		p.dropDraft()
 		return 0, nil
 	}
-	if err := c.measure(stable, p.o.ChunkBytes); err != nil {
+	intact := v.intactEnd(c.from, stable)
+	if err := c.measure(intact, p.o.ChunkBytes); err != nil {
 		return 0, p.readFailed(c.from, err)
 	}
 	if c.extent.Bytes == 0 {
-		d.scanned = max(d.scanned, stable)
+		d.scanned = max(d.scanned, intact)
 	}
 	if c.extent.Bytes == 0 || onlyFull && c.extent.End >= stable {
 		return 0, nil

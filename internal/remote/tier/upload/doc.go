@@ -13,5 +13,6 @@
 //
 // Files: api.go (what it needs), step.go (goals and the order of the steps), draft.go (continuing or replacing what is stored), chunk.go,
 // merge.go (small chunks), transactions.go (S4), head.go (manifests and heads), retention.go, repair.go (lost chunks of a tiered log),
-// inspect.go (finding them before a release), stored.go (reading the head's manifest), log.go (a real log).
+// inspect.go (finding them before a release), damage.go (damaged local ranges),
+// stored.go (reading the head's manifest), log.go (a real log).
 package upload

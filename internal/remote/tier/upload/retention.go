@@ -25,6 +25,10 @@ func (p *Partition) Check(ctx context.Context) error {
 	if !h.Tiered {
 		return nil
 	}
+	if offset, ok := p.beforeDamage(v); ok {
+		p.setGoal(offset)
+		return nil
+	}
 	r, err := p.log.Retention(h.End)
 	if err != nil {
 		return err
@@ -88,8 +92,8 @@ func retained(r Retention, m *object.Manifest, read object.PageReader, added []o
 	return max(start, r.Expired), nil
 }
 
-// Removable returns the offset below which the local log of a tiered partition may be deleted: what local retention wants now, at most E,
-// once the object owner has reached the head's event and a listing has shown the chunks (S7). ok is false until then. The offset is 0 for
+// Removable returns the offset below which the local log of a tiered partition may be deleted: what local retention wants now, or the end of
+// the stored damage (F8). It is at most E, and counts once the object owner has reached the head's event and a listing has shown the chunks (S7). ok is false until then. The offset is 0 for
 // other partitions, if nothing is due, and while the local log can replace a lost object.
 func (p *Partition) Removable(ctx context.Context) (offset int64, ok bool, err error) {
 	v, err := p.log.View()
@@ -111,7 +115,8 @@ func (p *Partition) Removable(ctx context.Context) (offset int64, ok bool, err e
 		return 0, false, err
 	}
 	r, err := p.log.Retention(h.End)
-	if offset = min(r.Wanted, h.End); err != nil || offset <= max(p.log.Start(), h.LogStart) {
+	offset = min(max(r.Wanted, v.storedDamageEnd()), h.End)
+	if err != nil || offset <= max(p.log.Start(), h.LogStart) {
 		return 0, err == nil, err
 	}
 	if err := p.inspect(ctx, v, offset); err != nil || p.reported {

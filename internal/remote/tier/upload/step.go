@@ -3,9 +3,11 @@ package upload
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/tier/object"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
 // Partition uploads one partition in one leader epoch.
@@ -212,7 +214,12 @@ func (p *Partition) upload(ctx context.Context, v View) (Result, error) {
 	d, bytes := p.draft, int64(0)
 	if d.scanned < max(g.offset, d.atLeast) {
 		var err error
-		if bytes, err = p.chunk(ctx, v, false); err != nil || p.draft != d {
+		bytes, err = p.chunk(ctx, v, false)
+		progressed := p.draft == d && len(d.chunks) > 0 && d.scanned >= d.atLeast
+		if errors.Is(err, partition.ErrCorrupt) && progressed { // the goal lies behind damage
+			return p.finish(ctx, v, nil)
+		}
+		if err != nil || p.draft != d {
 			return Result{State: More}, err
 		}
 	}

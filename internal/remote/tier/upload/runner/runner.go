@@ -280,6 +280,16 @@ func (r *Runner) Hurry(id partition.ID) {
 	}
 }
 
+// Check begins a retention check of one partition. It does not block.
+func (r *Runner) Check(id partition.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if e := r.entries[id]; e != nil {
+		e.inbox.check = true
+		r.expect(e)
+	}
+}
+
 // checkAll begins a retention check.
 func (r *Runner) checkAll() {
 	r.mu.Lock()
