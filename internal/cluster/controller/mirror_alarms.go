@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// MirrorAlarm is the growth of a topic's source or, if Growth is nil, the loss of a partition (X23). Their field Accepted is ignored.
+// MirrorAlarm is the growth of a topic's source or, if Growth is nil, the loss of a partition (X23). What they say was accepted is ignored.
 type MirrorAlarm struct {
 	TopicID   uuid.UUID
 	Growth    *metadata.MirrorGrowth
@@ -47,6 +47,8 @@ func (ms *Mirrors) RecordMirrorAlarms(ctx context.Context, alarms []MirrorAlarm,
 		}
 		old := p.Mirror.Loss
 		l := metadata.MirrorLoss{Offsets: max(old.Offsets, a.Loss.Offsets), Accepted: accepted(old.Accepted, a.Loss.Offsets), End: max(old.End, a.Loss.End)}
+		l.Discarded = max(old.Discarded, a.Loss.Discarded)
+		l.AcceptedDiscards = accepted(old.AcceptedDiscards, a.Loss.Discarded)
 		if l == old {
 			return nil
 		}

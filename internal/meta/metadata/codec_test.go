@@ -47,7 +47,7 @@ func samples() []Event {
 		&MirrorDeleted{"m", idB}, &MirrorProgressRecorded{"m", idB, MirrorProgress{4, 5, []LaggingTopic{{idA, 6}}}}, &MirrorRecopyOrdered{"m", idB, "t"},
 		&MirrorTopicChanged{"t", idA, MirrorClosing, CutOverPromote, true, 7}, &MirrorHalted{"t", idA, 1, 2, MirrorHalt{HaltDiffers, 3, "x", 4}},
 		&PartitionCutOver{"t", idA, 1, 2, 3, true, 4},
-		&MirrorLossRecorded{"t", idA, 1, MirrorLoss{3, 2, 4}}, &MirrorGrowthRecorded{"t", idA, MirrorGrowth{3, 2, idB, 1}},
+		&MirrorLossRecorded{"t", idA, 1, MirrorLoss{3, 2, 4, 0, 0}}, &MirrorGrowthRecorded{"t", idA, MirrorGrowth{3, 2, idB, 1}},
 		&MirrorDifferencesAccepted{"m", idB, []string{"a"}},
 		&BackupRestoreStarted{Restore{From: "s3://b/p", Cluster: "c", Backup: 1, Random: 1 << 63, FirstProducerID: 2, SkipMissing: true}},
 		&BackupRestoreChanged{1, RestoreRecords, true, "f", []string{"n"}, true}, &BackupRestoreEnded{1, 2},

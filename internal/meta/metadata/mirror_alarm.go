@@ -20,6 +20,26 @@ type MirrorLoss struct {
 	Accepted int64 `json:"accepted"`
 	// End is the offset after the last one that was counted, so that the next leader does not count it again.
 	End int64 `json:"end"`
+	// Discarded counts the copied offsets that were given up as damaged (F9). It includes AcceptedDiscards, and
+	// is no part of Offsets.
+	Discarded        int64 `json:"discarded,omitempty"`
+	AcceptedDiscards int64 `json:"acceptedDiscards,omitempty"`
+}
+
+// OpenDiscards returns the discarded offsets that nobody has accepted.
+func (l MirrorLoss) OpenDiscards() int64 { return l.Discarded - l.AcceptedDiscards }
+
+// follows reports whether the counts are consistent, and none is below an earlier one.
+func (l MirrorLoss) follows(old MirrorLoss) bool {
+	deleted := l.Offsets >= old.Offsets && l.Accepted >= old.Accepted && l.End >= old.End && l.Open() >= 0
+	return deleted && l.Discarded >= old.Discarded && l.AcceptedDiscards >= old.AcceptedDiscards && l.OpenDiscards() >= 0
+}
+
+// MirrorDiscardReport asks the controller to raise the counts of a partition, before its leader discards offsets.
+type MirrorDiscardReport struct {
+	TopicID   uuid.UUID  `json:"topicId"`
+	Partition int32      `json:"partition"`
+	Loss      MirrorLoss `json:"loss"`
 }
 
 // Open returns the offsets that nobody has accepted.
@@ -98,7 +118,13 @@ func (e *MirrorLossRecorded) Key() string        { return partitionKey(e.Name, e
 func (e *MirrorGrowthRecorded) Key() string      { return topicKey(e.Name) }
 func (e *MirrorDifferencesAccepted) Key() string { return mirrorKey(e.Name) }
 
-func (*MirrorLossRecorded) since() int32        { return MirrorAlarmVersion }
+func (e *MirrorLossRecorded) since() int32 {
+	if e.Loss.Discarded != 0 {
+		return MirrorDiscardVersion
+	}
+	return MirrorAlarmVersion
+}
+
 func (*MirrorGrowthRecorded) since() int32      { return MirrorAlarmVersion }
 func (*MirrorDifferencesAccepted) since() int32 { return MirrorAlarmVersion }
 
@@ -111,7 +137,7 @@ func (e *MirrorLossRecorded) apply(b *Batch) error {
 	if p == nil || p.Mirror == nil {
 		return errors.New("no mirror created such a partition")
 	}
-	if l, old := e.Loss, p.Mirror.Loss; l.Offsets < old.Offsets || l.Accepted < old.Accepted || l.End < old.End || l.Open() < 0 {
+	if l, old := e.Loss, p.Mirror.Loss; !l.follows(old) {
 		return fmt.Errorf("the loss %+v cannot follow %+v", l, old)
 	}
 	m, next := *p.Mirror, p.clone()
@@ -173,6 +199,12 @@ func (l *MirrorLoss) appendFields(w *jsonWriter) {
 	w.int("offsets", l.Offsets)
 	w.int("accepted", l.Accepted)
 	w.int("end", l.End)
+	if l.Discarded != 0 {
+		w.int("discarded", l.Discarded)
+	}
+	if l.AcceptedDiscards != 0 {
+		w.int("acceptedDiscards", l.AcceptedDiscards)
+	}
 }
 
 func (g *MirrorGrowth) appendFields(w *jsonWriter) {

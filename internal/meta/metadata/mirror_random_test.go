@@ -46,7 +46,7 @@ func (s *source) mirrorTopic(im *Image, t *Topic) Event {
 	n := int32(s.pick(len(t.Partitions)))
 	p := t.Partitions[n]
 	if more := int64(s.pick(24)); more == 1 && p.Mirror != nil {
-		return &MirrorLossRecorded{t.Name, t.ID, n, MirrorLoss{p.Mirror.Loss.Offsets + 2, 1, 9}}
+		return &MirrorLossRecorded{t.Name, t.ID, n, MirrorLoss{p.Mirror.Loss.Offsets + 2, 1, 9, 0, 0}}
 	} else if more < 6 && !t.AwaitsCutOver() {
 		return &MirrorGrowthRecorded{t.Name, t.ID, MirrorGrowth{t.Mirror.Growth.Offsets + more, 0, s.id(), 0}}
 	}

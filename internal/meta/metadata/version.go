@@ -77,6 +77,10 @@ const MirrorAlarmVersion int32 = 5
 // to its WAL. Earlier builds would serve them.
 const WALDamageVersion int32 = 6
 
+// MirrorDiscardVersion is the first metadata.version that counts the discarded offsets of a mirror apart
+// from its other losses (X23). Earlier builds would drop that count.
+const MirrorDiscardVersion int32 = 6
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

@@ -23,6 +23,10 @@ func describeMirror(event metadata.Event) string {
 	case *metadata.MirrorHalted:
 		return fmt.Sprintf("copy of %s-%d halted (%s): %s", ev.Name, ev.Partition, ev.Halt.Code, ev.Halt.Text)
 	case *metadata.MirrorLossRecorded:
+		if l := ev.Loss; l.Discarded > 0 {
+			return fmt.Sprintf("copy of %s-%d lacks %d discarded offsets and %d that the source deleted, of which %d are accepted",
+				ev.Name, ev.Partition, l.Discarded, l.Offsets, l.AcceptedDiscards+l.Accepted)
+		}
 		return fmt.Sprintf("copy of %s-%d lacks %d offsets that the source deleted, of which %d are accepted", ev.Name, ev.Partition, ev.Loss.Offsets, ev.Loss.Accepted)
 	case *metadata.MirrorGrowthRecorded:
 		return fmt.Sprintf("source of topic %s grew by %d offsets after the cut-over, of which %d are accepted", ev.Name, ev.Growth.Offsets, ev.Growth.Accepted)
