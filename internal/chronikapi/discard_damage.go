@@ -59,6 +59,8 @@ type DiscardDamageResponse struct {
 	Plan         DiscardPlan
 	// Compacted is set if the topic's policy includes compact.
 	Compacted bool
+	// Holders says who has the ranges of a plan that was only asked for. It is a tagged field.
+	Holders Holders
 }
 
 func (r *DiscardDamageResponse) fields(w *wire) {
@@ -76,4 +78,5 @@ func (r *DiscardDamageResponse) fields(w *wire) {
 		w.string(&t.Outcome)
 	})
 	w.bool(&r.Compacted)
+	w.tagged(r.Holders.fields)
 }

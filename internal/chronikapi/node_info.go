@@ -66,9 +66,10 @@ type DamagedReplica struct {
 	Ranges      []DamagedRange // the first 64, in order
 	Forbidden   bool           // the node lacks the permission for a file or the directory
 	NoDirectory bool           // it cannot create files in the directory, so the replica is not rebuilt
-	NoDonor     bool           // it leads, all replicas have answered, and none can supply one of the ranges
+	NoDonor     bool           // it leads, and only a discard gets past one of the ranges
 	NoRoom      bool           // a repair or discard lacks disk space
 	Trimmable   bool           // the topic allows DeleteRecords
+	Holders     Holders        // in a later tagged field
 }
 
 // DamagedRange is a range of offsets. To is exclusive.
@@ -169,6 +170,8 @@ type NodeInfoResponse struct {
 	MirrorSpeedup, StoreSpeedup int32
 	// CompactionLacksBytes is the free space that the cleaner waits for, in addition to FreeBytes. It is a tagged field.
 	CompactionLacksBytes int64
+	// Repaired is in a tagged field too.
+	Repaired []RepairedReplica
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -232,5 +235,6 @@ func (r *NodeInfoResponse) fields(w *wire) {
 			w.i32(&r.MirrorSpeedup)
 			w.i32(&r.StoreSpeedup)
 		}, r.damageFields,
-		func(w *wire) { w.i64(&r.CompactionLacksBytes) })
+		func(w *wire) { w.i64(&r.CompactionLacksBytes) },
+		r.holderFields)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
 	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -74,9 +75,11 @@ type Damage struct {
 
 	Forbidden   bool // a permission is missing
 	NoDirectory bool // no file can be created
-	NoDonor     bool // see Replica.lacksDonor
+	NoDonor     bool // see NeedsOperator
 	NoRoom      bool // a repair or discard lacks disk space
 	Trimmable   bool // the cleanup policy allows a trim
+
+	Holders chronikapi.Holders // zero unless it leads, and has asked them
 }
 
 // describeDamage returns the present state of a replica that was marked because of err.
@@ -84,8 +87,10 @@ func (r *Replica) describeDamage(err error) Damage {
 	if r.log == nil {
 		return Damage{Replica: r, Err: err}
 	}
-	d := Damage{Replica: r, Err: cmp.Or(r.log.Fault(), err), Ranges: r.log.Damage(), NoDirectory: r.checks.noDir.Load(), NoDonor: r.lacksDonor(),
+	d := Damage{Replica: r, Err: cmp.Or(r.log.Fault(), err), Ranges: r.log.Damage(), NoDirectory: r.checks.noDir.Load(),
 		NoRoom: r.mending.noRoom.Load() || partition.MendLacksBytes(r.log) > 0, Trimmable: r.log.Config().Delete}
+	d.Holders = r.Holders()
+	d.NoDonor = NeedsOperator(d.Holders)
 	d.Forbidden = d.NoDirectory || errors.Is(d.Err, fs.ErrPermission) ||
 		slices.ContainsFunc(d.Ranges, func(x partition.Damage) bool { return errors.Is(x.Err, fs.ErrPermission) })
 	return d

@@ -6,16 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/meta/holders"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
-// This file repairs a damaged leader that cannot resign, from the other replicas (F8).
+// This file repairs a damaged leader that cannot resign, from the other replicas or the store (F8).
+// Package holders decides who supplies what.
 
 const (
 	// mendEvery is the interval between attempts. A failed one is followed by a pause of mendPause times its duration.
@@ -28,17 +32,39 @@ const (
 
 // mendState is a replica's state of repairs and discards.
 type mendState struct {
-	noDonor atomic.Bool
+	holders atomic.Pointer[chronikapi.Holders] // as the last attempt found them
 	noRoom  atomic.Bool
 	count   atomic.Int64
+
+	found                   atomic.Pointer[found] // by the last search
+	searchWanted, searching atomic.Bool
+	unfit                   atomic.Bool // the log has refused batches from the store
 
 	mu      sync.Mutex // held during a repair, plan or discard; first in the lock order. Guards the rest
 	nextMs  int64      // of the next attempt, on the set's clock
 	quietMs int64      // failures are not logged before then
 }
 
-// lacksDonor reports whether the last attempt found a range that no replica can supply, now or later.
-func (r *Replica) lacksDonor() bool { return r.mending.noDonor.Load() }
+// forget ends the state of a replica that is intact, or does not lead.
+func (m *mendState) forget() {
+	m.holders.Store(nil)
+	m.found.Store(nil)
+	m.noRoom.Store(false)
+	m.unfit.Store(false)
+}
+
+// Holders returns who else has the damaged offsets of a leader. It is zero until they have been asked.
+func (r *Replica) Holders() chronikapi.Holders {
+	if h := r.mending.holders.Load(); h != nil {
+		return *h
+	}
+	return chronikapi.Holders{}
+}
+
+// NeedsOperator reports whether a leader cannot get past its damage by itself, now or later.
+func NeedsOperator(h chronikapi.Holders) bool {
+	return h.Remedy == chronikapi.RemedyRecopy || h.Remedy == chronikapi.RemedyDiscard
+}
 
 // Mends returns how many repairs and discards have changed the log since the start. Options.Retried is called after each.
 func (r *Replica) Mends() int64 { return r.mending.count.Load() }
@@ -55,8 +81,7 @@ func (s *Set) runMending(ctx context.Context) {
 		for _, r := range s.All() {
 			switch {
 			case r.corruptAt.Load() == 0 || !r.leads.Load() || ctx.Err() != nil:
-				r.mending.noDonor.Store(false)
-				r.mending.noRoom.Store(false)
+				r.mending.forget()
 			case r.mending.mu.TryLock():
 				r.tryMend(ctx)
 				r.mending.mu.Unlock()
@@ -79,7 +104,7 @@ func (r *Replica) tryMend(ctx context.Context) {
 		err = r.mend(ctx, d, nil)
 	}
 	m.noRoom.Store(partition.LacksSpace(err))
-	m.noDonor.Store(slices.ContainsFunc(d.allPieces(), func(p core.Piece) bool { return p.Prospect == core.Lost && !r.inStore(p.From) }))
+	d.publish()
 	if now := r.set.since(); err != nil && ctx.Err() == nil {
 		if m.nextMs = now + mendPause*(now-began); now >= m.quietMs {
 			m.quietMs = now + time.Minute.Milliseconds()
@@ -92,10 +117,18 @@ func (r *Replica) tryMend(ctx context.Context) {
 func (r *Replica) mend(ctx context.Context, d *donors, loss *partition.Loss) error {
 	replaced, err := partition.Mend(ctx, r.log, d, loss)
 	if replaced > 0 && loss == nil {
-		r.set.log.Warn("repaired damaged segments", "partition", r.id.String(), "topic", r.Topic(), "segments", replaced, "donors", d.used)
+		r.set.log.Warn("repaired damaged segments", "partition", r.id.String(), "topic", r.Topic(), "segments", replaced,
+			"donors", d.used, "from_store", d.usedStore)
+	}
+	if d.usedStore && loss == nil && (replaced > 0 || err == nil) {
+		r.set.elsewhere.noteRepair(r)
+	}
+	if d.usedStore && errors.Is(err, partition.ErrBadBatch) { // repeating it would keep the operator waiting for ever
+		r.mending.unfit.Store(true)
 	}
 	changed := replaced > 0
-	if errors.Is(err, partition.ErrNoDonor) {
+	unrepaired := errors.Is(err, partition.ErrNoDonor) || partition.LacksSpace(err)
+	if unrepaired && d.found.maySkip() {
 		moved, failed := r.log.SkipStoredDamage()
 		changed, err = changed || moved, errors.Join(err, failed)
 	}
@@ -113,19 +146,17 @@ func (r *Replica) mend(ctx context.Context, d *donors, loss *partition.Loss) err
 	return err
 }
 
-// inStore reports whether consumers can get an offset from the object store once it is gone from this disk.
-func (r *Replica) inStore(offset int64) bool {
-	h := r.head.Load()
-	return h.IsTiered() && offset < h.End
-}
-
-// donors are the other replicas during one repair, plan or discard. It implements partition.Donors.
+// donors are the other holders of the offsets during one repair, plan or discard. It implements partition.Donors.
 type donors struct {
 	r       *Replica
 	view    *core.View
 	goal    int64       // the clean point that the followers work towards
 	answers []core.Copy // the latest of each node
 	used    []int32     // the nodes that have supplied a patch
+
+	found     *found // copies outside the replicas; nil until a search has covered the damage
+	discards  bool   // it serves a plan or a discard
+	usedStore bool
 }
 
 // findDonors asks all other replicas to describe their logs.
@@ -138,6 +169,9 @@ func (r *Replica) findDonors(ctx context.Context) (*donors, error) {
 	r.mu.Unlock()
 	if err != nil || !r.set.mends() {
 		return d, err
+	}
+	if f := r.mending.found.Load(); f.covers(d.view.LeaderEpoch, r.damagedRanges()) {
+		d.found = f
 	}
 	for _, m := range d.view.Members {
 		if m.ID == r.set.o.NodeID {
@@ -166,17 +200,62 @@ func (d *donors) pieces(s partition.Span) []core.Piece {
 	return core.PlanRepair(d.view, &own, d.answers, core.Range(s))
 }
 
-// allPieces returns the pieces of all known damage.
-func (d *donors) allPieces() (all []core.Piece) {
-	for _, x := range d.r.log.Damage() {
-		all = append(all, d.pieces(partition.Span{From: x.From, To: x.To})...)
+// decide returns who has some ranges. Its holdings begin with those of the replicas, of which it returns the number.
+func (d *donors) decide(ranges ...holders.Range) (_ holders.Answer, replicas int) {
+	log := d.r.describe()
+	own := holders.Leader{Verbatim: log.Verbatim, Clean: log.Clean, Compacts: log.Compacts}
+	var holdings []chronikapi.Holding
+	var kept []holders.Range
+	for _, x := range ranges {
+		kept = append(kept, holders.Range{From: max(x.From, log.Start), To: x.To})
+		for _, p := range d.pieces(partition.Span(x)) {
+			if p.Prospect == core.Lost {
+				continue
+			}
+			own.Waits = own.Waits || p.Prospect != core.Repairable
+			holdings = append(holdings, chronikapi.Holding{From: p.From, To: p.To, Holder: chronikapi.HolderReplica,
+				State: replicaStates[p.Prospect], Name: strconv.Itoa(int(p.Node))})
+		}
 	}
-	return all
+	replicas = len(holdings)
+	if d.found != nil {
+		for i := range d.found.copies {
+			holdings = append(holdings, d.holdingOf(&d.found.copies[i], own))
+		}
+	}
+	return holders.Decide(kept, holdings), replicas
+}
+
+var replicaStates = map[core.Prospect]string{
+	core.Unanswered: chronikapi.HoldingUnknown,
+	core.Later:      chronikapi.HoldingSoon,
+	core.Repairable: chronikapi.HoldingSupplies,
+}
+
+// publish makes the answer for the remaining damage visible, and asks for a search if one is due.
+func (d *donors) publish() {
+	m, ranges := &d.r.mending, d.r.damagedRanges()
+	answer, _ := d.decide(ranges...)
+	searched := d.found.covers(d.view.LeaderEpoch, ranges)
+	due := !answer.Repairable()
+	if searched {
+		due = time.Now().After(d.found.next)
+	}
+	if due && d.r.set.mends() {
+		m.searchWanted.Store(true)
+	}
+	if !searched && answer.Any(holders.Lost) { // nothing is lost before all were asked
+		m.holders.Store(nil)
+		return
+	}
+	report := answer.Report()
+	m.holders.Store(&report)
 }
 
 // Offer implements partition.Donors.
 func (d *donors) Offer(s partition.Span) bool {
-	return !slices.ContainsFunc(d.pieces(s), func(p core.Piece) bool { return p.Prospect != core.Repairable })
+	answer, _ := d.decide(holders.Range(s))
+	return answer.Repairable()
 }
 
 // Fetch implements partition.Donors. Batches are judged by the description that comes with them.
@@ -188,16 +267,19 @@ func (d *donors) Fetch(ctx context.Context, s partition.Span) (partition.Patch, 
 		if err := d.r.checkEpoch(d.view.LeaderEpoch); err != nil {
 			return partition.Patch{}, err
 		}
+		answer, replicas := d.decide(holders.Range(s))
 		pieces := d.pieces(s)
-		if len(pieces) == 0 || pieces[0].From != s.From {
+		if len(answer.Parts) == 0 || len(pieces) == 0 || pieces[0].From != s.From {
 			return partition.Patch{}, partition.ErrOutOfRange // the log start has moved
 		}
-		p := pieces[0]
+		part, p := answer.Parts[0], pieces[0]
 		switch {
-		case p.Prospect == core.Lost:
-			return partition.Patch{Next: p.To, Lost: true}, nil
-		case p.Prospect != core.Repairable:
-			return partition.Patch{}, errors.Join(fmt.Errorf("%w: %s", partition.ErrNoDonor, obstacle(p)), failed)
+		case part.Prospect == holders.Lost:
+			return partition.Patch{Next: part.To, Lost: true}, nil
+		case part.Prospect != holders.Repairable:
+			return partition.Patch{}, errors.Join(fmt.Errorf("%w: %s", partition.ErrNoDonor, obstacle(answer, part)), failed)
+		case part.Holding >= replicas:
+			return d.fetchStored(ctx, &d.found.copies[part.Holding-replicas], part)
 		case a.Next > s.From && p.Node == asked.Node && p.Settle == asked.Settle && p.To >= min(a.Next, asked.To):
 			if p.Verbatim > 0 {
 				d.r.compacts.Store(true) // pushes must carry the verbatim point
@@ -216,10 +298,16 @@ func (d *donors) Fetch(ctx context.Context, s partition.Span) (partition.Patch, 
 	return partition.Patch{}, errors.New("the other replicas changed on every attempt")
 }
 
-// obstacle says why a piece can neither be repaired now nor be discarded.
-func obstacle(p core.Piece) string {
-	if p.Prospect == core.Unanswered {
-		return fmt.Sprintf("node %d has not answered, and may have offsets %d to %d", p.Node, p.From, p.To-1)
+// obstacle says why a part can neither be repaired now nor be discarded.
+func obstacle(a holders.Answer, p holders.Part) string {
+	h, offsets := a.HolderOf(p), fmt.Sprintf("offsets %d to %d", p.From, p.To-1)
+	switch {
+	case h.Holder == chronikapi.HolderStore && p.Prospect == holders.Unanswered:
+		return fmt.Sprintf("the object store has not answered, and may have %s: see chronikctl store status", offsets)
+	case h.Holder == chronikapi.HolderStore:
+		return fmt.Sprintf("the object store has %s, and is about to serve them", offsets)
+	case p.Prospect == holders.Unanswered:
+		return fmt.Sprintf("node %s has not answered, and may have %s", h.Name, offsets)
 	}
-	return fmt.Sprintf("node %d can supply offsets %d to %d once it has caught up and compacted its log", p.Node, p.From, p.To-1)
+	return fmt.Sprintf("node %s can supply %s once it has caught up and compacted its log", h.Name, offsets)
 }

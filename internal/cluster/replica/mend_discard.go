@@ -10,12 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica/core"
+	"github.com/chronik-io/chronik/internal/meta/holders"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
-// This file gives up the damaged ranges that no replica can supply, at an operator's command (F9).
+// This file gives up the damaged ranges that no donor can supply, at an operator's command (F9).
 
 // Errors of Discard; match with errors.Is. Nothing was given up.
 var (
@@ -37,6 +39,8 @@ type DiscardPlan struct {
 	Ranges       []core.Range
 	Transactions []CutTransaction
 	Refusals     []string // why the discard is not allowed now
+	// Holders says from where an operator can still get the ranges.
+	Holders chronikapi.Holders
 }
 
 // covers reports whether another plan has the same ranges, and aborts no further transaction.
@@ -84,6 +88,8 @@ func (d *donors) plan(ctx context.Context) (plan DiscardPlan, _ *partition.Loss,
 		plan.Refusals = []string{fmt.Sprintf("first free at least %d MiB on the disk of node %d, which has to rewrite a segment", (lacks-1)>>20+1, r.set.o.NodeID)}
 		return plan, nil, nil
 	}
+	d.discards = true
+	d.found = r.search(ctx)
 	loss, err := partition.PlanLoss(ctx, r.log, d) // donors find their own damage only when they read
 	if err != nil && !errors.Is(err, partition.ErrNoDonor) {
 		return plan, nil, fmt.Errorf("plan discard in %s: %w", r.id, err)
@@ -94,6 +100,8 @@ func (d *donors) plan(ctx context.Context) (plan DiscardPlan, _ *partition.Loss,
 	if err != nil {
 		return plan, nil, err
 	}
+	lost, _ := d.decide(rangesOf(loss)...)
+	plan.Holders = lost.Report()
 	for _, s := range loss.Ranges {
 		plan.Ranges = append(plan.Ranges, core.Range(s))
 	}
@@ -103,28 +111,27 @@ func (d *donors) plan(ctx context.Context) (plan DiscardPlan, _ *partition.Loss,
 	return plan, loss, nil
 }
 
-// refusals returns why the damage may not be discarded, with one reason for each node. loss is nil if it could not be planned.
+// refusals returns why the damage may not be discarded, with one reason for each holder. loss is nil if it could not be planned.
 func (d *donors) refusals(loss *partition.Loss) (all []string) {
-	pieces, named := d.allPieces(), map[int32]bool{}
-	for _, p := range pieces {
-		switch {
-		case named[p.Node] || p.Prospect == core.Repairable:
-		case p.Prospect != core.Lost:
-			all, named[p.Node] = append(all, obstacle(p)), true
-		case d.r.inStore(p.From):
-			all, named[p.Node] = append(all, fmt.Sprintf("the object store has offset %d, and serves it once the leader has reached the store", p.From)), true
+	answer, _ := d.decide(d.r.damagedRanges()...)
+	named := map[string]bool{}
+	for _, p := range answer.Parts {
+		if p.Prospect == holders.Lost || p.Prospect == holders.Repairable {
+			continue
+		}
+		if h := answer.HolderOf(p); !named[h.Holder+h.Name] {
+			named[h.Holder+h.Name] = true
+			all = append(all, obstacle(answer, p))
 		}
 	}
-	if len(all) > 0 || loss == nil {
+	// The loss decides, because a donor reports a lost list of aborted transactions only with the batches that need it.
+	if len(all) > 0 || loss == nil || len(loss.Ranges) > 0 {
 		return all
 	}
-	for _, s := range loss.Ranges { // a donor reports a lost list of aborted transactions only with the batches that need it
-		pieces = append(pieces, core.Piece{Range: core.Range(s), Prospect: core.Lost})
+	if d.usedStore {
+		return []string{"the object store has the damaged records, so the leader repairs them without loss"}
 	}
-	if len(loss.Ranges) == 0 || !core.MayDiscard(pieces) {
-		return []string{"other replicas have all damaged records, so the leader repairs them without loss"}
-	}
-	return nil
+	return []string{"other replicas have all damaged records, so the leader repairs them without loss"}
 }
 
 // Discard gives up exactly the ranges of a plan, repairs all other damage, and has the followers rebuilt. It returns when that is durable
@@ -148,7 +155,13 @@ func (r *Replica) Discard(ctx context.Context, accepted DiscardPlan) error {
 		return nil
 	}
 	withdrawn := sync.OnceValue(func() error { return d.withdraw(ctx) })
-	loss.Confirm = func() error { return cmp.Or(withdrawn(), ctx.Err(), d.unchanged()) }
+	recorded := sync.OnceValue(func() error { return r.recordDiscard(ctx, loss) })
+	loss.Confirm = func() error {
+		if err := recorded(); err != nil {
+			return err
+		}
+		return cmp.Or(withdrawn(), ctx.Err(), d.unchanged())
+	}
 	r.compacts.Store(true) // pushes must carry the verbatim point
 	if err := r.mend(ctx, d, loss); partition.LacksSpace(err) {
 		return fmt.Errorf("the discard is incomplete: free space on the disk of node %d, and repeat it: %w", r.set.o.NodeID, err)
@@ -157,6 +170,23 @@ func (r *Replica) Discard(ctx context.Context, accepted DiscardPlan) error {
 	}
 	r.set.log.Warn("discarded damaged records", "partition", r.id.String(), "topic", r.Topic(), "ranges", plan.Ranges, "transactions", len(plan.Transactions))
 	return nil
+}
+
+// recordDiscard counts a loss for the partition's mirror. It precedes the first gap, so that no crash leaves
+// a copy that seems complete.
+func (r *Replica) recordDiscard(ctx context.Context, loss *partition.Loss) error {
+	elsewhere := r.set.elsewhere.get()
+	if elsewhere == nil {
+		return nil
+	}
+	return elsewhere.RecordDiscard(ctx, r.id, rangesOf(loss))
+}
+
+func rangesOf(loss *partition.Loss) (ranges []holders.Range) {
+	for _, s := range loss.Ranges {
+		ranges = append(ranges, holders.Range(s))
+	}
+	return ranges
 }
 
 // unchanged returns an error unless this node still leads the replicas that were asked.

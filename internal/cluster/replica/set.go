@@ -80,10 +80,12 @@ type Set struct {
 	admission   admission
 	throttles   throttles
 	store       storeLink
-	hold        atomic.Pointer[DeleteHold] // nil unless a backup runs
-	pace        pace
-	fileRate    int64 // this node's rate as a follower, unless the metadata has one
-	stats       struct{ damaged, repaired, compared, differ atomic.Int64 }
+
+	elsewhere elsewhereLink
+	hold      atomic.Pointer[DeleteHold] // nil unless a backup runs
+	pace      pace
+	fileRate  int64 // this node's rate as a follower, unless the metadata has one
+	stats     struct{ damaged, repaired, compared, differ atomic.Int64 }
 
 	peersMu   sync.Mutex // guards the four below; after Replica.mu in the lock order
 	senders   map[senderID]*sender
@@ -502,7 +504,7 @@ func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
 	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase,
-		s.runMending, s.runDamageHints, s.runMarkers, s.runMirrorStarts, s.runPauses} {
+		s.runMending, s.runSearches, s.runDamageHints, s.runMarkers, s.runMirrorStarts, s.runPauses} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()

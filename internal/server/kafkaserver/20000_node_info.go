@@ -42,12 +42,18 @@ func (h *nodeAPIs) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) k
 	resp.Troubles, resp.Store = h.troubles(), h.storeConfigured()
 	for _, d := range h.replicas.Damaged(chronikapi.MaxDamaged) {
 		x := chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error(),
-			Forbidden: d.Forbidden, NoDirectory: d.NoDirectory, NoDonor: d.NoDonor, NoRoom: d.NoRoom, Trimmable: d.Trimmable}
+			Forbidden: d.Forbidden, NoDirectory: d.NoDirectory, NoDonor: d.NoDonor, NoRoom: d.NoRoom, Trimmable: d.Trimmable,
+			Holders: d.Holders}
+		// Tools match by name, so the damage of a deleted topic would count for its successor.
+		if t := im.ClientTopic(x.Topic); t != nil && t.ID != d.Replica.ID().Topic {
+			x.Topic = metadata.TrashName(d.Replica.ID().Topic)
+		}
 		for _, r := range d.Ranges {
 			x.Ranges = append(x.Ranges, chronikapi.DamagedRange{From: r.From, To: r.To})
 		}
 		resp.Damaged = append(resp.Damaged, x)
 	}
+	resp.Repaired = h.replicas.Repaired()
 	if req.Outline {
 		resp.Outline = h.outlineFor(r, im, resp.Damaged)
 	}

@@ -38,7 +38,7 @@ func (h *nodeAPIs) handleDiscardDamage(r *request, req *chronikapi.DiscardDamage
 	switch {
 	case err != nil:
 	case req.ValidateOnly:
-		resp.Plan, err = planDiscard(ctx, rep)
+		resp.Plan, resp.Holders, err = planDiscard(ctx, rep)
 		resp.Plan.TopicID = im.ClientTopic(req.Topic).ID
 	default:
 		plan := replica.DiscardPlan{LeaderEpoch: req.LeaderEpoch}
@@ -81,8 +81,8 @@ func discardingReplica(replicas *replica.Set, im *metadata.Image, req *chronikap
 	return nil, replica.ErrNotLeader
 }
 
-// planDiscard returns a leader's plan, or its refusals as an error.
-func planDiscard(ctx context.Context, rep *replica.Replica) (chronikapi.DiscardPlan, error) {
+// planDiscard returns a leader's plan and who has its ranges, or its refusals as an error.
+func planDiscard(ctx context.Context, rep *replica.Replica) (chronikapi.DiscardPlan, chronikapi.Holders, error) {
 	plan, err := rep.PlanDiscard(ctx)
 	if err == nil && len(plan.Refusals) > 0 {
 		err = fmt.Errorf("%w: %s", replica.ErrDiscardRefused, strings.Join(plan.Refusals, "; "))
@@ -94,7 +94,7 @@ func planDiscard(ctx context.Context, rep *replica.Replica) (chronikapi.DiscardP
 	for _, t := range plan.Transactions {
 		out.Transactions = append(out.Transactions, chronikapi.CutTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, Outcome: outcomeNames[t.Outcome]})
 	}
-	return out, err
+	return out, plan.Holders, err
 }
 
 // maxLoggedRanges bounds the length of a log line.

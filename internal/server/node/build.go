@@ -178,6 +178,7 @@ func (n *Node) build(context.Context) error {
 	n.buildBroker()
 	n.buildMirrors()
 	n.buildRemote()
+	n.buildCopies()
 	return nil
 }
 

@@ -54,6 +54,7 @@ var siblings = map[string][]string{
 
 	"tier":   {"objstore"},
 	"backup": {"objstore", "tier"},
+	"copies": {"backup", "mirror", "objstore", "tier"},
 
 	"kafkaserver": {"clientload", "logging", "resources", "transport", "wire"},
 	"monitoring":  {"kafkaserver", "logging", "resources"},
