@@ -365,7 +365,7 @@ groups:
           summary: 'A mirror in {{ $labels.chronik_cluster }} has halted partitions.'
           runbook_url: docs/reference/alerts.md#chronikmirrorhalted
       - alert: ChronikMirrorIncomplete
-        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"mirror-records-lost|mirror-cannot-check|mirror-topics-skipped"}) > 0
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"mirror-records-lost|mirror-cannot-check|mirror-topics-skipped|mirror-copy-damaged"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -429,6 +429,13 @@ groups:
         annotations:
           summary: 'A node of {{ $labels.chronik_cluster }} is back after a heal, and lacks its share of the replicas.'
           runbook_url: docs/reference/alerts.md#chroniknodehealed
+      - alert: ChronikDamageRepaired
+        expr: max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="damage-repaired"}) > 0
+        for: 1m
+        labels: {severity: info}
+        annotations:
+          summary: 'A node of {{ $labels.chronik_cluster }} has repaired damaged records from the store.'
+          runbook_url: docs/reference/alerts.md#chronikdamagerepaired
 
       # The monitoring itself
       - alert: ChronikTargetDown

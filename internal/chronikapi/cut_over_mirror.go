@@ -72,6 +72,8 @@ type CutOverTopic struct {
 	UnknownPartitions int32
 	// Locked is set if an ACL of this cluster refuses all producers of the topic (X22).
 	Locked bool
+	// Damaged counts, in a plan, the copied offsets that are damaged, or discarded and not accepted. It is a tagged field.
+	Damaged int64
 }
 
 func (r *CutOverMirrorResponse) fields(w *wire) {
@@ -88,7 +90,7 @@ func (r *CutOverMirrorResponse) fields(w *wire) {
 		w.i64(&t.AgeMs)
 		w.i64(&t.OpenTransactions)
 		w.i32(&t.UnknownPartitions)
-		w.tagged(func(w *wire) { w.bool(&t.Locked) })
+		w.tagged(func(w *wire) { w.bool(&t.Locked) }, func(w *wire) { w.i64(&t.Damaged) })
 	})
 	w.tagged(func(w *wire) { list(w, &r.WithoutACL, (*wire).string) }, func(w *wire) { w.string(&r.SourceUser) })
 }

@@ -121,6 +121,10 @@ type MirrorTopic struct {
 	Lost int64
 	// NotWatched is set for a writable topic whose last check for growth has failed. It is a tagged field.
 	NotWatched bool
+	// Discarded counts the copied offsets that were given up as damaged, without accepted ones. Damaged counts
+	// the read-only partitions whose leader is damaged. Both are tagged fields.
+	Discarded int64
+	Damaged   int32
 }
 
 // MirrorPartition describes a partition of a mirror.
@@ -213,7 +217,8 @@ func mirrorTopicFields(w *wire, t *MirrorTopic) {
 	w.i64(&t.CutOverMs)
 	w.i64(&t.SourceGrown)
 	list(w, &t.Partitions, mirrorPartitionFields)
-	w.tagged(func(w *wire) { w.i64(&t.Lost) }, func(w *wire) { w.bool(&t.NotWatched) })
+	w.tagged(func(w *wire) { w.i64(&t.Lost) }, func(w *wire) { w.bool(&t.NotWatched) },
+		func(w *wire) { w.i64(&t.Discarded) }, func(w *wire) { w.i32(&t.Damaged) })
 }
 
 func mirrorPartitionFields(w *wire, p *MirrorPartition) {

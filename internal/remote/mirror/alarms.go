@@ -90,7 +90,11 @@ func (w *watch) alarms(s *survey, wanted func(offsets, stored, open int64) bool)
 			all = append(all, controller.MirrorAlarm{TopicID: t.ID, Growth: &g})
 		}
 		for n, p := range t.Partitions {
-			if l := s.lossOf(t, n); p.Mirror != nil && wanted(l.Offsets, p.Mirror.Loss.Offsets, p.Mirror.Loss.Open()) {
+			if p.Mirror == nil {
+				continue
+			}
+			l, stored := s.lossOf(t, n), p.Mirror.Loss
+			if wanted(l.Offsets, stored.Offsets, stored.Open()) || wanted(l.Discarded, stored.Discarded, stored.OpenDiscards()) {
 				all = append(all, controller.MirrorAlarm{TopicID: t.ID, Partition: int32(n), Loss: l})
 			}
 		}
@@ -135,9 +139,13 @@ func (w *watch) accept(ctx context.Context, req *chronikapi.ChangeMirrorRequest,
 	}
 	alarms := w.alarms(s, func(offsets, stored, open int64) bool { return offsets > stored || open > 0 })
 	for _, a := range alarms[:min(len(alarms), maxListed)] {
-		if name := s.image.LabelOf(a.TopicID); a.Growth != nil {
+		name := s.image.LabelOf(a.TopicID)
+		if open := a.Loss.OpenDiscards(); open > 0 {
+			resp.Accepted = append(resp.Accepted, fmt.Sprintf("offsets of %s-%d that were discarded as damaged: %d", name, a.Partition, open))
+		}
+		if a.Growth != nil {
 			resp.Accepted = append(resp.Accepted, fmt.Sprintf("offsets that the source has got in %s since the cut-over: %d", name, a.Growth.Open()))
-		} else {
+		} else if a.Loss.Open() > 0 {
 			resp.Accepted = append(resp.Accepted, fmt.Sprintf("offsets of %s-%d that the source deleted before they were copied: %d", name, a.Partition, a.Loss.Open()))
 		}
 	}

@@ -174,6 +174,8 @@ func (s *survey) plan(failover bool, watches map[uuid.UUID]*watch, resp *chronik
 			}
 		}
 		s.lastKnown(t, &resp.Topics[i])
+		_, damaged := s.damaged(t)
+		resp.Topics[i].Damaged = sumKnown(damaged, discarded(t))
 	}
 	if failover {
 		resp.Warnings = notes.list()

@@ -36,6 +36,8 @@ func (d *description) topic(t *metadata.Topic) chronikapi.MirrorTopic {
 	out := chronikapi.MirrorTopic{Topic: t.Name, ID: t.ID, State: d.topicState(t), PartitionCount: int32(len(t.Partitions)),
 		CutOverMs: cmp.Or(t.Mirror.CutOverMs, t.Mirror.ClosedMs, none), SourceGrown: none, Lost: d.lost(t),
 		Compacted: config.Compacts(controller.Layers(d.image, nil, 0, t.Name))} // a mirror stores the policy with the topic
+	out.Discarded = discarded(t)
+	out.Damaged, _ = d.damaged(t)
 	var sum measure
 	for n, p := range t.Partitions {
 		part, m := d.partition(t, n)

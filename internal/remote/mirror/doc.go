@@ -14,7 +14,7 @@
 // source), alarms.go (reporting, storing and accepting losses, growth and differences), progress.go (what the leaders report),
 // measure.go (states, lag and rates), select.go (the topics of a request), and one for each request: create.go, describe.go with describe_*.go,
 // change.go, cut_over.go with promote.go and left_behind.go. gauges.go has the numbers for the metrics.
-// readiness.go and readiness_access.go judge whether clients can move (X22).
+// readiness.go and readiness_access.go judge whether clients can move (X22), and damage.go adds damaged copies.
 //
 // Three parts state their own invariants, in their first file:
 //

@@ -118,6 +118,8 @@ func (w *watch) closeTopics(ctx context.Context, topics []uuid.UUID) error {
 		for _, id := range topics { // the controller would close the others
 			if t := im.ClientTopicByID(id); t == nil || t.Mirror.State == metadata.MirrorPaused || t.Halted() {
 				return refuse(controller.ErrMirrorState, "%s is no longer being copied", im.LabelOf(id))
+			} else if offsets := discarded(t); offsets > 0 {
+				return refuse(controller.ErrMirrorState, "%s %s", t.Name, describeDiscards(offsets))
 			}
 		}
 		err := firstError(w.d.o.Controller.CloseMirrorTopics(metalog.WithAuthor(ctx, a.author), topics, metadata.CutOverPromote))

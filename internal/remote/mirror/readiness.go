@@ -39,6 +39,7 @@ func (d *Director) judge(s *survey, w *watch, topics []*metadata.Topic) readines
 	for _, t := range topics {
 		if names = append(names, t.Name); t.AwaitsCutOver() {
 			copied[t.Name] = true
+			s.judgeDamage(t, &obstacles)
 			s.judgeTopic(t, d.interval(quietTime), &obstacles)
 		}
 	}
@@ -194,7 +195,8 @@ func (s *survey) missing(w *watch, t *metadata.Topic) int64 {
 		sum = seen.growthOf(t).Offsets
 	}
 	for n := range t.Partitions {
-		sum = sumKnown(sum, s.lossOf(t, n).Offsets)
+		loss := s.lossOf(t, n)
+		sum = sumKnown(sumKnown(sum, loss.Offsets), loss.Discarded)
 	}
 	if sum == 0 {
 		return none

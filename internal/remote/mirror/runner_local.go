@@ -39,6 +39,10 @@ func (r *runner) partitions(ctx context.Context, ids []uuid.UUID) (all []round.P
 		for n := range int32(len(t.Partitions)) {
 			p := round.Partition{Name: round.Name{Topic: t.Name, Index: n}, TopicID: t.ID, Halted: t.Partition(n).Halt() != nil,
 				Paused: t.MirrorState() == metadata.MirrorPaused}
+			if offsets := openDiscards(t.Partition(n)); offsets > 0 {
+				p.Incomplete = describeDiscards(offsets)
+				p.Lasting = true
+			}
 			if leader := t.Partition(n).Leader; leader != metadata.NoLeader && t.Copies(n) {
 				if led[leader] == nil {
 					led[leader] = map[copied.Partition]int{}
@@ -68,6 +72,10 @@ func (r *runner) partitions(ctx context.Context, ids []uuid.UUID) (all []round.P
 func setProgress(p *round.Partition, from *fetcher.Progress) {
 	p.Reported, p.FirstCopy, p.Trouble = true, from.FirstCopy, from.Error
 	p.Start, p.Stable, p.Committed = from.Start, from.StableOffset, from.HighWatermark
+	if from.Damage != nil && !p.Lasting {
+		p.Incomplete = from.Damage.Describe()
+		p.Lasting = from.Damage.Lasting
+	}
 	if p.Trouble == "" && from.SourceEnd == fetcher.None {
 		p.Trouble = "its leader has no answer from the source yet"
 	}

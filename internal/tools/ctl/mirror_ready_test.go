@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -32,7 +33,7 @@ func TestCutOverTakesPatternsAndSaysWhatIsAmiss(t *testing.T) {
 			resp.State = chronikapi.CutOverPlanned
 		}
 		return resp
-	})
+	}, kfake.SeedTopics(1, "grown", "locked", "pay-eu", "pay-us"))
 	text := f.transcript(t, sh, "mirror status --groups", "mirror promote pay*,!pay-test grown locked", "mirror failover !pay* --yes",
 		"mirror promote pay.*", "mirror promote pay* !pay-tset", "mirror promote pay* !pay-*", "mirror promote pay[", "mirror promote locked,", "mirror pause pay*",
 		"mirror promote grown --dry-run", "mirror promote grown pay-eu --dry-run", "mirror promote shop* --mirror kafka1")

@@ -185,7 +185,7 @@ func TestMirrorCommandsHaveGoldens(t *testing.T) {
 
 func TestCutOverCommandsHaveGoldens(t *testing.T) {
 	f := &fakeMirrors{mirrors: []chronikapi.MirrorStatus{soundMirror("kafka1", mirrorTopic("orders", "following", 120, 200))}}
-	_, sh := newChronikShell(t, f.answer)
+	_, sh := newChronikShell(t, f.answer, kfake.SeedTopics(1, "orders"))
 	var text string
 	run := func(sh shell, line string, states ...string) {
 		f.set(func() { f.states = states })

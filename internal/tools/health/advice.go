@@ -33,7 +33,8 @@ func nextStep(s *Status, f *Finding) string {
 		return restoreNode(s, f.Nodes[0])
 	case NodeStalled, NodeSlow, LinkBroken:
 		return f.Next // see trouble.go and link.go
-	case MirrorAccessDiffers, MirrorHalted, MirrorSourceUnreachable, MirrorBehind, MirrorOffsetsStale, MirrorGroupDiverged, MirrorSettingsStale, MirrorCutOverStuck, MirrorSourceGrew, MirrorRecordsLost, MirrorCannotCheck, MirrorTopicsSkipped:
+	case MirrorAccessDiffers, MirrorHalted, MirrorSourceUnreachable, MirrorBehind, MirrorOffsetsStale, MirrorGroupDiverged, MirrorSettingsStale, MirrorCutOverStuck, MirrorSourceGrew, MirrorRecordsLost, MirrorCannotCheck, MirrorTopicsSkipped,
+		MirrorCopyDamaged:
 		return f.Next // see mirror_findings.go
 	case AddressUnreachable:
 		return fmt.Sprintf("check advertise.kafka in the config file of node %d, and names, routes and firewalls from this machine to that address", f.Nodes[0])
@@ -91,7 +92,7 @@ func nextStep(s *Status, f *Finding) string {
 			next += fmt.Sprintf("\nmin.insync.replicas of %s is %d with %s; lower it: %s", cmp.Or(t.Topic, "a hidden topic"), t.MinISR, Plural(t.Replicas, "replica"), lowerMinISR(t))
 		}
 		return next
-	case PartitionUnreadable:
+	case PartitionUnreadable, DamageRepaired:
 		return f.Next // see damage.go
 	case PartitionRepairing:
 		return cmp.Or(f.Next, "nothing to do; to see which: chronikctl partition status")

@@ -56,18 +56,22 @@ func (s *Status) adviseOnDamage(f *Facts, code Code) string {
 			case code == PartitionRepairing && len(p.Damaged) > 0 && !slices.Contains(p.Damaged, p.Leader):
 				steps = []string{followerRemedy(f, p)}
 			}
-			for _, step := range steps {
-				if p := &partitions[i]; step == giveUp && len(lost) < maxDiscards {
-					lost = append(lost, fmt.Sprintf("%s:%d", p.Topic, p.Partition))
-				}
-				if step != "" && len(lines) < maxRemedies && !slices.Contains(lines, step) {
-					lines = append(lines, step)
-				}
+			discards := slices.Contains(steps, giveUp)
+			steps = slices.DeleteFunc(steps, func(step string) bool {
+				return step == "" || step == giveUp || slices.Contains(lines, step)
+			})
+			// A discard is advised only together with all other ways to get its records.
+			if len(steps) > 0 && len(lines) > 0 && len(lines)+len(steps) > maxRemedies {
+				continue
+			}
+			lines = append(lines, steps...)
+			if p := &partitions[i]; discards && len(lost) < maxDiscards {
+				lost = append(lost, fmt.Sprintf("%s:%d", p.Topic, p.Partition))
 			}
 		}
 	}
-	if i := slices.Index(lines, giveUp); i >= 0 {
-		lines[i] += cli.Ctl("partition discard-damage", lost...).String()
+	if len(lost) > 0 {
+		lines = append(lines, giveUp+cli.Ctl("partition discard-damage", lost...).String())
 	}
 	return strings.Join(lines, "\n")
 }
@@ -95,10 +99,14 @@ func (s *Status) leaderRemedies(f *Facts, p *Partition) []string {
 			steps = append(steps, fmt.Sprintf("or give up all records before offset %d: %s", end, cli.Ctl("topic trim", selector).With("--before", end)))
 		}
 		return steps
+	case d.Holders.Remedy == chronikapi.RemedyRecopy: // which rewrites no segment
+		return HolderAdvice(p.Topic, p.Partition, d.Holders)
 	case d.NoRoom:
 		return []string{fmt.Sprintf("first free space on the disk of node %d: a repair or discard needs room for one segment (docs/operations.md, Full disk)", p.Leader)}
 	case d.NoDonor:
-		return []string{giveUp}
+		return append(HolderAdvice(p.Topic, p.Partition, d.Holders), giveUp)
+	case d.Holders.Remedy == chronikapi.RemedyAnswer:
+		return awaitedHolders(p, d)
 	}
 	return []string{fmt.Sprintf("node %d repairs what has an intact copy, and logs why if it cannot: chronikctl status --watch", p.Leader)}
 }
@@ -114,6 +122,28 @@ func followerRemedy(f *Facts, p *Partition) string {
 		return "a replica is rebuilt once its partition has a leader: chronikctl partition status --offline"
 	}
 	return ""
+}
+
+// judgeRepaired adds a note for each node that has repaired damage from the store, because its disk may be failing.
+func (s *Status) judgeRepaired(f *Facts) {
+	for _, n := range f.Nodes {
+		if n.Info == nil || len(n.Info.Repaired) == 0 {
+			continue
+		}
+		var names []string
+		for _, r := range n.Info.Repaired {
+			if slices.ContainsFunc(s.Partitions, func(p Partition) bool { return p.Topic == r.Topic }) {
+				names = append(names, fmt.Sprintf("%s-%d", r.Topic, r.Partition))
+			}
+		}
+		text := fmt.Sprintf("node %d has repaired damaged records of %s from the store in the last hour",
+			n.ID, Plural(len(n.Info.Repaired), "partition"))
+		if len(names) > 0 {
+			text += ": " + some(names)
+		}
+		s.add(Finding{Code: DamageRepaired, Severity: Healthy, Nodes: []int32{n.ID}, Text: text,
+			Next: fmt.Sprintf("check the disk of node %d (dmesg, SMART)", n.ID)})
+	}
 }
 
 func grantAccess(f *Facts, node int32) string {

@@ -10,6 +10,13 @@ import (
 
 func TestDamageNamesItsWayOut(t *testing.T) {
 	type report = chronikapi.DamagedReplica
+	held := func(remedy, holder, state string) func(*Facts, *report) {
+		return func(_ *Facts, d *report) {
+			d.NoDonor = remedy != chronikapi.RemedyAnswer
+			d.Holders = chronikapi.Holders{Remedy: remedy, Holdings: []chronikapi.Holding{{From: 10, To: 20, Holder: holder,
+				State: state, Name: "7", Topic: "old", Address: "kafka:9092", Recopy: holder == chronikapi.HolderSource}}}
+		}
+	}
 	for name, c := range map[string]struct {
 		change    func(f *Facts, d *report)
 		want, not string
@@ -24,7 +31,17 @@ func TestDamageNamesItsWayOut(t *testing.T) {
 		"version 4":        {func(f *Facts, _ *report) { f.Nodes[1].FinalizedVersion = 4 }, "chronikctl topic trim orders:0 --before 41", "discard-damage"},
 		"compacted, 4":     {func(f *Facts, d *report) { f.Nodes[1].FinalizedVersion, d.Trimmable = 4, false }, "cluster upgrade --finalize", "trim"},
 		"follower":         {func(f *Facts, d *report) { d.Partition, d.Forbidden = 1, true }, "nothing to do", "chown"},
-		"its directory":    {func(f *Facts, d *report) { d.Partition, d.NoDirectory = 1, true }, "chown", "nothing to do"},
+		"a backup": {held(chronikapi.RemedyDiscard, chronikapi.HolderBackup, chronikapi.HoldingHas),
+			"backup restore 7 --topic old --as old-backup-7\nno replica can supply", "recopy"},
+		"a silent backup": {held(chronikapi.RemedyDiscard, chronikapi.HolderBackup, chronikapi.HoldingUnknown),
+			"backup 7 could not be checked for offsets 10 to 19", "restore"},
+		"a source": {held(chronikapi.RemedyRecopy, chronikapi.HolderSource, chronikapi.HoldingHas),
+			"chronikctl mirror recopy orders", "discard-damage"},
+		"part of a source": {held(chronikapi.RemedyDiscard, chronikapi.HolderSource, chronikapi.HoldingHas),
+			"chronikctl -b kafka:9092 consume old -p 0 -o 10:20", "recopy"},
+		"a silent store": {held(chronikapi.RemedyAnswer, chronikapi.HolderStore, chronikapi.HoldingUnknown),
+			"chronikctl topic trim orders:0 --before 41", "repairs"},
+		"its directory": {func(f *Facts, d *report) { d.Partition, d.NoDirectory = 1, true }, "chown", "nothing to do"},
 	} {
 		f := threeNodes()
 		f.Nodes[1].SetInfo(&chronikapi.NodeInfoResponse{FaultFrom: chronikapi.None, DataDir: "/data", Damaged: []report{

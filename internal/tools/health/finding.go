@@ -52,6 +52,7 @@ const (
 	PartitionUnderMinISR     Code = "partition-under-min-isr"
 	PartitionUnreadable      Code = "partition-unreadable" // its leader's data is damaged
 	PartitionRepairing       Code = "partition-repairing"  // a follower's data is damaged
+	DamageRepaired           Code = "damage-repaired"
 	PartitionUnderReplicated Code = "partition-under-replicated"
 	ReplicaBehind            Code = "replica-behind" // it is connected and does not catch up
 
@@ -78,6 +79,7 @@ const (
 	MirrorCutOverStuck      Code = "mirror-cut-over-stuck"
 	MirrorSourceGrew        Code = "mirror-source-grew" // after a cut-over
 	MirrorRecordsLost       Code = "mirror-records-lost"
+	MirrorCopyDamaged       Code = "mirror-copy-damaged"
 	MirrorCannotCheck       Code = "mirror-cannot-check"
 	MirrorTopicsSkipped     Code = "mirror-topics-skipped"
 

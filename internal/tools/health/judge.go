@@ -34,6 +34,7 @@ func Judge(f *Facts) *Status {
 	s.judgeQuorum(f)
 	partitions.report(s, f)
 	s.judgeBehind(f)
+	s.judgeRepaired(f)
 	s.judgeOperations(f)
 	s.judgeHealed(f)
 	s.judgeMoves(f)

@@ -77,6 +77,8 @@ type MirrorTopic struct {
 	Partitions []MirrorPartition `json:"partitions"`
 	Lost       int64             `json:"lost,omitempty"`       // offsets that the source deleted before they were copied, without accepted ones
 	NotWatched bool              `json:"notWatched,omitempty"` // the last check of the source for growth has failed
+	Discarded  int64             `json:"discarded,omitempty"`  // copied offsets that were given up as damaged, without accepted ones
+	Damaged    int32             `json:"damaged,omitempty"`    // read-only partitions whose leader is damaged
 }
 
 // MirrorPartition is a partition of a mirror.
@@ -142,7 +144,8 @@ func newMirror(m *chronikapi.MirrorStatus) Mirror {
 func newMirrorTopic(mirror string, t *chronikapi.MirrorTopic) MirrorTopic {
 	return MirrorTopic{Topic: t.Topic, Mirror: mirror, State: t.State, Compacted: t.Compacted, MirrorProgress: MirrorProgress(t.Progress),
 		PartitionCount: t.PartitionCount, Halted: t.Halted, Unverified: t.Unverified, Ignored: t.Ignored, Error: t.Error, CutOverMs: t.CutOverMs,
-		SourceGrown: t.SourceGrown, Lost: t.Lost, NotWatched: t.NotWatched, Partitions: convert(t.Partitions, newMirrorPartition)}
+		SourceGrown: t.SourceGrown, Lost: t.Lost, NotWatched: t.NotWatched, Partitions: convert(t.Partitions, newMirrorPartition),
+		Discarded: t.Discarded, Damaged: t.Damaged}
 }
 
 func newMirrorPartition(p *chronikapi.MirrorPartition) MirrorPartition {

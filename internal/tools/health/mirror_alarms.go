@@ -3,7 +3,9 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -23,6 +25,34 @@ func (m *Mirror) lost() Finding {
 	}
 	return Finding{Code: MirrorRecordsLost, Text: fmt.Sprintf("the source deleted at least %s of %s before they were copied", cli.Plural(offsets, "offset"), some(names)),
 		Next: "raise the retention on the source; consumers that move here skip those records, unless they have read them there" + m.accept("accepts the loss")}
+}
+
+// damaged reports the copies that lack records because of damage on this cluster's disks.
+func (m *Mirror) damaged() Finding {
+	var texts, next []string
+	if names := m.TopicNames(func(t *MirrorTopic) bool { return t.Damaged > 0 }); len(names) > 0 {
+		texts = append(texts, "the copy of "+some(names)+" has damaged records, and cannot be promoted")
+		next = append(next, "chronikctl status   (names the offsets and the remedy)")
+	}
+	if names := m.TopicNames(func(t *MirrorTopic) bool { return t.Discarded > 0 }); len(names) > 0 {
+		var offsets int64
+		for i := range m.Topics {
+			offsets += m.Topics[i].Discarded
+		}
+		texts = append(texts, fmt.Sprintf("the copy of %s lacks %s, discarded as damaged", some(names), cli.Plural(offsets, "offset")))
+		step := "read them from the source, if it still has them"
+		copied := m.TopicNames(func(t *MirrorTopic) bool {
+			return t.Discarded > 0 && !t.Writable() && t.State != chronikapi.MirrorClosing
+		})
+		if len(copied) > 0 {
+			step = cli.Ctl("mirror recopy", copied[:min(len(copied), maxDiscards)]).String() + "   (if the source still has them)"
+		}
+		next = append(next, step+m.accept("accepts the loss"))
+	}
+	if len(texts) == 0 {
+		return Finding{}
+	}
+	return Finding{Code: MirrorCopyDamaged, Text: strings.Join(texts, "; "), Next: strings.Join(next, "\n")}
 }
 
 func (m *Mirror) unchecked() Finding {

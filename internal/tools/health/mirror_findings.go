@@ -29,7 +29,7 @@ func (s *Status) judgeMirrors(f *Facts) {
 // Findings returns what is wrong with a mirror, with at most one finding of each code.
 func (m *Mirror) Findings(now time.Time) []Finding {
 	all := []Finding{m.halted(), m.stuck(now), m.grown(), m.unreachable()}
-	all = append(all, m.lost(), m.unchecked(), m.skipped(), m.accessDiffers())
+	all = append(all, m.lost(), m.damaged(), m.unchecked(), m.skipped(), m.accessDiffers())
 	if m.Source != chronikapi.SourceUnreachable { // which would be the cause of these
 		all = append(all, m.behind(), m.staleOffsets(), m.staleSettings())
 	}

@@ -12,13 +12,14 @@ var nodeCodes = []health.Code{
 	health.NodeUnreachable, health.NodeFenced, health.NodeUnregistered, health.NodeWiped, health.NodeRefused, health.NodeDiskLost,
 	health.NodeLagging, health.NodeMetadataDamaged, health.NodeStalled, health.NodeSlow, health.LinkBroken, health.ClockWrong, health.ExpiryWaits, health.NodeDiskFull,
 	health.CertificateEnds, health.CertificateNotLoaded, health.CertificateUnfit, health.CertificateForeignList,
-	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled, health.NodeHealed, health.NodeWALDamaged,
+	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled, health.NodeHealed, health.NodeWALDamaged, health.DamageRepaired,
 }
 
 // mirrorCodes need the controller's answer.
 var mirrorCodes = []health.Code{
 	health.MirrorHalted, health.MirrorSourceUnreachable, health.MirrorBehind, health.MirrorOffsetsStale, health.MirrorGroupDiverged, health.MirrorSettingsStale,
 	health.MirrorCutOverStuck, health.MirrorSourceGrew, health.MirrorRecordsLost, health.MirrorCannotCheck, health.MirrorTopicsSkipped, health.MirrorAccessDiffers,
+	health.MirrorCopyDamaged,
 }
 
 // storeCodes need it too.

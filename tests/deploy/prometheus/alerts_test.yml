@@ -650,6 +650,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikNodeHealed",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikDamageRepaired
+    interval: 1m
+    input_series:
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+      - {series: 'chronik_findings{chronik_cluster="a",instance="n1",code="damage-repaired"}', values: 0x9 1x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ChronikDamageRepaired",chronik_cluster="a"}', value: 1}
+
   - name: ChronikTargetDown
     interval: 1m
     input_series:

@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -226,8 +227,22 @@ func (p *part) progress(now time.Time) (pr Progress, ok bool) {
 		OpenTransactions: int64(len(p.r.OpenTransactions())),
 		SourceStart:      s.SourceStart, SourceEnd: s.SourceEnd, SourceAgeMs: age(s.SourceMs), BehindMs: age(s.CaughtUpMs), SinceMs: s.SinceMs,
 		FirstCopy: s.FirstCopy, Unverified: s.Unverified, Blocked: s.Blocked,
-		Skipped: s.Skipped, Bytes: s.Bytes, Records: s.Records, Error: s.problem, Lost: s.Lost, LostEnd: s.LostEnd}
+		Skipped: s.Skipped, Bytes: s.Bytes, Records: s.Records, Error: s.problem, Lost: s.Lost, LostEnd: s.LostEnd,
+		Damage: p.damage()}
 	return pr, leads && p.r.LeaderEpoch() == epoch
+}
+
+// damage returns what is known to be damaged, or nil.
+func (p *part) damage() *Damage {
+	if p.r.Damaged() == nil {
+		return nil
+	}
+	d := &Damage{Lasting: replica.NeedsOperator(p.r.Holders())}
+	for _, r := range slices.Backward(p.r.Log().Damage()) {
+		d.First = r.From
+		d.Offsets += r.To - r.From
+	}
+	return d
 }
 
 func (p *part) lastShown() shown {

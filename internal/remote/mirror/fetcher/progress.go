@@ -1,6 +1,10 @@
 package fetcher
 
-import "github.com/chronik-io/chronik/internal/uuid"
+import (
+	"fmt"
+
+	"github.com/chronik-io/chronik/internal/uuid"
+)
 
 // None is an offset or an age that is not known.
 const None = -1
@@ -42,6 +46,24 @@ type Progress struct {
 	Error string
 	// Lost and LostEnd are as in copier.Status. The controller stores them (X23).
 	Lost, LostEnd int64 `json:",omitempty"`
+	// Damage is nil unless the leader's log is known to be damaged. Earlier builds never set it.
+	Damage *Damage `json:",omitempty"`
+}
+
+// Damage is what a leader cannot read of its copy.
+type Damage struct {
+	First, Offsets int64 // the first damaged offset, and their number; both 0 if the ranges are not known
+	// Lasting is set if the leader cannot get past it without an operator.
+	Lasting bool
+}
+
+// Describe returns what follows the partition's name in a sentence.
+func (d *Damage) Describe() string {
+	where := ""
+	if d.Offsets > 0 {
+		where = fmt.Sprintf(" from offset %d on (damaged offsets: %d)", d.First, d.Offsets)
+	}
+	return "has damaged records here" + where + ": chronikctl status names the remedy"
 }
 
 // Start asks the leader of a partition to move its log start (X5). The leader does not move it beyond its high watermark.

@@ -61,6 +61,8 @@ func (a *Attempt) hopeless(local []round.Partition) bool {
 			continue
 		case p.Halted:
 			a.obstacles.add("%s is halted", p.Name)
+		case p.Lasting:
+			a.obstacles.add("%s %s", p.Name, p.Incomplete)
 		case p.Paused && !found[p.Topic]:
 			a.obstacles.add("topic %s is paused", p.Topic)
 		}
@@ -152,6 +154,8 @@ func (a *Attempt) compare(o *Observation) (missing []round.Name) {
 			a.obstacles.add("the source does not have %s", p.Name)
 		case !p.Reported:
 			a.obstacles.add("%s has no leader here that answers", p.Name)
+		case p.Incomplete != "":
+			a.obstacles.add("%s %s", p.Name, p.Incomplete)
 		case p.Trouble != "":
 			a.obstacles.add("%s is not being copied: %s", p.Name, p.Trouble)
 		case p.Committed < end:

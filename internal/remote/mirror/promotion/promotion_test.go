@@ -97,6 +97,8 @@ func TestObstaclesAreNamed(t *testing.T) {
 		"cannot copy the group offsets: some":  func(r *rig) { r.result.State = round.Behind },
 		"cannot stop the copying":              func(r *rig) { r.errs[CutOver] = errDown },
 		"!partition 0 of t is halted":          func(r *rig) { r.local[0].Halted = true },
+		"partition 0 of t is being repaired":   func(r *rig) { r.local[0].Incomplete = "is being repaired" },
+		"!partition 0 of t has a hole":         func(r *rig) { r.local[0].Incomplete, r.local[0].Lasting = "has a hole", true },
 		"!topic t is paused":                   func(r *rig) { r.local[0].Paused = true },
 		"!topic t is no longer copied":         func(r *rig) { r.local = nil },
 	} {

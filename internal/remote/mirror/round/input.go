@@ -28,6 +28,10 @@ type Partition struct {
 	Committed int64 // high watermark
 	// Trouble says why the leader cannot tell now that it follows the same log (X7). It keeps a promotion waiting.
 	Trouble string
+	// Incomplete says what the copy lacks because of damage. It keeps a promotion waiting, and ends it if
+	// Lasting is set.
+	Incomplete string
+	Lasting    bool
 }
 
 // ID returns the name by which coordinators know the partition.

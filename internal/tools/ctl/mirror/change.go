@@ -201,7 +201,7 @@ func deleteMirror(ctx context.Context, app *cli.App, c *metaclient.Client, o *ch
 		return err
 	}
 	for _, f := range m.Findings(app.Now()) {
-		if f.Code == health.MirrorSourceGrew || f.Code == health.MirrorRecordsLost {
+		if f.Code == health.MirrorSourceGrew || f.Code == health.MirrorRecordsLost || f.Code == health.MirrorCopyDamaged {
 			app.Hintf("▲ %s", f.Text)
 		}
 	}

@@ -186,7 +186,8 @@ type cutOverTopic struct {
 	AgeMs             int64  `json:"lagAgeMs"`
 	OpenTransactions  int64  `json:"openTransactions"`
 	UnknownPartitions int32  `json:"unknownPartitions"`
-	Locked            bool   `json:"locked,omitempty"` // an ACL here refuses all its producers
+	Locked            bool   `json:"locked,omitempty"`  // an ACL here refuses all its producers
+	Damaged           int64  `json:"damaged,omitempty"` // copied offsets that are damaged, or were discarded
 }
 
 func (w *cutOver) result(r *chronikapi.CutOverMirrorResponse) *cutOverResult {

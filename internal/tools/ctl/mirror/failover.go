@@ -95,13 +95,16 @@ func failover(ctx context.Context, app *cli.App, c *metaclient.Client, o *changi
 // lossText describes the plan of a failover. Its last line sums up the loss.
 func lossText(plan *cutOverResult) []string {
 	var lag, age, transactions, unknown int64
-	var names, lagging []string
+	var names, lagging, damaged []string
 	for _, t := range plan.Topics {
 		if t.State == chronikapi.MirrorPromoted || t.State == chronikapi.MirrorFailedOver {
 			continue
 		}
 		names = append(names, t.Topic)
 		lag, age, transactions, unknown = lag+max(0, t.Lag), max(age, t.AgeMs), transactions+max(0, t.OpenTransactions), unknown+int64(max(0, t.UnknownPartitions))
+		if t.Damaged > 0 {
+			damaged = append(damaged, fmt.Sprintf("%s (%s)", t.Topic, cli.Count(t.Damaged)))
+		}
 		if t.Lag > 0 {
 			lagging = append(lagging, fmt.Sprintf("%s (%s)", t.Topic, cli.Count(t.Lag)))
 		}
@@ -109,6 +112,9 @@ func lossText(plan *cutOverResult) []string {
 	text := []string{fmt.Sprintf("Failover of %s of mirror %s: %s", cli.Plural(len(names), "topic"), plan.Mirror, some(names))}
 	if len(lagging) > 0 {
 		text = append(text, "Records that are not copied: "+some(lagging))
+	}
+	if len(damaged) > 0 {
+		text = append(text, "Offsets that are damaged here, or were discarded: "+some(damaged))
 	}
 	if slices.ContainsFunc(plan.Topics, func(t cutOverTopic) bool { return t.AgeMs >= 0 }) {
 		text = append(text, "The lag was last known "+span(age).Text+" ago. What the source has received since is missing too.")
@@ -119,6 +125,8 @@ func lossText(plan *cutOverResult) []string {
 		loss = "At least 1 record is missing"
 	case lag > 1:
 		loss = "At least " + cli.Count(lag) + " records are missing"
+	case len(damaged) > 0:
+		loss = "Some copied records are damaged or discarded"
 	}
 	loss += "; " + cli.Plural(transactions, "transaction") + " will be aborted."
 	if unknown > 0 {

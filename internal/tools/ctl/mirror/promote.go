@@ -23,6 +23,7 @@ func promoteCommand(app *cli.App) *cobra.Command {
 
 Waits until the topics and their group offsets have not changed on the source for 10 s, everything is copied, and no transaction is open.
 After a minute it gives up with exit code 1, names the obstacle, and has changed nothing. Ctrl-C ends the wait.
+It refuses a copy with damaged records, or with discarded ones that mirror accept has not accepted.
 It returns when the topics are writable. That cannot be undone: they no longer follow the source.
 A producer that still writes to the source is not stopped, so the command prints the ACL that locks it out.`,
 		Example: "  chronikctl mirror promote orders --dry-run\n  chronikctl mirror promote orders\n  chronikctl mirror promote --all --reason 'move to Chronik'",
@@ -52,7 +53,11 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 		return err
 	}
 	doc := w.result(r)
+	var damage copyDamage
 	if r.State == chronikapi.CutOverDone {
+		damage = checkDamage(ctx, app, c, doc.names(chronikapi.MirrorPromoted))
+		w.warn(damage.warnings())
+		doc.Warnings = health.NotNil(w.warnings)
 		doc.Lockout = lockout(m, doc.names(chronikapi.MirrorPromoted))
 		if bare := slices.DeleteFunc(doc.names(chronikapi.MirrorPromoted), func(t string) bool { return !slices.Contains(r.WithoutACL, t) }); len(bare) > 0 {
 			w.warn([]string{"the lock-out would be the first ACL of " + some(bare) + " on the source: readers that no ACL allows lose access there, " +
@@ -65,7 +70,7 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 			doc.Warnings = w.warnings
 		}
 	}
-	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc, m))); err != nil {
+	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc, m, damage))); err != nil {
 		return err
 	}
 	if r.State == chronikapi.CutOverGaveUp {
@@ -82,7 +87,7 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	return nil
 }
 
-func promoteText(r *cutOverResult, m *health.Mirror) []string {
+func promoteText(r *cutOverResult, m *health.Mirror, damage copyDamage) []string {
 	switch {
 	case len(r.Topics) == 0 && r.State != chronikapi.CutOverGaveUp:
 		return []string{"Mirror " + r.Mirror + " has no topic to promote."}
@@ -91,13 +96,15 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 	case r.State == chronikapi.CutOverGaveUp:
 		return prefixed("✗ ", r.Obstacles)
 	}
-	var complete, grown, lost, accepted, unwatched []string
+	var complete, grown, lost, accepted, unwatched, damaged, unchecked []string
 	lacks := map[string]bool{}
 	for _, t := range r.Topics {
 		lacks[t.Topic] = t.Lag > 0
 	}
 	for _, name := range r.names(chronikapi.MirrorPromoted) {
 		switch t := m.Topic(name); {
+		case slices.Contains(damage.damaged, name):
+			damaged = append(damaged, name)
 		case t != nil && t.SourceGrown > 0:
 			grown = append(grown, name)
 		case t != nil && t.Lost > 0:
@@ -106,11 +113,15 @@ func promoteText(r *cutOverResult, m *health.Mirror) []string {
 			accepted = append(accepted, name)
 		case t != nil && t.NotWatched:
 			unwatched = append(unwatched, name)
+		case slices.Contains(damage.unchecked, name):
+			unchecked = append(unchecked, name)
 		default:
 			complete = append(complete, name)
 		}
 	}
 	text := slices.Concat(r.writable(complete, "complete and writable"),
+		r.writable(damaged, "writable, but with damaged records"),
+		r.writable(unchecked, "writable, but could not be checked for damage"),
 		r.writable(grown, "writable, but without the records that the source has got since the promotion"),
 		r.writable(lost, "writable, but without the records that the source deleted before they were copied"),
 		r.writable(accepted, "writable, but without some records of the source"),

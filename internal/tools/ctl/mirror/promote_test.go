@@ -17,7 +17,7 @@ func TestOnlyWatchedTopicsWithoutGapsAreComplete(t *testing.T) {
 		unwatched, complete bool
 	}{{-1, false, true}, {3, false, false}, {-1, true, false}} {
 		r := &cutOverResult{State: chronikapi.CutOverDone, Topics: []cutOverTopic{{Topic: "a", State: chronikapi.MirrorPromoted, Lag: c.lag}}}
-		text := promoteText(r, &health.Mirror{Topics: []health.MirrorTopic{{Topic: "a", NotWatched: c.unwatched}}})
+		text := promoteText(r, &health.Mirror{Topics: []health.MirrorTopic{{Topic: "a", NotWatched: c.unwatched}}}, copyDamage{})
 		if len(text) != 1 || strings.Contains(text[0], "complete") != c.complete {
 			t.Errorf("%+v: %q", c, text)
 		}
@@ -30,6 +30,18 @@ func TestVerifySuggestsRecopyOnlyBeforeTheCutOver(t *testing.T) {
 		var e *cli.Error
 		if err := verdict(r, &health.Mirror{Topics: []health.MirrorTopic{{Topic: "a-b", State: state}}}); !errors.As(err, &e) || strings.Contains(e.Next, "recopy") != want {
 			t.Errorf("%s: %+v", state, e)
+		}
+	}
+}
+
+func TestDamagedOrUncheckedCopyIsNotCalledComplete(t *testing.T) {
+	r := &cutOverResult{State: chronikapi.CutOverDone, Topics: []cutOverTopic{{Topic: "a", State: chronikapi.MirrorPromoted}}}
+	for want, damage := range map[string]copyDamage{
+		"with damaged records": {damaged: []string{"a"}},
+		"could not be checked": {unchecked: []string{"a"}},
+	} {
+		if text := promoteText(r, &health.Mirror{}, damage); len(text) != 1 || !strings.Contains(text[0], want) {
+			t.Errorf("%s: %q", want, text)
 		}
 	}
 }

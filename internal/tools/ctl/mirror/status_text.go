@@ -61,7 +61,7 @@ func (o *statusOptions) write(w io.Writer, st cli.Style, doc *statusResult) erro
 func byUrgency(a, b health.MirrorTopic) int {
 	rank := func(t *health.MirrorTopic) int {
 		switch {
-		case t.State == chronikapi.MirrorHalted, t.SourceGrown > 0, t.Lost > 0:
+		case t.State == chronikapi.MirrorHalted, t.SourceGrown > 0, t.Lost > 0, t.Discarded > 0, t.Damaged > 0:
 			return 0
 		case t.State == chronikapi.MirrorClosing, t.State == chronikapi.MirrorUnknown, t.Error != "":
 			return 1
@@ -157,6 +157,7 @@ func topicDetail(t *health.MirrorTopic) string {
 		halt = fmt.Sprintf("partition %d, %s", t.Partitions[i].Partition, t.Partitions[i].Halt.Describe())
 	}
 	return join(halt, counted(int64(t.Halted)-1, "%s more halted"), t.Error, counted(t.SourceGrown, "the source has grown by %s since"), watch,
+		counted(int64(t.Damaged), "%s damaged"), counted(t.Discarded, "discarded offsets: %s"),
 		counted(t.Lost, "lost offsets: %s"), counted(int64(t.Unverified), "%s unverified"), counted(int64(t.Ignored), "%s ignored by group offsets"), counted(t.SkippedOffsets, "skipped offsets: %s"))
 }
 

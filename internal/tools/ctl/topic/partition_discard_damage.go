@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
+	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
@@ -34,7 +35,9 @@ func partitionDiscardCommand(app *cli.App) *cobra.Command {
 ` + command.SelectionHelp + `
 
 Every replica must answer. The command shows the offsets, their transactions and the risks, and asks for the cluster's name. It discards nothing
-if the plan has changed by then. Each leader reads its whole log, so --timeout is 6h by default.`,
+if the plan has changed by then. Each leader reads its whole log, so --timeout is 6h by default.
+
+The plan names a backup or a mirror's source that has the records. In a mirrored topic, a discard counts as a loss of the mirror.`,
 		Example: "  chronikctl partition discard-damage orders:0 --dry-run",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -76,6 +79,8 @@ type discardRow struct {
 	Transactions []cutTransaction `json:"transactions"`
 	Risks        []string         `json:"risks"`
 	Error        string           `json:"error,omitempty"`
+	// Elsewhere says who else has the offsets, or could not be checked.
+	Elsewhere []string `json:"elsewhere,omitempty"`
 
 	leader int32
 	plan   chronikapi.DiscardPlan
@@ -156,6 +161,11 @@ func (r *discardRow) show(app *cli.App, resp *chronikapi.DiscardDamageResponse) 
 		r.Ranges, r.Offsets = append(r.Ranges, discardedRange(x)), r.Offsets+x.Last-x.First+1
 	}
 	app.Hintf("%s-%d: no replica can supply offsets %s", r.Topic, r.Partition, r.ranges())
+	for _, line := range health.HolderAdvice(r.Topic, r.Partition, resp.Holders) {
+		line = app.Connection().Add(line)
+		r.Elsewhere = append(r.Elsewhere, line)
+		app.Hintf("  ▲ %s", line)
+	}
 	for _, t := range r.plan.Transactions {
 		r.Transactions = append(r.Transactions, cutTransaction(t))
 		outcome := "is " + t.Outcome
