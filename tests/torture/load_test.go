@@ -94,9 +94,11 @@ func (l *load) create(name string, partitions int32) (id [16]byte) {
 }
 
 // options returns the options of all clients, and the given ones.
-func (l *load) options(o ...kgo.Opt) []kgo.Opt {
+func (l *load) options(o ...kgo.Opt) []kgo.Opt { return clientOptions(l.cluster, o...) }
+
+func clientOptions(c *testcluster.Cluster, o ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{
-		kgo.SeedBrokers(l.cluster.Addresses()...), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+		kgo.SeedBrokers(c.Addresses()...), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
 		kgo.MetadataMinAge(50 * time.Millisecond), kgo.ProduceRequestTimeout(time.Second),
 		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DisableClientMetrics(),
 	}, o...)

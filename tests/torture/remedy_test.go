@@ -138,8 +138,22 @@ func (r *run) killVictims(out *Outcome) error {
 	})
 }
 
-// remedy matches the advice that frees space or gives up damage.
-var remedy = regexp.MustCompile(`(?m)chronikctl ((?:topic trim TOPIC|topic delete TOPIC|partition discard-damage) .*?)(?:   |$)`)
+// remedy matches the advice that frees space, gives up damage or copies a mirrored topic again.
+var remedy = regexp.MustCompile(`(?m)chronikctl ((?:topic trim TOPIC|topic delete TOPIC|partition discard-damage|mirror recopy) .*?)(?:   |$)`)
+
+// namedRemedies returns the commands of a status that match remedy, each with the flag that confirms it.
+func namedRemedies(status *health.Status) (lines []string) {
+	for _, f := range status.Findings {
+		for _, match := range remedy.FindAllStringSubmatch(f.Next, -1) {
+			confirmation := " --yes"
+			if strings.Contains(match[1], "discard-damage") {
+				confirmation = " --accept-data-loss " + status.ClusterID
+			}
+			lines = append(lines, match[1]+confirmation)
+		}
+	}
+	return lines
+}
 
 // followStatus runs a remedy that the status names, until the cluster is healthy and its replicas are equal. Where the advice leaves the topic
 // to the operator, it takes s. The victims of a fault with kills are killed after the first command.
@@ -156,19 +170,12 @@ func (r *run) followStatus(ctx context.Context, out *Outcome, s *scratch) error 
 				return nil
 			}
 		}
-		var named [][]string
-		for _, f := range status.Findings {
-			named = append(named, remedy.FindAllStringSubmatch(f.Next, -1)...)
-		}
+		named := namedRemedies(status)
 		if len(named) == 0 {
 			continue
 		}
-		line := strings.NewReplacer("TOPIC", s.name, "OFFSET", "end").Replace(named[out.Fault.Pick/13%uint64(len(named))][1])
-		if strings.Contains(line, "discard-damage") {
-			line += " --accept-data-loss " + status.ClusterID
-		} else {
-			line += " --yes"
-		}
+		line := named[out.Fault.Pick/13%uint64(len(named))]
+		line = strings.NewReplacer("TOPIC", s.name, "OFFSET", "end").Replace(line)
 		refused = r.ctl(ctx, line)
 		r.t.Logf("as the status says: chronikctl %s; error: %v", line, refused)
 		if refused == nil && !done {

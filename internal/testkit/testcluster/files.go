@@ -20,14 +20,17 @@ func (s *Server) Segments(topic uuid.UUID, partition int32) []string {
 }
 
 // FlipBit changes one bit of the byte at a position of a file, in place.
-func FlipBit(path string, position int64) error {
+func FlipBit(path string, position int64) error { return FlipNthBit(path, position, 4) }
+
+// FlipNthBit is FlipBit for a given bit, from 0 to 7.
+func FlipNthBit(path string, position int64, bit int) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	var b [1]byte
 	if _, err = f.ReadAt(b[:], position); err == nil {
-		b[0] ^= 0x10
+		b[0] ^= 1 << bit
 		_, err = f.WriteAt(b[:], position)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
