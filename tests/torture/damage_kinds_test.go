@@ -99,9 +99,26 @@ var (
 	wholeLog  = span{0, math.MaxInt64}
 )
 
+// settledBatches lists the batches that a node has only in segments. A start would write those
+// above the segment end of the last State again, and so undo a flip.
+func settledBatches(n *testcluster.Server, topic uuid.UUID) ([]storedBatch, error) {
+	records, err := walRecords(n, topic)
+	if err != nil {
+		return nil, err
+	}
+	var end int64
+	for _, r := range records {
+		if r.kind == kindState || r.kind == kindReset {
+			end = r.segmentEnd
+		}
+	}
+	batches, err := storedBatches(n, topic, 0)
+	return slices.DeleteFunc(batches, func(b storedBatch) bool { return b.to > end }), err
+}
+
 // spotInSegment chooses a byte of a batch, in its header one time in three.
 func spotInSegment(n *testcluster.Server, topic uuid.UUID, random *rand.Rand) (spot, error) {
-	batches, err := storedBatches(n, topic, 0)
+	batches, err := settledBatches(n, topic)
 	if err != nil {
 		return spot{}, err
 	}

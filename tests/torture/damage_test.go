@@ -137,6 +137,11 @@ func (f *flipFault) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if f.site == inSegment && f.result() == unnoticed {
+		if _, err := os.Stat(f.spot.path); !errors.Is(err, fs.ErrNotExist) { // else it was obsolete
+			return errors.Join(errors.New("no node has noticed the flip in a segment"), err)
+		}
+	}
 	if err := f.subject.write(ctx, 1, 100); err != nil {
 		return err
 	}
@@ -200,12 +205,13 @@ func (f *flipFault) fillSegments(ctx context.Context, at located) error {
 	const valueBytes, leastBatches, maxRounds = 16 << 10, 6, 64
 	for range maxRounds {
 		var batches []storedBatch
+		var err error
 		enough := poll.Reached(ctx, 300*time.Millisecond, func() bool {
-			batches, _ = storedBatches(f.c.Nodes[f.node], at.id, 0) // spotInSegment reports an error
+			batches, err = settledBatches(f.c.Nodes[f.node], at.id)
 			return len(batches) >= leastBatches && batches[0].path != batches[len(batches)-1].path
 		})
-		if enough {
-			return nil
+		if enough || err != nil {
+			return err
 		}
 		if err := f.subject.write(ctx, smallSegment/valueBytes, valueBytes); err != nil {
 			return err

@@ -46,6 +46,8 @@ type walRecord struct {
 	kind     byte
 	topic    uuid.UUID
 	from, to int64 // offsets, if it holds a batch
+
+	segmentEnd int64 // of a State: the offset up to which the log is in segments
 }
 
 func (r walRecord) holdsBatch() bool { return r.kind == kindAppend || r.kind == kindMove }
@@ -139,6 +141,8 @@ func parseCommit(data []byte, salt uint64) (sequence uint64, records []walRecord
 			}
 			if r.holdsBatch() {
 				r.from, r.to = batchOffsets(data[at+prefixBytes:])
+			} else if kind == kindState {
+				r.segmentEnd = segmentEndOf(data[at+prefixBytes : at+size])
 			}
 			records = append(records, r)
 		}
@@ -148,6 +152,17 @@ func parseCommit(data []byte, salt uint64) (sequence uint64, records []walRecord
 		return 0, nil
 	}
 	return sequence, records
+}
+
+// segmentEndOf returns the fifth number of a State, after residency, start, end and high watermark.
+func segmentEndOf(state []byte) (end int64) {
+	rest := state[1:] // after the version
+	for range 5 {
+		var size int
+		end, size = binary.Varint(rest)
+		rest = rest[size:]
+	}
+	return end
 }
 
 // batchOffsets returns the first offset of a batch, and the offset after its last.
