@@ -32,7 +32,7 @@ export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -vet=off -gcflags=all=-dwarf=false '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB' $(shell $(GO) env GOFLAGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall dist run test test-all soak scorecards promises goflags test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-clients-store test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture bench bench-compare completions manual screens
+.PHONY: help build install uninstall dist run test test-all soak scorecards promises goflags test-programs test-tools race lint fuzz fuzz-login vulnerabilities test-clients test-clients-cluster test-clients-store test-cluster test-mirrors test-store conformance conformance-cluster sim sim-consumers sim-shares sim-mirrors sim-store sim-transactions nemesis failover moves gap torture damage bench bench-compare completions manual screens
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-20s %s\n", $$1, $$2}'
@@ -153,6 +153,10 @@ moves: ## coordinators of groups and leaders of idempotent producers' partitions
 torture: ## three processes, their network and disks damaged under checked load: FAULTS=n or DURATION=10m, SEED=n
 	$(if $(DURATION),CHRONIK_TORTURE_TIME=$(DURATION),CHRONIK_TORTURE_FAULTS=$(FAULTS)) $(if $(SEED),CHRONIK_SEED=$(SEED)) \
 	    $(GO) test ./tests/torture -count=1 -timeout 0 -v -run 'TestTorture'
+
+damage: ## bits flipped in segments and the WAL, the remedy that status names, and a restart: FAULTS=n, SEED=n, KINDS=regexp
+	CHRONIK_TORTURE_FAULTS=$(FAULTS) CHRONIK_TORTURE_KINDS='$(KINDS)' $(if $(SEED),CHRONIK_SEED=$(SEED)) \
+	    $(GO) test ./tests/torture -count=1 -timeout 0 -v -run '^TestDamageStaysInItsPartition$$'
 
 gap: ## time without an ack at acks=all when a broker is killed, stopped or shut down: KILLS=n, KINDS=kill-broker,..., CALM=seconds before each
 	CHRONIK_GAP_KILLS=$(KILLS) CHRONIK_GAP_FAULTS=$(KINDS) CHRONIK_GAP_CALM=$(CALM) $(GO) test ./tests/nemesis -count=1 -timeout 0 -v -run 'TestGap'

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
-waiting=(vulnerabilities crash nemesis torture disks conformance releases clients clients-killed frameworks changes mirrors store store-clients migration packages container chart prometheus race)
+waiting=(vulnerabilities crash nemesis torture damage disks conformance releases clients clients-killed frameworks changes mirrors store store-clients migration packages container chart prometheus race)
 alone=(counts hosts zones tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
@@ -28,6 +28,7 @@ step_sim() {
 step_crash() { CHRONIK_KILL_TIME=60s go test -count=1 -v -timeout 10m -run '^TestKillNineLosesNothing$' ./tests/crash; }
 step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
 step_torture() { make torture DURATION="${DURATION:-60s}"; }
+step_damage() { make damage FAULTS="${FAULTS:-100}" KINDS=; }
 step_disks() { scripts/need.sh mkfs.ext4=e2fsprogs mkfs.btrfs=btrfs-progs strace && go test -count=1 -v -timeout 30m ./tests/disks; }
 step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
 step_zones() { CHRONIK_SPEED=1 go test -count=1 -v -timeout 30m -parallel 3 -run '^TestZones' ./tests/zones; }
@@ -57,7 +58,7 @@ step_releases() {
 
 # Without the tests that are parts of their own.
 step_tests() {
-  CHRONIK_SPEED=1 make test-all SKIP='TestOutsideModule|TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestHosts.*|TestZones.*|TestDisks.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
+  CHRONIK_SPEED=1 make test-all SKIP='TestOutsideModule|TestKillNineLosesNothing|TestMetadataUnderFaults|TestTorture.*|TestDamageStaysInItsPartition|TestHosts.*|TestZones.*|TestDisks.*|TestSeeds|TestPlaneSeeds|TestEndToEndSeeds'
 }
 
 step_cluster() {

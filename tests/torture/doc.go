@@ -51,6 +51,26 @@
 // clients. All nodes are continuously asked for the offsets and epochs that clients use to move their positions. No answer may be older
 // than what was acknowledged before the request.
 //
+// TestDamageStaysInItsPartition flips one bit at a time in a cluster with little load. A kind of fault is named "topic, site, moment":
+//
+//   - The topic is replicated, single, tiered, mirrored, compacted-3 or compacted-1. The first and the fifth have three replicas, the
+//     others one. The store has all records of the tiered topic, and a fourth process is the mirror's source.
+//   - The site is a segment, or a WAL record, WAL state, WAL history (any record, also an obsolete one), WAL frame header or WAL commit header.
+//     The last commit is spared, because recovery cannot tell damage there from a torn write.
+//   - The moment is while running, after a start, before or after a stop or a kill, or before recycling: then another topic is written until
+//     the WAL has freed the slot.
+//
+// After a flip the test reads the topic, runs the commands that the status names until it is HEALTHY, and restarts the node. It checks:
+//
+//  16. The node starts, the status is HEALTHY again, and the replicas are equal. Damage that a command has ended does not return.
+//  17. Every acknowledged record of every topic can be read, unless a discard named its offset or compaction has a later value.
+//  18. A discard takes nothing that another replica, the store or the mirror's source has, and nothing for a header in the WAL. For a bit in a
+//     batch it takes only that batch; for a batch header in a segment, at most that segment.
+//  19. Each node has a bystander: an intact topic with one replica, written without retries. It refuses no record from its first one after a
+//     start until the node gets a signal. A bystander with three replicas is written by an ordinary producer, and fails no record.
+//
+// A failure names a directory with the logs and the data of the nodes, which is kept.
+//
 // A seed determines the faults, their order and their durations. The targets "leader" and "controller" are resolved when the fault occurs.
 //
 // Environment: CHRONIK_TORTURE_FAULTS (number of faults), CHRONIK_TORTURE_TIME (duration, instead of a number), CHRONIK_SEED,
@@ -64,5 +84,7 @@
 // change_test.go (changes to the cluster), replace_test.go (nodes and disks that are replaced),
 // alone_test.go (check 9), move_test.go (new addresses), outage_test.go (the tables), isolate_test.go,
 // remedy_test.go (following the status), flip_test.go (flipped bits), store_test.go (the store and its faults), backup_test.go (checks 13 and 14),
-// restore_test.go (check 15), settle_test.go (checks at rest), torture_test.go (the run).
+// restore_test.go (check 15), settle_test.go (checks at rest), torture_test.go (the run). For checks 16 to 19: damage_test.go (the run),
+// damage_kinds_test.go (what is flipped), damage_cluster_test.go (nodes and topics), walfile_test.go (records in WAL files),
+// history_test.go (check 17), bystander_test.go (check 19).
 package torture
