@@ -329,7 +329,7 @@ func (f *flipFault) followStatus(ctx context.Context) error {
 				return failed
 			}
 			if err := f.noteRemedy(named[0], printed); err != nil {
-				return poll.FinalIf(fmt.Errorf("%w:\n%s", err, printed), true)
+				return poll.FinalIf(fmt.Errorf("%w\nadvice: %s\n%s", err, adviceOf(status), printed), true)
 			}
 			return errors.New("the status named a remedy again")
 		}
@@ -342,6 +342,16 @@ func (f *flipFault) followStatus(ctx context.Context) error {
 		return fmt.Errorf("follow the status: %w", errors.Join(err, failed))
 	}
 	return nil
+}
+
+// adviceOf returns the findings of a status that have a next step, with that step.
+func adviceOf(status *health.Status) (text string) {
+	for _, f := range status.Findings {
+		if f.Next != "" {
+			text += fmt.Sprintf("\n  %s\n    %s", f.Text, f.Next)
+		}
+	}
+	return text
 }
 
 var (
