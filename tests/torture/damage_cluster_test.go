@@ -2,12 +2,14 @@ package torture
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -17,7 +19,7 @@ import (
 	"github.com/chronik-io/chronik/internal/testkit/poll"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/testkit/teststore"
-	"github.com/chronik-io/chronik/internal/tools/metaclient"
+	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
 const (
@@ -45,7 +47,6 @@ type damageCluster struct {
 	t         *testing.T
 	dir       string
 	source    *testcluster.Cluster // of the mirror; nil without a mirrored topic
-	admin     *metaclient.Client
 	client    *kgo.Client
 	tormentor Tormentor
 
@@ -68,11 +69,6 @@ func newDamageCluster(t *testing.T, kinds []flipKind, random *rand.Rand) *damage
 		Env:    append(env, teststore.Intervals(time.Hour, time.Hour, storeSpeedup)...),
 	})
 	c.client = c.newClient(c.Cluster)
-	c.admin, err = metaclient.OpenTarget("chronik-torture", metaclient.Target{Bootstrap: c.Addresses()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.admin.Close)
 	for _, topic := range topicKinds {
 		node := random.IntN(len(c.Nodes))
 		if !slices.ContainsFunc(kinds, func(k flipKind) bool { return k.topic == topic }) {
@@ -123,6 +119,17 @@ func (c *damageCluster) newProducer(of *testcluster.Cluster) *kgo.Client {
 func (c *damageCluster) ctl(ctx context.Context, format string, args ...any) error {
 	_, err := c.Expect(ctx, 0, fmt.Sprintf(format, args...))
 	return err
+}
+
+// status returns what chronikctl status prints. Its advice names no brokers, because Ctl adds them.
+func (c *damageCluster) status(ctx context.Context) (*health.Status, error) {
+	printed, code := c.Ctl(ctx, "status -o json")
+	printed = strings.ReplaceAll(printed, " -b "+strings.Join(c.Addresses(), ","), "")
+	var status health.Status
+	if err := json.NewDecoder(strings.NewReader(printed)).Decode(&status); err != nil {
+		return nil, fmt.Errorf("chronikctl status: exit code %d: %w:\n%s", code, err, printed)
+	}
+	return &status, nil
 }
 
 // find waits until a topic has a leader.

@@ -311,10 +311,10 @@ func (f *flipFault) followStatus(ctx context.Context) error {
 		within, cancel := context.WithTimeout(ctx, 2*askWithin)
 		defer cancel()
 		_, symptom := consume(within, c.client, s.name, s.history.acked())
-		status, err := c.admin.Status(within)
+		status, err := c.status(ctx)
 		if err == nil && symptom == nil && status.State == health.Healthy {
 			symptom = c.ctl(ctx, "partition verify %s", s.name)
-			status, err = c.admin.Status(within)
+			status, err = c.status(ctx)
 		}
 		if err != nil {
 			return err

@@ -54,7 +54,8 @@
 // TestDamageStaysInItsPartition flips one bit at a time in a cluster with little load. A kind of fault is named "topic, site, moment":
 //
 //   - The topic is replicated, single, tiered, mirrored, compacted-3 or compacted-1. The first and the fifth have three replicas, the
-//     others one. The store has all records of the tiered topic, and a fourth process is the mirror's source.
+//     others one. The store has all records of the tiered topic, and a fourth process is the mirror's source. Backups may
+//     have some records of the mirrored topic, and have none of the others.
 //   - The site is a segment, or a WAL record, WAL state, WAL history (any record, also an obsolete one), WAL frame header or WAL commit header.
 //     The last commit is spared, because recovery cannot tell damage there from a torn write.
 //   - The moment is while running, after a start, before or after a stop or a kill, or before recycling: then another topic is written until
