@@ -66,7 +66,8 @@ type flipKind struct {
 
 func (k flipKind) String() string { return fmt.Sprintf("%s, %s, %s", k.topic.name, k.site, k.moment) }
 
-// flipKinds returns the kinds whose names match, in an order that depends only on random.
+// flipKinds returns the kinds whose names match, in an order that depends only on random. The
+// sites take turns, so that a short run has different ones.
 func flipKinds(match *regexp.Regexp, random *rand.Rand) (all []flipKind) {
 	sites := []site{inSegment, inRecord, inState, inAnyRecord, inFrameHeader, inCommitHeader}
 	moments := []moment{whileRunning, afterStart, beforeStop, beforeKill, afterStop, afterKill, beforeRecycling}
@@ -82,6 +83,12 @@ func flipKinds(match *regexp.Regexp, random *rand.Rand) (all []flipKind) {
 		}
 	}
 	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	turn, taken := map[flipKind]int{}, map[site]int{}
+	for _, k := range all {
+		turn[k] = taken[k.site]
+		taken[k.site]++
+	}
+	slices.SortStableFunc(all, func(a, b flipKind) int { return turn[a] - turn[b] })
 	return all
 }
 
