@@ -18,7 +18,7 @@ type SkippedSetting struct {
 
 // keepEverything are the values of a mirror topic where those of the source are unknown or refused. The defaults of this cluster could
 // delete what was copied.
-var keepEverything = map[string]string{config.CleanupPolicy: "delete", config.RetentionMs: "-1", config.RetentionBytes: "-1"}
+var keepEverything = config.KeepEverything()
 
 // CopiedSettings returns the settings of a mirror topic, given the effective ones on the source and its current ones, which are nil for
 // a new topic. Every copied value is stored with the topic, so that no default of this cluster applies. Settings that stay local, that

@@ -3,9 +3,11 @@ package controller
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -153,4 +155,21 @@ func TestTopicsWaitForARestore(t *testing.T) {
 		t.Errorf("the restore is not cancelled: %+v", im.LastRestore())
 	}
 	mustCreate(t, c, topic("other", 1, 1))
+}
+
+// Other nodes may have other defaults than the controller.
+func TestRestoredTopicsStoreTheirDeletionSettings(t *testing.T) {
+	c, _ := cluster(t, 1, nil)
+	for _, policy := range []string{"delete", "compact"} {
+		saved := &BackupTopic{Own: map[string]string{config.CleanupPolicy: policy}, Effective: map[string]string{}}
+		for _, s := range config.TopicSettings() {
+			saved.Effective[s.Name] = *s.Default
+		}
+		own, _ := c.Restores.restoredSettings(c.Image(), saved)
+		for _, name := range config.AllDeletionSettings() {
+			if _, stored := own[name]; stored != slices.Contains(config.DeletionSettings(policy), name) {
+				t.Errorf("%s: %s is stored: %t", policy, name, stored)
+			}
+		}
+	}
 }

@@ -124,9 +124,13 @@ func (rs *Restores) restoredSettings(im *metadata.Image, t *BackupTopic) (own ma
 	own, values, defaults := maps.Clone(keepEverything), map[string]string{}, rs.settings.layers(im, "")
 	maps.Copy(values, t.Effective)
 	maps.Copy(values, t.Own)
+	deletion := config.DeletionSettings(values[config.CleanupPolicy])
+	if config.CheckTopic(values) != nil { // a topic can inherit lags of compaction that it cannot set
+		deletion = config.DeletionSettings("delete")
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		_, set := t.Own[name]
-		_, protects := keepEverything[name]
+		protects := slices.Contains(deletion, name)
 		if name == config.LeaderThrottledReplicas || name == config.FollowerThrottledReplicas || !set && !protects && isDefault(name, values[name], defaults) {
 			continue
 		}

@@ -46,7 +46,8 @@ func Settings(values map[string]string, chosen map[string]bool) (copied map[stri
 		delete(copied, maxCompactionLag)
 		skipped = append(skipped, Skip{Setting: maxCompactionLag, Reason: "it is less than " + minCompactionLag})
 	}
-	for _, name := range []string{config.CleanupPolicy, config.RetentionMs, config.RetentionBytes} {
+	// The settings of compaction are copied too, but not every source names them.
+	for _, name := range config.DeletionSettings("delete") {
 		if _, ok := copied[name]; ok {
 			continue
 		}
