@@ -121,7 +121,8 @@ const (
 type RestoredTopic struct {
 	// Name is its name in the backup, and As the one that it gets.
 	Name, As string
-	// Partitions and NewReaders are set in a plan. NewReaders are the principals that may read As, but could not read Name in the backup.
+	// Partitions and NewReaders are set in a plan. NewReaders are the principals that may read As, but cannot read Name today,
+	// or could not in the backup.
 	Partitions []RestoredPartition
 	NewReaders []string
 }

@@ -27,6 +27,10 @@ type RestoreTopicResponse struct {
 	Name         string
 	// ReplacedID is the topic that went to the trash; zero for none.
 	ReplacedID [16]byte
+	// NewReaders and NewWriters are the principals that may use the new name, but not the former one.
+	// Compared says whether they are known: only in a dry run, to a client that may describe the ACLs.
+	Compared               bool
+	NewReaders, NewWriters []string
 }
 
 func (r *RestoreTopicResponse) fields(w *wire) {
@@ -34,4 +38,9 @@ func (r *RestoreTopicResponse) fields(w *wire) {
 	w.string(&r.ErrorMessage)
 	w.string(&r.Name)
 	w.id(&r.ReplacedID)
+	w.tagged(func(w *wire) {
+		w.bool(&r.Compared)
+		list(w, &r.NewReaders, (*wire).string)
+		list(w, &r.NewWriters, (*wire).string)
+	})
 }

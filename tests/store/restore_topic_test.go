@@ -116,3 +116,16 @@ func TestThePlanShowsCuts(t *testing.T) {
 	r.want(0, "backup restore --topic orders"+until, "offsets 0 to 0; --until leaves out offsets 1 to 1")
 	r.has("copy", 0, "0=0 1=new")
 }
+
+func TestRestoreNamesWhoWasDeniedSince(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{nodes: 1, kafka: authorizer})
+	r.create("orders", 1)
+	r.put(r.client, "orders", 0, "a")
+	r.want(0, "acl create ben read,write orders*")
+	r.await(0, "backup now")
+	r.want(0, "acl create ben all orders --deny")
+	r.want(0, "backup restore --topic orders --as orders-old --dry-run",
+		"cannot read orders today or could not in the backup: User:ben.",
+		"cannot write to orders today or could not in the backup: User:ben.")
+}

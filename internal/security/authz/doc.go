@@ -13,5 +13,5 @@
 //
 // Concurrency: an Authorizer is immutable.
 //
-// Files: authorizer.go, host.go (the hosts of ACLs).
+// Files: authorizer.go, host.go (the hosts of ACLs), gained.go (who gains access when a topic gets another name).
 package authz

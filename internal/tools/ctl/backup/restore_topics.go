@@ -95,7 +95,8 @@ func planDetails(r *chronikapi.RestoreBackupResponse) []string {
 			ranges = append(ranges, line)
 		}
 		if len(t.NewReaders) > 0 {
-			readers = append(readers, fmt.Sprintf("▲ These may read %s, but could not read %s in the backup: %s.", t.As, t.Name, strings.Join(t.NewReaders, ", ")))
+			readers = append(readers, fmt.Sprintf("▲ These may read %s, but cannot read %s today or could not in the backup: %s.",
+				t.As, t.Name, strings.Join(t.NewReaders, ", ")))
 		}
 	}
 	for _, s := range r.Seeks {

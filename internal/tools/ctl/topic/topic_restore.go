@@ -59,6 +59,9 @@ type restoreResult struct {
 	Replaced string `json:"replaced,omitempty"` // the id of the topic that went to the trash
 	Groups   int    `json:"groups"`             // with committed offsets
 	DryRun   bool   `json:"dryRun,omitempty"`
+	// NewReaders and NewWriters may use the name of --as, but not the former one.
+	NewReaders []string `json:"newReaders,omitempty"`
+	NewWriters []string `json:"newWriters,omitempty"`
 }
 
 func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, out *cli.Output, change cli.Change, arg, as string, replace bool) error {
@@ -84,7 +87,8 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 			cli.Ctl("topic restore", arg).With("--replace"), cli.Ctl("topic restore", arg).With("--as", t.Name+"-old"))
 	}
 	req := &chronikapi.RestoreTopicRequest{TopicID: t.TopicID, Name: as, Replace: replace, ValidateOnly: true}
-	if _, err := c.RestoreTopic(ctx, req); err != nil {
+	plan, err := c.RestoreTopic(ctx, req)
+	if err != nil {
 		if e := (*cli.Error)(nil); as != "" && errors.Is(err, kerr.TopicAlreadyExists) && errors.As(err, &e) {
 			return e.WithNext("%s   (or another name that is free)", cli.Ctl("topic restore", arg).With("--as", as+"-old"))
 		}
@@ -92,6 +96,9 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	}
 	app.Hintf("%s (%s): %s%s, deleted %s ago; groups continue where they were", t.Name, shortID(t.TopicID), cli.Plural(int(t.Partitions), "partition"), sizeText(t.Bytes),
 		cli.Age(time.Duration(trash.NowMs-t.DeletedMs)*time.Millisecond))
+	if as != "" && as != t.Name {
+		warnOfNewAccess(app, plan, t.Name, as)
+	}
 	var lost map[[16]byte]bool
 	if replace && !next.IsZero() {
 		forecast, err := c.ForecastTrash(ctx, []uuid.UUID{next}, t.TopicID)
@@ -116,6 +123,7 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		return err
 	}
 	doc := restoreResult{Name: r.Name, ID: uuid.UUID(t.TopicID).String(), DryRun: !proceed}
+	doc.NewReaders, doc.NewWriters = plan.NewReaders, plan.NewWriters
 	text := "● restored " + r.Name
 	if proceed {
 		if v, _ := c.Visibility(ctx); v.GroupsFiltered {
@@ -138,6 +146,19 @@ func restoreTopic(parent context.Context, app *cli.App, c *metaclient.Client, ou
 		_, err := fmt.Fprintln(w, text)
 		return err
 	}})
+}
+
+// warnOfNewAccess names who gains access to the records, because ACLs go by the name of a topic.
+func warnOfNewAccess(app *cli.App, plan *chronikapi.RestoreTopicResponse, former, name string) {
+	if !plan.Compared {
+		app.Hintf("note: the ACLs of %s do not follow the topic; the cluster has not said who may use %s", former, name)
+	}
+	if len(plan.NewReaders) > 0 {
+		app.Hintf("▲ These may read %s, but cannot read %s: %s.", name, former, strings.Join(plan.NewReaders, ", "))
+	}
+	if len(plan.NewWriters) > 0 {
+		app.Hintf("▲ These may write to %s, but cannot write to %s: %s.", name, former, strings.Join(plan.NewWriters, ", "))
+	}
 }
 
 // mostGroups bounds the groups whose offsets are counted.

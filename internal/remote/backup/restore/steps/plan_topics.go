@@ -2,7 +2,6 @@ package steps
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -38,7 +37,7 @@ func MakeTopicPlan(ctx context.Context, s objstore.Store, here Here, sel Selecti
 		t := &v.topics[i]
 		p.Only = append(p.Only, describeTopic(t, logs))
 		if here.EnforcesACLs {
-			p.Only[i].NewReaders = newReaders(&authz.Authorizer{OpenWithoutACL: here.OpenWithoutACL}, v.image, im, t.Topic.Name, t.As)
+			p.nameNewUsers(&p.Only[i], &authz.Authorizer{OpenWithoutACL: here.OpenWithoutACL}, v.image, im)
 		}
 		if slices.ContainsFunc(t.Heads, func(h metadata.HeadChange) bool { return h.Tiered && !p.Restore.KeepsTiered(&h) }) {
 			untiered = append(untiered, t.As)
@@ -94,28 +93,15 @@ func describeTopic(t *controller.BackupTopic, logs map[metadata.SavedPartition]*
 	return d
 }
 
-// newReaders returns the principals that may read the topic name in im, from some host from which they could not read former in old.
-// User:* stands for those that no ACL of the two names mentions.
-func newReaders(a *authz.Authorizer, old, im *metadata.Image, former, name string) (readers []string) {
-	const anyUser = "User:" + metadata.Wildcard
-	hosts := map[string][]string{anyUser: {metadata.Wildcard}}
-	for _, set := range slices.AppendSeq(slices.Collect(old.ACLsFor(metadata.ACLTopic, former)), im.ACLsFor(metadata.ACLTopic, name)) {
-		for _, e := range set.Entries {
-			if !slices.Contains(hosts[e.Principal], e.Host) {
-				hosts[e.Principal] = append(hosts[e.Principal], e.Host)
-			}
-		}
+// nameNewUsers lists who gains access to a topic. It compares with the ACLs of the former name in
+// the backup, and with those of today: a permission may have been withdrawn since.
+func (p *Plan) nameNewUsers(t *chronikapi.RestoredTopic, a *authz.Authorizer, saved, now *metadata.Image) {
+	topic := authz.NamedTopic{Image: now, Name: t.As}
+	former := []authz.NamedTopic{{Image: saved, Name: t.Name}, {Image: now, Name: t.Name}}
+	t.NewReaders = a.Gained(metadata.OpRead, topic, former...)
+	if writers := a.Gained(metadata.OpWrite, topic, former...); len(writers) > 0 {
+		p.warn("These may write to %s, but cannot write to %s today or could not in the backup: %s.", t.As, t.Name, some(writers))
 	}
-	for _, principal := range slices.Sorted(maps.Keys(hosts)) {
-		if slices.ContainsFunc(slices.Concat(hosts[principal], hosts[anyUser]), func(host string) bool {
-			c := authz.Client{Principal: principal, Host: host}
-			return a.Decide(im, c, metadata.OpRead, authz.Resource{Type: metadata.ACLTopic, Name: name}).Allowed &&
-				!a.Decide(old, c, metadata.OpRead, authz.Resource{Type: metadata.ACLTopic, Name: former}).Allowed
-		}) {
-			readers = append(readers, principal)
-		}
-	}
-	return readers
 }
 
 // planSeeks lists the saved offsets of groups in the topics, within the offsets that return.
