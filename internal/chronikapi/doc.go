@@ -22,7 +22,8 @@
 //
 // Files: keys.go (the table of APIs), keys_gen.go (generated from it by keys_test.go), wire.go (encoding and decoding of fields),
 // reason.go (why a change was made), all_mechanisms.go (a tag for changes of users), node_info.go, certificates.go, outline.go and trouble*.go (parts of it),
-// visibility.go (what lists leave out), commit_age.go (a tag for offsets), node_stats.go, latency.go, get_image.go,
+// visibility.go (what lists leave out), commit_age.go (a tag for offsets), replication_factor.go (one for topics),
+// node_stats.go, latency.go, get_image.go,
 // partition_checksum.go, add_node.go, cordon_node.go, start_operation.go, describe_operations.go, healing.go, cancel_operation.go,
 // describe_trash.go, restore_topic.go, purge_topics.go, rollback.go, change_security.go, elect_unclean.go, create_mirror.go,
 // describe_mirrors.go, mirror_status.go (its parts), change_mirror.go, cut_over_mirror.go, describe_backups.go, manage_backup.go,

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
@@ -55,7 +56,26 @@ func (s *Server) handleMetadata(r *request, req *kmsg.MetadataRequest) kmsg.Resp
 	for i := range req.Topics {
 		resp.Topics = append(resp.Topics, s.namedTopic(r, im, &req.Topics[i], req.IncludeTopicAuthorizedOperations, created))
 	}
+	if chronikapi.AsksForReplicationFactors(req) {
+		addReplicationFactors(im, resp.Topics)
+	}
 	return resp
+}
+
+// addReplicationFactors adds how many replicas the topics have once their moves have ended.
+func addReplicationFactors(im *metadata.Image, topics []kmsg.MetadataResponseTopic) {
+	for i := range topics {
+		if topics[i].ErrorCode != 0 || topics[i].Topic == nil {
+			continue
+		}
+		if t := im.ClientTopic(*topics[i].Topic); t != nil {
+			var f chronikapi.ReplicationFactor
+			for _, p := range t.Partitions {
+				f.Include(len(p.TargetReplicas()))
+			}
+			chronikapi.SetReplicationFactor(&topics[i], f)
+		}
+	}
 }
 
 // autoCreate creates the named topics that do not exist and may be created. It returns the outcome for each of them.

@@ -40,9 +40,8 @@ func (r *run) prepareTopic(ctx context.Context) error {
 	}
 	r.topicID = uuid.UUID(topics[r.topic].ID)
 	r.partitions = len(topics[r.topic].Partitions)
-	for _, p := range topics[r.topic].Partitions {
-		r.replicas = max(r.replicas, len(p.Replicas))
-	}
+	factors, _ := r.meta.ReplicationFactors(ctx, topics) // without the moves, it counts the replicas that are listed
+	r.replicas = int(factors[r.topic].Most)
 	r.startOffsets, err = r.endOffsets(ctx)
 	return err
 }

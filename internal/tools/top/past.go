@@ -22,8 +22,9 @@ func statusAt(im *metadata.Image) *health.Status {
 	}
 	for t := range im.ClientTopics() {
 		for i, p := range t.Partitions {
-			f.MinISR[t.Name] = im.MinISR(t.Name, len(p.Replicas))
-			f.Partitions = append(f.Partitions, health.Partition{Topic: t.Name, Partition: int32(i), Internal: t.Internal, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR})
+			f.MinISR[t.Name] = im.MinISR(t.Name, len(p.OriginalReplicas()))
+			f.Partitions = append(f.Partitions, health.Partition{Topic: t.Name, Partition: int32(i), Internal: t.Internal, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR,
+				Adding: p.Adding})
 		}
 	}
 	s := health.Judge(f)

@@ -112,7 +112,7 @@ func (m *model) selectTopics() []topicRow {
 		for n < len(all) && all[n].Topic == all[0].Topic {
 			n++
 		}
-		r := topicRow{TopicRate: *m.ratesOf(all[0].Topic), replicas: len(all[0].Replicas), worst: fine}
+		r := topicRow{TopicRate: *m.ratesOf(all[0].Topic), replicas: len(all[0].Replicas) - len(all[0].Adding), worst: fine}
 		r.Partitions, r.Internal = n, all[0].Internal
 		for i := range all[:n] {
 			switch x := troubleOf(&all[i]); {

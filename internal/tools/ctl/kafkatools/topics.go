@@ -135,7 +135,7 @@ func describeTopics(ctx context.Context, c *call, client *metaclient.Client, nam
 		slices.Sort(set)
 		if !under && !unavailable && len(t.Partitions) > 0 {
 			fmt.Fprintf(c.Out, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n", name, uuid.UUID(t.TopicID),
-				len(t.Partitions), len(t.Partitions[0].Replicas), cli.Printable(strings.Join(set, ",")))
+				len(t.Partitions), replicationFactor(ctx, client, name, &t.Partitions[0]), cli.Printable(strings.Join(set, ",")))
 		}
 		for _, p := range t.Partitions {
 			if !under && !unavailable || under && len(p.ISR) < len(p.Replicas) || unavailable && p.LeaderID < 0 {
@@ -164,6 +164,14 @@ func describePartitions(ctx context.Context, client *metaclient.Client, name str
 		}
 		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: name, Partition: resp.NextCursor.Partition}
 	}
+}
+
+// replicationFactor returns that of a partition. While it moves, it lists its old and new replicas.
+func replicationFactor(ctx context.Context, client *metaclient.Client, topic string, p *kmsg.DescribeTopicPartitionsResponseTopicPartition) int32 {
+	partitions := kadm.PartitionDetails{p.Partition: {Replicas: p.Replicas, ISR: p.ISR}}
+	// Kafka's tool also counts the listed replicas if it cannot read the moves.
+	factors, _ := client.ReplicationFactors(ctx, kadm.TopicDetails{topic: {Partitions: partitions}})
+	return factors[topic].Fewest
 }
 
 func ids(nodes []int32) string {

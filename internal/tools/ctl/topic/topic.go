@@ -95,12 +95,14 @@ func ListTopics(ctx context.Context, c *metaclient.Client, patterns []string, in
 	}
 	sizes, tiered := topicSizes(ctx, c)
 	mirrors := readMirrors(ctx, c, all)
+	factors, _ := c.ReplicationFactors(ctx, all) // without the moves, it shows the replicas that are listed
 	rows := []topicRow{}
 	for _, t := range all.Sorted() {
 		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) || t.IsInternal && !internal && len(patterns) == 0 || !command.MatchesAny(t.Topic, patterns) {
 			continue
 		}
 		row := newTopicRow(t, sizes)
+		row.ReplicationFactor = int(factors[t.Topic].Most)
 		row.Mirror, row.Tiered = mirrors[t.Topic], tiered[t.Topic]
 		rows = append(rows, row)
 	}
@@ -118,7 +120,6 @@ func newTopicRow(t kadm.TopicDetail, sizes map[command.PartitionID]int64) topicR
 		} else {
 			r.BytesIncomplete = true
 		}
-		r.ReplicationFactor = max(r.ReplicationFactor, len(p.Replicas))
 		h := health.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR}
 		h.Assess(health.AnyNode, -1)
 		if h.UnderReplicated {
