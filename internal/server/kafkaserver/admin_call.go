@@ -2,11 +2,14 @@ package kafkaserver
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/server/wire"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -72,11 +75,26 @@ func registerAdmin[Q any, P interface {
 				}
 				return err
 			},
-			render: func(err error) kmsg.Response { return render(h, req, results, err) },
+			render: func(err error) kmsg.Response {
+				if errors.Is(err, metalog.ErrUnknownOutcome) && readOnly(req) {
+					err = unansweredRead{}
+				}
+				return render(h, req, results, err)
+			},
 		}, nil
 	}
 	add(a)
 }
+
+// unansweredRead replaces metalog.ErrUnknownOutcome for a request that changes nothing.
+type unansweredRead struct{}
+
+func (unansweredRead) Error() string {
+	return "The controller stopped, was replaced or lost its majority before it answered. Nothing was changed."
+}
+
+// Unwrap returns Kafka's error.
+func (unansweredRead) Unwrap() error { return kerr.RequestTimedOut }
 
 // readOnly reports whether a request to the controller changes nothing.
 func readOnly(req kmsg.Request) bool {
@@ -88,6 +106,8 @@ func readOnly(req kmsg.Request) bool {
 	case *kmsg.AlterConfigsRequest:
 		return r.ValidateOnly
 	case *kmsg.IncrementalAlterConfigsRequest:
+		return r.ValidateOnly
+	case *kmsg.AlterClientQuotasRequest:
 		return r.ValidateOnly
 	case *kmsg.UpdateFeaturesRequest:
 		return r.ValidateOnly
@@ -111,6 +131,8 @@ func readOnly(req kmsg.Request) bool {
 		return r.ValidateOnly
 	case *chronikapi.CutOverMirrorRequest:
 		return r.ValidateOnly
+	case *chronikapi.RestoreBackupRequest:
+		return r.Action == chronikapi.RestorePlan || r.Action == chronikapi.RestorePlanTopics || r.Action == chronikapi.RestoreDescribe
 	case *kmsg.DescribeQuorumRequest, *chronikapi.DescribeOperationsRequest, *chronikapi.DescribeTrashRequest, *chronikapi.DescribeMirrorsRequest,
 		*chronikapi.DescribeBackupsRequest:
 		return true
