@@ -42,6 +42,9 @@ func settingsRight(op metadata.ACLOperation, r metadata.Resource) right {
 
 func (p *applyPlan) require(r right) error { return p.permit(r.op, r.resource, r.name, false) }
 
+// has reports whether the user has a right, without logging a denial.
+func (p *applyPlan) has(r right) bool { return p.permit(r.op, r.resource, r.name, true) == nil }
+
 // take adds steps that need a right. drafted is the outcome of drafting their events. A plan only marks the steps that the user may not take,
 // so that a reader can look for drift. It does not show that user a refusal, which may name something else.
 func (p *applyPlan) take(r right, drafted error, topic uuid.UUID, steps ...chronikapi.ApplyStep) error {
@@ -97,11 +100,8 @@ func (p *applyPlan) prunes(kind, name string) bool {
 	return slices.ContainsFunc(p.req.Prune, func(s chronikapi.ApplyScope) bool { return s.Kind == kind && strings.HasPrefix(name, s.Prefix) })
 }
 
-// wanted validates and normalizes the listed settings of a resource, which the user must be allowed to read.
+// wanted validates and normalizes the listed settings of a resource.
 func (p *applyPlan) wanted(r metadata.Resource, listed []chronikapi.ApplyValue) (map[string]string, error) {
-	if err := p.require(settingsRight(metadata.OpDescribeConfigs, r)); err != nil {
-		return nil, err
-	}
 	values := map[string]string{}
 	for _, v := range listed {
 		value, err := normalize(r, v.Name, v.Value)
@@ -154,6 +154,9 @@ func (p *applyPlan) settings() error {
 			return locate(chronikapi.ApplySettings, i, refuse(ErrInvalidRequest, "Each broker, group or quota must appear at most once, and nothing else: %s %q", s.Type, s.Name))
 		}
 		listed[r] = true
+		if err := p.require(settingsRight(metadata.OpDescribeConfigs, r)); err != nil {
+			return locate(chronikapi.ApplySettings, i, err)
+		}
 		want, err := p.wanted(r, s.Settings)
 		if err == nil {
 			err = p.alter(r, uuid.UUID{}, want)
@@ -206,11 +209,47 @@ func (p *applyPlan) topics() error {
 	return nil
 }
 
+// checkListable returns an error unless the user may have a topic in a description.
+//
+// A new topic needs only the right to create it, with which CreateTopics also reveals whether it
+// exists. Otherwise the user must be allowed to read what the description is compared with. A user
+// who may neither create nor describe the topic gets the same error whether or not it exists.
+func (p *applyPlan) checkListable(name string) error {
+	create, describeConfigs := topicRight(metadata.OpCreate, name), topicRight(metadata.OpDescribeConfigs, name)
+	isNew := p.now.ClientTopic(name) == nil
+	if isNew && p.has(create) {
+		return nil
+	}
+	if err := p.require(topicRight(metadata.OpDescribe, name)); err != nil {
+		return err
+	}
+	if isNew && !p.has(describeConfigs) {
+		return p.require(create)
+	}
+	return p.require(describeConfigs)
+}
+
+// keepCopied adds the settings that a mirror maintains to the wanted ones, unless they are listed.
+// A copy stores even the values that its source inherits, which a description of the source lacks.
+func (p *applyPlan) keepCopied(t *metadata.Topic, want map[string]string) {
+	if !t.ReadOnly() {
+		return
+	}
+	own := p.now.Config(metadata.ResourceTopic, t.Name)
+	isTiered := own[config.RemoteStorageEnable] == "true" // which a mirror sets without its source
+	for name, value := range own {
+		ofTiering := isTiered && (name == config.RemoteStorageEnable || name == config.LocalRetentionBytes)
+		if _, listed := want[name]; !listed && (metadata.IsCopiedSetting(name) || ofTiering) {
+			want[name] = value
+		}
+	}
+}
+
 func (p *applyPlan) topic(in *chronikapi.ApplyTopic) error {
 	if err := metadata.CheckTopicName(in.Name); err != nil {
 		return refuse(ErrInvalidTopic, "%s", err)
 	}
-	if err := p.require(topicRight(metadata.OpDescribe, in.Name)); err != nil {
+	if err := p.checkListable(in.Name); err != nil {
 		return err
 	}
 	r, t := metadata.Resource{Type: metadata.ResourceTopic, Name: in.Name}, p.now.ClientTopic(in.Name)
@@ -225,6 +264,7 @@ func (p *applyPlan) topic(in *chronikapi.ApplyTopic) error {
 	case t == nil:
 		return p.createTopic(in, want)
 	}
+	p.keepCopied(t, want)
 	if err := p.alter(r, t.ID, want); err != nil {
 		return err
 	}
@@ -257,13 +297,28 @@ func (p *applyPlan) createTopic(in *chronikapi.ApplyTopic, settings map[string]s
 	var r TopicResult
 	err := p.rb.topics.createTopic(p.d, &n, false, &r)
 	p.partitions += int(r.Partitions)
-	unit := "partitions"
-	if r.Partitions == 1 {
-		unit = "partition"
+	partitions, replicas := in.Partitions, in.ReplicationFactor
+	if p.has(topicRight(metadata.OpDescribeConfigs, in.Name)) { // as in CreateTopics, only then are the defaults shown
+		partitions, replicas = r.Partitions, r.ReplicationFactor
 	}
-	text = fmt.Sprintf("%d %s, replication factor %d%s", r.Partitions, unit, r.ReplicationFactor, text)
+	text = describeCounts(partitions, replicas) + text
 	return p.take(topicRight(metadata.OpCreate, in.Name), err, uuid.UUID{},
 		chronikapi.ApplyStep{Kind: chronikapi.StepCreateTopic, Entity: topicEntity(in.Name), Field: "name", After: someText(text), Reason: r.Warning})
+}
+
+// describeCounts describes the partitions and replicas of a new topic. 0 stands for the default.
+func describeCounts(partitions, replicas int32) string {
+	text := fmt.Sprintf("%d partitions", partitions)
+	switch partitions {
+	case 0:
+		text = "default partitions"
+	case 1:
+		text = "1 partition"
+	}
+	if replicas == 0 {
+		return text + ", default replication factor"
+	}
+	return fmt.Sprintf("%s, replication factor %d", text, replicas)
 }
 
 // acls creates the listed ACLs, and deletes the others in a scope. ACLs that a mirror maintains stay its own.

@@ -253,3 +253,15 @@ func TestApplyLimits(t *testing.T) {
 		t.Errorf("%d partitions after the rollback", n)
 	}
 }
+
+// A description of a mirror's source lacks what the topics inherit there, which the copies store.
+func TestApplyBesideAMirror(t *testing.T) {
+	m, _ := mirrorCluster(t, 1)
+	m.copy("orders", map[string]string{config.RetentionMs: "5000", config.SegmentMs: "70000"})
+	expect(t, "local setting", m.set("orders", config.MinInsyncReplicas, "1"), nil)
+	req := &chronikapi.ApplyRequest{Topics: []chronikapi.ApplyTopic{listedTopic("orders", 2, 1, config.RetentionMs, "5000")}}
+	wantSteps(t, planApply(t, m.Controller, req), "setting config/topic/orders min.insync.replicas 1> safe/safe")
+	req.Topics[0] = listedTopic("orders", 2, 1, config.RetentionMs, "6000")
+	_, err := m.Applies.Apply(t.Context(), req, anybody)
+	expect(t, "another value", err, ErrMirrorReadOnly)
+}

@@ -2,12 +2,16 @@ package kafkaserver
 
 import (
 	"errors"
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
+	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/authz"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A reader gets the plan, with the steps marked. Only a user with the right of the single request can take them.
@@ -96,6 +100,59 @@ func TestApplyHonorsDenialsOfAliases(t *testing.T) {
 		v := s.guard.accessFor(chronikapi.Apply, authz.Client{Principal: "User:main", Aliases: []string{"User:alias"}}).verdictOn(&chronikapi.ApplyRequest{})
 		if errors.As(v.err, new(*denial)) != (denied == "User:alias") {
 			t.Errorf("after denying %s: %v", denied, v.err)
+		}
+	}
+}
+
+func TestApplyCreatesWithTheRightToCreate(t *testing.T) {
+	s := adminServer(t, secured("User:root"))
+	s.createFor(t, "hidden")
+	plan := func(rights, name string) (*chronikapi.ApplyResponse, error) {
+		req := &chronikapi.ApplyRequest{Topics: []chronikapi.ApplyTopic{{Name: name}}, ValidateOnly: true}
+		return s.operator.apply(clientContext(t, s.grant(t, rights)), req)
+	}
+	for rights, want := range map[string]string{
+		"create new":                  "default partitions, default replication factor",
+		"create cluster":              "default partitions, default replication factor",
+		"create,describe-configs new": "1 partition, replication factor 1",
+	} {
+		if r, err := plan(rights, "new"); err != nil || r.Steps[0].Denied != "" || r.Steps[0].After.Text != want {
+			t.Errorf("%s: %+v, %v", rights, r, err)
+		}
+	}
+	for _, tt := range []struct {
+		rights, name string
+		missing      metadata.ACLOperation
+	}{
+		{"create hidden", "hidden", metadata.OpDescribe},
+		{"create,write hidden", "hidden", metadata.OpDescribeConfigs},
+		{"write new", "new", metadata.OpCreate},
+		{"create other", "hidden", metadata.OpDescribe},
+		{"create other", "new", metadata.OpDescribe},
+	} {
+		var denied *denial
+		if _, err := plan(tt.rights, tt.name); !errors.As(err, &denied) || denied.op != tt.missing {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+}
+
+func TestUnansweredDryRunsHaveChangedNothing(t *testing.T) {
+	s := adminServer(t, nil)
+	for req, want := range map[kmsg.Request]string{
+		&chronikapi.ApplyRequest{ValidateOnly: true}:                           "Nothing was changed",
+		&chronikapi.RollbackRequest{ValidateOnly: true}:                        "Nothing was changed",
+		&chronikapi.RestoreBackupRequest{Action: chronikapi.RestorePlanTopics}: "Nothing was changed",
+		&chronikapi.ApplyRequest{}:                                             "may have been made",
+	} {
+		call, err := lookup(req.Key(), 0).admin(s, 0, req.AppendTo(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp := reflect.ValueOf(call.render(metalog.ErrUnknownOutcome)).Elem()
+		wantCode(t, want, int16(resp.FieldByName("ErrorCode").Int()), kerr.RequestTimedOut)
+		if message := resp.FieldByName("ErrorMessage").String(); !strings.Contains(message, want) {
+			t.Errorf("%+v: %s", req, message)
 		}
 	}
 }
