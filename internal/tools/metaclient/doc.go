@@ -23,5 +23,6 @@
 // Groups: groups.go, group_types.go (listing), group_describe.go, lag.go, share_offsets.go, share_starts.go; share_reader.go, share_member.go and
 // share_batch.go read as a member of a share group.
 // other_cluster.go finds the source of a mirror. store.go reads the state of the object store.
+// permissions.go finds out whether the user may run a suggested command.
 // visibility.go finds out what lists leave out. toml.go reads the files of profiles and nodes, marked_password.go password files with a byte order mark.
 package metaclient

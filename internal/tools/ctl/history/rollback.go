@@ -127,6 +127,7 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 	if err := confirmRollback(ctx, app, c, o, view); err != nil {
 		return err
 	}
+	mayRestore := len(c.Unrestorable(ctx, p.Plan.topics(metadata.UndoDelete))) == 0
 	done, err := requestRollback(ctx, app, c, p, o.allow, false)
 	if err != nil {
 		return outdated(err, o)
@@ -136,6 +137,9 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 		app.Hintf("a redo does not bring back records that have been deleted by then")
 	}
 	text := fmt.Sprintf("● undone in one step, offset %d.     to redo it: %s", done.First, view.redo(done.First))
+	if !mayRestore || !c.MayRollBack(ctx, p.Plan.topics(metadata.UndoRestore, metadata.UndoRecreate)) {
+		text = fmt.Sprintf("● undone in one step, offset %d.     redoing it needs permissions that you lack", done.First)
+	}
 	if final {
 		text = fmt.Sprintf("● undone in one step, offset %d.     the trash does not keep all deleted topics, so there is no full redo", done.First)
 	}
@@ -145,14 +149,19 @@ func rollBack(ctx context.Context, app *cli.App, o *rollbackOptions) error {
 	return cli.SilentExit(cli.ExitPartial)
 }
 
-// warnOfFinalDeletes names the topics of a plan that the trash would not keep (F11), and reports whether there is one.
-func warnOfFinalDeletes(parent context.Context, app *cli.App, c *metaclient.Client, plan *rollbackDoc) bool {
-	var names []string
-	for i := range plan.Steps {
-		if s := &plan.Steps[i]; s.Kind == string(metadata.UndoDelete) {
+// topics returns the topics of the steps of some kinds.
+func (d *rollbackDoc) topics(kinds ...metadata.UndoKind) (names []string) {
+	for i := range d.Steps {
+		if s := &d.Steps[i]; slices.Contains(kinds, metadata.UndoKind(s.Kind)) {
 			names = append(names, nameOnly(s.Entity))
 		}
 	}
+	return names
+}
+
+// warnOfFinalDeletes names the topics of a plan that the trash would not keep (F11), and reports whether there is one.
+func warnOfFinalDeletes(parent context.Context, app *cli.App, c *metaclient.Client, plan *rollbackDoc) bool {
+	names := plan.topics(metadata.UndoDelete)
 	if len(names) == 0 {
 		return false
 	}

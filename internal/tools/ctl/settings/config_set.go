@@ -253,7 +253,7 @@ func applyConfigs(ctx context.Context, app *cli.App, c *metaclient.Client, out *
 		}
 	case failed == 0 && !validateOnly:
 		undo := ""
-		if _, _, err := c.LogBounds(ctx); err == nil { // other products have no history
+		if _, _, err := c.LogBounds(ctx); err == nil && c.MayRollBack(ctx, nil) { // other products have no history
 			undo = "chronikctl rollback --undo FIRST..LAST   (chronikctl metadata history 'config/*' shows the offsets)"
 		}
 		for _, line := range undoLines(rows, undo) {

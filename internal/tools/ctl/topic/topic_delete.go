@@ -3,6 +3,7 @@ package topic
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -148,6 +149,7 @@ func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client,
 	defer cancel()
 	names := topics.Names()
 	slices.Sort(names)
+	unrestorable := c.Unrestorable(ctx, slices.Sorted(maps.Keys(keep)))
 	resp, err := c.Admin().DeleteTopics(ctx, names...)
 	if err != nil {
 		return metaclient.Explain("delete "+strings.Join(names, ", "), err)
@@ -163,7 +165,11 @@ func deleteConfirmed(parent context.Context, app *cli.App, c *metaclient.Client,
 		default:
 			detail := cli.Plural(len(topics[n].Partitions), "partition")
 			if keep[n] > 0 {
-				detail += fmt.Sprintf("; until %s: %s", app.Now().Add(keep[n]).Format("2006-01-02 15:04"), cli.Ctl("topic restore", n))
+				restore := cli.Ctl("topic restore", n).String()
+				if unrestorable[n] {
+					restore = "a user who may create it can restore it"
+				}
+				detail += fmt.Sprintf("; until %s: %s", app.Now().Add(keep[n]).Format("2006-01-02 15:04"), restore)
 			}
 			results = append(results, command.ItemResult{Name: n, Result: "deleted", Detail: detail})
 		}
