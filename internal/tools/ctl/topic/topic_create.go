@@ -75,7 +75,7 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 		return cli.Usagef("the topic name must not be empty")
 	}
 	if o.like != "" {
-		if err := o.takeFromSource(ctx, c, configs); err != nil {
+		if err := o.takeFromSource(ctx, app, c, configs); err != nil {
 			return err
 		}
 	}
@@ -94,7 +94,11 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 	}
 	results := make([]command.ItemResult, 0, len(names))
 	warned := map[string]bool{}
+	var created []string
 	for _, n := range names {
+		if r, answered := resp[n]; answered && r.Err == nil {
+			created = append(created, n)
+		}
 		if r := resp[n]; r.Err == nil && strings.HasPrefix(r.ErrMessage, "warning: ") && !warned[r.ErrMessage] {
 			warned[r.ErrMessage] = true
 			app.Hintf("%s   (chronikctl status)", r.ErrMessage)
@@ -108,6 +112,7 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 			}
 		}
 	}
+	command.NoteTrashed(ctx, app, c, created, !o.dryRun)
 	if o.dryRun {
 		app.Hintf("dry run: nothing was created")
 	}
@@ -115,13 +120,21 @@ func createTopics(ctx context.Context, app *cli.App, c *metaclient.Client, o cre
 }
 
 // takeFromSource fills in what the flags leave open from the topic of --like, without the throttles of its moves.
-func (o *createOptions) takeFromSource(ctx context.Context, c *metaclient.Client, configs map[string]*string) error {
+func (o *createOptions) takeFromSource(ctx context.Context, app *cli.App, c *metaclient.Client, configs map[string]*string) error {
 	found, err := c.RequireTopics(ctx, o.like)
 	if err != nil {
 		return err
 	}
-	source := found[o.like].Partitions
-	o.partitions, o.replication = cmp.Or(max(o.partitions, 0), int32(len(source))), cmp.Or(max(o.replication, 0), int16(source.NumReplicas()))
+	if o.partitions < 0 {
+		o.partitions = int32(len(found[o.like].Partitions))
+	}
+	if o.replication < 0 {
+		factors, err := c.ReplicationFactors(ctx, found)
+		if err != nil {
+			app.Hintf("warning: if %s is moving, the new topic gets too many replicas; -r sets their number: %s", o.like, err.Error())
+		}
+		o.replication = int16(factors[o.like].Fewest)
+	}
 	all, err := c.Admin().DescribeTopicConfigs(ctx, o.like)
 	for _, resource := range all {
 		err = cmp.Or(err, resource.Err)
@@ -143,8 +156,14 @@ func differences(ctx context.Context, c *metaclient.Client, name string, o creat
 	if n := len(topics[name].Partitions); o.partitions > 0 && n != int(o.partitions) {
 		found = append(found, fmt.Sprintf("%s, not %d", cli.Plural(n, "partition"), o.partitions))
 	}
-	if n := len(topics[name].Partitions[0].Replicas); o.replication > 0 && n != int(o.replication) {
-		found = append(found, fmt.Sprintf("%s, not %d", cli.Plural(n, "replica"), o.replication))
+	if o.replication > 0 {
+		factors, err := c.ReplicationFactors(ctx, topics)
+		if err != nil {
+			return nil, err
+		}
+		if n := int(factors[name].Fewest); n != int(o.replication) {
+			found = append(found, fmt.Sprintf("%s, not %d", cli.Plural(n, "replica"), o.replication))
+		}
 	}
 	if len(configs) == 0 {
 		return found, nil
