@@ -2,8 +2,10 @@ package ctl
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -80,5 +82,62 @@ func TestCreateSaysWhatExists(t *testing.T) {
 	r := sh.run(t, "acl", "create", "anna", "read,write", "orders", "--dry-run")
 	if strings.Count(r.out, "would be created") != 1 || strings.Count(r.out, "exists") != 1 || strings.Contains(sh.run(t, "acl", "list").out, "read") {
 		t.Errorf("acl create --dry-run: %+v", r)
+	}
+}
+
+// Kafka has ACLs for which apply would refuse the whole file.
+func TestExportLeavesOutTwoPhaseCommit(t *testing.T) {
+	cl, sh := newShell(t)
+	cl.ControlKey(int16(kmsg.DescribeACLs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		acl := kmsg.DescribeACLsResponseResourceACL{Principal: "User:a", Host: "*", PermissionType: kmsg.ACLPermissionTypeAllow}
+		write, twoPhase := acl, acl
+		write.Operation, twoPhase.Operation = kmsg.ACLOperationWrite, 15
+		resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
+		resp.Resources = []kmsg.DescribeACLsResponseResource{{ResourceType: kmsg.ACLResourceTypeTransactionalId, ResourceName: "pay",
+			ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, ACLs: []kmsg.DescribeACLsResponseResourceACL{write, twoPhase}}}
+		return resp, nil, true
+	})
+	r := sh.run(t, "export", "--only", "acls")
+	named := strings.HasPrefix(r.out, `# left out: the ACL "allow a two-phase-commit on txn/pay"`)
+	if !named || strings.Count(r.out, "operation: ") != 1 {
+		t.Errorf("%+v", r)
+	}
+}
+
+// Kafka reports moves only in ListPartitionReassignments.
+func TestExportFromKafkaDuringAMove(t *testing.T) {
+	cl, sh := newShell(t, kfake.SeedTopics(1, "orders"))
+	known, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), clientOf(t, sh).Kafka())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &known.Topics[0].Partitions[0]
+	p.Replicas, p.ISR = []int32{p.Leader, 7, 8}, []int32{p.Leader, 7}
+	cl.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := *known
+		resp.Version = req.GetVersion()
+		return &resp, nil, true
+	})
+	var denied atomic.Bool
+	cl.ControlKey(int16(kmsg.ListPartitionReassignments), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cl.KeepControl()
+		resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+		if denied.Load() {
+			resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+			return resp, nil, true
+		}
+		move := kmsg.ListPartitionReassignmentsResponseTopicPartition{Replicas: p.Replicas,
+			AddingReplicas: []int32{8}, RemovingReplicas: []int32{7}}
+		resp.Topics = []kmsg.ListPartitionReassignmentsResponseTopic{
+			{Topic: "orders", Partitions: []kmsg.ListPartitionReassignmentsResponseTopicPartition{move}}}
+		return resp, nil, true
+	})
+	if r := sh.run(t, "export", "--only", "topics"); !strings.Contains(r.out, "replicationFactor: 2") {
+		t.Errorf("%+v", r)
+	}
+	denied.Store(true)
+	if r := sh.run(t, "export", "--only", "topics"); !strings.Contains(r.out, "a replicationFactor may be too high") {
+		t.Errorf("without the permission: %+v", r)
 	}
 }

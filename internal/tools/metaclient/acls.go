@@ -38,7 +38,7 @@ func (c *Client) ACLs(ctx context.Context) ([]metadata.ACL, error) {
 	for _, r := range resp.Resources {
 		p := metadata.ACLPattern{Resource: term[metadata.ACLResource](r.ResourceType), Type: term[metadata.PatternType](r.ResourcePatternType), Name: r.ResourceName}
 		for _, a := range r.ACLs {
-			all = append(all, metadata.ACL{ACLPattern: p, ACLEntry: metadata.ACLEntry{Principal: a.Principal, Host: a.Host, Operation: term[metadata.ACLOperation](a.Operation),
+			all = append(all, metadata.ACL{ACLPattern: p, ACLEntry: metadata.ACLEntry{Principal: a.Principal, Host: a.Host, Operation: operationTerm(a.Operation),
 				Permission: term[metadata.Permission](a.PermissionType)}})
 		}
 	}
@@ -104,11 +104,27 @@ func term[T ~string](v interface{ String() string }) T {
 	return T(strings.ReplaceAll(strings.ToLower(v.String()), "_", "-"))
 }
 
+// Kafka 4.1 has added this operation. Neither Chronik nor the client library has it.
+const (
+	twoPhaseCommit     metadata.ACLOperation = "two-phase-commit"
+	twoPhaseCommitCode kmsg.ACLOperation     = 15
+)
+
+func operationTerm(code kmsg.ACLOperation) metadata.ACLOperation {
+	if code == twoPhaseCommitCode {
+		return twoPhaseCommit
+	}
+	return term[metadata.ACLOperation](code)
+}
+
 // aclCodes is the reverse of term. Terms unknown to Kafka get the code 0, which the cluster refuses.
 func aclCodes(a *metadata.ACL) (r kmsg.ACLResourceType, p kmsg.ACLResourcePatternType, op kmsg.ACLOperation, permission kmsg.ACLPermissionType) {
 	r, _ = kmsg.ParseACLResourceType(string(a.Resource))
 	p, _ = kmsg.ParseACLResourcePatternType(string(a.Type))
 	op, _ = kmsg.ParseACLOperation(string(a.Operation))
+	if a.Operation == twoPhaseCommit {
+		op = twoPhaseCommitCode
+	}
 	permission, _ = kmsg.ParseACLPermissionType(string(a.Permission))
 	return r, p, op, permission
 }

@@ -35,6 +35,7 @@ func NewApplyCommand(app *cli.App) *cobra.Command {
 		Long: `Make topics, settings, ACLs and quotas match a YAML file such as chronikctl export prints; - is standard input. This needs Chronik.
 
   cluster: {log.retention.ms: 3d}
+  topicDefaults: {retention.bytes: 100GiB}   # retention and compaction of the listed topics, unless they or cluster set it
   topics: [{name: orders, partitions: 12, replicationFactor: 3, settings: {retention.ms: 7d}}]
   acls: [{principal: "User:anna", operation: read, resource: topic, name: log-, pattern: prefixed}]   # also permission, host
   quotas: [{user: anna, clientId: <default>, limits: {producer_byte_rate: 10MiB}}]   # or address
@@ -42,6 +43,7 @@ func NewApplyCommand(app *cli.App) *cobra.Command {
 The command shows the plan and asks. All steps are one change, which is refused if the plan has changed meanwhile. A listed topic or
 quota loses the settings that the file does not give it; anything else is only deleted by --prune. Another replication factor and fewer
 partitions are reported, not applied (exit code 5). --dry-run exits with 10 if the cluster differs from the file.
+A value of topicDefaults is set on a topic only where the defaults of this cluster differ, or cannot be read.
 A file can have 16 MiB, 10,000 topics, 50,000 ACLs, and 10,000 quotas.`,
 		Example: "  chronikctl export | chronikctl apply - --dry-run\n  chronikctl export | chronikctl apply - --prune 'topic/log-*' --yes",
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), app, args[0]) },
@@ -76,10 +78,11 @@ func (o *applyOptions) read(name string, in io.Reader) (*file, error) {
 		switch kind += "s"; {
 		case !starred || strings.ContainsAny(prefix, "*?[") || kind != chronikapi.ApplyTopics && kind != chronikapi.ApplyACLs && scope != "quota/*":
 			return nil, cli.Usagef("--prune %s: must be topic/PREFIX*, acl/PREFIX* or quota/*", scope)
-		case len(f.seen) == 0:
-			f.fail(1, "the file lists nothing, so --prune would delete all of %s", scope)
+		case len(f.seen) == 0 && kind != chronikapi.ApplyQuotas: // such as the export of an empty cluster
+			f.fail(1, "the file lists nothing, so --prune would delete all of %s; for that, use chronikctl %s delete",
+				scope, strings.TrimSuffix(kind, "s"))
 		case f.node(f.top[kind], yaml.SequenceNode, kind).Kind == 0:
-			f.fail(f.top.line(kind, 1), "--prune %s needs a list of %s in the file; to delete all, write %[2]s: []", scope, kind)
+			f.fail(f.top.line(kind, 1), "--prune %s needs a list of %s in the file; to delete all, add %[2]s: []", scope, kind)
 		}
 		f.request.Prune = append(f.request.Prune, chronikapi.ApplyScope{Kind: kind, Prefix: prefix})
 	}
@@ -109,6 +112,11 @@ func (o *applyOptions) run(ctx context.Context, app *cli.App, name string) error
 	}
 	defer c.Close()
 	c.SetReason(o.reason)
+	reading, cancel := context.WithTimeout(ctx, app.Timeout+chronikapi.ApplyTime)
+	defer cancel()
+	if err := f.resolveDefaults(reading, c); err != nil {
+		return err
+	}
 	f.request.ValidateOnly = true
 	plan, err := f.send(ctx, app, c)
 	has := func(is func(chronikapi.ApplyStep) bool) bool { return slices.ContainsFunc(plan.Steps, is) }
@@ -118,6 +126,7 @@ func (o *applyOptions) run(ctx context.Context, app *cli.App, name string) error
 	case len(plan.Steps) == 0:
 		return o.print(app, plan, "the cluster matches the file", cli.ExitOK)
 	case o.change.DryRun:
+		command.NoteTrashed(ctx, app, c, topicsOf(plan, chronikapi.StepCreateTopic), false)
 		return o.print(app, plan, "dry run: nothing was changed", cli.ExitNo)
 	case !has(func(s chronikapi.ApplyStep) bool { return s.Kind != chronikapi.StepNone }):
 		return o.print(app, plan, "nothing was changed", cli.ExitPartial)
@@ -125,6 +134,8 @@ func (o *applyOptions) run(ctx context.Context, app *cli.App, name string) error
 	for _, line := range history.ApplyLines(plan.Steps, o.out.Format == cli.Wide) {
 		app.Hintf("%s", line)
 	}
+	created := topicsOf(plan, chronikapi.StepCreateTopic)
+	command.NoteTrashed(ctx, app, c, created, true)
 	word, lossy := "", has(func(s chronikapi.ApplyStep) bool { return s.Class == string(metadata.UndoLossy) })
 	switch {
 	case has(func(s chronikapi.ApplyStep) bool { return s.Denied != "" }):
@@ -139,6 +150,7 @@ func (o *applyOptions) run(ctx context.Context, app *cli.App, name string) error
 	if _, err := app.Confirm(o.change, "Apply these changes?", word); err != nil {
 		return err
 	}
+	mayRestore := len(c.Unrestorable(ctx, topicsOf(plan, chronikapi.StepDeleteTopic))) == 0
 	f.request.ValidateOnly, f.request.Digest, f.request.AllowLoss = false, plan.Digest, lossy
 	done, err := f.send(ctx, app, c)
 	if err != nil {
@@ -154,7 +166,21 @@ func (o *applyOptions) run(ctx context.Context, app *cli.App, name string) error
 	if done.First < 0 { // somebody else has taken the steps meanwhile
 		return o.print(app, done, "nothing was changed", code)
 	}
-	return o.print(app, done, fmt.Sprintf("● applied in one step, offset %d.     to undo it: %s", done.First, undo), code)
+	next := "undoing it needs permissions that you lack"
+	if mayRestore && c.MayRollBack(ctx, created) {
+		next = fmt.Sprintf("to undo it: %s", undo)
+	}
+	return o.print(app, done, fmt.Sprintf("● applied in one step, offset %d.     %s", done.First, next), code)
+}
+
+// topicsOf returns the topics of the steps of one kind.
+func topicsOf(plan *chronikapi.ApplyResponse, kind string) (names []string) {
+	for i := range plan.Steps {
+		if plan.Steps[i].Kind == kind {
+			names = append(names, strings.TrimPrefix(plan.Steps[i].Entity, "topic/"))
+		}
+	}
+	return names
 }
 
 // stepDoc is a step in documents. Command makes a change that apply only reports.

@@ -6,14 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
@@ -29,7 +32,8 @@ func NewExportCommand(app *cli.App) *cobra.Command {
 		Long: `Print topics, settings, ACLs and quotas as a YAML file for chronikctl apply. This also works against Kafka.
 
 Patterns select topics; --only topics leaves out the rest. The file has what is set on topics and the cluster, but no secrets, users, internal
-topics, replication throttles, or settings of nodes and groups. Its first lines name what else is left out. If a read fails, nothing is printed.`,
+topics, replication throttles, or settings of nodes and groups. Its first lines name what else is left out. If a read fails, nothing is printed.
+topicDefaults has the retention and compaction that the topics inherit; if the nodes disagree, the value that keeps most records.`,
 		Example:           "  chronikctl export > cluster.yaml\n  chronikctl export 'log-*' --only topics",
 		ValidArgsFunction: command.CompleteTopics(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -53,12 +57,15 @@ type export struct {
 	app      *cli.App
 	c        *metaclient.Client
 	patterns []string
-	omitted  string // the comments at the top of the file
+	omitted  strings.Builder // the comments at the top of the file
+
+	clusterSettings map[string]string // the cluster section, once it is read
+	defaults        map[string]any    // the topic defaults, once the topics are read
 }
 
 func (x *export) omit(format string, args ...any) {
 	x.app.Hintf("left out: "+format, args...)
-	x.omitted += "# left out: " + cli.Printable(fmt.Sprintf(format, args...)) + "\n"
+	x.omitted.WriteString("# left out: " + cli.Printable(fmt.Sprintf(format, args...)) + "\n")
 }
 
 func (x *export) print(ctx context.Context, only []string) error {
@@ -72,17 +79,31 @@ func (x *export) print(ctx context.Context, only []string) error {
 		if cli.ExitCode(err) == cli.ExitDenied && len(only) > 1 {
 			return &cli.Error{Code: cli.ExitDenied, Err: err, Next: "select what you may read with patterns or --only, such as --only topics"}
 		}
+		if err == nil && section == "topics" && len(x.defaults) > 0 {
+			err = encode(text, defaultsKey, x.defaults)
+		}
 		if err == nil && content != nil {
-			encoder := yaml.NewEncoder(text)
-			encoder.SetIndent(2)
-			err = cmp.Or(encoder.Encode(map[string]any{section: content}), encoder.Close())
+			err = encode(text, section, content)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	_, err := fmt.Fprint(x.app.Out, x.omitted, text)
+	_, err := fmt.Fprint(x.app.Out, x.omitted.String(), text)
 	return err
+}
+
+func encode(w io.Writer, key string, content any) error {
+	encoder := yaml.NewEncoder(w)
+	encoder.SetIndent(2)
+	return cmp.Or(encoder.Encode(map[string]any{key: content}), encoder.Close())
+}
+
+// noteLength warns of a list that one apply does not take.
+func (x *export) noteLength(what string, n, most int) {
+	if n > most {
+		x.app.Hintf("note: the file has %d %s, and one apply takes at most %d; apply it in parts", n, what, most)
+	}
 }
 
 // topic is a topic in a file.
@@ -93,25 +114,24 @@ type topic struct {
 	Settings          map[string]any `yaml:"settings,omitempty"`
 }
 
-// own returns the settings that are set on each resource itself.
-func (x *export) own(ctx context.Context, resources ...metaclient.Resource) ([]topic, error) {
-	configs, err := x.c.Configs(ctx, resources...)
-	all := make([]topic, len(configs))
-	for i, r := range configs {
-		all[i] = topic{Name: r.Resource.Topic, Settings: map[string]any{}}
-		for _, v := range r.Values {
-			switch s := config.BrokerSetting(v.Name); {
-			case !v.Own, v.Name == config.LeaderThrottledReplicas, v.Name == config.FollowerThrottledReplicas:
-			case v.Value == nil || cli.Secret(v.Name, *v.Value):
-				x.omit("%s of %s, which is secret", v.Name, r.Name)
-			case r.Resource.Cluster && (s == nil || s.ReadOnly):
-				x.omit("%s of the cluster, which apply cannot set", v.Name)
-			default:
-				all[i].Settings[v.Name] = scalar(*v.Value)
-			}
+// own returns the settings that are set on a resource itself. Another product may have settings of
+// topics for which apply would refuse the whole file.
+func (x *export) own(r *metaclient.ResourceConfig, isChronik bool) map[string]any {
+	own := map[string]any{}
+	for _, v := range r.Values {
+		switch s := config.BrokerSetting(v.Name); {
+		case !v.Own, v.Name == config.LeaderThrottledReplicas, v.Name == config.FollowerThrottledReplicas:
+		case v.Value == nil || cli.Secret(v.Name, *v.Value):
+			x.omit("%s of %s, which is secret", v.Name, r.Name)
+		case r.Resource.Cluster && (s == nil || s.ReadOnly):
+			x.omit("%s of the cluster, which apply cannot set", v.Name)
+		case !r.Resource.Cluster && !isChronik && config.TopicSetting(v.Name) == nil:
+			x.omit("%s=%s of %s, which Chronik does not have", v.Name, *v.Value, r.Name)
+		default:
+			own[v.Name] = scalar(*v.Value)
 		}
 	}
-	return all, err
+	return own
 }
 
 // scalar returns a value that is printed without quotes where that is possible.
@@ -123,11 +143,19 @@ func scalar(value string) any {
 }
 
 func (x *export) cluster(ctx context.Context) (any, error) {
-	all, err := x.own(ctx, metaclient.Resource{Cluster: true})
-	if err != nil || len(all[0].Settings) == 0 {
+	configs, err := x.c.Configs(ctx, metaclient.Resource{Cluster: true})
+	if err != nil {
 		return nil, err
 	}
-	return all[0].Settings, nil
+	own := x.own(&configs[0], false)
+	if len(own) == 0 {
+		return nil, nil
+	}
+	x.clusterSettings = map[string]string{}
+	for name := range own {
+		x.clusterSettings[name] = *configs[0].Value(name).Value
+	}
+	return own, nil
 }
 
 func (x *export) topics(ctx context.Context) (any, error) {
@@ -136,15 +164,21 @@ func (x *export) topics(ctx context.Context) (any, error) {
 		return nil, metaclient.Explain("list topics", err)
 	}
 	var resources []metaclient.Resource
+	selected := kadm.TopicDetails{}
 	for _, name := range command.SortedTopics(details) {
 		if command.MatchesAny(name, x.patterns) {
 			resources = append(resources, metaclient.Resource{Topic: name})
+			selected[name] = details[name]
 		}
 	}
 	for _, p := range x.patterns {
 		if !slices.ContainsFunc(resources, func(r metaclient.Resource) bool { ok, _ := path.Match(p, r.Topic); return ok }) {
 			return nil, cli.Failf("%s matches no topic that this user may describe", p).WithNext("chronikctl topic list")
 		}
+	}
+	factors, err := x.c.ReplicationFactors(ctx, selected)
+	if err != nil {
+		x.omit("moves of partitions, so a replicationFactor may be too high: %v", err)
 	}
 	v, known := x.c.Visibility(ctx)
 	if !known { // Kafka hides topics without saying so, unless it has no authorizer
@@ -154,15 +188,23 @@ func (x *export) topics(ctx context.Context) (any, error) {
 	if v.TopicsFiltered {
 		x.omit("any topics that this user may not describe")
 	}
-	all, err := x.own(ctx, resources...)
-	for i := range all {
-		t := &all[i]
-		t.Partitions = len(details[t.Name].Partitions)
-		for _, p := range details[t.Name].Partitions { // a partition has more replicas while it moves
-			t.ReplicationFactor = min(cmp.Or(t.ReplicationFactor, len(p.Replicas)), len(p.Replicas))
+	configs, err := x.c.Configs(ctx, resources...)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]topic, len(configs))
+	for i := range configs {
+		name := configs[i].Resource.Topic
+		all[i] = topic{
+			Name:              name,
+			Partitions:        len(details[name].Partitions),
+			ReplicationFactor: int(factors[name].Fewest),
+			Settings:          x.own(&configs[i], known),
 		}
 	}
-	return all, err
+	x.defaults = x.topicDefaults(ctx, configs)
+	x.noteLength("topics", len(all), chronikapi.MaxApplyTopics)
+	return all, nil
 }
 
 func (x *export) acls(ctx context.Context) (any, error) {
@@ -172,10 +214,20 @@ func (x *export) acls(ctx context.Context) (any, error) {
 		return nil, nil
 	}
 	var rows [][]string
+	var refused []string
 	for _, a := range all {
+		if err := a.Check(); err != nil { // apply would refuse the whole file
+			refused = append(refused, fmt.Sprintf("%q, which Chronik cannot store: %v", metaclient.ACLText(a), err))
+			continue
+		}
 		rows = append(rows, []string{"principal", a.Principal, "resource", string(a.Resource), "name", a.Name, "pattern", string(a.Type),
 			"operation", string(a.Operation), "permission", string(a.Permission), "host", a.Host})
 	}
+	slices.Sort(refused)
+	for _, text := range refused {
+		x.omit("the ACL %s", text)
+	}
+	x.noteLength("ACLs", len(rows), chronikapi.MaxApplyACLs)
 	slices.SortFunc(rows, slices.Compare)
 	list := []*yaml.Node{}
 	for _, row := range rows {
@@ -211,5 +263,6 @@ func (x *export) quotas(ctx context.Context) (any, error) {
 	slices.SortFunc(all, func(a, b quota) int {
 		return slices.Compare([]string{a.Address, a.User, a.ClientID}, []string{b.Address, b.User, b.ClientID})
 	})
+	x.noteLength("quotas", len(all), chronikapi.MaxApplySettings)
 	return all, metaclient.Explain("read the quotas", err)
 }

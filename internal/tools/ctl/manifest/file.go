@@ -25,7 +25,7 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/settings"
 )
 
-// sections are the keys of a file besides version.
+// sections are the keys of a file besides version and defaultsKey, which belongs to the topics.
 var sections = []string{"cluster", "topics", "acls", "quotas"}
 
 // place is where an entry of a request is in the file, with its settings.
@@ -41,6 +41,9 @@ type file struct {
 	top     fields
 	places  map[string][]place // for each list of the request
 	seen    map[any]int        // the lines of topics, ACLs and quota entities
+
+	cluster  map[string]string // the cluster section
+	defaults map[string]string // the topic defaults that the cluster section leaves open
 }
 
 // readFile reads and checks a file. The values of settings are left to the controller, whose release decides what is valid.
@@ -55,7 +58,9 @@ func readFile(name string, in io.Reader) (*file, error) {
 		return nil, cli.Failf("%s: %v", name, err)
 	}
 	f := &file{reader: reader{name: name, text: b}, places: map[string][]place{}, seen: map[any]int{}}
-	if f.top = f.mapping(f.document(), "the file", append([]string{"version"}, sections...)...); len(f.top) == 0 {
+	f.cluster, f.defaults = map[string]string{}, map[string]string{}
+	f.top = f.mapping(f.document(), "the file", slices.Concat([]string{"version"}, sections, []string{defaultsKey})...)
+	if len(f.top) == 0 {
 		f.fail(1, "the file is empty")
 	}
 	if v := f.word(f.top, "version", "1"); v != "1" {
@@ -64,7 +69,11 @@ func readFile(name string, in io.Reader) (*file, error) {
 	if own := f.mapping(f.top["cluster"], "cluster"); len(own) > 0 {
 		f.add(chronikapi.ApplySettings, metadata.ResourceBroker, place{f.top["cluster"].Line, own}, nil)
 		f.request.Settings = []chronikapi.ApplyResource{{Type: string(metadata.ResourceBroker), Settings: f.values(own)}}
+		for _, v := range f.request.Settings[0].Settings {
+			f.cluster[v.Name] = v.Value
+		}
 	}
+	f.readDefaults()
 	for i, read := range []func(*yaml.Node){f.topic, f.acl, f.quota} {
 		for _, n := range f.node(f.top[sections[i+1]], yaml.SequenceNode, sections[i+1]).Content {
 			if read(n); f.err != nil {
@@ -151,15 +160,14 @@ func (f *file) quota(n *yaml.Node) {
 	}
 }
 
-// maxFileBytes bounds a file, and its content with all aliases expanded.
-const maxFileBytes = 16 << 20
-
 // reader walks the nodes of a file. It keeps the first error, and returns zero values from then on.
 type reader struct {
 	name string // of the file
 	text []byte
 	read int // bytes of the nodes visited, which counts aliased ones each time
-	err  error
+	// visited counts those nodes.
+	visited int
+	err     error
 }
 
 func (r *reader) fail(line int, format string, args ...any) {
@@ -188,10 +196,16 @@ var syntaxError = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(unknown 
 
 // document returns the only document of the file, or nil if it has none.
 func (r *reader) document() (root *yaml.Node) {
-	lines := bytes.Split(r.text, []byte("\n"))
-	for i, line := range lines { // the library finds these too, but does not say where
+	r.checkSize(maxNodes)
+	if r.err != nil {
+		return nil
+	}
+	lines := 0
+	for line := range bytes.SplitSeq(r.text, []byte("\n")) { // the library finds these too, but does not say where
+		lines++
 		if !utf8.Valid(line) || bytes.ContainsFunc(line, func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\r' }) {
-			r.fail(i+1, "the line has a control character or is not UTF-8")
+			r.fail(lines, "the line has a control character or is not UTF-8")
+			break
 		}
 	}
 	for decoder := yaml.NewDecoder(bytes.NewReader(r.text)); r.err == nil; {
@@ -205,14 +219,25 @@ func (r *reader) document() (root *yaml.Node) {
 			if before, _, found := bytes.Cut(r.text, []byte("*"+m[3])); found && m[3] != "" {
 				line = bytes.Count(before, []byte("\n")) + 1
 			}
-			line = min(max(line, 1), len(lines))
+			line = min(max(line, 1), lines)
 			before := strings.Replace(textfile.Lookalike(r.text, line-1), "the line", "the line before", 1)
-			r.fail(line, "not valid YAML at or after %.40q: %s%s", lines[line-1], m[2], before)
+			r.fail(line, "not valid YAML at or after %.40q: %s%s", r.line(line), m[2], before)
 		case doc.Content[0].Tag == "!!null":
 		case root != nil:
 			r.fail(doc.Line, "a second document begins; the file must have only one")
 		default:
 			root = doc.Content[0]
+		}
+	}
+	return nil
+}
+
+// line returns the text of a line, counted from 1.
+func (r *reader) line(n int) []byte {
+	for line := range bytes.SplitSeq(r.text, []byte("\n")) {
+		n--
+		if n == 0 {
+			return line
 		}
 	}
 	return nil
@@ -229,7 +254,11 @@ func (r *reader) node(n *yaml.Node, kind yaml.Kind, what string) *yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	switch r.read += len(n.Value) + 1; {
+	r.read += len(n.Value) + 1
+	r.visited++
+	switch {
+	case r.visited > maxNodes:
+		r.fail(line, "aliases expand the file to too many keys and values for one apply")
 	case r.read > maxFileBytes:
 		r.fail(line, "aliases expand the file to more than %d MiB", maxFileBytes>>20)
 	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str":
@@ -255,7 +284,12 @@ func (f fields) line(key string, fallback int) int {
 // mapping returns the entries of a mapping, which may have only the known keys, or any if none is given.
 func (r *reader) mapping(n *yaml.Node, what string, known ...string) fields {
 	f, lines := fields{}, map[string]int{}
-	for pair := range slices.Chunk(r.node(n, yaml.MappingNode, what).Content, 2) {
+	content := r.node(n, yaml.MappingNode, what).Content
+	if len(content) > 2*maxKeys {
+		r.fail(n.Line, "%s has more than %d keys", what, maxKeys)
+		return f
+	}
+	for pair := range slices.Chunk(content, 2) {
 		key, line := r.node(pair[0], yaml.ScalarNode, "a key").Value, pair[0].Line
 		if lines[key] > 0 {
 			r.fail(line, "%s is already in line %d", key, lines[key])

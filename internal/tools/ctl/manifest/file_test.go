@@ -74,6 +74,9 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		{"version: 1\ntopics: []", "topic/*", ":1: the file lists nothing"},
 		{"topics: [{name: a}]\nacls:", "acl/*", ":2: --prune acl/* needs a list of acls"},
 		{"topics: [{name: a}]", "quota/*", ":1: --prune quota/* needs a list of quotas"},
+		{"acls: []", "acl/*", "for that, use chronikctl acl delete"},
+		{"topicDefaults: {segment.ms: 1d}", "", `:1: unknown key "segment.ms" in topicDefaults`},
+		{"topicDefaults:\n  retention.ms: soon", "", ":2: "},
 		{"topics: [{name: a}]", "topic/", "must be topic/PREFIX*"},
 		{"topics: [{name: a}]", "*", "must be topic/PREFIX*"},
 		{"\nversion: 2", "", ":2: version 2 is not supported"},
@@ -107,5 +110,13 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		if _, err := o.read("-", strings.NewReader(tt.text)); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%.80q: %v, want %s", tt.text, err, tt.want)
 		}
+	}
+}
+
+func TestAnEmptyListPrunesAllQuotas(t *testing.T) {
+	o := applyOptions{prune: []string{"quota/*"}}
+	f, err := o.read("-", strings.NewReader("quotas: []"))
+	if err != nil || len(f.request.Prune) != 1 {
+		t.Errorf("%+v: %v", f, err)
 	}
 }
