@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +63,18 @@ func TestCommandsWithRightsOnTopicsOnly(t *testing.T) {
 		c.settle(t)
 		c.expect(t, "none", "topic delete app-a --yes", cli.ExitOK, "a user who may create it can restore it")
 		c.expect(t, "app", "topic delete app-b --yes", cli.ExitOK, "chronikctl .* topic restore app-b")
+
+		c.must(t, "root", "acl create ops describe shop-*")
+		c.must(t, "root", "acl create none describe cluster")
+		c.must(t, "root", "acl create none describe,alter-configs shop-*")
+		c.settle(t)
+		if o := c.run(t, "none", "config set shop-* segment.ms=1d --yes"); o.code != cli.ExitOK || strings.Contains(o.err, "rollback") {
+			t.Errorf("config set: %v", o)
+		}
+		file := saveFile(t, "topics: [{name: shop-new}]")
+		pruned := c.must(t, "root", "apply --yes --allow-data-loss --prune topic/shop-r* "+file)
+		undo := regexp.MustCompile(`cluster rollback .*`).FindString(pruned)
+		c.expect(t, "ops", undo+" --only topic/shop-root --yes", cli.ExitOK, "redoing it needs permissions that you lack")
 	})
 
 	t.Run("trash", func(t *testing.T) {
