@@ -46,6 +46,9 @@ type Operation struct {
 	StalledCount int32
 	// WaitsFor is the operation whose moves start before the waiting ones, 0 if there is none.
 	WaitsFor int64
+	// Note says what a running operation leaves out; it ends nevertheless. It is a tagged field: earlier
+	// releases send this text in Blocked.
+	Note string
 }
 
 func (o *Operation) fields(w *wire) {
@@ -71,7 +74,7 @@ func (o *Operation) fields(w *wire) {
 		w.string(&s.Reason)
 	})
 	w.i32(&o.StalledCount)
-	w.tagged(func(w *wire) { w.i64(&o.WaitsFor) })
+	w.tagged(func(w *wire) { w.i64(&o.WaitsFor) }, func(w *wire) { w.string(&o.Note) })
 }
 
 // NodeState is the administrative state of a node, as set by an operator.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -268,6 +269,12 @@ func (r *healRig) checkOperations(old, im *metadata.Image) {
 			r.checkStart(old, o.Node)
 			if im.Node(o.Node).Leaving {
 				r.failf("Z9: healing marks node %d as leaving", o.Node)
+			}
+		case isRunning(was) && !isRunning(o) && strings.HasSuffix(o.Detail, "has returned"):
+			r.seen["heal undone"]++
+			r.trace("heal %d is %s: %s", o.Node, o.State, o.Detail)
+			if !r.returned[o.ID] || o.State != metadata.OperationCancelled || im.Node(o.Node).Cordoned != old.Node(o.Node).Cordoned {
+				r.failf("Z13: the heal is %s (%s), and the node is %+v", o.State, o.Detail, im.Node(o.Node))
 			}
 		case isRunning(was) && !isRunning(o):
 			r.seen["heal "+string(o.State)]++

@@ -168,7 +168,7 @@ func (s *healSim) settle() {
 
 func TestHealingSeeds(t *testing.T) {
 	seeds.Range{Seeds: rounds.Of[uint64](400), Enough: 1000,
-		Situations: []string{"heal", "heal done", "heal cancelled", "move undone", "new controller"}}.Check(t, simulateHealing)
+		Situations: []string{"heal", "heal done", "heal cancelled", "heal undone", "move undone", "new controller"}}.Check(t, simulateHealing)
 }
 
 func TestHealingSeedRepeatsItself(t *testing.T) { seeds.MustRepeat(t, simulateHealing, 10) }

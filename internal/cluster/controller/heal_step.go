@@ -25,7 +25,9 @@ type healStep struct {
 	undo []TopicPartition
 	// cancel ends the heal, and replaces the whole step.
 	cancel *cancellation
-	// note says what the heal cannot do.
+	// blocked says why no move of the heal can start now.
+	blocked string
+	// note says what the heal leaves out. That does not keep it from ending.
 	note string
 }
 
@@ -57,11 +59,11 @@ func heals(p *metadata.Partition, node int32) bool {
 
 // planHealing adds what a running heal needs next.
 func (s *step) planHealing(im *metadata.Image, d *disks, o *metadata.Operation, h healState, nowMs int64) {
-	end := func(detail string) {
-		s.ended = append(s.ended, metadata.OperationEnded{ID: o.ID, State: metadata.OperationDone, Detail: detail, TimestampMs: nowMs})
+	end := func(state metadata.OperationState, detail string) {
+		s.ended = append(s.ended, metadata.OperationEnded{ID: o.ID, State: state, Detail: detail, TimestampMs: nowMs})
 	}
 	if n := im.Node(o.Node); n == nil || n.Leaving {
-		end(fmt.Sprintf("the removal of node %d continues the moves", o.Node))
+		end(metadata.OperationDone, fmt.Sprintf("the removal of node %d continues the moves", o.Node))
 		return
 	}
 	own := movesOf(im, o)
@@ -74,8 +76,13 @@ func (s *step) planHealing(im *metadata.Image, d *disks, o *metadata.Operation, 
 				s.heal.undo = append(s.heal.undo, tp)
 			}
 		}
-		if s.heal.note = fmt.Sprintf("node %d has returned, so no more moves start", o.Node); len(own) == 0 {
-			end(fmt.Sprintf("node %d has returned", o.Node))
+		s.heal.note = fmt.Sprintf("node %d has returned, so no more moves start", o.Node)
+		switch {
+		case len(own) > 0:
+		case holdsClientReplicas(im, o.Node):
+			end(metadata.OperationCancelled, fmt.Sprintf("node %d has returned", o.Node))
+		default: // the last moves ended before they could be undone
+			end(metadata.OperationDone, "")
 		}
 		return
 	}
@@ -83,21 +90,30 @@ func (s *step) planHealing(im *metadata.Image, d *disks, o *metadata.Operation, 
 	skipped := skippedText(report.Skipped)
 	other, second := otherDown(im, o.Node)
 	silent, unknown := d.unknown(im)
+	s.heal.note = skipped
 	switch {
 	case second:
-		s.heal.note = fmt.Sprintf("node %d is down too, so no move starts; start it, or run: chronikctl cluster remove-node %[1]d --force", other)
+		s.heal.blocked = fmt.Sprintf("node %d is down too, so no move starts; start it, or run: chronikctl cluster remove-node %[1]d --force", other)
 	case unknown:
-		s.heal.note = fmt.Sprintf("node %d has not reported its disk usage", silent)
-	default:
-		s.heal.note = skipped
+		s.heal.blocked = fmt.Sprintf("node %d has not reported its disk usage", silent)
 	}
 	if !second {
 		s.heal.broker = im.Broker(o.Node)
 		s.start(im, d, placement.Heal, moves)
 	}
 	if len(own)+len(moves) == 0 && (skipped == "" || !second && !unknown) {
-		end(skipped)
+		end(metadata.OperationDone, skipped)
 	}
+}
+
+// holdsClientReplicas reports whether a node has a replica outside the trash, which a heal does not move.
+func holdsClientReplicas(im *metadata.Image, node int32) bool {
+	for t := range im.ClientTopics() {
+		if slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.HasReplica(node) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // healCancellation returns why a heal with these moves has to be cancelled, or nil (Z11, Z12).

@@ -209,3 +209,35 @@ func TestRemovalAndNewDiskEndAHealAndKeepItsMoves(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedPartitionsDoNotBlockAHeal(t *testing.T) {
+	r := sixNodes(t, metadata.LatestVersion)
+	r.fill(6, 72) // it has room for only some of the replicas
+	r.kill(3)
+	r.run(20)
+	_, all := r.c.OperationProgress(t.Context())
+	if p := all[1]; p.Moving == 0 || p.Blocked != "" || !strings.HasPrefix(p.Note, "partitions skipped: ") {
+		t.Errorf("while it copies: %+v", p)
+	}
+	r.kill(1)
+	_, all = r.c.OperationProgress(t.Context())
+	if p := all[1]; !strings.HasPrefix(p.Blocked, "node 1 is down too") {
+		t.Errorf("with a second node down: %+v", p)
+	}
+}
+
+func TestUndoneHealIsNotDone(t *testing.T) {
+	r, o := healing(t)
+	r.restart(3)
+	if _, all := r.c.OperationProgress(t.Context()); all[o.ID].Blocked != "" || all[o.ID].Note == "" {
+		t.Errorf("after the return: %+v", all[o.ID])
+	}
+	r.run(20)
+	im := r.Image()
+	if o = im.Operation(o.ID); o.State != metadata.OperationCancelled || o.Detail != "node 3 has returned" {
+		t.Errorf("%+v", o)
+	}
+	if im.Node(3).Cordoned || !holdsReplicas(im, 3) {
+		t.Errorf("node 3 is not in use: %+v", im.Node(3))
+	}
+}

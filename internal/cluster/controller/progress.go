@@ -28,6 +28,8 @@ type Progress struct {
 	Leaders int
 	// Blocked is the reason why parts of the goal cannot be reached now, "" if there is none.
 	Blocked string
+	// Note says what the operation leaves out. It ends nevertheless.
+	Note    string
 	Stalled []Stalled
 }
 
@@ -127,7 +129,8 @@ func (c *Controller) progress(im *metadata.Image, d *disks, s *step, o *metadata
 		s.plan(im, d, goal)
 	}
 	if goal == placement.Heal {
-		p.Blocked = s.heal.note
+		p.Blocked = s.heal.blocked
+		p.Note = s.heal.note
 	} else if refusal := s.blocked[goal]; refusal != nil {
 		p.Blocked = refusal.Error()
 	} else if id, waits := awaitedObserver(im, o.Node); waits && o.Kind == metadata.OperationRemoveNode {

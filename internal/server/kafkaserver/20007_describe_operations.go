@@ -47,7 +47,7 @@ func (h *operatorAPIs) describeOperationsResponse(req *chronikapi.DescribeOperat
 func describeOperation(op *metadata.Operation, p *controller.Progress) chronikapi.Operation {
 	out := chronikapi.Operation{ID: op.ID, Kind: string(op.Kind), NodeID: op.Node, Author: op.Author, Reason: op.Reason, State: string(op.State), Detail: op.Detail,
 		StartedMs: op.StartedMs, EndedMs: op.EndedMs, PlannedBytes: op.PlannedBytes, LeftBytes: p.LeftBytes, Moving: int32(p.Moving), Waiting: int32(p.Waiting),
-		Leaders: int32(p.Leaders), Blocked: p.Blocked, StalledCount: int32(len(p.Stalled)), WaitsFor: p.WaitsFor}
+		Leaders: int32(p.Leaders), Blocked: p.Blocked, StalledCount: int32(len(p.Stalled)), WaitsFor: p.WaitsFor, Note: p.Note}
 	for _, x := range p.Stalled[:min(len(p.Stalled), chronikapi.MaxStalled)] {
 		out.Stalled = append(out.Stalled, chronikapi.Stalled{Topic: x.Topic, Partition: x.Partition, NodeID: x.Broker, Reason: x.Reason})
 	}

@@ -113,7 +113,7 @@ func nextStep(s *Status, f *Finding) string {
 	case TransactionOpen:
 		return fmt.Sprintf("if its producer has stopped: %s", cli.Ctl("txn abort", f.TransactionalID))
 	case OperationBlocked, OperationStalled:
-		return fmt.Sprintf("chronikctl operation show %d\nto end it: chronikctl operation cancel %d", f.Operation, f.Operation)
+		return s.operationAdvice(f)
 	case MoveStalled:
 		return fmt.Sprintf("the moves continue once node %d is back; to end them: chronikctl partition move TOPIC --cancel", f.Nodes[0])
 	case SingleReplica:

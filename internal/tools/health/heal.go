@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -12,6 +13,49 @@ import (
 
 // Heals reports whether the operation rebuilds the replicas of a dead node.
 func (o *Operation) Heals() bool { return o.Kind == string(metadata.OperationHeal) }
+
+// skippedPrefix begins the controller's text about the partitions that a heal leaves out.
+const skippedPrefix = "partitions skipped"
+
+// SkippedPartitions reports whether the operation is a heal that has ended without moving some partitions.
+func (o *Operation) SkippedPartitions() bool {
+	return o.Heals() && strings.HasPrefix(o.Detail, skippedPrefix)
+}
+
+// LeftItsMoves reports whether the operation is a heal that a removal or a new disk has ended. Its moves
+// continue without it, so how much it has copied is not known.
+func (o *Operation) LeftItsMoves() bool {
+	return o.Heals() && o.State == "done" && o.Detail != "" && !o.SkippedPartitions()
+}
+
+// correctEarlierHeal corrects what controllers of earlier releases report of a heal. They send notes as
+// obstacles, and have recorded as done a heal that was undone because its node returned.
+func (o *Operation) correctEarlierHeal() {
+	returned := fmt.Sprintf("node %d has returned", o.Node)
+	if strings.HasPrefix(o.Blocked, skippedPrefix) || strings.HasPrefix(o.Blocked, returned) {
+		o.Note = o.Blocked
+		o.Blocked = ""
+	}
+	if o.State == "done" && o.Detail == returned {
+		o.State = "cancelled"
+	}
+}
+
+// operationAdvice returns what to do about an operation that is blocked or stalled. Cancelling a heal leaves
+// the replicas of a dead node missing, so that is never offered without its consequences.
+func (s *Status) operationAdvice(f *Finding) string {
+	show := cli.Ctl("operation show", f.Operation).String()
+	cancel := cli.Ctl("operation cancel", f.Operation).String()
+	i := slices.IndexFunc(s.Operations, func(o Operation) bool { return o.ID == f.Operation })
+	switch {
+	case i < 0 || !s.Operations[i].Heals():
+		return show + "\nto end it: " + cancel
+	case f.Code == OperationBlocked: // the text of the finding names the node to bring back
+		return show
+	}
+	return fmt.Sprintf("%s\nto give up healing, which undoes the unfinished moves and cordons node %d: %s",
+		show, s.Operations[i].Node, cancel)
+}
 
 // healing returns the controller's decision on healing a node as a further clause, "" if it has reported none (Z6).
 func (f *Facts) healing(id int32) string {

@@ -37,6 +37,8 @@ type Operation struct {
 	// Stalled are partitions that make no progress; StalledCount also counts those that are not listed.
 	Stalled      []Stalled `json:"stalled"`
 	StalledCount int       `json:"stalledCount"`
+	// Note says what a running operation leaves out. It ends nevertheless.
+	Note string `json:"note,omitempty"`
 }
 
 // Stalled is a partition whose move or repair makes no progress.
@@ -51,14 +53,17 @@ type Stalled struct {
 func NewOperation(o *chronikapi.Operation, nowMs int64) Operation {
 	out := Operation{ID: o.ID, Kind: o.Kind, Node: o.NodeID, State: o.State, Detail: o.Detail, Author: o.Author, Reason: o.Reason, StartedMs: o.StartedMs, EndedMs: o.EndedMs,
 		PlannedBytes: max(o.PlannedBytes, o.LeftBytes), Moving: int(o.Moving), Waiting: int(o.Waiting), Leaders: int(o.Leaders), Blocked: o.Blocked, LeftMs: -1,
-		Stalled: []Stalled{}, StalledCount: int(o.StalledCount), WaitsFor: o.WaitsFor}
+		Stalled: []Stalled{}, StalledCount: int(o.StalledCount), WaitsFor: o.WaitsFor, Note: o.Note}
+	if out.Heals() {
+		out.correctEarlierHeal()
+	}
 	for _, x := range o.Stalled {
 		out.Stalled = append(out.Stalled, Stalled{x.Topic, x.Partition, x.NodeID, x.Reason})
 	}
 	switch {
 	case out.Running():
 		out.DoneBytes = out.PlannedBytes - o.LeftBytes
-	case o.State == "done":
+	case out.State == "done" && !out.LeftItsMoves():
 		out.DoneBytes = out.PlannedBytes
 	}
 	end := o.EndedMs

@@ -87,9 +87,9 @@ func operationsView(all []health.Operation, now time.Time) cli.View {
 			if !hasProgress(&o) {
 				copied = none
 			}
-		case o.State == "done" && (o.Kind == "rebalance" && o.Detail != "" || o.Heals() && strings.HasPrefix(o.Detail, "partitions skipped")): // it has left out a node, or partitions
+		case o.State == "done" && (o.Kind == "rebalance" && o.Detail != "" || o.SkippedPartitions()): // it has left out a node, or partitions
 			state, copied, rate = cli.Cell{Text: "partly done", Level: cli.LevelWarn}, none, none
-		case !o.Running() && o.State != "done": // how far it got is not recorded
+		case !o.Running() && o.State != "done", o.LeftItsMoves(): // how far it got is not recorded
 			copied, rate = none, none
 		}
 		if o.Running() {
@@ -158,6 +158,9 @@ func writeOperation(w io.Writer, st cli.Style, o *health.Operation) error {
 	}
 	if o.Blocked != "" {
 		fmt.Fprintf(&b, "%s\n", st.Mark(cli.LevelWarn, "cannot be completed: "+cli.Printable(o.Blocked)))
+	}
+	if o.Note != "" {
+		fmt.Fprintf(&b, "note: %s\n", cli.Printable(o.Note))
 	}
 	if o.StalledCount > 0 {
 		fmt.Fprintf(&b, "%s without progress:\n", cli.Plural(o.StalledCount, "partition"))

@@ -213,6 +213,9 @@ func writeOperations(b *strings.Builder, st cli.Style, running []health.Operatio
 			next = fmt.Sprintf("restart node %d, or: chronikctl operation cancel %d", o.Node, o.ID)
 		}
 		fmt.Fprintf(b, "  %d (%s): %s   %s %s\n", o.ID, o.Name(), progressText(o), st.Dim("next:"), next)
+		if o.Note != "" {
+			fmt.Fprintf(b, "    note: %s\n", cli.Printable(o.Note))
+		}
 	}
 }
 
