@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,6 +84,18 @@ func (r *rig) await(what string, check func() error) {
 func (r *rig) awaitHealthy() {
 	r.t.Helper()
 	r.await("a healthy cluster", func() error { _, err := r.try("status"); return err })
+}
+
+// awaitStatus waits until status reports a fault with the text, and returns its output.
+func (r *rig) awaitStatus(text string) (out string) {
+	r.t.Helper()
+	r.await("the status "+text, func() (err error) {
+		if out, err = r.try("status"); err == nil || !strings.Contains(out, text) {
+			return fmt.Errorf("status says:\n%s", out)
+		}
+		return nil
+	})
+	return out
 }
 
 // try runs chronikctl, and returns its output. Any exit code but 0 is an error.

@@ -46,7 +46,7 @@ func (b *Broker) usageHere() (controller.Usage, error) {
 	if err != nil {
 		return controller.Usage{}, fmt.Errorf("measure the free space of %s: %w", b.o.DataDir, err)
 	}
-	u := controller.Usage{Capacity: int64(total), Used: int64(total - min(free, total)), Room: max(0, int64(free)-b.o.MinFreeBytes), HasRoom: true}
+	u := controller.Usage{Capacity: int64(total), Used: int64(total - min(free, total)), Room: int64(free) - b.o.MinFreeBytes, HasRoom: true}
 	for _, r := range b.o.Replicas.All() {
 		size := controller.ReplicaUsage{TopicID: r.ID().Topic, Partition: r.ID().Partition, Bytes: -1, Damaged: r.Damaged() != nil}
 		if log := r.Log(); log != nil {

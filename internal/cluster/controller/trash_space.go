@@ -16,13 +16,39 @@ import (
 // sparedShare divides a disk's room into the part that the smallest topics in the trash keep, however full the disk is (F11).
 const sparedShare = 10
 
-// crowdedTrash returns the topics that must be deleted permanently because a disk that holds one of their replicas exceeds the limit of G9,
+// shortage returns how many bytes the trash must free on a disk, and why. A disk is short of space above the
+// limit of G9, and also below min_free_bytes, which a small disk reaches first.
+func (u *Usage) shortage() (bytes int64, why string) {
+	if over := u.Used - u.Capacity/100*placement.DiskLimitPercent; u.Capacity > 0 && over > 0 {
+		bytes = over
+		why = fmt.Sprintf("is more than %d %% full", placement.DiskLimitPercent)
+	}
+	if u.HasRoom && u.Room <= 0 {
+		bytes = max(bytes, -u.Room, 1)
+		why = cmp.Or(why, "has less than min_free_bytes free")
+	}
+	return bytes, why
+}
+
+// whyCrowded returns the shortage for which crowdedTrash may return a topic.
+func (d *disks) whyCrowded(t *metadata.Topic) string {
+	sizes := d.byBroker(t)
+	for _, id := range slices.Sorted(maps.Keys(sizes)) {
+		u := d.brokers[id]
+		if bytes, why := u.shortage(); bytes > 0 && sizes[id] > 0 {
+			return "a disk with its data " + why
+		}
+	}
+	return ""
+}
+
+// crowdedTrash returns the topics that must be deleted permanently because a disk that holds one of their replicas is short of space,
 // oldest first. Topics without data on such a disk would free nothing, so they stay. So do the smallest ones if spare is set.
 func crowdedTrash(im *metadata.Image, d *disks, spare bool) []*metadata.Topic {
 	excess := map[int32]int64{}
 	for id, u := range d.brokers {
-		if over := u.Used - u.Capacity/100*placement.DiskLimitPercent; u.Capacity > 0 && over > 0 {
-			excess[id] = over
+		if bytes, _ := u.shortage(); bytes > 0 {
+			excess[id] = bytes
 		}
 	}
 	if len(excess) == 0 {
@@ -110,14 +136,13 @@ func (tr *topicRules) trashRisks(before, after *metadata.Image, d *disks) map[uu
 			}
 		}
 	}
-	const crowded = "a disk with its data is more than %d %% full"
 	if !d.allSpare(after) {
 		for _, t := range crowdedTrash(after, d, false) {
-			add(t, true, "this may be final: "+crowded+", and nodes of an earlier release then delete even small topics", placement.DiskLimitPercent)
+			add(t, true, "this may be final: %s, and nodes of an earlier release then delete even small topics", d.whyCrowded(t))
 		}
 	}
 	for _, t := range crowdedTrash(after, d, true) {
-		add(t, true, "this is final: "+crowded+", and needs the space", placement.DiskLimitPercent)
+		add(t, true, "this is final: %s, and needs the space", d.whyCrowded(t))
 	}
 	off := tr.trashDelay(after) == 0
 	for t := range before.Topics() {

@@ -109,3 +109,55 @@ func TestRollbackPromisesNoTrashOnAFullDisk(t *testing.T) {
 		}
 	}
 }
+
+// A small disk refuses records before it is 85 % full. The trash then frees what is missing, and no more.
+func TestDiskBelowMinFreeBytesEmptiesTheTrash(t *testing.T) {
+	for _, tt := range []struct {
+		usage Usage
+		kept  string
+	}{
+		{Usage{Room: 1, HasRoom: true}, "ccc bb a"},
+		{Usage{}, "ccc bb a"},          // a release that reports no room
+		{Usage{HasRoom: true}, "bb a"}, // a release that does not report how much is missing
+		{Usage{Room: -30, HasRoom: true}, "bb a"},
+		{Usage{Room: -31, HasRoom: true}, "a"},
+		{Usage{Room: -900, HasRoom: true}, ""},
+	} {
+		c, log := trashCluster(t, Limits{}, nil, new(int64(1000)))
+		crowd(c, 7300)
+		crowded := c.usage
+		c.usage = func(ctx context.Context, id int32) (Usage, error) {
+			u, err := crowded(ctx, id)
+			u.Room = tt.usage.Room
+			u.HasRoom = tt.usage.HasRoom
+			return u, err
+		}
+		mustCreate(t, c, topic("a", 1, 3), topic("bb", 1, 3), topic("ccc", 1, 3))
+		mustDelete(t, c, "ccc")
+		mustDelete(t, c, "bb")
+		risks := forecast(t, c, uuid.UUID{}, "a")
+		mustDelete(t, c, "a")
+		deleted, err := c.freeDisks(t.Context())
+		if err != nil || inTrash(log.Image()) != tt.kept || len(risks) != deleted {
+			t.Errorf("%+v: the trash has %q, %v; the forecast was %+v", tt, inTrash(log.Image()), err, risks)
+		}
+		const want = "this is final: a disk with its data has less than min_free_bytes free, and needs the space"
+		for _, r := range risks {
+			if !r.Final || r.Reason != want || log.Image().Tombstone(r.TopicID) == nil {
+				t.Errorf("%+v: wrong forecast %+v", tt, r)
+			}
+		}
+	}
+}
+
+// A broker also reports a full disk for that of its write-ahead log, on which the trash has nothing.
+func TestFullDiskWithoutSegmentsKeepsTheTrash(t *testing.T) {
+	c, log := trashCluster(t, Limits{}, nil, new(int64(1000)))
+	crowd(c, 100)
+	mustCreate(t, c, topic("a", 1, 3))
+	mustDelete(t, c, "a")
+	c.ReportCondition(1, Condition{DiskFull: true})
+	if _, err := c.freeDisks(t.Context()); err != nil || inTrash(log.Image()) != "a" {
+		t.Errorf("the trash has %q, %v", inTrash(log.Image()), err)
+	}
+}

@@ -16,10 +16,11 @@ const usageWithin = 2 * time.Second
 
 // Usage is what a broker reports about its disk. Sizes are in bytes.
 type Usage struct {
-	// Capacity and Used describe the disk of the data directory.
+	// Capacity and Used describe the disk of the segments.
 	Capacity, Used int64
 	Replicas       []ReplicaUsage
-	// Room is the free space above min_free_bytes. HasRoom is false if the broker's release does not report it.
+	// Room is the free space above min_free_bytes. It is negative while the disk refuses records; earlier
+	// releases send 0 then. HasRoom is false if the broker's release does not report it.
 	Room    int64
 	HasRoom bool
 }

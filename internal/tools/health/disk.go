@@ -84,7 +84,8 @@ func space(i *chronikapi.NodeInfoResponse) string {
 	return fmt.Sprintf(" (%s free, min_free_bytes %s)", cli.Bytes(i.FreeBytes), cli.Bytes(i.MinFreeBytes))
 }
 
-// nearlyFullPercent is the disk usage above which the size of the trash is reported. The cluster itself purges the trash at 85 %.
+// nearlyFullPercent is the disk usage above which the size of the trash is reported. The cluster itself purges the trash at 85 %,
+// or below min_free_bytes.
 const nearlyFullPercent = 75
 
 // NearlyFull reports whether little space is left on the node's disk.
