@@ -148,7 +148,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'Node {{ $labels.node_id }} of {{ $labels.chronik_cluster }} accepts no records: its disk is full.'
+          summary: 'Node {{ $labels.node_id }} of {{ $labels.chronik_cluster }} has a full disk.'
           runbook_url: docs/reference/alerts.md#chronikdiskfull
       - alert: ChronikWALDamaged
         expr: max by (chronik_cluster, node_id) (chronik_cluster_node:chronik_node_findings:max{code="node-wal-damaged"})

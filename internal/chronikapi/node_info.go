@@ -116,7 +116,7 @@ type NodeInfoResponse struct {
 	SoftwareVersion string
 	UptimeMs        int64
 	DataDir         string
-	FreeBytes       int64 // free space on the disk of the data directory; None if unknown
+	FreeBytes       int64 // free space on the disk of the segments; None if unknown
 	TotalBytes      int64
 
 	// Role is the node's role in the metadata log: follower, fencing, adopting, opening or leader.
@@ -172,6 +172,27 @@ type NodeInfoResponse struct {
 	CompactionLacksBytes int64
 	// Repaired is in a tagged field too.
 	Repaired []RepairedReplica
+	// Disks is set if the data directory is spread over several disks. It is a tagged field.
+	Disks []NodeDisk
+}
+
+// NodeDisk is one of the disks of a node.
+type NodeDisk struct {
+	// Dirs are the subdirectories of the data directory on the disk, after "." if that directory itself is on it.
+	Dirs                  []string
+	FreeBytes, TotalBytes int64
+	// RefusesRecords is set if the node accepts no records because this disk is full.
+	RefusesRecords bool
+	// MetadataFull is set if the disk is too full for the metadata log or the election, which are on it.
+	MetadataFull bool
+}
+
+func (d *NodeDisk) fields(w *wire) {
+	list(w, &d.Dirs, (*wire).string)
+	w.i64(&d.FreeBytes)
+	w.i64(&d.TotalBytes)
+	w.bool(&d.RefusesRecords)
+	w.bool(&d.MetadataFull)
 }
 
 // MaxVersion returns 3. Version 1 added Damaged, version 2 DiskFull and MinFreeBytes, version 3 Behind.
@@ -236,5 +257,6 @@ func (r *NodeInfoResponse) fields(w *wire) {
 			w.i32(&r.StoreSpeedup)
 		}, r.damageFields,
 		func(w *wire) { w.i64(&r.CompactionLacksBytes) },
-		r.holderFields)
+		r.holderFields,
+		func(w *wire) { list(w, &r.Disks, func(w *wire, d *NodeDisk) { d.fields(w) }) })
 }

@@ -2,12 +2,15 @@ package disks
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 )
 
@@ -99,5 +102,41 @@ func command(t *testing.T, line ...string) {
 	t.Helper()
 	if out, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %v: %s", line, err, out)
+	}
+}
+
+func TestDisksFullSubdirectoryIsNamed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs in the soak")
+	}
+	for _, name := range []string{"wal", "topics", "metadata"} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			disk := filepath.Join(dir, "node1", name)
+			command(t, "mkdir", "-m", "700", filepath.Dir(disk))
+			testcluster.Mount(t, disk, "tmpfs", 600*mib)
+			r := startIn(t, dir, setup{nodes: 1})
+			r.do("topic create orders")
+			free, _, err := vfs.OS.FreeSpace(disk)
+			if err != nil {
+				t.Fatal(err)
+			}
+			other := filepath.Join(disk, "other")
+			command(t, "fallocate", "-l", fmt.Sprint(free-10*mib), other)
+			want := "the disk of " + name + "/ is full"
+			r.awaitStatus(want)
+			for range 10 { // the store measures the space once a second
+				time.Sleep(250 * time.Millisecond)
+				out, _ := r.try("status")
+				if !strings.Contains(out, want) || strings.Contains(out, "topic delete") != (name == "topics") {
+					t.Fatalf("status says:\n%s", out)
+				}
+			}
+			command(t, "rm", other)
+			r.awaitHealthy()
+			if err := r.write("orders", nil, 10, 100, within); err != nil {
+				t.Fatal(err)
+			}
+		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -42,7 +43,7 @@ func (b *Broker) Usage(ctx context.Context, broker int32) (controller.Usage, err
 
 // usageHere returns the size of this node's disk and of the replicas on it.
 func (b *Broker) usageHere() (controller.Usage, error) {
-	free, total, err := vfs.OS.FreeSpace(b.o.DataDir)
+	free, total, err := datadir.SegmentSpace(vfs.OS, b.o.DataDir)
 	if err != nil {
 		return controller.Usage{}, fmt.Errorf("measure the free space of %s: %w", b.o.DataDir, err)
 	}

@@ -21,7 +21,8 @@
 // Concurrency: the process that holds the lock calls Open once. All functions run on the caller's goroutine.
 //
 // Files: layout.go (names), identity.go (Open), properties.go (meta.properties), runs.go (clean stops and checkpoints),
-// lock.go (creating and locking a directory), ballast.go (space for a full disk), metadata.go and
+// lock.go (creating and locking a directory), ballast.go (space for a full disk), disks.go (subdirectories on other disks),
+// metadata.go and
 // partitions.go (reading the directory of a stopped node), aside.go (data of a disk that the cluster refuses), socket.go (the
 // address of the admin socket).
 package datadir

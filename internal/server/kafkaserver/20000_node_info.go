@@ -1,9 +1,11 @@
 package kafkaserver
 
 import (
+	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/security/certs"
@@ -78,11 +80,35 @@ func (h *nodeAPIs) uptime() time.Duration { return time.Since(h.started) }
 
 func (h *nodeAPIs) describeDisk(resp *chronikapi.NodeInfoResponse) {
 	resp.DataDir, resp.FreeBytes, resp.TotalBytes = h.config.DataDir, chronikapi.None, chronikapi.None
-	if free, total, err := vfs.OS.FreeSpace(h.config.DataDir); err == nil {
+	if free, total, err := datadir.SegmentSpace(vfs.OS, h.config.DataDir); err == nil {
 		resp.FreeBytes, resp.TotalBytes = int64(free), int64(total)
 	}
 	resp.DiskFull, resp.MinFreeBytes = h.store.NoSpace(), h.config.MinFreeBytes
 	resp.CompactionLacksBytes = h.store.CompactionLacks()
+	if disks := datadir.Disks(vfs.OS, h.config.DataDir); len(disks) > 1 {
+		for _, d := range disks {
+			resp.Disks = append(resp.Disks, h.describePart(d))
+		}
+	}
+}
+
+// leastMetadataBytes is the free space below which a disk with the metadata log or the election counts as full.
+// The log takes 8 MiB at a time, and its images need space too.
+const leastMetadataBytes = 16 << 20
+
+// describePart describes one of the disks of a node that has several.
+func (h *nodeAPIs) describePart(d datadir.Disk) chronikapi.NodeDisk {
+	has := func(dir string) bool { return slices.Contains(d.Dirs, dir) }
+	free := int64(d.FreeBytes)
+	belowMinimum := (has(datadir.Top) || has(datadir.Topics)) && free < h.config.MinFreeBytes
+	walFull := has(datadir.WAL) && h.store.Usage().NoSpace
+	return chronikapi.NodeDisk{
+		Dirs:           d.Dirs,
+		FreeBytes:      free,
+		TotalBytes:     int64(d.TotalBytes),
+		RefusesRecords: belowMinimum || walFull,
+		MetadataFull:   (has(datadir.Metadata) || has(datadir.Raft)) && free < leastMetadataBytes,
+	}
 }
 
 func describeMetadataLog(resp *chronikapi.NodeInfoResponse, st *metalog.Status) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +20,7 @@ func (h *nodeAPIs) handleDescribeLogDirs(_ *request, req *kmsg.DescribeLogDirsRe
 	im := h.image()
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir = h.config.DataDir
-	if free, total, err := vfs.OS.FreeSpace(dir.Dir); err == nil {
+	if free, total, err := datadir.SegmentSpace(vfs.OS, dir.Dir); err == nil {
 		dir.TotalBytes, dir.UsableBytes = int64(total), int64(free)
 	}
 	if req.Topics == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/cluster/founding"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/version"
 )
@@ -54,7 +55,7 @@ func (n *Node) found(ctx context.Context) error {
 	}
 	hello := &peer.Hello{Member: f.Member(), Endpoints: endpoints, Nonce: n.nonce, Version: version.Version, MetadataMax: metadata.LatestVersion, Founding: true,
 		Joins: n.c.ClusterID, Rack: new(n.c.Kafka["broker.rack"])}
-	if free, total, err := n.disk.FreeSpace(n.c.DataDir); err == nil {
+	if free, total, err := datadir.SegmentSpace(n.disk, n.c.DataDir); err == nil {
 		hello.FreeBytes, hello.TotalBytes, hello.DiskFull = int64(free), int64(total), int64(free) < n.c.MinFreeBytes
 	}
 	if hello.StoreURL = new(""); n.remote.objects != nil {

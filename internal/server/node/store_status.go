@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/meta/metalog"
 	"github.com/chronik-io/chronik/internal/remote/tier/status"
 	"github.com/chronik-io/chronik/internal/storage/partition"
@@ -46,7 +47,7 @@ func (n *Node) replicaSize(id partition.ID, from int64) (int64, bool) {
 }
 
 func (n *Node) diskRoom() int64 {
-	free, _, err := vfs.OS.FreeSpace(n.c.DataDir)
+	free, _, err := datadir.SegmentSpace(vfs.OS, n.c.DataDir)
 	if err != nil {
 		return chronikapi.None
 	}

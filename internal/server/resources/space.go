@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,13 +42,28 @@ func (d *DiskSpace) Free() (uint64, bool) {
 
 // checkFileSystem warns of a file system on which the node cannot keep its promises.
 func (d *DiskSpace) checkFileSystem() {
-	warned := ""
-	for _, dir := range []string{d.dir, filepath.Join(d.dir, datadir.WAL)} { // which may be on a disk of its own
-		if kind, risk, err := vfs.Unfit(dir); err == nil && risk != "" && kind != warned { // Run and the WAL report the same errors
+	warned := map[string]bool{}
+	for _, dir := range []string{datadir.Top, datadir.WAL, datadir.Topics, datadir.Metadata} { // each may be on a disk of its own
+		dir = filepath.Join(d.dir, dir)
+		if kind, risk, err := vfs.Unfit(dir); err == nil && risk != "" && !warned[kind] { // Run and the WAL report the same errors
 			d.logger.Warn("the file system is unfit for production; use ext4 or XFS", "dir", dir, "file_system", kind, "risk", risk)
-			warned = kind
+			warned[kind] = true
 		}
 	}
+}
+
+// measure returns the space of the data directory, or that of the segments if they are on a disk with less.
+func (d *DiskSpace) measure() (dir string, free, total uint64, err error) {
+	if free, total, err = d.disk.FreeSpace(d.dir); err != nil {
+		return d.dir, 0, 0, err
+	}
+	for _, disk := range datadir.Disks(d.disk, d.dir) {
+		ownDisk := slices.Contains(disk.Dirs, datadir.Topics) && !slices.Contains(disk.Dirs, datadir.Top)
+		if ownDisk && disk.FreeBytes < free {
+			return filepath.Join(d.dir, datadir.Topics), disk.FreeBytes, disk.TotalBytes, nil
+		}
+	}
+	return d.dir, free, total, nil
 }
 
 // Run measures the free space until ctx is done. It logs once when space becomes scarce and once when it has recovered.
@@ -57,7 +73,7 @@ func (d *DiskSpace) Run(ctx context.Context) error {
 	defer tick.Stop()
 	scarce := false
 	for {
-		free, total, err := d.disk.FreeSpace(d.dir)
+		dir, free, total, err := d.measure()
 		if err != nil {
 			d.logger.Warn("free space unknown", "dir", d.dir, "error", err)
 		} else {
@@ -65,7 +81,7 @@ func (d *DiskSpace) Run(ctx context.Context) error {
 			if low := free < spaceWarning*d.minFree; low != scarce {
 				scarce = low
 				if low {
-					d.logger.Warn("disk space is low: appends are refused below min_free_bytes", "dir", d.dir, "free_bytes", free, "total_bytes", total, "min_free_bytes", d.minFree)
+					d.logger.Warn("disk space is low: appends are refused below min_free_bytes", "dir", dir, "free_bytes", free, "total_bytes", total, "min_free_bytes", d.minFree)
 				} else {
 					d.logger.Info("disk space recovered", "dir", d.dir, "free_bytes", free)
 				}

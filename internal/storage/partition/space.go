@@ -1,8 +1,10 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -28,25 +30,57 @@ func (o *StoreOptions) reserve() int64 {
 	return int64(min(o.MinFreeBytes, uint64(o.WAL.SlotBytes)) / 2)
 }
 
-// freeBytes returns the free space of the disk. If that is unknown, which checkSpace reports, only a failed write sets a limit.
-func (s *Store) freeBytes() int64 {
-	const unlimited = math.MaxInt64 / 2
-	free, _, err := s.fs.FreeSpace(s.opts.Dir)
-	if err != nil {
-		return unlimited
+// freeSpace returns the free space of the disk that has dir. The segments and the WAL may each have a disk of
+// their own. A directory that does not exist yet will be on the disk of the data directory.
+func (s *Store) freeSpace(dir string) (uint64, error) {
+	free, _, err := s.fs.FreeSpace(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		free, _, err = s.fs.FreeSpace(s.opts.Dir)
 	}
-	return int64(min(free, unlimited))
+	return free, err
+}
+
+// leastFree returns the least free space of the directories. If that is unknown, which checkSpace reports, only a
+// failed write sets a limit.
+func (s *Store) leastFree(dirs ...string) int64 {
+	least := uint64(math.MaxInt64 / 2)
+	for _, dir := range dirs {
+		if free, err := s.freeSpace(dir); err == nil {
+			least = min(least, free)
+		}
+	}
+	return int64(least)
+}
+
+// freeBytes returns the free space for segments.
+func (s *Store) freeBytes() int64 { return s.leastFree(s.topicsDir) }
+
+// fullestFreeBytes returns the free space of the fullest disk of the store.
+func (s *Store) fullestFreeBytes() int64 { return s.leastFree(s.opts.Dir, s.topicsDir, s.opts.WAL.Dir) }
+
+// measureSpace returns the free space to which MinFreeBytes applies, and that of the WAL. A disk with only the
+// WAL is sized for that, so MinFreeBytes does not apply to it.
+func (s *Store) measureSpace() (free, walFree uint64, err error) {
+	dirFree, dirErr := s.freeSpace(s.opts.Dir)
+	topicsFree, topicsErr := s.freeSpace(s.topicsDir)
+	if topicsErr != nil { // an unreadable directory is damage, and must not end the checks of the space
+		topicsFree = dirFree
+	}
+	walFree, walErr := s.freeSpace(s.opts.WAL.Dir)
+	return min(dirFree, topicsFree), walFree, cmp.Or(dirErr, walErr)
 }
 
 // room returns how many bytes may be written to segments. It is negative within the reserve.
 func (s *Store) room() int64 { return s.freeBytes() - s.opts.reserve() }
 
-// walRoom is room for records in the WAL, which can also use its zero-filled space.
+// walRoom is room for records in the WAL, which can also use its zero-filled space. The fullest disk counts,
+// because records leave the WAL only if there is room for segments.
 func (s *Store) walRoom() int64 {
+	room := s.fullestFreeBytes() - s.opts.reserve()
 	if s.opts.CopyOnWrite {
-		return s.room()
+		return room
 	}
-	return s.room() + s.wal.Usage().FilledBytes
+	return room + s.wal.Usage().FilledBytes
 }
 
 // requireRoom returns an error that wraps ErrNoSpace unless n bytes may be written to segments.
@@ -69,13 +103,17 @@ func (s *Store) low() bool { return s.noSpace.Load() || s.wal.Frugal() }
 func (s *Store) reachesReserve(n int) bool { return s.low() && s.walRoom() < int64(n) }
 
 // checkTight decides whether the WAL is kept small. That frees space, so it ends only when the WAL can grow back.
-func (s *Store) checkTight(free uint64) {
-	small, was := tightSlots*s.opts.WAL.SlotBytes, s.space.tight.Load()
-	mark := s.opts.MinFreeBytes + uint64(small)
-	if was {
-		mark += uint64(max(0, s.opts.WAL.MaxBytes-small) / 100 * recyclePercent)
+// On a disk of its own, the WAL shrinks two slots before it would reach the reserve.
+func (s *Store) checkTight(free, walFree uint64) {
+	small := tightSlots * s.opts.WAL.SlotBytes
+	var growth uint64
+	if s.space.tight.Load() {
+		growth = uint64(max(0, s.opts.WAL.MaxBytes-small) / 100 * recyclePercent)
 	}
-	tight := free < mark
+	dataTight := free < s.opts.MinFreeBytes+uint64(small)+growth
+	walTight := walFree < uint64(s.opts.reserve()+2*s.opts.WAL.SlotBytes)+growth
+	tight := dataTight || walTight
+	free = min(free, walFree)
 	s.wal.SetShrinking(tight)
 	if !s.space.tight.CompareAndSwap(!tight, tight) || s.opts.WAL.MaxBytes <= small {
 		return

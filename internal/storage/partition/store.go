@@ -253,7 +253,7 @@ func (s *Store) Probe() { s.wal.Probe() }
 // OnLastReserve reports whether the disk is full, with less than half of MinFreeBytes and less than two WAL slots free.
 // Replicated records should wait then, because the WAL may still grow: dropping a log, which frees space, needs room in it.
 func (s *Store) OnLastReserve() bool {
-	return s.low() && uint64(s.freeBytes()) < min(s.opts.MinFreeBytes/2, uint64(2*s.opts.WAL.SlotBytes))
+	return s.low() && uint64(s.fullestFreeBytes()) < min(s.opts.MinFreeBytes/2, uint64(2*s.opts.WAL.SlotBytes))
 }
 
 // Admit returns nil if a client may append n bytes, else ErrNoSpace or ErrWALFull.
@@ -338,13 +338,13 @@ func signal(c chan struct{}) {
 
 // checkSpace compares the disk's free space with the low-water mark.
 func (s *Store) checkSpace() {
-	free, _, err := s.fs.FreeSpace(s.opts.Dir)
+	free, walFree, err := s.measureSpace()
 	if err != nil {
 		s.logger.Warn("cannot read free space", "dir", s.opts.Dir, "error", err)
 		return
 	}
-	s.wal.NoteFree(free)
-	s.checkTight(free)
+	s.wal.NoteFree(walFree)
+	s.checkTight(free, walFree)
 	low := free < s.opts.MinFreeBytes
 	s.placing.room.Store(int64(min(free-min(free, s.opts.MinFreeBytes), math.MaxInt64)))
 	if s.noSpace.Swap(low) != low {

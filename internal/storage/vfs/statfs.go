@@ -16,6 +16,13 @@ func Linked(info fs.FileInfo) bool {
 	return ok && st.Nlink > 1
 }
 
+// SameDisk reports whether two files are on the same file system.
+func SameDisk(a, b fs.FileInfo) bool {
+	x, xKnown := a.Sys().(*syscall.Stat_t)
+	y, yKnown := b.Sys().(*syscall.Stat_t)
+	return !xKnown || !yKnown || x.Dev == y.Dev
+}
+
 func statfs(path string) (*unix.Statfs_t, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(path, &st)

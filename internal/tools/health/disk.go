@@ -27,13 +27,15 @@ func (s *Status) judgeDisks(f *Facts) {
 		severity = Unavailable
 	}
 	for _, n := range full {
-		text := fmt.Sprintf("node %d accepts no records: its disk is full%s", n.ID, space(n.Info))
+		cause, next := whyFull(f, n)
+		text := fmt.Sprintf("node %d accepts no records: %s", n.ID, cause)
 		if severity == Degraded && n.Leaders > 0 {
 			text += fmt.Sprintf("; it leads %s, which cannot be written", Plural(n.Leaders, "partition"))
 		}
-		s.add(Finding{Code: NodeDiskFull, Severity: severity, Text: text, Nodes: []int32{n.ID}, Next: freeDisk(f, n)})
+		s.add(Finding{Code: NodeDiskFull, Severity: severity, Text: text, Nodes: []int32{n.ID}, Next: next})
 	}
 	for _, id := range f.ids() {
+		s.judgeMetadataDisks(f, f.Nodes[id])
 		if n := f.Nodes[id]; n.Info != nil && n.Info.CompactionLacksBytes > 0 {
 			s.add(Finding{Code: CompactionNoSpace, Severity: Healthy, Nodes: []int32{id}, Next: freeDisk(f, n),
 				Text: fmt.Sprintf("node %d cannot compact: it needs %s more free space", id, cli.Bytes(n.Info.CompactionLacksBytes))})

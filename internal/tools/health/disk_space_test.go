@@ -28,3 +28,33 @@ func TestFullDiskNamesTheWaysOut(t *testing.T) {
 		}
 	}
 }
+
+func TestFullDiskOfSeveralIsNamed(t *testing.T) {
+	type disk = chronikapi.NodeDisk
+	for _, c := range []struct {
+		disk       disk
+		text, next string
+	}{
+		{disk{Dirs: []string{"wal"}, RefusesRecords: true}, "accepts no records: the disk of wal/ is full (10.0 MiB free)", "the disk of /data/wal,"},
+		{disk{Dirs: []string{"metadata", "wal"}, RefusesRecords: true, MetadataFull: true}, "the disk of metadata/ and wal/ is full", "/data/metadata,"},
+		{disk{Dirs: []string{"topics"}, RefusesRecords: true}, "the disk of topics/ is full (10.0 MiB free, min_free_bytes 256 MiB)", "topic delete"},
+		{disk{Dirs: []string{".", "wal"}, RefusesRecords: true}, "the disk of its data directory is full (10.0 MiB free, min_free", "the disk of /data,"},
+		{disk{Dirs: []string{"metadata"}, MetadataFull: true}, "metadata changes: the disk of metadata/ is full (10.0 MiB free)", "/data/metadata,"},
+	} {
+		f := threeNodes()
+		c.disk.FreeBytes = 10 << 20
+		f.Nodes[2].SetInfo(&chronikapi.NodeInfoResponse{DataDir: "/data", DiskFull: c.disk.RefusesRecords, FreeBytes: 3 << 30, MinFreeBytes: 256 << 20,
+			Disks: []disk{{Dirs: []string{"raft"}, FreeBytes: 3 << 30}, c.disk}})
+		var s Status
+		s.judgeDisks(f)
+		advise(&s)
+		if len(s.Findings) != 1 {
+			t.Fatalf("%v: %+v", c.disk.Dirs, s.Findings)
+		}
+		got := s.Findings[0]
+		advisesDeletion := strings.Contains(got.Next, "chronikctl topic")
+		if !strings.Contains(got.Text, c.text) || !strings.Contains(got.Next, c.next) || advisesDeletion != (c.disk.Dirs[0] == "topics") {
+			t.Errorf("%v: %+v", c.disk.Dirs, got)
+		}
+	}
+}
