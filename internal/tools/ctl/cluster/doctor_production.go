@@ -5,17 +5,29 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/config"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 const productionPrefix = "production-"
+
+const (
+	// timeToNotice is how long the trash and a backup must last, so that somebody can notice a mistake and undo it.
+	timeToNotice = time.Hour
+	// longestBackupInterval is how much time of records a production cluster may lose with all its disks.
+	longestBackupInterval = 24 * time.Hour
+	// firstTrashVersion is the first metadata.version with a trash.
+	firstTrashVersion = 2
+)
 
 // productionChecks are the items of docs/production.md, in its order. Their codes are stable, and follow productionPrefix.
 var productionChecks = []struct {
@@ -27,9 +39,9 @@ var productionChecks = []struct {
 	{"min-isr", "chronikctl config set TOPIC min.insync.replicas=2   (cluster instead of TOPIC sets the default)", surveyMinISR},
 	{"unclean-elections", "chronikctl config set TOPIC unclean.leader.election.enable=false   (cluster instead of TOPIC sets the default)", surveyUnclean},
 	{"tls", "docs/security.md, Introduce TLS in a running cluster", surveyTLS},
-	{"acls", "docs/security.md, Close a running cluster", surveyACLs},
+	{"acls", "chronikctl acl list   (docs/security.md, Close a running cluster)", surveyACLs},
 	{"backups", "chronikctl store status   (docs/backup.md says how to set up a store)", surveyBackups},
-	{"trash", "chronikctl config unset cluster topic.delete.delay.ms", surveyTrash},
+	{"trash", "chronikctl config set cluster topic.delete.delay.ms=1d", surveyTrash},
 }
 
 // productionFacts is what the checklist needs besides the status. What could not be read is missing.
@@ -37,6 +49,7 @@ type productionFacts struct {
 	nodes   map[int32]*metaclient.ResourceConfig
 	unclean map[string]string // by topic
 	store   *health.Store
+	acls    []metadata.ACL
 }
 
 func (x *examination) readProduction(parent context.Context) {
@@ -52,6 +65,7 @@ func (x *examination) readProduction(parent context.Context) {
 	}
 	f.unclean = x.cluster.TopicValues(ctx, slices.Compact(topics), config.UncleanLeaderElection)
 	f.store, _ = x.cluster.Store(ctx, chronikapi.DescribeStoreRequest{AllTopics: true})
+	f.acls, _ = x.cluster.ACLs(ctx)
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards f.nodes
 	for _, n := range x.status.Nodes {
@@ -157,6 +171,21 @@ func surveyReplicas(v *survey) {
 			v.risk("%s has partitions with %s", topic, cli.Plural(n, "replica"))
 		}
 	})
+	v.eachNode(func(id int32, _ func(string) string) {
+		if n, set := v.defaultReplicas(id); set && n < 3 {
+			v.risk("new topics get %s", cli.Plural(n, "replica"))
+		}
+	})
+}
+
+// defaultReplicas returns the default.replication.factor of a node. Unless it is set, the number of nodes decides.
+func (v *survey) defaultReplicas(node int32) (n int, set bool) {
+	s := v.nodes[node].Value(config.DefaultReplicationFactor)
+	if s == nil || s.Value == nil || s.Source == "default" {
+		return 0, false
+	}
+	n, err := strconv.Atoi(*s.Value)
+	return n, err == nil
 }
 
 func surveyMinISR(v *survey) {
@@ -170,9 +199,16 @@ func surveyMinISR(v *survey) {
 			v.risk("%s refuses acks=all when one of its nodes is down", topic)
 		}
 	})
-	v.eachNode(func(_ int32, value func(string) string) {
-		if value(config.MinInsyncReplicas) == "1" {
+	v.eachNode(func(id int32, value func(string) string) {
+		replicas, set := v.defaultReplicas(id)
+		if !set {
+			replicas = 3
+		}
+		switch n, _ := strconv.Atoi(value(config.MinInsyncReplicas)); {
+		case n == 1:
 			v.risk("new topics get min.insync.replicas=1")
+		case n >= replicas:
+			v.risk("new topics get min.insync.replicas=%d with %s", n, cli.Plural(replicas, "replica"))
 		}
 	})
 }
@@ -219,8 +255,30 @@ func surveyACLs(v *survey) {
 			v.risk("node %d has %s=true", id, config.AllowWithoutACL)
 		case slices.Contains(config.SplitPrincipals(value(config.SuperUsers)), "User:ANONYMOUS"):
 			v.risk("on node %d, clients that do not log in are super users", id)
+		case v.acls == nil:
+			v.gap("the ACLs could not be read")
 		}
 	})
+	for _, a := range v.acls {
+		if opensCluster(a) {
+			v.risk("this ACL is not limited to named users: %s", metaclient.ACLText(a))
+		}
+	}
+}
+
+// opensCluster reports whether an ACL lets all users, or clients that do not log in, change the cluster or use
+// every topic. A topic or a prefix that is open to all is a decision about that topic.
+func opensCluster(a metadata.ACL) bool {
+	unnamed := a.Principal == "User:"+metadata.Wildcard || a.Principal == "User:ANONYMOUS"
+	if !unnamed || a.Permission != metadata.PermissionAllow {
+		return false
+	}
+	switch a.Operation {
+	case metadata.OpDescribe, metadata.OpDescribeConfigs, metadata.OpIdempotentWrite:
+		return false
+	}
+	allTopics := a.Resource == metadata.ACLTopic && a.Type == metadata.PatternLiteral && a.Name == metadata.Wildcard
+	return allTopics || a.Resource == metadata.ACLCluster
 }
 
 func surveyBackups(v *survey) {
@@ -233,6 +291,18 @@ func surveyBackups(v *survey) {
 		return
 	case s.Backups.IntervalMs == 0:
 		v.risk("no backups are scheduled")
+	case s.Backups.IntervalMs > longestBackupInterval.Milliseconds():
+		v.risk("backups are %s apart: set store.backup_interval to 24h or less", health.RoughSpan(s.Backups.IntervalMs))
+	}
+	var retentionMs int64 // the longest counts
+	for _, n := range v.store.Nodes {
+		retentionMs = max(retentionMs, n.RetentionMs)
+	}
+	switch {
+	case retentionMs == 0:
+		v.gap("no node reports store.backup_retention")
+	case retentionMs < timeToNotice.Milliseconds():
+		v.risk("backups are kept for only %s: set store.backup_retention to 1h or more", msText(retentionMs))
 	}
 	for _, f := range v.status.Findings {
 		if code := string(f.Code); f.NeedsAction() && (strings.HasPrefix(code, "backup-") || strings.HasPrefix(code, "store-")) {
@@ -251,11 +321,20 @@ func surveyBackups(v *survey) {
 
 func surveyTrash(v *survey) {
 	v.eachNode(func(id int32, value func(string) string) {
-		switch value(config.TopicDeleteDelayMs) {
-		case "":
+		switch ms, err := strconv.ParseInt(value(config.TopicDeleteDelayMs), 10, 64); {
+		case err != nil:
 			v.gap("node %d does not report a trash", id)
-		case "0":
+		case ms == 0:
 			v.risk("deleted topics cannot be restored")
+		case ms < timeToNotice.Milliseconds():
+			v.risk("deleted topics can be restored for only %s, which is less than an hour", msText(ms))
 		}
 	})
+	for _, n := range v.status.Nodes {
+		if n.FinalizedVersion > 0 && n.FinalizedVersion < firstTrashVersion {
+			v.risk("deleted topics cannot be restored until you run: chronikctl cluster upgrade --finalize")
+		}
+	}
 }
+
+func msText(ms int64) string { return cli.Duration(time.Duration(ms) * time.Millisecond) }
