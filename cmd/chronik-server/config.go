@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 
@@ -69,4 +70,11 @@ func translateKafkaEnv(own *config.Config, b *rendezvous.Broker) (*config.Fallba
 	}
 	return kafkaenv.Translate(kafkaenv.Container{Environ: os.Environ(), Hostname: hostname, Broker: b, Files: os.DirFS("/"), ParseProperties: clientconfig.Properties,
 		Writable: func(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }}, own)
+}
+
+// warnOfEmptyFile prints the warning of a command that has read a file without settings.
+func warnOfEmptyFile(stderr io.Writer, c *config.Config) {
+	if w := c.FileWarning(); w != "" {
+		fmt.Fprintln(stderr, "warning:", w)
+	}
 }

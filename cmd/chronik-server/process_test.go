@@ -477,3 +477,22 @@ func TestStopWhileStarting(t *testing.T) {
 	s := testcluster.Start(t, testcluster.Options{Dir: dir})
 	produce(t, s, "t", 0, 1)
 }
+
+func TestFileWithoutSettingsIsReported(t *testing.T) {
+	for text, warns := range map[string]bool{"": true, " \n# node_id = 7\n": true, "[kafka]\n": true, "node_id = 1\n": false} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, "node.toml")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, args := range [][]string{{"config", "check", file}, {"format", "--config", file, "--data-dir", filepath.Join(dir, "data")}} {
+			if out, code := command(t, args...); code != 0 || strings.Contains(out, file+" has no settings") != warns {
+				t.Errorf("%v with %q exits with %d:\n%s", args, text, code, out)
+			}
+		}
+		// The warning comes before anything that may end the start: here, a file in place of the data directory.
+		if out, _ := command(t, "start", "--config", file, "--data-dir", file); strings.Contains(out, "has no settings") != warns {
+			t.Errorf("start with %q:\n%s", text, out)
+		}
+	}
+}

@@ -83,6 +83,9 @@ func serve(c *config.Config, user firstUser, topics firstTopics, z *zooKeeper) e
 	if err := resources.CoalesceTimers(); err != nil {
 		logger.Debug("cannot set the timer slack", "error", err)
 	}
+	if w := c.FileWarning(); w != "" {
+		logger.Warn("the configuration file is empty", "note", w)
+	}
 	c, leave, err := z.meet(ctx, c, logger)
 	if errors.Is(err, context.Canceled) {
 		logger.Info("stopped before the node was ready")
@@ -161,6 +164,7 @@ func formatCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfEmptyFile(cmd.ErrOrStderr(), c)
 			if w := dataDirWarning(c); w != "" {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}
@@ -203,6 +207,7 @@ func configCommand() *cobra.Command {
 			if err := c.Report(cmd.OutOrStdout()); err != nil {
 				return err
 			}
+			warnOfEmptyFile(cmd.ErrOrStderr(), c)
 			for _, w := range slices.Concat(c.Notes, c.Warnings(true)) { // only a running node knows whether its cluster is finalized
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}

@@ -68,6 +68,7 @@ type Config struct {
 	MetricsMaxGroups  int      // groups that the metrics name
 	Store             Store    // of backups and tiered topics
 	Kafka             map[string]string
+	emptyFile         bool // File has no settings
 	sources           map[string]Source
 	listeners         []Listener // without the addresses of the first one, which are Bind.Kafka and Advertise.Kafka
 }

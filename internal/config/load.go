@@ -61,6 +61,7 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	c := &Config{File: o.File, Kafka: map[string]string{}, sources: map[string]Source{}}
+	c.emptyFile = o.File != "" && len(doc.values) == 0
 	for _, k := range keys {
 		c.sources[k.name] = sourceOf(k.name, k.flag, doc, o.Flags)
 		value, err := k.parse(v.Get(k.name))
@@ -79,6 +80,15 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	return c, c.finish(doc)
+}
+
+// FileWarning returns a warning if the file has no settings, and otherwise "". Such a file is valid, but the
+// command that should have written it may have failed.
+func (c *Config) FileWarning() string {
+	if !c.emptyFile {
+		return ""
+	}
+	return c.File + " has no settings, so only flags, variables and defaults apply"
 }
 
 // parse converts a value from any source to the type of the key.

@@ -70,3 +70,14 @@ func WideEncoding(b []byte) string {
 	}
 	return ""
 }
+
+// OnlyComments reports whether every line of text is blank or begins with #. Such a file of settings is valid,
+// but the command that should have written it may have failed.
+func OnlyComments(text []byte) bool {
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimSpace(line); len(line) > 0 && line[0] != '#' {
+			return false
+		}
+	}
+	return true
+}

@@ -12,6 +12,8 @@ if [[ $# != 0 && $1 != -* ]]; then
   # Kafka's images bring files at these paths. Chronik's defaults stand for them.
   [[ ! -e $1 && $1 =~ ^(/etc/kafka|(/opt|/opt/bitnami)?/kafka/config)(/kraft)?/server\.properties$ ]] ||
     text=$(cat -- "$1") || refuse "cannot read the settings; mount the file, or leave it out to use the KAFKA_ variables"
+  setting=$'\n[[:blank:]]*[^#![:space:]]'
+  [[ ! -e $1 || $'\n'${text#$'\xef\xbb\xbf'} =~ $setting ]] || echo "kafka-server-start: warning: ${1//[[:cntrl:]]/?} has no settings" >&2
   shift
 fi
 while [ $# != 0 ]; do

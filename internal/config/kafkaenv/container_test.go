@@ -52,6 +52,8 @@ func TestFilesAndVolumes(t *testing.T) {
 		{"Kafka's data", "", files{mounts: mounted("/bitnami"), "bitnami/kafka/data/bootstrap.checkpoint": ""}, "error: /bitnami/kafka/data holds data of Kafka"},
 
 		{"syntax", "", files{file: "\xef\xbb\xbflisteners : PLAIN\\\r\n  TEXT\\://\\u003a1 \r\n"}, "bind.kafka 0.0.0.0:1 listeners in /" + file},
+		{"empty file", "", files{file: ""}, "/" + file + " has no settings"},
+		{"only comments", "", files{file: "# a=1\n\n! b=2\n"}, "/" + file + " has no settings"},
 		{"UTF-16", "", files{file: "\xff\xfel\x00"}, "error: cannot read /" + file},
 		{"directory in place of the file", "", files{file + "/x": ""}, "error: cannot read /" + file},
 		{"Kafka's default directory", "", files{mounts: mounted(), file: "log.dirs=/tmp/kafka-logs"}, "data_dir /var/lib/kafka/data "},

@@ -58,7 +58,8 @@ func (c Container) readFile(path string) ([]byte, error) {
 }
 
 // readProperties adds the settings of a file to into, and reports whether the file exists.
-func (c Container) readProperties(path string, into map[string]variable) (bool, error) {
+func (t *translation) readProperties(path string, into map[string]variable) (bool, error) {
+	c := t.container
 	text, err := c.readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -72,6 +73,9 @@ func (c Container) readProperties(path string, into map[string]variable) (bool, 
 	}
 	if err != nil {
 		return true, fmt.Errorf("cannot read %s, which may hold security settings: %w; correct the file or its permissions, or remove the mount", path, err)
+	}
+	if len(values) == 0 && path != startedFile { // kafka-server-start warns of its file, whose name only it knows
+		t.note("%s has no settings", path)
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		v := variable{name: key + inFile + path[1:], value: values[key]}
@@ -89,14 +93,14 @@ func (c Container) readProperties(path string, into map[string]variable) (bool, 
 // The images disagree on the latter, so a variable cannot replace a mounted security setting.
 func (t *translation) properties() error {
 	file := map[string]variable{}
-	started, err := t.container.readProperties(startedFile, file)
+	started, err := t.readProperties(startedFile, file)
 	for i, dir := range configDirs {
 		if i > 0 && !t.container.inImage() {
 			if found := t.container.find(dir, "server.properties"); found != "" {
 				t.note("ignored %s and any security settings in it: only Chronik's image reads it", found)
 			}
 		} else if err == nil && !started {
-			_, err = t.container.readProperties(dir+"/server.properties", file)
+			_, err = t.readProperties(dir+"/server.properties", file)
 		}
 	}
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 type commandConfig struct {
 	bootstrap []string
 	settings  map[string]string
+	empty     bool // the file has no settings
 }
 
 // readCommandConfig returns nothing if there is no such file.
@@ -54,8 +55,9 @@ func parseCommandConfig(app *cli.App, text []byte) (c commandConfig, err error) 
 	if ignored := f.Ignored(); len(ignored) > 0 {
 		app.Verbosef("%s: ignored: %s", app.CommandConfig, strings.Join(ignored, ", "))
 	}
-	if f.Empty() { // Kafka accepts it, but the command that should have written it may have failed
-		app.Hintf("warning: %s has no settings", app.CommandConfig)
+	c.empty = f.Empty()
+	if c.empty {
+		warnOfEmpty(app, app.CommandConfig)
 	}
 	if f.ReadsCommitted() {
 		app.Hintf("warning: isolation.level in %s is ignored; consume has --read-committed", app.CommandConfig)

@@ -220,3 +220,31 @@ func TestCommandConfigWarnsOfSurprises(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesWithoutSettingsAreReported(t *testing.T) {
+	for name, read := range map[string]func(app *cli.App, path string) (Target, error){
+		"--command-config": func(app *cli.App, path string) (Target, error) {
+			app.CommandConfig = path
+			return ResolveTarget(app)
+		},
+		"--config": func(app *cli.App, path string) (Target, error) {
+			app.Config = path
+			return ResolveTarget(app)
+		},
+		"--source-config": func(app *cli.App, path string) (Target, error) {
+			return OtherTarget(app, path, []string{"source:1"}, nil)
+		},
+		"profiles.toml": func(app *cli.App, path string) (Target, error) {
+			app.ConfigDir = filepath.Dir(path)
+			return ResolveTarget(app)
+		},
+	} {
+		for _, text := range []string{"", " \r\n\t\n", "\xef\xbb\xbf# a = 1\n"} {
+			app := testApp(t, nil)
+			path := writeFile(t, filepath.Join(t.TempDir(), "profiles.toml"), text)
+			if _, err := read(app, path); err != nil || fmt.Sprint(app.Err) != "warning: "+path+" has no settings\n" {
+				t.Errorf("%s with %q: %v, %q", name, text, err, app.Err)
+			}
+		}
+	}
+}

@@ -10,7 +10,7 @@ import (
 // OtherTarget returns a second cluster for a command. It has nothing of the flags, profiles and variables that reach the first one. file is
 // a Kafka client's properties file, or empty. The addresses are those that the user has typed, else those in the file, else those that
 // the first cluster has named. The login in a file is never sent to addresses that only the first cluster has named.
-func OtherTarget(file string, typed, named []string) (Target, error) {
+func OtherTarget(app *cli.App, file string, typed, named []string) (Target, error) {
 	var c commandConfig
 	if file != "" {
 		text, err := textfile.Read(file)
@@ -19,6 +19,9 @@ func OtherTarget(file string, typed, named []string) (Target, error) {
 		}
 		if c, err = parseCommandConfig(&cli.App{Flags: cli.Flags{CommandConfig: file, Quiet: true}}, text); err != nil {
 			return Target{}, cli.Usagef("%s: %v", file, err)
+		}
+		if c.empty {
+			warnOfEmpty(app, file)
 		}
 	}
 	t := Target{Settings: map[string]string{}}

@@ -26,6 +26,7 @@ type Profiles struct {
 	Current  string             `toml:"current,omitempty"`
 	Profiles map[string]Profile `toml:"profiles"`
 	Path     string             `toml:"-"`
+	empty    bool               // the file exists, and has no settings; Save never writes such a file
 }
 
 // Profile is how to connect to one cluster.
@@ -40,7 +41,8 @@ func LoadProfiles(app *cli.App) (*Profiles, error) {
 	if app.ConfigDir == "" {
 		return all, nil
 	}
-	unknown, err := readTOML(all.Path, all)
+	unknown, empty, err := readTOML(all.Path, all)
+	all.empty = empty
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return all, nil
@@ -89,11 +91,7 @@ func (p *Profiles) Save() error {
 }
 
 // chosenProfile returns the profile that applies, and its name.
-func chosenProfile(app *cli.App) (Profile, string, error) {
-	all, err := LoadProfiles(app)
-	if err != nil {
-		return Profile{}, "", err
-	}
+func chosenProfile(app *cli.App, all *Profiles) (Profile, string, error) {
 	name, source := app.Profile, "--profile"
 	if name == "" {
 		name, source = app.Getenv("CHRONIK_PROFILE"), "CHRONIK_PROFILE"

@@ -54,7 +54,11 @@ func ResolveTarget(app *cli.App) (Target, error) {
 
 // locate sets the addresses, and the settings of a profile or a node's config file. inFile are the addresses of --command-config.
 func (t *Target) locate(app *cli.App, inFile []string) error {
-	p, name, err := chosenProfile(app)
+	profiles, err := LoadProfiles(app)
+	if err != nil {
+		return err
+	}
+	p, name, err := chosenProfile(app, profiles)
 	if err != nil {
 		return err
 	}
@@ -69,7 +73,7 @@ func (t *Target) locate(app *cli.App, inFile []string) error {
 	case len(app.Bootstrap) > 0:
 		t.Bootstrap, t.Source = app.Bootstrap, "--bootstrap"
 	case app.Config != "":
-		addr, err := nodeAddress(app.Config, t.Settings)
+		addr, err := nodeAddress(app, t.Settings)
 		if err != nil {
 			return err
 		}
@@ -83,6 +87,9 @@ func (t *Target) locate(app *cli.App, inFile []string) error {
 	case len(p.Bootstrap) > 0:
 		t.Bootstrap, t.Source = p.Bootstrap, "profile "+name
 	default:
+		if profiles.empty {
+			warnOfEmpty(app, profiles.Path)
+		}
 		t.Bootstrap, t.Source = []string{DefaultBootstrap}, "the default"
 	}
 	for i, a := range t.Bootstrap {
@@ -167,7 +174,8 @@ func hostPort(a string) (string, error) {
 
 // nodeAddress returns the Kafka address in a node's config file: the advertised one, else the bound one, else the default. If the node has
 // a certificate, it adds the settings to connect with it.
-func nodeAddress(path string, settings map[string]string) (string, error) {
+func nodeAddress(app *cli.App, settings map[string]string) (string, error) {
+	path := app.Config
 	var node struct {
 		Advertise, Bind struct {
 			Kafka string `toml:"kafka"`
@@ -182,8 +190,12 @@ func nodeAddress(path string, settings map[string]string) (string, error) {
 			} `toml:"clients"`
 		} `toml:"tls"`
 	}
-	if _, err := readTOML(path, &node); err != nil {
+	_, empty, err := readTOML(path, &node)
+	if err != nil {
 		return "", cli.Usagef("read the node's config: %v", err)
+	}
+	if empty {
+		warnOfEmpty(app, path)
 	}
 	files := &node.TLS
 	for _, file := range []*string{&files.CA, &files.Cert, &files.Key, &files.Clients.CA, &files.Clients.Cert} {

@@ -105,7 +105,7 @@ func (o *verifyOptions) describe(ctx context.Context, app *cli.App, c *metaclien
 
 // connect opens a client for the source, and checks that it is the mirror's source (X7).
 func (o *verifyOptions) connect(ctx context.Context, app *cli.App, c *metaclient.Client, m *health.Mirror) (*metaclient.Client, error) {
-	target, err := metaclient.OtherTarget(o.file, o.from, m.Bootstrap)
+	target, err := metaclient.OtherTarget(app, o.file, o.from, m.Bootstrap)
 	if err != nil {
 		return nil, err
 	}
