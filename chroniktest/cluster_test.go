@@ -130,7 +130,8 @@ func TestThreeNodes(t *testing.T) {
 
 func TestOptions(t *testing.T) {
 	t.Parallel()
-	client := connect(t, Start(t, Topic("orders", 4, "cleanup.policy=compact"), Setting("num.partitions", "7")))
+	client := connect(t, Start(t, Topic("orders", 4, "cleanup.policy=compact", "retention.ms=7d", "segment.bytes=64MiB"),
+		Setting("num.partitions", "7"), Setting("log.roll.ms", "1h30m")))
 	defer client.Close()
 	admin := kadm.NewClient(client)
 	topics, err := admin.ListTopics(within(t), "orders")
@@ -145,7 +146,8 @@ func TestOptions(t *testing.T) {
 	for _, s := range slices.Concat(ofTopic[0].Configs, ofBroker[0].Configs) {
 		got[s.Key] = s.MaybeValue()
 	}
-	for name, want := range map[string]string{"cleanup.policy": "compact", "num.partitions": "7", "group.initial.rebalance.delay.ms": "0"} {
+	for name, want := range map[string]string{"cleanup.policy": "compact", "num.partitions": "7", "group.initial.rebalance.delay.ms": "0",
+		"retention.ms": "604800000", "segment.bytes": "67108864", "log.roll.ms": "5400000"} {
 		if got[name] != want {
 			t.Errorf("%s is %q, want %q", name, got[name], want)
 		}

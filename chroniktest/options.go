@@ -35,7 +35,8 @@ func Nodes(n int) Option {
 	}}
 }
 
-// Topic creates a topic. Each of its settings has the form "cleanup.policy=compact".
+// Topic creates a topic. Each of its settings has the form "cleanup.policy=compact". As in chronikctl,
+// times and sizes may have units: "retention.ms=7d", "segment.bytes=64MiB".
 func Topic(name string, partitions int, settings ...string) Option {
 	return Option{func(p *plan) error {
 		if partitions < 1 || int(int32(partitions)) != partitions {
@@ -47,6 +48,7 @@ func Topic(name string, partitions int, settings ...string) Option {
 			if !ok {
 				return fmt.Errorf("topic %q: %q is not a NAME=VALUE setting", name, s)
 			}
+			value = config.FromUnits(key, value)
 			t.settings[key] = &value
 		}
 		p.topics = append(p.topics, t)
@@ -56,12 +58,13 @@ func Topic(name string, partitions int, settings ...string) Option {
 
 // Setting gives all nodes one of Kafka's broker settings, such as "auto.create.topics.enable". Start fails for an unknown setting, and for
 // those of listeners. The defaults are the server's, except that group.initial.rebalance.delay.ms is 0.
+// Times and sizes may have units, as in Topic.
 func Setting(name, value string) Option {
 	return Option{func(p *plan) error {
 		if name == config.Listeners || name == config.AdvertisedListeners || name == config.ListenerProtocols {
 			return fmt.Errorf("cannot set %s: each node has one plaintext listener on a free port", name)
 		}
-		p.settings[name] = value
+		p.settings[name] = config.FromUnits(name, value)
 		return nil
 	}}
 }

@@ -14,7 +14,7 @@
 // Concurrency: Load is a pure function of its Options, the file and the environment. A Config may be shared by all goroutines.
 //
 // Files: config.go (types), keys.go (the table of keys), file.go (TOML with line numbers), load.go (precedence), fallback.go (settings below all others), peers.go, store.go (the object store), environment.go (host name, variables of Kubernetes), validate.go
-// (contradictions, addresses, security), nearest.go (spelling), size.go (units), kafka_*.go (the tables of Kafka's
+// (contradictions, addresses, security), nearest.go (spelling), size.go and units.go (units), kafka_*.go (the tables of Kafka's
 // broker, topic and group settings, those that are not supported, and warnings about values without effect), kafka_deletion.go (the settings that every copy of a topic gets),
 // group.go (the effective settings
 // of a group, and their limits), offset_reset.go (where share groups start), principal_rules.go (names of clients with certificates).

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -122,7 +123,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 // ParseTime parses -1h, 2026-01-02, RFC 3339, and Unix seconds or milliseconds.
 func ParseTime(s string, now time.Time) (time.Time, error) {
 	if strings.HasPrefix(s, "-") {
-		if d, err := ParseSpan(s[1:]); err == nil {
+		if d, err := config.ParseSpan(s[1:]); err == nil {
 			return now.Add(-d), nil
 		}
 	}
@@ -138,22 +139,6 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 		return time.UnixMilli(n), nil
 	}
 	return time.Time{}, cli.Usagef("%q is not a time: use -1h, 2026-01-02, 2026-01-02T15:04:05Z, Unix seconds or milliseconds", s)
-}
-
-// ParseSpan is like time.ParseDuration, but also supports days.
-func ParseSpan(s string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		n, err := strconv.ParseFloat(days, 64)
-		if err != nil || n < 0 || n > 36_500 {
-			return 0, fmt.Errorf("%q is not a number of days", days)
-		}
-		return time.Duration(n * 24 * float64(time.Hour)), nil
-	}
-	d, err := time.ParseDuration(s)
-	if err == nil && d < 0 {
-		return 0, fmt.Errorf("%q is negative", s)
-	}
-	return d, err
 }
 
 // Span is a range of offsets in one partition. End is exclusive, or -1 if the range has no end.

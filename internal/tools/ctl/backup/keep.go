@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 // keeping is `backup keep`.
@@ -40,7 +40,7 @@ func (k *keeping) parse(cmd *cobra.Command, args []string) (err error) {
 	case k.release && (timed || len(args) == 0):
 		return cli.Usagef("--release needs the number of a backup, and excludes --for").WithNext("chronikctl backup list")
 	case timed:
-		span, err := metaclient.ParseSpan(k.span)
+		span, err := config.ParseSpan(k.span)
 		if err != nil || span < time.Second {
 			return cli.Usagef("--for: %q is not a duration of at least 1s, such as 12h or 30d", k.span)
 		}

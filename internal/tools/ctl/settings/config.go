@@ -131,23 +131,8 @@ func inUnits(name string, value *string) string {
 	return ""
 }
 
-// FromUnits converts 7d or 1GiB to the number that a setting expects. It returns other values unchanged, for the cluster to validate.
-func FromUnits(name, value string) string {
-	if _, err := strconv.ParseInt(value, 10, 64); err == nil {
-		return value
-	}
-	if strings.HasSuffix(name, ".ms") {
-		if d, err := metaclient.ParseSpan(value); err == nil {
-			return strconv.FormatInt(d.Milliseconds(), 10)
-		}
-	}
-	if strings.HasSuffix(name, ".bytes") {
-		if n, err := config.ParseBytes(value); err == nil {
-			return strconv.FormatInt(n, 10)
-		}
-	}
-	return value
-}
+// FromUnits is config.FromUnits, for the commands that take settings.
+func FromUnits(name, value string) string { return config.FromUnits(name, value) }
 
 // CompleteSettings completes a resource, and then the names of its settings followed by suffix.
 func CompleteSettings(app *cli.App, suffix string) cobra.CompletionFunc {

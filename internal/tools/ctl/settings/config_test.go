@@ -3,7 +3,7 @@ package settings
 import "testing"
 
 func TestUnits(t *testing.T) {
-	for _, c := range [][3]string{{"retention.ms", "7d", "604800000"}, {"segment.bytes", "1GiB", "1073741824"}, {"retention.ms", "-1", "-1"}, {"retention.ms", "soon", "soon"}, {"cleanup.policy", "1d", "1d"}} {
+	for _, c := range [][3]string{{"retention.ms", "7d", "604800000"}, {"segment.bytes", "1GiB", "1073741824"}, {"retention.ms", "-1", "-1"}, {"retention.ms", "soon", "soon"}, {"retention.ms", "NaNd", "NaNd"}, {"cleanup.policy", "1d", "1d"}} {
 		if got := FromUnits(c[0], c[1]); got != c[2] {
 			t.Errorf("%v: %s", c, got)
 		}
