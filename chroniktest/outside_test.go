@@ -1,9 +1,11 @@
 package chroniktest
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -37,6 +39,58 @@ func TestOutsideModule(t *testing.T) {
 		t.Errorf("%d tests passed, want 20", n)
 	}
 	t.Logf("%s", out)
+}
+
+// TestSeparateModule sets up the module of docs/testing.md. It resolves the imports instead of compiling them.
+func TestSeparateModule(t *testing.T) {
+	page, err := os.ReadFile("../docs/testing.md")
+	check(t, err)
+	_, block, _ := strings.Cut(string(page), "```sh\n")
+	commands, _, found := strings.Cut(block, "go mod tidy\n") // which would download the tests of all dependencies
+	if !found {
+		t.Fatal("docs/testing.md does not show the commands")
+	}
+	root, err := filepath.Abs("..")
+	check(t, err)
+	sums, err := os.ReadFile("../go.sum")
+	check(t, err)
+	shop := filepath.Join(t.TempDir(), "shop")
+	check(t, os.Symlink(root, filepath.Join(shop, "..", "chronik")))
+	const (
+		module      = "module example.com/shop\n\ngo 1.23\n"
+		orders      = "example.com/shop/internal/orders"
+		chroniktest = "github.com/chronik-io/chronik/chroniktest"
+	)
+	for name, text := range map[string]string{
+		"go.mod":                    module,
+		"internal/orders/orders.go": "package orders\n",
+		"integration/go.sum":        string(sums),
+		"integration/shop_test.go":  fmt.Sprintf("package integration\nimport _ %q\nimport _ %q\n", orders, chroniktest),
+	} {
+		check(t, os.MkdirAll(filepath.Dir(filepath.Join(shop, name)), 0o700))
+		check(t, os.WriteFile(filepath.Join(shop, name), []byte(text), 0o600))
+	}
+	packages := func(script string) []string {
+		var stderr strings.Builder
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+		cmd.Dir = shop
+		cmd.Env = append(os.Environ(), "GOWORK=off", "GOTOOLCHAIN=local")
+		cmd.Stderr = &stderr
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, &stderr)
+		}
+		return strings.Fields(string(out))
+	}
+	if all := packages(commands + "go list -mod=mod -deps -test"); !slices.Contains(all, orders) || !slices.Contains(all, chroniktest) {
+		t.Errorf("the tests import %v", all)
+	}
+	if all := packages("go list -mod=mod -deps -test ./..."); !slices.Equal(all, []string{orders}) {
+		t.Errorf("the application imports %v", all)
+	}
+	if text, err := os.ReadFile(filepath.Join(shop, "go.mod")); err != nil || string(text) != module {
+		t.Errorf("the go.mod of the application has changed: %v\n%s", err, text)
+	}
 }
 
 // Importers ignore these directives, so they would build other code than the tests do.
