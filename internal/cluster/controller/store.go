@@ -132,7 +132,8 @@ func (st *Store) KeepBackup(ctx context.Context, number, untilMs int64) error {
 	return err
 }
 
-// DeleteBackup removes a backup, and succeeds if it is gone already. It refuses a kept one, and the newest complete one without newestToo.
+// DeleteBackup removes a backup, and succeeds if it is gone already. It refuses a kept one.
+// Without newestToo, it also refuses the newest complete one and the newest intact one.
 func (st *Store) DeleteBackup(ctx context.Context, number int64, random uint64, newestToo bool) error {
 	_, err := st.ProposeStore(ctx, "delete backup", func(im *metadata.Image) ([]metadata.Event, error) {
 		switch b, v := im.Backup(number), im.Cluster().MetadataVersion; {
@@ -150,17 +151,20 @@ func (st *Store) DeleteBackup(ctx context.Context, number int64, random uint64, 
 			return nil, refuse(ErrInvalidRequest, "Backup %d is kept. Release it first: chronikctl backup keep %d --release", number, number)
 		case b == im.NewestCompleteBackup() && !newestToo:
 			return nil, refuse(ErrInvalidRequest, "Backup %d is now the newest complete one. Repeat the command to see the new plan.", number)
+		case b == im.NewestIntactBackup() && !newestToo:
+			return nil, refuse(ErrInvalidRequest, "Backup %d is now the newest intact one. Repeat the command to see the new plan.", number)
 		}
 		return []metadata.Event{&metadata.BackupDeleted{Number: number}}, nil
 	})
 	return err
 }
 
-// ExpireBackups removes the backups that are older than the retention, except kept ones and the newest complete one. It proposes
-// nothing if there are none.
-func (st *Store) ExpireBackups(ctx context.Context, retentionMs int64) error {
+// ExpireBackups removes the backups that are older than the retention, except kept ones, the newest
+// complete one, the newest intact one, and those with the numbers in spared. It proposes nothing if
+// there are none.
+func (st *Store) ExpireBackups(ctx context.Context, retentionMs int64, spared ...int64) error {
 	return st.proposeIfNeeded(ctx, "expire backups", func(d *draft) error {
-		if ev := metadata.DecideExpiry(d.image(), st.expiryMs(), retentionMs); ev != nil {
+		if ev := metadata.DecideExpiry(d.image(), st.expiryMs(), retentionMs, spared...); ev != nil {
 			return d.add(ev)
 		}
 		return nil

@@ -28,6 +28,8 @@ type Backup struct {
 	// Random says, with Number, where its objects are. StoredAs is the number in their names if a claim gave the backup another one, else 0.
 	Random   uint64 `json:"random,string"`
 	StoredAs int64  `json:"storedAs,omitempty"`
+	// Damage describes a lost object that a check has found, or is empty; see BackupsMarked.
+	Damage string `json:"damage,omitempty"`
 }
 
 // BackupCommitted adds a backup. There must be fewer than MaxBackups; see DecideBackup.
@@ -66,11 +68,21 @@ func (im *Image) findBackup(number int64) (int, bool) {
 	return slices.BinarySearchFunc(im.backups, number, func(b *Backup, n int64) int { return cmp.Compare(b.Number, n) })
 }
 
-// NewestCompleteBackup returns the newest complete backup, or nil. Numbers decide, except those that a claim has given, which say nothing
-// about age.
-func (im *Image) NewestCompleteBackup() (newest *Backup) {
+// NewestCompleteBackup returns the newest complete backup, or nil.
+func (im *Image) NewestCompleteBackup() *Backup {
+	return im.NewestBackup(func(b *Backup) bool { return b.Complete })
+}
+
+// NewestIntactBackup returns the newest complete backup that is not marked as damaged, or nil.
+func (im *Image) NewestIntactBackup() *Backup {
+	return im.NewestBackup(func(b *Backup) bool { return b.Complete && b.Damage == "" })
+}
+
+// NewestBackup returns the newest backup for which wanted is true, or nil. Numbers decide, except those
+// that a claim has given, which say nothing about age.
+func (im *Image) NewestBackup(wanted func(*Backup) bool) (newest *Backup) {
 	for _, b := range slices.Backward(im.backups) {
-		if !b.Complete {
+		if !wanted(b) {
 			continue
 		}
 		if newest == nil || b.TimestampMs > newest.TimestampMs {
@@ -93,15 +105,18 @@ func (im *Image) NextBackupNumber() int64 {
 
 // mayExpire returns the backups that no rule keeps at the time, oldest first.
 func (im *Image) mayExpire(nowMs int64) []*Backup {
-	complete := im.NewestCompleteBackup()
-	return slices.DeleteFunc(slices.Clone(im.backups), func(b *Backup) bool { return b == complete || b.KeptUntilMs > nowMs || im.Restore().Reads(b) })
+	complete, intact := im.NewestCompleteBackup(), im.NewestIntactBackup()
+	return slices.DeleteFunc(slices.Clone(im.backups), func(b *Backup) bool {
+		return b == complete || b == intact || b.KeptUntilMs > nowMs || im.Restore().Reads(b)
+	})
 }
 
 // DecideExpiry returns the event that removes the backups that are older than the retention and not kept, or nil if there are none.
-func DecideExpiry(im *Image, nowMs, retentionMs int64) *BackupsExpired {
+// The backups with the numbers in spared stay.
+func DecideExpiry(im *Image, nowMs, retentionMs int64, spared ...int64) *BackupsExpired {
 	var numbers []int64
 	for _, b := range im.mayExpire(nowMs) {
-		if b.TimestampMs < nowMs-retentionMs {
+		if b.TimestampMs < nowMs-retentionMs && !slices.Contains(spared, b.Number) {
 			numbers = append(numbers, b.Number)
 		}
 	}
@@ -145,7 +160,7 @@ func (b *Backup) check() error {
 	if b.Number < 1 || b.Number >= 1<<62 || b.StoredAs < 0 || b.KeptUntilMs < 0 {
 		return fmt.Errorf("backup %d has an invalid number or time", b.Number)
 	}
-	return nil
+	return checkDamageText(b.Damage)
 }
 
 func (e *BackupCommitted) apply(b *Batch) error {

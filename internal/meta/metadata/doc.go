@@ -39,6 +39,7 @@
 //	5  repairing and discarding damaged ranges, former names of restored topics, more rollbacks that must allow data loss, healing,
 //	   deleting backups, giving up the store, mirrors that tier their copies, losses and growth of mirrors
 //	6  placeholders for damaged batches in the WAL, mirrors count discarded offsets apart from other losses
+//	   marks on damaged backups, and doubts about the store
 //
 // # Concurrency
 //
@@ -66,7 +67,7 @@
 //	mirror_events.go  the events of mirrors; mirror_codec.go
 //	store.go      the object store, its sweeps, and what a topic's settings ask of it; store_events.go, store_image.go, store_forget.go
 //	head.go       what the store has of a partition; head_change.go: how leaders change that; head_codec.go
-//	backup.go     backups and when they expire
+//	backup.go     backups and when they expire; store_damage.go: what checks have found in the store
 //	restore.go    the restore of a backup; restore_events.go, restore_apply.go, restore_gaps.go
 //	operation.go  operations: changes to the cluster that take time
 //	version.go    metadata.version: what the log may contain

@@ -21,6 +21,8 @@ type Store struct {
 	// ClaimedMs is the time of the last claim, and ClaimedOffset the offset of its event; 0 for none.
 	ClaimedMs     int64 `json:"claimedMs,omitempty"`
 	ClaimedOffset int64 `json:"claimedOffset,omitempty"`
+	// Doubts is nil if there are none; see Image.StoreDoubts.
+	Doubts *StoreDoubts `json:"doubts,omitempty"`
 
 	hash Hash
 }

@@ -124,6 +124,7 @@ func (e *BackupsClaimed) apply(b *Batch) error {
 		}
 		if old := b.next.Backup(next.Number); old != nil && old.Random == next.Random {
 			next.KeptUntilMs = max(next.KeptUntilMs, old.KeptUntilMs)
+			next.Damage = old.Damage
 		}
 	}
 	b.removeBackups(func(*Backup) bool { return true })

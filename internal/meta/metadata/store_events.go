@@ -75,6 +75,10 @@ func ListedKeys(ev Event) []string {
 		for i := range ev.Heads {
 			keys = append(keys, headKey(ev.Heads[i].TopicID, ev.Heads[i].Partition))
 		}
+	case *BackupsMarked:
+		for _, m := range ev.Marks {
+			keys = append(keys, backupKey(m.Number))
+		}
 	case *BackupsExpired:
 		for _, n := range ev.Numbers {
 			keys = append(keys, backupKey(n))

@@ -79,13 +79,15 @@ func (l *loader) finishStored() error {
 
 func compareBackups(x, y *Backup) int { return cmp.Compare(x.Number, y.Number) }
 
-// DiffWithoutRoutine is Diff without what routine events change: heads, backups and the last sweep.
+// DiffWithoutRoutine is Diff without what routine events change: heads, backups, doubts and the last sweep.
 func DiffWithoutRoutine(a, b *Image) []Change {
 	plain := func(im Image) *Image {
 		im.heads, im.backups, im.sweep = emptyImage.heads, nil, nil
 		if im.store != nil {
 			s := *im.store
-			s.LastBackup, im.store = 0, &s
+			s.LastBackup = 0
+			s.Doubts = nil
+			im.store = &s
 		}
 		return &im
 	}

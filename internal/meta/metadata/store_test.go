@@ -22,7 +22,9 @@ func storeSamples() []Event {
 		&HeadsCommitted{1, []HeadChange{head(1, 0, 5), kept, move(3), {TopicID: idB, Sequence: 1, EndEpoch: -1}}},
 		&BackupCommitted{Backup{Number: 1, TimestampMs: 2, Complete: true, KeptUntilMs: 3, Random: math.MaxUint64, StoredAs: 4}},
 		&BackupKept{1, 2}, &BackupsExpired{[]int64{1, 2}}, &BackupDeleted{1}, &StoreForgotten{"/store"},
-		&StoreClaimed{"/store", 1}, &BackupsClaimed{[]Backup{{Number: 1}}, 2}, &HeadsClaimed{[]PartitionHead{{idA, 1, Head{Sequence: 2}}}}}
+		&StoreClaimed{"/store", 1}, &BackupsClaimed{[]Backup{{Number: 1}}, 2}, &HeadsClaimed{[]PartitionHead{{idA, 1, Head{Sequence: 2}}}},
+		&BackupsMarked{[]BackupMark{{1, "missing"}}},
+		&StoreDoubtsRecorded{StoreDoubts{[]Suspect{{idA, 1, "missing", "chunk"}}, true, 2, BackupMark{1, "missing"}, true}}}
 }
 
 // stored is fixture with a store.

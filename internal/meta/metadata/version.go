@@ -81,6 +81,10 @@ const WALDamageVersion int32 = 6
 // from its other losses (X23). Earlier builds would drop that count.
 const MirrorDiscardVersion int32 = 6
 
+// StoreDamageVersion is the first metadata.version that records damaged backups and suspected heads
+// (S18). Earlier builds do not know the events.
+const StoreDamageVersion int32 = 6
+
 // VersionFeature is the name under which Kafka's tools see the version.
 const VersionFeature = "metadata.version"
 

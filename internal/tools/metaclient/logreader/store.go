@@ -83,6 +83,10 @@ func describeStore(event metadata.Event) string {
 		return fmt.Sprintf("backup %d taken", ev.Backup.Number)
 	case *metadata.BackupKept:
 		return describeKept(ev)
+	case *metadata.BackupsMarked:
+		return describeMarks(ev.Marks)
+	case *metadata.StoreDoubtsRecorded:
+		return describeDoubts(ev.Doubts)
 	case *metadata.BackupDeleted:
 		return fmt.Sprintf("backup %d deleted", ev.Number)
 	case *metadata.BackupsExpired:
@@ -102,4 +106,34 @@ func describeKept(ev *metadata.BackupKept) string {
 		return fmt.Sprintf("backup %d is kept until it is released", ev.Number)
 	}
 	return fmt.Sprintf("backup %d is kept until %s", ev.Number, time.UnixMilli(ev.UntilMs).UTC().Format(time.RFC3339))
+}
+
+func describeMarks(marks []metadata.BackupMark) string {
+	var damaged int
+	for _, m := range marks {
+		if m.Damage != "" {
+			damaged++
+		}
+	}
+	switch {
+	case len(marks) != 1:
+		return fmt.Sprintf("%s found damaged, %d intact again", cli.Plural(damaged, "backup"), len(marks)-damaged)
+	case damaged == 1:
+		return fmt.Sprintf("backup %d found damaged", marks[0].Number)
+	}
+	return fmt.Sprintf("backup %d found intact again", marks[0].Number)
+}
+
+func describeDoubts(d metadata.StoreDoubts) string {
+	switch {
+	case d.AllHeads:
+		return "all stored partitions are to be checked"
+	case len(d.Suspects) > 0:
+		return "the store may have lost objects of " + cli.Plural(len(d.Suspects), "partition")
+	case d.Unrepaired.Number != 0:
+		return fmt.Sprintf("backup %d has damage that was not repaired", d.Unrepaired.Number)
+	case d.UncheckedThrough != 0:
+		return fmt.Sprintf("backups up to %d are to be checked", d.UncheckedThrough)
+	}
+	return "no stored partition is known to be damaged"
 }
