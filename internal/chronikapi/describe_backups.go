@@ -11,6 +11,8 @@ type DescribeBackupsRequest struct {
 	ID string
 	// Topics asks for the topics of the one backup that Number selects.
 	Topics bool
+	// DeletedTopics asks for the field of that name, if Number selects one of the cluster's own backups.
+	DeletedTopics bool
 }
 
 func (r *DescribeBackupsRequest) fields(w *wire) {
@@ -18,7 +20,7 @@ func (r *DescribeBackupsRequest) fields(w *wire) {
 	w.string(&r.Cluster)
 	w.i64(&r.Number)
 	w.string(&r.ID)
-	w.tagged(func(w *wire) { w.bool(&r.Topics) })
+	w.tagged(func(w *wire) { w.bool(&r.Topics) }, func(w *wire) { w.bool(&r.DeletedTopics) })
 }
 
 // DescribeBackupsResponse lists backups, oldest first.
@@ -76,6 +78,19 @@ type BackupInfo struct {
 	// Saved are its first MaxSavedTopics topics by name, if they were asked for. SavedError says why they cannot be read.
 	Saved      []SavedTopic
 	SavedError string
+	// Unchecked is set if it is Complete, but may have damage that the controller has not looked for yet.
+	Unchecked bool
+	// DeletedTopics are those that the cluster no longer has, and no later intact backup either, if they
+	// were asked for. There are at most MaxSavedTopics. SavedError says why they cannot be read.
+	DeletedTopics []DeletedTopic
+}
+
+// DeletedTopic is a deleted topic whose latest records are in one backup.
+type DeletedTopic struct {
+	// Name is empty if the user may not describe the topic.
+	Name string `json:"name"`
+	// Earlier is the newest other intact backup that has the topic, or 0.
+	Earlier int64 `json:"earlierBackup"`
 }
 
 // MaxSavedTopics bounds BackupInfo.Saved.
@@ -128,6 +143,12 @@ func (b *BackupInfo) fields(w *wire) {
 	w.tagged(func(w *wire) { w.bool(&b.Damaged) }, func(w *wire) {
 		list(w, &b.Saved, savedTopicFields)
 		w.string(&b.SavedError)
+	}, func(w *wire) {
+		w.bool(&b.Unchecked)
+		list(w, &b.DeletedTopics, func(w *wire, t *DeletedTopic) {
+			w.string(&t.Name)
+			w.i64(&t.Earlier)
+		})
 	})
 }
 

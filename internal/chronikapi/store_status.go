@@ -119,6 +119,9 @@ type StoreBackups struct {
 	DamageNeedsReadAll bool   `json:"damageNeedsReadAll,omitempty"`
 	// ExpiryPaused says why no backup expires, or is empty.
 	ExpiryPaused string `json:"expiryPaused,omitempty"`
+	// Unchecked is set while the controller checks the stored partitions or the newest complete backup
+	// for damage that may have been found before its election, or that it has reason to expect.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 func (b *StoreBackups) fields(w *wire) {
@@ -136,7 +139,7 @@ func (b *StoreBackups) fields(w *wire) {
 	w.i64(&b.Damaged)
 	w.string(&b.Damage)
 	w.bool(&b.DamageNeedsReadAll)
-	w.tagged(func(w *wire) { w.string(&b.ExpiryPaused) })
+	w.tagged(func(w *wire) { w.string(&b.ExpiryPaused) }, func(w *wire) { w.bool(&b.Unchecked) })
 }
 
 // StoreSweep is the state of the sweeps (S9).

@@ -71,6 +71,19 @@ func TestTakeKeepVerifyAndRepair(t *testing.T) {
 	r.want(0, "backup list", "the last attempt has failed")
 }
 
+func TestDeletingTheLastBackupOfADeletedTopicNamesIt(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{})
+	r.want(0, "topic create orders")
+	r.await(0, "backup now", "Backup 1 of")
+	r.want(0, "topic delete orders --yes")
+	r.want(0, "backup now", "Backup 2 of")
+	const warning = "No other intact backup is known to have the deleted topic orders"
+	r.want(0, "backup delete 1 --dry-run", warning)
+	r.want(0, "backup delete 1 --dry-run -o json", `"name": "orders"`)
+	r.want(0, "backup delete 1 --yes", warning)
+}
+
 func TestDeleteBackups(t *testing.T) {
 	t.Parallel()
 	r := start(t, setup{})

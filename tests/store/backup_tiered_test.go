@@ -127,3 +127,29 @@ func TestASweepHasALostChunkUploadedAgain(t *testing.T) {
 	r.want(0, "backup verify 2 --read-all", "Intact")
 	r.awaitWithout("store status", "damage")
 }
+
+// No backup is scheduled, so only the reader can tell the controller.
+func TestObjectThatAReaderMissesIsStillReportedAfterARestart(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{})
+	r.await(anyCode, "store status", "No complete backup yet") // the store is set up
+	r.want(0, "topic create clicks -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	r.produce(r.client, "clicks", 0, 500)
+	r.localStarts("clicks", func(starts []int64) bool { return starts[0] == 500 })
+	r.want(0, "backup now")
+	chunk := r.chunks("clicks", 0)[0]
+	r.must(os.Rename(chunk, chunk+"-away"))
+	_, stopReading := r.background("consume clicks")
+	r.await(anyCode, "store status", "cannot read offsets 0 to")
+	r.await(0, "metadata tail", "backup 1 found damaged")
+	stopReading()
+
+	r.killAll()
+	r.startAll()
+	r.await(anyCode, "backup list 1", "is damaged")
+	r.await(anyCode, "store status", "has damage that was not repaired")
+	r.must(os.Rename(chunk+"-away", chunk))
+	r.want(0, "backup verify", "Intact")
+	r.want(0, "backup list 1", "is complete")
+	r.awaitWithout("store status", "damage")
+}

@@ -92,6 +92,7 @@ func (t *term) checkOwn(ctx context.Context, c *check, named catalog.Selector) e
 	if err != nil {
 		return err
 	}
+	generation := t.generationNow()
 	_ = t.publish(ctx) // a descriptor that is still missing afterwards is reported as damage
 	c.Store, c.Repair = t.o.Store, func(ctx context.Context, topic uuid.UUID, n int32, damaged *metadata.Head, found []damage) {
 		if t.wrongStore(ctx) == nil {
@@ -116,8 +117,8 @@ func (t *term) checkOwn(ctx context.Context, c *check, named catalog.Selector) e
 		t.o.Logger.Error("backup is damaged", "backup", b.Number, "objects", r.Damaged, "object", r.Damage[0].Object, "reason", r.Damage[0].Problem)
 	}
 	t.update(func(s *Stats) { s.Unrepaired = s.Unrepaired.after(b.Number, c.ReadAll, r) })
-	t.suspecting(func(w *suspicions) { w.verifiedBackup(catalog.IDOf(b), r) })
-	return nil
+	t.suspecting(func(w *suspicions) { w.verifiedBackup(catalog.IDOf(b), r, generation, c.ReadAll) })
+	return t.recordDamage(t.ctx) // before the answer, which a restart must not contradict
 }
 
 // wrongStore returns an error if this node sees another store than the one with the backups, such as an empty mount point. What is missing

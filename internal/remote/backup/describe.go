@@ -47,6 +47,13 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeBackups
 			resp.Backups[0].SavedError = err.Error()
 		}
 	}
+	if req.DeletedTopics && req.From == "" && req.Number != 0 && len(resp.Backups) == 1 {
+		b := &resp.Backups[0]
+		b.DeletedTopics, err = t.deletedTopics(ctx, catalog.Selector{Number: req.Number, ID: req.ID})
+		if err != nil {
+			b.SavedError = err.Error()
+		}
+	}
 	resp.NowMs = d.o.Clock.Now().UnixMilli()
 	return resp, nil
 }
@@ -97,7 +104,7 @@ func (t *term) addTopics(ctx context.Context, url string, info *chronikapi.Backu
 	return nil
 }
 
-// Damage describes what the checks of this controller have found in a backup, or returns "". It makes no request.
+// Damage describes what checks have found in a backup, or returns "". It makes no request.
 func (d *Director) Damage(id catalog.ID) string {
 	t, err := d.Current()
 	if err != nil {
@@ -166,6 +173,7 @@ func (t *term) describeOwn(ctx context.Context, b *metadata.Backup, withGaps boo
 	if t.known.damaged[id] != "" && b.Complete {
 		info.Complete, info.Damaged = false, true
 	}
+	info.Unchecked = t.known.unchecked(b)
 	return info
 }
 

@@ -22,8 +22,9 @@ type Controller interface {
 	Image() *metadata.Image
 	CommitBackup(ctx context.Context, b metadata.Backup, check func(*metadata.Image) error) error
 	KeepBackup(ctx context.Context, number, untilMs int64) error
-	ExpireBackups(ctx context.Context, retentionMs int64) error
+	ExpireBackups(ctx context.Context, retentionMs int64, spared ...int64) error
 	DeleteBackup(ctx context.Context, number int64, random uint64, newestToo bool) error
+	ProposeStore(ctx context.Context, what string, decide func(*metadata.Image) ([]metadata.Event, error)) (int64, error)
 }
 
 // Nodes reaches the members; see Client.
@@ -81,8 +82,10 @@ type Stats struct {
 	// Retention is the longest of the nodes at the last expiry. ExpiryPaused says why nothing could expire then, or is empty.
 	Retention    time.Duration
 	ExpiryPaused string
-	// Unrepaired comes from the verifications and checks of this term.
+	// Unrepaired comes from the verifications and checks of this term, and those that the metadata has recorded.
 	Unrepaired Unrepaired
+	// Unchecked is set while all heads, or the newest complete backup, wait for a check.
+	Unchecked bool
 }
 
 // counts returns what outlasts a term.
@@ -96,6 +99,7 @@ type Director struct {
 	o          Options
 	taking     chan struct{} // capacity 1: held during a backup, and by Exclusively
 	publishing chan struct{} // capacity 1: held during steps.Publish
+	recording  chan struct{} // capacity 1: held during recordDamage; taken after the other two
 	waiting    atomic.Int32  // the calls of Exclusively that have not returned
 
 	mu    sync.Mutex // guards stats, and the fields of the term
@@ -105,7 +109,7 @@ type Director struct {
 // New returns a director. Subscribe Apply and Lead to the metadata log, and call Run.
 func New(o Options) *Director {
 	o.Speedup, o.Logger = max(o.Speedup, 1), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	d := &Director{o: o, taking: make(chan struct{}, 1), publishing: make(chan struct{}, 1)}
+	d := &Director{o: o, taking: make(chan struct{}, 1), publishing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.Loop = controllerloop.New(controllerloop.Options[*term]{Begin: d.newTerm, Step: d.step})
 	return d
 }
@@ -125,10 +129,14 @@ func (d *Director) step(_ context.Context, t *term) (time.Duration, error) {
 	t.patrolling.Do(func() {
 		im := t.Image()
 		if all := im.Backups(); len(all) > 0 && all[len(all)-1] != im.NewestCompleteBackup() { // the last controller may have known damage
-			t.suspecting(func(w *suspicions) { w.wentBack, w.headsAt = w.wentBack+1, time.Now() })
+			t.suspecting((*suspicions).doubtAllHeads)
 		}
 		d.Go(t.patrol)
 	})
+	if recordsDamage(t.Image()) && !t.records { // the upgrade may have been finalized in this term
+		t.records = true
+		t.suspecting(func(*suspicions) {})
+	}
 	return time.Until(t.work()), nil
 }
 
@@ -157,10 +165,12 @@ func (d *Director) Stats() Stats {
 	if err != nil {
 		return d.stats.counts()
 	}
-	s := d.stats
+	s, im := d.stats, t.Image()
 	if s.Unrepaired.Backup == 0 {
-		s.Unrepaired = t.known.finding(t.Image())
+		s.Unrepaired = t.known.finding(im)
 	}
+	newest := im.NewestCompleteBackup()
+	s.Unchecked = t.known.doubtsAllHeads() || (newest != nil && t.known.unchecked(newest))
 	return s
 }
 

@@ -99,8 +99,8 @@ func (r *rig) KeepBackup(_ context.Context, number, untilMs int64) error {
 	return nil
 }
 
-func (r *rig) ExpireBackups(_ context.Context, retentionMs int64) error {
-	if ev := metadata.DecideExpiry(r.Image(), time.Now().UnixMilli(), retentionMs); ev != nil {
+func (r *rig) ExpireBackups(_ context.Context, retentionMs int64, spared ...int64) error {
+	if ev := metadata.DecideExpiry(r.Image(), time.Now().UnixMilli(), retentionMs, spared...); ev != nil {
 		r.apply(ev)
 	}
 	return nil

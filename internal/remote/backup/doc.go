@@ -14,6 +14,7 @@
 // Files: director.go (the schedule), term.go (one backup, and publishing), requests.go (now and keep), describe.go (listing),
 // room.go (retention, deleting, a full store),
 // find.go (which backup a user means), check.go (requests to verify), verify.go and verify_head.go (the objects of a backup, and of one
-// partition), repair.go (what becomes of damage), suspects.go (what is known about damage, S18), patrol.go (checks and repairs without
-// a command), member.go (a node's part in steps 1 to 3), client.go (calls to members).
+// partition), repair.go (what becomes of damage), suspects.go (what is known about damage, S18),
+// record.go (keeping that in the metadata), intact.go (which backups count as intact), deleted_topics.go (what only one backup has),
+// patrol.go (checks and repairs without a command), member.go (a node's part in steps 1 to 3), client.go (calls to members).
 package backup

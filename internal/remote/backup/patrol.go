@@ -17,7 +17,7 @@ import (
 
 // The pace of checks and repairs (S18).
 const (
-	// afterElection is when a new controller checks all heads, because it does not know what the former one had found.
+	// afterElection is when a new controller checks all heads, unless it has reason to do so at once.
 	afterElection = 10 * time.Minute
 	// afterGoingBack is when all heads are checked a second time. By then they list the chunks that were uploaded ahead.
 	afterGoingBack = 30 * time.Minute
@@ -36,6 +36,7 @@ const (
 // patrol checks and repairs until the term ends. No backup and no sweep waits for it.
 func (t *term) patrol() {
 	for t.ctx.Err() == nil {
+		t.tryRecordDamage(t.ctx)
 		if wait := time.Until(t.nextRound()); wait > 0 {
 			select {
 			case <-time.After(wait):
@@ -43,7 +44,7 @@ func (t *term) patrol() {
 			case <-t.ctx.Done():
 			}
 		} else if _, err := t.o.Owner.Advance(t.ctx, 0); err != nil || t.Image().WholeRestore() != nil { // the owner has a finding of its own
-			_ = pause.For(t.ctx, time.Minute)
+			_ = pause.For(t.ctx, t.shortened(time.Minute, 0))
 		} else {
 			t.round(t.ctx)
 		}
@@ -102,12 +103,18 @@ func (t *term) round(ctx context.Context) {
 	t.mu.Lock()
 	if all {
 		w.cleared = wentBack
+		w.headsUnknown = false
 	}
 	judge, every := due(w.backupsAt), older || len(w.suspects) > 0 || len(w.damaged) > 0
+	generation := w.generation
+	for _, b := range im.Backups() {
+		every = every || w.passed[catalog.IDOf(b)] < generation
+	}
 	if judge {
 		w.backupsAt = time.Time{}
 	}
 	t.mu.Unlock()
+	t.tryRecordDamage(ctx)
 	if judge && every { // a backup that is running may have passed a partition before it was in doubt
 		_ = t.Exclusively(ctx, func() error { im = t.Image(); return nil }) // it fails only with the term
 	}
@@ -115,7 +122,7 @@ func (t *term) round(ctx context.Context) {
 	if repairing {
 		t.requestBackup()
 	}
-	if judge && t.judgeBackups(ctx, im, every) && !repairing {
+	if judge && t.judgeBackups(ctx, im, every, generation) && !repairing {
 		t.requestBackup()
 	}
 	if sample {
@@ -159,9 +166,7 @@ func (t *term) checkPartition(ctx context.Context, id partition.ID) (repairs boo
 			if s.reported { // only older backups may have the object
 				w.backupsAt = time.Now()
 			}
-			if s.reported, s.checked, s.due = false, time.Now(), (time.Time{}); s.damage != "" {
-				s.due = s.checked.Add(checkEvery)
-			}
+			s.endCheck()
 		}
 	})
 	if err != nil || len(found) == 0 {
@@ -210,18 +215,18 @@ func (t *term) repairUnasked(ctx context.Context, id partition.ID, head *metadat
 	return !pending
 }
 
-// judgeBackups finds out which backups are damaged: in their own objects, or in those of a suspect. Unless every is set, it looks only at
-// the newest complete one. It reports whether that is damaged while the heads are not, so that a new backup would help.
-func (t *term) judgeBackups(ctx context.Context, im *metadata.Image, every bool) (replace bool) {
+// judgeBackups finds out which backups are damaged: in their own objects, or in those of a suspect.
+// Unless every is set, it stops at the newest intact one. It reports whether the newest complete one is
+// damaged while the heads are not, so that a new backup would help.
+func (t *term) judgeBackups(ctx context.Context, im *metadata.Image, every bool, generation int) (replace bool) {
 	j := judgement{term: t, heads: map[savedHead]string{}, chunks: map[string]error{}}
+	newest := im.NewestCompleteBackup()
 	for _, b := range slices.Backward(im.Backups()) {
-		if !every && b != im.NewestCompleteBackup() || t.Image().Backup(b.Number) == nil {
+		needless := b != newest && (j.foundIntact || !b.Complete)
+		if (!every && needless) || t.Image().Backup(b.Number) == nil {
 			continue
 		}
-		text, err := j.damageOf(ctx, b)
-		if err == nil && text != "" {
-			_, err = t.o.Owner.Advance(ctx, 0)
-		}
+		text, allHeads, err := j.judge(ctx, b)
 		now, id := t.Image(), catalog.IDOf(b)
 		t.suspecting(func(w *suspicions) {
 			switch {
@@ -230,7 +235,8 @@ func (t *term) judgeBackups(ctx context.Context, im *metadata.Image, every bool)
 					w.backupsAt = time.Now().Add(checkEvery)
 				}
 			case text == "":
-				delete(w.damaged, id)
+				w.pass(id, generation, allHeads)
+				j.foundIntact = j.foundIntact || b.Complete
 			default:
 				replace = replace || b == now.NewestCompleteBackup() && w.ofHeads(now).Backup == 0 && time.Since(t.replaced) >= checkEvery
 				w.damaged[id] = text
@@ -246,6 +252,25 @@ func (t *term) judgeBackups(ctx context.Context, im *metadata.Image, every bool)
 	return replace
 }
 
+// judge describes the first damage of a backup, or returns "". It checks the heads of the suspects.
+// Those may not explain damage that was found earlier, so it checks all heads before a mark ends, and
+// in inherited backups until one is intact.
+func (j *judgement) judge(ctx context.Context, b *metadata.Backup) (text string, allHeads bool, err error) {
+	id := catalog.IDOf(b)
+	j.mu.Lock()
+	needsAll := j.known.damaged[id] != "" || (j.known.inherited[id] && !j.foundIntact)
+	j.mu.Unlock()
+	text, err = j.damageOf(ctx, b, false)
+	if err == nil && text == "" && needsAll {
+		allHeads = true
+		text, err = j.damageOf(ctx, b, true)
+	}
+	if err == nil && text != "" {
+		_, err = j.o.Owner.Advance(ctx, 0)
+	}
+	return text, allHeads, err
+}
+
 // savedHead identifies a head that several backups may share.
 type savedHead struct {
 	partition.ID
@@ -258,12 +283,15 @@ type judgement struct {
 	*term
 	heads  map[savedHead]string
 	chunks map[string]error
+	// foundIntact is set once a complete backup has passed.
+	foundIntact bool
 }
 
 const maxVerdicts = 100_000
 
-// damageOf describes the first damage of a backup, or returns "".
-func (j *judgement) damageOf(ctx context.Context, b *metadata.Backup) (text string, err error) {
+// damageOf describes the first damage of a backup, or returns "". Without allHeads, it checks only
+// the heads of suspects.
+func (j *judgement) damageOf(ctx context.Context, b *metadata.Backup, allHeads bool) (text string, err error) {
 	s := j.o.Store
 	d, err := catalog.ReadCommitted(ctx, s, j.Image().Cluster().ID, catalog.IDOf(b))
 	if err == nil {
@@ -276,7 +304,7 @@ func (j *judgement) damageOf(ctx context.Context, b *metadata.Backup) (text stri
 		err = each(d.ReadTopics(ctx, s), func(catalog.Topic) {})
 	}
 	if err == nil {
-		text, err = j.damagedHead(ctx, d)
+		text, err = j.damagedHead(ctx, d, allHeads)
 	}
 	if lost := (*catalog.ObjectError)(nil); catalog.Lost(err) && errors.As(err, &lost) {
 		return lost.Name + ": " + problem(lost.Err), nil
@@ -284,13 +312,15 @@ func (j *judgement) damageOf(ctx context.Context, b *metadata.Backup) (text stri
 	return text, err
 }
 
-func (j *judgement) damagedHead(ctx context.Context, d *catalog.Descriptor) (string, error) {
+func (j *judgement) damagedHead(ctx context.Context, d *catalog.Descriptor, allHeads bool) (string, error) {
 	for h, err := range d.ReadHeads(ctx, j.o.Store) {
 		if err != nil {
 			return "", err
 		}
 		id := partition.ID{Topic: h.Topic, Partition: h.Partition}
-		if s, _ := j.suspectNow(id); h.Head == nil || s == (suspect{}) {
+		s, _ := j.suspectNow(id)
+		suspected := s != suspect{}
+		if h.Head == nil || (!allHeads && !suspected) {
 			continue
 		}
 		key := savedHead{id, h.Head.Manifest, h.Head.LogStart}
@@ -301,9 +331,13 @@ func (j *judgement) damagedHead(ctx context.Context, d *catalog.Descriptor) (str
 			if err := p.check(ctx, h.Head); err != nil {
 				return "", err
 			}
-			if text = describeDamage(p.found.Damage); len(j.heads) < maxVerdicts {
+			text = describeDamage(p.found.Damage)
+			if len(j.heads) < maxVerdicts {
 				j.heads[key] = text
 			}
+		}
+		if text != "" && !suspected { // its present head may need the object too
+			j.suspecting(func(w *suspicions) { w.report(id) })
 		}
 		if text != "" {
 			return text, nil

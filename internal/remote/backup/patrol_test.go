@@ -62,7 +62,7 @@ func (l *leader) Backup(_ uint64, partitions []steps.Partition, done func(partit
 }
 
 func (l *leader) upload(p steps.Partition, sequence int64) {
-	ctx, f, id := l.Context(), object.Folder{Cluster: "c", Topic: p.Topic, Partition: p.Index}, object.ID{Sequence: sequence}
+	ctx, f, id := l.Context(), object.Folder{Cluster: "c", Topic: p.Topic, Partition: p.Index}, object.ID{Sequence: sequence, Epoch: p.Epoch}
 	records := recordbatch.NewBuilder()
 	records.Append(1, nil, []byte("value"))
 	batch, err := records.Build(recordbatch.None)
@@ -76,7 +76,7 @@ func (l *leader) upload(p steps.Partition, sequence int64) {
 	m, err := b.Finish(ctx, object.State{End: 1})
 	l.must(err)
 	l.apply(&metadata.HeadsCommitted{Leader: 1, Heads: []metadata.HeadChange{{TopicID: p.Topic, Partition: p.Index, Sequence: sequence, End: 1,
-		Manifest: metadata.ManifestRef{Sequence: sequence, Checksum: m.Checksum}}}})
+		LeaderEpoch: p.Epoch, Manifest: metadata.ManifestRef{Sequence: sequence, Epoch: p.Epoch, Checksum: m.Checksum}}}})
 	l.uploads.Add(1)
 }
 

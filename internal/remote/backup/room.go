@@ -74,11 +74,16 @@ func (t *term) delete(ctx context.Context, req *chronikapi.ManageBackupRequest) 
 	if req.ID == "" {
 		return nil, refuse("A backup is deleted only by its id.")
 	}
-	for _, b := range t.Image().Backups() { // it is missing if the request is repeated, or it has just expired
+	im, anyBackup := t.Image(), req.Action == chronikapi.BackupDeleteAny
+	for _, b := range im.Backups() { // it is missing if the request is repeated, or it has just expired
 		if catalog.IDOf(b).String() != req.ID {
 			continue
 		}
-		if err := t.o.Controller.DeleteBackup(ctx, b.Number, b.Random, req.Action == chronikapi.BackupDeleteAny); err != nil {
+		if !anyBackup && b != im.NewestCompleteBackup() && slices.Contains(t.lastIntact(im), b.Number) {
+			return nil, refuse("No later backup than %d is known to be intact. Repeat the command to see the new plan, "+
+				"or check the newest one: chronikctl backup verify", b.Number)
+		}
+		if err := t.o.Controller.DeleteBackup(ctx, b.Number, b.Random, anyBackup); err != nil {
 			return nil, err
 		}
 	}

@@ -20,10 +20,25 @@ type suspect struct {
 
 	damage   string // of the head with the sequence number; empty if that has passed
 	sequence int64
+	pause    time.Duration // between the last check and the next, while there is damage
 
 	asked    time.Time // when its leader last agreed to a repair
 	askedFor string    // the last object that this repair replaces
 	askedIn  int32     // the leader epoch in which it was last requested
+}
+
+// endCheck schedules the next check if there is damage. The pause doubles up to checkEvery, so that a
+// repair begins soon after the partition has a leader again, and the finding ends soon after a remedy.
+func (s *suspect) endCheck() {
+	s.reported = false
+	s.checked = time.Now()
+	if s.damage == "" {
+		s.pause = 0
+		s.due = time.Time{}
+		return
+	}
+	s.pause = min(max(2*s.pause, firstRetry), checkEvery)
+	s.due = s.checked.Add(s.pause)
 }
 
 // suspicions is what a term knows about damage. Director.mu guards it.
@@ -34,6 +49,14 @@ type suspicions struct {
 	damaged map[catalog.ID]string
 	// wentBack counts how often the store has gone back in time, and cleared for how many of these all heads have been checked since.
 	wentBack, cleared int
+	// headsUnknown is set until all heads have been checked, if an earlier controller could not record damage.
+	headsUnknown bool
+	// generation counts how often new damage has become known. passed has, for each backup, the latest
+	// generation in which a check of it began that found nothing.
+	generation int
+	passed     map[catalog.ID]int
+	// inherited has the backups that an earlier controller has left unchecked, or may have found damaged.
+	inherited map[catalog.ID]bool
 	// These say when to check all heads, the backups, and random chunks. The first two may be zero.
 	headsAt, backupsAt, sampleAt time.Time
 	news                         chan struct{} // capacity 1: wakes the patrol
@@ -41,8 +64,15 @@ type suspicions struct {
 
 func newSuspicions() suspicions {
 	now := time.Now()
-	return suspicions{suspects: map[partition.ID]*suspect{}, damaged: map[catalog.ID]string{}, headsAt: now.Add(afterElection), sampleAt: now.Add(sampleEvery),
-		news: make(chan struct{}, 1)}
+	return suspicions{
+		suspects:  map[partition.ID]*suspect{},
+		damaged:   map[catalog.ID]string{},
+		passed:    map[catalog.ID]int{},
+		inherited: map[catalog.ID]bool{},
+		headsAt:   now.Add(afterElection),
+		sampleAt:  now.Add(sampleEvery),
+		news:      make(chan struct{}, 1),
+	}
 }
 
 // Suspect reports that an object of a partition seems lost. It does not block. Only the controller takes notice.
@@ -52,16 +82,40 @@ func (d *Director) Suspect(id partition.ID) {
 	}
 }
 
+// SuspectObject reports an object of a partition that a reader has found missing or damaged. It does
+// not block. Only the controller takes notice.
+func (d *Director) SuspectObject(id partition.ID, name string) {
+	if t, err := d.Current(); err == nil {
+		t.suspectObject(id, name)
+	}
+}
+
+func (t *term) suspectObject(id partition.ID, name string) {
+	if s, _ := t.suspectNow(id); s.damage == "" {
+		t.suspecting(func(w *suspicions) { w.report(id).read = name })
+	}
+}
+
 // StoreWentBack reports that the store is in an earlier state than before. It does not block. Only the controller takes notice.
 func (d *Director) StoreWentBack() {
 	if t, err := d.Current(); err == nil {
 		d.o.Logger.Error("the store has gone back to an earlier state; checking all partitions")
 		t.suspecting(func(w *suspicions) {
-			w.wentBack, w.headsAt = w.wentBack+1, time.Now()
+			w.doubtAllHeads()
 			clear(t.described)
 		})
 	}
 }
+
+// doubtAllHeads schedules a check of all heads and backups.
+func (w *suspicions) doubtAllHeads() {
+	w.wentBack++
+	w.headsAt = time.Now()
+	w.doubtBackups()
+}
+
+// doubtsAllHeads reports whether any head may have damage until the next check of all of them.
+func (w *suspicions) doubtsAllHeads() bool { return w.cleared < w.wentBack || w.headsUnknown }
 
 // suspecting calls fn under the lock, and wakes the patrol.
 func (t *term) suspecting(fn func(*suspicions)) {
@@ -81,7 +135,7 @@ func (t *term) suspectNow(id partition.ID) (s suspect, doubted bool) {
 	if known := t.known.suspects[id]; known != nil {
 		s = *known
 	}
-	return s, s.damage != "" || s.reported || !s.due.IsZero() || t.known.cleared < t.known.wentBack
+	return s, s.damage != "" || s.reported || !s.due.IsZero() || t.known.doubtsAllHeads()
 }
 
 func (w *suspicions) of(id partition.ID) *suspect {
@@ -94,7 +148,10 @@ func (w *suspicions) of(id partition.ID) *suspect {
 // report schedules the check of a partition.
 func (w *suspicions) report(id partition.ID) *suspect {
 	s := w.of(id)
-	s.reported, s.due = true, s.checked.Add(checkEvery)
+	s.reported = true
+	if next := s.checked.Add(checkEvery); s.due.IsZero() || next.Before(s.due) {
+		s.due = next
+	}
 	return s
 }
 
@@ -112,7 +169,11 @@ func (w *suspicions) note(id partition.ID, h *metadata.Head, found []damage) boo
 	if (was == "") != (s.damage == "") {
 		w.backupsAt = time.Now()
 	}
-	return was == "" && s.damage != ""
+	news := was == "" && s.damage != ""
+	if news {
+		w.doubtBackups()
+	}
+	return news
 }
 
 // forget drops the backups that have expired, and the partitions that no longer matter.
@@ -122,6 +183,10 @@ func (w *suspicions) forget(im *metadata.Image) {
 		live[catalog.IDOf(b)] = true
 	}
 	maps.DeleteFunc(w.damaged, func(id catalog.ID, _ string) bool { return !live[id] })
+	maps.DeleteFunc(w.inherited, func(id catalog.ID, _ bool) bool { return !live[id] })
+	maps.DeleteFunc(w.passed, func(id catalog.ID, _ int) bool {
+		return !live[id] && id.Number < im.NextBackupNumber() // a later one is being committed
+	})
 	maps.DeleteFunc(w.suspects, func(id partition.ID, s *suspect) bool {
 		idle := s.due.IsZero() && !s.reported && s.damage == "" && time.Since(s.checked) > uploadEvery
 		return idle && len(w.damaged) == 0 && w.backupsAt.IsZero() || im.TopicByID(id.Topic) == nil && im.Tombstone(id.Topic) == nil
@@ -182,8 +247,8 @@ func (t *term) examine(ctx context.Context, p *headCheck, h *metadata.Head) ([]d
 
 // vet implements steps.Options.Vet. It makes no request for a partition that is not in doubt.
 func (t *term) vet(ctx context.Context, id partition.ID, h *metadata.Head, loss string) string {
-	if s, _ := t.suspectNow(id); loss != "" && s.damage == "" {
-		t.suspecting(func(w *suspicions) { w.report(id).read = loss })
+	if loss != "" {
+		t.suspectObject(id, loss)
 	}
 	if _, doubted := t.suspectNow(id); !doubted {
 		return ""
@@ -222,9 +287,20 @@ func (w *suspicions) verifiedHead(id partition.ID, head *metadata.Head, found []
 }
 
 // verifiedBackup records the outcome of `backup verify`. After a pass all known damage is checked again, because it may have been put right.
-func (w *suspicions) verifiedBackup(id catalog.ID, r verified) {
-	if r.Damaged > 0 {
+// The verification began in the given generation.
+func (w *suspicions) verifiedBackup(id catalog.ID, r verified, generation int, readAll bool) {
+	unmarked := false // a chunk is damaged that only a full read shows
+	for _, s := range w.suspects {
+		unmarked = unmarked || s.read != ""
+	}
+	switch {
+	case r.Damaged > 0:
 		w.damaged[id] = describeDamage(r.Damage)
+		w.doubtBackups()
+	case readAll || !unmarked:
+		w.pass(id, generation, true)
+	default: // the patrol reads that chunk
+		delete(w.inherited, id)
 	}
 	if len(w.damaged) > 0 {
 		w.backupsAt = time.Now()

@@ -27,6 +27,8 @@ type term struct {
 	retry     time.Duration // the pause after the last failure
 	retryAt   time.Time     // no scheduled backup begins before
 	restoring bool          // a whole restore has run since the last backup
+	records   bool          // the patrol has been woken since the metadata can record damage
+	began     int           // suspicions.generation when the running backup began
 
 	// Director.mu guards these.
 	known     suspicions
@@ -50,10 +52,13 @@ type attempt struct {
 }
 
 func (d *Director) newTerm(ctx context.Context, _ uint64) *term {
+	t := &term{Director: d, ctx: ctx, known: newSuspicions(), described: map[catalog.ID]chronikapi.BackupInfo{}}
+	unrepaired := t.known.inherit(t.Image())
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stats = d.stats.counts()
-	return &term{Director: d, ctx: ctx, known: newSuspicions(), described: map[catalog.ID]chronikapi.BackupInfo{}}
+	d.stats.Unrepaired = unrepaired
+	return t
 }
 
 // work does what is due, and returns when to call it again.
@@ -97,6 +102,7 @@ func (t *term) take() error {
 	if a == nil {
 		a = &attempt{done: make(chan struct{})}
 	}
+	t.began = t.generationNow()
 	began, o := time.Now(), t.options()
 	o.Progress = func(p steps.Progress) { t.update(func(s *Stats) { s.Running, s.Began = &p, began }) }
 	o.Sleep = t.yielding(began)
@@ -213,6 +219,9 @@ func (t *term) Settings(im *metadata.Image, topic *metadata.Topic) map[string]st
 
 // Commit implements steps.Controller. ctx has no deadline, so the outcome is unknown only if the term ends.
 func (t *term) Commit(ctx context.Context, b metadata.Backup) error {
+	t.suspecting(func(w *suspicions) { // its heads were vetted against the damage that was known then
+		w.passed[catalog.IDOf(&b)] = t.began
+	})
 	return t.o.Controller.CommitBackup(ctx, b, func(im *metadata.Image) error {
 		if im.WholeRestore() != nil {
 			return steps.ErrRestoring
@@ -227,5 +236,6 @@ func (t *term) Expire(ctx context.Context) error {
 	if !known {
 		return nil
 	}
-	return t.o.Controller.ExpireBackups(metalog.WithAuthor(ctx, metadata.Author{}), t.withDelay(retention.Milliseconds()))
+	ctx = metalog.WithAuthor(ctx, metadata.Author{})
+	return t.o.Controller.ExpireBackups(ctx, t.withDelay(retention.Milliseconds()), t.lastIntact(t.Image())...)
 }

@@ -57,6 +57,11 @@ func checkDescribeBackups(x *access, req *chronikapi.DescribeBackupsRequest) ver
 			b := &resp.Backups[i]
 			x.hideGaps(&b.Gaps)
 			b.Saved = slices.DeleteFunc(b.Saved, func(t chronikapi.SavedTopic) bool { return x.hides(metadata.ACLTopic, t.Name) })
+			for j, t := range b.DeletedTopics {
+				if x.hides(metadata.ACLTopic, t.Name) {
+					b.DeletedTopics[j].Name = ""
+				}
+			}
 		}
 	}}
 }

@@ -19,7 +19,8 @@ func (n *Node) buildStoreStatus() {
 	o := status.Options{NodeID: n.id.NodeID, Mesh: n.mesh, Image: n.meta.Image, Size: n.replicaSize, Room: n.diskRoom, Speedup: r.speedup}
 	if r.objects != nil {
 		o.Section = &status.Section{URL: r.objects.String(), Check: r.owner.Prefix().Check, Owner: r.owner.Stats, Uploads: r.uploads.Stats,
-			Reads: r.reads.Stats, Duties: n.storeDuties, Retention: n.c.Store.BackupRetention, Objects: r.objects}
+			Reads: r.reads.Stats, Duties: n.storeDuties, Retention: n.c.Store.BackupRetention, Objects: r.objects,
+			Suspect: r.backups.SuspectObject}
 	}
 	r.status = status.New(o)
 	n.onStop("store status", func(context.Context) error {
@@ -74,6 +75,7 @@ func (n *Node) storeDuties() status.Duties {
 	}
 	b.Damaged, b.Damage, b.DamageNeedsReadAll = backups.Unrepaired.Backup, backups.Unrepaired.Text, backups.Unrepaired.ReadAll
 	b.ExpiryPaused, d.Full = backups.ExpiryPaused, backups.Full()
+	b.Unchecked = backups.Unchecked
 	d.Sweep.Running = sweeps.Running
 	if sweeps.Err != nil && sweeps.Ended.UnixMilli() > n.meta.Image().LastSweep().TimestampMs { // otherwise another controller has succeeded
 		d.Sweep.Error = sweeps.Err.Error()

@@ -10,5 +10,5 @@
 //
 // Files: monitor.go (a node's part, and its calls), report.go (what it measures), access.go (whether it can use the store), growth.go
 // (how fast tiered topics fill its disk), describe.go (the joined result), retention.go (how long each node keeps backups), usage.go
-// (the size of all objects).
+// (the size of all objects), losses.go (passing readers' alarms to the controller).
 package status

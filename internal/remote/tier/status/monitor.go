@@ -41,6 +41,8 @@ type Section struct {
 	Uploads func() runner.Stats
 	Reads   func() read.Stats
 	Duties  func() Duties
+	// Suspect, which may be nil, receives the objects that readers on any node cannot read. It must not block.
+	Suspect func(id partition.ID, object string)
 	// Retention is store.backup_retention. Objects is only listed.
 	Retention time.Duration
 	Objects   objstore.Store
@@ -60,6 +62,8 @@ type Monitor struct {
 	closed    atomic.Bool
 	usage     usage
 	last      atomic.Pointer[Report]
+	// reported has capacity 1. It wakes Run when a report has named lost objects.
+	reported chan struct{}
 
 	mu         sync.Mutex // guards the fields below
 	growth     growth
@@ -69,7 +73,7 @@ type Monitor struct {
 
 // New returns a Monitor that answers the other nodes until Close. With a section, call Run.
 func New(o Options) *Monitor {
-	m := &Monitor{o: o, measuring: make(chan struct{}, maxMeasuring)}
+	m := &Monitor{o: o, measuring: make(chan struct{}, maxMeasuring), reported: make(chan struct{}, 1)}
 	if o.Section != nil {
 		m.access = newAccess(o.Section.Check)
 	}
@@ -109,10 +113,16 @@ func (m *Monitor) Run(ctx context.Context) error {
 			m.sampleGrowth()
 			return m.measure()
 		})
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return nil
+		m.announceLosses(ctx)
+		for waiting := true; waiting; {
+			select {
+			case <-ticker.C:
+				waiting = false
+			case <-m.reported:
+				m.announceLosses(ctx)
+			case <-ctx.Done():
+				return nil
+			}
 		}
 	}
 }
@@ -129,6 +139,8 @@ func (m *Monitor) Last() *Report {
 type question struct {
 	// Probe is that of chronikapi.DescribeStoreRequest.
 	Probe bool `json:"probe,omitempty"`
+	// Lost are objects that the asking node's readers cannot read; see announceLosses.
+	Lost []lostObject `json:"lost,omitempty"`
 }
 
 // limits returns how old a check of the store may be, and how long a node waits for a new one.
@@ -144,6 +156,10 @@ func (m *Monitor) rpc() peer.RPC[question, *Report] {
 }
 
 func (m *Monitor) answer(ctx context.Context, q question) (*Report, error) {
+	if len(q.Lost) > 0 {
+		m.suspect(q.Lost)
+		return &Report{}, nil
+	}
 	if m.access != nil {
 		age, wait := q.limits()
 		select {
@@ -152,7 +168,14 @@ func (m *Monitor) answer(ctx context.Context, q question) (*Report, error) {
 		case <-ctx.Done():
 		}
 	}
-	return m.within(ctx, m.measure)
+	r, err := m.within(ctx, m.measure)
+	if err == nil && len(r.Lost) > 0 { // what a user has seen should outlast a restart
+		select {
+		case m.reported <- struct{}{}:
+		default:
+		}
+	}
+	return r, err
 }
 
 // within returns when ctx ends, even if measure does not.

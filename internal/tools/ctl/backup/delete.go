@@ -26,7 +26,8 @@ func deleteCommand(app *cli.App) *cobra.Command {
 		Use: "delete BACKUP", Short: "Delete a backup before it expires", Args: cobra.ExactArgs(1),
 		Long: `Delete a backup before it expires, also from a full store. A sweep then frees what only this backup has used.
 
-It needs a super user, and for the newest complete backup --accept-data-loss.`,
+It needs a super user, and --accept-data-loss unless a later backup is known to be intact.
+The plan names the deleted topics whose latest records only this backup has.`,
 		Example: "  chronikctl backup delete 1 --dry-run",
 		RunE:    d.runE,
 	}
@@ -44,7 +45,8 @@ func (d *deleting) runE(cmd *cobra.Command, args []string) error {
 	}
 	var one, all *chronikapi.DescribeBackupsResponse
 	err = command.WithCluster(cmd.Context(), d.app, func(ctx context.Context, c *metaclient.Client) (err error) {
-		if one, err = c.DescribeBackups(ctx, chronikapi.DescribeBackupsRequest{Number: number, ID: id}); err == nil {
+		one, err = c.DescribeBackups(ctx, chronikapi.DescribeBackupsRequest{Number: number, ID: id, DeletedTopics: true})
+		if err == nil {
 			all, err = c.DescribeBackups(ctx, chronikapi.DescribeBackupsRequest{})
 		}
 		return err
@@ -62,7 +64,7 @@ func (d *deleting) runE(cmd *cobra.Command, args []string) error {
 	}
 	doc := newBackupDoc(b)
 	remains, newest := whatRemains(b, all.Backups)
-	plan := append(doc.summary(), remains)
+	plan := slices.Concat(doc.summary(), describeDeletedTopics(b), remains)
 	if d.change.DryRun {
 		defer d.app.Hintf("dry run: nothing was changed")
 		return d.app.Print(&d.out, doc.view(plan))
@@ -86,14 +88,46 @@ func (d *deleting) runE(cmd *cobra.Command, args []string) error {
 	return d.app.Print(&d.out, doc.view([]string{fmt.Sprintf("Backup %d is deleted. A sweep now frees what only it has used.", b.Number)}))
 }
 
-// whatRemains names the newest complete backup besides b. newest is set if b is complete, and no other is both later and numbered higher.
-func whatRemains(b *chronikapi.BackupInfo, all []chronikapi.BackupInfo) (text string, newest bool) {
+// whatRemains names the newest intact backup besides b, and a later one that is not checked yet.
+// newest is set if b is complete, and no intact one is both later and numbered higher.
+func whatRemains(b *chronikapi.BackupInfo, all []chronikapi.BackupInfo) (text []string, newest bool) {
 	complete := b.Complete || b.Damaged // as the metadata has it
 	for _, o := range slices.Backward(all) {
-		if o.Complete && o.ID != b.ID {
-			return fmt.Sprintf("The newest complete backup that remains is %d of %s.", o.Number, moment(o.TimeMs)),
-				complete && (o.Number < b.Number || o.TimeMs < b.TimeMs)
+		switch {
+		case !o.Complete || o.ID == b.ID:
+		case !o.Unchecked && o.Error == "":
+			text = append(text, fmt.Sprintf("The newest complete backup that remains is %d of %s.", o.Number, moment(o.TimeMs)))
+			return text, complete && (o.Number < b.Number || o.TimeMs < b.TimeMs)
+		case len(text) == 0:
+			text = append(text, fmt.Sprintf("Backup %d remains, but is not checked, and may be damaged. To check it, run: %s",
+				o.Number, cli.Ctl("backup verify", o.Number)))
 		}
 	}
-	return "No complete backup remains: until the next one, the cluster cannot be restored whole.", complete
+	if len(text) > 0 {
+		return append(text, "No backup remains that is known to be intact."), complete
+	}
+	return []string{"No complete backup remains: until the next one, the cluster cannot be restored whole."}, complete
+}
+
+// describeDeletedTopics names the deleted topics whose latest records only this backup has.
+func describeDeletedTopics(b *chronikapi.BackupInfo) (text []string) {
+	if b.SavedError != "" {
+		return []string{"It may be the only backup of a deleted topic: its topics cannot be read: " + b.SavedError}
+	}
+	shown := b.DeletedTopics[:min(len(b.DeletedTopics), gapsShown)]
+	for _, t := range shown {
+		topic := "the deleted topic " + t.Name
+		if t.Name == "" {
+			topic = "a deleted topic that this user may not describe"
+		}
+		if t.Earlier == 0 {
+			text = append(text, fmt.Sprintf("No other intact backup is known to have %s.", topic))
+		} else {
+			text = append(text, fmt.Sprintf("It is the last backup of %s. Backup %d has an earlier state.", topic, t.Earlier))
+		}
+	}
+	if more := len(b.DeletedTopics) - len(shown); more > 0 {
+		text = append(text, fmt.Sprintf("It is also the last backup of %s, which -o json lists.", cli.Plural(more, "more deleted topic")))
+	}
+	return text
 }

@@ -43,6 +43,10 @@ type backupDoc struct {
 	ID                string   `json:"id"`
 	// Saved are the topics that the user may describe, if one backup is listed.
 	Saved []chronikapi.SavedTopic `json:"savedTopics,omitempty"`
+	// Unchecked is set if a complete backup may have damage that the controller has not looked for yet.
+	Unchecked bool `json:"unchecked,omitempty"`
+	// DeletedTopics are those whose latest records `backup delete` removes.
+	DeletedTopics []chronikapi.DeletedTopic `json:"deletedTopics,omitempty"`
 }
 
 type gapDoc struct {
@@ -54,7 +58,8 @@ type gapDoc struct {
 func newBackupDoc(b *chronikapi.BackupInfo) *backupDoc {
 	d := &backupDoc{Number: b.Number, Cluster: b.Cluster, State: stateIncomplete, TimeMs: b.TimeMs, DurationMs: b.DurationMs, KeptUntilMs: b.KeptUntilMs,
 		Topics: b.Topics, Partitions: b.Partitions, FrozenTopics: b.FrozenTopics, ExcludedTopics: b.ExcludedTopics, Groups: b.Groups, Offsets: b.Offsets,
-		Bytes: b.Bytes, GapCount: b.GapCount, Gaps: []gapDoc{}, Error: b.Error, ID: b.ID, Saved: b.Saved}
+		Bytes: b.Bytes, GapCount: b.GapCount, Gaps: []gapDoc{}, Error: b.Error, ID: b.ID, Saved: b.Saved,
+		Unchecked: b.Unchecked, DeletedTopics: b.DeletedTopics}
 	if b.Error != "" {
 		d.State, d.DurationMs, d.Offsets, d.Bytes = stateUnreadable, -1, -1, -1
 		d.Topics, d.Partitions, d.FrozenTopics, d.ExcludedTopics, d.Groups, d.GapCount = -1, -1, -1, -1, -1, -1
@@ -113,7 +118,7 @@ func backupTable(all []*backupDoc, withCluster bool) *cli.Grid {
 		{Title: "ID", Wide: !needIDs(all)}}}
 	for _, d := range all {
 		state, kept := cli.Cell{Text: d.State}, momentCell(d.KeptUntilMs)
-		if d.State != stateComplete {
+		if d.State != stateComplete || d.Unchecked {
 			state.Level = cli.LevelWarn
 		}
 		if d.KeptUntilReleased {
@@ -139,6 +144,9 @@ func (d *backupDoc) summary() []string {
 		cli.Plural(int(d.Groups), "group"), cli.Bytes(d.Bytes))}
 	if d.State == stateDamaged {
 		text = append(text, fmt.Sprintf("To see which objects the store has lost, run: %s", cli.Ctl("backup verify", d.Number)))
+	}
+	if d.Unchecked {
+		text = append(text, fmt.Sprintf("It is not checked yet, and may be damaged. To check it, run: %s", cli.Ctl("backup verify", d.Number)))
 	}
 	if d.renumbered() {
 		text = append(text, fmt.Sprintf("A claim has renumbered it. A restore needs its id, %s.", d.ID))

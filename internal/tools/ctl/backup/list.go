@@ -105,6 +105,11 @@ func (l *listing) hint(r *chronikapi.DescribeBackupsResponse, docs []*backupDoc)
 	if l.req.From != "" || l.req.Number != 0 {
 		return
 	}
+	if unchecked := uncheckedOf(docs); len(unchecked) > 0 {
+		newest := unchecked[len(unchecked)-1]
+		l.app.Hintf("▲ not checked yet, and possibly damaged: %s up to number %d   (%s)",
+			cli.Plural(len(unchecked), "backup"), newest, cli.Ctl("backup verify", newest))
+	}
 	if r.Running.Step > 0 {
 		l.app.Hintf("%s", describeStep(&r.Running))
 	}
@@ -121,4 +126,14 @@ func (l *listing) hint(r *chronikapi.DescribeBackupsResponse, docs []*backupDoc)
 	case last < 0 && r.Running.Step == 0 && r.LastError == "":
 		l.app.Hintf("backups begin with the first topic, and follow every %s", health.RoughSpan(r.IntervalMs))
 	}
+}
+
+// uncheckedOf returns the numbers of the backups that are not checked yet.
+func uncheckedOf(docs []*backupDoc) (numbers []int64) {
+	for _, d := range docs {
+		if d.Unchecked {
+			numbers = append(numbers, d.Number)
+		}
+	}
+	return numbers
 }
