@@ -72,7 +72,9 @@ groups:
           summary: 'Partitions of {{ $labels.chronik_cluster }} have damaged records that no replica can replace.'
           runbook_url: docs/reference/alerts.md#chronikpartitionsunreadable
       - alert: ChronikReplicasDiffer
-        expr: sum by (chronik_cluster) (chronik_ranges_differ_total) > 0
+        expr: |
+          sum by (chronik_cluster) (chronik_ranges_differ_total) > 0
+          or max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="replicas-differ"}) > 0
         labels: {severity: critical}
         annotations:
           summary: 'Replicas of {{ $labels.chronik_cluster }} hold different records.'
@@ -459,7 +461,7 @@ groups:
           runbook_url: docs/reference/alerts.md#chronikstatusunknown
       - alert: ChronikViewPartial
         expr: |
-          max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code="view-partial"}) > 0
+          max by (chronik_cluster) (chronik_cluster:chronik_findings:max{code=~"view-partial|not-checked"}) > 0
           unless on (chronik_cluster) chronik_cluster:chronik_findings:max{code="link-broken"} > 0
         for: 1h
         labels: {severity: info}

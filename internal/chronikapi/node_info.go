@@ -92,6 +92,30 @@ func (r *NodeInfoResponse) damageFields(w *wire) {
 // MaxDamaged bounds NodeInfoResponse.Damaged.
 const MaxDamaged = 1000
 
+// DifferingReplica is a replica on the node whose committed records differ from those on another node.
+type DifferingReplica struct {
+	Topic     string // empty if the user may not describe it
+	Partition int32
+	NodeID    int32 // the other node
+	// From and To enclose the differences. To is exclusive.
+	From, To int64
+}
+
+// MaxDiffering bounds NodeInfoResponse.Differing.
+const MaxDiffering = 1000
+
+// verdictFields are what the node knows from earlier checks, besides Damaged.
+func (r *NodeInfoResponse) verdictFields(w *wire) {
+	w.bool(&r.DamageUnchecked)
+	list(w, &r.Differing, func(w *wire, d *DifferingReplica) {
+		w.string(&d.Topic)
+		w.i32(&d.Partition)
+		w.i32(&d.NodeID)
+		w.i64(&d.From)
+		w.i64(&d.To)
+	})
+}
+
 // BehindReplica is a follower of a partition that the node leads. It is connected but out of sync, and is not catching up.
 type BehindReplica struct {
 	Topic     string
@@ -174,6 +198,10 @@ type NodeInfoResponse struct {
 	Repaired []RepairedReplica
 	// Disks is set if the data directory is spread over several disks. It is a tagged field.
 	Disks []NodeDisk
+	// DamageUnchecked is set until the node has read again what was damaged before its start, so that
+	// Damaged may be incomplete. It shares a tagged field with Differing, which has at most MaxDiffering.
+	DamageUnchecked bool
+	Differing       []DifferingReplica
 }
 
 // NodeDisk is one of the disks of a node.
@@ -258,5 +286,6 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		}, r.damageFields,
 		func(w *wire) { w.i64(&r.CompactionLacksBytes) },
 		r.holderFields,
-		func(w *wire) { list(w, &r.Disks, func(w *wire, d *NodeDisk) { d.fields(w) }) })
+		func(w *wire) { list(w, &r.Disks, func(w *wire, d *NodeDisk) { d.fields(w) }) },
+		r.verdictFields)
 }

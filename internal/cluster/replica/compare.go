@@ -17,7 +17,7 @@ import (
 // This file compares the replicas of a partition below the high watermark, slowly and in the background
 // (R10): batches with the same offset and leader epoch must be equal everywhere. This also finds damage in
 // records that no client has read. If two replicas differ, it is unknown which one is correct: both nodes log
-// an error, and nothing is changed.
+// an error and report the difference until a comparison finds the range equal. No log is changed.
 
 const (
 	// compareEvery is the length of a turn, in which up to compareBytes of one partition are compared. They are read in
@@ -113,6 +113,8 @@ func (s *Set) Compare(x *Range) Comparison {
 	c := Comparison{Done: true, CRC: own.CRC, Batches: own.Batches, Digest: own.Digest, Records: own.Records}
 	if !c.equal(x) {
 		s.differs(r, x, s.o.NodeID, c)
+	} else if !x.Scrub {
+		s.verdicts.differences.Equal(r.id, partition.Span{From: x.From, To: x.To})
 	}
 	return c
 }
@@ -125,9 +127,18 @@ func (r *Replica) holds(x *Range) bool {
 	return f != nil && !f.IsFaulty() && r.view.LeaderEpoch == x.LeaderEpoch && f.Verified() >= x.To && r.log.Start() <= x.From && x.comparable(r.log)
 }
 
-// differs logs and counts a difference between a follower and its leader.
+// differs logs, counts and records a difference between a follower and its leader.
 func (s *Set) differs(r *Replica, x *Range, follower int32, c Comparison) {
 	s.stats.differ.Add(1)
+	other := follower
+	if follower == s.o.NodeID {
+		other = r.Leader()
+	}
+	found := partition.Difference{ID: r.id, Span: partition.Span{From: x.From, To: x.To}, Other: other}
+	if !r.set.verdicts.differences.Add(found) {
+		return
+	}
+	r.set.verdicts.saveSoon()
 	r.Survey()
 	s.log.Error("REPLICAS DIFFER below the high watermark: not repaired, because the correct copy is unknown", "partition", r.id.String(), "topic", r.Topic(),
 		"from", x.From, "to", x.To, "epoch", x.LeaderEpoch, "leader", r.Leader(), "follower", follower, "leader_crc", x.CRC, "leader_batches", x.Batches,
@@ -166,6 +177,8 @@ type comparer struct {
 	missed bool    // some follower could not answer in this turn
 	silent []int32 // followers whose request failed in this turn; each further one could take compareTimeout
 	done   map[partition.ID]compared
+	// recheckAt is when the known differences are compared again.
+	recheckAt time.Time
 }
 
 // runComparisons starts a round every CompareEvery, or when the last one has ended, until ctx is done.
@@ -181,6 +194,7 @@ func (s *Set) runComparisons(ctx context.Context) {
 func (c *comparer) round(ctx context.Context) {
 	maps.DeleteFunc(c.done, func(id partition.ID, _ compared) bool { return c.s.Get(id.Topic, id.Partition) == nil })
 	for _, r := range c.s.All() {
+		c.recheckDifferences(ctx) // a round over many partitions takes hours
 		if r.log == nil || !r.leads.Load() || r.corruptAt.Load() != 0 || ctx.Err() != nil {
 			continue
 		}
@@ -244,6 +258,7 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 		r.ReportCorrupt(next, err)
 		return from
 	}
+	equal := 0
 	for _, l := range r.followers() {
 		if r.checkEpoch(epoch) != nil || r.log.Start() > from || !x.comparable(r.log) {
 			return from
@@ -265,9 +280,14 @@ func (c *comparer) compareRange(ctx context.Context, r *Replica, from, hw int64)
 		if !x.Scrub { // such a range was only read
 			c.s.stats.compared.Add(1)
 		}
-		if !answer.equal(&x) && r.checkEpoch(epoch) == nil && r.log.Start() <= from && x.comparable(r.log) {
+		if answer.equal(&x) {
+			equal++
+		} else if r.checkEpoch(epoch) == nil && r.log.Start() <= from && x.comparable(r.log) {
 			c.s.differs(r, &x, l, answer)
 		}
+	}
+	if equal == r.replicaCount()-1 && r.checkEpoch(epoch) == nil {
+		r.set.verdicts.differences.Equal(r.id, partition.Span{From: x.From, To: x.To})
 	}
 	return next
 }
@@ -289,6 +309,13 @@ func (r *Replica) followers() []int32 {
 		ids = append(ids, l.node)
 	}
 	return ids
+}
+
+// replicaCount returns the number of assigned replicas, including this one.
+func (r *Replica) replicaCount() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.view.Members)
 }
 
 // processes returns the sum of the broker epochs of all replicas. The sum changes when one of their brokers restarts.

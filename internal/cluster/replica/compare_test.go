@@ -106,7 +106,7 @@ func TestComparisonReachesAllPartitions(t *testing.T) {
 	n, first := comparedLog(t, 1, 10)
 	second := n.replica(1, n.topic("u", 8, 1, 2))
 	var from []int64
-	s := &Set{all: first.set.All(), topics: first.set.topics, o: Options{CompareEvery: time.Millisecond,
+	s := &Set{all: first.set.All(), topics: first.set.topics, verdicts: first.set.verdicts, o: Options{CompareEvery: time.Millisecond,
 		Compare: func(_ context.Context, node int32, x *Range) (Comparison, error) {
 			from = append(from, x.From)
 			return n.nodes[node].set.Compare(x), nil

@@ -142,6 +142,7 @@ func (r *Replica) damaged(err error, generation int64) {
 	}
 	r.mu.Unlock()
 	r.set.stats.damaged.Add(1)
+	r.set.verdicts.saveSoon()
 	r.set.log.Error("partition data damaged: "+then, "partition", r.id.String(), "topic", r.Topic(), "role", role, "error", err)
 	if role == "follower" {
 		r.set.voidAll(r.id)
@@ -153,6 +154,7 @@ func (r *Replica) damaged(err error, generation int64) {
 // renewed records that the log was reset. mu is held.
 func (r *Replica) renewed(p *core.Push) {
 	r.renewals.Add(1)
+	r.set.verdicts.differences.Forget(r.id)
 	if r.corrupt == nil {
 		return
 	}

@@ -152,19 +152,3 @@ func (r *Replica) recovered() {
 	r.markLinks()
 	r.set.kickISR()
 }
-
-// runDamageHints looks for the damage that was known before the start, and records the known damage for the next one.
-func (s *Set) runDamageHints(ctx context.Context) {
-	hints := partition.LoadDamageHints(s.o.Store)
-	defer hints.Save()
-	update := func() {
-		hints.Check(ctx, func(id partition.ID) {
-			if r := s.Get(id.Topic, id.Partition); r != nil {
-				r.recheckIfDue(ctx)
-			}
-		})
-		hints.Save()
-	}
-	update()
-	every(ctx, faultEvery, update)
-}

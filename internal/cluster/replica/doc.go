@@ -79,7 +79,7 @@
 // follow.go, full.go; streams: peers.go, sender*.go, receiver.go, pieces.go, wire.go; limits of copies (G5): credit.go,
 // copying.go; Kafka's throttles: throttle.go, throttle_settings.go;
 // followers that do not catch up: behind.go; slow and silent nodes (H6, H7): pace.go;
-// damage and the log start: damage.go, damage_check.go, compare.go, logstart.go;
+// damage and the log start: damage.go, damage_check.go, compare.go, verdicts.go, logstart.go;
 // repairs of a leader and discards (F8, F9): mend.go, mend_elsewhere.go, mend_discard.go, donate.go;
 // partitions with a head in the store: stored.go (S7, S11), stored_markers.go, delete.go (DeleteRecords, S8), delete_hold.go (S16);
 // partitions of mirrors: mirror.go (appends), mirror_credit.go (they yield to clients), cutover.go;

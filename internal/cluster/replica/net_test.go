@@ -70,6 +70,9 @@ func (s *said) has(words string) bool {
 }
 
 type netNode struct {
+	faults   []vfs.Rule      // are injected at each start, once the store is open
+	injected []*vfs.Injected // by the last start
+
 	id       int32
 	nonce    uint64
 	fs       *vfs.Mem
@@ -124,6 +127,10 @@ func (n *network) start(id int32) {
 		WAL: wal.Options{SlotBytes: x.slot, ZeroStep: x.slot, MaxBytes: max(16<<20, 16*x.slot), OnFatal: func(err error) { n.t.Error(err) }}})
 	if err != nil {
 		n.t.Fatal(err)
+	}
+	x.injected = nil
+	for _, rule := range x.faults {
+		x.injected = append(x.injected, x.disk.Inject(rule))
 	}
 	set := NewSet(Options{NodeID: id, Incarnation: incarnation, Store: store, Logger: slog.New(slog.NewTextHandler(&n.said, nil)),
 		Open: func(ctx context.Context, to int32, class peer.Class) (peer.Stream, error) {

@@ -80,6 +80,7 @@ type Set struct {
 	admission   admission
 	throttles   throttles
 	store       storeLink
+	verdicts    verdicts
 
 	elsewhere elsewhereLink
 	hold      atomic.Pointer[DeleteHold] // nil unless a backup runs
@@ -150,6 +151,7 @@ func NewSet(o Options) *Set {
 	s := &Set{o: o, log: o.Logger, topics: map[uuid.UUID]*topicReplicas{}, drops: map[partition.ID]*partition.Log{},
 		wake: make(chan struct{}, 1), started: time.Now(), isr: make(chan struct{}, 1), reports: make(chan report, maxReports), senders: map[senderID]*sender{}, receivers: map[*receiver]struct{}{}}
 	s.admission.started = s.started
+	s.verdicts = loadVerdicts(o.Store)
 	s.compaction = time.NewTicker(o.CompactEvery)
 	s.copies.wake, s.copies.streams = make(chan struct{}, 1), map[*intake]chan struct{}{}
 	s.throttles.wake, s.throttles.followers = make(chan struct{}, 1), map[int32]*bucket{}
@@ -504,7 +506,7 @@ func (s *Set) Run(ctx context.Context) error {
 	s.startSenders(ctx)
 	var running sync.WaitGroup
 	for _, run := range []func(context.Context){s.runISR, s.runRepairs, s.runComparisons, s.runCompaction, s.runDrops, s.runRetries, s.runExpiry, s.runSaves, s.runCredits, s.runThrottles, s.runChase,
-		s.runMending, s.runSearches, s.runDamageHints, s.runMarkers, s.runMirrorStarts, s.runPauses} {
+		s.runMending, s.runSearches, s.runVerdicts, s.runMarkers, s.runMirrorStarts, s.runPauses} {
 		running.Go(func() { run(ctx) })
 	}
 	<-ctx.Done()

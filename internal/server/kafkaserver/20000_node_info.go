@@ -42,6 +42,8 @@ func (h *nodeAPIs) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) k
 		resp.Peers = h.peers()
 	}
 	resp.Troubles, resp.Store = h.troubles(), h.storeConfigured()
+	resp.DamageUnchecked = h.replicas.DamageUnchecked() // first, or damage could be found in between
+	resp.Differing = h.differing(r, im)
 	for _, d := range h.replicas.Damaged(chronikapi.MaxDamaged) {
 		x := chronikapi.DamagedReplica{Topic: d.Replica.Topic(), Partition: d.Replica.ID().Partition, Error: d.Err.Error(),
 			Forbidden: d.Forbidden, NoDirectory: d.NoDirectory, NoDonor: d.NoDonor, NoRoom: d.NoRoom, Trimmable: d.Trimmable,
@@ -66,6 +68,21 @@ func (h *nodeAPIs) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) k
 		resp.Behind = append(resp.Behind, chronikapi.BehindReplica{Topic: b.Topic, Partition: b.Partition.Partition, NodeID: b.Node, LeftBytes: b.Left, ForMs: b.For.Milliseconds()})
 	}
 	return resp
+}
+
+// differing returns the replicas that differ from another node's, without the names that the client may not see.
+func (h *nodeAPIs) differing(r *request, im *metadata.Image) (all []chronikapi.DifferingReplica) {
+	for _, d := range h.replicas.Differences(chronikapi.MaxDiffering) {
+		if t := im.TopicByID(d.Topic); t == nil || t.InTrash() {
+			continue
+		}
+		x := chronikapi.DifferingReplica{Topic: d.TopicName, Partition: d.Partition, NodeID: d.Other, From: d.From, To: d.To}
+		if access := r.access(h.guard); access.hides(metadata.ACLTopic, d.TopicName) {
+			x = chronikapi.DifferingReplica{Partition: -1, NodeID: d.Other, From: chronikapi.None, To: chronikapi.None}
+		}
+		all = append(all, x)
+	}
+	return all
 }
 
 // Troubles returns the nodes that this one sees half working, at most chronikapi.MaxTroubles.

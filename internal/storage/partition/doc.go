@@ -53,6 +53,7 @@
 // damage.go (damaged ranges), damage_scan.go (finding them), damage_hints.go (again after a start), severity.go (which errors are fatal),
 // salvage.go (what is left of a damaged WAL record), placeholder.go (storing that), replay_damage.go (replaying it),
 // recycle_damaged.go (freeing its slot),
+// differences.go (offsets in which another replica differs),
 // mend.go (replacing damage), mend_segment.go, mend_active.go, mend_loss.go (planning a discard),
 // gap.go, snapshot.go (reads while segments are replaced), digest.go. Package segment has the files of one segment. README.md
 // describes the format.

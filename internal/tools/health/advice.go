@@ -31,8 +31,8 @@ func nextStep(s *Status, f *Finding) string {
 		return f.Next // see heal.go and rack_findings.go
 	case NodeUnreachable, NodeUnregistered, NodeWiped, NodeRefused, NodeDiskLost:
 		return restoreNode(s, f.Nodes[0])
-	case NodeStalled, NodeSlow, LinkBroken:
-		return f.Next // see trouble.go and link.go
+	case NodeStalled, NodeSlow, LinkBroken, ReplicasDiffer, NotChecked:
+		return f.Next // see trouble.go, link.go and verdicts.go
 	case MirrorAccessDiffers, MirrorHalted, MirrorSourceUnreachable, MirrorBehind, MirrorOffsetsStale, MirrorGroupDiverged, MirrorSettingsStale, MirrorCutOverStuck, MirrorSourceGrew, MirrorRecordsLost, MirrorCannotCheck, MirrorTopicsSkipped,
 		MirrorCopyDamaged:
 		return f.Next // see mirror_findings.go

@@ -25,6 +25,7 @@ func (s *Status) CanStop(id int32) StopCheck {
 	if s.Finding(NodeWALDamaged, id) != nil {
 		c.add(false, "node %d has damage in its write-ahead log, and may not start again", id)
 	}
+	s.spareChecked(&c)
 	s.spareVoter(&c)
 	s.spareReplicas(&c)
 	c.CanStop = len(c.Reasons) == 0

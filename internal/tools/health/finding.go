@@ -54,7 +54,10 @@ const (
 	PartitionRepairing       Code = "partition-repairing"  // a follower's data is damaged
 	DamageRepaired           Code = "damage-repaired"
 	PartitionUnderReplicated Code = "partition-under-replicated"
-	ReplicaBehind            Code = "replica-behind" // it is connected and does not catch up
+	ReplicaBehind            Code = "replica-behind"  // it is connected and does not catch up
+	ReplicasDiffer           Code = "replicas-differ" // they have different committed records
+
+	NotChecked Code = "not-checked" // what was found before a restart or an election is being looked for again
 
 	MinISRNeedsAll Code = "min-isr-needs-all" // acks=all fails as soon as one replica is away
 	SingleReplica  Code = "single-replica"
@@ -148,7 +151,7 @@ type StrictTopic struct {
 
 // NeedsAction reports whether the finding is more than a note. Those about mirrors, the store and racks are, although the cluster is healthy.
 func (f *Finding) NeedsAction() bool {
-	return f.Severity != Healthy || f.Mirror != "" || f.Store && f.Code != RestoreRunning ||
+	return f.Severity != Healthy || f.Mirror != "" || (f.Store && f.Code != RestoreRunning && f.Code != NotChecked) ||
 		f.Code == RackHoldsQuorum || f.Code == RackHoldsPartitions || f.Code == RackMissing
 }
 

@@ -35,6 +35,8 @@ func Judge(f *Facts) *Status {
 	partitions.report(s, f)
 	s.judgeBehind(f)
 	s.judgeRepaired(f)
+	s.judgeDifferences(f)
+	s.judgeUnchecked(f)
 	s.judgeOperations(f)
 	s.judgeHealed(f)
 	s.judgeMoves(f)

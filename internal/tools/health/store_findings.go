@@ -34,7 +34,7 @@ func (s *Store) Findings() []Finding {
 	}
 	all := s.refusals()
 	usable := len(all) == 0
-	all = append(all, s.misconfigured(), s.unequalRetention(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.filling(), s.restoring())
+	all = append(all, s.misconfigured(), s.unequalRetention(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.uncheckedBackups(), s.filling(), s.restoring())
 	if s.State == chronikapi.StoreReady && (s.Restore.Phase == "" || s.Restore.OnlyTopics > 0) { // a whole restore suspends uploads, backups and sweeps
 		all = append(all, s.staleBackup(), s.incompleteBackup(), s.blocked(), s.skippedSweep())
 		if usable { // otherwise the cause is reported

@@ -36,7 +36,7 @@ var Codes = slices.Concat(nodeCodes, mirrorCodes, storeCodes, []health.Code{
 	health.ViewPartial, health.UpgradeUnfinalized, health.TrashOnFullDisk, health.MetadataDiverged, health.NoController, health.NoQuorum,
 	health.PartitionOffline, health.PartitionUnderMinISR, health.PartitionUnreadable, health.PartitionRepairing, health.PartitionUnderReplicated,
 	health.MinISRNeedsAll, health.SingleReplica, health.TransactionOpen, health.OperationBlocked, health.OperationStalled,
-	health.RackHoldsQuorum, health.RackHoldsPartitions, health.RackMissing,
+	health.RackHoldsQuorum, health.RackHoldsPartitions, health.RackMissing, health.ReplicasDiffer, health.NotChecked,
 })
 
 // verdictOf counts the findings of a status. A code whose facts are unread is left out, unless it was found anyway.
