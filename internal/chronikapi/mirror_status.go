@@ -266,3 +266,7 @@ func mirrorAccessFields(w *wire, a *MirrorAccess) {
 	w.string(&a.Operation)
 	w.string(&a.Permission)
 }
+
+// MirrorNotComparedYet is in MirrorStatus.Unchecked until the controller has compared the mirror with
+// its source for the first time.
+const MirrorNotComparedYet = "the source's topics, settings and ACLs yet: this controller's first comparison is still running"

@@ -11,12 +11,15 @@ import (
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/mirror/source"
+	"github.com/chronik-io/chronik/internal/uuid"
 )
 
 const (
 	// checkPatience is how long a check may fail before that is a finding, and alarmInterval how often rising counts are stored (X23).
 	checkPatience = time.Minute
 	alarmInterval = time.Minute
+	// firstPassWait is how long after the start of a watch a description waits for its first pass.
+	firstPassWait = time.Second
 )
 
 // lossOf returns the loss of a partition: what its leader has reported, unless the metadata has more.
@@ -42,6 +45,9 @@ func (s *survey) lost(t *metadata.Topic) (sum int64) {
 func (w *watch) addAlarms(out *chronikapi.MirrorStatus, m *metadata.Mirror, topics []*metadata.Topic) {
 	seen, needed := w.observed(), w.needsSource()
 	var unchecked sentences
+	if w.awaitsFirstPass() {
+		unchecked.add("%s", chronikapi.MirrorNotComparedYet)
+	}
 	for i, t := range topics {
 		last := seen.moved[t.ID]
 		out.Topics[i].SourceGrown, out.Topics[i].NotWatched = seen.grown(t), last.err != nil
@@ -54,6 +60,31 @@ func (w *watch) addAlarms(out *chronikapi.MirrorStatus, m *metadata.Mirror, topi
 	}
 	out.Unchecked = append(out.Unchecked, unchecked.list()...)
 	out.SkippedTopics = slices.DeleteFunc(w.skippedTopics(), func(name string) bool { return m.Accepts(notCopied(name)) })
+}
+
+// awaitsFirstPass reports whether this controller has yet to look for skipped topics and differences,
+// which an earlier one may have found.
+func (w *watch) awaitsFirstPass() bool {
+	select {
+	case <-w.firstPass:
+		return false
+	default:
+		return w.needsSource()
+	}
+}
+
+// awaitFirstPasses gives the watches of a new controller a moment to find what the last one knew.
+func awaitFirstPasses(ctx context.Context, watches map[uuid.UUID]*watch) {
+	for _, w := range watches {
+		if !w.awaitsFirstPass() {
+			continue
+		}
+		select {
+		case <-w.firstPass:
+		case <-time.After(time.Until(w.began.Add(firstPassWait))):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // skippedTopics returns the topics of the source that the mirror selects and cannot copy, until its last cut-over (X21).

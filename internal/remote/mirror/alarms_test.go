@@ -78,3 +78,17 @@ func TestAcceptedDifferenceIsAFindingWhenItReturns(t *testing.T) {
 		r.want("returned", finds(x, y), "[x y]")
 	})
 }
+
+// The last controller may have known skipped topics and differences in access, which are not stored.
+func TestMirrorIsUncheckedUntilTheControllersFirstPass(t *testing.T) {
+	run(t, metadata.MirrorAlarmVersion, func(r *rig) {
+		r.loses(0)
+		r.mirror("a")
+		time.Sleep(passTimeout + time.Second)
+		s := r.status()
+		r.want("after a pass that has failed", []bool{len(s.Unchecked) > 0, s.SettingsError != ""}, "[false true]")
+		r.Lead(true, 2)
+		synctest.Wait()
+		r.want("with another controller", r.status().Unchecked, []string{chronikapi.MirrorNotComparedYet})
+	})
+}

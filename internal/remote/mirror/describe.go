@@ -31,6 +31,7 @@ func (d *Director) Describe(ctx context.Context, req *chronikapi.DescribeMirrors
 			return nil, err
 		}
 	}
+	awaitFirstPasses(ctx, watches)
 	s, err := surveyor.take(ctx)
 	if err != nil {
 		return nil, err

@@ -38,7 +38,8 @@ func newWatchRig(t *testing.T, version int32) *watchRig {
 	d := New(Options{Controller: r.ctrl.Mirrors, Sources: pool})
 	d.Serve()
 	m := must(r.ctrl.Mirrors.CreateMirror(r.ctx, metadata.Mirror{Name: "m", Bootstrap: r.fake.ListenAddrs()}, false))
-	r.watch = &watch{d: d, id: m.ID, spec: source.SpecOf(m), log: slog.New(slog.DiscardHandler)}
+	r.watch = &watch{d: d, id: m.ID, spec: source.SpecOf(m), log: slog.New(slog.DiscardHandler), firstPass: make(chan struct{})}
+	close(r.firstPass)
 	for _, from := range must(r.client().AllTopics(r.ctx)).Topics {
 		must(r.ctrl.Mirrors.CreateMirrorTopics(r.ctx, m.ID, []controller.NewMirrorTopic{{Name: from.Name, SourceID: from.ID, SourceEpochs: []int32{0}}}, false))
 	}

@@ -64,6 +64,9 @@ func (m *Mirror) unchecked() Finding {
 		text += "; other checks fail too"
 	}
 	next := "give the mirror's user the missing right on the source, or repair the source; the mirror keeps trying"
+	if len(m.Unchecked) == 1 && m.Unchecked[0] == chronikapi.MirrorNotComparedYet {
+		next = "wait; if it lasts, check that the source answers"
+	}
 	if m.HiddenTopics == 0 && len(m.TopicNames((*MirrorTopic).Writable)) == len(m.Topics) {
 		next += "\n" + cli.Ctl("mirror delete", m.Name).String() + "   (if nobody can write to the source any more)"
 	}
