@@ -38,7 +38,7 @@
 //	   share groups, settings of groups, mirrors, backups and tiered topics
 //	5  repairing and discarding damaged ranges, former names of restored topics, more rollbacks that must allow data loss, healing,
 //	   deleting backups, giving up the store, mirrors that tier their copies, losses and growth of mirrors
-//	6  placeholders for damaged batches in the WAL, mirrors count discarded offsets apart from other losses
+//	6  placeholders for damaged batches in the WAL, mirrors count discarded offsets apart from other losses,
 //	   marks on damaged backups, and doubts about the store
 //
 // # Concurrency

@@ -17,6 +17,7 @@ var disabledBelow = []struct {
 	{4, "a leader that half works is not replaced"},
 	{4, "compression.type, unclean.leader.election.enable and replication throttles have no effect"},
 	{5, "damaged ranges cannot be repaired from other replicas or discarded"},
+	{6, "a new controller has to check again which backups are damaged"},
 	{6, "a damaged record that is not committed can fill a node's WAL"},
 }
 
