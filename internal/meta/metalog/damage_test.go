@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -105,7 +106,17 @@ func TestDamageStopsASingleVoter(t *testing.T) {
 		t.Fatal(err)
 	}
 	damageMiddle(t, dir, `"second"`)
-	if _, err := Open(soloOptions(vfs.OS, dir, 2)); !errors.Is(err, ErrHalted) {
+	for boot := range uint64(2) { // one bit is corrected at each start
+		l := openSolo(t, soloOptions(vfs.OS, dir, 2+boot))
+		waitLeader(t, l)
+		entries, _, err := l.ReadEntries(0, 1<<20)
+		found := slices.ContainsFunc(entries, func(e Entry) bool { return bytes.Contains(e.Payload, []byte(`"second"`)) })
+		if err := errors.Join(err, l.Close()); err != nil || !found {
+			t.Fatalf("after one flipped bit: found %t, %v", found, err)
+		}
+	}
+	damageMiddle(t, dir, `econd"`)
+	if _, err := Open(soloOptions(vfs.OS, dir, 4)); !errors.Is(err, ErrHalted) {
 		t.Fatalf("opening a damaged log returned %v", err)
 	}
 }

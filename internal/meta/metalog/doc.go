@@ -30,7 +30,7 @@
 //	series.go     proposals that share a commit
 //	applier.go    the goroutine that applies entries (apply.go) and calls subscribers
 //	handshake.go  from which processes of other members messages are accepted
-//	storage.go    frames in internal/storage/wal; index.go finds them by offset
+//	storage.go    frames in internal/storage/wal; index.go finds them by offset; storage_correct.go handles a flipped bit
 //	images.go     when images are written and installed; imagefile.go
 //	past.go       images and offsets of the past
 //	codec_*.go    encoding of entries, frames and messages

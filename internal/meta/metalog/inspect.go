@@ -21,6 +21,8 @@ type Inspection struct {
 	Damage             []string
 	Repaired           []string     // damage that is still in the files but was repaired from other members
 	Images             []ImageFound // newest first
+
+	voters int // in the last set that could be read; 0 for the founders
 }
 
 // ImageFound describes an image file.
@@ -64,6 +66,7 @@ func Inspect(fsys vfs.FS, dir string, take func(e *Entry) error) (*Inspection, e
 	}
 	out.Start, out.Commit, out.Promised, out.Fault = r.Start, r.Commit, r.Promised, r.Fault
 	out.End, out.Epoch = r.End(), r.Epoch()
+	out.voters = len(r.Voters[len(r.Voters)-1].Members)
 	return out, in.rest(&r)
 }
 

@@ -138,7 +138,7 @@ func Open(o Options) (*Log, error) {
 		o: o, quit: make(chan struct{}), durable: make(chan struct{}, 1), control: make(chan func(*owner), 256),
 		proposals: make(chan *proposal, 4096), inbox: make(chan *Message, 4096),
 	}
-	s, r, im, err := openStorage(&o, l.onDurable, l.onFatal)
+	s, r, im, err := recoverStorage(&o, l.onDurable, l.onFatal)
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log in %s: %w", o.Dir, err)
 	}

@@ -41,7 +41,7 @@ const (
 )
 
 // openStorage replays the directory. It calls durable on the WAL's goroutine with the last batch that is on disk.
-func openStorage(o *Options, durable func(batch int64), fatal func(error)) (*storage, core.Recovered, *metadata.Image, error) {
+func openStorage(o *Options, damage onDamage, durable func(batch int64), fatal func(error)) (*storage, core.Recovered, *metadata.Image, error) {
 	s := &storage{fs: o.FS, dir: o.Dir, log: o.Logger, pastImageEvery: o.PastImageEvery}
 	s.sub.Durable = durable
 	fail := func(err error) (*storage, core.Recovered, *metadata.Image, error) {
@@ -60,17 +60,24 @@ func openStorage(o *Options, durable func(batch int64), fatal func(error)) (*sto
 	staged, stagedImage := s.stagedImage()
 	rp := replay{s: s, image: im, applied: im.Offset() + 1, staged: stagedImage}
 	rp.r = core.NewRebuilder(o.Genesis.Founders, metaOf(file), metaOf(staged), o.TailBytes)
-	w, rec, err := wal.Open(wal.Options{
+	options := wal.Options{
 		FS: o.FS, Dir: filepath.Join(o.Dir, walDir), SlotBytes: o.SlotBytes,
 		MaxBytes:  historyFactor*o.HistoryBytes + spareFiles*o.SlotBytes,
 		RingBytes: min(o.TailBytes, 4*o.SlotBytes), Reserve: 1, Logger: o.Logger, OnFatal: fatal,
 		Mark: func() uint64 { return uint64(s.mark.Load()) },
 		OnFault: func(f wal.Fault) error {
+			if damage == stopAtOnce {
+				return errDamageFound
+			}
 			o.Logger.Error("metadata log: damaged commits", "from", f.FromSeq, "to", f.ToSeq, "slot", f.Slot, "why", f.Why)
 			rp.r.Gap(f.ToSeq - f.FromSeq + 1)
 			return nil
 		},
-	}, rp.record)
+	}
+	if damage == correctBits {
+		options.Salvage = acceptOneBit
+	}
+	w, rec, err := wal.Open(options, rp.record)
 	if err != nil {
 		return fail(fmt.Errorf("open metadata log: %w", err))
 	}

@@ -75,7 +75,7 @@ func applyRest(im *metadata.Image, r *core.Recovered) (*metadata.Image, error) {
 func TakeOver(o Options, decide Proposal) (epoch uint64, err error) {
 	o.defaults()
 	var durable waitable
-	s, r, im, err := openStorage(&o, durable.set, func(error) { durable.close() })
+	s, r, im, err := openStorage(&o, leaveGap, durable.set, func(error) { durable.close() })
 	if err != nil {
 		return 0, fmt.Errorf("open metadata log in %s: %w", o.Dir, err)
 	}

@@ -140,7 +140,7 @@ func (w *WAL) readDamaged(s *slot, pos int64, ref Ref, dst []byte, cause error) 
 // markDamaged records damage at a position of a live slot. It logs the first one of each slot.
 func (w *WAL) markDamaged(s *slot, position int64) {
 	if !s.damaged.Swap(true) {
-		w.log.Error("write-ahead log is damaged: the slot will be recycled",
+		w.log.Error("write-ahead log is damaged: using what is intact",
 			"dir", w.o.Dir, "slot", s.number, "position", position, "error", ErrCorrupt)
 	}
 }
