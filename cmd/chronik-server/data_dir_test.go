@@ -18,8 +18,8 @@ func TestRelativeDataDir(t *testing.T) {
 		{relative, "etc", "srv", unused},
 		{relative, "etc srv", "srv", unused},
 		{relative, "srv", "etc", empty},
-		{"", "etc", "srv", unused},
-		{"", "", "srv", ""},
+		{"node_id = 1", "etc", "srv", unused},
+		{"node_id = 1", "", "srv", ""},
 		{"data_dir = '/chronik-data'", "etc", "srv", ""},
 	} {
 		t.Chdir(t.TempDir())

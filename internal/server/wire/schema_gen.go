@@ -862,6 +862,7 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "Number", kind: walkSkip, size: 8},
 		{name: "ID", kind: walkString},
 		{name: "Topics", kind: walkSkip, size: 1, tagged: true},
+		{name: "DeletedTopics", kind: walkSkip, size: 1, tagged: true, tag: 1},
 	},
 	20020: { // ManageBackupRequest
 		{name: "Action", kind: walkString},
