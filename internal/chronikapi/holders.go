@@ -38,6 +38,7 @@ const (
 	HolderReplica = "replica"
 	HolderStore   = "store" // the head of a tiered partition
 	HolderBackup  = "backup"
+	HolderUpload  = "upload" // the head of a partition that is not tiered, if no backup has that head
 	HolderSource  = "source" // of a mirror
 )
 

@@ -1,11 +1,14 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -109,4 +112,23 @@ func TestBackupOfCompactedRecordsIsNamedBeforeTheDiscard(t *testing.T) {
 	}
 	r.want(0, discardOrders+"--dry-run", restore)
 	r.want(0, restore+" --yes")
+}
+
+func TestDamageIsRepairedFromAnUnfinishedBackup(t *testing.T) {
+	r, id := startSegmented(t)
+	r.create("open", 1)
+	producer := r.connect(kgo.TransactionalID("open"), kgo.TransactionTimeout(5*time.Minute))
+	r.must(producer.BeginTransaction())
+	r.put(producer, "open", 0, "holds up the backup")
+
+	ctx, cancel := context.WithCancel(r.ctx)
+	var command sync.WaitGroup
+	defer command.Wait()
+	defer cancel()
+	command.Go(func() { r.Ctl(ctx, "backup now") })
+	r.await(anyCode, "status", "backup 1: 1 of 2 partitions uploaded")
+
+	r.damageOrders(id)
+	r.await(anyCode, "status", "has repaired damaged records", "No complete backup yet")
+	r.read("orders", 0)
 }

@@ -9,10 +9,13 @@ import (
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/backup/catalog"
+	"github.com/chronik-io/chronik/internal/remote/tier/upload"
 )
 
 // maxBackups is how many backups one search reads. Older ones mostly share their chunks with these.
 const maxBackups = 8
+
+const adoptedNote = "it is older than the last claim of the store, so it may have other records"
 
 // askBackups asks the backups, newest first, until nothing is missing that an older one could have.
 func (s *search) askBackups(ctx context.Context) {
@@ -37,7 +40,7 @@ func (s *search) askBackups(ctx context.Context) {
 		adopted := b.StoredAs != 0 || b.TimestampMs <= s.image.Store().ClaimedMs
 		if adopted {
 			h.Name = catalog.IDOf(b).String()
-			h.Note = "it is older than the last claim of the store, so it may have other records"
+			h.Note = adoptedNote
 		}
 		head, topic, err := s.readBackup(ctx, b)
 		h.Topic = topic.Name
@@ -51,11 +54,32 @@ func (s *search) askBackups(ctx context.Context) {
 			s.failed(h, missing, err)
 			return
 		case head != nil && head.End > missing[0].From:
+			s.asked = append(s.asked, head.Manifest)
 			s.askHead(ctx, h, head, adopted)
 		case b.Complete && !excluded: // it was taken before the records were written
 			return
 		}
 	}
+}
+
+// askUpload asks the head of a partition that is not tiered, unless a backup with that head was asked.
+// It asks for all damage, because an older backup may have the offsets in a form that cannot repair them.
+func (s *search) askUpload(ctx context.Context, head *metadata.Head) {
+	ranges := within(s.Ranges, head.LogStart, head.End)
+	if len(ranges) == 0 || slices.Contains(s.asked, head.Manifest) {
+		return
+	}
+	h := chronikapi.Holding{Holder: chronikapi.HolderUpload}
+	m, err := upload.ReadManifest(ctx, s.Store, s.folder, head)
+	if err != nil {
+		s.unreadable(ctx, h, ranges, err)
+		return
+	}
+	adopted := m.WrittenMs <= s.image.Store().ClaimedMs
+	if adopted {
+		h.Note = adoptedNote
+	}
+	s.askManifest(ctx, h, m, ranges, adopted)
 }
 
 // readBackup returns a backup's head of the partition, which may be nil, and its entry of the topic, which

@@ -46,6 +46,11 @@ func (s *search) askHead(ctx context.Context, h chronikapi.Holding, head *metada
 		s.unreadable(ctx, h, ranges, err)
 		return
 	}
+	s.askManifest(ctx, h, m, ranges, adopted)
+}
+
+// askManifest reads some ranges that a manifest lists.
+func (s *search) askManifest(ctx context.Context, h chronikapi.Holding, m *object.Manifest, ranges []holders.Range, adopted bool) {
 	if m.Compact && h.Note == "" {
 		h.Note = "the topic is compacted, so it may have older or fewer records"
 	}

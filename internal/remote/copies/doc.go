@@ -1,6 +1,6 @@
 // Package copies finds the damaged offsets of a leader outside its replicas: in the store of a tiered
-// topic, in backups, and on the source of a mirror. It only collects facts. meta/holders decides what
-// follows from them.
+// topic, in backups, in what was uploaded for the next backup, and on the source of a mirror. It only
+// collects facts. meta/holders decides what follows from them.
 //
 // # Invariants
 //

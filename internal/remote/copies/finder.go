@@ -36,6 +36,8 @@ type search struct {
 	topic  *metadata.Topic
 	folder object.Folder
 	copies []replica.Copy
+	// asked has the manifests of the backups that were asked.
+	asked []metadata.ManifestRef
 }
 
 // Find implements replica.Elsewhere.
@@ -63,10 +65,12 @@ func (f *Finder) Release(id partition.ID) {
 	}
 }
 
-// askStore asks the head of a tiered partition, and then the backups for the rest.
+// askStore asks the head of a tiered partition, and then the backups for the rest. The head of another
+// partition counts as a backup, because the backup that has uploaded it may not have ended.
 func (s *search) askStore(ctx context.Context) {
 	head := s.image.Head(s.ID.Topic, s.ID.Partition)
-	backedUp := len(s.image.Backups()) > 0
+	uploaded := head != nil && !head.Tiered && !head.Manifest.IsZero()
+	backedUp := uploaded || len(s.image.Backups()) > 0
 	if !head.IsTiered() && !backedUp {
 		return
 	}
@@ -84,6 +88,9 @@ func (s *search) askStore(ctx context.Context) {
 		s.askHead(ctx, store, head, false)
 	}
 	s.askBackups(ctx)
+	if uploaded {
+		s.askUpload(ctx, head)
+	}
 }
 
 // missing returns the damage of which no intact copy has been found so far.

@@ -63,6 +63,8 @@ func holderName(h chronikapi.Holding) string {
 		return "the backups"
 	case h.Holder == chronikapi.HolderBackup:
 		return "backup " + h.Name
+	case h.Holder == chronikapi.HolderUpload:
+		return "the upload for the next backup"
 	}
 	return "the object store"
 }
@@ -77,6 +79,8 @@ func howToGet(h chronikapi.Holding, topic string, partition int32, recopy bool) 
 		// With -b before the command, the flags that reach this cluster are not added.
 		program, rest, _ := strings.Cut(consume.String(), " ")
 		return fmt.Sprintf("read them there: %s -b %s %s", program, cli.Quote(h.Address), rest)
+	case h.Holder == chronikapi.HolderUpload:
+		return "first take a backup, from which they can be restored even if it is incomplete: chronikctl backup now"
 	case h.Holder == chronikapi.HolderBackup:
 		suffix := "-backup-" + h.Name
 		as := h.Topic[:max(min(len(h.Topic), maxTopicName-len(suffix)), 0)] + suffix
