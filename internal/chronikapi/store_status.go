@@ -266,6 +266,10 @@ type StoreFailure struct {
 	OnDiskFrom int64 `json:"onDiskFrom,omitempty"`
 }
 
+// LogDamaged is part of the reason for a failing upload, or for a gap of a backup, if the cause is damage
+// on the leader's disk.
+const LogDamaged = "its log is damaged"
+
 func (f *StoreFailure) fields(w *wire) {
 	w.string(&f.Topic)
 	w.i32(&f.Partition)

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-io/chronik/internal/testkit/testcluster"
+	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
@@ -131,4 +133,24 @@ func TestDamageIsRepairedFromAnUnfinishedBackup(t *testing.T) {
 	r.damageOrders(id)
 	r.await(anyCode, "status", "has repaired damaged records", "No complete backup yet")
 	r.read("orders", 0)
+}
+
+func TestDamageEndsItsPartOfABackup(t *testing.T) {
+	r, id := startSegmented(t)
+	r.create("other", 1)
+	r.put(r.client, "other", 0, "a")
+	r.damageOrders(id)
+
+	out := r.want(cli.ExitPartial, "backup now", "orders/0: its log is damaged at offset", "chronikctl status")
+	if strings.Contains(out, "took too long") {
+		t.Error("the backup has waited for the damaged partition")
+	}
+	var damaged int64
+	_, err := fmt.Sscan(regexp.MustCompile(`is damaged at offset (\d+): `).FindStringSubmatch(out)[1], &damaged)
+	r.must(err)
+	r.want(0, "backup list 1", fmt.Sprintf("partition 0: offsets 0 to %d", damaged-1), "Topic other:")
+	r.await(anyCode, "status", "still reports the damage")
+
+	r.want(0, discardOrders+"--yes --accept-data-loss "+r.metadata().Cluster)
+	r.backUp()
 }

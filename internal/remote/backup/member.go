@@ -39,6 +39,7 @@ type Uploads interface {
 	// Waiting says why a partition is not done.
 	Waiting(id partition.ID) string
 	// Stuck returns an error if a partition cannot be done, because the store has lost an object that the disk cannot replace.
+	// The error wraps partition.ErrCorrupt if the cause is damage of the log instead.
 	Stuck(id partition.ID) error
 	// Again reports lost objects of the head with a sequence number, of which the last begins at the offset last. Those that begin at onDisk
 	// or later are uploaded again, by the next backup at the latest. onDisk is 0 if the disk has the whole log.
@@ -159,7 +160,9 @@ func (m *Member) upload(ctx context.Context, attempt uint64, partitions []steps.
 		if reports[i] = m.report(s, p); !reports[i].Done {
 			reports[i].Waiting = m.Uploads.Waiting(idOf(p))
 			if err := m.Uploads.Stuck(idOf(p)); err != nil {
-				reports[i].Waiting, reports[i].Stuck = err.Error(), true
+				reports[i].Waiting = err.Error()
+				reports[i].Damaged = errors.Is(err, partition.ErrCorrupt)
+				reports[i].Stuck = !reports[i].Damaged
 			}
 		}
 		reports[i].Loss = losses[idOf(p)]

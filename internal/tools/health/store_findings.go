@@ -236,7 +236,11 @@ func (s *Store) incompleteBackup() Finding {
 	if len(b.Gaps) > 0 {
 		text += fmt.Sprintf(" (%s: %s)", PartitionName(b.Gaps[0].Topic, b.Gaps[0].Partition), b.Gaps[0].Error)
 	}
-	return Finding{Code: BackupIncomplete, Text: text, Next: "remove the cause, then: chronikctl backup now"}
+	next := "remove the cause, then: chronikctl backup now"
+	if len(b.Gaps) > 0 && strings.Contains(b.Gaps[0].Error, chronikapi.LogDamaged) {
+		next = "if chronikctl status still reports the damage, follow its advice\nthen: chronikctl backup now"
+	}
+	return Finding{Code: BackupIncomplete, Text: text, Next: next}
 }
 
 func (s *Store) damagedBackup() Finding {
@@ -287,7 +291,11 @@ func (s *Store) failingUploads() Finding {
 	if f.OnlyCopy {
 		return stoppedRetention(f)
 	}
-	return Finding{Code: StoreUploadFailing, Next: "remove the cause; uploads continue by themselves",
+	next := "remove the cause; uploads continue by themselves"
+	if strings.Contains(f.Error, chronikapi.LogDamaged) {
+		next = "follow the advice of chronikctl status on the damage; the upload then continues by itself"
+	}
+	return Finding{Code: StoreUploadFailing, Next: next,
 		Text: fmt.Sprintf("the upload of %s has been failing for %s: %s", PartitionName(f.Topic, f.Partition), RoughSpan(f.ForMs), f.Error)}
 }
 

@@ -72,6 +72,13 @@ func TestStoreFindings(t *testing.T) {
 		}},
 		{"backup-incomplete", "orders-2: no space", func(s *Store) { s.Backups.Newest, s.Backups.Gaps = 8, failure }},
 		{"backup-damaged", "verify --read-all", func(s *Store) { s.Backups.Damaged, s.Backups.DamageNeedsReadAll = 7, true }},
+		{"backup-incomplete", "still reports the damage", func(s *Store) {
+			s.Backups.Newest = 8
+			s.Backups.Gaps = []chronikapi.StoreFailure{{Topic: "orders", Error: chronikapi.LogDamaged}}
+		}},
+		{"store-disk-filling store-upload-failing", "status on the damage", func(s *Store) {
+			s.Failing = []chronikapi.StoreFailure{{Topic: "orders", Error: chronikapi.LogDamaged, ForMs: minuteMs}}
+		}},
 		{"backup-failed", "because", func(s *Store) { s.Backups.Error = "because" }},
 		{"store-disk-filling store-upload-failing", "orders-2 has been failing for 2 min", func(s *Store) { s.Failing = failure }},
 		{"store-disk-filling store-upload-failing", "chronikctl topic trim orders:2 --before 10 --dry-run", held(10)},

@@ -141,6 +141,9 @@ func (a *attempt) accept(h *heads, c *call) {
 		switch {
 		case !r.Done && r.Stuck:
 			s.why, s.loss, s.givenUp = r.Waiting, cmp.Or(r.Loss, r.Waiting), true
+		case !r.Done && r.Damaged:
+			s.why = r.Waiting
+			s.givenUp = true
 		case !r.Done:
 			s.why = r.Waiting
 		case p == nil || p.LeaderEpoch != asked.Epoch: // the node may have noted a high watermark that its successor had passed

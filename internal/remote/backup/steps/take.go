@@ -67,6 +67,8 @@ type Report struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Stuck is set if waiting is in vain, because the store has lost an object that the disk cannot replace.
 	Stuck bool `json:"stuck,omitempty"`
+	// Damaged is set if waiting is in vain, because the leader's log has damage that needs an operator.
+	Damaged bool `json:"damaged,omitempty"`
 	// Loss is the name of an object that a reader has found missing or damaged.
 	Loss string `json:"loss,omitempty"`
 }

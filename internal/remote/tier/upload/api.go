@@ -69,6 +69,8 @@ type View struct {
 	Conflict        bool  // the log is not tiered, and differed from its head when the leader epoch began (S11)
 	// Damage has the local ranges that cannot be read, in order.
 	Damage []partition.Damage
+	// NeedsOperator is set if the leader cannot repair the damage by itself.
+	NeedsOperator bool
 }
 
 // Retention is what the settings ask of a tiered log now. It accounts for the trash (B9), jumps of the clock (R14) and mirrors (X5).

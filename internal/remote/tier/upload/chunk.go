@@ -49,7 +49,7 @@ func (p *Partition) chunk(ctx context.Context, v View, onlyFull bool) (int64, er
 	}
 	intact := v.intactEnd(c.from, stable)
 	if err := c.measure(intact, p.o.ChunkBytes); err != nil {
-		return 0, p.readFailed(c.from, err)
+		return 0, p.readFailed(v, c.from, err)
 	}
 	if c.extent.Bytes == 0 {
 		d.scanned = max(d.scanned, intact)
@@ -120,7 +120,7 @@ func (p *Partition) store(ctx context.Context, v View, c *cut) (object.Entry, er
 	}
 	defer release()
 	if buf, err = c.read(buf, d.end); err != nil {
-		return object.Entry{}, p.readFailed(c.next, err)
+		return object.Entry{}, p.readFailed(v, c.next, err)
 	}
 	aborted := c.open.decide(c.aborted, c.next)
 	if c.open.contradicted && d.keeps && !v.Head.IsTiered() { // an unclean election has changed an outcome (S11)
@@ -183,11 +183,15 @@ func (c *cut) verify(batches []byte) error {
 }
 
 // readFailed reports damage to the replica. A read that the log start has overtaken is no failure, but drops the draft.
-func (p *Partition) readFailed(at int64, err error) error {
+func (p *Partition) readFailed(v View, at int64, err error) error {
 	if errors.Is(err, partition.ErrOutOfRange) && p.log.Start() > max(at, p.draft.end) {
 		p.dropDraft()
 		return nil
 	}
-	p.log.ReportCorrupt(max(at, p.log.Start()), err)
+	offset := max(at, p.log.Start())
+	p.log.ReportCorrupt(offset, err)
+	if errors.Is(err, partition.ErrCorrupt) && v.Damaged(offset) {
+		return &DamageError{Offset: offset, Err: err}
+	}
 	return fmt.Errorf("read the log at offset %d: %w", at, err)
 }

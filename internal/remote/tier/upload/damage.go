@@ -1,6 +1,33 @@
 package upload
 
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/storage/partition"
+)
+
 // This file lets the uploads of a damaged log come as far as they can (F8).
+
+// DamageError says that an upload has come as far as it can, because the next offset is known to be damaged.
+type DamageError struct {
+	Offset int64
+	Err    error
+}
+
+func (e *DamageError) Error() string {
+	return fmt.Sprintf("%s at offset %d: %v", chronikapi.LogDamaged, e.Offset, e.Err)
+}
+
+func (e *DamageError) Unwrap() error { return e.Err }
+
+// Damaged reports whether an offset is known to be damaged.
+func (v View) Damaged(offset int64) bool {
+	return slices.ContainsFunc(v.Damage, func(d partition.Damage) bool {
+		return d.From <= offset && offset < d.To
+	})
+}
 
 // storedDamageEnd returns the end of the last damaged range that begins below E, or 0.
 func (v View) storedDamageEnd() (end int64) {

@@ -2,11 +2,13 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -164,7 +166,17 @@ func (d *backupDoc) summary() []string {
 	for _, g := range shown {
 		text = append(text, fmt.Sprintf("  %s/%d: %s", g.Topic, g.Partition, g.Reason))
 	}
-	return append(text, notShown(int64(d.GapCount), len(shown))...)
+	text = append(text, notShown(int64(d.GapCount), len(shown))...)
+	if slices.ContainsFunc(d.Gaps, gapDoc.suggestsDamage) {
+		text = append(text, "To see whether a log is still damaged, and what to do, run: chronikctl status")
+	}
+	return text
+}
+
+// suggestsDamage reports whether damage on a disk may be the cause. A coordinator whose log is damaged
+// only answers that it is loading.
+func (g gapDoc) suggestsDamage() bool {
+	return g.Topic == metadata.OffsetsTopic || strings.Contains(g.Reason, chronikapi.LogDamaged)
 }
 
 func notShown(total int64, shown int) []string {
@@ -189,6 +201,9 @@ func describeStep(p *chronikapi.BackupProgress) string {
 	}
 	if len(p.Waiting) > 0 {
 		line += fmt.Sprintf("; %s/%d: %s", p.Waiting[0].Topic, p.Waiting[0].Partition, p.Waiting[0].Reason)
+		if gapDoc(p.Waiting[0]).suggestsDamage() {
+			line += " (if this lasts, look for damage: chronikctl status)"
+		}
 	}
 	return line
 }

@@ -58,7 +58,11 @@ func (r *Runner) Waiting(id partition.ID) string {
 }
 
 // Stuck returns the error of a tiered partition whose last turn has failed on a lost object that its disk cannot replace, or nil (S18).
+// For a partition whose log is damaged, it may return an upload.DamageError.
 func (r *Runner) Stuck(id partition.ID) (err error) {
+	if err := r.stoppedByDamage(id); err != nil {
+		return err
+	}
 	r.mu.Lock()
 	e := r.entries[id]
 	if e != nil && !e.running && e.inbox.backup == nil && e.state == upload.Idle && object.Lost(e.err) {

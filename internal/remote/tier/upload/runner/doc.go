@@ -12,5 +12,5 @@
 // controller. Run returns when all goroutines have.
 //
 // Files: runner.go (options, finding partitions), turn.go (workers), send.go (heads), backup.go (step 3 of S16), memory.go, owner.go (sharing
-// checks), window.go (uploads at once), stats.go, replicas.go (the replicas of a node).
+// checks), window.go (uploads at once), damage.go (logs that cannot be read), stats.go, replicas.go (the replicas of a node).
 package runner

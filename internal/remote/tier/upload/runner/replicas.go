@@ -80,7 +80,8 @@ func (l *leader) View() (upload.View, error) {
 		return upload.View{}, upload.ErrNotReady
 	}
 	return upload.View{Head: head, Policy: im.StorePolicy(t, config.Layers{}), Compact: cfg.Compact, Delete: cfg.Delete, Trashed: t.InTrash(),
-		Mirror: l.r.ReadOnly(), UncleanEpoch: p.UncleanEpoch, Conflict: state.Conflict, Damage: l.r.Log().Damage()}, nil
+		Mirror: l.r.ReadOnly(), UncleanEpoch: p.UncleanEpoch, Conflict: state.Conflict, Damage: l.r.Log().Damage(),
+		NeedsOperator: replica.NeedsOperator(l.r.Holders())}, nil
 }
 
 func (l *leader) Retention(end int64) (upload.Retention, error) {

@@ -168,6 +168,7 @@ func (r *Runner) Run(ctx context.Context) error {
 				r.list()
 			}
 			r.poll()
+			r.retryRepaired()
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/remote/tier/upload"
+	"github.com/chronik-io/chronik/internal/storage/partition"
 )
 
 const (
@@ -198,7 +199,9 @@ func (r *Runner) after(e *entry, out *outcome) {
 	if out.fresh {
 		r.proposals = append(r.proposals, proposal{e: e, change: out.Change, alone: out.ends, since: time.Now()})
 	}
-	if out.State == upload.Proposed || !asked && !e.p.HasGoal() && !e.checking {
+	finished := !asked && !e.p.HasGoal() && !e.checking
+	damaged := errors.Is(out.err, partition.ErrCorrupt) // the heads of others do not wait for a repair
+	if out.State == upload.Proposed || finished || damaged {
 		r.settle(e)
 	}
 	pause := r.nextPause(e, out)
