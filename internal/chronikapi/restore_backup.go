@@ -109,6 +109,8 @@ type RestoreBackupResponse struct {
 	Losses []RestoreLoss
 	// Seeks are, in a plan of topics, the first MaxRestoreSeeks offsets that groups had in them, by group.
 	Seeks []RestoreSeek
+	// NoneTiered is set if partitions have failed, and no partition of the restore is tiered.
+	NoneTiered bool
 }
 
 // Bounds of a restore of topics.
@@ -204,7 +206,7 @@ func (r *RestoreBackupResponse) fields(w *wire) {
 	})
 	w.i32(&r.Failed)
 	w.i32(&r.Skipped)
-	w.tagged(r.topicFields)
+	w.tagged(r.topicFields, func(w *wire) { w.bool(&r.NoneTiered) })
 }
 
 func (r *RestoreBackupResponse) topicFields(w *wire) {

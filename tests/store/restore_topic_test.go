@@ -3,12 +3,15 @@ package store
 import (
 	"fmt"
 	"os"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-io/chronik/internal/testkit/testcluster"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
@@ -128,4 +131,30 @@ func TestRestoreNamesWhoWasDeniedSince(t *testing.T) {
 	r.want(0, "backup restore --topic orders --as orders-old --dry-run",
 		"cannot read orders today or could not in the backup: User:ben.",
 		"cannot write to orders today or could not in the backup: User:ben.")
+}
+
+func TestADamagedBatchOfABackupCostsOnlyItself(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{})
+	r.create("gone", 1)
+	for _, v := range []string{"a", "middle", "c"} {
+		r.put(r.client, "gone", 0, v)
+	}
+	r.backUp()
+	chunk := r.chunks("gone", 0)[0]
+	data, err := os.ReadFile(chunk)
+	r.must(err)
+	r.must(testcluster.FlipBit(chunk, int64(strings.Index(string(data), "middle"))))
+	r.want(0, "topic delete gone --yes")
+	r.want(cli.ExitNo, "backup verify 1 --read-all")
+
+	out := r.want(cli.ExitFailed, "backup restore --topic gone --yes", "known to be damaged: offsets 0 to 2 of gone-0")
+	if strings.Contains(out, "tiered") || !regexp.MustCompile(`\n *chronikctl backup keep`).MatchString(out) {
+		t.Errorf("the hints do not fit: %s", out)
+	}
+	r.want(0, "backup restore --skip-missing --yes", "Restored gone")
+	r.reconnect()
+	r.has("gone", 0, "0=a 2=c 3=new")
+	r.backUp()
+	r.want(0, "backup verify --read-all")
 }

@@ -209,7 +209,7 @@ func (s *Store) restoring() Finding {
 		cause = PartitionName(f.Topic, f.Partition) + ": " + f.Error + andMore(int(r.FailedPartitions), "partition")
 	}
 	return Finding{Code: RestoreFailed, Text: fmt.Sprintf("the restore of backup %d has failed, and %s wait: %s", r.Backup, who, cause),
-		Next: "chronikctl backup restore   (tries again)\nchronikctl backup restore --skip-missing   (gives up lost records; a tiered log then starts after the loss)\n" +
+		Next: "chronikctl backup restore   (tries again)\nchronikctl backup restore --skip-missing   (gives up lost records; if a topic is tiered, its log then starts after the loss)\n" +
 			"chronikctl backup restore --cancel   (starting again with --skip-missing keeps the earlier records, if its plan says so; an old backup needs `backup keep` first)"}
 }
 

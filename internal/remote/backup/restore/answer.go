@@ -145,6 +145,7 @@ func (d *Director) describe(ctx context.Context, req *chronikapi.RestoreBackupRe
 		resp.From = cmp.Or(req.From, r.From) // as the client spells it
 	}
 	resp.PartitionsDone, resp.BytesDone, resp.Failed, resp.Skipped = int32(progress.Filled), progress.FilledBytes, int32(progress.Failed), int32(progress.Skipped)
+	resp.NoneTiered = progress.Failed > 0 && !restoresTiered(im)
 	resp.Problems, resp.Losses = problems(im, progress)
 	switch {
 	case r.Phase == metadata.RestoreEnded:
@@ -189,4 +190,16 @@ func problems(im *metadata.Image, progress metadata.RestoreProgress) (_ []chroni
 	}
 	all := slices.Concat(failed, skipped)
 	return all[:min(len(all), chronikapi.MaxRestoreProblems)], gaps
+}
+
+// restoresTiered reports whether a partition of the last restore is tiered.
+func restoresTiered(im *metadata.Image) bool {
+	for t := range im.ClientTopics() {
+		for _, p := range t.Partitions {
+			if im.LastRestore().Created(p) && p.Restore.From.Tiered {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -268,15 +268,22 @@ func (w *restoring) end(r *chronikapi.RestoreBackupResponse) error {
 
 // stuckError names the ways out of a restore that has failed. Only a plan can decide to download a tiered log, and resuming makes none.
 func stuckError(r *chronikapi.RestoreBackupResponse) *cli.Error {
-	who, cancel, keep := "clients", "empties the cluster again", ""
+	who, cancel := "clients", "empties the cluster again"
 	if len(r.Only) > 0 {
 		who, cancel = "the clients of its topics", "deletes only its topics"
-		keep = "\nchronikctl backup keep --help   (before you cancel: an old backup may expire once no restore reads it)"
 	}
-	return cli.Failf("the restore cannot end, and %s still wait: %s", who, failureSummary(r)).WithNext(
-		"chronikctl backup restore   (tries again)\n"+
-			"chronikctl backup restore --skip-missing   (goes on without what is missing; a tiered log then starts after the loss)\n"+
-			"chronikctl backup restore --cancel   (%s; starting again with --skip-missing keeps a tiered log's earlier records, if its plan says so)%s", cancel, keep)
+	skip := "goes on without what is missing"
+	if !r.NoneTiered {
+		skip += "; a tiered log then starts after the loss"
+		cancel += "; starting again with --skip-missing keeps a tiered log's earlier records, if its plan says so"
+	}
+	next := "chronikctl backup restore   (tries again)\n" +
+		"chronikctl backup restore --skip-missing   (%s)\n" +
+		"chronikctl backup restore --cancel   (%s)"
+	if len(r.Only) > 0 {
+		next += "\nchronikctl backup keep --help   (before you cancel: an old backup may expire once no restore reads it)"
+	}
+	return cli.Failf("the restore cannot end, and %s still wait: %s", who, failureSummary(r)).WithNext(next, skip, cancel)
 }
 
 // fail returns err, after the document for formats that programs read.

@@ -12,5 +12,5 @@
 // Files: choose.go and choose_topics.go (which backup), saved.go (reading it), plan.go (what will differ), plan_records.go (cuts, losses
 // and disk space), plan_topics.go (what only a plan of topics says), direct.go (the controller's steps), offsets.go,
 // fill.go (a leader's steps for one partition), copy.go (into the own prefix), download.go (into the log), source.go (reading one
-// saved log), gaps.go (cuts and gaps), survey.go (finding them for the plan).
+// saved log), gaps.go (cuts and gaps), survey.go (finding them for the plan), salvage.go (the intact batches of a damaged block).
 package steps

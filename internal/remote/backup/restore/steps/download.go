@@ -13,18 +13,21 @@ type piece struct {
 	chunk object.Entry
 	block object.Block
 	data  []byte
+	// damage is the loss of a block that may have intact batches, or nil.
+	damage error
 }
 
 // downloader appends some blocks while it reads the next ones.
 type downloader struct {
 	*Filling
+	manifest    *object.Manifest
 	to          int64
 	ready, next []piece
 }
 
 // downloadTo appends the records that the log lacks below an offset, which is not inside a batch.
 func (f *Filling) downloadTo(ctx context.Context, m *object.Manifest, to int64) error {
-	d := downloader{Filling: f, to: to}
+	d := downloader{Filling: f, manifest: m, to: to}
 	from := max(f.start, f.Log.End())
 	footers := make([]*object.Footer, f.Requests)
 	err := f.walk(ctx, m, from, to, f.Requests, func(some []object.Entry) error {
@@ -67,7 +70,11 @@ func (d *downloader) advance(ctx context.Context) error {
 			return d.appendReady(ctx)
 		}
 		p := &d.next[i]
-		return d.saved.block(ctx, p.chunk, p.block, p.data)
+		p.damage = d.saved.block(ctx, p.chunk, p.block, p.data)
+		if d.maySalvage(p.block, p.damage) {
+			return nil
+		}
+		return p.damage
 	})
 	d.ready, d.next = d.next, d.ready[:0]
 	return err
@@ -75,6 +82,13 @@ func (d *downloader) advance(ctx context.Context) error {
 
 func (d *downloader) appendReady(ctx context.Context) error {
 	for _, p := range d.ready {
+		if p.damage != nil {
+			intact, err := d.intactPart(p)
+			if err != nil {
+				return err
+			}
+			p.data = intact
+		}
 		if p.block.End > d.to {
 			p.data = p.data[:len(p.data)-len(BatchesFrom(p.data, d.to))]
 		}

@@ -28,6 +28,24 @@ func TestGaps(t *testing.T) {
 	})
 }
 
+func TestIntactBatchesOfADamagedBlock(t *testing.T) {
+	const offset, length, epoch, record = 7, 11, 12, 63 // positions in a batch
+	checkFillings(t, []fillCase{
+		{name: "a record", saved: ". . .", flipped: []flip{{1, record}}, want: ". _ ."},
+		{name: "an offset", saved: ". . .", flipped: []flip{{1, offset}}, want: ". _ ."},
+		{name: "an epoch", saved: ". . .", flipped: []flip{{1, epoch + 2}}, want: ". _ ."},
+		{name: "a length", saved: ". . . | .", flipped: []flip{{1, length}}, want: ". _ _ ."},
+		{name: "the last batch", saved: ". . . | .", flipped: []flip{{2, record}}, want: ". . _ ."},
+		{name: "the first of a later chunk", saved: ". | . . .", flipped: []flip{{1, record}}, want: ". _ . ."},
+		{name: "two batches", saved: ". . . . .", flipped: []flip{{1, record}, {3, record}}, want: ". _ _ _ ."},
+		{name: "two chunks", saved: ". . . | . . .", flipped: []flip{{1, record}, {4, record}}, want: ". _ . . _ ."},
+		{name: "the first of the log", saved: ". . | .", flipped: []flip{{0, record}}, start: 2, want: ".", head: true},
+		{name: "a transaction", saved: ". | x . x- | .", flipped: []flip{{2, record}}, want: ". _ _ _ ."},
+		{name: "open transactions", saved: "x y | . . . | x+ y-", flipped: []flip{{3, record}}, want: "x y x+ y- _ x+ y-"},
+		{name: "compacted", saved: ". . . | .", flipped: []flip{{1, record}}, compact: true, start: 3, want: ".", head: true},
+	})
+}
+
 func TestCuts(t *testing.T) {
 	checkFillings(t, []fillCase{
 		{name: "timestamps out of order", saved: ".@5 .@2 | .@3 .@5 .@4 .@6 .@2 | .@3 .@9", untilMs: 5, want: ". . . . ."},
@@ -61,7 +79,7 @@ func checkFillings(t *testing.T, cases []fillCase) {
 					run(step+1, lacks)
 				}
 			}
-			if len(c.damaged) > 0 || c.name == "the markers do not fit" { // only reading shows these
+			if len(c.damaged)+len(c.flipped) > 0 || c.name == "the markers do not fit" { // only reading shows these
 				return
 			}
 			got := r.partition().Restore

@@ -2,6 +2,7 @@ package steps
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ func MakeTopicPlan(ctx context.Context, s objstore.Store, here Here, sel Selecti
 		return p, err
 	}
 	if damage := here.Damage(p.Backup.ID); damage != "" {
-		p.warn("The backup is known to be damaged, perhaps in other topics: %s. See: chronikctl backup verify %d", damage, p.Restore.Backup)
+		p.warnOfDamage(v, damage)
 	}
 	p.compareTopics(im, v, here)
 	if p.checkUntil(im, v); len(p.Obstacles) > 0 {
@@ -131,4 +132,19 @@ func (p *Plan) planSeeks(ctx context.Context, s objstore.Store) error {
 		}
 	}
 	return nil
+}
+
+// warnOfDamage passes on what is known about the backup. That text has the id of a topic that was deleted.
+func (p *Plan) warnOfDamage(v *saved, damage string) {
+	where := ", perhaps in other topics"
+	for _, t := range v.topics {
+		named := " of " + t.Topic.Name + "-"
+		for _, prefix := range []string{" of ", " of ~"} { // the name in the trash is "~" and the id
+			damage = strings.Replace(damage, prefix+t.Topic.ID.String()+"-", named, 1)
+		}
+		if regexp.MustCompile(regexp.QuoteMeta(named) + `\d+, in `).MatchString(damage) {
+			where = ""
+		}
+	}
+	p.warn("The backup is known to be damaged%s: %s. See: chronikctl backup verify %d", where, damage, p.Restore.Backup)
 }

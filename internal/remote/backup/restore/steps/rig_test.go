@@ -31,6 +31,7 @@ type fillCase struct {
 	name, saved      string
 	lost, lostPages  []int // indexes; a page has two chunks
 	damaged          []int // chunks whose last block is damaged
+	flipped          []flip
 	untilMs          int64
 	compact, tiered  bool
 	download, oldest bool   // the plan lists the log in Downloads; the cluster is at StoreVersion
@@ -38,6 +39,9 @@ type fillCase struct {
 	start            int64
 	head             bool
 }
+
+// flip changes a byte of the batch with an offset. With flips, each chunk is one block.
+type flip struct{ offset, position int }
 
 // rig is a store, the metadata, and the log of one partition.
 type rig struct {
@@ -107,11 +111,22 @@ func (r *rig) save(c *fillCase) {
 	for n, chunk := range strings.Split(stored, "|") {
 		base := int64(offset)
 		var data []byte
+		var flipped []int
+		blockBytes := 160 // two batches
 		for _, w := range strings.Fields(chunk) {
+			for _, f := range c.flipped {
+				blockBytes = object.BlockBytes
+				if f.offset == offset {
+					flipped = append(flipped, len(data)+f.position)
+				}
+			}
 			data, offset = append(data, encode(w, offset)...), offset+1
 		}
-		sealed, e, err := object.Seal(data, base, (&object.Footer{Aborted: aborted}).AbortedIn(base, int64(offset)), 160) // two batches in a block
+		sealed, e, err := object.Seal(data, base, (&object.Footer{Aborted: aborted}).AbortedIn(base, int64(offset)), blockBytes)
 		r.check(err)
+		for _, position := range flipped {
+			sealed[position] ^= 4
+		}
 		if e.ID = b.NewID(); slices.Contains(c.damaged, n) {
 			sealed[e.DataBytes-1]++
 		}
@@ -133,7 +148,7 @@ func newRig(t *testing.T, c *fillCase) *rig {
 	r.save(c)
 	version, one := metadata.LatestVersion, []int32{1}
 	restore := metadata.Restore{From: "/store", Cluster: "old", Backup: 1, Random: 1, FirstProducerID: metadata.RestoreProducerGap, UntilMs: c.untilMs,
-		SkipMissing: len(c.lost)+len(c.lostPages)+len(c.damaged) > 0}
+		SkipMissing: len(c.lost)+len(c.lostPages)+len(c.damaged)+len(c.flipped) > 0}
 	if c.oldest {
 		version = metadata.StoreVersion
 	}
