@@ -122,6 +122,8 @@ type StoreBackups struct {
 	// Unchecked is set while the controller checks the stored partitions or the newest complete backup
 	// for damage that may have been found before its election, or that it has reason to expect.
 	Unchecked bool `json:"unchecked,omitempty"`
+	// DamagedLastCopy is the newest damaged backup with a deleted topic that no later intact one has, or 0.
+	DamagedLastCopy int64 `json:"damagedLastCopy,omitempty"`
 }
 
 func (b *StoreBackups) fields(w *wire) {
@@ -139,7 +141,11 @@ func (b *StoreBackups) fields(w *wire) {
 	w.i64(&b.Damaged)
 	w.string(&b.Damage)
 	w.bool(&b.DamageNeedsReadAll)
-	w.tagged(func(w *wire) { w.string(&b.ExpiryPaused) }, func(w *wire) { w.bool(&b.Unchecked) })
+	w.tagged(
+		func(w *wire) { w.string(&b.ExpiryPaused) },
+		func(w *wire) { w.bool(&b.Unchecked) },
+		func(w *wire) { w.i64(&b.DamagedLastCopy) },
+	)
 }
 
 // StoreSweep is the state of the sweeps (S9).

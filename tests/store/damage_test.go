@@ -141,7 +141,7 @@ func TestDamageEndsItsPartOfABackup(t *testing.T) {
 	r.put(r.client, "other", 0, "a")
 	r.damageOrders(id)
 
-	out := r.want(cli.ExitPartial, "backup now", "orders/0: its log is damaged at offset", "chronikctl status")
+	out := r.want(cli.ExitPartial, "backup now", "orders/0: its log is damaged at offset", "is still damaged, and what to do")
 	if strings.Contains(out, "took too long") {
 		t.Error("the backup has waited for the damaged partition")
 	}
@@ -153,4 +153,18 @@ func TestDamageEndsItsPartOfABackup(t *testing.T) {
 
 	r.want(0, discardOrders+"--yes --accept-data-loss "+r.metadata().Cluster)
 	r.backUp()
+}
+
+func TestStatusReportsTheDamagedBackupOfADeletedTopic(t *testing.T) {
+	t.Parallel()
+	r := start(t, setup{})
+	r.create("gone", 1)
+	r.put(r.client, "gone", 0, "a")
+	r.backUp()
+	r.must(testcluster.FlipBit(r.chunks("gone", 0)[0], 63))
+	r.want(0, "topic delete gone --yes")
+	r.backUp()
+	r.want(cli.ExitNo, "backup verify 1 --read-all", "is damaged: 1 topic")
+	r.await(anyCode, "status", "backup 1 is damaged, and has deleted topics", "backup verify 1 --read-all")
+	r.want(0, "backup delete 1 --dry-run", "gone")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -93,4 +94,46 @@ func (t *term) newestWith(ctx context.Context, im *metadata.Image, b *metadata.B
 		})
 	}
 	return newest
+}
+
+// checkLastCopies updates suspicions.lastCopy if that is due, or if the backups have just been judged.
+func (t *term) checkLastCopies(ctx context.Context, judged bool) {
+	t.mu.Lock()
+	wanted := judged || due(t.known.lastCopyAt)
+	if wanted {
+		t.known.lastCopyAt = time.Time{}
+	}
+	t.mu.Unlock()
+	if !wanted {
+		return
+	}
+	number, err := t.findLastCopy(ctx)
+	if err != nil && ctx.Err() == nil {
+		t.o.Logger.Warn("cannot read the topics of a damaged backup; retrying", "error", err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err != nil {
+		t.known.lastCopyAt = time.Now().Add(retryCheck)
+	} else {
+		t.known.lastCopy = number
+	}
+}
+
+// findLastCopy returns the newest damaged backup with a deleted topic that no later intact one has, or 0.
+// A backup whose list of topics is lost cannot be restored at all, and does not count.
+func (t *term) findLastCopy(ctx context.Context) (int64, error) {
+	for _, b := range slices.Backward(t.Image().Backups()) {
+		if t.Damage(catalog.IDOf(b)) == "" {
+			continue
+		}
+		topics, err := t.deletedTopics(ctx, catalog.Selector{Number: b.Number})
+		if len(topics) > 0 {
+			return b.Number, nil
+		}
+		if err != nil && !catalog.Lost(err) && t.Image().Backup(b.Number) != nil {
+			return 0, err
+		}
+	}
+	return 0, nil
 }

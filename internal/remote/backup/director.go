@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,6 +87,8 @@ type Stats struct {
 	Unrepaired Unrepaired
 	// Unchecked is set while all heads, or the newest complete backup, wait for a check.
 	Unchecked bool
+	// DamagedLastCopy is the newest damaged backup with a deleted topic that no later intact one has, or 0.
+	DamagedLastCopy int64
 }
 
 // counts returns what outlasts a term.
@@ -168,6 +171,11 @@ func (d *Director) Stats() Stats {
 	s, im := d.stats, t.Image()
 	if s.Unrepaired.Backup == 0 {
 		s.Unrepaired = t.known.finding(im)
+		onlyMissing := strings.HasSuffix(s.Unrepaired.Text, ": "+problemMissing)
+		s.Unrepaired.ReadAll = s.Unrepaired.Backup != 0 && !onlyMissing
+	}
+	if b := im.Backup(t.known.lastCopy); b != nil && t.known.damaged[catalog.IDOf(b)] != "" {
+		s.DamagedLastCopy = b.Number
 	}
 	newest := im.NewestCompleteBackup()
 	s.Unchecked = t.known.doubtsAllHeads() || (newest != nil && t.known.unchecked(newest))

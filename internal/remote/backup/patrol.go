@@ -64,6 +64,7 @@ func (t *term) nextRound() time.Time {
 	}
 	consider(t.known.headsAt)
 	consider(t.known.backupsAt)
+	consider(t.known.lastCopyAt)
 	for _, s := range t.known.suspects {
 		consider(s.due)
 	}
@@ -125,6 +126,7 @@ func (t *term) round(ctx context.Context) {
 	if judge && t.judgeBackups(ctx, im, every, generation) && !repairing {
 		t.requestBackup()
 	}
+	t.checkLastCopies(ctx, judge)
 	if sample {
 		t.sample(ctx)
 	}

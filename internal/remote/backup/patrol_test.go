@@ -284,3 +284,17 @@ func TestChecksOfIdlePartitionsCostFewRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestADamagedChunkNeedsAFullVerification(t *testing.T) {
+	for _, flip := range []bool{false, true} {
+		withLeader(t, 1, 100*time.Hour, func(l *leader) {
+			l.onDisk.Store(1)
+			l.lose(flip)
+			time.Sleep(sampleEvery + time.Minute)
+			synctest.Wait()
+			if u := l.d.Stats().Unrepaired; u.Backup == 0 || u.ReadAll != flip {
+				l.Errorf("with a flipped bit %t: %+v", flip, u)
+			}
+		})
+	}
+}

@@ -57,6 +57,9 @@ type suspicions struct {
 	passed     map[catalog.ID]int
 	// inherited has the backups that an earlier controller has left unchecked, or may have found damaged.
 	inherited map[catalog.ID]bool
+	// lastCopy is the result of the last findLastCopy. lastCopyAt is when the next one is due, or zero.
+	lastCopy   int64
+	lastCopyAt time.Time
 	// These say when to check all heads, the backups, and random chunks. The first two may be zero.
 	headsAt, backupsAt, sampleAt time.Time
 	news                         chan struct{} // capacity 1: wakes the patrol

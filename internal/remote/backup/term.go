@@ -185,6 +185,11 @@ func (t *term) publish(ctx context.Context) error {
 		}
 		s.PublishErr, t.publishAt = err, time.Now().Add(wait)
 	})
+	t.suspecting(func(w *suspicions) { // backups have come or gone, and topics may have been deleted
+		if len(w.damaged) > 0 {
+			w.lastCopyAt = time.Now()
+		}
+	})
 	t.makeRoom()
 	t.Wake()
 	return err

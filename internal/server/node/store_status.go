@@ -76,6 +76,7 @@ func (n *Node) storeDuties() status.Duties {
 	b.Damaged, b.Damage, b.DamageNeedsReadAll = backups.Unrepaired.Backup, backups.Unrepaired.Text, backups.Unrepaired.ReadAll
 	b.ExpiryPaused, d.Full = backups.ExpiryPaused, backups.Full()
 	b.Unchecked = backups.Unchecked
+	b.DamagedLastCopy = backups.DamagedLastCopy
 	d.Sweep.Running = sweeps.Running
 	if sweeps.Err != nil && sweeps.Ended.UnixMilli() > n.meta.Image().LastSweep().TimestampMs { // otherwise another controller has succeeded
 		d.Sweep.Error = sweeps.Err.Error()

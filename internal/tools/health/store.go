@@ -58,7 +58,15 @@ func (s *Store) Headline() string {
 	}
 	backup := "No complete backup yet."
 	if age := s.backupAgeMs(); age >= 0 {
-		backup = "Newest complete backup: " + RoughSpan(age) + " ago."
+		backup = "Newest complete backup: " + RoughSpan(age) + " ago"
+		switch s.Backups.Damaged {
+		case 0:
+			backup += "."
+		case s.Backups.NewestComplete:
+			backup += ", but it is damaged."
+		default:
+			backup += ", but it may be damaged."
+		}
 	}
 	return fmt.Sprintf("%s stored, %s waiting. %s", cli.Bytes(s.StoredBytes), waiting, backup)
 }

@@ -34,7 +34,8 @@ func (s *Store) Findings() []Finding {
 	}
 	all := s.refusals()
 	usable := len(all) == 0
-	all = append(all, s.misconfigured(), s.unequalRetention(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.uncheckedBackups(), s.filling(), s.restoring())
+	all = append(all, s.misconfigured(), s.unequalRetention(), s.needsUpgrade(), s.lost(), s.damagedBackup(), s.damagedLastCopy(),
+		s.uncheckedBackups(), s.filling(), s.restoring())
 	if s.State == chronikapi.StoreReady && (s.Restore.Phase == "" || s.Restore.OnlyTopics > 0) { // a whole restore suspends uploads, backups and sweeps
 		all = append(all, s.staleBackup(), s.incompleteBackup(), s.blocked(), s.skippedSweep())
 		if usable { // otherwise the cause is reported
@@ -254,6 +255,21 @@ func (s *Store) damagedBackup() Finding {
 	}
 	return Finding{Code: BackupDamaged, Text: fmt.Sprintf("backup %d has damage that was not repaired, and later backups may share it: %s", b.Damaged, b.Damage),
 		Next: verify + "   (uploads again what the disks have)\nput other objects back, or give up their records with topic trim\nthen: chronikctl backup now\nthen: " + verify}
+}
+
+func (s *Store) damagedLastCopy() Finding {
+	number := s.Backups.DamagedLastCopy
+	if number == 0 {
+		return Finding{}
+	}
+	verify := cli.Ctl("backup verify", number).With("--read-all")
+	return Finding{
+		Code: BackupDamaged,
+		Text: fmt.Sprintf("backup %d is damaged, and has deleted topics that no later intact backup has", number),
+		Next: fmt.Sprintf("%s   (shows the damage; repeat it after putting objects back)\n", verify) +
+			"to save what is intact, restore the topics with --skip-missing: chronikctl backup restore --help\n" +
+			fmt.Sprintf("when they are restored or not needed: %s", cli.Ctl("backup delete", number).With("--dry-run")),
+	}
 }
 
 func (s *Store) failedBackup() Finding {

@@ -116,3 +116,13 @@ func TestStoreFindings(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadlineNamesDamage(t *testing.T) {
+	for damaged, want := range map[int64]string{7: "ago, but it is damaged.", 8: "ago, but it may be damaged."} {
+		s := soundStore()
+		s.Backups.Damaged = damaged
+		if got := s.Headline(); !strings.HasSuffix(got, want) {
+			t.Errorf("damage in backup %d: %s", damaged, got)
+		}
+	}
+}

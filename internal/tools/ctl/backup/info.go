@@ -145,7 +145,7 @@ func (d *backupDoc) summary() []string {
 	text := []string{fmt.Sprintf("Backup %d of %s is %s: %s, %s, %s.", d.Number, moment(d.TimeMs), d.State, cli.Plural(int(d.Topics), "topic"),
 		cli.Plural(int(d.Groups), "group"), cli.Bytes(d.Bytes))}
 	if d.State == stateDamaged {
-		text = append(text, fmt.Sprintf("To see which objects the store has lost, run: %s", cli.Ctl("backup verify", d.Number)))
+		text = append(text, d.damageHint())
 	}
 	if d.Unchecked {
 		text = append(text, fmt.Sprintf("It is not checked yet, and may be damaged. To check it, run: %s", cli.Ctl("backup verify", d.Number)))
@@ -171,6 +171,13 @@ func (d *backupDoc) summary() []string {
 		text = append(text, "To see whether a log is still damaged, and what to do, run: chronikctl status")
 	}
 	return text
+}
+
+// damageHint names the verification that reads every byte, because no other can end the state "damaged"
+// of a backup with a damaged chunk.
+func (d *backupDoc) damageHint() string {
+	verify := cli.Ctl("backup verify", d.Number).With("--read-all")
+	return fmt.Sprintf("To see which objects the store has lost, run: %s", verify)
 }
 
 // suggestsDamage reports whether damage on a disk may be the cause. A coordinator whose log is damaged

@@ -69,6 +69,9 @@ type damageDoc struct {
 func newVerification(r *chronikapi.ManageBackupResponse, readAll bool) *verification {
 	v := &verification{Backup: newBackupDoc(&r.Backup), Intact: r.Damaged == 0, ReadAll: readAll, Objects: r.Objects, Bytes: r.Bytes, Damaged: r.Damaged,
 		Damage: []damageDoc{}}
+	if r.Damaged > 0 && v.Backup.State == stateComplete {
+		v.Backup.State = stateDamaged
+	}
 	for _, d := range r.Damage {
 		v.Damage = append(v.Damage, damageDoc(d))
 	}
@@ -89,7 +92,7 @@ func (v *verification) view() cli.View {
 }
 
 func (v *verification) text() []string {
-	text := v.Backup.summary()
+	text := slices.DeleteFunc(v.Backup.summary(), func(line string) bool { return line == v.Backup.damageHint() })
 	switch {
 	case v.Intact && v.ReadAll:
 		return append(text, fmt.Sprintf("Intact: %s, every byte read.", cli.Plural(v.Objects, "object")))
