@@ -124,6 +124,9 @@ func (c *Client) namedConfigs(ctx context.Context, resources []Resource) (map[Re
 	described := map[Resource]kadm.ResourceConfig{}
 	for chunk := range slices.Chunk(topics, configBatch) {
 		found, err := c.admin.DescribeTopicConfigs(ctx, chunk...)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return nil, c.deniedSettings(ctx, chunk)
+		}
 		if err != nil {
 			return nil, Explain("read the settings of topics", err)
 		}
