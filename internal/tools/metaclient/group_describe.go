@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
 // describeGroups reads states and members, and sorts the groups by name. Each type has a request of its own, for which the groups of the
@@ -17,7 +19,7 @@ import (
 func (c *Client) describeGroups(ctx context.Context, names []string) ([]Group, error) {
 	found := c.describeAs(ctx, ClassicGroup, names)
 	if err := noneDescribed(found); err != nil {
-		return nil, Explain("describe groups", err)
+		return nil, explainCoordinator("describe groups", err)
 	}
 	// Some brokers describe a consumer group as a classic one without its members.
 	open := namesWhere(found, func(g *Group) bool { return g.err == nil && len(g.Members) == 0 && g.State != "Empty" })
@@ -30,6 +32,17 @@ func (c *Client) describeGroups(ctx context.Context, names []string) ([]Group, e
 		slices.SortFunc(groups[i].Members, compareMembers)
 	}
 	return groups, nil
+}
+
+// explainCoordinator is like Explain, for a request to a group coordinator. One that is not available
+// may stay so, for example if its partition is damaged.
+func explainCoordinator(what string, err error) error {
+	explained := Explain(what, err)
+	var e *cli.Error
+	if errors.As(explained, &e) && e.Code == cli.ExitUnreachable && e.Next == "" {
+		e.Next = "chronikctl status   (shows why a coordinator is not available)"
+	}
+	return explained
 }
 
 // describeNewer replaces the open groups that are consumer or share groups.
