@@ -125,6 +125,9 @@ type MirrorTopic struct {
 	// the read-only partitions whose leader is damaged. Both are tagged fields.
 	Discarded int64
 	Damaged   int32
+	// AcceptedMissing counts the accepted offsets that are left out of Lost, Discarded and SourceGrown.
+	// It is a tagged field.
+	AcceptedMissing int64
 }
 
 // MirrorPartition describes a partition of a mirror.
@@ -218,7 +221,8 @@ func mirrorTopicFields(w *wire, t *MirrorTopic) {
 	w.i64(&t.SourceGrown)
 	list(w, &t.Partitions, mirrorPartitionFields)
 	w.tagged(func(w *wire) { w.i64(&t.Lost) }, func(w *wire) { w.bool(&t.NotWatched) },
-		func(w *wire) { w.i64(&t.Discarded) }, func(w *wire) { w.i32(&t.Damaged) })
+		func(w *wire) { w.i64(&t.Discarded) }, func(w *wire) { w.i32(&t.Damaged) },
+		func(w *wire) { w.i64(&t.AcceptedMissing) })
 }
 
 func mirrorPartitionFields(w *wire, p *MirrorPartition) {
