@@ -141,3 +141,34 @@ func TestExportFromKafkaDuringAMove(t *testing.T) {
 		t.Errorf("without the permission: %+v", r)
 	}
 }
+
+func TestExportNamesTheMissingRight(t *testing.T) {
+	cl, sh := newShell(t, kfake.SeedTopics(1, "app-a", "keep"))
+	answerAll(cl, func(req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) {
+		for _, asked := range req.Resources {
+			r := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
+			if asked.ResourceType != kmsg.ConfigResourceTypeTopic {
+				r.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+			} else if asked.ResourceName == "keep" {
+				r.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}
+			resp.Resources = append(resp.Resources, r)
+		}
+	})
+	for args, want := range map[string][]string{
+		"export app-*":          {"describe-configs on the cluster", "chronikctl export 'app-*' --only topics"},
+		"export --only cluster": {"describe-configs on the cluster"},
+		"export --only topics":  {"settings of topic/keep: TOPIC_AUTH", "describe-configs on topic/keep\n", "patterns"},
+		"config get keep":       {"describe-configs on topic/keep\n"},
+	} {
+		r := sh.run(t, strings.Fields(args)...)
+		for _, text := range want {
+			if r.code != cli.ExitDenied || r.out != "" || !strings.Contains(r.err, text) {
+				t.Errorf("%s: want %q: %+v", args, text, r)
+			}
+		}
+	}
+	if r := sh.run(t, "export", "app-*", "--only", "topics"); r.code != cli.ExitOK || !strings.Contains(r.out, "app-a") {
+		t.Errorf("the suggested command: %+v", r)
+	}
+}

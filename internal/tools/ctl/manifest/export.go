@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -76,8 +77,8 @@ func (x *export) print(ctx context.Context, only []string) error {
 			continue
 		}
 		content, err := read[section](ctx)
-		if cli.ExitCode(err) == cli.ExitDenied && len(only) > 1 {
-			return &cli.Error{Code: cli.ExitDenied, Err: err, Next: "select what you may read with patterns or --only, such as --only topics"}
+		if cli.ExitCode(err) == cli.ExitDenied {
+			return x.denied(section, only, err)
 		}
 		if err == nil && section == "topics" && len(x.defaults) > 0 {
 			err = encode(text, defaultsKey, x.defaults)
@@ -91,6 +92,27 @@ func (x *export) print(ctx context.Context, only []string) error {
 	}
 	_, err := fmt.Fprint(x.app.Out, x.omitted.String(), text)
 	return err
+}
+
+// clusterRights has the right on the cluster that each section needs, except for topics.
+var clusterRights = map[string]string{"cluster": "describe-configs", "acls": "describe", "quotas": "describe-configs"}
+
+// denied adds the next steps to the error of a section that this user may not read.
+func (x *export) denied(section string, only []string, err error) error {
+	var next string
+	var cause *cli.Error
+	switch text := err.Error(); { // an explained error keeps only the name of Kafka's error
+	case strings.Contains(text, kerr.TopicAuthorizationFailed.Message) && errors.As(err, &cause):
+		next = cause.Next + "\nor export only other topics, selected by names or patterns"
+	case strings.Contains(text, kerr.ClusterAuthorizationFailed.Message) && section != "topics":
+		next = "ask an administrator for " + clusterRights[section] + " on the cluster"
+		if slices.Contains(only, "topics") {
+			next += "\nor export only the topics: " + cli.Ctl("export", x.patterns).With("--only", "topics").String()
+		}
+	default: // such as a failed login
+		return err
+	}
+	return &cli.Error{Code: cli.ExitDenied, Err: err, Next: strings.TrimSpace(next)}
 }
 
 func encode(w io.Writer, key string, content any) error {
