@@ -436,7 +436,7 @@ func TestConsumeEndsAtDamage(t *testing.T) {
 		sh.ctx = ctx
 		r := sh.run(t, append([]string{"consume", "orders"}, mode...)...)
 		if r.code != cli.ExitFailed || r.out != "one\n" || !strings.Contains(r.err, "read orders-0 from offset 1 on: KAFKA_STORAGE_ERROR") ||
-			!strings.Contains(r.err, "next: chronikctl partition verify orders") {
+			!strings.Contains(r.err, "next: chronikctl status") {
 			t.Errorf("%v: %+v", mode, r)
 		}
 	}

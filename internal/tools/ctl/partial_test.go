@@ -117,3 +117,29 @@ func TestSumsOverUnreadablePartitions(t *testing.T) {
 		t.Errorf("a group with an unknown lag has caught up: %+v", r)
 	}
 }
+
+// A coordinator whose partition is damaged never finishes loading.
+func TestLoadingCoordinatorPointsToStatus(t *testing.T) {
+	loading := kerr.CoordinatorLoadInProgress.Code
+	for _, failing := range []kmsg.Key{kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.OffsetFetch} {
+		cl, sh := newShell(t)
+		if failing == kmsg.FindCoordinator {
+			answerAll(cl, func(req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) {
+				resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: "billing", ErrorCode: loading}}
+			})
+		}
+		answerAll(cl, func(req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse) {
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "billing", State: "Empty"}}
+			if failing == kmsg.DescribeGroups {
+				resp.Groups[0].ErrorCode = loading
+			}
+		})
+		answerAll(cl, func(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
+			resp.Groups = []kmsg.OffsetFetchResponseGroup{{Group: "billing", ErrorCode: loading}}
+		})
+		r := sh.run(t, "group", "describe", "billing", "--timeout", "500ms")
+		if r.code == cli.ExitOK || !strings.Contains(r.err, "next: chronikctl status") {
+			t.Errorf("%s fails: %+v", failing.Name(), r)
+		}
+	}
+}

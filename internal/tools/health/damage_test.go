@@ -68,4 +68,8 @@ func TestOneCommandDiscardsAllLostRanges(t *testing.T) {
 	if !slices.ContainsFunc(all, func(f Finding) bool { return strings.HasSuffix(f.Next, "discard-damage orders:0 orders:1") }) {
 		t.Errorf("%+v", all)
 	}
+	const plural = "2 partitions have damaged data on their leaders"
+	if !slices.ContainsFunc(all, func(f Finding) bool { return strings.HasPrefix(f.Text, plural) }) {
+		t.Errorf("%+v", all)
+	}
 }

@@ -146,6 +146,10 @@ func (t *troubled) report(s *Status, f *Facts) {
 	if !t.impaired && !slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Severity == Unavailable }) { // such as no quorum
 		lagging += ", but no outage"
 	}
+	leaders := "their leaders"
+	if len(t.unreadable) == 1 {
+		leaders = "its leader"
+	}
 	for _, r := range []struct {
 		code       Code
 		severity   State
@@ -156,7 +160,7 @@ func (t *troubled) report(s *Status, f *Facts) {
 	}{
 		{PartitionOffline, Unavailable, t.offline, "no live leader and cannot be read or written", slices.Sorted(maps.Keys(t.offlineNodes)), nil},
 		{PartitionUnderMinISR, Unavailable, t.underMinISR, "fewer live replicas than min.insync.replicas, acks=all is refused", away, strict},
-		{PartitionUnreadable, Unavailable, t.unreadable, "damaged data on its leader, damaged records cannot be read", nil, nil},
+		{PartitionUnreadable, Unavailable, t.unreadable, "damaged data on " + leaders + ", damaged records cannot be read", nil, nil},
 		{PartitionRepairing, Degraded, t.repairing, "a damaged replica, which is being rebuilt", nil, nil},
 		{PartitionUnderReplicated, Degraded, t.underReplicated, lagging, down, nil},
 	} {

@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -90,7 +91,21 @@ func listGroups(ctx context.Context, app *cli.App, c *metaclient.Client, out *cl
 		return err
 	}
 	command.NoteFiltered(ctx, app, c, command.Groups)
-	return command.Partly(cmp.Or(partial, metaclient.UnknownLag(groups)))
+	return incomplete(groups, partial)
+}
+
+// incomplete returns the error of a command that has printed groups, or nil if they are complete.
+// partial says why some groups may be missing.
+func incomplete(groups []metaclient.Group, partial error) error {
+	err := command.Partly(cmp.Or(partial, metaclient.UnknownLag(groups)))
+	coordinatorFailed := partial != nil || slices.ContainsFunc(groups, func(g metaclient.Group) bool {
+		return cli.ExitCode(g.Err()) == cli.ExitUnreachable
+	})
+	var e *cli.Error
+	if coordinatorFailed && errors.As(err, &e) {
+		e.Next = "chronikctl status   (shows why a coordinator is not available)"
+	}
+	return err
 }
 
 // groupState returns the state of a group with its severity.
@@ -175,7 +190,7 @@ Consumer and share groups also show their epochs and members. TARGET is what a m
 				if err := app.Print(&out, groupDescribeView(groups, app.Now(), out.Format == cli.Wide)); err != nil {
 					return err
 				}
-				return command.Partly(metaclient.UnknownLag(groups))
+				return incomplete(groups, nil)
 			})
 		},
 	}

@@ -15,6 +15,9 @@ import (
 // storagePatience is how long a storage error is tolerated if there are other replicas, one of which should become the leader.
 const storagePatience = 10 * time.Second
 
+// damageStep is the next step after a read has failed on a leader's disk.
+const damageStep = "chronikctl status   (names damaged offsets and the remedy)"
+
 // stays reports whether a leader's storage error is permanent, because there is no other replica or none has become the leader for a while.
 func (r *consuming) stays(ctx context.Context, topic string, partition int32) bool {
 	id := command.PartitionID{Topic: topic, Partition: partition}
@@ -55,8 +58,8 @@ func (r *consuming) storageError(ctx context.Context, fe kgo.FetchError) error {
 	}
 	if r.mayBeStored(ctx, id) {
 		return &cli.Error{Code: cli.ExitFailed, What: what, Err: fmt.Errorf("%s: the leader cannot read these records; older ones of this topic are only in the store", kerr.KafkaStorageError.Message),
-			Next: cli.Ctl("store status", fe.Topic).String() + "   (shows why the store fails)\n" + cli.Ctl("partition verify", fe.Topic).String() + "   (checks the disks)"}
+			Next: cli.Ctl("store status", fe.Topic).String() + "   (shows why the store fails)\n" + damageStep}
 	}
 	return &cli.Error{Code: cli.ExitFailed, What: what, Err: fmt.Errorf("%s: the leader cannot read its log, and no other replica has taken over", kerr.KafkaStorageError.Message),
-		Next: cli.Ctl("partition verify", fe.Topic).String() + "   (shows where; to read past it, see docs/operations.md, Damage)"}
+		Next: damageStep}
 }

@@ -181,7 +181,10 @@ func (r *discardRow) show(app *cli.App, resp *chronikapi.DiscardDamageResponse) 
 
 // discardRisks returns what may follow from the loss.
 func discardRisks(topic string, resp *chronikapi.DiscardDamageResponse) []string {
-	const partly = "transactions with records there end partly: their other records stay"
+	partly := "transactions with records there end partly: their other records stay"
+	if len(resp.Plan.Transactions) == 0 { // the lost batches may be all that a transaction wrote here
+		partly = "no transaction is known to have records there; if one has, its other records stay"
+	}
 	switch {
 	case topic == "__consumer_offsets":
 		return []string{"committed offsets may go back, so that groups read records again",

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/ctl/ctltest"
 	"github.com/chronik-io/chronik/internal/tools/health"
@@ -68,5 +69,29 @@ func TestReplicasAreShown(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctltest.Golden(t, "partition-verify-"+string(f), b.String())
+	}
+}
+
+func TestUnreadablePartitionIsNotShownAsEmptyOrVerified(t *testing.T) {
+	replicas := []replicacheck.Replica{{Node: 1, ComparedTo: -1, Verdict: replicacheck.Damaged}}
+	r := &replicacheck.Report{Verdict: replicacheck.Damaged, Partitions: []replicacheck.Partition{
+		{Topic: "orders", Partition: 3, Leader: 1, Verdict: replicacheck.Damaged, Replicas: replicas}}}
+	var b bytes.Buffer
+	if err := writeReplicas(&b, cli.Style{}, r); err != nil {
+		t.Fatal(err)
+	}
+	text := strings.Join(strings.Fields(b.String()), " ")
+	if !hasDamage(r) || !strings.Contains(text, "orders 3 1 - - - - 1") || strings.Contains(text, "checksums verified") {
+		t.Error(b.String())
+	}
+}
+
+func TestDiscardSaysWhetherTransactionsAreKnown(t *testing.T) {
+	for known, want := range []string{"no transaction is known", "end partly"} {
+		plan := chronikapi.DiscardPlan{Transactions: make([]chronikapi.CutTransaction, known)}
+		risks := discardRisks("orders", &chronikapi.DiscardDamageResponse{Plan: plan})
+		if !strings.Contains(strings.Join(risks, "\n"), want) {
+			t.Errorf("%d transactions: %q", known, risks)
+		}
 	}
 }

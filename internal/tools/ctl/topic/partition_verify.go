@@ -40,6 +40,11 @@ The exit code is 0 if all replicas are equal, 10 if one differs, is damaged or l
 			if err := app.Print(&out, replicaView(r, out.Format == cli.Wide)); err != nil {
 				return err
 			}
+			if hasDamage(r) && len(dirs) == 0 {
+				app.Hintf("next: chronikctl status   (names the remedy for the damage)")
+			} else if hasDamage(r) {
+				app.Hintf("next: see docs/operations.md, Damage")
+			}
 			switch r.Verdict {
 			case replicacheck.Equal:
 				return nil
@@ -131,7 +136,12 @@ func writeReplicas(w io.Writer, st cli.Style, r *replicacheck.Report) error {
 				checksum, n = x.Checksum, cli.Count(x.Batches)
 			}
 		}
-		g.Add(p.Topic, p.Partition, command.LeaderOf(p.Leader), command.CountOrDash(p.From), command.CountOrDash(p.To), n, checksum, idList(ids), cli.Cell{Text: string(p.Verdict), Level: verdictLevels[p.Verdict]})
+		from, to := command.CountOrDash(p.From), command.CountOrDash(p.To)
+		if p.From == p.To && p.Verdict != replicacheck.Equal { // nothing was read, so it may not be empty
+			from, to, n, checksum = "-", "-", "-", "-"
+		}
+		g.Add(p.Topic, p.Partition, command.LeaderOf(p.Leader), from, to, n, checksum, idList(ids),
+			cli.Cell{Text: string(p.Verdict), Level: verdictLevels[p.Verdict]})
 	}
 	if err := g.Write(&b, st, false); err != nil {
 		return err
@@ -142,6 +152,13 @@ func writeReplicas(w io.Writer, st cli.Style, r *replicacheck.Report) error {
 	writeReplicaTrouble(&b, st, r)
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// hasDamage reports whether any replica is damaged.
+func hasDamage(r *replicacheck.Report) bool {
+	return slices.ContainsFunc(r.Partitions, func(p replicacheck.Partition) bool {
+		return slices.ContainsFunc(p.Replicas, func(x replicacheck.Replica) bool { return x.Verdict == replicacheck.Damaged })
+	})
 }
 
 // compared reports whether any partition has replicas to compare.
@@ -170,6 +187,8 @@ func comparedLine(r *replicacheck.Report) string {
 	switch {
 	case len(r.Partitions) == 0:
 		return line
+	case !compared(r) && r.Verdict != replicacheck.Equal:
+		return fmt.Sprintf("%s read; %s not verified to the end", line, cli.Plural(missing, "replica"))
 	case !compared(r):
 		return line + "; checksums verified, but there is one replica of each and nothing to compare it with"
 	case missing == 0:
