@@ -38,7 +38,7 @@ func startDamagedCopy(t *testing.T) *damagedCopy {
 		return nil
 	})
 	c.must(testcluster.FlipBit(cluster.Nodes[0].Segments(id, 0)[1], 300_000))
-	c.prints(testcluster.AnyCode, "partition verify orders")
+	c.prints(10, "partition verify orders", "next: chronikctl status")
 	c.prints(testcluster.AnyCode, "status", "copy the topic again", "mirror recopy orders")
 	return c
 }
@@ -62,7 +62,8 @@ func (c *damagedCopy) discard() {
 func TestDamagedCopyIsPromotedOnlyAfterARecopy(t *testing.T) {
 	c := startDamagedCopy(t)
 	c.prints(10, "mirror status", "has damaged records")
-	c.prints(1, "mirror promote --all", "has damaged records here")
+	c.prints(0, "mirror promote --all --dry-run", "Would not promote orders", "mirror recopy orders")
+	c.prints(1, "mirror promote --all", "has damaged records here", "cannot promote", "mirror recopy orders")
 	c.prints(0, "mirror recopy orders --yes")
 	c.prints(0, "mirror promote --all", "complete and writable")
 	if got := len(c.read("orders", 0)); got != len(c.values) {
@@ -80,6 +81,7 @@ func TestDiscardIsALossOfTheMirror(t *testing.T) {
 	c.prints(1, "mirror promote --all", "discarded as damaged")
 	c.prints(0, "mirror accept --yes")
 	c.prints(0, "mirror promote --all", "writable, but without some records")
+	c.prints(0, "mirror status", "offsets missing (accepted)")
 }
 
 func TestFailoverNamesDamage(t *testing.T) {

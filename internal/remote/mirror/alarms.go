@@ -172,7 +172,7 @@ func (w *watch) accept(ctx context.Context, req *chronikapi.ChangeMirrorRequest,
 	for _, a := range alarms[:min(len(alarms), maxListed)] {
 		name := s.image.LabelOf(a.TopicID)
 		if open := a.Loss.OpenDiscards(); open > 0 {
-			resp.Accepted = append(resp.Accepted, fmt.Sprintf("offsets of %s-%d that were discarded as damaged: %d", name, a.Partition, open))
+			resp.Accepted = append(resp.Accepted, fmt.Sprintf("number of offsets of %s-%d that were discarded as damaged: %d", name, a.Partition, open))
 		}
 		if a.Growth != nil {
 			resp.Accepted = append(resp.Accepted, fmt.Sprintf("offsets that the source has got in %s since the cut-over: %d", name, a.Growth.Open()))

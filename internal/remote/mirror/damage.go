@@ -26,8 +26,23 @@ func discarded(t *metadata.Topic) (sum int64) {
 
 // describeDiscards returns what follows the name of a topic or partition in a sentence.
 func describeDiscards(offsets int64) string {
-	return fmt.Sprintf("lacks records that were discarded as damaged (offsets: %d): "+
-		"use mirror recopy, or accept the loss with mirror accept", offsets)
+	unit := "offsets"
+	if offsets == 1 {
+		unit = "offset"
+	}
+	return fmt.Sprintf("lacks %d %s, discarded as damaged: "+
+		"use mirror recopy, or accept the loss with mirror accept", offsets, unit)
+}
+
+// acceptedMissing returns how many offsets of the source a topic lacks with an operator's consent.
+func acceptedMissing(t *metadata.Topic) int64 {
+	sum := t.Mirror.Growth.Accepted
+	for _, p := range t.Partitions {
+		if p.Mirror != nil {
+			sum = sumKnown(sumKnown(sum, p.Mirror.Loss.Accepted), p.Mirror.Loss.AcceptedDiscards)
+		}
+	}
+	return sum
 }
 
 // damaged returns in how many partitions of a topic the leaders have last reported damage, and in how many offsets.

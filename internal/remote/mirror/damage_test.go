@@ -29,17 +29,18 @@ func TestDamageAndDiscardsAreObstacles(t *testing.T) {
 			}
 		})
 		r.mirror("a")
-		r.want("damage", r.planned("partition 1 of a has damaged records here from offset 7"), "[true true]")
+		r.want("damage", r.planned("partition 1 of a has damaged records here from offset 7 on (3 offsets in all)"), "[true true]")
 		r.want("its status", r.status().Topics[0].Damaged, 1)
 
 		r.reports(func(*fetcher.Progress) {})
 		alarm := controller.MirrorAlarm{TopicID: r.Image().Topic("a").ID, Partition: 1, Loss: metadata.MirrorLoss{Discarded: 3}}
 		must(0, firstError(r.o.Controller.RecordMirrorAlarms(t.Context(), []controller.MirrorAlarm{alarm}, false)))
-		r.want("a discard", r.planned("discarded as damaged (offsets: 3)"), "[true true]")
+		r.want("a discard", r.planned("lacks 3 offsets, discarded as damaged"), "[true true]")
 		r.want("its status", r.status().Topics[0].Discarded, 3)
 
-		wantSentences(t, must(r.accept(false)).Accepted, "offsets of a-1 that were discarded as damaged: 3")
+		wantSentences(t, must(r.accept(false)).Accepted, "number of offsets of a-1 that were discarded as damaged: 3")
 		r.want("accepted", r.planned("damaged"), "[false false]")
+		r.want("its note", r.status().Topics[0].AcceptedMissing, 3)
 	})
 }
 

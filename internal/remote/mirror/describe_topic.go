@@ -37,6 +37,7 @@ func (d *description) topic(t *metadata.Topic) chronikapi.MirrorTopic {
 		CutOverMs: cmp.Or(t.Mirror.CutOverMs, t.Mirror.ClosedMs, none), SourceGrown: none, Lost: d.lost(t),
 		Compacted: config.Compacts(controller.Layers(d.image, nil, 0, t.Name))} // a mirror stores the policy with the topic
 	out.Discarded = discarded(t)
+	out.AcceptedMissing = acceptedMissing(t)
 	out.Damaged, _ = d.damaged(t)
 	var sum measure
 	for n, p := range t.Partitions {

@@ -79,6 +79,8 @@ type MirrorTopic struct {
 	NotWatched bool              `json:"notWatched,omitempty"` // the last check of the source for growth has failed
 	Discarded  int64             `json:"discarded,omitempty"`  // copied offsets that were given up as damaged, without accepted ones
 	Damaged    int32             `json:"damaged,omitempty"`    // read-only partitions whose leader is damaged
+	// AcceptedMissing counts the offsets of the source that the topic lacks, and that an operator has accepted.
+	AcceptedMissing int64 `json:"acceptedMissing,omitempty"`
 }
 
 // MirrorPartition is a partition of a mirror.
@@ -145,7 +147,7 @@ func newMirrorTopic(mirror string, t *chronikapi.MirrorTopic) MirrorTopic {
 	return MirrorTopic{Topic: t.Topic, Mirror: mirror, State: t.State, Compacted: t.Compacted, MirrorProgress: MirrorProgress(t.Progress),
 		PartitionCount: t.PartitionCount, Halted: t.Halted, Unverified: t.Unverified, Ignored: t.Ignored, Error: t.Error, CutOverMs: t.CutOverMs,
 		SourceGrown: t.SourceGrown, Lost: t.Lost, NotWatched: t.NotWatched, Partitions: convert(t.Partitions, newMirrorPartition),
-		Discarded: t.Discarded, Damaged: t.Damaged}
+		Discarded: t.Discarded, Damaged: t.Damaged, AcceptedMissing: t.AcceptedMissing}
 }
 
 func newMirrorPartition(p *chronikapi.MirrorPartition) MirrorPartition {

@@ -60,8 +60,10 @@ type Damage struct {
 // Describe returns what follows the partition's name in a sentence.
 func (d *Damage) Describe() string {
 	where := ""
-	if d.Offsets > 0 {
-		where = fmt.Sprintf(" from offset %d on (damaged offsets: %d)", d.First, d.Offsets)
+	if d.Offsets == 1 {
+		where = fmt.Sprintf(" at offset %d", d.First)
+	} else if d.Offsets > 1 {
+		where = fmt.Sprintf(" from offset %d on (%d offsets in all)", d.First, d.Offsets)
 	}
 	return "has damaged records here" + where + ": chronikctl status names the remedy"
 }

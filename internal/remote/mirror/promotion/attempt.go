@@ -95,7 +95,9 @@ func (a *Attempt) Report() Report {
 	if a.failure != "" {
 		r.Obstacles = append(r.Obstacles, a.failure)
 	}
-	if len(r.Obstacles) == 0 && (a.quietLeftMs > 0 || a.step == GaveUp) {
+	// The quiet time begins with the first observation, which may also end the attempt at once.
+	awaitsQuiet := a.seen && a.quietLeftMs > 0
+	if len(r.Obstacles) == 0 && (awaitsQuiet || a.step == GaveUp) {
 		r.Obstacles = []string{fmt.Sprintf("the source has to stay unchanged for %g s", float64(a.o.QuietMs)/1000)}
 	}
 	return r

@@ -162,3 +162,9 @@ func TestObstaclesAreBounded(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestNoWaitIsAnnouncedBeforeTheFirstObservation(t *testing.T) {
+	if r := New(0, []string{"t"}, Options{}).Report(); len(r.Obstacles) > 0 {
+		t.Errorf("%q", r.Obstacles)
+	}
+}

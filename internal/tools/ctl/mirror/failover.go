@@ -103,7 +103,7 @@ func lossText(plan *cutOverResult) []string {
 		names = append(names, t.Topic)
 		lag, age, transactions, unknown = lag+max(0, t.Lag), max(age, t.AgeMs), transactions+max(0, t.OpenTransactions), unknown+int64(max(0, t.UnknownPartitions))
 		if t.Damaged > 0 {
-			damaged = append(damaged, fmt.Sprintf("%s (%s)", t.Topic, cli.Count(t.Damaged)))
+			damaged = append(damaged, fmt.Sprintf("%s (%s)", t.Topic, cli.Plural(t.Damaged, "offset")))
 		}
 		if t.Lag > 0 {
 			lagging = append(lagging, fmt.Sprintf("%s (%s)", t.Topic, cli.Count(t.Lag)))

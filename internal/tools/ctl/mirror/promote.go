@@ -73,10 +73,18 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	if err := app.Print(&o.out, doc.view("MirrorPromoteResult", promoteText(doc, m, damage))); err != nil {
 		return err
 	}
+	blocked := findBlockingDamage(doc, m)
+	if r.State == chronikapi.CutOverGaveUp && len(blocked.topics) > 0 {
+		return cli.Failf("cannot promote: %s; the topics are still copied and read-only", blocked.cause()).
+			WithNext("%s\n%s   (afterwards)", strings.Join(blocked.remedies(m), "\n"), w.again)
+	}
 	if r.State == chronikapi.CutOverGaveUp {
 		return cli.Failf("gave up waiting; the topics are still copied and read-only").WithNext(
 			"%s   (after stopping the clients on the source, or removing the obstacle)\n%s   (if the source is gone; may lose records)",
 			w.again, s.command("mirror failover", m).With("--dry-run"))
+	}
+	if o.change.DryRun && len(blocked.topics) > 0 {
+		app.Hintf("next: %s", strings.Join(blocked.remedies(m), "\n      "))
 	}
 	if o.change.DryRun {
 		app.Hintf("dry run: nothing was changed")
@@ -150,6 +158,10 @@ func planText(r *cutOverResult, m *health.Mirror) (text []string) {
 	}
 	if len(moved) > 0 {
 		text = append(text, "Already cut over: "+some(moved))
+	}
+	if blocked := findBlockingDamage(r, m); len(blocked.topics) > 0 { // the topics are promoted together
+		text = append(text, "Would not promote "+some(pending)+": "+blocked.cause()+".")
+		return append(text, prefixed("✗ ", r.Obstacles)...)
 	}
 	if len(pending) > 0 {
 		text = append(text, "Would promote "+some(pending)+", once the source has not changed for 10 s.")

@@ -6,8 +6,56 @@ import (
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/tools/cli"
+	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
+
+// maxRecopied is how many topics a suggested recopy names. The others follow when these are done.
+const maxRecopied = 100
+
+// blockingDamage is the damage that keeps a promotion from beginning.
+type blockingDamage struct {
+	topics    []string
+	damaged   bool // a leader is damaged
+	discarded bool // a discard has not been accepted
+}
+
+// findBlockingDamage returns the damage in those topics of a promotion that are still copied.
+func findBlockingDamage(r *cutOverResult, m *health.Mirror) (b blockingDamage) {
+	for _, name := range r.names() {
+		t := m.Topic(name)
+		if t == nil || t.Writable() || t.State == chronikapi.MirrorClosing {
+			continue
+		}
+		if t.Damaged > 0 || t.Discarded > 0 {
+			b.topics = append(b.topics, name)
+			b.damaged = b.damaged || t.Damaged > 0
+			b.discarded = b.discarded || t.Discarded > 0
+		}
+	}
+	return b
+}
+
+func (b blockingDamage) cause() string {
+	if b.damaged {
+		return "the copy of " + some(b.topics) + " is damaged"
+	}
+	return "the copy of " + some(b.topics) + " lacks discarded records"
+}
+
+// remedies returns the next steps, one on each line.
+func (b blockingDamage) remedies(m *health.Mirror) (steps []string) {
+	if b.damaged {
+		steps = append(steps, "chronikctl status   (shows whether the damage is being repaired, and who has the records)")
+	}
+	recopy := cli.Ctl("mirror recopy", b.topics[:min(len(b.topics), maxRecopied)])
+	steps = append(steps, recopy.String()+"   (if the source still has the records)")
+	if b.discarded {
+		accept := cli.Ctl("mirror accept").With("--mirror", m.Name)
+		steps = append(steps, accept.String()+"   (to do without the discarded records)")
+	}
+	return steps
+}
 
 // copyDamage names the promoted topics that must not be called complete.
 type copyDamage struct {

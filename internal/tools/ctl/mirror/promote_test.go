@@ -45,3 +45,25 @@ func TestDamagedOrUncheckedCopyIsNotCalledComplete(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanDoesNotPromiseToPromoteADamagedCopy(t *testing.T) {
+	m := &health.Mirror{Name: "m", Topics: []health.MirrorTopic{
+		{Topic: "damaged", State: chronikapi.MirrorFollowing, Damaged: 1},
+		{Topic: "discarded", State: chronikapi.MirrorFollowing, Discarded: 9},
+		{Topic: "moved", State: chronikapi.MirrorFailedOver, Discarded: 9},
+		{Topic: "sound", State: chronikapi.MirrorFollowing},
+	}}
+	for topic, want := range map[string][]string{
+		"damaged":   {"Would not promote damaged, sound", "chronikctl status", "mirror recopy damaged "},
+		"discarded": {"Would not promote discarded, sound", "mirror recopy discarded ", "mirror accept --mirror m"},
+		"moved":     {"Would promote sound"},
+	} {
+		r := &cutOverResult{Topics: []cutOverTopic{{Topic: topic}, {Topic: "sound"}}}
+		got := strings.Join(append(planText(r, m), findBlockingDamage(r, m).remedies(m)...), "\n")
+		for _, text := range want {
+			if !strings.Contains(got, text) {
+				t.Errorf("%s: want %q in:\n%s", topic, text, got)
+			}
+		}
+	}
+}

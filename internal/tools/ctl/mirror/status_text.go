@@ -157,8 +157,13 @@ func topicDetail(t *health.MirrorTopic) string {
 		halt = fmt.Sprintf("partition %d, %s", t.Partitions[i].Partition, t.Partitions[i].Halt.Describe())
 	}
 	return join(halt, counted(int64(t.Halted)-1, "%s more halted"), t.Error, counted(t.SourceGrown, "the source has grown by %s since"), watch,
-		counted(int64(t.Damaged), "%s damaged"), counted(t.Discarded, "discarded offsets: %s"),
-		counted(t.Lost, "lost offsets: %s"), counted(int64(t.Unverified), "%s unverified"), counted(int64(t.Ignored), "%s ignored by group offsets"), counted(t.SkippedOffsets, "skipped offsets: %s"))
+		withUnit(int64(t.Damaged), "partition", "damaged"),
+		withUnit(t.Discarded, "offset", "discarded"),
+		withUnit(t.Lost, "offset", "lost"),
+		withUnit(t.AcceptedMissing, "offset", "missing (accepted)"),
+		withUnit(int64(t.Unverified), "partition", "unverified"),
+		withUnit(int64(t.Ignored), "partition", "ignored by group offsets"),
+		withUnit(t.SkippedOffsets, "offset", "skipped"))
 }
 
 func partitionDetail(p *health.MirrorPartition) string {
@@ -175,7 +180,7 @@ func partitionDetail(p *health.MirrorPartition) string {
 	if p.Ignored {
 		parts = append(parts, "ignored by group offsets")
 	}
-	return join(append(parts, p.Error, counted(p.OpenTransactions, "open transactions: %s"), counted(p.SkippedOffsets, "skipped offsets: %s"))...)
+	return join(append(parts, p.Error, counted(p.OpenTransactions, "open transactions: %s"), withUnit(p.SkippedOffsets, "offset", "skipped"))...)
 }
 
 // counted formats a number, or returns nothing unless it is positive.
@@ -184,6 +189,14 @@ func counted(n int64, format string) string {
 		return ""
 	}
 	return fmt.Sprintf(format, cli.Count(n))
+}
+
+// withUnit returns a phrase such as "3 offsets lost", or nothing unless n is positive.
+func withUnit(n int64, unit, state string) string {
+	if n <= 0 {
+		return ""
+	}
+	return cli.Plural(n, unit) + " " + state
 }
 
 func join(parts ...string) string {

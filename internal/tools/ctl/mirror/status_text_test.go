@@ -27,3 +27,10 @@ func TestRecopyIsNotSuggestedForTheLastCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestCountsHaveUnits(t *testing.T) {
+	got := topicDetail(&health.MirrorTopic{Damaged: 1, Discarded: 100, AcceptedMissing: 7})
+	if want := "1 partition damaged; 100 offsets discarded; 7 offsets missing (accepted)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
