@@ -62,8 +62,8 @@ func (c *damagedCopy) discard() {
 func TestDamagedCopyIsPromotedOnlyAfterARecopy(t *testing.T) {
 	c := startDamagedCopy(t)
 	c.prints(10, "mirror status", "has damaged records")
-	c.prints(0, "mirror promote --all --dry-run", "Would not promote orders", "mirror recopy orders")
-	c.prints(1, "mirror promote --all", "has damaged records here", "cannot promote", "mirror recopy orders")
+	c.prints(0, "mirror promote --all --dry-run", "Would not promote orders", "has the records)\n", "mirror recopy orders")
+	c.prints(1, "mirror promote --all", "has damaged records here", "cannot promote", "has the records)\n", "mirror recopy orders")
 	c.prints(0, "mirror recopy orders --yes")
 	c.prints(0, "mirror promote --all", "complete and writable")
 	if got := len(c.read("orders", 0)); got != len(c.values) {

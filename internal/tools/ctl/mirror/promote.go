@@ -75,8 +75,9 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 	}
 	blocked := findBlockingDamage(doc, m)
 	if r.State == chronikapi.CutOverGaveUp && len(blocked.topics) > 0 {
-		return cli.Failf("cannot promote: %s; the topics are still copied and read-only", blocked.cause()).
-			WithNext("%s\n%s   (afterwards)", strings.Join(blocked.remedies(m), "\n"), w.again)
+		e := cli.Failf("cannot promote: %s; the topics are still copied and read-only", blocked.cause())
+		e.Next = strings.Join(append(blocked.remedies(m), w.again.String()+"   (afterwards)"), "\n")
+		return e
 	}
 	if r.State == chronikapi.CutOverGaveUp {
 		return cli.Failf("gave up waiting; the topics are still copied and read-only").WithNext(
@@ -84,7 +85,7 @@ func promote(ctx context.Context, app *cli.App, c *metaclient.Client, o *changin
 			w.again, s.command("mirror failover", m).With("--dry-run"))
 	}
 	if o.change.DryRun && len(blocked.topics) > 0 {
-		app.Hintf("next: %s", strings.Join(blocked.remedies(m), "\n      "))
+		app.Hintf("next: %s", cli.Lines(strings.Join(blocked.remedies(m), "\n      ")))
 	}
 	if o.change.DryRun {
 		app.Hintf("dry run: nothing was changed")
