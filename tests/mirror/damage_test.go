@@ -38,7 +38,7 @@ func startDamagedCopy(t *testing.T) *damagedCopy {
 		return nil
 	})
 	c.must(testcluster.FlipBit(cluster.Nodes[0].Segments(id, 0)[1], 300_000))
-	c.prints(10, "partition verify orders", "next: chronikctl status")
+	c.prints(10, "partition verify orders", "status   (names the remedy")
 	c.prints(testcluster.AnyCode, "status", "copy the topic again", "mirror recopy orders")
 	return c
 }
