@@ -2,6 +2,9 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -41,4 +44,24 @@ func TestFindingsIncludeTheDisksOfOtherNodes(t *testing.T) {
 		return ""
 	}})
 	c.Nodes[0].AwaitMetrics(time.Minute, `chronik_status{verdict="DEGRADED"} 1`, findingLine("node-disk-full", 1), `chronik_node_findings{code="node-disk-full",node_id="2"} 1`)
+}
+
+// The survey of a node has no client whose rights could hide a topic.
+func TestFindingsIncludeDifferencesFromBeforeTheStart(t *testing.T) {
+	t.Parallel()
+	c := testcluster.StartCluster(t, 1, testcluster.Options{})
+	s := c.Nodes[0]
+	produce(t, s, "t", 0, 10)
+	out, _ := c.Ctl(t.Context(), "topic describe t -o json")
+	id := regexp.MustCompile(`"(?:id|topicId)": *("[^"]+")`).FindStringSubmatch(out)
+	if id == nil {
+		t.Fatal(out)
+	}
+	s.Kill()
+	list := `[{"Topic":` + id[1] + `,"Partition":0,"From":0,"To":5,"Other":2}]`
+	if err := os.WriteFile(filepath.Join(s.Dir, "differences.json"), []byte(list), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.Restart()
+	s.AwaitMetrics(time.Minute, findingLine("replicas-differ", 1))
 }

@@ -77,12 +77,20 @@ func (h *nodeAPIs) differing(r *request, im *metadata.Image) (all []chronikapi.D
 			continue
 		}
 		x := chronikapi.DifferingReplica{Topic: d.TopicName, Partition: d.Partition, NodeID: d.Other, From: d.From, To: d.To}
-		if access := r.access(h.guard); access.hides(metadata.ACLTopic, d.TopicName) {
+		if h.accessOf(r).hides(metadata.ACLTopic, d.TopicName) {
 			x = chronikapi.DifferingReplica{Partition: -1, NodeID: d.Other, From: chronikapi.None, To: chronikapi.None}
 		}
 		all = append(all, x)
 	}
 	return all
+}
+
+// accessOf returns what the client may see. The node's own survey has no request, and sees everything.
+func (h *nodeAPIs) accessOf(r *request) *access {
+	if r == nil {
+		return nil
+	}
+	return r.access(h.guard)
 }
 
 // Troubles returns the nodes that this one sees half working, at most chronikapi.MaxTroubles.

@@ -90,7 +90,7 @@ func (w *Witness) Answer(ctx context.Context, q survey.Question) (*survey.Answer
 func (w *Witness) state() *survey.Answer {
 	req := chronikapi.NewNodeInfoRequest()
 	req.SetVersion(survey.InfoVersion)
-	info := w.node.handleNodeInfo(nil, req) // only an outline depends on the client
+	info := w.node.handleNodeInfo(nil, req)
 	open, err := w.transactions.get(w.readTransactions)
 	return &survey.Answer{Info: info.AppendTo(nil), LatestVersion: metadata.LatestVersion, Members: w.members(), Transactions: open, Loading: err != nil}
 }
