@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
@@ -84,6 +85,8 @@ type Deps struct {
 	Peers func() []chronikapi.Peer
 	// MirrorSpeedup and StoreSpeedup are reported in NodeInfo.
 	MirrorSpeedup, StoreSpeedup int
+	// Budgets limit the state that clients create. If it is nil, nothing is refused.
+	Budgets *budget.Set
 	// Troubles each return the nodes that one component sees half working.
 	Troubles []func() []chronikapi.Trouble
 	// Clock stamps records; Replicas must use the same one. If it is nil, the machine's clock is trusted.

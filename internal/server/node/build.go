@@ -315,6 +315,7 @@ func (n *Node) startKafka() error {
 		Replicas: n.replicas, Store: n.store, Groups: n.groups, Offsets: n.broker.Offsets, Txns: n.txns, TxnClient: n.txnClient, TxnEnds: n.txnEnds, Logger: n.logger, Started: n.o.Started, SyncLatency: n.disk.SyncLatency, Peers: n.guard.States, Cluster: cluster{n.broker, n.detector}, Client: n.client,
 		Shares: n.shares, Stored: n.remote.reads, Mirrors: n.mirrors.director, Restores: n.remote.restores.director, Backups: n.remote.backups, Claims: n.remote.claims, Forgetter: n.remote.forgetter, StoreStatus: n.remote.status, Certs: n.certs, Troubles: []func() []chronikapi.Trouble{n.broker.Troubles, n.sessions.Troubles, n.clock.Troubles, n.replicas.Troubles, n.walTroubles},
 		MirrorSpeedup: n.mirrors.speedup, StoreSpeedup: n.remote.speedup,
+		Budgets: n.budgets,
 	}, n.limits())
 	if err != nil {
 		return err

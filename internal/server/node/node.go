@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -14,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/cluster/admission"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
@@ -83,6 +85,7 @@ type Node struct {
 	disk     *monitoring.Disk
 	fds      resources.Descriptors
 	memory   resources.Memory
+	budgets  *budget.Set
 	space    *resources.DiskSpace
 	clock    *clock.Clock
 	nonce    uint64
@@ -187,6 +190,9 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.memory = resources.AllocateMemory(n.logger)
+	limits := n.memory.StateLimits()
+	limits[budget.ProducerIDs] = cmp.Or(n.c.ProducerBytes, limits[budget.ProducerIDs])
+	n.budgets = budget.NewSet(limits, n.logger)
 	if !n.o.Embedded {
 		n.memory.TuneForStart()
 	}

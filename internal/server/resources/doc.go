@@ -9,6 +9,6 @@
 //
 // Concurrency: the Allocate and Tune functions and CoalesceTimers are called during the start; the others run in the background.
 //
-// Files: descriptors.go (limit of open files), budgets.go (the memory of the node), memory.go (garbage collector), space.go (free disk
-// space), timers*.go (wake-ups by timers).
+// Files: descriptors.go (limit of open files), budgets.go (the memory of the node), state.go (the part for what clients create),
+// memory.go (garbage collector), space.go (free disk space), timers*.go (wake-ups by timers).
 package resources

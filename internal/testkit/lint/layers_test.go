@@ -19,7 +19,7 @@ const module = "github.com/chronik-io/chronik"
 var layers = []string{"leaves", "storage", "meta", "security", "cluster", "coordinator", "remote", "server", "tools", "testkit"}
 
 // leaves are the packages directly in internal/, which form the lowest layer.
-var leaves = []string{"chronikapi", "clock", "config", "pause", "platform", "shellword", "textfile", "uuid", "version"}
+var leaves = []string{"budget", "chronikapi", "clock", "config", "pause", "platform", "shellword", "textfile", "uuid", "version"}
 
 // siblings lists the arrows allowed inside a layer.
 var siblings = map[string][]string{
