@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
 waiting=(vulnerabilities crash nemesis torture damage disks conformance releases clients clients-killed frameworks changes mirrors store store-clients migration packages container chart prometheus race)
-alone=(counts hosts zones tests cluster)
+alone=(counts floods hosts zones tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 make scorecards TESTFLAGS=-v; }
@@ -29,6 +29,7 @@ step_crash() { CHRONIK_KILL_TIME=60s go test -count=1 -v -timeout 10m -run '^Tes
 step_nemesis() { make nemesis ROUNDS="${ROUNDS:-18}"; }
 step_torture() { make torture DURATION="${DURATION:-60s}"; }
 step_damage() { make damage FAULTS="${FAULTS:-100}" KINDS=; }
+step_floods() { go test -tags deploy -count=1 -v -timeout 40m ./tests/floods; }
 step_disks() { scripts/need.sh mkfs.ext4=e2fsprogs mkfs.btrfs=btrfs-progs strace && go test -count=1 -v -timeout 30m ./tests/disks; }
 step_hosts() { scripts/need.sh strace && CHRONIK_SPEED=1 go test -count=1 -v -timeout 15m -parallel 4 ./tests/hosts; }
 step_zones() { CHRONIK_SPEED=1 go test -count=1 -v -timeout 30m -parallel 3 -run '^TestZones' ./tests/zones; }

@@ -127,6 +127,16 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node_id }} of {{ $labels.chronik_cluster }} is slower than the other replicas.'
           runbook_url: docs/reference/alerts.md#chroniknodeslow
+      - alert: ChronikBudgetNearlyFull
+        expr: |
+          max by (chronik_cluster, instance, kind) (
+            chronik_budget_used_bytes{kind!~"fetch-sessions|producer-ids"} / chronik_budget_limit_bytes
+          ) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} of {{ $labels.chronik_cluster }} has little memory left for {{ $labels.kind }}.'
+          runbook_url: docs/reference/alerts.md#chronikbudgetnearlyfull
       - alert: ChronikNodeLagging
         expr: |
           max by (chronik_cluster, node_id) (chronik_cluster_node:chronik_node_findings:max{code=~"node-lagging|node-metadata-damaged"})

@@ -97,9 +97,10 @@ func (b *Budget) Refuse(name string) {
 }
 
 // Charge adds n bytes for the group, id, topic or client with this name. A negative n frees them.
+// Bytes without a name have no owner, and take no lock.
 func (b *Budget) Charge(name string, n int64) {
-	if n != 0 {
-		b.used.Add(n)
+	b.used.Add(n)
+	if n != 0 && name != "" {
 		b.owners.add(familyOf(name), n)
 	}
 }

@@ -202,6 +202,8 @@ type NodeInfoResponse struct {
 	// Damaged may be incomplete. It shares a tagged field with Differing, which has at most MaxDiffering.
 	DamageUnchecked bool
 	Differing       []DifferingReplica
+	// Budgets is a tagged field.
+	Budgets []NodeBudget
 }
 
 // NodeDisk is one of the disks of a node.
@@ -287,5 +289,6 @@ func (r *NodeInfoResponse) fields(w *wire) {
 		func(w *wire) { w.i64(&r.CompactionLacksBytes) },
 		r.holderFields,
 		func(w *wire) { list(w, &r.Disks, func(w *wire, d *NodeDisk) { d.fields(w) }) },
-		r.verdictFields)
+		r.verdictFields,
+		r.budgetFields)
 }

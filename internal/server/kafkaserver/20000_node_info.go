@@ -58,6 +58,7 @@ func (h *nodeAPIs) handleNodeInfo(r *request, req *chronikapi.NodeInfoRequest) k
 		resp.Damaged = append(resp.Damaged, x)
 	}
 	resp.Repaired = h.replicas.Repaired()
+	resp.Budgets = describeBudgets(h.budgets, h.accessOf(r))
 	if req.Outline {
 		resp.Outline = h.outlineFor(r, im, resp.Damaged)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
@@ -80,6 +81,7 @@ type nodeAPIs struct {
 	config                      *config.Config
 	replicas                    *replica.Set
 	store                       *partition.Store
+	budgets                     *budget.Set
 	storeStatus                 StoreStatus
 	certs                       *certs.Source
 	started                     time.Time
@@ -112,6 +114,7 @@ func (s *Server) buildParts() {
 	s.node = &nodeAPIs{clusterView: v, guard: s.guard, clusterID: d.ClusterID, config: d.Config, replicas: d.Replicas, store: d.Store,
 		storeStatus: d.StoreStatus, certs: d.Certs, started: d.Started, mirrorSpeedup: d.MirrorSpeedup, storeSpeedup: d.StoreSpeedup,
 		peers: d.Peers, troubles: s.Troubles, stats: s.Stats, latencies: s.Latencies, syncLatency: d.SyncLatency, clients: s.clients, connections: s.connections,
+		budgets:     d.Budgets,
 		fetchBudget: s.fetchBudget, encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1)}
 }
 

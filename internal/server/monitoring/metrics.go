@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/coordinator/share"
@@ -32,6 +33,7 @@ type Sources struct {
 	Store    *partition.Store
 	Groups   Groups
 	Shares   *share.Queues
+	Budgets  *budget.Set
 	Mirrors  Mirrors
 	Remote   *status.Report // nil without [store]
 	Leaders  Leaders
@@ -178,6 +180,7 @@ func (s *Sources) collect(ch chan<- prometheus.Metric) {
 	}
 	collectFailures(ch, s.Kafka)
 	collectShares(ch, s.Shares)
+	collectBudgets(ch, s.Budgets)
 	for cause, nodes := range troubledNodes(s.Kafka.Troubles()) {
 		ch <- prometheus.MustNewConstMetric(descTroubles, prometheus.GaugeValue, float64(len(nodes)), cause)
 	}

@@ -1,13 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/cluster/admission"
 	"github.com/chronik-io/chronik/internal/cluster/broker"
@@ -44,7 +44,7 @@ func (n *Node) openStore() error {
 		Now:               n.clock.Now,
 		ExpiryMs:          n.expiryMs,
 		MaxIndexBytes:     n.memory.Index,
-		MaxProducerBytes:  cmp.Or(n.c.ProducerBytes, n.memory.Producers),
+		ProducerBudget:    n.budgets.Of(budget.ProducerIDs),
 	})
 	if err != nil {
 		return fmt.Errorf("recover partitions: %w", n.withHint(err))
@@ -353,7 +353,8 @@ func (n *Node) startHTTP() {
 			return nil
 		}
 		return &monitoring.Sources{NodeID: n.c.NodeID, Certs: n.certs, Kafka: n.kafka, Metadata: n.meta, Replicas: n.replicas, Store: n.store,
-			Groups: n.groups, Shares: n.shares, Mirrors: n.mirrors.metrics(), Remote: n.remote.status.Last(), Leaders: n.broker, ReadyMs: n.readyMs}
+			Groups: n.groups, Shares: n.shares, Mirrors: n.mirrors.metrics(), Remote: n.remote.status.Last(), Leaders: n.broker, ReadyMs: n.readyMs,
+			Budgets: n.budgets}
 	}
 	inSync := monitoring.InSync(n.c.NodeID, func() *metadata.Image { return n.meta.Image() })
 	metrics := monitoring.Metrics(n.disk, sources, n.space.Free, limits)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
@@ -117,14 +118,14 @@ type StoreOptions struct {
 	Dir string      // the node's data directory; the WAL is in wal/, segments are in topics/
 	WAL wal.Options // FS, Dir and Logger default to those of the store
 
-	MaxIndexBytes     int64         // memory for the index over the WAL, for all partitions together [128 MiB]
-	MinFreeBytes      uint64        // client appends fail when the disk has less free space [2 x WAL.SlotBytes + 64 MiB]
-	CopyOnWrite       bool          // the file system needs free space to overwrite the WAL
-	CarryBytes        int64         // a tail up to this size is stored in its State instead of a segment [64 KiB]
-	RetentionInterval time.Duration // interval of retention [5 min]
-	MaxOpenSegments   int           // limit for open segments [512]
-	MaxProducers      int           // limit for the producers of each partition [16384]
-	MaxProducerBytes  int64         // memory for the producers of all partitions [128 MiB]
+	MaxIndexBytes     int64          // memory for the index over the WAL, for all partitions together [128 MiB]
+	MinFreeBytes      uint64         // client appends fail when the disk has less free space [2 x WAL.SlotBytes + 64 MiB]
+	CopyOnWrite       bool           // the file system needs free space to overwrite the WAL
+	CarryBytes        int64          // a tail up to this size is stored in its State instead of a segment [64 KiB]
+	RetentionInterval time.Duration  // interval of retention [5 min]
+	MaxOpenSegments   int            // limit for open segments [512]
+	MaxProducers      int            // limit for the producers of each partition [16384]
+	ProducerBudget    *budget.Budget // memory for the producers of all partitions [128 MiB]
 
 	MaxUncommittedBytes     int64 // of one partition above its high watermark, see AdmitUncommitted [64 MiB, at most the next]
 	MaxNodeUncommittedBytes int64 // of all partitions above their high watermarks [WAL.MaxBytes / 4]

@@ -9,18 +9,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
 
-// This file keeps the producers of all partitions within StoreOptions.MaxProducerBytes.
+// This file keeps the producers of all partitions within StoreOptions.ProducerBudget.
 //
 // A partition accepts any sequence from a producer that it has evicted, so a retry may be appended twice. Producers that are no longer
 // active therefore go first, wherever they are. If that is not enough, the topics with the most producers lose their least recently used
 // ones: a flood of ids in one topic does not affect a topic that needs less memory.
 
 const (
-	// DefaultMaxProducerBytes is the default of StoreOptions.MaxProducerBytes.
-	DefaultMaxProducerBytes = 128 << 20
+	// defaultProducerBytes is the size of the default of StoreOptions.ProducerBudget.
+	defaultProducerBytes = 128 << 20
 	// A round of evictions frees 1/evictShare of the budget. It visits every log, and this spreads the cost over many producers.
 	evictShare = 16
 	// evictionLogEvery is the shortest interval between two warnings.
@@ -29,12 +30,10 @@ const (
 
 // producerBudget counts the memory of the producers on a node. It is safe for concurrent use.
 type producerBudget struct {
-	limit int64
-	wake  chan struct{} // capacity 1: a round of evictions or a warning is due
+	*budget.Budget
+	wake chan struct{} // capacity 1: a round of evictions or a warning is due
 
-	used          atomic.Int64
 	grown         atomic.Int64 // since the last round, which frees nothing if all producers have open transactions
-	evicted       atomic.Int64
 	evictedActive atomic.Int64
 	warning       atomic.Pointer[eviction] // is about to be logged, or was within evictionLogEvery
 }
@@ -53,15 +52,16 @@ type ProducerStats struct {
 	Evicted, EvictedActive int64
 }
 
-// ProducerStats returns the current values. It takes no lock.
+// ProducerStats returns the current values.
 func (s *Store) ProducerStats() ProducerStats {
 	b := &s.producers
-	return ProducerStats{Bytes: b.used.Load(), MaxBytes: b.limit, Evicted: b.evicted.Load(), EvictedActive: b.evictedActive.Load()}
+	u := b.Usage()
+	return ProducerStats{Bytes: u.UsedBytes, MaxBytes: u.LimitBytes, Evicted: u.Evicted, EvictedActive: b.evictedActive.Load()}
 }
 
 // charge adds n bytes, which may be negative.
 func (b *producerBudget) charge(n int64) {
-	b.used.Add(n)
+	b.Charge("", n)
 	if n > 0 {
 		b.grown.Add(n)
 		if b.due() {
@@ -71,7 +71,7 @@ func (b *producerBudget) charge(n int64) {
 }
 
 func (b *producerBudget) due() bool {
-	return b.used.Load() > b.limit && b.grown.Load() >= b.limit/evictShare
+	return b.Used() > b.Limit() && b.grown.Load() >= b.Limit()/evictShare
 }
 
 // evict removes a producer, and returns the bytes that it took. The caller holds mu.
@@ -79,7 +79,7 @@ func (l *Log) evict(p *producer, nowMs int64, limit string) int64 {
 	b := &l.store.producers
 	l.producers.forget(p)
 	l.producers.settle()
-	b.evicted.Add(1)
+	b.Evicted(1)
 	if p.active(nowMs) && l.store.wal != nil { // a replay takes every producer in the WAL for active
 		b.evictedActive.Add(1)
 		if b.warning.Load() == nil && b.warning.CompareAndSwap(nil, &eviction{l.id, limit}) {
@@ -117,7 +117,7 @@ func (s *Store) runEviction(ctx context.Context) {
 		if e := b.warning.Load(); e != nil && muted == nil {
 			muted = time.After(evictionLogEvery)
 			s.logger.Warn("too many producer ids: evicting active producers, whose retries may be appended twice", "partition", e.id.String(),
-				"limit", e.limit, "bytes", b.used.Load(), "max_bytes", b.limit, "evicted", b.evictedActive.Load())
+				"limit", e.limit, "bytes", b.Used(), "max_bytes", b.Limit(), "evicted", b.evictedActive.Load())
 		}
 	}
 }
@@ -129,7 +129,7 @@ func (s *Store) evictProducers() {
 		return
 	}
 	b.grown.Store(0)
-	nowMs, need := s.opts.Now().UnixMilli(), b.used.Load()-b.limit+b.limit/evictShare
+	nowMs, need := s.opts.Now().UnixMilli(), b.Used()-b.Limit()+b.Limit()/evictShare
 	var all []*victimLog
 	for _, l := range s.All() {
 		v := &victimLog{log: l}

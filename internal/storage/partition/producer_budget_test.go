@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 )
@@ -115,7 +116,7 @@ func TestPartitionEvictsTheLeastRecentlyUsedProducer(t *testing.T) {
 
 func TestFloodOfProducersStaysInItsTopic(t *testing.T) {
 	const budget = 400 * oneBatchBytes
-	f := newProducerFixture(t, func(o *StoreOptions) { o.MaxProducerBytes = budget })
+	f := newProducerFixture(t, func(o *StoreOptions) { o.ProducerBudget = producersOf(budget) })
 	idle, calm := f.create(testID(1, 0)), f.create(testID(2, 0))
 	f.produce(idle, 0, 20, 0)
 	f.nowMs += activeMs
@@ -155,7 +156,7 @@ func TestFloodOfProducersStaysInItsTopic(t *testing.T) {
 func TestEvictionSparesTransactions(t *testing.T) {
 	for name, edit := range map[string]func(*StoreOptions){
 		"partition": func(o *StoreOptions) { o.MaxProducers = 32 },
-		"node":      func(o *StoreOptions) { o.MaxProducerBytes = 32 * oneBatchBytes },
+		"node":      func(o *StoreOptions) { o.ProducerBudget = producersOf(32 * oneBatchBytes) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newProducerFixture(t, edit)
@@ -185,7 +186,7 @@ func TestEvictionSparesTransactions(t *testing.T) {
 
 // A round visits every log, so rounds that free nothing must not follow each append.
 func TestOpenTransactionsMayExceedTheBudget(t *testing.T) {
-	f := newProducerFixture(t, func(o *StoreOptions) { o.MaxProducers, o.MaxProducerBytes = 10, 160*oneBatchBytes })
+	f := newProducerFixture(t, func(o *StoreOptions) { o.MaxProducers, o.ProducerBudget = 10, producersOf(160*oneBatchBytes) })
 	l := f.create(testID(1, 0))
 	m := &txnModel{started: map[int64]int64{}}
 	rounds := 0
@@ -237,7 +238,7 @@ func TestRunEvictsAndWarnsOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		f := newFixture(t, vfs.NewMem(), func(o *StoreOptions) {
-			o.MaxProducerBytes, o.Logger = 32*oneBatchBytes, slog.New(slog.NewTextHandler(&out, nil))
+			o.ProducerBudget, o.Logger = producersOf(32*oneBatchBytes), slog.New(slog.NewTextHandler(&out, nil))
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
@@ -280,7 +281,7 @@ func TestProducersTakeWhatIsCounted(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	for _, batches := range []int32{1, 8} {
-		s := newStore(StoreOptions{FS: vfs.NewMem(), Logger: quiet(), MaxProducers: 4096, MaxProducerBytes: 2 << 20})
+		s := newStore(StoreOptions{FS: vfs.NewMem(), Logger: quiet(), MaxProducers: 4096, ProducerBudget: producersOf(2 << 20)})
 		before := heap()
 		for p := range int32(16) {
 			l := newLog(s, testID(1, p), 0, nil)
@@ -305,3 +306,5 @@ func BenchmarkNewProducer(b *testing.B) {
 		})
 	}
 }
+
+func producersOf(bytes int64) *budget.Budget { return budget.New(budget.ProducerIDs, bytes, nil) }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/storage/segment"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/storage/wal"
@@ -153,7 +154,8 @@ func newStore(o StoreOptions) *Store {
 	s.fs = segment.FS{FS: s.fs, Prefix: s.topicsDir + string(filepath.Separator)}
 	s.space.starved = map[*Log]*noRoom{}
 	s.files = segment.NewCache(s.fs, o.cachedSegments())
-	s.producers.limit, s.producers.wake = cmp.Or(o.MaxProducerBytes, DefaultMaxProducerBytes), make(chan struct{}, 1)
+	s.producers.Budget = cmp.Or(o.ProducerBudget, budget.New(budget.ProducerIDs, defaultProducerBytes, nil))
+	s.producers.wake = make(chan struct{}, 1)
 	s.SetCleanerLimits(o.CleanerDedupeBytes, o.CleanerBytesPerSecond)
 	return s
 }

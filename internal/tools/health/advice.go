@@ -52,8 +52,8 @@ func nextStep(s *Status, f *Finding) string {
 		return "when no node has to go back to the previous release: " + cli.Ctl("cluster upgrade").With("--finalize").String()
 	case NodeLagging, NodeMetadataDamaged, NoController:
 		return "chronikctl status --watch"
-	case NodeDiskFull, CompactionNoSpace, NodeWALDamaged:
-		return f.Next // see disk.go and wal.go
+	case NodeDiskFull, CompactionNoSpace, NodeWALDamaged, NodeBudget:
+		return f.Next // see disk.go, wal.go and budget.go
 	case TrashOnFullDisk:
 		return "chronikctl topic delete --trash --all"
 	case CertificateEnds, CertificateNotLoaded, CertificateUnfit, CertificateForeignList:

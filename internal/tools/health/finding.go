@@ -31,6 +31,7 @@ const (
 	NodeSlow            Code = "node-slow"             // it delays the partitions that it has replicas of
 	LinkBroken          Code = "link-broken"           // nodes run, and cannot reach each other
 	NodeHealed          Code = "node-healed"           // it is back, and its replicas were rebuilt on other nodes
+	NodeBudget          Code = "node-budget"           // state that clients create takes most of its memory
 	NodeWALDamaged      Code = "node-wal-damaged"
 	NodeDiskFull        Code = "node-disk-full"
 	CompactionNoSpace   Code = "compaction-no-space" // the cleaner of a node waits for free space
@@ -133,6 +134,9 @@ type Finding struct {
 
 	// Store is set if the finding is about the object store, backups or a restore.
 	Store bool `json:"store,omitempty"`
+
+	// Budget is the kind of state whose memory the finding is about.
+	Budget string `json:"budget,omitempty"`
 
 	// Missing is how many of Nodes have to return for a quorum (NoQuorum).
 	Missing int `json:"-"`

@@ -27,6 +27,7 @@ func Judge(f *Facts) *Status {
 	s.judgeFaults(f, faults)
 	s.judgeDisks(f)
 	s.judgeWALs(f)
+	s.judgeBudgets(f)
 	s.judgeTrash(f)
 	s.judgeCertificates(f)
 	s.judgeClocks(f)

@@ -13,6 +13,7 @@ var nodeCodes = []health.Code{
 	health.NodeLagging, health.NodeMetadataDamaged, health.NodeStalled, health.NodeSlow, health.LinkBroken, health.ClockWrong, health.ExpiryWaits, health.NodeDiskFull,
 	health.CertificateEnds, health.CertificateNotLoaded, health.CertificateUnfit, health.CertificateForeignList,
 	health.CompactionNoSpace, health.ReplicaBehind, health.MoveStalled, health.NodeHealed, health.NodeWALDamaged, health.DamageRepaired,
+	health.NodeBudget,
 }
 
 // mirrorCodes need the controller's answer.

@@ -204,6 +204,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChronikDiskFull",chronik_cluster="a"}', value: 1}
 
+  - name: ChronikBudgetNearlyFull
+    interval: 1m
+    input_series:
+      - {series: 'chronik_budget_used_bytes{chronik_cluster="a",instance="n1",kind="groups"}', values: 70x9 85x200}
+      - {series: 'chronik_budget_limit_bytes{chronik_cluster="a",instance="n1",kind="groups"}', values: 100x200}
+      - {series: 'chronik_budget_used_bytes{chronik_cluster="a",instance="n1",kind="producer-ids"}', values: 100x200}
+      - {series: 'chronik_budget_limit_bytes{chronik_cluster="a",instance="n1",kind="producer-ids"}', values: 100x200}
+      - {series: 'chronik_status_answering_nodes{chronik_cluster="a",instance="n1"}', values: 3x200}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - expr: *firing
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="ChronikBudgetNearlyFull",chronik_cluster="a"}', value: 1}
+
   - name: ChronikWALDamaged
     interval: 1m
     input_series:
