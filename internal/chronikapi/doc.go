@@ -4,7 +4,8 @@
 // DescribeOperations, CancelOperation), deleted topics (DescribeTrash, RestoreTopic, PurgeTopics), changes to the metadata that are undone
 // (Rollback), who needs permissions (ChangeSecurity), unclean elections with a plan (ElectUnclean), mirrors (CreateMirror, DescribeMirrors,
 // ChangeMirror, CutOverMirror), backups (DescribeBackups, ManageBackup, RestoreBackup), the object store (ClaimStore, DescribeStore),
-// damaged records that are given up (DiscardDamage), the load of each client (ListClients), and a described state that is reached (Apply).
+// damaged records that are given up (DiscardDamage), the load of each client (ListClients), a described state that is reached (Apply),
+// and the timestamps of the records at many offsets (RecordTimes).
 //
 // The tools use only Kafka's protocol on the kafka port, so that one port, one authentication and one set of permissions are enough.
 // These requests therefore use the same protocol, with API keys far above Kafka's. A broker advertises them only to clients whose software
@@ -27,5 +28,6 @@
 // partition_checksum.go, add_node.go, cordon_node.go, start_operation.go, describe_operations.go, healing.go, cancel_operation.go,
 // describe_trash.go, restore_topic.go, purge_topics.go, rollback.go, change_security.go, elect_unclean.go, create_mirror.go,
 // describe_mirrors.go, mirror_status.go (its parts), change_mirror.go, cut_over_mirror.go, describe_backups.go, manage_backup.go,
-// restore_backup.go, claim_store.go, describe_store.go, store_status.go (its parts), discard_damage.go, list_clients.go, apply.go.
+// restore_backup.go, claim_store.go, describe_store.go, store_status.go (its parts), discard_damage.go, list_clients.go, apply.go,
+// record_times.go.
 package chronikapi

@@ -41,6 +41,7 @@ const (
 	DiscardDamage      int16 = 20024
 	ListClients        int16 = 20025
 	Apply              int16 = 20026
+	RecordTimes        int16 = 20027
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.

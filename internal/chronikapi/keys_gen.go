@@ -38,6 +38,7 @@ var apis = [...]struct {
 	DiscardDamage - FirstKey:      {"DiscardDamage", new(DiscardDamageResponse).RequestKind},
 	ListClients - FirstKey:        {"ListClients", new(ListClientsResponse).RequestKind},
 	Apply - FirstKey:              {"Apply", new(ApplyResponse).RequestKind},
+	RecordTimes - FirstKey:        {"RecordTimes", new(RecordTimesResponse).RequestKind},
 }
 
 func (*NodeInfoRequest) Key() int16                    { return NodeInfo }
@@ -296,3 +297,12 @@ func (*ApplyResponse) Key() int16                   { return Apply }
 func (r *ApplyResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
 func (r *ApplyResponse) ReadFrom(b []byte) error    { return decode(b, r) }
 func (r *ApplyResponse) RequestKind() kmsg.Request  { return kind[ApplyRequest](r) }
+
+func (*RecordTimesRequest) Key() int16                    { return RecordTimes }
+func (r *RecordTimesRequest) AppendTo(b []byte) []byte    { return appendMessage(b, r.Version, r) }
+func (r *RecordTimesRequest) ReadFrom(b []byte) error     { return decode(b, r) }
+func (r *RecordTimesRequest) ResponseKind() kmsg.Response { return kind[RecordTimesResponse](r) }
+func (*RecordTimesResponse) Key() int16                   { return RecordTimes }
+func (r *RecordTimesResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
+func (r *RecordTimesResponse) ReadFrom(b []byte) error    { return decode(b, r) }
+func (r *RecordTimesResponse) RequestKind() kmsg.Request  { return kind[RecordTimesRequest](r) }

@@ -41,6 +41,8 @@ func init() {
 		kmsg.DescribeTransactions: on(checkDescribeTransactions),
 		kmsg.ListTransactions:     visible(describe, txnID, items{to: "TransactionStates", key: "TransactionalID"}),
 
+		kmsg.Key(chronikapi.RecordTimes): on(checkRecordTimes),
+
 		// Groups.
 		kmsg.FindCoordinator: on(checkFindCoordinator),
 		kmsg.JoinGroup:       whole(read, group, "Group"),

@@ -154,6 +154,7 @@ type Server struct {
 	fetchBudget  *byteBudget
 	shared       *sharedCache // records that several consumers read
 	validator    validator
+	timesTurn    *byteBudget // of 1: held while a RecordTimes request is served
 	recompressor recompressor
 	sessions     *fetchSessions
 	fetchMax     int64                 // fetch.max.bytes
@@ -200,7 +201,8 @@ func New(d Deps, l Limits) (*Server, error) {
 		clusterView: clusterView{nodeID: d.NodeID, meta: d.Meta, cluster: d.Cluster, given: d.Config.StaticKafka(), log: d.Logger},
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
-		sessions: newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+		timesTurn: newBudget(1),
+		sessions:  newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))
 	s.limiter, s.clients = quota.New(), clientload.New(time.Now())

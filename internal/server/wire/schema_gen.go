@@ -957,4 +957,15 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "ValidateOnly", kind: walkSkip, size: 1},
 		{name: "Digest", kind: walkString},
 	},
+	20027: { // RecordTimesRequest
+		{name: "Topics", kind: walkArray, elem: []schemaField{
+			{name: "Topic", kind: walkString},
+			{name: "Partitions", kind: walkArray, elem: []schemaField{
+				{name: "Partition", kind: walkSkip, size: 4},
+				{name: "Offsets", kind: walkArray, elem: []schemaField{
+					{name: "Offset", kind: walkSkip, size: 8},
+				}},
+			}},
+		}},
+	},
 }

@@ -142,20 +142,43 @@ func (o cached) Block(ctx context.Context, _ object.Folder, p Place, use func([]
 
 // Search is Stored.Search within the budget. It returns when ctx ends, while downloads continue for the next attempt.
 func (c *Cache) Search(ctx context.Context, log Log, local Local, timestampMs int64) (partition.TimeOffset, error) {
+	found := notFound
+	err := c.call(ctx, log, func(ctx context.Context, s Stored) (err error) {
+		found, err = s.Search(ctx, local, timestampMs)
+		return err
+	})
+	return found, err
+}
+
+// Read is Stored.Read within the budget. It returns when ctx ends, as Search does, but does not count
+// that as a failure of the store: its callers have short time limits, and try again.
+func (c *Cache) Read(ctx context.Context, log Log, w Want) (found Records, err error) {
+	err = c.call(ctx, log, func(within context.Context, s Stored) (err error) {
+		found, err = s.Read(within, w)
+		if err != nil && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return err
+	})
+	return found, err
+}
+
+// call runs steps on a log until ctx ends or the cache is closed, and reports a failure of the store.
+func (c *Cache) call(ctx context.Context, log Log, steps func(context.Context, Stored) error) error {
 	if !c.enter() {
-		return notFound, errClosed
+		return errClosed
 	}
 	defer c.calls.Done()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	found, err := c.stored(log).Search(ctx, local, timestampMs)
+	err := steps(ctx, c.stored(log))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.keepTime(); errors.Is(err, ErrStore) {
 		c.report(log, err)
 	}
-	return found, err
+	return err
 }
 
 // enter counts the caller among c.calls, unless the cache is closed.
