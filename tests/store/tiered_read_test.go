@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
 func TestReads(t *testing.T) {
@@ -70,6 +72,30 @@ func allKindsOfRecords(r *rig) {
 	near.SetOffsets(map[string]map[int32]kgo.EpochOffset{t.name: {0: {Epoch: -1}, 1: {Epoch: -1}}})
 	t.expect(near)
 	shareGroup(t)
+	agesOfUnreadRecords(t)
+}
+
+// agesOfUnreadRecords puts groups at offsets in the store and on disk, also at markers and aborted records.
+func agesOfUnreadRecords(t *topic) {
+	written := t.written[0]
+	var names []string
+	for offset := int64(300); offset <= written[len(written)-1].Offset; offset += 3 {
+		names = append(names, fmt.Sprint("at-", offset))
+		t.commit(names[len(names)-1], t.name, 0, offset)
+	}
+	c, err := metaclient.OpenTarget("chronikctl", metaclient.Target{Bootstrap: t.Addresses()})
+	t.must(err)
+	defer c.Close()
+	now := time.Now().Add(24 * time.Hour)
+	groups, err := c.Groups(t.ctx, now, names...)
+	t.must(err)
+	for _, g := range groups {
+		p := g.Partitions[0]
+		next := written[slices.IndexFunc(written, func(r *kgo.Record) bool { return r.Offset >= p.Committed })]
+		if want := now.UnixMilli() - next.Timestamp.UnixMilli(); p.BehindMs != want {
+			t.Errorf("%+v, want %d ms for the record at offset %d", p, want, next.Offset)
+		}
+	}
 }
 
 func shareGroup(t *topic) {

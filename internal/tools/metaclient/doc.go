@@ -20,7 +20,8 @@
 // settings.go (-X), tokens.go (OAUTHBEARER, IAM), client.go, ask.go and tls.go (connections), contact.go (detects
 // silent clusters), retry.go (temporary errors), explain.go (errors), status*.go (read the facts for internal/tools/health), extents.go and
 // metadatalog.go (start and end of logs), offset.go (offsets and times in arguments). Each other file has the requests about its subject.
-// Groups: groups.go, group_types.go (listing), group_describe.go, lag.go, share_offsets.go, share_starts.go; share_reader.go, share_member.go and
+// Groups: groups.go, group_types.go (listing), group_describe.go, lag.go (in records), lag_age.go (in time), lag_fetch.go (the same
+// from brokers without RecordTimes), share_offsets.go, share_starts.go; share_reader.go, share_member.go and
 // share_batch.go read as a member of a share group.
 // other_cluster.go finds the source of a mirror. store.go reads the state of the object store.
 // permissions.go finds out whether the user may run a suggested command.

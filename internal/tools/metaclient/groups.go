@@ -35,6 +35,8 @@ type Group struct {
 	// LagError says why the lag of some partitions is unknown.
 	LagError string `json:"lagError,omitempty"`
 	GroupDetails
+	// BehindError says why the age of the unread records of some partitions is unknown.
+	BehindError string `json:"behindError,omitempty"`
 
 	err    error // the cause of Error
 	hidden bool  // it may have offsets in topics that this client may not describe
@@ -50,6 +52,11 @@ type GroupDetails struct {
 	AssignmentEpoch *int32 `json:"assignmentEpoch,omitempty"`
 	// MembersHidden is set if Members is empty only because some are assigned topics that this client may not describe.
 	MembersHidden bool `json:"membersHidden,omitempty"`
+}
+
+// CaughtUp reports whether it is certain that the group has no record left to read.
+func (g *Group) CaughtUp() bool {
+	return g.LagError == "" && !slices.ContainsFunc(g.Partitions, func(p GroupPartition) bool { return p.Unread() > 0 })
 }
 
 // HasMembers reports whether the group has members, even if they are hidden.
@@ -148,6 +155,20 @@ type GroupPartition struct {
 	Members int `json:"members,omitempty"`
 	// CommitAgeMs is the time since the last commit. Only ReadCommitAges sets it.
 	CommitAgeMs *int64 `json:"commitAgeMs,omitempty"`
+	// BehindError says why BehindMs is unknown although Lag is known.
+	BehindError string `json:"behindError,omitempty"`
+	// NoRecords is set if Lag counts only transaction markers, aborted records and gaps. BehindMs is 0 then.
+	NoRecords bool `json:"noRecords,omitempty"`
+
+	ageWithheld bool // asking again would not remove BehindError
+}
+
+// Unread returns Lag, or 0 if there is no record among these offsets.
+func (p *GroupPartition) Unread() int64 {
+	if p.NoRecords {
+		return 0
+	}
+	return p.Lag
 }
 
 // Next returns the offset of the next record that the group is to read.
@@ -194,15 +215,33 @@ func (s *LagSum) Lag() int64 {
 // Groups returns the named groups, or all if no names are given, with their lag as of now, sorted by name. A group that does not exist has the
 // state Dead. If some nodes do not respond, the groups of the others are returned with an error.
 func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]Group, error) {
-	var partial error
+	groups, details, err := c.readGroups(ctx, names)
+	c.measureAges(ctx, now, groups, details) // last, because it may use up the time
+	for i := range groups {
+		groups[i].sum()
+	}
+	return groups, err
+}
+
+// GroupsWithoutAges is Groups without the age of the unread records.
+func (c *Client) GroupsWithoutAges(ctx context.Context, names ...string) ([]Group, error) {
+	groups, _, err := c.readGroups(ctx, names)
+	for i := range groups {
+		groups[i].sum()
+	}
+	return groups, err
+}
+
+// readGroups returns groups with the lag of their partitions in records, and their topics.
+func (c *Client) readGroups(ctx context.Context, names []string) (_ []Group, details kadm.TopicDetails, partial error) {
 	if len(names) == 0 {
 		if names, partial = c.GroupNames(ctx); len(names) == 0 {
-			return []Group{}, partial
+			return []Group{}, nil, partial
 		}
 	}
 	groups, err := c.describeGroups(ctx, names)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	c.readOffsets(ctx, groups)
 	topics := map[string]bool{}
@@ -212,16 +251,14 @@ func (c *Client) Groups(ctx context.Context, now time.Time, names ...string) ([]
 		}
 	}
 	if len(topics) > 0 {
-		if err := c.measureLag(ctx, now, groups, slices.Sorted(maps.Keys(topics))); err != nil {
-			return nil, err
+		details, err = c.measureLag(ctx, groups, slices.Sorted(maps.Keys(topics)))
+		if err != nil {
+			return nil, nil, err
 		}
 		c.correctShareLag(ctx, groups)
 	}
 	c.findHiddenOffsets(ctx, groups)
-	for i := range groups {
-		groups[i].sum()
-	}
-	return groups, partial
+	return groups, details, partial
 }
 
 // readOffsets sets the partitions of groups, with their committed offsets or start offsets.
@@ -238,6 +275,9 @@ func (c *Client) readOffsets(ctx context.Context, groups []Group) {
 	for i := range groups {
 		g := &groups[i]
 		offsets, err := fetched[g.Name].Fetched, fetched[g.Name].Err
+		if _, answered := fetched[g.Name]; !answered {
+			err = errNotInResponse
+		}
 		if s := shared[g.Name]; g.Type == ShareGroup {
 			offsets, err, g.hidden = s.starts, s.err, !s.complete
 		}
@@ -273,7 +313,14 @@ func (c *Client) CountGroupsOf(ctx context.Context, topic string, limit int) (n 
 
 // findHiddenOffsets marks the groups that may have offsets in topics that this client may not describe. OffsetFetch leaves them out.
 func (c *Client) findHiddenOffsets(ctx context.Context, groups []Group) {
-	v, _ := c.Visibility(ctx)
+	answer, err := c.askAny(ctx, chronikapi.NewVisibilityRequest)
+	if ReadFailed(err) {
+		for i := range groups {
+			groups[i].LagError = "cannot tell whether this user may describe all its topics: " + Cause(err)
+		}
+		return
+	}
+	v, _ := visibilityIn(answer, err) // other brokers do not say what they hide
 	req, byName := kmsg.NewPtrOffsetFetchRequest(), map[string]*Group{}
 	for i := range groups {
 		switch g := &groups[i]; {
@@ -381,7 +428,8 @@ func (g *Group) Topics() []string {
 
 // sum sets the totals of the group.
 func (g *Group) sum() {
-	if g.LagError = g.Error; g.hidden {
+	g.LagError = cmp.Or(g.Error, g.LagError)
+	if g.hidden {
 		g.LagError = "it may read topics that this user may not describe"
 	}
 	var sum LagSum
@@ -389,6 +437,9 @@ func (g *Group) sum() {
 		p := &g.Partitions[i]
 		if sum.Add(p); p.LagUnknown() && g.LagError == "" {
 			g.LagError = fmt.Sprintf("%s-%d: %s", p.Topic, p.Partition, p.Error)
+		}
+		if p.BehindError != "" && g.BehindError == "" {
+			g.BehindError = p.behindErrorText()
 		}
 		if g.BehindMs >= 0 && p.Lag > 0 {
 			if g.BehindMs = max(g.BehindMs, p.BehindMs); p.BehindMs < 0 {
@@ -404,21 +455,32 @@ func (g *Group) sum() {
 
 // RequireGroup returns a group that exists. Otherwise the error suggests the most similar name.
 func (c *Client) RequireGroup(ctx context.Context, now time.Time, name string) (*Group, error) {
-	if name == "" {
-		return nil, cli.Usagef("the group name must not be empty")
-	}
-	found, err := c.Groups(ctx, now, name)
+	found, err := c.RequireGroups(ctx, now, name)
 	if err != nil {
 		return nil, err
 	}
-	g := &found[0]
-	if g.Error != "" && g.State == "Unknown" {
-		return nil, g.Err()
+	return &found[0], nil
+}
+
+// RequireGroups is RequireGroup for at least one name. The groups are sorted by name.
+func (c *Client) RequireGroups(ctx context.Context, now time.Time, names ...string) ([]Group, error) {
+	if slices.Contains(names, "") {
+		return nil, cli.Usagef("the group name must not be empty")
 	}
-	if g.State == "Dead" && len(g.Partitions) == 0 {
-		return nil, c.UnknownGroup(ctx, name)
+	found, err := c.Groups(ctx, now, names...)
+	if err != nil {
+		return nil, err
 	}
-	return g, nil
+	for i := range found {
+		g := &found[i]
+		if g.Error != "" && g.State == "Unknown" {
+			return nil, g.Err()
+		}
+		if g.State == "Dead" && len(g.Partitions) == 0 {
+			return nil, c.UnknownGroup(ctx, g.Name)
+		}
+	}
+	return found, nil
 }
 
 // UnknownGroup returns the error for a group that does not exist, and suggests the most similar name.

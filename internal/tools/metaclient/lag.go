@@ -5,19 +5,14 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
 )
-
-// timeReaders is the number of concurrent requests for the times of records.
-const timeReaders = 16
 
 // Consumers commit every few seconds, so the rates of groups are measured over a longer time.
 const (
@@ -40,54 +35,67 @@ func CaughtUpIn(lag, behindMs int64, read, written float64) time.Duration {
 	return time.Duration(min(float64(lag)/(read-written)*float64(time.Second), math.MaxInt64/2))
 }
 
-// ReadCommitAges sets CommitAgeMs of the partitions for which the coordinator reports it. Kafka and earlier releases do not.
-func (c *Client) ReadCommitAges(ctx context.Context, g *Group) {
-	if g.Type == ShareGroup {
+// ReadCommitAges sets CommitAgeMs of the partitions for which the coordinators report it. Kafka and
+// earlier releases do not.
+func (c *Client) ReadCommitAges(ctx context.Context, groups []Group) {
+	req, byName := kmsg.NewPtrOffsetFetchRequest(), map[string]*Group{}
+	for i := range groups {
+		if g := &groups[i]; g.Type != ShareGroup {
+			asked := kmsg.NewOffsetFetchRequestGroup()
+			asked.Group = g.Name
+			chronikapi.SetCommitAge(&asked.UnknownTags, 0)
+			req.Groups = append(req.Groups, asked)
+			byName[g.Name] = g
+		}
+	}
+	if len(req.Groups) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
-	req, asked := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
-	asked.Group = g.Name
-	chronikapi.SetCommitAge(&asked.UnknownTags, 0)
-	req.Groups = append(req.Groups, asked)
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil || len(resp.Groups) != 1 {
-		return
+	for _, shard := range c.kafka.RequestSharded(ctx, req) {
+		resp, ok := shard.Resp.(*kmsg.OffsetFetchResponse)
+		if !ok || shard.Err != nil {
+			continue
+		}
+		for _, answer := range resp.Groups {
+			if g := byName[answer.Group]; g != nil {
+				g.setCommitAges(answer.Topics)
+			}
+		}
 	}
-	ages := map[string]map[int32]*int64{}
-	for _, t := range resp.Groups[0].Topics {
-		ages[t.Topic] = map[int32]*int64{}
+}
+
+func (g *Group) setCommitAges(topics []kmsg.OffsetFetchResponseGroupTopic) {
+	ages := map[topicPartition]*int64{}
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			if ms, ok := chronikapi.CommitAge(&p.UnknownTags); ok {
-				ages[t.Topic][p.Partition] = &ms
+				ages[topicPartition{t.Topic, p.Partition}] = &ms
 			}
 		}
 	}
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
-		p.CommitAgeMs = ages[p.Topic][p.Partition]
+		p.CommitAgeMs = ages[topicPartition{p.Topic, p.Partition}]
 	}
 }
 
-// measureLag sets the offsets and the lag of the groups' partitions.
-func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, topics []string) error {
+// measureLag sets the offsets and the lag in records of the groups' partitions. It returns their topics.
+func (c *Client) measureLag(ctx context.Context, groups []Group, topics []string) (kadm.TopicDetails, error) {
 	details, denied, err := c.describableTopics(ctx, topics)
 	if err != nil {
-		return Explain("look up topics", err)
+		return nil, Explain("look up topics", err)
 	}
 	topics = slices.DeleteFunc(topics, func(t string) bool { return denied[t] })
 	starts, err := c.listSome(ctx, c.admin.ListStartOffsets, topics)
 	if err != nil {
-		return Explain("read start offsets", err)
+		return nil, Explain("read start offsets", err)
 	}
 	ends, err := c.listSome(ctx, c.admin.ListEndOffsets, topics)
 	if err != nil {
-		return Explain("read end offsets", err)
+		return nil, Explain("read end offsets", err)
 	}
-	var readers sync.WaitGroup
-	defer readers.Wait()
-	slots := make(chan struct{}, timeReaders)
 	for i := range groups {
 		groups[i].complete(details)
 		for k := range groups[i].Partitions {
@@ -98,19 +106,9 @@ func (c *Client) measureLag(ctx context.Context, now time.Time, groups []Group, 
 			case p.Error == "": // else its committed offset is unknown
 				p.measure(starts, ends)
 			}
-			if p.Lag <= 0 {
-				continue
-			}
-			slots <- struct{}{}
-			readers.Go(func() {
-				defer func() { <-slots }()
-				if at, err := c.recordTime(ctx, details[p.Topic], p.Partition, p.Next()); err == nil { // else it stays unknown
-					p.BehindMs = max(0, now.Sub(at).Milliseconds())
-				}
-			})
 		}
 	}
-	return nil
+	return details, nil
 }
 
 // describableTopics returns the details of topics, and those that this client may not describe. Members may have been assigned such topics.
@@ -169,31 +167,4 @@ func (c *Client) listSome(ctx context.Context, list func(context.Context, ...str
 		return listed, nil
 	}
 	return nil, err
-}
-
-var errNoRecord = errors.New("no record")
-
-// recordTime returns the time of the first record at or after an offset.
-func (c *Client) recordTime(ctx context.Context, t kadm.TopicDetail, partition int32, offset int64) (time.Time, error) {
-	const batches = 4 // compaction may leave batches without records
-	for range batches {
-		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes = 1
-		part, err := c.fetchPartition(ctx, req, t, partition, offset)
-		if err != nil {
-			return time.Time{}, err
-		}
-		read, last := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: t.Topic, Partition: partition, KeepControlRecords: true},
-			part, kgo.DefaultDecompressor(), nil)
-		switch {
-		case read.Err != nil:
-			return time.Time{}, read.Err
-		case len(read.Records) > 0:
-			return read.Records[0].Timestamp, nil
-		case len(part.RecordBatches) == 0:
-			return time.Time{}, errNoRecord
-		}
-		offset = max(offset, last) + 1
-	}
-	return time.Time{}, errNoRecord
 }

@@ -2,6 +2,7 @@ package metaclient
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -49,6 +50,8 @@ func (c *Client) FetchBatches(ctx context.Context, t kadm.TopicDetail, partition
 	}
 	return part, kerr.ErrorForCode(part.ErrorCode)
 }
+
+var errNoRecord = errors.New("the broker sent no records")
 
 // earliestLocal asks ListOffsets for the first offset on the leader's disk.
 const earliestLocal = -4

@@ -70,3 +70,10 @@ func Temporary(err error) bool { return kerr.IsRetriable(err) && !Missing(err) }
 func Missing(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.InconsistentTopicID)
 }
+
+// ReadFailed reports whether a read ran out of time, got no answer or was denied. It is false if the
+// cluster does not have what was requested.
+func ReadFailed(err error) bool {
+	code := Code(err)
+	return !Unsupported(err) && (code == cli.ExitUnreachable || code == cli.ExitDenied)
+}

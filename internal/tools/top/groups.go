@@ -99,7 +99,7 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 			bytes, records := logSize(topics[p.Topic], p.Partition)
 			kept = retentionAge(limit, f.written, bytes, records)
 		}
-		f.atRisk, f.lossIn = losses(p.Lag, time.Duration(p.BehindMs)*time.Millisecond, f.read, kept)
+		f.atRisk, f.lossIn = losses(p.Unread(), time.Duration(p.BehindMs)*time.Millisecond, f.read, kept)
 		r.atRisk += f.atRisk
 		if f.lossIn >= 0 && (r.lossIn < 0 || f.lossIn < r.lossIn) {
 			r.lossIn = f.lossIn
@@ -112,10 +112,10 @@ func (r *GroupRate) predict(old *metaclient.Group, since time.Duration, retentio
 	if r.LagError != "" {
 		r.left = -1
 	}
-	if r.Lag > 0 && !r.HasMembers() && r.read <= 0 { // nobody reads, however new the records are
+	if r.Lag > 0 && !r.CaughtUp() && !r.HasMembers() && r.read <= 0 { // nobody reads, however new the records are
 		r.left = -1
 		for i := range r.forecasts {
-			if r.Group.Partitions[i].Lag > 0 {
+			if r.Group.Partitions[i].Unread() > 0 {
 				r.forecasts[i].left = -1
 			}
 		}

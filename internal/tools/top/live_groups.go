@@ -11,12 +11,12 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
-// Groups and transactions are expensive to read: their lag in time takes a request per partition, and transactions that no coordinator knows
+// Groups and transactions are expensive to read: their lag in time makes brokers read records, and transactions that no coordinator knows
 // can only be found in the partitions. They are therefore read less often, and for at most a tenth of the time.
 const (
 	groupInterval       = 5 * time.Second
 	transactionInterval = 15 * time.Second
-	lagRest             = 3 * time.Millisecond // pause for each request for a lag in time
+	lagRest             = 3 * time.Millisecond // pause for each lag in time
 	longOpen            = time.Minute          // transactions that are shown
 )
 
@@ -33,9 +33,12 @@ func (l *live) groups(ctx context.Context) {
 			topics = append(topics, groups[i].Topics()...)
 		}
 		slices.Sort(topics)
-		g.Retention, _ = l.client.Retentions(ctx, slices.Compact(topics)) // without it there is no forecast of losses
+		var unread error
+		g.Retention, unread = l.client.Retentions(ctx, slices.Compact(topics)) // without it there is no forecast of losses
+		failed, _ := metaclient.UnknownAges(groups)                            // the ages that this user may not read are dashes
 		v, _ := l.client.Visibility(ctx)
-		return &Gauges{Groups: g, Incomplete: incomplete(cmp.Or(err, metaclient.UnknownLag(groups)), v.GroupsFiltered, "groups")}, nil
+		err = cmp.Or(err, metaclient.UnknownLag(groups), failed, unread)
+		return &Gauges{Groups: g, Incomplete: incomplete(err, v.GroupsFiltered, "groups")}, nil
 	})
 }
 
@@ -93,7 +96,7 @@ func (l *live) sample(ctx context.Context, interval time.Duration, part string, 
 	}
 }
 
-// restForLag returns the pause after a sample of groups, which took a request for each partition in which a group lags.
+// restForLag returns the pause after a sample of groups, which may have read a batch for each partition in which a group lags.
 func restForLag(g *Gauges) time.Duration {
 	if g == nil || g.Groups == nil {
 		return 0

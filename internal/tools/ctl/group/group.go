@@ -33,7 +33,8 @@ func groupListCommand(app *cli.App) *cobra.Command {
 
 TYPE is classic, consumer (KIP-848) or share (KIP-932).
 LAG is the number of records that a group has not read, and BEHIND the age of the oldest of them.
-If a partition is offline or hidden from this user, LAG is a lower bound (500+) or unknown (-), and the exit code is 5.`,
+If a partition is offline or hidden from this user, LAG is a lower bound (500+) or unknown (-), and the exit code is 5.
+It is also 5 if BEHIND could not be read. BEHIND needs the permission to read the topic: without it, there is only a note.`,
 		Example:           "  chronikctl group list\n  chronikctl group list 'billing*' -o json\n  chronikctl group list --type consumer,share",
 		ValidArgsFunction: command.CompleteGroups(app),
 		RunE: func(cmd *cobra.Command, patterns []string) error {
@@ -91,13 +92,13 @@ func listGroups(ctx context.Context, app *cli.App, c *metaclient.Client, out *cl
 		return err
 	}
 	command.NoteFiltered(ctx, app, c, command.Groups)
-	return incomplete(groups, partial)
+	return incomplete(app, groups, partial)
 }
 
 // incomplete returns the error of a command that has printed groups, or nil if they are complete.
 // partial says why some groups may be missing.
-func incomplete(groups []metaclient.Group, partial error) error {
-	err := command.Partly(cmp.Or(partial, metaclient.UnknownLag(groups)))
+func incomplete(app *cli.App, groups []metaclient.Group, partial error) error {
+	err := command.Partly(cmp.Or(partial, unknownParts(app, groups)))
 	coordinatorFailed := partial != nil || slices.ContainsFunc(groups, func(g metaclient.Group) bool {
 		return cli.ExitCode(g.Err()) == cli.ExitUnreachable
 	})
@@ -106,6 +107,16 @@ func incomplete(groups []metaclient.Group, partial error) error {
 		e.Next = "chronikctl status   (shows why a coordinator is not available)"
 	}
 	return err
+}
+
+// unknownParts returns an error if a lag or an age could not be read. For an age that this user can
+// never learn it prints a note, so that the permission to describe stays enough to monitor the lag.
+func unknownParts(app *cli.App, groups []metaclient.Group) error {
+	failed, withheld := metaclient.UnknownAges(groups)
+	if withheld != nil {
+		app.Hintf("note: %s", cli.Printable(withheld.Error()))
+	}
+	return cmp.Or(metaclient.UnknownLag(groups), failed)
 }
 
 // groupState returns the state of a group with its severity.
@@ -145,7 +156,7 @@ func groupListView(groups []metaclient.Group, human bool) cli.View {
 			members = "-"
 		}
 		grid.Add(g.Name, groupState(g), members, len(g.Topics()), command.AtLeast(command.CountOrDash(g.Lag), human && g.LagError != ""), command.BehindCell(g.BehindMs),
-			command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), g.LagError, command.OrDash(string(g.Type)))
+			command.LeaderOf(g.Coordinator), command.OrDash(g.Protocol), cmp.Or(g.LagError, g.BehindError), command.OrDash(string(g.Type)))
 		v.Names = append(v.Names, "group/"+g.Name)
 	}
 	return v
@@ -178,19 +189,15 @@ Consumer and share groups also show their epochs and members. TARGET is what a m
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteGroups(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return command.WithCluster(cmd.Context(), app, func(ctx context.Context, c *metaclient.Client) error {
-				groups := []metaclient.Group{}
-				for _, n := range groupNames(args) {
-					g, err := c.RequireGroup(ctx, app.Now(), n)
-					if err != nil {
-						return err
-					}
-					c.ReadCommitAges(ctx, g)
-					groups = append(groups, *g)
+				groups, err := c.RequireGroups(ctx, app.Now(), groupNames(args)...)
+				if err != nil {
+					return err
 				}
+				c.ReadCommitAges(ctx, groups)
 				if err := app.Print(&out, groupDescribeView(groups, app.Now(), out.Format == cli.Wide)); err != nil {
 					return err
 				}
-				return incomplete(groups, nil)
+				return incomplete(app, groups, nil)
 			})
 		},
 	}
@@ -229,7 +236,11 @@ func groupDescribeView(groups []metaclient.Group, now time.Time, wide bool) cli.
 func writeGroup(w io.Writer, st cli.Style, g *metaclient.Group, causes []lagCause, wide bool) error {
 	state := groupState(g)
 	facts := []string{g.MembersText(), lagText(g)}
-	if g.Lag > 0 && g.LagError == "" {
+	switch {
+	case g.Lag <= 0 || g.LagError != "":
+	case g.BehindError != "":
+		facts = append(facts, "age unknown")
+	default:
 		facts = append(facts, command.Behind(g.BehindMs)+" behind")
 	}
 	if g.Coordinator >= 0 {
@@ -306,6 +317,8 @@ func partitionNote(g *metaclient.Group, p *metaclient.GroupPartition) cli.Cell {
 		return cli.Cell{Text: p.Error, Level: cli.LevelBad}
 	case p.DeletedUnread > 0:
 		return cli.Cell{Text: cli.Plural(p.DeletedUnread, "record") + " deleted before the group read them", Level: cli.LevelWarn}
+	case p.NoRecords:
+		return cli.Cell{Text: "only markers, aborted records or gaps are left"}
 	case p.Committed < 0 && g.Type == metaclient.ShareGroup:
 		return cli.Cell{Text: "no start offset yet"}
 	case p.Committed < 0 && p.Lag > 0:
@@ -314,6 +327,8 @@ func partitionNote(g *metaclient.Group, p *metaclient.GroupPartition) cli.Cell {
 		return cli.Cell{Text: "committed beyond the end", Level: cli.LevelWarn}
 	case stalled(p) && g.HasMembers():
 		return cli.Cell{Text: "no commit for " + command.Behind(*p.CommitAgeMs), Level: cli.LevelWarn}
+	case p.BehindError != "":
+		return cli.Cell{Text: "age unknown: " + p.BehindError, Level: cli.LevelWarn}
 	}
 	return cli.Cell{}
 }

@@ -31,14 +31,14 @@ func stalled(p *metaclient.GroupPartition) bool {
 
 // lagCauses returns what is known about why a group lags, and nothing if no lag was found.
 func lagCauses(g *metaclient.Group, now time.Time) (causes []lagCause) {
-	if g.Lag <= 0 {
+	if g.Lag <= 0 || g.CaughtUp() {
 		return nil
 	}
 	add := func(code, format string, args ...any) {
 		causes = append(causes, lagCause{code, fmt.Sprintf(format, args...)})
 	}
 	lagging := func(matches func(*metaclient.GroupPartition) bool) []metaclient.GroupPartition {
-		return slices.DeleteFunc(slices.Clone(g.Partitions), func(p metaclient.GroupPartition) bool { return p.Lag <= 0 || !matches(&p) })
+		return slices.DeleteFunc(slices.Clone(g.Partitions), func(p metaclient.GroupPartition) bool { return p.Unread() <= 0 || !matches(&p) })
 	}
 	switch g.State {
 	case "Empty":
@@ -97,7 +97,7 @@ func hotPartition(g *metaclient.Group) string {
 			partitions, records = partitions+1, records+p.End-p.Start
 		}
 	}
-	if g.LagError != "" || partitions < 2 || records <= 0 || hot.Lag < hotRecords || hot.Lag*100 < g.Lag*hotPercent {
+	if g.LagError != "" || partitions < 2 || records <= 0 || hot.Unread() < hotRecords || hot.Lag*100 < g.Lag*hotPercent {
 		return ""
 	}
 	return fmt.Sprintf("%s-%d has %d %% of the lag, and %d %% of the records in the %d partitions of its topic", hot.Topic, hot.Partition, hot.Lag*100/g.Lag,

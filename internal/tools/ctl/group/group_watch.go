@@ -40,7 +40,7 @@ func groupWatchCommand(app *cli.App) *cobra.Command {
 	}
 	o.out.Register(cmd)
 	cmd.Flags().DurationVar(&o.watch.Interval, "interval", 2*time.Second, "how often to refresh")
-	cmd.Flags().BoolVar(&o.until, "exit-when-caught-up", false, "end when the lag is 0")
+	cmd.Flags().BoolVar(&o.until, "exit-when-caught-up", false, "end when no record is left to read")
 	return cmd
 }
 
@@ -58,6 +58,7 @@ type groupSample struct {
 	CaughtUp    string `json:"caughtUp,omitempty"`
 	at          time.Time
 	read, ended int64
+	unread      int64 // the lag of the partitions that have records left
 	lag         metaclient.LagSum
 }
 
@@ -96,7 +97,7 @@ func watchGroup(ctx context.Context, app *cli.App, c *metaclient.Client, o *grou
 		if g.Lag != 0 && g.HasHiddenOffsets() { // waiting would not end
 			return false, &cli.Error{Code: cli.ExitDenied, What: "cannot tell when group " + name + " has caught up: " + g.LagError}
 		}
-		return g.Lag == 0, nil
+		return g.CaughtUp(), nil
 	})
 }
 
@@ -110,7 +111,12 @@ func sampleTopics(g *metaclient.Group, kept map[string][]groupSample, now time.T
 		}
 		s := &samples[len(samples)-1]
 		s.lag.Add(p)
-		s.BehindMs = max(s.BehindMs, p.BehindMs)
+		if p.Lag > 0 && p.BehindMs < 0 {
+			s.BehindMs = -1
+		} else if s.BehindMs >= 0 {
+			s.BehindMs = max(s.BehindMs, p.BehindMs)
+		}
+		s.unread += max(0, p.Unread())
 		s.read, s.ended = s.read+max(0, p.Progress()), s.ended+max(0, p.End)
 	}
 	for i := range samples {
@@ -144,14 +150,14 @@ func (s *groupSample) predict(old *groupSample, members bool) {
 	if old != nil {
 		since = s.at.Sub(old.at)
 		s.ReadRate, s.WriteRate = float64(s.read-old.read)/since.Seconds(), float64(s.ended-old.ended)/since.Seconds()
-		if gain := s.ReadRate - s.WriteRate; s.Lag == 0 {
+		if gain := s.ReadRate - s.WriteRate; s.unread == 0 {
 			s.LeftMs = 0
 		} else if gain > 0 {
 			s.LeftMs = int64(float64(s.Lag) / gain * 1000)
 		}
 	}
 	switch left := metaclient.CaughtUpIn(s.Lag, s.BehindMs, s.ReadRate, s.WriteRate); {
-	case left == 0 && (s.Lag == 0 || members || s.ReadRate > 0):
+	case left == 0 && (s.unread == 0 || members || s.ReadRate > 0):
 		s.CaughtUp = "now"
 	case left > 0:
 		s.CaughtUp = "later"

@@ -35,3 +35,11 @@ func TestForecast(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownAgeIsNotCaughtUp(t *testing.T) {
+	g := &metaclient.Group{Members: make([]metaclient.GroupMember, 1), Partitions: []metaclient.GroupPartition{
+		{Topic: "orders", End: 900, Lag: 900, BehindMs: -1}, {Topic: "orders", Partition: 1}}}
+	if s := sampleTopics(g, map[string][]groupSample{}, time.Now())[0]; s.BehindMs != -1 || s.CaughtUp != "" {
+		t.Errorf("%+v", s)
+	}
+}

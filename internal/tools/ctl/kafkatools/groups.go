@@ -23,7 +23,7 @@ func groups(ctx context.Context, c *call) error {
 			}
 			return metaclient.Explain("list groups", err)
 		}
-		found, err := client.Groups(ctx, c.Now(), names...)
+		found, err := client.GroupsWithoutAges(ctx, names...)
 		for _, g := range found {
 			switch {
 			case g.Error != "":
