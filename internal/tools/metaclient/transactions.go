@@ -1,6 +1,7 @@
 package metaclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -234,22 +235,28 @@ func (c *Client) endTransaction(ctx context.Context, via *kgo.Client, verb strin
 }
 
 // readTransactions finds transactions that make consumers wait for a long time.
-func (c *Client) readTransactions(ctx context.Context, f *health.Facts) {
+func (c *Client) readTransactions(ctx context.Context, f *health.Facts) error {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
-	ids := c.longTransactions(ctx)
+	ids, unread := c.longTransactions(ctx)
 	if len(ids) == 0 {
-		return
+		return unread
 	}
-	described := make(chan []Transaction, 1)
+	type result struct {
+		readable []Transaction
+		err      error
+	}
+	described := make(chan result, 1)
 	go func() { // the client library waits for a silent coordinator longer than ctx
-		all, _ := c.Transactions(ctx, time.Now(), ids...) // those that were readable
-		described <- all
+		readable, err := c.Transactions(ctx, time.Now(), ids...)
+		described <- result{readable, err}
 	}()
 	var found []Transaction
 	select {
-	case found = <-described:
+	case r := <-described:
+		found, unread = r.readable, cmp.Or(unread, r.err)
 	case <-ctx.Done():
+		return ctx.Err()
 	}
 	for i := range found {
 		t := &found[i]
@@ -262,31 +269,38 @@ func (c *Client) readTransactions(ctx context.Context, f *health.Facts) {
 		}
 		f.Transactions = append(f.Transactions, o)
 	}
+	return unread
 }
 
 // longTransactions returns the ids of transactions that have been open for a long time, from all nodes that respond within half of
 // NodeProbeTimeout: the other half is reserved for reading their details. Nodes of earlier versions do not filter by duration.
-func (c *Client) longTransactions(ctx context.Context) []string {
+func (c *Client) longTransactions(ctx context.Context) (all []string, unread error) {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout/2)
 	defer cancel()
 	brokers := c.nodes.all(c)
-	answers := make(chan []string)
+	type answer struct {
+		ids []string
+		err error
+	}
+	answers := make(chan answer)
 	for _, b := range brokers {
 		go func() {
 			req := kmsg.NewPtrListTransactionsRequest()
 			req.StateFilters, req.DurationFilterMillis = openStates, health.LongTransaction.Milliseconds()
 			var ids []string
-			if resp, err := b.Request(ctx, req); err == nil {
+			resp, err := b.Request(ctx, req)
+			if err == nil {
+				err = kerr.ErrorForCode(resp.(*kmsg.ListTransactionsResponse).ErrorCode)
 				for _, t := range resp.(*kmsg.ListTransactionsResponse).TransactionStates {
 					ids = append(ids, t.TransactionalID)
 				}
 			}
-			answers <- ids
+			answers <- answer{ids, err}
 		}()
 	}
-	var all []string
 	for range brokers {
-		all = append(all, <-answers...)
+		a := <-answers
+		all, unread = append(all, a.ids...), cmp.Or(unread, a.err)
 	}
-	return all
+	return all, unread
 }
