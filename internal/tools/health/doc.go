@@ -18,7 +18,7 @@
 // The texts of findings are in partition.go, damage.go, node.go, disk.go, certificate.go, clock.go, quorum.go, transaction.go, operation.go, behind.go,
 // upgrade.go, redundancy.go, copies.go, trouble.go (nodes that half work) and link.go (connections between nodes), one subject each.
 // damage_holders.go says who else has damaged offsets.
-// verdicts.go reports replicas that differ, and what is not checked yet.
+// verdicts.go reports replicas that differ, and what is not checked yet. unread.go reports reads that have failed.
 // racks.go decides which racks may fail, rack_findings.go judges placements and plans by racks, and heal.go describes healing.
 // mirror.go and mirror_text.go describe mirrors, and mirror_findings.go and mirror_access.go judge them. store.go describes the object store, and
 // store_findings.go judges it.

@@ -25,6 +25,8 @@ type Facts struct {
 	MinISR     map[string]int         // min.insync.replicas by topic; nil if it is not readable
 	// Gap is set if Partitions may be incomplete.
 	Gap *Gap
+	// Unread has the cause of each read that failed, by what is missing, in the plural.
+	Unread map[string]string
 	// Witnesses are answers of nodes from after the tool has given up on the unreachable ones.
 	Witnesses []*chronikapi.NodeInfoResponse
 	// Later are answers of nodes from when they have had time to reconnect. They are read only if SuspectsLinks.

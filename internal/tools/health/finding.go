@@ -58,7 +58,7 @@ const (
 	ReplicaBehind            Code = "replica-behind"  // it is connected and does not catch up
 	ReplicasDiffer           Code = "replicas-differ" // they have different committed records
 
-	NotChecked Code = "not-checked" // what was found before a restart or an election is being looked for again
+	NotChecked Code = "not-checked" // what was found before a restart or an election is being looked for again, or a read has failed
 
 	MinISRNeedsAll Code = "min-isr-needs-all" // acks=all fails as soon as one replica is away
 	SingleReplica  Code = "single-replica"
@@ -142,6 +142,8 @@ type Finding struct {
 	Missing int `json:"-"`
 	// Unconfirmed is set if the cluster may be fine or recover by itself, so that nothing must be given up (NoQuorum, PartitionOffline).
 	Unconfirmed bool `json:"-"`
+	// Unread is set if a read of this client has failed (NotChecked).
+	Unread bool `json:"-"`
 	// Strict are the topics whose min.insync.replicas needs all replicas (PartitionUnderMinISR, MinISRNeedsAll).
 	Strict []StrictTopic `json:"-"`
 }

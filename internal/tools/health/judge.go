@@ -47,6 +47,7 @@ func Judge(f *Facts) *Status {
 	s.judgeUnlisted(f)
 	s.judgeUpgrade(f)
 	s.judgeView(f)
+	s.judgeUnread(f)
 	s.discountStalled()
 	for _, id := range f.ids() {
 		s.Nodes = append(s.Nodes, *f.Nodes[id])

@@ -76,7 +76,7 @@ func (s *Status) judgeUnchecked(f *Facts) {
 func (s *Status) spareChecked(c *StopCheck) {
 	for _, f := range s.Findings {
 		switch {
-		case f.Code == NotChecked && !f.Store && f.Nodes[0] != c.Node:
+		case f.Code == NotChecked && !f.Store && len(f.Nodes) > 0 && f.Nodes[0] != c.Node:
 			c.add(false, "%s", f.Text)
 		case f.Code == ReplicasDiffer && slices.Contains(f.Nodes, c.Node):
 			c.add(true, "%s", f.Text)

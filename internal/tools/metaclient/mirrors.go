@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,15 +30,19 @@ func (c *Client) Mirrors(ctx context.Context, req chronikapi.DescribeMirrorsRequ
 	return health.NewMirrors(r.Mirrors), refusal(r.ErrorCode, r.ErrorMessage)
 }
 
-// knownMirrors returns none if the cluster does not report them in time, or not to this user.
-func (c *Client) knownMirrors(ctx context.Context) []health.Mirror {
+// knownMirrors returns the mirrors for a status. It waits for at most NodeProbeTimeout.
+func (c *Client) knownMirrors(ctx context.Context) ([]health.Mirror, error) {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeMirrorsRequest{} })
-	if resp, ok := answer.(*chronikapi.DescribeMirrorsResponse); err == nil && ok && resp.ErrorCode == 0 && len(resp.Mirrors) > 0 {
-		return health.NewMirrors(resp.Mirrors)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	resp := answer.(*chronikapi.DescribeMirrorsResponse)
+	if resp.ErrorCode != 0 || len(resp.Mirrors) == 0 {
+		return nil, kerr.ErrorForCode(resp.ErrorCode)
+	}
+	return health.NewMirrors(resp.Mirrors), nil
 }
 
 // ReadOnlyTopics returns those of some topics that a mirror keeps read-only, by name. It asks the controller only if their leader epochs

@@ -98,7 +98,7 @@ func getImage(ctx context.Context, from kmsg.Requestor, offset int64) (*BaseImag
 
 // compareHashes asks all nodes that responded for the hash of the last entry that all of them have applied. Equal hashes mean that the
 // history up to there is equal. Images at equal offsets are compared as well.
-func (c *Client) compareHashes(ctx context.Context, f *health.Facts) {
+func (c *Client) compareHashes(ctx context.Context, f *health.Facts) error {
 	at := chronikapi.None
 	for _, n := range f.Nodes {
 		if n.Info != nil && n.State == health.Up && (at < 0 || n.Info.Applied-1 < at) {
@@ -106,20 +106,26 @@ func (c *Client) compareHashes(ctx context.Context, f *health.Facts) {
 		}
 	}
 	if at < 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
+	failed := make(chan error, len(f.Nodes))
 	for _, n := range f.Nodes {
 		if n.Info == nil || n.State != health.Up {
 			continue
 		}
 		wg.Go(func() {
-			if info, err := c.NodeInfo(ctx, n.ID, at); err == nil && info.EntryOffset == at {
+			info, err := c.NodeInfo(ctx, n.ID, at)
+			if err != nil {
+				failed <- err
+			} else if info.EntryOffset == at {
 				n.HashOffset, n.EntryHash = at, hex.EncodeToString(info.EntryHash[:])
 			}
 		})
 	}
 	wg.Wait()
+	close(failed)
+	return <-failed // nil if there is none
 }

@@ -190,16 +190,20 @@ func refusal(code int16, message string) error {
 }
 
 // readOperations adds the operations and the administrative states of the nodes.
-func (c *Client) readOperations(ctx context.Context, f *health.Facts) {
+func (c *Client) readOperations(ctx context.Context, f *health.Facts) error {
 	answer, err := c.askAny(ctx, func() kmsg.Request { return &chronikapi.DescribeOperationsRequest{} })
-	resp, ok := answer.(*chronikapi.DescribeOperationsResponse)
-	if err != nil || !ok || resp.ErrorCode != 0 {
-		return
+	if err != nil {
+		return err
+	}
+	resp := answer.(*chronikapi.DescribeOperationsResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
 	}
 	for i := range resp.Operations {
 		f.Operations = append(f.Operations, health.NewOperation(&resp.Operations[i], resp.NowMs))
 	}
 	f.Apart, f.Healing = resp.Nodes, resp.Healing
+	return nil
 }
 
 // readReassignments returns the replicas that reassignments are adding, by topic and partition.

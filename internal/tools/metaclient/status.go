@@ -47,10 +47,11 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 	wg.Add(5)
 	var adding map[string]map[int32][]int32
 	var denied bool
+	var unread failedReads
 	go func() { defer wg.Done(); denied = c.probeNodes(ctx, f) }()
-	go func() { defer wg.Done(); c.readController(ctx, f) }()
+	go func() { defer wg.Done(); c.readController(ctx, f, &unread) }()
 	go func() { defer wg.Done(); f.MinISR = c.readMinISR(ctx, f) }()
-	go func() { defer wg.Done(); c.readTransactions(ctx, f) }()
+	go func() { defer wg.Done(); unread.add("open transactions", c.readTransactions(ctx, f)) }()
 	go func() { defer wg.Done(); adding = c.readReassignments(ctx) }()
 	wg.Wait()
 	if err := ctx.Err(); err != nil { // nodes have not had their time to answer
@@ -70,14 +71,15 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 	c.fillGaps(ctx, f)
 	rest, cancel := context.WithTimeout(spare, NodeProbeTimeout/2)
 	wg.Go(func() { c.confirmLinks(spare, f) })
-	wg.Go(func() { c.readStore(spare, f) })
+	wg.Go(func() { unread.add("the store and its backups", c.readStore(spare, f)) })
 	wg.Go(func() { c.readTrash(rest, f) })
-	wg.Go(func() { c.compareHashes(rest, f) })
+	wg.Go(func() { unread.add("the hashes of the metadata", c.compareHashes(rest, f)) })
 	wg.Wait()
 	cancel()
 	if err := ctx.Err(); err != nil {
 		return nil, Explain("read the cluster's state", err)
 	}
+	f.Unread = unread.causes
 	s := health.Judge(f)
 	for i := range s.Findings {
 		s.Findings[i].Next = c.Target.Connection.Add(s.Findings[i].Next)
@@ -87,12 +89,14 @@ func (c *Client) StatusWithin(ctx context.Context, first time.Duration) (*health
 
 // readController reads what only the controller knows. Without a controller, a broker reports its own view of the quorum, but holds back a
 // request for the operations, and with it all later responses on the connection. So the quorum comes first.
-func (c *Client) readController(ctx context.Context, f *health.Facts) {
+func (c *Client) readController(ctx context.Context, f *health.Facts, unread *failedReads) {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout) // the controller may be silent
 	defer cancel()
 	f.Quorum, f.VoterEnds = readQuorum(ctx, c.askAny)
-	c.readOperations(ctx, f)
-	f.Mirrors = c.knownMirrors(ctx)
+	unread.add("operations", c.readOperations(ctx, f))
+	var err error
+	f.Mirrors, err = c.knownMirrors(ctx)
+	unread.add("mirrors", err)
 }
 
 // readTopology reads brokers and partitions from Metadata, and fenced brokers from DescribeCluster if the cluster supports it.

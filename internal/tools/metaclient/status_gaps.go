@@ -19,6 +19,25 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/health"
 )
 
+// failedReads collects the reads for a status that have failed. It is safe for concurrent use.
+type failedReads struct {
+	mu     sync.Mutex        // guards causes
+	causes map[string]string // see health.Facts.Unread
+}
+
+// add records the result of a read. It ignores the error of a cluster that does not have the feature.
+func (r *failedReads) add(what string, err error) {
+	if !ReadFailed(err) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.causes == nil {
+		r.causes = map[string]string{}
+	}
+	r.causes[what] = Cause(err)
+}
+
 // askWitnesses reads what the nodes know of each other. If a node has not answered, it asks the others again, because that one may have
 // stopped since their first answers. Without any others it asks the bootstrap addresses, which need not be the advertised ones. It reports
 // whether the client was denied access.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
@@ -28,7 +29,7 @@ func (c *Client) Store(ctx context.Context, req chronikapi.DescribeStoreRequest)
 }
 
 // readStore reads the state of the store, if a node has said that there is one. It asks the node with the newest metadata.
-func (c *Client) readStore(ctx context.Context, f *health.Facts) {
+func (c *Client) readStore(ctx context.Context, f *health.Facts) error {
 	var newest *health.Node
 	for _, n := range f.Nodes {
 		if n.State == health.Up && n.Info != nil && n.Info.Store && (newest == nil || n.ImageOffset > newest.ImageOffset) {
@@ -36,14 +37,19 @@ func (c *Client) readStore(ctx context.Context, f *health.Facts) {
 		}
 	}
 	if newest == nil {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
 	answer, err := c.broker(newest.ID).Request(ctx, &chronikapi.DescribeStoreRequest{})
-	if resp, ok := answer.(*chronikapi.DescribeStoreResponse); err == nil && ok && resp.ErrorCode == 0 {
+	if err != nil {
+		return err
+	}
+	resp := answer.(*chronikapi.DescribeStoreResponse)
+	if resp.ErrorCode == 0 {
 		f.Store = &health.Store{StoreStatus: resp.Store}
 	}
+	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // TieredTopics returns the sizes of the tiered topics by name. It returns none if the cluster does not report them in time, or not to this user.
