@@ -68,12 +68,12 @@ func (s Selection) Has(topic string, partition int32) bool {
 func (s Selection) Resolve(topics kadm.TopicDetails) (kadm.TopicsSet, error) {
 	set := kadm.TopicsSet{}
 	for topic, numbers := range s {
-		have := topics[topic].Partitions.Numbers()
+		have := topics[topic].Partitions
 		if numbers == nil {
-			numbers = have
+			numbers = have.Numbers()
 		}
 		for _, n := range numbers {
-			if !slices.Contains(have, n) {
+			if _, exists := have[n]; !exists {
 				return nil, cli.Failf("topic %s has no partition %d: it has %s", topic, n, cli.Plural(len(have), "partition"))
 			}
 		}

@@ -223,10 +223,11 @@ func planSeek(ctx context.Context, app *cli.App, c *metaclient.Client, o *seekOp
 	share := g.Type == metaclient.ShareGroup // it would begin at the end of a partition that is left out
 	if len(topics) == 0 {
 		for _, p := range g.Partitions {
-			if (p.Committed >= 0 || share) && !p.Deleted() && !slices.Contains(topics, p.Topic) {
+			if (p.Committed >= 0 || share) && !p.Deleted() {
 				topics = append(topics, p.Topic)
 			}
 		}
+		topics = slices.Compact(topics) // the partitions are sorted
 	}
 	if len(topics) == 0 {
 		return nil, nil

@@ -116,14 +116,30 @@ func describeTopics(ctx context.Context, c *call, client *metaclient.Client, nam
 	if err != nil {
 		return metaclient.Explain("read the settings of topics", err)
 	}
+	configOf := map[string]kadm.ResourceConfig{}
+	for _, config := range configs {
+		configOf[config.Name] = config
+	}
+	described := map[string]kmsg.DescribeTopicPartitionsResponseTopic{}
+	for some := range slices.Chunk(names, describedAtOnce) {
+		if err := describePartitions(ctx, client, some, described); err != nil {
+			return metaclient.Explain("describe topics", err)
+		}
+	}
 	under, unavailable := c.has("under-replicated-partitions"), c.has("unavailable-partitions")
 	for _, name := range names {
-		config, err := configs.On(name, func(r *kadm.ResourceConfig) error { return r.Err })
-		if err != nil {
-			return metaclient.Explain("read the settings of topic "+name, err)
+		config, found := configOf[name]
+		if !found {
+			config.Err = kerr.UnknownTopicOrPartition
 		}
-		t, err := describePartitions(ctx, client, name)
-		if err != nil {
+		if config.Err != nil {
+			return metaclient.Explain("read the settings of topic "+name, config.Err)
+		}
+		t, found := described[name]
+		if !found {
+			t.ErrorCode = kerr.UnknownTopicOrPartition.Code
+		}
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			return metaclient.Explain("describe topic "+name, err)
 		}
 		var set []string
@@ -147,22 +163,31 @@ func describeTopics(ctx context.Context, c *call, client *metaclient.Client, nam
 	return nil
 }
 
-// describePartitions reads all pages of a topic's description.
-func describePartitions(ctx context.Context, client *metaclient.Client, name string) (all kmsg.DescribeTopicPartitionsResponseTopic, err error) {
+// describedAtOnce is the number of topics in one DescribeTopicPartitions request.
+const describedAtOnce = 500
+
+// describePartitions reads all pages of the description of topics, and adds them to described.
+func describePartitions(ctx context.Context, client *metaclient.Client, names []string,
+	described map[string]kmsg.DescribeTopicPartitionsResponseTopic) error {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
-	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: name}}
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
+	}
 	for {
 		resp, err := req.RequestWith(ctx, client.Kafka())
 		if err != nil {
-			return all, err
+			return err
 		}
 		for _, t := range resp.Topics {
-			all.TopicID, all.Partitions, err = t.TopicID, append(all.Partitions, t.Partitions...), kerr.ErrorForCode(t.ErrorCode)
+			if t.Topic != nil {
+				t.Partitions = append(described[*t.Topic].Partitions, t.Partitions...)
+				described[*t.Topic] = t
+			}
 		}
-		if err != nil || resp.NextCursor == nil {
-			return all, err
+		if resp.NextCursor == nil {
+			return nil
 		}
-		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: name, Partition: resp.NextCursor.Partition}
+		req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
 	}
 }
 

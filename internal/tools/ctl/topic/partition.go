@@ -156,8 +156,12 @@ func readPartitions(ctx context.Context, app *cli.App, topics []string) (*health
 		return nil, nil, err
 	}
 	some := []health.Partition{}
+	named := map[string]bool{}
+	for _, t := range topics {
+		named[t] = true
+	}
 	for i := range s.Partitions {
-		if len(topics) == 0 || slices.Contains(topics, s.Partitions[i].Topic) {
+		if len(topics) == 0 || named[s.Partitions[i].Topic] {
 			some = append(some, s.Partitions[i])
 		}
 	}

@@ -82,7 +82,7 @@ func readOffsets(ctx context.Context, app *cli.App, c *metaclient.Client, some c
 	}
 	starts, startErr := c.Admin().ListStartOffsets(ctx, names...)
 	ends, endErr := c.Admin().ListEndOffsets(ctx, names...)
-	newest, _ := c.Admin().ListMaxTimestampOffsets(ctx, names...) // Kafka before 3.0 does not have them
+	newest, newestErr := c.Admin().ListMaxTimestampOffsets(ctx, names...)
 	if ctx.Err() != nil {
 		return nil, metaclient.Explain("read offsets", ctx.Err())
 	}
@@ -91,8 +91,15 @@ func readOffsets(ctx context.Context, app *cli.App, c *metaclient.Client, some c
 		r := offsetRow{Topic: id.Topic, Partition: id.Partition, At: -1}
 		r.Start, r.Error = listed(starts, startErr, id.Topic, id.Partition, "")
 		r.End, r.Error = listed(ends, endErr, id.Topic, id.Partition, r.Error)
-		if n, ok := newest.Lookup(id.Topic, id.Partition); ok && n.Err == nil && n.Timestamp >= 0 {
+		n, answered := newest.Lookup(id.Topic, id.Partition)
+		if !answered {
+			n.Timestamp, n.Err = -1, newestErr
+		}
+		switch {
+		case n.Err == nil && n.Timestamp >= 0:
 			r.Newest = time.UnixMilli(n.Timestamp).UTC().Format(time.RFC3339Nano)
+		case r.Error == "" && metaclient.ReadFailed(n.Err): // Kafka before 3.0 does not have the request
+			r.Error = "read the newest timestamp: " + metaclient.Cause(n.Err)
 		}
 		if span, ok := spans[id.Topic][id.Partition]; ok {
 			r.At = span.Start

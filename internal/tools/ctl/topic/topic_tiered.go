@@ -53,11 +53,12 @@ func addTiered(ctx context.Context, c *metaclient.Client, docs []topicDoc, confi
 	if len(names) == 0 {
 		return
 	}
+	slices.Sort(names)
 	sizes := c.TieredTopics(ctx)
 	starts, err := c.Admin().ListLocalLogStartOffsets(ctx, names...)
 	for i := range docs {
 		d := &docs[i]
-		if !slices.Contains(names, d.Name) {
+		if _, tiered := slices.BinarySearch(names, d.Name); !tiered {
 			continue
 		}
 		d.Tiered = &tieredDoc{-1, -1}
