@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,8 @@ type diagnosis struct {
 	Result   string   `json:"result"`
 	Evidence []string `json:"evidence"`
 	Next     string   `json:"next,omitempty"`
+
+	unread bool // a read that the check needs has failed
 }
 
 // doctorDoc is the result of all checks.
@@ -38,7 +41,7 @@ type doctorDoc struct {
 	Problems  int         `json:"problems"`
 	Notes     int         `json:"notes"`
 	Checks    []diagnosis `json:"checks"`
-	// NotChecked counts the skipped items of the production checklist.
+	// NotChecked counts the checks for which a read has failed, and the skipped items of the production checklist.
 	NotChecked int `json:"notChecked,omitempty"`
 }
 
@@ -52,11 +55,12 @@ func NewDoctorCommand(app *cli.App) *cobra.Command {
 docs/reference/findings.md lists the codes.
 
 --production also checks the list in docs/production.md: voters, replicas, min.insync.replicas, unclean elections, TLS, ACLs, backups and the trash.
-It needs describe and describe-configs on the cluster and the topics. If it finds no problem but could not check an item, the exit code is 5.
+It needs describe and describe-configs on the cluster and the topics.
 
 --bundle also writes a file for a bug report: the results, the state of nodes, topics, groups and settings, and the types of the latest
 metadata changes. It has names and addresses, but no records, passwords or other secrets.
-The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node could be reached.`,
+The exit code is 0 if there is no problem, 10 if there is one, and 3 if no node could be reached. Without a problem, it is 5
+if a check lacks facts because a read ran out of time or was refused, or if an item of --production could not be checked.`,
 		Example: "  chronikctl doctor\n  chronikctl doctor -o json\n  chronikctl doctor --bundle report.tar.gz",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -107,13 +111,14 @@ type examination struct {
 	err     error // why the cluster cannot be examined
 	status  *health.Status
 	groups  []metaclient.Group
-	configs []metaclient.ResourceConfig // of the topics that groups read
 	image   *metadata.Image
-	// someGroups is set if some groups, or some of their offsets, could not be read. Their checks cannot pass then.
-	someGroups bool
 
+	retentions  map[string]metaclient.Retention // of the topics in which groups lag
 	ineffective *command.StoredSettings
-	production  *productionFacts // nil without --production
+	// These say why image or ineffective are nil, and why groups or their offsets are incomplete.
+	imageErr, ineffectiveErr, groupsErr error
+
+	production *productionFacts // nil without --production
 }
 
 func examine(parent context.Context, app *cli.App) *examination {
@@ -126,22 +131,13 @@ func examine(parent context.Context, app *cli.App) *examination {
 	if x.status, x.err = x.cluster.Status(ctx); x.err != nil {
 		return x
 	}
-	x.image = currentImage(ctx, x.cluster)
-	var err error
-	x.groups, err = x.cluster.Groups(ctx, app.Now()) // the checks of groups are skipped without them
-	x.someGroups = err != nil || metaclient.UnknownLag(x.groups) != nil
-	topics := map[string]bool{}
-	var resources []metaclient.Resource
-	for i := range x.groups {
-		for _, p := range x.groups[i].Partitions {
-			if p.End >= 0 && !topics[p.Topic] {
-				topics[p.Topic] = true
-				resources = append(resources, metaclient.Resource{Topic: p.Topic})
-			}
-		}
+	if base, err := x.cluster.GetImage(ctx, math.MaxInt64); err == nil {
+		x.image = base.Image
+	} else {
+		x.imageErr = err
 	}
-	x.configs, _ = x.cluster.Configs(ctx, resources...)
-	x.ineffective = x.readIneffective(ctx)
+	x.ineffective, x.ineffectiveErr = x.readIneffective(ctx)
+	x.readGroups(parent)
 	return x
 }
 
@@ -176,6 +172,9 @@ func (x *examination) diagnose() doctorDoc {
 		}
 	}
 	for _, d := range found {
+		if d.unread {
+			doc.NotChecked++
+		}
 		switch d.Result {
 		case checkProblem:
 			doc.Problems++
@@ -197,8 +196,10 @@ func (x *examination) findings() []diagnosis {
 	}
 	var all []diagnosis
 	for _, f := range x.status.Findings {
-		d := diagnosis{Check: string(f.Code), Result: checkProblem, Evidence: []string{f.Text}, Next: f.Next}
-		if !f.NeedsAction() {
+		d := diagnosis{Check: string(f.Code), Result: checkProblem, Evidence: []string{f.Text}, Next: f.Next, unread: f.Unread}
+		if f.Unread {
+			d.Result = checkSkipped
+		} else if !f.NeedsAction() {
 			d.Result = checkNote
 		}
 		all = append(all, d)
@@ -228,7 +229,8 @@ func doctorView(doc doctorDoc) cli.View {
 			case checkOK:
 				passed = append(passed, d.Check)
 			case checkSkipped:
-				if skipped = append(skipped, d.Check); strings.HasPrefix(d.Check, productionPrefix) && len(d.Evidence) > 0 {
+				skipped = append(skipped, d.Check)
+				if d.unread || (strings.HasPrefix(d.Check, productionPrefix) && len(d.Evidence) > 0) {
 					writeDiagnosis(&b, st, &d)
 				}
 			default:

@@ -6,9 +6,7 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/platform"
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -52,6 +50,33 @@ func judgePart(whole bool, result, next string, evidence []string) diagnosis {
 		return diagnosis{Result: checkSkipped}
 	}
 	return judge(result, next, evidence)
+}
+
+// without returns the diagnosis of a check for which reads have failed, one for each gap. The check
+// cannot pass then, and neither can the command.
+func (d diagnosis) without(gaps ...string) diagnosis {
+	if len(gaps) == 0 {
+		return d
+	}
+	d.unread = true
+	if d.Result == checkOK || d.Result == checkSkipped {
+		d.Result = checkSkipped
+		d.Next = "repeat the command, with a longer --timeout or as a user with more permissions"
+	}
+	for _, gap := range gaps {
+		d.Evidence = append(d.Evidence, "not checked: "+gap)
+	}
+	return d
+}
+
+// skippedFor returns the diagnosis of a check whose facts are missing. err is nil or the error of the
+// read, which may only say that this cluster does not have such facts.
+func skippedFor(err error) diagnosis {
+	d := diagnosis{Result: checkSkipped}
+	if metaclient.ReadFailed(err) {
+		return d.without(err.Error())
+	}
+	return d
 }
 
 // loopback reports whether an address is a loopback address.
@@ -130,10 +155,13 @@ func checkRacks(x *examination) diagnosis {
 const lowDisk = 0.15
 
 func checkDisks(x *examination) diagnosis {
-	var found []string
+	var found, gaps []string
 	known := true
 	for _, n := range x.status.Nodes {
 		if n.TotalBytes <= 0 || n.FreeBytes < 0 {
+			if n.State == health.Up && n.Address != "" && !n.Unlisted && n.Sizes == nil {
+				gaps = append(gaps, fmt.Sprintf("node %d has not described its disks", n.ID))
+			}
 			known = known && n.Address == "" && !n.Unlisted && n.State == health.Up // a controller of Kafka has no replicas
 			continue
 		}
@@ -141,7 +169,7 @@ func checkDisks(x *examination) diagnosis {
 			found = append(found, fmt.Sprintf("node %d has %s of %s free", n.ID, cli.Bytes(n.FreeBytes), cli.Bytes(n.TotalBytes)))
 		}
 	}
-	return judgePart(known, checkProblem, "chronikctl topic list   (shows the sizes; lower retention.ms, delete topics, or add a node)", found)
+	return judgePart(known, checkProblem, "chronikctl topic list   (shows the sizes; lower retention.ms, delete topics, or add a node)", found).without(gaps...)
 }
 
 // checkLeaders finds nodes that lead fewer partitions than they should although they are in sync.
@@ -186,51 +214,6 @@ func checkOffsetsTopic(x *examination) diagnosis {
 		return judgePart(x.status.Gap == nil || seen, "", "", nil)
 	}
 	return judge(checkProblem, strings.Join(next, "\n"), found)
-}
-
-// checkRetention finds groups whose next record will soon be deleted.
-func checkRetention(x *examination) diagnosis {
-	if x.groups == nil {
-		return diagnosis{Result: checkSkipped}
-	}
-	keeps := map[string]int64{}
-	for i := range x.configs {
-		if v := x.configs[i].Value("retention.ms"); v != nil && v.Value != nil {
-			keeps[x.configs[i].Resource.Topic], _ = strconv.ParseInt(*v.Value, 10, 64)
-		}
-	}
-	var found []string
-	for i := range x.groups {
-		for _, p := range x.groups[i].Partitions {
-			if keep := keeps[p.Topic]; keep > 0 && p.Lag > 0 && p.BehindMs > keep/10*8 {
-				found = append(found, fmt.Sprintf("group %s is %s behind in %s-%d, which keeps records for %s", x.groups[i].Name, command.Behind(p.BehindMs), p.Topic, p.Partition,
-					cli.Duration(time.Duration(keep)*time.Millisecond)))
-			}
-		}
-	}
-	if len(found) == 0 && x.someGroups {
-		return diagnosis{Result: checkSkipped}
-	}
-	return judge(checkProblem, "start or speed up its consumers, or keep records longer: chronikctl config set TOPIC retention.ms=14d", found)
-}
-
-// checkMissed finds groups for which records were deleted before they were read.
-func checkMissed(x *examination) diagnosis {
-	if x.groups == nil {
-		return diagnosis{Result: checkSkipped}
-	}
-	var found []string
-	for i := range x.groups {
-		for _, p := range x.groups[i].Partitions {
-			if p.DeletedUnread > 0 {
-				found = append(found, fmt.Sprintf("group %s has not read %s of %s-%d that have since been deleted", x.groups[i].Name, cli.Plural(p.DeletedUnread, "record"), p.Topic, p.Partition))
-			}
-		}
-	}
-	if len(found) == 0 && x.someGroups {
-		return diagnosis{Result: checkSkipped}
-	}
-	return judge(checkNote, "chronikctl group describe GROUP\nif the group is not used any more: chronikctl group delete GROUP", found)
 }
 
 // checkProfileFile finds passwords that other users of this machine can read.

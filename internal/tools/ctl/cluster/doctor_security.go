@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -12,20 +10,11 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 )
 
-// currentImage returns the cluster's metadata, or nil if it cannot be read.
-func currentImage(ctx context.Context, c *metaclient.Client) *metadata.Image {
-	b, err := c.GetImage(ctx, math.MaxInt64)
-	if err != nil {
-		return nil
-	}
-	return b.Image
-}
-
 // checkPasswords finds the users whose passwords were set before digests became random. Readers of the metadata log can test guesses at
 // them until metadata.version 4 is finalized, and afterwards with what they have read before.
 func checkPasswords(x *examination) diagnosis {
 	if x.image == nil {
-		return diagnosis{Result: checkSkipped}
+		return skippedFor(x.imageErr)
 	}
 	result, can := checkNote, "could test guesses at the password of user %s until metadata.version %d was finalized"
 	next := cli.Ctl("user passwd", "USER").String()
@@ -45,7 +34,7 @@ func checkPasswords(x *examination) diagnosis {
 // checkACLHosts finds ACLs that never apply, because their host is not an address. Only a denial that fails is a problem.
 func checkACLHosts(x *examination) diagnosis {
 	if x.image == nil {
-		return diagnosis{Result: checkSkipped}
+		return skippedFor(x.imageErr)
 	}
 	result := checkNote
 	var found []string

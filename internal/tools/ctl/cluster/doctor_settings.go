@@ -11,24 +11,24 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/ctl/command"
 )
 
-// readIneffective returns the values that have no effect, or none yet. It returns nil for other products, and if the cluster does not answer.
-func (x *examination) readIneffective(ctx context.Context) *command.StoredSettings {
+// readIneffective returns the values that have no effect, or none yet. It returns nil for other products.
+func (x *examination) readIneffective(ctx context.Context) (*command.StoredSettings, error) {
 	if own, err := x.cluster.IsChronik(ctx); err != nil || !own {
-		return nil
+		return nil, err
 	}
 	version, err := x.cluster.FinalizedVersion(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	return command.ReadStoredSettings(ctx, x.cluster, x.image, func(s *config.Setting, value string, source config.ValueSource) string {
 		return strings.TrimPrefix(s.Warning(value, source, version >= metadata.EffectiveSettingsVersion), s.Name+" ")
-	})
+	}), nil
 }
 
 // checkSettings finds values that do not do what they would do in Kafka.
 func checkSettings(x *examination) diagnosis {
 	if x.ineffective == nil {
-		return diagnosis{Result: checkSkipped}
+		return skippedFor(x.ineffectiveErr)
 	}
 	var found, next []string
 	for _, v := range x.ineffective.Values {
@@ -43,13 +43,15 @@ func checkSettings(x *examination) diagnosis {
 			next = append(next, v.Remove)
 		}
 	}
-	if len(x.ineffective.Gaps) > 0 {
-		if len(found) == 0 {
-			return diagnosis{Result: checkSkipped}
-		}
-		found = slices.Insert(found, 0, "this list is partial; it leaves out "+strings.Join(x.ineffective.Gaps, "; "))
+	d, gaps := judge(checkNote, strings.Join(next, "\n"), found), x.ineffective.Gaps
+	if len(found) == 0 {
+		return d.without(gaps...)
 	}
-	return judge(checkNote, strings.Join(next, "\n"), found)
+	if len(gaps) > 0 {
+		d.Evidence = slices.Insert(d.Evidence, 0, "this list is partial; it leaves out "+strings.Join(gaps, "; "))
+		d.unread = true
+	}
+	return d
 }
 
 // setByMirror reports whether a mirror has given a topic a value that cannot be changed here (X3), or that nobody has chosen.
