@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func groupAt(topic string, partition int32, committed int64) Group {
@@ -54,7 +55,18 @@ func TestFetchedAgesSkipMarkersAndAbortedRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c, now := fakeClient(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "t")), time.Now()
+	cl, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
+	must(err)
+	defer cl.Close()
+	// kfake omits the aborted transactions if a response reaches MaxBytes. The partition's limit remains.
+	cl.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		req.(*kmsg.FetchRequest).MaxBytes = 1 << 20
+		return nil, nil, false
+	})
+	c, err := OpenTarget("chronikctl", Target{Bootstrap: cl.ListenAddrs()})
+	must(err)
+	defer c.Close()
+	now := time.Now()
 	producer, err := c.With(kgo.TransactionalID("p"))
 	must(err)
 	defer producer.Close()
