@@ -53,8 +53,8 @@ func (d *Delta) Empty() bool {
 		len(d.Heads) == 0 && !d.Store && !d.Backups
 }
 
-// Apply returns the image after one entry, and leaves im unchanged. Its cost depends only on the size of the change. The error wraps
-// ErrInvalid if the event is refused.
+// Apply returns the image after one entry, and leaves im unchanged. It copies the list of partitions of each topic that the entry
+// changes; Batch and Replayer avoid that for many entries. The error wraps ErrInvalid if the event is refused.
 func Apply(im *Image, e Entry) (*Image, *Delta, error) {
 	b := NewBatch(im)
 	if err := b.Apply(e.Offset, e.Event); err != nil {
@@ -70,6 +70,7 @@ type Batch struct {
 	next Image
 	tables
 	owned       map[uuid.UUID]*Topic // topics that this batch has copied and may modify
+	private     map[uuid.UUID]*Topic // topics that a Replayer has copied; nil for other batches
 	created     map[uuid.UUID]bool
 	renamed     map[uuid.UUID]bool
 	deleted     []*Topic
@@ -188,9 +189,15 @@ func (b *Batch) own(t *Topic, more int) *Topic {
 	if o := b.owned[t.ID]; o != nil {
 		return o
 	}
+	if b.private[t.ID] == t {
+		return t
+	}
 	c := *t
 	c.Partitions = append(make([]*Partition, 0, len(t.Partitions)+more), t.Partitions...)
 	b.putTopic(&c)
+	if b.private != nil {
+		b.private[t.ID] = &c
+	}
 	return &c
 }
 

@@ -87,6 +87,9 @@ func (d *differ) pair(x, y *record) {
 }
 
 func (d *differ) topics(x, y *Topic) {
+	if x == y {
+		return
+	}
 	d.pair(entityOf(x), entityOf(y))
 	name, n := "", 0
 	for _, t := range [...]*Topic{x, y} {

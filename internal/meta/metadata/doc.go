@@ -58,6 +58,7 @@
 //	author.go     who caused a change
 //	codec.go      events and entities as JSON
 //	batch.go      Batch, which applies events, and Delta
+//	replayer.go   Replayer, which applies the entries of a long log without copying topics
 //	apply_*.go    the preconditions and the effect of each event
 //	trash.go      deleted topics that can be restored
 //	acl.go        access control lists; internal/security/authz decides with them
