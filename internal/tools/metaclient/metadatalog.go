@@ -20,6 +20,8 @@ func (c *Client) LogBounds(ctx context.Context) (start, end int64, err error) {
 type LogExtent struct {
 	Extent
 	Cluster string
+	// Leader is the node that reported the extent.
+	Leader int32
 }
 
 // LogExtent is like LogBounds, and also returns the ID of the cluster.
@@ -62,5 +64,5 @@ func (c *Client) logBounds(ctx context.Context) (b LogExtent, err error) {
 	if err == nil && !ok {
 		err = fmt.Errorf("offsets of %s: %w: missing in the response", MetadataTopic, kerr.UnknownTopicOrPartition)
 	}
-	return LogExtent{x, deref(m.ClusterID)}, err
+	return LogExtent{Extent: x, Cluster: deref(m.ClusterID), Leader: leader}, err
 }

@@ -76,6 +76,11 @@ func (c *Client) GetImage(ctx context.Context, offset int64) (*BaseImage, error)
 	return getImage(ctx, c.kafka, offset)
 }
 
+// GetImageOf is like GetImage, but asks one node.
+func (c *Client) GetImageOf(ctx context.Context, id int32, offset int64) (*BaseImage, error) {
+	return getImage(ctx, c.broker(id), offset)
+}
+
 func getImage(ctx context.Context, from kmsg.Requestor, offset int64) (*BaseImage, error) {
 	resp, err := from.Request(ctx, &chronikapi.GetImageRequest{Offset: offset})
 	if err != nil {
