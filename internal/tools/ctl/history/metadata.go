@@ -261,13 +261,13 @@ func (t *tailing) take(e logreader.Entry) error {
 	var changes []logreader.EntityChange
 	show := e.Offset >= t.from && t.wanted(e)
 	if t.o.diff || t.o.sum {
-		step := t.fold.Apply(e)
+		step := t.fold.Advance(e)
 		switch {
 		case !show:
 		case t.o.sum:
 			t.summary.add(step)
 		case step.Before != step.After:
-			changes = logreader.DiffImages(step.Before, step.After)
+			changes = step.Changes()
 		}
 	}
 	if !show || t.o.sum {

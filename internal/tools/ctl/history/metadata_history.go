@@ -127,7 +127,7 @@ func showHistory(ctx context.Context, p *past, pattern, from string, routine boo
 // newHistoryItem describes a step. former is the step's restored or purged topic, if any.
 func newHistoryItem(s logreader.Step, former *metadata.Topic) historyItem {
 	e := s.Entry
-	item := historyItem{Offset: e.Offset, Type: e.Type, Entity: e.Key, What: strings.Join(settingChanges(s), ", "), Change: logreader.DiffImages(s.Before, s.After), by: authorOf(s)}
+	item := historyItem{Offset: e.Offset, Type: e.Type, Entity: e.Key, What: strings.Join(settingChanges(s), ", "), Change: s.Changes(), by: authorOf(s)}
 	switch _, restored := e.Event.(*metadata.TopicRestored); {
 	case restored && former != nil && e.Key != "topic/"+former.FormerName:
 		item.What = fmt.Sprintf("topic %s restored as %s", former.FormerName, strings.TrimPrefix(e.Key, "topic/"))

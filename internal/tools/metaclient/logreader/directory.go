@@ -38,7 +38,7 @@ func RequireDataDirectory(dir string) error {
 // ReadDirectory builds the image from the data directory of a stopped node, up to and including an offset (-1 for all).
 func ReadDirectory(dir string, at int64) (*Replay, error) { return ReadDirectoryHistory(dir, at, nil) }
 
-// ReadDirectoryHistory is ReadDirectory, and calls each for the entries with the images before and after them; nil for no call.
+// ReadDirectoryHistory is ReadDirectory, and calls each for the entries with the step of Fold.Advance; nil for no call.
 func ReadDirectoryHistory(dir string, at int64, each func(Step)) (*Replay, error) {
 	if err := RequireDataDirectory(dir); err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ type Fold struct {
 	Complete bool
 	// Err is the reason why the fold stopped: an entry that Apply rejected, or an image whose hash differs from that in the log.
 	Err error
+
+	replayer metadata.Replayer // for Advance
 }
 
 // Step is the effect of one entry.
@@ -23,13 +25,34 @@ type Step struct {
 	Delta         *metadata.Delta
 }
 
+// Changes returns what the entry changed, by field.
+func (s *Step) Changes() []EntityChange {
+	if s.Delta == nil {
+		return []EntityChange{}
+	}
+	return ByField(metadata.DiffEvent(s.Before, s.After, s.Entry.Event, s.Delta))
+}
+
 // NewFold returns a Fold for a log that starts at an offset.
 func NewFold(start int64) *Fold {
 	return &Fold{Image: metadata.Empty(), Complete: start == 0}
 }
 
-// Apply applies one entry to the image. After an error the image no longer changes.
+// Apply applies one entry to the image. After an error the image no longer changes. The images of the step are immutable.
 func (f *Fold) Apply(e Entry) Step {
+	f.Freeze()
+	step := f.Advance(e)
+	f.Freeze()
+	return step
+}
+
+// Freeze makes the current image immutable. Call it before keeping the image or copying the Fold.
+func (f *Fold) Freeze() { f.replayer.Freeze() }
+
+// Advance is like Apply, but an entry costs the same in a topic of any size. It changes partitions
+// in place, so the step's images are valid only until the next entry, and Before may already have
+// the new partition. Step.Changes and Step.Delta have the former one.
+func (f *Fold) Advance(e Entry) Step {
 	step := Step{Entry: e, Before: f.Image, After: f.Image}
 	switch {
 	case f.Err != nil:
@@ -48,7 +71,7 @@ func (f *Fold) Apply(e Entry) Step {
 		f.checkHash(e)
 		return step
 	}
-	next, delta, err := metadata.Apply(f.Image, metadata.Entry{Offset: e.Offset, Event: e.Event})
+	next, delta, err := f.replayer.Apply(f.Image, metadata.Entry{Offset: e.Offset, Event: e.Event})
 	if err != nil {
 		if f.fail(err); !f.Complete && e.Offset > f.Image.Offset() {
 			f.Image = f.Image.WithOffset(e.Offset)

@@ -59,7 +59,7 @@ func pointBefore(first, start int64, t time.Time) (int64, error) {
 	return first - 1, nil
 }
 
-// History calls each for the committed entries from an offset on, with the images before and after them. Entries before the oldest image
+// History calls each for the committed entries from an offset on, with the step of Fold.Advance. Entries before the oldest image
 // that a broker has are applied to an incomplete one: Replay.Notes says so. Without heads it is much faster, and the heads in the images are outdated.
 func History(ctx context.Context, c *metaclient.Client, from int64, heads bool, each func(Step)) (*Replay, error) {
 	start, end, err := c.LogBounds(ctx)

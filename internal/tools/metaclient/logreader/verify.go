@@ -60,7 +60,7 @@ func (r *Replay) take(e Entry) bool {
 		}
 		r.problem("entries %d to %d are missing", want, e.Offset-1)
 	}
-	step := r.fold.Apply(e)
+	step := r.fold.Advance(e)
 	if r.each != nil {
 		r.each(step)
 	}
