@@ -31,6 +31,8 @@ type collector struct {
 	offsetsErr string
 	logErr     string
 	noLog      bool
+	// logLate and offsetsLate are set if the last attempt to read these ran out of time.
+	logLate, offsetsLate bool
 
 	behind      int64 // committed entries that have not been received
 	behindSince time.Time
@@ -61,6 +63,8 @@ type collector struct {
 	dropped int64
 	routine routineEvents
 	fold    *logreader.Fold
+	base    *LogImage // at which the fold began; nil for none
+	logEnd  int64     // where the log ended when it was last opened
 	hashed  int64
 	now     time.Time
 }
@@ -114,6 +118,7 @@ func (c *collector) take(in Input) {
 		switch in.Trouble.Part {
 		case partLog:
 			c.logErr, c.noLog = in.Trouble.Text, in.Trouble.Absent
+			c.logLate = in.Trouble.late
 		case partTopics:
 			c.offsetsErr = in.Trouble.Text
 		case partGroups:
@@ -157,6 +162,7 @@ func (c *collector) takeGauges(at time.Time, g *Gauges) {
 	if g.Topics != nil {
 		c.takeTopics(at, g.Topics)
 		c.topicSamples++
+		c.offsetsLate = g.late
 		c.topicsAt, c.offsetsAt, c.offsetsErr, c.lagging = began, at, "", g.Lagging
 	}
 	if g.Groups != nil {
@@ -266,8 +272,14 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 		c.routine = routineEvents{}
 	}
 	c.cluster = b.Cluster
+	c.logEnd = b.End
+	c.logLate = false
 	if c.fold == nil {
 		c.fold = logreader.NewFold(b.Start)
+		c.base = b.Base
+		if b.Base != nil {
+			c.fold = &logreader.Fold{Image: b.Base.Image, Complete: !b.Base.Redacted}
+		}
 		c.logs++
 	}
 	for i := range b.Entries {
@@ -276,18 +288,21 @@ func (c *collector) takeLog(at time.Time, b *LogBatch) {
 			continue // read again after a reconnection
 		}
 		e := in.entry()
-		before := *c.fold
-		c.fold.Apply(e)
-		if e.Type == logreader.TypeImageHash && before.Err == nil && c.fold.Err == nil && c.fold.Complete {
+		var before *logreader.Fold
+		c.shared++
+		if len(c.events) == 0 || c.shared >= foldEvery {
+			c.fold.Freeze()
+			before = new(*c.fold)
+			c.shared = 0
+		}
+		c.fold.Advance(e)
+		if e.Type == logreader.TypeImageHash && c.fold.Err == nil && c.fold.Complete {
 			c.hashed = e.Offset
 		}
 		if e.Time.IsZero() && e.Offset >= b.End {
 			e.Time = at // it was just committed; older entries without a time keep none
 		}
-		ev := Event{Entry: e, What: logreader.Describe(e)}
-		if c.shared++; len(c.events) == 0 || c.shared >= foldEvery {
-			ev.before, c.shared = new(before), 0
-		}
+		ev := Event{Entry: e, What: logreader.Describe(e), before: before}
 		c.events = append(c.events, ev)
 		c.routine.add(&ev, 1)
 		if !e.Time.IsZero() {
@@ -318,7 +333,10 @@ func (c *collector) snapshot() *Snapshot {
 		s.Span = c.offsetsAt.Sub(c.since[0])
 	}
 	if c.fold != nil {
+		c.fold.Freeze()
 		s.Image, s.Whole = c.fold.Image, c.fold.Complete
+		s.Base = c.base
+		s.CatchingUp = c.catchingUp()
 		if c.fold.Err != nil {
 			s.FoldErr = c.fold.Err.Error()
 		}
@@ -326,6 +344,11 @@ func (c *collector) snapshot() *Snapshot {
 	c.forgetUntil(func(i int) bool { return c.now.Sub(c.events[i].Time) < time.Minute }) // those without a time too
 	s.PerMinute = c.timed
 	return s
+}
+
+// catchingUp reports whether the image still lacks entries that the log had when it was opened.
+func (c *collector) catchingUp() bool {
+	return c.fold.Err == nil && c.fold.Image.Offset()+1 < c.logEnd
 }
 
 // forgetUntil drops events from the last minute's list, up to the first recent one.

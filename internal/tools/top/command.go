@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
-	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
 	"github.com/chronik-io/chronik/internal/tools/registry"
 )
@@ -29,7 +28,8 @@ with a forecast of their lag, the latency of requests, and the busiest clients. 
 
 It also works with other Kafka-compatible clusters, which lack the metadata log, latencies and clients.
 
-Exit codes: 0 ok, 1 failed, 2 usage, 3 unreachable, 4 denied, 10 (with --once) the cluster is not healthy.`,
+Exit codes: 0 ok, 1 failed, 2 usage, 3 unreachable or (with --once) out of time, 4 denied,
+10 (with --once) the cluster is not healthy.`,
 	Build: build,
 }
 
@@ -42,6 +42,7 @@ const gcPercent = 200
 type options struct {
 	out      cli.Output
 	once     bool
+	history  bool
 	record   string
 	replay   string
 	speed    float64
@@ -57,6 +58,7 @@ func build(app *cli.App, root *cobra.Command) {
 	f := root.Flags()
 	f.BoolVar(&o.once, "once", false, "print the screen once and exit; -o json contains all screens")
 	o.out.Register(root)
+	f.BoolVar(&o.history, "history", false, "read the whole metadata log, and not only its recent part")
 	f.StringVar(&o.record, "record", "", "record the session to this `file`")
 	f.StringVar(&o.replay, "replay", "", "show a recorded `file` instead of a cluster")
 	f.Var((*speedFlag)(&o.speed), "speed", "replay speed factor; 0 shows the end immediately")
@@ -130,7 +132,7 @@ func feed(ctx context.Context, app *cli.App, o *options, beside func(*metaclient
 		defer client.Close()
 		var wg sync.WaitGroup
 		wg.Go(func() { beside(client) })
-		(&live{app: app, client: client, interval: o.interval, inputs: ch}).run(ctx)
+		(&live{app: app, client: client, interval: o.interval, history: o.history, inputs: ch}).run(ctx)
 		wg.Wait()
 		done <- nil
 	}()
@@ -257,18 +259,19 @@ func runOnce(ctx context.Context, app *cli.App, o *options, m *model) error {
 		e := &cli.Error{Code: cli.ExitUnreachable, What: "the cluster did not answer in time: " + m.snap.Cluster}
 		return e.WithNext("try another broker (-b HOST:PORT) or a longer --timeout")
 	}
-	if err := printOnce(app, &o.out, m); err != nil {
+	var unread []string
+	if o.replay == "" {
+		unread = c.missing(needed)
+	}
+	if err := printOnce(app, &o.out, m, unread); err != nil {
 		return err
 	}
-	if m.snap.Status != nil && m.snap.Status.State != health.Healthy {
-		return cli.SilentExit(cli.ExitNo)
-	}
-	return nil
+	return onceResult(m.snap, unread)
 }
 
 // atEnd reports whether the image has reached the quorum's committed offset.
 func (c *collector) atEnd() bool {
-	if c.fold == nil || c.status == nil {
+	if c.fold == nil || c.status == nil || c.catchingUp() {
 		return false
 	}
 	return c.status.Quorum == nil || c.fold.Image.Offset()+1 >= c.status.Quorum.HighWatermark || len(c.events) > 0 && c.fold.Err != nil

@@ -1,11 +1,14 @@
 package top
 
 import (
+	"bytes"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/chronikapi"
+	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/tools/cli"
 	"github.com/chronik-io/chronik/internal/tools/health"
 	"github.com/chronik-io/chronik/internal/tools/metaclient"
@@ -45,6 +48,8 @@ type Gauges struct {
 	TookMs int64 `json:"tookMs,omitempty"`
 	// Incomplete says what may be missing in Groups or Transactions.
 	Incomplete string `json:"incomplete,omitempty"`
+
+	late bool // set if a leader did not report its offsets in time; not recorded
 }
 
 // TopicGauge is the state of one topic at one moment.
@@ -115,9 +120,47 @@ type NodeLatencies struct {
 // LogBatch is a batch of entries of the metadata log.
 type LogBatch struct {
 	Cluster string     `json:"cluster,omitempty"` // its id; recordings of older versions lack it
-	Start   int64      `json:"start"`             // first offset of the log
+	Start   int64      `json:"start"`             // first offset that is read
 	End     int64      `json:"end"`               // where the log ended when reading began: what comes from there on is new
 	Entries []LogInput `json:"entries"`
+	// Base is the image before Start. Only the first batch has it, and only if reading begins after offset 0.
+	Base *LogImage `json:"base,omitempty"`
+}
+
+// LogImage is an image that a node has stored.
+type LogImage struct {
+	Image *metadata.Image
+	// Redacted is set if the node has replaced secrets, so that the hash differs from the cluster's.
+	Redacted bool
+}
+
+// recordedImage is a LogImage in a recording.
+type recordedImage struct {
+	Snapshot []byte `json:"snapshot"`
+	Redacted bool   `json:"redacted,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (im *LogImage) MarshalJSON() ([]byte, error) {
+	var snapshot bytes.Buffer
+	if err := im.Image.Encode(&snapshot); err != nil {
+		return nil, err
+	}
+	return json.Marshal(recordedImage{Snapshot: snapshot.Bytes(), Redacted: im.Redacted})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (im *LogImage) UnmarshalJSON(text []byte) error {
+	var recorded recordedImage
+	if err := json.Unmarshal(text, &recorded); err != nil {
+		return err
+	}
+	image, err := metadata.Decode(bytes.NewReader(recorded.Snapshot))
+	if err != nil {
+		return err
+	}
+	*im = LogImage{Image: image, Redacted: recorded.Redacted}
+	return nil
 }
 
 // LogInput is one raw entry of the metadata log.
@@ -149,6 +192,7 @@ type Trouble struct {
 	Absent bool `json:"absent,omitempty"`
 
 	denial error // set if the cluster refuses its status to this user; not recorded
+	late   bool  // set if the cluster did not answer in time; not recorded
 }
 
 // The values of Trouble.Part.

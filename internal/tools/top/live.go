@@ -2,7 +2,6 @@ package top
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +25,8 @@ type live struct {
 	client   *metaclient.Client
 	interval time.Duration
 	inputs   chan<- Input
+	// history makes it read all of the metadata log, and not only the recent part.
+	history bool
 	// newest is the latest status. It contains the leaders of all partitions.
 	newest atomic.Pointer[health.Status]
 	// changed signals that the log has an event that affects the status. It has one slot; further signals are dropped.
@@ -136,7 +137,7 @@ func (l *live) topics(ctx context.Context) {
 			return
 		}
 		took := time.Since(begin)
-		l.send(ctx, Input{Gauges: &Gauges{Topics: g, Lagging: lagging, TookMs: took.Milliseconds()}})
+		l.send(ctx, Input{Gauges: &Gauges{Topics: g, Lagging: lagging, TookMs: took.Milliseconds(), late: logreader.Late(err)}})
 		if err != nil {
 			l.send(ctx, Input{Trouble: &Trouble{Part: partTopics, Text: err.Error()}})
 		}
@@ -262,64 +263,4 @@ func gaugesOf(partitions []health.Partition, read, last metaclient.Extents) []To
 		}
 	}
 	return out
-}
-
-// place is the read position in the metadata log, with the id of its cluster.
-type place struct {
-	next    int64
-	cluster string
-}
-
-// log follows the metadata log and resumes after every interruption. If another cluster answers, it restarts from the beginning.
-func (l *live) log(ctx context.Context) {
-	at, bound := place{}, min(partTimeout, l.app.Timeout)
-	for {
-		err := l.follow(ctx, bound, &at)
-		if ctx.Err() != nil {
-			return
-		}
-		bound = min(2*bound, l.app.Timeout)
-		l.send(ctx, Input{Trouble: &Trouble{Part: partLog, Text: err.Error(), Absent: errors.Is(err, metaclient.ErrNoMetadataLog)}})
-		if pause.For(ctx, 2*time.Second) != nil {
-			return
-		}
-	}
-}
-
-func (l *live) follow(ctx context.Context, bound time.Duration, at *place) error {
-	tctx, cancel := context.WithTimeout(ctx, bound)
-	tail, err := logreader.OpenTail(tctx, l.client, at.next)
-	cancel()
-	if err != nil {
-		return err
-	}
-	defer tail.Close()
-	if at.next > 0 && tail.Cluster != at.cluster {
-		at.next = 0
-		return logreader.ErrOtherCluster
-	}
-	at.cluster = tail.Cluster
-	l.send(ctx, Input{Log: &LogBatch{Cluster: tail.Cluster, Start: tail.Start, End: tail.End}})
-	for {
-		entries, err := tail.Poll(ctx)
-		if err != nil {
-			return err
-		}
-		b := &LogBatch{Cluster: tail.Cluster, Start: tail.Start, End: tail.End, Entries: make([]LogInput, 0, len(entries))}
-		for i := range entries {
-			e := &entries[i]
-			b.Entries = append(b.Entries, LogInput{Offset: e.Offset, Epoch: e.Epoch, Time: e.Time, Key: e.Key, Kind: e.Kind, Hash: e.Hash, Value: e.Value, decoded: e})
-			at.next = e.Offset + 1
-		}
-		l.send(ctx, Input{Log: b})
-		if slices.ContainsFunc(entries, func(e logreader.Entry) bool { return e.Offset >= tail.End && affectsStatus(e.Key) }) {
-			select {
-			case l.changed <- struct{}{}:
-			default:
-			}
-		}
-		if at.next >= tail.End { // about one request per frame is enough for what happens now
-			_ = pause.For(ctx, frameInterval*3/4) // Poll returns the error
-		}
-	}
 }

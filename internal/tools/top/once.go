@@ -2,6 +2,8 @@ package top
 
 import (
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -31,6 +33,8 @@ type onceDoc struct {
 	// Clients is nil in a replay, and with ClientsTrouble.
 	Clients        *metaclient.ClientList `json:"clients,omitempty"`
 	ClientsTrouble string                 `json:"clientsTrouble,omitempty"`
+	// Unread names the parts that were not read within the timeout.
+	Unread []string `json:"unread,omitempty"`
 }
 
 type onceTopic struct {
@@ -107,7 +111,7 @@ func newOnceDoc(s *Snapshot) onceDoc {
 	if s.Image == nil {
 		return d
 	}
-	d.Metadata = &onceMetadata{Offset: s.Image.Offset(), ImageHash: s.Image.Hash().String(), Complete: s.Whole, FoldError: s.FoldErr, Newest: []onceEvent{}}
+	d.Metadata = &onceMetadata{Offset: s.Image.Offset(), ImageHash: s.Image.Hash().String(), Complete: s.Whole && !s.CatchingUp, FoldError: s.FoldErr, Newest: []onceEvent{}}
 	for _, e := range newestNotRoutine(s.Events, onceEvents) {
 		d.Metadata.Newest = append(d.Metadata.Newest, onceEvent{e.Offset, e.Epoch, e.Type, e.Key, e.What})
 	}
@@ -123,32 +127,64 @@ func milliseconds(d time.Duration) int64 {
 }
 
 // complete reports whether everything that a screen shows has been read, or cannot be read. Screen 0 stands for all.
-func (c *collector) complete(s screen) bool {
-	log := c.noLog || c.logErr != "" || c.atEnd()
-	topics := c.topicSamples >= 2 // for the rates
-	groups := (!c.groups.at.IsZero() || c.groups.err != "") && (!c.groups.txnsAt.IsZero() || c.groups.txnsErr != "")
-	latencies := len(c.latencies.kept) >= 2 || len(c.latencies.kept) == 1 && len(c.latencies.rates) == 0
+func (c *collector) complete(s screen) bool { return len(c.missing(s)) == 0 }
+
+// missing returns the parts that a screen still waits for. Screen 0 stands for all.
+func (c *collector) missing(s screen) []string {
 	if c.status == nil { // other samples may arrive before the first status
-		return false
+		return []string{partCluster}
 	}
+	// A read that ran out of time is repeated, unless the status already reports a problem.
+	healthy := c.status.State == health.Healthy
+	logFailed := c.logErr != "" && !(healthy && c.logLate)
+	read := map[string]bool{
+		partLog:          c.noLog || logFailed || c.atEnd(),
+		partTopics:       c.topicSamples >= 2 && !(healthy && c.offsetsLate), // two for the rates
+		partGroups:       !c.groups.at.IsZero() || c.groups.err != "",
+		partTransactions: !c.groups.txnsAt.IsZero() || c.groups.txnsErr != "",
+		partLatencies:    len(c.latencies.kept) >= 2 || (len(c.latencies.kept) == 1 && len(c.latencies.rates) == 0),
+	}
+	return slices.DeleteFunc(partsOf(s), func(part string) bool { return read[part] })
+}
+
+// partsOf returns the parts that a screen shows besides the status. Screen 0 stands for all.
+func partsOf(s screen) []string {
 	switch s {
 	case screenNodes, screenClients:
-		return true
+		return nil
 	case screenGroups:
-		return groups
+		return []string{partGroups, partTransactions}
 	case screenLatency:
-		return latencies
+		return []string{partLatencies}
 	case screenOverview:
-		return topics && log && (!c.groups.at.IsZero() || c.groups.err != "")
+		return []string{partTopics, partLog, partGroups}
 	case 0:
-		return topics && log && groups && latencies
+		return []string{partTopics, partLog, partGroups, partTransactions, partLatencies}
 	}
-	return topics && log
+	return []string{partTopics, partLog}
+}
+
+// onceResult returns the error with which --once ends after it has printed the snapshot. unread
+// are the parts that were missing at the timeout.
+func onceResult(s *Snapshot, unread []string) error {
+	unhealthy := s.Status != nil && s.Status.State != health.Healthy
+	if len(unread) == 0 {
+		if unhealthy {
+			return cli.SilentExit(cli.ExitNo)
+		}
+		return nil
+	}
+	e := &cli.Error{Code: cli.ExitUnreachable, What: "the output is incomplete; not read in time: " + strings.Join(unread, ", ")}
+	if unhealthy {
+		e.Code = cli.ExitNo
+	}
+	return e.WithNext("try a longer --timeout")
 }
 
 // printOnce prints one snapshot, either as on the screen or as a document.
-func printOnce(app *cli.App, out *cli.Output, m *model) error {
+func printOnce(app *cli.App, out *cli.Output, m *model, unread []string) error {
 	doc := newOnceDoc(m.snap)
+	doc.Unread = unread
 	if msg := m.clients.newest; msg != nil {
 		if doc.Clients = msg.list; msg.err != nil {
 			doc.ClientsTrouble = msg.err.Error()

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/pause"
 	"github.com/chronik-io/chronik/internal/textfile"
 	"github.com/chronik-io/chronik/internal/tools/cli"
@@ -25,7 +26,7 @@ import (
 const (
 	recordingFormat  = "chronik-top"
 	recordingVersion = 3
-	maxRecordedLine  = 64 << 20
+	maxRecordedLine  = 2 * chronikapi.MaxImageBytes // an image grows by a third in base64
 )
 
 // recordTo writes all inputs to a file and forwards them. The returned channel is closed after inputs is.

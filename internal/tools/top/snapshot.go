@@ -45,8 +45,12 @@ type Snapshot struct {
 	Dropped int64   // events that were dropped to bound the memory
 	Image   *metadata.Image
 	FoldErr string
-	// Whole is set if the image was built from the first entry of the log.
+	// Whole is set if the image was built from the first entry of the log, or from a complete stored image.
 	Whole bool
+	// Base is the stored image at which reading began, or nil.
+	Base *LogImage
+	// CatchingUp is set until the image has all entries that the log had when it was opened.
+	CatchingUp bool
 	// HashOffset is the last offset at which the image's hash matched the one in the log, or -1.
 	HashOffset int64
 	PerMinute  int // events in the last minute
@@ -85,9 +89,9 @@ func (s *Snapshot) around(e *Event) (before, after *metadata.Image) {
 		begin--
 	}
 	fold := *s.Events[begin].before
-	for i := begin; i < end; i++ {
-		step := fold.Apply(s.Events[i].Entry)
-		before, after = step.Before, step.After
+	for i := begin; i < end-1; i++ {
+		fold.Advance(s.Events[i].Entry)
 	}
-	return before, after
+	step := fold.Apply(s.Events[end-1].Entry)
+	return step.Before, step.After
 }

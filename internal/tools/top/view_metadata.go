@@ -72,10 +72,16 @@ func (m *model) logLines(t theme, width int) []string {
 	switch {
 	case s.FoldErr != "":
 		line += t.bad.Render(t.glyphs.bad + " " + printable(s.FoldErr))
+	case s.CatchingUp:
+		line += t.warn.Render(t.glyphs.warn + " incomplete: the log has not been read to its end")
+	case s.Base != nil && s.Base.Redacted:
+		line += t.dim.Render("not compared with the cluster's, because secrets are hidden")
 	case !s.Whole:
 		line += t.warn.Render(t.glyphs.warn + " incomplete: the start of the log is gone")
 	case s.HashOffset >= 0:
 		line += t.good.Render(fmt.Sprintf("%s matches the cluster's at offset %s", t.glyphs.good, cli.Count(s.HashOffset)))
+	case s.Base != nil:
+		line += t.dim.Render("built from the stored image at offset " + cli.Count(s.Base.Image.Offset()))
 	default:
 		line += t.dim.Render("built from the first entry")
 	}
