@@ -53,7 +53,7 @@ func (c *Client) Serve() {
 		if err != nil {
 			return nil, err
 		}
-		return appendResults(nil, c.here(ctx, wait, requests)), nil
+		return appendResults(nil, c.Coordinator.do(ctx, wait, requests)), nil
 	})
 }
 
@@ -152,7 +152,7 @@ func (c *Client) attempt(ctx context.Context, t *metadata.Topic, wait time.Durat
 		}
 	}
 	if indexes := byNode[c.NodeID]; len(indexes) > 0 {
-		scatter(results, indexes, c.here(ctx, wait, gather(requests, indexes)))
+		scatter(results, indexes, c.Coordinator.do(ctx, wait, gather(requests, indexes)))
 	}
 	for _, call := range calls {
 		select {
@@ -164,12 +164,6 @@ func (c *Client) attempt(ctx context.Context, t *metadata.Topic, wait time.Durat
 			}
 		}
 	}
-}
-
-func (c *Client) here(ctx context.Context, wait time.Duration, requests []Request) []Result {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	return c.Coordinator.do(ctx, requests)
 }
 
 func (c *Client) lane(node int32, wait time.Duration) *lane {

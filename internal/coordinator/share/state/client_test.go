@@ -269,3 +269,34 @@ func TestTopicIsCreatedOnFirstUse(t *testing.T) {
 		}
 	})
 }
+
+// With 10,000 share partitions, requests wait longer for the machine than firstWait. They must not
+// be applied and then reported as unavailable, because their retries keep the queue full.
+func TestTimeInTheQueueCausesNoRetry(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.lead(1)
+		c.all(1, initialize(OpInitialize, 1, 0))
+		c.all(1, read(1))
+		occupy := func(d time.Duration) {
+			gate := c.Coordinator.gate(0)
+			gate <- struct{}{}
+			time.AfterFunc(d, func() { <-gate })
+		}
+		request := write(1, 1, 5)
+		request.Partition = 0
+		occupy(10 * firstWait)
+		if err := c.Coordinator.do(t.Context(), firstWait, []Request{request})[0].Err; err != nil {
+			t.Fatalf("a request that has waited in the queue: %v", err)
+		}
+
+		request.Start = 9
+		occupy(2 * defaultTimeout)
+		if err := c.Do(t.Context(), []Request{request})[0].Err; !statelog.Retriable(err) {
+			t.Fatalf("a request whose time has ended in the queue: %v", err)
+		}
+		time.Sleep(2 * defaultTimeout)
+		if start := c.all(1, read(1))[0].State.Start; start != 5 {
+			t.Errorf("the start offset is %d: a request was applied after its caller had given up", start)
+		}
+	})
+}

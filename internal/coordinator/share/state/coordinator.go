@@ -38,6 +38,8 @@ type Options struct {
 type Coordinator struct {
 	host *statelog.Host[*Machine]
 	log  *slog.Logger
+	// gates has a channel with one slot for each partition of TopicName; see apply.
+	gates sync.Map
 }
 
 // New returns a coordinator that serves nothing until SetPartitions and Elected are called. The caller must call Run.
@@ -131,22 +133,51 @@ func (a *answers) take(ctx context.Context) (results []Result) {
 	return results
 }
 
-// do applies requests, of which there is at least one, and waits for their results until ctx ends. It does not wait for a partition that is loading.
-func (c *Coordinator) do(ctx context.Context, requests []Request) []Result {
+func (c *Coordinator) gate(partition int32) chan struct{} {
+	gate, ok := c.gates.Load(partition)
+	if !ok {
+		gate, _ = c.gates.LoadOrStore(partition, make(chan struct{}, 1))
+	}
+	return gate.(chan struct{})
+}
+
+// apply runs fn on a term's machine, unless ctx ends first. Requests queue at a gate, and not at the
+// machine's lock: thousands may wait, and the results of earlier appends need that lock too.
+func (c *Coordinator) apply(ctx context.Context, t *statelog.Term[*Machine], fn func(*Machine)) error {
+	gate := c.gate(t.Partition())
+	select {
+	case gate <- struct{}{}:
+		defer func() { <-gate }()
+	case <-ctx.Done():
+		return statelog.ErrNotAvailable
+	}
+	if !t.With(fn) {
+		return statelog.ErrNotCoordinator
+	}
+	return nil
+}
+
+// do applies requests, of which there is at least one, and then waits for their results for at most
+// wait. The time in the queue does not count: otherwise every request in a long queue would be
+// applied, given up and repeated. It does not wait for a partition that is loading.
+func (c *Coordinator) do(ctx context.Context, wait time.Duration, requests []Request) []Result {
 	a := newAnswers(len(requests))
 	unconfirmed := map[*statelog.Term[*Machine]][]int{}
 	for i := range requests {
 		r, appended := &requests[i], false
 		t, err := c.host.Current(c.host.PartitionOf(r.Key.String()))
+		if err == nil {
+			err = c.apply(ctx, t, func(m *Machine) { appended = m.Do(r, func(result Result) { a.set(i, result) }) })
+		}
 		switch {
 		case err != nil:
 			a.set(i, Result{Err: err})
-		case !t.With(func(m *Machine) { appended = m.Do(r, func(result Result) { a.set(i, result) }) }):
-			a.set(i, Result{Err: statelog.ErrNotCoordinator})
 		case !appended:
 			unconfirmed[t] = append(unconfirmed[t], i)
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
 	results := a.take(ctx)
 	for t, indexes := range unconfirmed {
 		if err := t.Confirm(ctx); err != nil { // D1
