@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 # The parts that only compute run at the lowest priority, beside those that mostly wait. Parts with limits on speed have the machine to themselves.
 computing=(sim scorecards fuzz platforms)
 waiting=(vulnerabilities crash nemesis torture damage disks conformance releases clients clients-killed frameworks changes mirrors store store-clients migration packages container chart prometheus race)
-alone=(counts floods hosts zones tests cluster)
+alone=(counts floods scale hosts zones tests cluster)
 
 step_vulnerabilities() { make vulnerabilities; }
 step_scorecards() { CHRONIK_SLOW_BUGS=1 make scorecards TESTFLAGS=-v; }
@@ -48,6 +48,14 @@ step_container() { tests/deploy/container/run.sh; }
 step_chart() { tests/deploy/chart/run.sh; }
 step_prometheus() { tests/deploy/prometheus/run.sh; }
 step_race() { make race && go test -count=1 -v -timeout 20m -run '^TestOutsideModule$' ./chroniktest; }
+
+step_scale() {
+  local packages failed=0
+  mapfile -t packages < <(grep -rl --include='*_test.go' '^func TestScale' internal | sed 's|^|./|; s|/[^/]*$||' | sort -u)
+  CHRONIK_SCALE=10 go test -count=1 -timeout 30m -run '^TestScale' "${packages[@]}" || failed=1
+  CHRONIK_SCALE_PARTITIONS="${PARTITIONS:-1000}" go test -count=1 -v -timeout 90m ./tests/scale || failed=1
+  return "$failed"
+}
 
 step_releases() {
   CHRONIK_RELEASES=all make promises

@@ -12,5 +12,5 @@
 // Files: server.go (one process), cluster.go (a cluster of them), network.go (a proxy between nodes that cuts, delays and resets
 // connections), owner.go (finds the process that opened a connection), syncs.go (slow, hung and failing disks, through strace), status.go
 // (which node a status blames), ledger.go (compares acknowledged with stored records), files.go (damage), disk.go (small and full disks),
-// offsets.go, metric.go, ctl.go (runs chronikctl, and searches its output and the logs).
+// offsets.go, metric.go, cost.go (what a process has spent), ctl.go (runs chronikctl, and searches its output and the logs).
 package testcluster
