@@ -11,6 +11,6 @@
 // Concurrency: Runner.mu guards the queue and the shared fields of all entries, and is never held across a call to the store, a log or the
 // controller. Run returns when all goroutines have.
 //
-// Files: runner.go (options, finding partitions), turn.go (workers), send.go (heads), backup.go (step 3 of S16), memory.go, owner.go (sharing
+// Files: runner.go (options, finding partitions), turn.go (workers), send.go and working.go (heads), backup.go (step 3 of S16), memory.go, owner.go (sharing
 // checks), window.go (uploads at once), damage.go (logs that cannot be read), stats.go, replicas.go (the replicas of a node).
 package runner

@@ -73,7 +73,7 @@ type Runner struct {
 	entries     map[partition.ID]*entry
 	queue       []*entry // waiting for a worker; each at most once
 	workers     int
-	working     map[*entry]time.Time // those that will propose a head, and since when
+	working     workingSet // those that will propose a head
 	proposals   []proposal
 	lastSent    time.Time
 	failing     int // entries with an error
@@ -137,7 +137,7 @@ func New(o Options) *Runner {
 	u.Owner, u.Memory = newSharedOwner(u.Owner, o.Tick), newMemory(o.MemoryBytes)
 	u.Store = newWindow(u.Store, o.Workers)
 	u.NowMs, u.Random = func() int64 { return o.Clock.Now().UnixMilli() }, rand.Uint64
-	r := &Runner{o: o, upload: u.WithDefaults(), send: make(chan struct{}, 1), entries: map[partition.ID]*entry{}, working: map[*entry]time.Time{}}
+	r := &Runner{o: o, upload: u.WithDefaults(), send: make(chan struct{}, 1), entries: map[partition.ID]*entry{}}
 	r.changed.Store(true)
 	return r
 }

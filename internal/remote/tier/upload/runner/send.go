@@ -21,15 +21,15 @@ const sendPause = 5 * time.Millisecond
 
 // expect gives a partition a turn, and lets the heads of others wait for its own. The caller holds mu.
 func (r *Runner) expect(e *entry) {
-	if _, ok := r.working[e]; !e.gone && (!ok || e.inbox.backup != nil) {
-		r.working[e] = time.Now()
+	if !e.gone && (!r.working.has(e) || e.inbox.backup != nil) {
+		r.working.begin(e, time.Now())
 	}
 	r.enqueue(e)
 }
 
 // settle notes that no head needs to wait for this partition. The caller holds mu.
 func (r *Runner) settle(e *entry) {
-	delete(r.working, e)
+	r.working.end(e)
 	if len(r.proposals) > 0 {
 		select {
 		case r.send <- struct{}{}:
@@ -69,12 +69,10 @@ func (r *Runner) takeProposals() (due []proposal, wait time.Duration) {
 	if len(r.proposals) == 0 {
 		return nil, 0
 	}
-	if len(r.working) > 0 {
+	if since, ok := r.working.latest(); ok {
 		from := r.lastSent
-		for _, since := range r.working {
-			if since.After(from) {
-				from = since
-			}
+		if since.After(from) {
+			from = since
 		}
 		if wait = r.o.Linger - max(time.Since(from), time.Since(r.proposals[0].since)); wait > 0 {
 			return nil, wait
