@@ -13,8 +13,15 @@ import (
 // rest of the log is short in a cluster of any age. RecentBase returns the newer image if at least
 // n entries follow it, and else the older one.
 func RecentBase(ctx context.Context, c *metaclient.Client, log metaclient.LogExtent, n int64) (*metaclient.BaseImage, error) {
+	return recentBase(log.Extent, n, func(at int64) (*metaclient.BaseImage, error) {
+		return baseOfLeader(ctx, c, log, at)
+	})
+}
+
+// recentBase implements RecentBase. get returns the newest image at or below an offset.
+func recentBase(log metaclient.Extent, n int64, get func(at int64) (*metaclient.BaseImage, error)) (*metaclient.BaseImage, error) {
 	// For the last offset, the node would return its current image.
-	newest, err := baseOfLeader(ctx, c, log, log.End-2)
+	newest, err := get(log.End - 2)
 	if err != nil {
 		return nil, err
 	}
@@ -22,8 +29,8 @@ func RecentBase(ctx context.Context, c *metaclient.Client, log metaclient.LogExt
 	if offset < log.Start || log.End-1-offset >= n {
 		return newest, nil
 	}
-	older, err := baseOfLeader(ctx, c, log, offset-1)
-	if err != nil && ctx.Err() == nil { // the node has no older image
+	older, err := get(offset - 1)
+	if err != nil && !Late(err) { // the node has no older image
 		return newest, nil
 	}
 	return older, err
