@@ -37,6 +37,7 @@ type Budget struct {
 	logger *slog.Logger
 
 	used     atomic.Int64
+	excess   atomic.Int64 // see Loaded
 	refused  atomic.Int64
 	evicted  atomic.Int64
 	loggedAt atomic.Pointer[time.Time]

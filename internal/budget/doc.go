@@ -16,5 +16,6 @@
 //
 // All methods may be called from any goroutine, also under the caller's locks. They do not block on I/O.
 //
-// Files: budget.go (one kind), set.go (all kinds of a node), owners.go (who uses the most).
+// Files: budget.go (one kind), growth.go (sharing the quarter), set.go (all kinds of a node),
+// owners.go (who uses the most).
 package budget
