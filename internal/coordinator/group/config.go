@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
@@ -23,12 +24,11 @@ type Config struct {
 	CommitTimeout         time.Duration // offsets.commit.timeout.ms, 5 s
 
 	// Limits without a Kafka equivalent. Requests that exceed them fail with statelog.ErrStateFull, ErrGroupFull or ErrRecordTooLarge.
-	MaxGroups        int           // groups per node, 100,000
-	MaxStateBytes    int64         // offsets and group metadata per node, 256 MiB
-	MaxPending       int           // members per group that have a member id but have not joined yet, 10,000
-	MaxBatchBytes    int           // one batch of __consumer_offsets, unless MaxMessageBytes allows a larger record, 4 MiB
-	NewMemberTimeout time.Duration // a new member whose first JoinGroup is not answered within this time is removed, 5 min
-	LoadWait         time.Duration // how long a request waits for a partition that is loading, 1 s
+	Budget           *budget.Budget // memory of the node's groups, members and offsets; nil: no limit
+	MaxPending       int            // members per group that have a member id but have not joined yet, 10,000
+	MaxBatchBytes    int            // one batch of __consumer_offsets, unless MaxMessageBytes allows a larger record, 4 MiB
+	NewMemberTimeout time.Duration  // a new member whose first JoinGroup is not answered within this time is removed, 5 min
+	LoadWait         time.Duration  // how long a request waits for a partition that is loading, 1 s
 
 	// The cleaner rewrites a partition's live state when its log exceeds twice the live state by this much.
 	CleanBytes   int64 // 8 MiB
@@ -74,8 +74,6 @@ func (c Config) withDefaults() Config {
 	duration(&c.OffsetsRetention, 7*24*time.Hour)
 	duration(&c.RetentionCheck, 10*time.Minute)
 	duration(&c.CommitTimeout, 5*time.Second)
-	number(&c.MaxGroups, 100_000)
-	number(&c.MaxStateBytes, 256<<20)
 	number(&c.MaxPending, 10_000)
 	number(&c.MaxBatchBytes, 4<<20)
 	duration(&c.NewMemberTimeout, 5*time.Minute)

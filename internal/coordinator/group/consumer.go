@@ -81,12 +81,11 @@ func (c *consumerMembers) Topic(name string) (uuid.UUID, int32) {
 	return uuid.UUID{}, 0
 }
 
-// Append implements consumer.Host. New members are refused at the node's limit on memory, and all other growth a quarter above it.
+// Append implements consumer.Host. It refuses growth for which the budget has no room.
 func (c *consumerMembers) Append(records []statelog.Record) error {
 	_, _, memory := c.state.Size()
-	limit := c.m.cfg.MaxStateBytes
-	if growth := memory - c.counted.memory; growth > 0 && c.m.usage.bytes.Load()+growth > limit+limit/4 {
-		return statelog.ErrStateFull
+	if err := c.g.Admit(memory - c.counted.memory); err != nil {
+		return err
 	}
 	if c.prelude != nil {
 		records = slices.Concat(c.prelude, records)
@@ -124,7 +123,7 @@ func (c *consumerMembers) end() {
 func (c *consumerMembers) recount() {
 	records, bytes, memory := c.state.Size()
 	n := &c.counted
-	c.m.account(records-n.records, bytes-n.bytes, memory-n.memory)
+	c.g.Account(records-n.records, bytes-n.bytes, memory-n.memory)
 	n.records, n.bytes, n.memory, n.epoch, n.members = records, bytes, memory, c.state.Epoch(), c.state.Len()
 	switch at, ok := c.state.Deadline(); {
 	case !ok:
@@ -234,6 +233,6 @@ func (c *consumerMembers) topicReplaced(why string) {
 func (c *consumerMembers) close(error) {
 	c.m.journal.Timers.Cancel(&c.timer)
 	n := &c.counted
-	c.m.account(-n.records, -n.bytes, -n.memory)
+	c.g.Account(-n.records, -n.bytes, -n.memory)
 	n.records, n.bytes, n.memory = 0, 0, 0
 }

@@ -122,13 +122,15 @@ func (m *machine) consumerFor(r *ConsumerHeartbeat) (*consumerMembers, error) {
 	if r.InstanceID != nil {
 		instance = *r.InstanceID
 	}
-	if m.full() && (c == nil || !c.state.Has(r.MemberID, instance)) {
-		return nil, statelog.ErrStateFull
+	g := m.lookup(r.Group)
+	if c == nil || !c.state.Has(r.MemberID, instance) {
+		if err := g.AdmitMember(typicalMemberBytes); err != nil {
+			return nil, err
+		}
 	}
 	if c != nil {
 		return c, nil
 	}
-	g := m.lookup(r.Group)
 	if from, ok := g.members.(classicMembers); ok {
 		return m.upgrade(g, from)
 	}

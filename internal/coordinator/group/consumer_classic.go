@@ -31,8 +31,8 @@ func (c *consumerMembers) checkClassicJoin(r *JoinRequest) error {
 	switch {
 	case !s.Upgrade && !s.Downgrade && !c.state.Has(r.MemberID, ""):
 		return ErrInconsistentProtocol
-	case c.m.full() && !c.state.Has(r.MemberID, r.InstanceID):
-		return statelog.ErrStateFull
+	case !c.state.Has(r.MemberID, r.InstanceID):
+		return c.g.AdmitMember(r.Bytes())
 	}
 	return nil
 }

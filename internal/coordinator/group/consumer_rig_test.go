@@ -128,7 +128,7 @@ func (r *rig) wantBalanced() {
 	}
 	r.reload()
 	_, armed := old.journal.Timers.Next()
-	if bytes, groups := old.usage.bytes.Load(), old.usage.groups.Load(); bytes != 0 || groups != 0 || old.journal.Live != (statelog.Size{}) || armed {
+	if bytes, groups := old.usage.memory.Used(), old.usage.groups.Load(); bytes != 0 || groups != 0 || old.journal.Live != (statelog.Size{}) || armed {
 		r.t.Errorf("after the drop: %d bytes, %d groups, live %+v, timer %v", bytes, groups, old.journal.Live, armed)
 	}
 }

@@ -69,8 +69,8 @@ func TestRefusedFirstMemberLeavesNothing(t *testing.T) {
 	wantAnswer(t, "no group", r.ask((&modern{id: "a", epoch: 3}).request()), ErrGroupNotFound)
 	r.refuse = statelog.ErrNotAvailable
 	wantAnswer(t, "no log", r.ask((&modern{id: "a"}).request()), statelog.ErrNotAvailable)
-	if len(r.m.groups) != 0 || r.m.usage.bytes.Load() != 0 {
-		t.Fatalf("%d groups and %d bytes", len(r.m.groups), r.m.usage.bytes.Load())
+	if len(r.m.groups) != 0 || r.m.usage.memory.Used() != 0 {
+		t.Fatalf("%d groups and %d bytes", len(r.m.groups), r.m.usage.memory.Used())
 	}
 }
 
@@ -195,14 +195,17 @@ func TestConsumerGroupFollowsItsTopic(t *testing.T) {
 func TestConsumerGroupsAreBounded(t *testing.T) {
 	r := consumerRig(t)
 	a, b := r.pair()
-	r.cfg.MaxStateBytes = r.m.usage.bytes.Load()
+	r.limit(1 << 20)
+	r.fill(1<<20 + 1<<18)
 	wantAnswer(t, "new member", r.ask((&modern{id: "c"}).request()), statelog.ErrStateFull)
 	wantAnswer(t, "new classic member", r.join(consumerJoin("")), statelog.ErrStateFull)
 	large := a.request()
-	large.Topics = []string{"t", strings.Repeat("x", int(r.cfg.MaxStateBytes))}
+	large.Topics = []string{"t", strings.Repeat("x", 10_000)}
 	wantAnswer(t, "large subscription", r.ask(large), statelog.ErrStateFull)
+	r.fill(1 << 20)
 	a.epoch = consumer.JoinEpoch
 	r.heartbeats(a, b)
 	r.depart(b)
+	r.fill(r.m.groups["g"].size())
 	r.wantBalanced()
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
 
@@ -35,6 +36,7 @@ const expireBatch = 10_000
 // New returns a coordinator that serves no group until SetPartitions and Elected are called. The caller must call Run.
 func New(cfg Config, log statelog.Log) *Coordinator {
 	c := &Coordinator{cfg: cfg.withDefaults(), changedWake: make(chan struct{}, 1), resolver: newResolver()}
+	c.usage.memory = budget.OrUnlimited(cfg.Budget, budget.Groups)
 	c.topics.image = c.cfg.Image
 	c.host = statelog.NewHost(statelog.Options[*machine]{Log: log, New: c.newMachine, Stopped: ErrStopped, LoadWait: c.cfg.LoadWait,
 		MaxBatchBytes: c.cfg.MaxBatchBytes, CleanBytes: c.cfg.CleanBytes, CleanRecords: c.cfg.CleanRecords, Logger: c.cfg.Logger, Clock: c.cfg.Clock,

@@ -84,7 +84,7 @@ func (m *machine) copyGroup(im *metadata.Image, r *copied.Request, tag *copied.T
 	if len(changes.Store)+len(changes.Delete) == 0 {
 		return result, nil
 	}
-	if err := g.offsets.Copy(im, tag, changes, m.full()); err != nil {
+	if err := g.offsets.Copy(im, tag, changes); err != nil {
 		return result, err
 	}
 	m.keep(g)

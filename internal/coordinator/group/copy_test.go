@@ -140,8 +140,8 @@ func TestCopiesThatTheSourceHasDeleted(t *testing.T) {
 	r.wantCopy("one is gone", aRound(1, 3, 50), copied.Result{Changed: 1}, 50, -1)
 	r.wantCopy("both are gone", aRound(1, 4), copied.Result{Changed: 1}, -1, -1)
 	r.wantState("g", Dead)
-	if r.reload(); len(r.m.groups) != 0 || r.m.usage.bytes.Load() != 0 {
-		t.Errorf("%d groups and %d bytes are left", len(r.m.groups), r.m.usage.bytes.Load())
+	if r.reload(); len(r.m.groups) != 0 || r.m.usage.memory.Used() != 0 {
+		t.Errorf("%d groups and %d bytes are left", len(r.m.groups), r.m.usage.memory.Used())
 	}
 }
 
@@ -185,13 +185,13 @@ func TestRetentionBeginsAtTheCutOver(t *testing.T) {
 
 func TestCopiesRespectTheLimits(t *testing.T) {
 	r := mirrorRig(t)
-	r.cfg.MaxGroups = 1
 	r.store(aRound(1, 1, 50))
+	r.limit(r.m.usage.memory.Used())
 	r.wantCopy("existing offset", aRound(1, 2, 51), copied.Result{Changed: 1}, 51)
 	for want, change := range map[error]func(g *copied.Group){
-		statelog.ErrStateFull: func(g *copied.Group) { g.ID = "h" },
-		ErrInvalidGroupID:     func(g *copied.Group) { g.ID = strings.Repeat("g", 1<<15) },
-		ErrMetadataTooLarge:   func(g *copied.Group) { g.Offsets[0].Metadata = strings.Repeat("m", 1<<15) },
+		errNoRoomForGroup:   func(g *copied.Group) { g.ID = "h" },
+		ErrInvalidGroupID:   func(g *copied.Group) { g.ID = strings.Repeat("g", 1<<15) },
+		ErrMetadataTooLarge: func(g *copied.Group) { g.Offsets[0].Metadata = strings.Repeat("m", 1<<15) },
 	} {
 		req := aRound(1, 3, 90)
 		change(&req.Groups[0])

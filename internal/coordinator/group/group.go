@@ -17,6 +17,7 @@ type group struct {
 	members   membership // a classic group without members, if the id only has offsets
 	offsets   *offsets.Set
 	lastWrite int64 // number of the machine's last append for this id
+	memory    int64 // bytes that are charged to the budget
 
 	// leftovers are tombstones for the records of another kind, which a crash in a conversion has left in the log. They precede the next write.
 	leftovers []statelog.Record
@@ -44,12 +45,6 @@ func (g *group) Image() *metadata.Image { return g.m.image() }
 func (g *group) Write(records []statelog.Record, then func(error)) error {
 	return g.m.write(g, records, then)
 }
-
-// Account records a change of the live state.
-func (g *group) Account(records, bytes, memory int64) { g.m.account(records, bytes, memory) }
-
-// Full reports whether the node has reached its limit on groups or bytes.
-func (g *group) Full() bool { return g.m.full() }
 
 // NewID returns the random part of a member id.
 func (g *group) NewID() string { return g.m.newID() }

@@ -293,13 +293,14 @@ func TestMaxGroupSize(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
-	r := newRig(t, Config{MaxPending: 2, MaxGroups: 3})
+	r := newRig(t, Config{MaxPending: 2})
 	for range 2 {
 		wantAnswer(t, "id", r.join(aJoin("g", "")), ErrMemberIDRequired)
 	}
 	wantAnswer(t, "third id", r.join(aJoin("g", "")), ErrGroupFull)
 	wantAnswer(t, "second group", r.commit("h", "", -1, "t", 0, 1), nil)
 	wantAnswer(t, "third group", r.commit("i", "", -1, "t", 0, 1), nil)
+	r.limit(r.m.usage.memory.Used() + 1000)
 	full := r.commit("j", "", -1, "t", 0, 1)
 	wantAnswer(t, "fourth group", full, nil)
 	wantErr(t, "fourth group", full.v[0], statelog.ErrStateFull)
@@ -343,7 +344,7 @@ func TestPendingMembersAreGivenBack(t *testing.T) {
 	wantAnswer(t, "first join", r.join(aJoin("g", "")), ErrMemberIDRequired)
 	old := r.m
 	r.reload()
-	if n := old.usage.bytes.Load(); n != 0 {
+	if n := old.usage.memory.Used(); n != 0 {
 		t.Fatalf("%d bytes are still counted", n)
 	}
 }

@@ -87,7 +87,9 @@ func (m *machine) Len() int {
 // Loaded implements statelog.Machine.
 func (m *machine) Loaded() {
 	m.restoreAll()
+	var loaded int64
 	for _, g := range m.groups {
+		loaded += g.size()
 		if c, ok := g.members.(classicMembers); ok && c.Size() > m.cfg.MaxGroupSize { // the limit may have been lowered
 			c.Rebalance("group is above its maximum size after loading")
 		}
@@ -96,6 +98,7 @@ func (m *machine) Loaded() {
 		}
 		g.members.topicsChanged()
 	}
+	m.usage.memory.Loaded(loaded)
 }
 
 // restoreAll gives the groups the memberships that their records describe.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/coordinator/group/classic"
 	"github.com/chronik-io/chronik/internal/coordinator/group/copied"
 	"github.com/chronik-io/chronik/internal/coordinator/group/offsets"
@@ -35,36 +36,23 @@ type machine struct {
 	lastDelete int64                       // number of the last append for a group that is forgotten
 }
 
-// usage counts what all machines of a node hold and do. Config limits the groups and bytes.
+// usage counts what all machines of a node hold and do.
 type usage struct {
-	groups, bytes atomic.Int64
-	rebalances    [kinds]atomic.Int64
+	memory     *budget.Budget
+	groups     atomic.Int64
+	rebalances [kinds]atomic.Int64
 }
-
-// groupOverhead estimates the memory that a group uses in addition to its bytes.
-const groupOverhead = 1000
 
 func newMachine(cfg *Config, log *slog.Logger, u *usage, journal *statelog.Journal, newID func() string) *machine {
 	return &machine{cfg: cfg, log: log, usage: u, journal: journal, newID: newID, topics: &topicView{image: cfg.Image},
 		classic: classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, NewMemberTimeout: cfg.NewMemberTimeout,
 			MaxGroupSize: cfg.MaxGroupSize, MaxPending: cfg.MaxPending, Logger: log},
 		groups: map[string]*group{}, restoring: map[string]*[kinds]restorer{},
-		open: offsets.NewTransactions(func(memory int64) { u.bytes.Add(memory) })}
+		open: offsets.NewTransactions(u.memory.Charge)}
 }
 
 // image returns the node's metadata.
 func (m *machine) image() *metadata.Image { return m.cfg.Image() }
-
-// full reports whether the node has reached its limit on groups or bytes.
-func (m *machine) full() bool {
-	return m.usage.groups.Load() >= int64(m.cfg.MaxGroups) || m.usage.bytes.Load() >= m.cfg.MaxStateBytes
-}
-
-// account records a change of the number of live records, of their size, and of the memory in use.
-func (m *machine) account(records, bytes, memory int64) {
-	m.journal.Live.Add(records, bytes)
-	m.usage.bytes.Add(memory)
-}
 
 // rebalanced counts a rebalance.
 func (m *machine) rebalanced(kind Kind) { m.usage.rebalances[kind].Add(1) }
@@ -92,7 +80,7 @@ func (m *machine) keep(g *group) {
 	if m.groups[g.id] == nil {
 		m.groups[g.id] = g
 		m.usage.groups.Add(1)
-		m.usage.bytes.Add(groupOverhead + int64(len(g.id)))
+		g.Account(0, 0, g.baseBytes())
 	}
 }
 
@@ -116,7 +104,7 @@ func (m *machine) forget(g *group, err error) {
 	delete(m.groups, g.id)
 	m.lastDelete = max(m.lastDelete, g.lastWrite)
 	m.usage.groups.Add(-1)
-	m.usage.bytes.Add(-groupOverhead - int64(len(g.id)))
+	g.Account(0, 0, -g.baseBytes())
 }
 
 // forgetUnused drops a group that holds nothing worth keeping, such as one that only issued member ids.

@@ -37,7 +37,12 @@ func (m *machine) prepareCommit(g *group, r *CommitRequest, inTransaction bool) 
 	if err != nil {
 		return offsets.Batch{}, err
 	}
-	return g.offsets.Prepare(r.Offsets, offsets.Limits{Retention: r.Retention, MaxMetadata: m.cfg.OffsetMetadataMax, Full: m.full(), Gone: gone}), nil
+	return g.offsets.Prepare(r.Offsets, offsets.Limits{
+		Retention:     r.Retention,
+		MaxMetadata:   m.cfg.OffsetMetadataMax,
+		InTransaction: inTransaction,
+		Gone:          gone,
+	}), nil
 }
 
 func answerCommit(rep *statelog.Reply[[]error], results []error) func(error) {

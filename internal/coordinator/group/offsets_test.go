@@ -211,7 +211,7 @@ func TestDeleteGroup(t *testing.T) {
 	if o := r.committed("g", "t", 0); o != -1 {
 		t.Fatalf("committed %d", o)
 	}
-	if n, b := r.m.usage.groups.Load(), r.m.usage.bytes.Load(); n != 0 || b != 0 {
+	if n, b := r.m.usage.groups.Load(), r.m.usage.memory.Used(); n != 0 || b != 0 {
 		t.Fatalf("%d groups, %d bytes left in the books", n, b)
 	}
 }

@@ -91,7 +91,7 @@ func FuzzDecodeRecord(f *testing.F) {
 		}
 		m.journal.Tick()
 		m.journal.Drop(m, statelog.ErrNotCoordinator)
-		if n := m.usage.bytes.Load(); n != 0 {
+		if n := m.usage.memory.Used(); n != 0 {
 			t.Fatalf("%d bytes left in the books", n)
 		}
 	})

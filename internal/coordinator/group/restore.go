@@ -70,7 +70,7 @@ func (m *machine) restoreOffsets(group string, some []CommitOffset, rep *statelo
 	if err != nil {
 		return err
 	}
-	b := g.offsets.Prepare(some, offsets.Limits{Retention: -1, MaxMetadata: maxStringBytes, Full: m.full(), Gone: gone})
+	b := g.offsets.Prepare(some, offsets.Limits{Retention: -1, MaxMetadata: maxStringBytes, Gone: gone})
 	if len(b.Records) == 0 {
 		return cmp.Or(b.Results...)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -47,7 +48,8 @@ func newRig(t *testing.T, cfg Config) *rig {
 
 func (r *rig) machine() *machine {
 	journal := statelog.NewJournal(r, r.cfg.MaxBatchBytes, time.UnixMilli(1_700_000_000_000))
-	return newMachine(&r.cfg, slog.New(slog.DiscardHandler), &usage{}, journal, func() string {
+	u := &usage{memory: budget.OrUnlimited(r.cfg.Budget, budget.Groups)}
+	return newMachine(&r.cfg, slog.New(slog.DiscardHandler), u, journal, func() string {
 		r.ids++
 		return fmt.Sprintf("%04d", r.ids)
 	})

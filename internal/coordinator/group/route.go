@@ -48,12 +48,11 @@ func (m *machine) prepareJoin(r *JoinRequest) error {
 		return ErrUnknownMember
 	case r.ProtocolType == "" || len(r.Protocols) == 0:
 		return ErrInconsistentProtocol
-	case m.full():
-		return statelog.ErrStateFull
-	case g != nil:
-		return m.vacate(g)
 	}
-	return nil
+	if err := m.lookup(r.Group).AdmitMember(r.Bytes()); err != nil || g == nil {
+		return err
+	}
+	return m.vacate(g)
 }
 
 // abandon removes the member whose first join waits on a closed connection.

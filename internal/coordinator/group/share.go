@@ -18,8 +18,12 @@ func init() {
 	registerKind(KindShare, func(_ *machine, id string) restorer { return newShare(id) }, share.KeyTypes()...)
 }
 
-// shareRecordOverhead estimates the memory that a live record of a share group stands for, in addition to its bytes.
-const shareRecordOverhead = 200
+const (
+	// shareGroupOverhead estimates the memory of a share group's membership without its records.
+	shareGroupOverhead = 1000
+	// shareRecordOverhead estimates the memory that a live record stands for, besides its bytes.
+	shareRecordOverhead = 300
+)
 
 // shareMembers is the membership of a share group, its restorer, and the host of its state machine.
 type shareMembers struct {
@@ -115,8 +119,16 @@ func (s *shareMembers) settle() {
 
 func (s *shareMembers) account(size statelog.Size) {
 	records, bytes := size.Records-s.accounted.Records, size.Bytes-s.accounted.Bytes
-	s.g.Account(records, bytes, bytes+records*shareRecordOverhead)
+	s.g.Account(records, bytes, shareMemory(size)-shareMemory(s.accounted))
 	s.accounted = size
+}
+
+// shareMemory estimates the memory of a membership with these live records.
+func shareMemory(size statelog.Size) int64 {
+	if size.Records == 0 {
+		return 0
+	}
+	return shareGroupOverhead + size.Bytes + size.Records*shareRecordOverhead
 }
 
 // later returns a callback for the state machine that runs then, which may call it, once it has returned.
@@ -134,7 +146,7 @@ func (s *shareMembers) deliver() {
 // Now implements share.Host, as do the methods below.
 func (s *shareMembers) Now() time.Time { return s.g.m.journal.Now }
 
-func (s *shareMembers) Full() bool { return s.g.Full() }
+func (s *shareMembers) Full() bool { return s.g.AdmitMember(typicalMemberBytes) != nil }
 
 func (s *shareMembers) Exists(id uuid.UUID) bool { return s.g.Image().TopicByID(id) != nil }
 

@@ -23,9 +23,10 @@ func withShare[T any](m *machine, id string, create bool, rep *statelog.Reply[T]
 		err = fmt.Errorf("%w: %s is a %s group, not a share group", ErrGroupNotFound, id, g.members.kind())
 	case !create:
 		err = ErrGroupNotFound
-	case m.full():
-		err = statelog.ErrStateFull
 	default:
+		if err = g.AdmitMember(shareGroupOverhead + typicalMemberBytes); err != nil {
+			break
+		}
 		s = newShare(g.id)
 		s.g = g
 		m.keep(g)

@@ -148,7 +148,7 @@ func TestShareGroupIsDeletedAfterItsState(t *testing.T) {
 		for range 2 {
 			var live statelog.Size
 			_ = r.c.eachMachine(func(m *machine) { live = m.journal.Live })
-			if groups, bytes := r.c.usage.groups.Load(), r.c.usage.bytes.Load(); groups != 0 || bytes != 0 || live != (statelog.Size{}) {
+			if groups, bytes := r.c.usage.groups.Load(), r.c.usage.memory.Used(); groups != 0 || bytes != 0 || live != (statelog.Size{}) {
 				r.Errorf("%d groups, %d bytes and the records %v are left", groups, bytes, live)
 			}
 			r.failOver()

@@ -389,7 +389,7 @@ func (n *Node) groupConfig() group.Config {
 		OffsetsRetention:      time.Duration(n.setting(config.OffsetsRetentionMinutes)) * time.Minute,
 		RetentionCheck:        ms(config.OffsetsRetentionCheckMs),
 		CommitTimeout:         ms(config.OffsetsCommitTimeoutMs),
-		MaxStateBytes:         n.memory.Groups,
+		Budget:                n.budgets.Of(budget.Groups),
 		MaxMessageBytes: func() int {
 			return int(config.TopicInt(config.MaxMessageBytes, controller.Layers(n.meta.Image(), n.static, n.id.NodeID, group.TopicName)))
 		},

@@ -17,7 +17,7 @@ func TestSmallNodeGetsSmallBudgets(t *testing.T) {
 		if got := n.store.ProducerStats().MaxBytes; got != want {
 			t.Errorf("producer_state_bytes = %d: the budget is %d", given, got)
 		}
-		if groups, share := n.groupConfig().MaxStateBytes, n.limits().MemoryShare; groups != limit/8 || share != 0.25 {
+		if groups, share := n.groupConfig().Budget.Limit(), n.limits().MemoryShare; groups < limit/8 || groups > limit/4 || share != 0.25 {
 			t.Errorf("%d bytes for groups, a share of %v for clients", groups, share)
 		}
 		stopNode(t, n)

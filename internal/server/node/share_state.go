@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/share/state"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog/storage"
@@ -12,7 +13,7 @@ func (n *Node) buildShareState() {
 		Log:                storage.Log{Topic: state.TopicName, Metadata: n.meta, Replicas: n.replicas, Store: n.store, Confirmed: func() bool { return n.broker.Confirmed() }},
 		Image:              n.meta.Image,
 		UpdatesPerSnapshot: int(n.setting(config.ShareUpdatesPerSnapshot)),
-		MaxBytes:           n.memory.Scale(state.DefaultMaxBytes),
+		Budget:             n.budgets.Of(budget.ShareState),
 		Clock:              n.clock,
 		Logger:             n.logger,
 	})

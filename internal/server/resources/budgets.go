@@ -33,7 +33,6 @@ type Memory struct {
 	MetadataTail int64 // committed metadata entries, and as much again outside the Go heap
 	Index        int64 // the index over the WAL
 	Producers    int64
-	Groups       int64
 
 	goLimit int64 // the highest memory limit of the Go runtime that leaves room for the rest of the process
 }
@@ -81,7 +80,6 @@ func shareMemory(l memoryLimits, logger *slog.Logger) Memory {
 	m.MetadataTail = max(m.Scale(16<<20), 2<<20)
 	m.Index = m.Scale(128 << 20)
 	m.Producers = m.Scale(128 << 20)
-	m.Groups = m.Scale(256 << 20)
 	// A container also pays for the program's code, for sockets, and for pages of files that are not written yet.
 	usable := max(available, floorMemory)
 	m.goLimit = usable - min(usable/4, 256<<20) - min(m.WALRing+m.MetadataTail, usable/4)

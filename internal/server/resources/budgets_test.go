@@ -28,7 +28,7 @@ func TestBudgetsFollowTheLimit(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		m := shareMemory(tc.limits, slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn})))
-		if m.WALRing != min(tc.index, 64*mib) || m.Index != tc.index || m.Producers != tc.index || m.Groups != 2*tc.index || m.Source != tc.source {
+		if m.WALRing != min(tc.index, 64*mib) || m.Index != tc.index || m.Producers != tc.index || m.Source != tc.source {
 			t.Errorf("%s: %+v", name, m)
 		}
 		if (out.Len() == 0) != (tc.warning == "") || !strings.Contains(out.String(), tc.warning) {

@@ -12,7 +12,7 @@ type stateSize struct {
 }
 
 var stateSizes = map[budget.Kind]stateSize{
-	budget.Groups:           {least: 24 << 20, full: 256 << 20},
+	budget.Groups:           {least: 24 << 20, full: 384 << 20},
 	budget.TransactionalIDs: {least: 12 << 20, full: 384 << 20},
 	budget.ShareState:       {least: 8 << 20, full: 128 << 20},
 	budget.FetchSessions:    {least: 8 << 20, full: 192 << 20},

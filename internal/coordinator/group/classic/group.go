@@ -48,13 +48,22 @@ func (m *member) sameProtocols(protocols []Protocol) bool {
 // bytes estimates the member's memory use.
 func (m *member) bytes() int64 {
 	n := memberOverhead + len(m.id) + len(m.instanceID) + len(m.client.ID) + len(m.client.Host) + len(m.assignment)
-	for i := range m.protocols {
-		n += len(m.protocols[i].Name) + len(m.protocols[i].Metadata)
-	}
-	return int64(n)
+	return int64(n + protocolBytes(m.protocols))
 }
 
-const memberOverhead = 512
+// protocolBytes estimates the memory of a member's protocols.
+func protocolBytes(protocols []Protocol) (n int) {
+	for i := range protocols {
+		n += protocolOverhead + len(protocols[i].Name) + len(protocols[i].Metadata)
+	}
+	return n
+}
+
+const (
+	// memberOverhead includes the tables that the first member makes its group allocate.
+	memberOverhead   = 1400
+	protocolOverhead = 100
+)
 
 // Group is the membership of one classic group.
 type Group struct {

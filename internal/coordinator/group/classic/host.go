@@ -23,8 +23,9 @@ type Host interface {
 	Write(records []statelog.Record, then func(error)) error
 	// Account reports a change of the number of live records, of their size, and of the memory in use.
 	Account(records, bytes, memory int64)
-	// Full reports whether the node has no room for another member.
-	Full() bool
+	// Admit returns an error unless the group may take more memory. AdmitMember does so for a new member.
+	Admit(bytes int64) error
+	AdmitMember(bytes int64) error
 	// NewID returns the random part of a member id.
 	NewID() string
 	// Rebalancing reports that a rebalance begins.

@@ -66,8 +66,12 @@ func (g *Group) joinNew(r *JoinRequest, rep *statelog.Reply[JoinResult]) {
 		g.addMember(r, id, rep)
 		return
 	}
-	if len(g.pending) >= g.cfg.MaxPending || g.host.Full() {
+	if len(g.pending) >= g.cfg.MaxPending {
 		rep.Answer(JoinResult{}, ErrGroupFull)
+		return
+	}
+	if err := g.host.AdmitMember(r.Bytes()); err != nil {
+		rep.Answer(JoinResult{}, err)
 		return
 	}
 	t := &statelog.Timer{}
@@ -84,8 +88,8 @@ func (g *Group) joinNew(r *JoinRequest, rep *statelog.Reply[JoinResult]) {
 
 // addMember adds the caller as a member that waits for the next generation.
 func (g *Group) addMember(r *JoinRequest, id string, rep *statelog.Reply[JoinResult]) {
-	if g.host.Full() {
-		rep.Answer(JoinResult{MemberID: r.MemberID}, statelog.ErrStateFull)
+	if err := g.host.AdmitMember(r.Bytes()); err != nil {
+		rep.Answer(JoinResult{MemberID: r.MemberID}, err)
 		return
 	}
 	g.dropPending(id)
@@ -127,8 +131,24 @@ func (g *Group) rejoin(mem *member, r *JoinRequest, rep *statelog.Reply[JoinResu
 		rep.Answer(JoinResult{MemberID: r.MemberID}, ErrUnknownMember)
 		return
 	}
+	if err := g.admitChange(mem, r); err != nil {
+		rep.Answer(JoinResult{MemberID: r.MemberID}, err)
+		return
+	}
 	g.change(mem, r, rep)
 	g.rebalance("member " + mem.id + " rejoins in state " + g.state.String())
+}
+
+// admitChange returns an error if a join makes a member larger than the budget allows.
+func (g *Group) admitChange(mem *member, r *JoinRequest) error {
+	before := len(mem.client.ID) + protocolBytes(mem.protocols)
+	return g.host.Admit(int64(len(r.Client.ID) + protocolBytes(r.Protocols) - before))
+}
+
+// Bytes estimates the memory of the member that the request adds.
+func (r *JoinRequest) Bytes() int64 {
+	names := 2*len(r.InstanceID) + 2*len(r.Client.ID) + len(r.Client.Host) // one of them begins its id
+	return int64(memberOverhead + names + protocolBytes(r.Protocols))
 }
 
 // change updates a member's metadata and makes its join wait. If an earlier join of this member is still waiting, it
@@ -144,6 +164,10 @@ func (g *Group) change(mem *member, r *JoinRequest, rep *statelog.Reply[JoinResu
 
 // replace handles a static member that rejoins without its id. It takes the old member's place under a new id.
 func (g *Group) replace(old *member, id string, r *JoinRequest, rep *statelog.Reply[JoinResult]) {
+	if err := g.admitChange(old, r); err != nil {
+		rep.Answer(JoinResult{}, err)
+		return
+	}
 	formerLeader := g.leader
 	mem := g.takeOver(old, id)
 	g.change(mem, r, rep)

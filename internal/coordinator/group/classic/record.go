@@ -53,6 +53,19 @@ func (g *Group) store(value []byte, then func(error)) error {
 	return nil
 }
 
+// storeAssignments stores the group with new assignments, if the budget has room for them.
+func (g *Group) storeAssignments(assignments map[string][]byte, then func(error)) error {
+	value := g.encode(assignments)
+	growth := len(value) - len(g.stored)
+	for id, mem := range g.members {
+		growth += len(assignments[id]) - len(mem.assignment)
+	}
+	if err := g.host.Admit(int64(growth)); err != nil {
+		return err
+	}
+	return g.store(value, then)
+}
+
 // setStored records the group's record as it is now in the log.
 func (g *Group) setStored(value []byte) {
 	account := func(sign int64) {

@@ -59,7 +59,7 @@ func (g *Group) assign(list []Assignment) {
 		}
 	}
 	generation := g.generation
-	err := g.store(g.encode(assignments), func(err error) {
+	err := g.storeAssignments(assignments, func(err error) {
 		// Meanwhile a member may have joined or left and started another rebalance. After an error the whole machine is dropped.
 		if err != nil || g.state != CompletingRebalance || g.generation != generation {
 			return

@@ -21,10 +21,10 @@ type Commit struct {
 
 // Limits decide which offsets of a commit are stored, and for how long.
 type Limits struct {
-	Retention   time.Duration // negative: offsets.retention.minutes
-	MaxMetadata int           // bytes
-	Full        bool          // only existing offsets may be replaced
-	Gone        []uuid.UUID   // the result of SettleCommit
+	Retention     time.Duration // negative: offsets.retention.minutes
+	MaxMetadata   int           // bytes
+	InTransaction bool          // the offsets are kept beside the committed ones until it ends
+	Gone          []uuid.UUID   // the result of SettleCommit
 }
 
 // Batch is a commit that is ready to be appended.
@@ -36,13 +36,19 @@ type Batch struct {
 	offsets []Offset
 }
 
-// Prepare builds the records for the offsets that can be stored. It changes nothing.
+// Prepare builds the records for the offsets that can be stored. It changes nothing. If the budget
+// has no room for the commit, only the offsets that take no more memory are stored.
 func (s *Set) Prepare(commits []Commit, l Limits) Batch {
 	b := Batch{Results: make([]error, len(commits)), commits: commits, offsets: make([]Offset, len(commits))}
 	nowMs := s.nowMs()
+	noRoom := s.admit(commits, &l)
 	for i := range commits {
 		c := &commits[i]
-		if b.Results[i] = s.check(c, &l); b.Results[i] != nil {
+		b.Results[i] = l.check(c)
+		if b.Results[i] == nil && noRoom != nil && s.growth(c, &l) > 0 {
+			b.Results[i] = noRoom
+		}
+		if b.Results[i] != nil {
 			continue
 		}
 		o := Offset{Offset: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: strings.Clone(c.Metadata), CommitMs: nowMs, ExpireMs: -1, Topic: c.TopicID}
@@ -54,19 +60,46 @@ func (s *Set) Prepare(commits []Commit, l Limits) Batch {
 	return b
 }
 
-func (s *Set) check(c *Commit, l *Limits) error {
+func (l *Limits) check(c *Commit) error {
 	switch {
 	case len(c.Metadata) > l.MaxMetadata:
 		return ErrMetadataTooLarge
 	case slices.Contains(l.Gone, c.TopicID), len(c.Topic) > maxStringBytes: // no topic has such a name
 		return ErrUnknownTopic
 	}
-	if l.Full {
-		if _, ok := s.Get(c.Topic, c.Partition); !ok {
-			return statelog.ErrStateFull
-		}
-	}
 	return nil
+}
+
+// admit returns an error unless the budget has room for the valid ones among commits.
+func (s *Set) admit(commits []Commit, l *Limits) error {
+	var growth int64
+	previous := ""
+	for i := range commits {
+		c := &commits[i]
+		if l.check(c) != nil {
+			continue
+		}
+		growth += s.growth(c, l)
+		if c.Topic != previous && s.topics[c.Topic] == nil {
+			growth += topicMemory(c.Topic)
+		}
+		previous = c.Topic
+	}
+	if growth == 0 {
+		return nil
+	}
+	return s.host.Admit(growth)
+}
+
+// growth returns the memory that an offset adds, without that of its topic.
+func (s *Set) growth(c *Commit, l *Limits) int64 {
+	if l.InTransaction {
+		return pendingMemory(s.group, c.Topic, c.Metadata)
+	}
+	if old, ok := s.Get(c.Topic, c.Partition); ok {
+		return max(0, offsetMemory(c.Metadata)-offsetMemory(old.Metadata))
+	}
+	return offsetMemory(c.Metadata)
 }
 
 // Apply stores the offsets of a batch whose records were appended.

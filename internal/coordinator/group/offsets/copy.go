@@ -40,17 +40,22 @@ func (s *Set) Mirrored(im *metadata.Image, mirror uuid.UUID, read []copied.Offse
 	return stored, nil
 }
 
-// Copy writes the changes of a round, all or none. Their topics are in im. If full is set, only existing offsets may be replaced.
-func (s *Set) Copy(im *metadata.Image, tag *copied.Tag, c copied.Changes, full bool) error {
+// Copy writes the changes of a round, all or none. Their topics are in im.
+func (s *Set) Copy(im *metadata.Image, tag *copied.Tag, c copied.Changes) error {
 	place := func(p copied.Partition) Place { return Place{im.TopicByID(p.Topic).Name, p.Index} }
 	records, stored := make([]statelog.Record, 0, len(c.Store)+len(c.Delete)), make([]Offset, len(c.Store))
+	commits, limits := make([]Commit, len(c.Store)), Limits{MaxMetadata: maxStringBytes}
 	for i, o := range c.Store {
 		at := place(o.Partition)
-		if err := s.check(&Commit{Topic: at.Topic, Partition: at.Partition, Metadata: o.Metadata}, &Limits{MaxMetadata: maxStringBytes, Full: full}); err != nil {
+		commits[i] = Commit{Topic: at.Topic, Partition: at.Partition, Metadata: o.Metadata}
+		if err := limits.check(&commits[i]); err != nil {
 			return err
 		}
 		stored[i] = Offset{Offset: o.Offset, LeaderEpoch: -1, Metadata: strings.Clone(o.Metadata), CommitMs: s.nowMs(), ExpireMs: -1, Topic: o.Topic, Copy: tag}
 		records = append(records, s.record(at.Topic, at.Partition, stored[i]))
+	}
+	if err := s.admit(commits, &limits); err != nil {
+		return err
 	}
 	gone := make([]Place, len(c.Delete))
 	for i, p := range c.Delete {

@@ -20,6 +20,8 @@ type Host interface {
 	Write(records []statelog.Record, then func(error)) error
 	// Account reports a change of the number of live records, of their size, and of the memory in use.
 	Account(records, bytes, memory int64)
+	// Admit returns an error unless the group may take more memory.
+	Admit(bytes int64) error
 	// Replaced reports that the offsets under a name are now those of another topic.
 	Replaced(topic string)
 }
@@ -44,8 +46,20 @@ type Set struct {
 	topics map[string]map[int32]Offset // by the name under which they are stored, and by partition
 }
 
-// overhead estimates the memory that an offset uses in addition to its bytes.
-const overhead = 100
+const (
+	// offsetOverhead estimates the memory of an offset without its metadata, in a map that has just grown.
+	offsetOverhead = 220
+	// topicOverhead estimates the memory of a topic's map, whose first offset allocates room for eight.
+	topicOverhead = 680
+	// leastMetadata is what shorter metadata counts. Ordinary commits then never grow, so none is refused.
+	leastMetadata = 24
+)
+
+func offsetMemory(metadata string) int64 {
+	return offsetOverhead + int64(max(len(metadata), leastMetadata))
+}
+
+func topicMemory(topic string) int64 { return topicOverhead + int64(len(topic)) }
 
 // NewSet returns the empty set of a group.
 func NewSet(group string, host Host) *Set {
@@ -109,12 +123,16 @@ func (s *Set) put(topic string, partition int32, o Offset) {
 	if partitions == nil {
 		partitions = map[int32]Offset{}
 		s.topics[strings.Clone(topic)] = partitions
+		s.host.Account(0, 0, topicMemory(topic))
 	}
+	records, bytes, memory := int64(1), storedBytes(s.group, topic, &o), offsetMemory(o.Metadata)
 	if old, ok := partitions[partition]; ok {
-		s.account(-1, topic, &old)
+		records = 0
+		bytes -= storedBytes(s.group, topic, &old)
+		memory -= offsetMemory(old.Metadata)
 	}
 	partitions[partition] = o
-	s.account(1, topic, &o)
+	s.host.Account(records, bytes, memory)
 }
 
 func (s *Set) drop(topic string, partition int32) {
@@ -123,15 +141,12 @@ func (s *Set) drop(topic string, partition int32) {
 	if !ok {
 		return
 	}
-	s.account(-1, topic, &old)
-	if delete(partitions, partition); len(partitions) == 0 {
+	s.host.Account(-1, -storedBytes(s.group, topic, &old), -offsetMemory(old.Metadata))
+	delete(partitions, partition)
+	if len(partitions) == 0 {
 		delete(s.topics, topic)
+		s.host.Account(0, 0, -topicMemory(topic))
 	}
-}
-
-func (s *Set) account(sign int64, topic string, o *Offset) {
-	bytes := storedBytes(s.group, topic, o)
-	s.host.Account(sign, sign*bytes, sign*(bytes+overhead))
 }
 
 func (s *Set) nowMs() int64 { return s.host.Now().UnixMilli() }

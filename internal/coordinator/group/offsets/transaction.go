@@ -20,14 +20,33 @@ type Pending struct {
 
 // Transactions holds the offsets of open transactions, of any groups.
 type Transactions struct {
-	account  func(memory int64)
+	account  func(group string, memory int64)
+	memory   map[string]int64    // by group
 	pending  map[int64][]Pending // by producer id, in the order of the log
 	unstable map[Ref]int         // how many of them there are for an offset
 }
 
 // NewTransactions returns an empty table that reports changes of its memory to account.
-func NewTransactions(account func(memory int64)) *Transactions {
-	return &Transactions{account: account, pending: map[int64][]Pending{}, unstable: map[Ref]int{}}
+func NewTransactions(account func(group string, memory int64)) *Transactions {
+	return &Transactions{
+		account:  account,
+		memory:   map[string]int64{},
+		pending:  map[int64][]Pending{},
+		unstable: map[Ref]int{},
+	}
+}
+
+// Memory returns the memory of a group's pending offsets. It is 0 only if there are none.
+func (t *Transactions) Memory(group string) int64 { return t.memory[group] }
+
+// charge counts the memory of a pending offset, or frees it if sign is -1.
+func (t *Transactions) charge(p *Pending, sign int64) {
+	memory := sign * pendingMemory(p.Group, p.Topic, p.Offset.Metadata)
+	t.account(p.Group, memory)
+	t.memory[p.Group] += memory
+	if t.memory[p.Group] == 0 {
+		delete(t.memory, p.Group)
+	}
 }
 
 // AddBatch adds the offsets of a batch whose records were appended in a producer's transaction.
@@ -44,7 +63,7 @@ func (t *Transactions) AddBatch(producer int64, group string, b *Batch) {
 func (t *Transactions) Add(producer int64, p Pending) {
 	t.pending[producer] = append(t.pending[producer], p)
 	t.unstable[p.Ref]++
-	t.account(p.memory())
+	t.charge(&p, 1)
 }
 
 // End removes and returns the offsets of a producer's transaction. If it has committed, the caller passes each to Set.Commit.
@@ -55,7 +74,7 @@ func (t *Transactions) End(producer int64) []Pending {
 		if t.unstable[p.Ref]--; t.unstable[p.Ref] == 0 {
 			delete(t.unstable, p.Ref)
 		}
-		t.account(-p.memory())
+		t.charge(p, -1)
 	}
 	delete(t.pending, producer)
 	return ended
@@ -81,7 +100,11 @@ func (t *Transactions) MarkUnstable(group string, topics []TopicOffsets) {
 	}
 }
 
-func (p *Pending) memory() int64 { return storedBytes(p.Group, p.Topic, &p.Offset) + overhead }
+// pendingMemory estimates the memory of an offset in an open transaction.
+func pendingMemory(group, topic, metadata string) int64 {
+	const overhead = 400
+	return int64(overhead + len(group) + len(topic) + len(metadata))
+}
 
 // Commit stores an offset whose transaction has committed, and sets p.Topic to the name under which it is stored.
 func (s *Set) Commit(p *Pending) {

@@ -37,7 +37,7 @@ type Host interface {
 	Topic(name string) (Topic, bool)
 	// Exists reports whether a topic exists, be it in the trash.
 	Exists(id uuid.UUID) bool
-	// Full reports whether the node has reached its limit on group state, so that subscriptions and offsets may not be added.
+	// Full reports whether the group may not grow, so that members, subscriptions and offsets may not be added.
 	Full() bool
 	// Append appends records to the log, in order. After an error none of them is in the log, or the Group is discarded.
 	Append(records []statelog.Record) error

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -26,9 +27,9 @@ type Options struct {
 	Log statelog.Log
 	// Image returns this node's metadata.
 	Image func() *metadata.Image
-	// UpdatesPerSnapshot and MaxBytes are those of Environment.
+	// UpdatesPerSnapshot and Budget are those of Environment.
 	UpdatesPerSnapshot int
-	MaxBytes           int64
+	Budget             *budget.Budget
 	Logger             *slog.Logger // may be nil
 	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
 	Clock *clock.Clock
@@ -47,7 +48,7 @@ func New(o Options) *Coordinator {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	env := &Environment{UpdatesPerSnapshot: o.UpdatesPerSnapshot, MaxBytes: o.MaxBytes,
+	env := &Environment{UpdatesPerSnapshot: o.UpdatesPerSnapshot, Budget: o.Budget,
 		TopicExists: func(id uuid.UUID) bool { return o.Image().TopicByID(id) != nil }}
 	env.LeaderEpoch = func(k Key) int32 {
 		if t := o.Image().TopicByID(k.Topic); t != nil && t.Partition(k.Partition) != nil {

@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -16,34 +17,21 @@ const (
 	markerLife = 10 * time.Minute
 	// topicGrace is how long a new state is kept although its topic is unknown: the previous coordinator may have had newer metadata.
 	topicGrace = time.Minute
-	// entryOverhead estimates the memory of a share partition in addition to its record.
-	entryOverhead = 250
 )
-
-// DefaultMaxBytes holds about 380,000 idle share partitions.
-const DefaultMaxBytes = 128 << 20
 
 // Environment is what the machines of a node share. Its zero value is valid.
 type Environment struct {
 	// UpdatesPerSnapshot is how many updates follow a snapshot.
 	UpdatesPerSnapshot int
-	// MaxBytes is the memory from which on no share partition is initialized. [DefaultMaxBytes]
-	MaxBytes int64
+	// Budget limits the memory of the share partitions. [no limit]
+	Budget *budget.Budget
 	// TopicExists reports whether a topic exists, in the trash or not. [all do]
 	TopicExists func(uuid.UUID) bool
 	// LeaderEpoch returns the leader epoch of a partition in this node's metadata. [NoEpoch]
 	LeaderEpoch func(Key) int32
 
-	bytes atomic.Int64
-}
-
-// full reports whether the memory has reached a multiple of the limit.
-func (e *Environment) full(times int64) bool {
-	limit := e.MaxBytes
-	if limit <= 0 {
-		limit = DefaultMaxBytes
-	}
-	return e.bytes.Load() >= times*limit
+	mu     sync.Mutex       // guards groups; a leaf
+	groups map[string]int64 // the memory of each group's share partitions
 }
 
 func (e *Environment) exists(topic uuid.UUID) bool {
@@ -118,8 +106,8 @@ func (m *Machine) initialize(id string, e *entry, r *Request) error {
 		return ErrStateEpoch
 	case !m.env.exists(r.Topic):
 		return ErrUnknownTopic
-	case !e.live() && m.env.full(1):
-		return statelog.ErrStateFull
+	case !e.live() && !m.env.admit(r.Group):
+		return errNoRoom
 	}
 	next := snapshot{State: State{Start: r.Start, LeaderEpoch: NoEpoch}, createdMs: m.j.NowMs()}
 	if r.Op == OpReset && m.env.LeaderEpoch != nil { // for Q39
@@ -139,8 +127,8 @@ func (m *Machine) delete(id string, e *entry, r *Request) error {
 		return ErrStateEpoch
 	case e != nil && r.StateEpoch <= e.StateEpoch:
 		return nil
-	case e == nil && m.env.full(2): // a group whose state did not fit can still be deleted
-		return statelog.ErrStateFull
+	case e == nil && !m.env.admitMarker(r.Group):
+		return errNoRoom
 	}
 	return m.store(id, r.Key, snapshot{State: State{StateEpoch: r.StateEpoch, LeaderEpoch: NoEpoch, Start: NoOffset}, createdMs: m.j.NowMs(), deleted: true})
 }
@@ -218,9 +206,10 @@ func (m *Machine) set(id string, k Key, s snapshot) {
 }
 
 func (m *Machine) replace(e *entry, s snapshot, updates int) {
-	m.account(e, -1)
+	size, memory := e.size(e.key), e.memory()
 	e.snapshot, e.updates = s, updates
-	m.account(e, 1)
+	m.j.Live.Add(0, e.size(e.key)-size)
+	m.env.charge(e.key.Group, e.memory()-memory)
 }
 
 func (m *Machine) forget(id string) {
@@ -233,7 +222,7 @@ func (m *Machine) forget(id string) {
 func (m *Machine) account(e *entry, sign int64) {
 	size := e.size(e.key)
 	m.j.Live.Add(sign, sign*size)
-	m.env.bytes.Add(sign * (size + entryOverhead))
+	m.env.charge(e.key.Group, sign*e.memory())
 }
 
 // Sweep removes expired markers (D3) and the state of topics that were deleted for good (D11).
@@ -287,7 +276,16 @@ func (m *Machine) Load(key, value []byte) error {
 }
 
 // Loaded implements statelog.Machine.
-func (m *Machine) Loaded() {}
+func (m *Machine) Loaded() {
+	if m.env.Budget == nil {
+		return
+	}
+	var loaded int64
+	for _, e := range m.entries {
+		loaded += e.memory()
+	}
+	m.env.Budget.Loaded(loaded)
+}
 
 // Len implements statelog.Machine.
 func (m *Machine) Len() int { return len(m.entries) }

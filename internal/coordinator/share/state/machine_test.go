@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/coordinator/share/queue"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog/statelogtest"
@@ -45,7 +46,8 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t}
-	r.Machine = NewMachine(&Environment{UpdatesPerSnapshot: 2}, statelog.NewJournal(&r.sink, 1<<20, time.UnixMilli(1_700_000_000_000)))
+	env := &Environment{UpdatesPerSnapshot: 2, Budget: budget.New(budget.ShareState, 1<<30, nil)}
+	r.Machine = NewMachine(env, statelog.NewJournal(&r.sink, 1<<20, time.UnixMilli(1_700_000_000_000)))
 	return r
 }
 
@@ -138,8 +140,8 @@ func TestDeletion(t *testing.T) {
 		t.Errorf("the refusal names epoch %d", got.StateEpoch)
 	}
 	r.sweepAfter(time.Second)
-	if r.Len() != 0 || r.env.bytes.Load() != 0 || r.j.Live != (statelog.Size{}) {
-		t.Errorf("%d entries, %d bytes, live %+v", r.Len(), r.env.bytes.Load(), r.j.Live)
+	if r.Len() != 0 || r.env.Budget.Used() != 0 || r.j.Live != (statelog.Size{}) {
+		t.Errorf("%d entries, %d bytes, live %+v", r.Len(), r.env.Budget.Used(), r.j.Live)
 	}
 	r.do(initialize(OpInitialize, 1, 0), nil)
 }
@@ -193,7 +195,8 @@ func TestRefusals(t *testing.T) {
 	}
 	r.sink.Refuse = errors.New("disk is full")
 	r.do(write(1, 1, 1<<40), statelog.ErrNotAvailable)
-	r.sink.Refuse, r.env.MaxBytes = nil, 1
+	r.sink.Refuse = nil
+	r.env.Budget.Charge("others", r.env.Budget.Limit()-r.env.Budget.Used())
 	other := Request{Op: OpInitialize, Key: Key{"other", jobs.Topic, 0}}
 	r.do(other, statelog.ErrStateFull)
 	r.want(write(1, 1, 1<<40, queue.Range{First: 1<<40 + 1, Last: 1 << 50, State: queue.Archived}), State{1, 1, 1 << 40, math.MaxInt32, nil})
