@@ -16,6 +16,11 @@ const (
 	offsetsWithin = time.Second
 	// lagWithin is how long after its start scrapes wait for a measurement, which a hung disk can block.
 	lagWithin = 2 * time.Second
+	// A measurement of at least manyGroups is reused for a second for each groupsPerSecond, up to
+	// longestReuse. Frequent scrapes then cost no more for a flood of abandoned groups.
+	manyGroups      = 50_000
+	groupsPerSecond = 10_000
+	longestReuse    = time.Minute
 )
 
 // Groups are the groups that this node coordinates; see group.Coordinator.
@@ -117,8 +122,9 @@ func consumed(partitions []broker.Offsets, committed []group.Committed) (records
 
 // lagMeter runs one measurement at a time, which concurrent scrapes share.
 type lagMeter struct {
-	mu      sync.Mutex // guards running
+	mu      sync.Mutex // guards the fields below
 	running *measurement
+	reused  *measurement // a finished one of many groups
 }
 
 type measurement struct {
@@ -131,6 +137,9 @@ type measurement struct {
 func (m *lagMeter) start(measure func() lags) *measurement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.reused != nil {
+		return m.reused
+	}
 	if m.running == nil {
 		run := &measurement{until: time.Now().Add(lagWithin), done: make(chan struct{})}
 		m.running = run
@@ -138,15 +147,35 @@ func (m *lagMeter) start(measure func() lags) *measurement {
 			run.lags = measure()
 			m.mu.Lock()
 			m.running = nil
-			m.mu.Unlock()
+			m.keep(run)
 			close(run.done)
+			m.mu.Unlock()
 		}()
 	}
 	return m.running
 }
 
+// keep lets later scrapes reuse a costly measurement for a while. mu is held.
+func (m *lagMeter) keep(run *measurement) {
+	groups := len(run.lags.groups)
+	if groups < manyGroups || !run.lags.complete {
+		return
+	}
+	m.reused = run
+	time.AfterFunc(min(time.Duration(groups/groupsPerSecond)*time.Second, longestReuse), func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.reused = nil
+	})
+}
+
 // wait returns the result, or an incomplete one without groups if it is late.
 func (m *measurement) wait() lags {
+	select {
+	case <-m.done: // also after the deadline, if the measurement is reused
+		return m.lags
+	default:
+	}
 	select {
 	case <-m.done:
 		return m.lags
