@@ -25,12 +25,11 @@ func (c *Coordinator) Census() []Census {
 		}
 	}
 	_ = c.eachMachine(func(m *machine) { // Positions reports whether partitions are missing
-		for _, g := range m.groups {
-			if s, of := g.members.status(), &all[g.members.kind()]; !g.deleted() {
-				of.Groups[s.state]++
-				of.Members += s.members
-			}
-		}
+		m.walkVisible(func(g *group) {
+			s, of := g.members.status(), &all[g.members.kind()]
+			of.Groups[s.state]++
+			of.Members += s.members
+		})
 	})
 	return all
 }

@@ -92,11 +92,17 @@ func (c *Coordinator) Await(ctx context.Context, partition int32) error {
 	return err
 }
 
-// eachMachine runs fn on every loaded machine, under its lock. It returns statelog.ErrLoading if others are still loading.
+// eachMachine runs fn on every loaded machine, under its lock. It returns statelog.ErrLoading if others
+// are still loading, or if a term has ended during fn, which may then have missed groups.
 func (c *Coordinator) eachMachine(fn func(*machine)) error {
 	terms, err := c.host.Terms()
 	for _, t := range terms {
-		t.With(fn)
+		if !t.With(fn) {
+			continue
+		}
+		if current, _ := c.host.Current(t.Partition()); current != t {
+			err = statelog.ErrLoading
+		}
 	}
 	return err
 }

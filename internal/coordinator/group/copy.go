@@ -115,8 +115,13 @@ func (c *Coordinator) search(ctx context.Context, s *offsetSearch) (found []OwnO
 	for _, partition := range s.partitions {
 		some, err := statelog.Read(ctx, c.host, partition, 0, func(m *machine, rep *statelog.Reply[[]OwnOffsets]) {
 			var some []OwnOffsets
-			for _, g := range m.groups {
+			sameTerm := m.walk(func(g *group) bool {
 				some = g.search(some, wanted, s.copies)
+				return true
+			})
+			if !sameTerm {
+				rep.Answer(nil, statelog.ErrNotCoordinator)
+				return
 			}
 			rep.Answer(some, nil)
 		})

@@ -45,16 +45,19 @@ func (m *machine) deleteEmpty(g *group) error {
 // and reports whether to call it again.
 func (m *machine) expire(maxRecords int) (more bool) {
 	written, appended := 0, m.journal.Appended()
-	for _, g := range m.groups {
+	m.walk(func(g *group) bool {
 		if written >= maxRecords {
-			return m.journal.Appended() > appended // otherwise nothing can be appended now
+			more = m.journal.Appended() > appended // otherwise nothing can be appended now
+			return false
 		}
 		n, err := m.expireGroup(g)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			m.log.Warn("cannot expire offsets", "group", g.id, "error", err)
 		}
-	}
-	return false
+		return true
+	})
+	return more
 }
 
 // expireGroup returns about how many records it has tried to append.

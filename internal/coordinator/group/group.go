@@ -17,6 +17,7 @@ type group struct {
 	members   membership // a classic group without members, if the id only has offsets
 	offsets   *offsets.Set
 	lastWrite int64 // number of the machine's last append for this id
+	serial    int64 // machine.created when it was created
 	memory    int64 // bytes that are charged to the budget
 
 	// leftovers are tombstones for the records of another kind, which a crash in a conversion has left in the log. They precede the next write.

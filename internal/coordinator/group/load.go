@@ -87,6 +87,7 @@ func (m *machine) Len() int {
 // Loaded implements statelog.Machine.
 func (m *machine) Loaded() {
 	m.restoreAll()
+	m.loadedMs = m.journal.NowMs()
 	var loaded int64
 	for _, g := range m.groups {
 		loaded += g.size()

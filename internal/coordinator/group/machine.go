@@ -30,6 +30,9 @@ type machine struct {
 	detach func(work func(*term))
 
 	groups     map[string]*group
+	shares     map[string]*shareMembers // the share groups among them
+	created    int64                    // number of groups that were created so far
+	loadedMs   int64                    // when the partition was loaded
 	open       *offsets.Transactions
 	fence      copied.Fence
 	restoring  map[string]*[kinds]restorer // nil once the partition is loaded
@@ -47,7 +50,7 @@ func newMachine(cfg *Config, log *slog.Logger, u *usage, journal *statelog.Journ
 	return &machine{cfg: cfg, log: log, usage: u, journal: journal, newID: newID, topics: &topicView{image: cfg.Image},
 		classic: classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, NewMemberTimeout: cfg.NewMemberTimeout,
 			MaxGroupSize: cfg.MaxGroupSize, MaxPending: cfg.MaxPending, Logger: log},
-		groups: map[string]*group{}, restoring: map[string]*[kinds]restorer{},
+		groups: map[string]*group{}, shares: map[string]*shareMembers{}, restoring: map[string]*[kinds]restorer{},
 		open: offsets.NewTransactions(u.memory.Charge)}
 }
 
@@ -79,6 +82,8 @@ func (m *machine) lookup(id string) *group {
 func (m *machine) keep(g *group) {
 	if m.groups[g.id] == nil {
 		m.groups[g.id] = g
+		m.created++
+		g.serial = m.created
 		m.usage.groups.Add(1)
 		g.Account(0, 0, g.baseBytes())
 	}
@@ -95,6 +100,11 @@ func (m *machine) create(id string) *group {
 func (m *machine) replaceMembers(g *group, members membership) {
 	g.members.close(ErrRebalanceInProgress)
 	g.members = members
+	if s, ok := members.(*shareMembers); ok {
+		m.shares[g.id] = s
+	} else {
+		delete(m.shares, g.id)
+	}
 }
 
 // forget removes a group and everything in it from memory, and answers its waiting requests with err.
@@ -102,6 +112,7 @@ func (m *machine) forget(g *group, err error) {
 	g.members.close(err)
 	g.offsets.Close()
 	delete(m.groups, g.id)
+	delete(m.shares, g.id)
 	m.lastDelete = max(m.lastDelete, g.lastWrite)
 	m.usage.groups.Add(-1)
 	g.Account(0, 0, -g.baseBytes())

@@ -34,12 +34,10 @@ func (c *Coordinator) HasGroups() bool { return c.usage.groups.Load() > 0 }
 func (c *Coordinator) Positions(im *metadata.Image, visit func(*Position)) (complete bool) {
 	var p Position
 	return c.eachMachine(func(m *machine) {
-		for _, g := range m.groups {
-			if !g.deleted() {
-				p.read(g, im)
-				visit(&p)
-			}
-		}
+		m.walkVisible(func(g *group) {
+			p.read(g, im)
+			visit(&p)
+		})
 	}) == nil
 }
 

@@ -104,11 +104,9 @@ func (m *machine) describe(group string) (Description, error) {
 
 // list handles ListGroups.
 func (m *machine) list(into []Listing) []Listing {
-	for _, g := range m.groups {
-		if !g.deleted() {
-			s := g.members.status()
-			into = append(into, Listing{Group: g.id, Kind: g.members.kind(), ProtocolType: s.protocolType, State: s.state})
-		}
-	}
+	m.walkVisible(func(g *group) {
+		s := g.members.status()
+		into = append(into, Listing{Group: g.id, Kind: g.members.kind(), ProtocolType: s.protocolType, State: s.state})
+	})
 	return into
 }

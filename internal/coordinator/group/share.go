@@ -20,9 +20,9 @@ func init() {
 
 const (
 	// shareGroupOverhead estimates the memory of a share group's membership without its records.
-	shareGroupOverhead = 1000
+	shareGroupOverhead = 500
 	// shareRecordOverhead estimates the memory that a live record stands for, besides its bytes.
-	shareRecordOverhead = 300
+	shareRecordOverhead = 200
 )
 
 // shareMembers is the membership of a share group, its restorer, and the host of its state machine.
@@ -35,6 +35,7 @@ type shareMembers struct {
 	counted   int32  // the group epoch that was last counted as a rebalance
 	answer    func() // completes a request that state has just answered
 	closed    bool
+	writtenMs int64 // when it last appended a record; 0 if that was before this term
 	// failing and skipping prevent repeated warnings.
 	failing, skipping bool
 }
@@ -150,7 +151,13 @@ func (s *shareMembers) Full() bool { return s.g.AdmitMember(typicalMemberBytes) 
 
 func (s *shareMembers) Exists(id uuid.UUID) bool { return s.g.Image().TopicByID(id) != nil }
 
-func (s *shareMembers) Append(records []statelog.Record) error { return s.g.Write(records, nil) }
+func (s *shareMembers) Append(records []statelog.Record) error {
+	err := s.g.Write(records, nil)
+	if err == nil {
+		s.writtenMs = s.g.m.journal.NowMs()
+	}
+	return err
+}
 
 func (s *shareMembers) Settings() config.ShareGroup { return s.g.settings().Share }
 

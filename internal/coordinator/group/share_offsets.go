@@ -103,11 +103,8 @@ type SharePosition struct {
 func (c *Coordinator) SharePositions(ctx context.Context, im *metadata.Image) (positions []SharePosition, complete bool) {
 	var summaries shareSummaries
 	complete = c.eachMachine(func(m *machine) {
-		for _, g := range m.groups {
-			s, ok := g.members.(*shareMembers)
-			if !ok {
-				continue
-			}
+		for _, s := range m.shares {
+			g := s.g
 			counts := s.state.Initialized()
 			maps.DeleteFunc(counts, func(id uuid.UUID, _ int32) bool { return im.ClientTopicByID(id) == nil })
 			for name := range s.subscriptions() {

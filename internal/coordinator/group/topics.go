@@ -62,21 +62,56 @@ func (c *Coordinator) followTopics(ctx context.Context) {
 	}
 }
 
-// topicsChanged moves or drops the offsets of changed topics in all groups, and lets the groups look at their topics again.
+// topicsChanged moves or drops the offsets of changed topics in all groups, and lets the groups look
+// at their topics again. If topics were only created, it visits only the share groups.
 func (m *machine) topicsChanged(changes []statelog.TopicChange) {
+	if len(changes) > 0 && !m.followChanges(changes) {
+		return
+	}
+	for _, s := range m.shares {
+		s.topicsChanged()
+	}
+}
+
+// followChanges passes each group the changes of the names that it uses. It reports false if the term has ended.
+func (m *machine) followChanges(changes []statelog.TopicChange) (sameTerm bool) {
+	byName := map[string][]int{} // indexes of changes
 	for i := range changes {
 		c := &changes[i]
-		restored := m.image().ClientTopicByID(c.ID)
-		for _, g := range m.groups {
-			if restored != nil && g.members.subscribes(restored.Name) { // its members are at positions in another topic
-				g.members.topicReplaced("topic " + restored.Name + " was restored")
-			}
-			if err := g.offsets.Follow(c); err != nil {
-				m.log.Warn("cannot move the offsets of a changed topic", "group", g.id, "topic", c.Name, "error", err)
-			}
+		names := []string{c.Name, metadata.TrashName(c.ID)}
+		if restored := m.image().ClientTopicByID(c.ID); restored != nil {
+			names = append(names, restored.Name)
+		}
+		for _, name := range names {
+			byName[name] = append(byName[name], i)
 		}
 	}
-	for _, g := range m.groups {
-		g.members.topicsChanged()
+	var relevant []int
+	return m.walk(func(g *group) bool {
+		relevant = relevant[:0]
+		for name := range g.offsets.Topics() {
+			relevant = append(relevant, byName[name]...)
+		}
+		if g.members.status().members > 0 { // not every kind can list all that it subscribes to
+			for i := range changes {
+				relevant = append(relevant, i)
+			}
+		}
+		slices.Sort(relevant)
+		for _, i := range slices.Compact(relevant) {
+			g.follow(&changes[i])
+		}
+		return true
+	})
+}
+
+// follow applies the change of a topic to the group.
+func (g *group) follow(c *statelog.TopicChange) {
+	restored := g.Image().ClientTopicByID(c.ID)
+	if restored != nil && g.members.subscribes(restored.Name) { // its members are at positions in another topic
+		g.members.topicReplaced("topic " + restored.Name + " was restored")
+	}
+	if err := g.offsets.Follow(c); err != nil {
+		g.m.log.Warn("cannot move the offsets of a changed topic", "group", g.id, "topic", c.Name, "error", err)
 	}
 }

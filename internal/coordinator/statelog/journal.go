@@ -29,6 +29,7 @@ type Journal struct {
 	Gaps bool
 
 	clock         *clock.Clock // may be nil
+	yield         func() bool  // nil until the machine serves requests
 	sink          Sink
 	maxBatchBytes int
 
@@ -60,6 +61,11 @@ func (j *Journal) NowMs() int64 { return j.clock.StampMs(j.Now) }
 
 // ExpiryMs returns the time by which state expires, or 0 while expiry waits (F13, F14).
 func (j *Journal) ExpiryMs() int64 { return j.clock.ExpiryMs(j.Now) }
+
+// Yield lets waiting requests use the machine, in the middle of long work. Anything may have changed
+// afterwards. If it returns false the term is over, and the caller must leave the machine alone.
+// Only a function that was passed to Term.With may call it.
+func (j *Journal) Yield() bool { return j.yield == nil || j.yield() }
 
 // minDelay prevents a timer from firing in the tick that sets it.
 const minDelay = time.Millisecond

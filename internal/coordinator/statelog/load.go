@@ -94,6 +94,7 @@ func (t *Term[M]) install(m M, j *Journal) (ids int) {
 		j.Drop(m, ErrNotCoordinator)
 	} else {
 		m.Loaded()
+		j.yield = t.yield
 	}
 	return ids
 }

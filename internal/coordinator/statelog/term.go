@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/storage/recordbatch"
@@ -44,6 +45,14 @@ func (t *Term[M]) With(fn func(M)) bool {
 	t.j.Now = time.Now()
 	fn(t.m)
 	return true
+}
+
+// yield implements Journal.Yield.
+func (t *Term[M]) yield() bool {
+	t.s.unlock()
+	runtime.Gosched()
+	t.s.mu.Lock()
+	return t.s.live() == t
 }
 
 // A coordinator that is partitioned from the other nodes, but not from its clients, does not know what its successor has stored. State from its
