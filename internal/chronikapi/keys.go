@@ -42,6 +42,7 @@ const (
 	ListClients        int16 = 20025
 	Apply              int16 = 20026
 	RecordTimes        int16 = 20027
+	DeleteIdleGroups   int16 = 20028
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.

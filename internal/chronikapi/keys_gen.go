@@ -39,6 +39,7 @@ var apis = [...]struct {
 	ListClients - FirstKey:        {"ListClients", new(ListClientsResponse).RequestKind},
 	Apply - FirstKey:              {"Apply", new(ApplyResponse).RequestKind},
 	RecordTimes - FirstKey:        {"RecordTimes", new(RecordTimesResponse).RequestKind},
+	DeleteIdleGroups - FirstKey:   {"DeleteIdleGroups", new(DeleteIdleGroupsResponse).RequestKind},
 }
 
 func (*NodeInfoRequest) Key() int16                    { return NodeInfo }
@@ -306,3 +307,16 @@ func (*RecordTimesResponse) Key() int16                   { return RecordTimes }
 func (r *RecordTimesResponse) AppendTo(b []byte) []byte   { return appendMessage(b, r.Version, r) }
 func (r *RecordTimesResponse) ReadFrom(b []byte) error    { return decode(b, r) }
 func (r *RecordTimesResponse) RequestKind() kmsg.Request  { return kind[RecordTimesRequest](r) }
+
+func (*DeleteIdleGroupsRequest) Key() int16                 { return DeleteIdleGroups }
+func (r *DeleteIdleGroupsRequest) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+func (r *DeleteIdleGroupsRequest) ReadFrom(b []byte) error  { return decode(b, r) }
+func (r *DeleteIdleGroupsRequest) ResponseKind() kmsg.Response {
+	return kind[DeleteIdleGroupsResponse](r)
+}
+func (*DeleteIdleGroupsResponse) Key() int16                 { return DeleteIdleGroups }
+func (r *DeleteIdleGroupsResponse) AppendTo(b []byte) []byte { return appendMessage(b, r.Version, r) }
+func (r *DeleteIdleGroupsResponse) ReadFrom(b []byte) error  { return decode(b, r) }
+func (r *DeleteIdleGroupsResponse) RequestKind() kmsg.Request {
+	return kind[DeleteIdleGroupsRequest](r)
+}

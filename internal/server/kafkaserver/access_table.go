@@ -56,6 +56,8 @@ func init() {
 		kmsg.DeleteGroups:    each(deletes, group, groups),
 		kmsg.ListGroups:      on(checkListGroups),
 
+		kmsg.Key(chronikapi.DeleteIdleGroups): open, // on each group: handleDeleteIdleGroups
+
 		kmsg.ConsumerGroupHeartbeat: on(checkConsumerGroupHeartbeat),
 		kmsg.ConsumerGroupDescribe:  each(describe, group, groups), // and the assigned topics: seesAssignments
 

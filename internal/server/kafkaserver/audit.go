@@ -65,6 +65,7 @@ func (a *audit) add(x *access, d *denial) {
 
 // auditedChange is a change of records or offsets, which the metadata log does not show.
 type auditedChange struct {
+	itemsKey   string // of the items in the log; "offsets" if it is empty
 	action     string
 	kind, name string // of the resource
 	regular    bool   // applications make it all the time, so a connection's change is logged once per hour
@@ -119,7 +120,7 @@ func (g *guard) logChange(r *request, c *auditedChange) {
 	}
 	attrs, result := append(auditedClient(r, c.action), c.kind, auditedName(c.name)), "ok"
 	if list := strings.Join(items, ","); list != "" {
-		attrs = append(attrs, "offsets", list)
+		attrs = append(attrs, cmp.Or(c.itemsKey, "offsets"), list)
 	}
 	if c.code != 0 {
 		result = kerr.TypedErrorForCode(c.code).Message

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -16,22 +17,36 @@ import (
 func groupDeleteCommand(app *cli.App) *cobra.Command {
 	var out cli.Output
 	var change cli.Change
+	var idle string
 	cmd := &cobra.Command{
 		Use: "delete GROUP...", Aliases: []string{"rm"}, Short: "Delete groups of any type with their offsets",
 		Long: `Delete groups of any type with their offsets.
 
-A group with active members is not deleted. Records are not affected.`,
-		Example: "  chronikctl group delete billing --dry-run\n  chronikctl group delete billing --yes",
-		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteGroups(app),
+A group with active members is not deleted. Records are not affected.
+
+With --idle, the arguments are patterns with *, ? and [a-z]; one that starts with ! leaves groups out. A matching group is deleted if it has
+had no member and no commit for that long. Apache Kafka does not report the time of commits, so only --idle 0s deletes groups there.`,
+		Example: "  chronikctl group delete billing --dry-run\n  chronikctl group delete billing --yes\n" +
+			"  chronikctl group delete 'cache-*' --idle 1d",
+		Args: cobra.MinimumNArgs(1), ValidArgsFunction: command.CompleteGroups(app),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			byAge := cmd.Flags().Changed("idle")
+			selection, err := parseIdleSelection(groupNames(args), idle)
+			if byAge && err != nil {
+				return err
+			}
 			c, err := command.Connect(cmd.Context(), app)
 			if err != nil {
 				return err
 			}
 			defer c.Close()
+			if byAge {
+				return deleteIdleGroups(cmd.Context(), app, c, &out, change, selection)
+			}
 			return deleteGroups(cmd.Context(), app, c, &out, change, groupNames(args))
 		},
 	}
+	cmd.Flags().StringVar(&idle, "idle", "", "delete the matching groups that have had no member and no commit for this `duration`, such as 1d")
 	out.Register(cmd)
 	change.Register(cmd)
 	return cmd
@@ -43,6 +58,10 @@ func deleteGroups(parent context.Context, app *cli.App, c *metaclient.Client, ou
 	var results []command.ItemResult
 	for _, n := range names {
 		g, err := c.RequireGroup(ctx, app.Now(), n)
+		var missing *cli.Error
+		if errors.As(err, &missing) && missing.Code == cli.ExitFailed && strings.ContainsAny(n, "*?[") {
+			return missing.WithNext("%s", cli.Ctl("group delete", n).With("--idle", "1d").With("--dry-run"))
+		}
 		if err != nil {
 			return err
 		}
