@@ -207,5 +207,6 @@ func TestConsumerGroupsAreBounded(t *testing.T) {
 	r.heartbeats(a, b)
 	r.depart(b)
 	r.fill(r.m.groups["g"].size())
+	r.cfg.Budget = nil // the next machine counts on its own
 	r.wantBalanced()
 }
