@@ -11,6 +11,11 @@ import (
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
+func (s *Server) deleteIdleGroups(t *testing.T, req *chronikapi.DeleteIdleGroupsRequest) *chronikapi.DeleteIdleGroupsResponse {
+	r := &request{ctx: t.Context(), key: req.Key()}
+	return s.group.handleDeleteIdleGroups(r, req).(*chronikapi.DeleteIdleGroupsResponse)
+}
+
 func TestDeleteIdleGroups(t *testing.T) {
 	s := groupServer(t)
 	oneMember(t, s, "cache-live")
@@ -22,7 +27,7 @@ func TestDeleteIdleGroups(t *testing.T) {
 		var got [3]int32
 		req.Patterns = []string{"cache-*", "!*-keep"}
 		for ; req.From <= 3; req.From++ {
-			resp := ask[*chronikapi.DeleteIdleGroupsResponse](t, s, 0, &req)
+			resp := s.deleteIdleGroups(t, &req)
 			if resp.ErrorCode != 0 || resp.Partitions != 3 || (resp.Partition < 0) != (req.From == 3) {
 				t.Fatalf("from partition %d: %+v", req.From, resp)
 			}
@@ -39,7 +44,7 @@ func TestDeleteIdleGroups(t *testing.T) {
 		{}, {Patterns: []string{"["}}, {Patterns: []string{"!x"}},
 		{Patterns: []string{"*"}, IdleMs: -1}, {Patterns: []string{"*"}, IdleMs: 1 << 62},
 	} {
-		wantCode(t, "bad selection", ask[*chronikapi.DeleteIdleGroupsResponse](t, s, 0, &bad).ErrorCode, kerr.InvalidRequest)
+		wantCode(t, "bad selection", s.deleteIdleGroups(t, &bad).ErrorCode, kerr.InvalidRequest)
 	}
 	if left := ask[*kmsg.ListGroupsResponse](t, s, 5, kmsg.NewPtrListGroupsRequest()).Groups; len(left) != 3 {
 		t.Errorf("left: %+v", left)
@@ -61,7 +66,7 @@ func TestDeleteIdleGroupsNeedsPermissions(t *testing.T) {
 	}
 	s.allow(t, metadata.Anonymous, metadata.OpDelete, metadata.ACLGroup, "own")
 	s.allow(t, metadata.Anonymous, metadata.OpDescribe, metadata.ACLGroup, "visible")
-	resp := ask[*chronikapi.DeleteIdleGroupsResponse](t, s, 0, &chronikapi.DeleteIdleGroupsRequest{Patterns: []string{"*"}})
+	resp := s.deleteIdleGroups(t, &chronikapi.DeleteIdleGroupsRequest{Patterns: []string{"*"}})
 	left, err := s.group.groups.List()
 	if resp.ErrorCode != 0 || resp.Idle != 1 || resp.Denied != 1 || len(left) != 2 || err != nil {
 		t.Errorf("%+v; left %v, %v", resp, left, err)
