@@ -85,14 +85,16 @@ func (b *Budget) AdmitGrowth(name string, n int64) bool {
 }
 
 // Refuse counts and logs a refusal that the caller has decided.
-func (b *Budget) Refuse(name string) {
+func (b *Budget) Refuse(name string) { b.refuse("memory budget is full: refusing new state", name) }
+
+func (b *Budget) refuse(message, name string) {
 	b.refused.Add(1)
 	now, last := time.Now(), b.loggedAt.Load()
 	if last != nil && now.Sub(*last) < logEvery {
 		return
 	}
 	if b.loggedAt.CompareAndSwap(last, &now) {
-		b.logger.Warn("memory budget is full: refusing new state",
+		b.logger.Warn(message,
 			"kind", b.kind, "name", familyOf(name).String(), "used_bytes", b.Used(), "limit_bytes", b.limit)
 	}
 }

@@ -17,5 +17,5 @@
 // All methods may be called from any goroutine, also under the caller's locks. They do not block on I/O.
 //
 // Files: budget.go (one kind), growth.go (sharing the quarter), set.go (all kinds of a node),
-// owners.go (who uses the most).
+// owners.go (who uses the most), reserve.go (room for small owners).
 package budget
