@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -16,8 +16,9 @@ import (
 type Config struct {
 	MaxTimeout   time.Duration // transaction.max.timeout.ms, 15 min
 	IDExpiration time.Duration // transactional.id.expiration.ms, 7 days
-	// MaxIDs bounds the transactional ids on this node, 1,000,000.
-	MaxIDs int
+	// Budget limits the memory of the transactional ids on this node, and of their open transactions.
+	// If it is nil, nothing is refused.
+	Budget *budget.Budget
 	// UpkeepEvery is the interval of the checks for expired transactions and ids, 1 s.
 	UpkeepEvery time.Duration
 	Logger      *slog.Logger
@@ -41,9 +42,9 @@ type Options struct {
 
 // Coordinator coordinates the transactional ids whose partition of __transaction_state this node leads.
 type Coordinator struct {
-	o    Options
-	host *statelog.Host[*machine]
-	ids  atomic.Int64 // transactional ids on this node
+	o      Options
+	host   *statelog.Host[*machine]
+	memory memory
 }
 
 // New returns a coordinator that serves nothing until SetPartitions and Elected are called. The caller must call Run.
@@ -51,7 +52,6 @@ func New(o Options) *Coordinator {
 	set(&o.MaxTimeout, 15*time.Minute)
 	set(&o.IDExpiration, 7*24*time.Hour)
 	set(&o.UpkeepEvery, time.Second)
-	set(&o.MaxIDs, 1_000_000)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -59,9 +59,10 @@ func New(o Options) *Coordinator {
 	messages.Loaded, messages.CannotLoad = "transactions loaded", "cannot load transactions"
 	messages.Reloading = "reloading transactions: the outcome of a write is unknown"
 	c := &Coordinator{o: o}
+	c.memory.budget = budget.OrUnlimited(o.Budget, budget.TransactionalIDs)
 	c.host = statelog.NewHost(statelog.Options[*machine]{Log: o.Log, Logger: o.Logger, Clock: o.Clock, Messages: messages,
 		New: func(_ int32, j *statelog.Journal) *machine {
-			return &machine{j: j, ids: &c.ids, maxIDs: int64(o.MaxIDs), txns: map[string]*transaction{}}
+			return &machine{j: j, memory: &c.memory, txns: map[string]*transaction{}, active: map[string]*transaction{}}
 		},
 		Started: func(t *statelog.Term[*machine]) {
 			t.With(func(m *machine) { m.resume((&shard{c, t}).finish) })
@@ -69,7 +70,7 @@ func New(o Options) *Coordinator {
 	return c
 }
 
-func set[T int | time.Duration](v *T, def T) {
+func set(v *time.Duration, def time.Duration) {
 	if *v <= 0 {
 		*v = def
 	}

@@ -140,8 +140,8 @@ func (c *Coordinator) search(ctx context.Context, q *search) (open []Description
 
 // openOf returns the transactions of a producer that have not ended in all of their partitions.
 func (m *machine) openOf(producer int64) (open []Description) {
-	for id, t := range m.txns {
-		if st := t.status; st != nil && st.producer == producer && (st.state == Ongoing || st.decided()) {
+	for id, t := range m.active {
+		if st := t.status; st.producer == producer && st.state.Open() {
 			open = append(open, st.describe(id))
 		}
 		open = append(open, t.status.describeOwed(id, producer)...)

@@ -1,11 +1,10 @@
 package txn
 
 import (
+	"container/heap"
 	"errors"
 	"maps"
 	"slices"
-	"sync/atomic"
-	"time"
 
 	"github.com/chronik-io/chronik/internal/coordinator/statelog"
 )
@@ -13,9 +12,12 @@ import (
 // machine is the transactional ids of one partition. It implements statelog.Machine.
 type machine struct {
 	j      *statelog.Journal
-	ids    *atomic.Int64 // transactional ids on this node
-	maxIDs int64
+	memory *memory
 	txns   map[string]*transaction
+	// active and idle divide the ids by their committed status. Most ids are idle, and nothing that
+	// runs regularly may visit them all.
+	active map[string]*transaction
+	idle   idleQueue
 	// decided is called when the outcome of a transaction is committed. It must not block. It is nil until resume.
 	decided func(id string, st *status)
 }
@@ -26,8 +28,10 @@ type transaction struct {
 	status   *status // as committed; nil while the first record is being written
 	appended *status // of the last record, committed or not; nil for a tombstone
 	size     int64   // of that record
-	busy     bool    // a change is being written
-	paying   bool    // the markers that it owes are being sent
+	charged  footprint
+	slot     int32 // its index in machine.idle plus one; 0 if it is not idle
+	busy     bool  // a change is being written
+	paying   bool  // the markers that it owes are being sent
 	// connection is the newest connection on which the producer has sent a request for the current transaction (T9).
 	connection uint64
 }
@@ -43,7 +47,7 @@ func (m *machine) change(id string, create bool, decide decision, reply *statelo
 	case t != nil && t.busy:
 		reply.Answer(nil, ErrConcurrent)
 		return
-	case t == nil && create && m.ids.Load() >= m.maxIDs:
+	case t == nil && create && !m.memory.admitID(id):
 		reply.Answer(nil, statelog.ErrStateFull)
 		return
 	}
@@ -51,6 +55,10 @@ func (m *machine) change(id string, create bool, decide decision, reply *statelo
 	next, answer := decide(t, now)
 	if next == now {
 		reply.Answer(now, answer)
+		return
+	}
+	if !m.memory.admitChange(t, next) {
+		reply.Answer(now, errNoRoom)
 		return
 	}
 	record := recordOf(id, next)
@@ -82,27 +90,37 @@ func (m *machine) note(id string, st *status, r statelog.Record) *transaction {
 	if t == nil {
 		t = &transaction{id: id}
 		m.txns[id] = t
-		m.ids.Add(1)
 		m.j.Live.Records++
 	}
 	m.j.Live.Bytes += int64(r.Size()) - t.size
 	t.appended, t.size = st, int64(r.Size())
+	m.memory.charge(t, footprintOf(id, st))
 	return t
 }
 
 func (m *machine) forget(t *transaction) {
 	delete(m.txns, t.id)
-	m.ids.Add(-1)
+	m.memory.charge(t, footprint{})
 	m.j.Live.Add(-1, -t.size)
 }
 
 // committed applies a status whose record is committed.
 func (m *machine) committed(t *transaction, next *status) {
-	t.status, t.busy = next, false
-	switch {
-	case next == nil:
+	m.idle.remove(t)
+	delete(m.active, t.id)
+	t.status = next
+	t.busy = false
+	if next == nil {
 		m.forget(t)
-	case next.decided() && m.decided != nil:
+		return
+	}
+	if next.idle() {
+		heap.Push(&m.idle, t)
+	}
+	if next.active() {
+		m.active[t.id] = t
+	}
+	if next.decided() && m.decided != nil {
 		m.decided(t.id, next)
 	}
 }
@@ -110,7 +128,7 @@ func (m *machine) committed(t *transaction, next *status) {
 // resume calls decided for each transaction whose outcome is committed, now and from now on.
 func (m *machine) resume(decided func(id string, st *status)) {
 	m.decided = decided
-	for id, t := range m.txns {
+	for id, t := range m.active {
 		if t.status.decided() {
 			decided(id, t.status)
 		}
@@ -127,9 +145,9 @@ func (m *machine) look(id string) *status {
 
 // chores is what the upkeep has to do.
 type chores struct {
-	nowMs, expiryMs int64
-	late, unused    []string
-	owing           []debt
+	nowMs int64
+	late  []string
+	owing []debt
 }
 
 // debt is the markers that a transactional id owes. Its paying is set.
@@ -138,18 +156,15 @@ type debt struct {
 	owed []owedMarker
 }
 
-func (m *machine) chores(idExpiration time.Duration) chores {
-	c := chores{nowMs: m.j.NowMs(), expiryMs: m.j.ExpiryMs()}
-	for id, t := range m.txns {
-		switch st := t.status; {
-		case t.busy || st == nil:
-		case st.expired(c.nowMs):
+func (m *machine) chores() chores {
+	c := chores{nowMs: m.j.NowMs()}
+	for id, t := range m.active {
+		if !t.busy && t.status.expired(c.nowMs) {
 			c.late = append(c.late, id)
-		case st.unused(c.expiryMs, idExpiration):
-			c.unused = append(c.unused, id)
 		}
-		if t.status != nil && len(t.status.owed) > 0 && !t.paying {
-			c.owing, t.paying = append(c.owing, debt{t, t.status.owed}), true
+		if len(t.status.owed) > 0 && !t.paying {
+			c.owing = append(c.owing, debt{t, t.status.owed})
+			t.paying = true
 		}
 	}
 	return c
@@ -183,4 +198,8 @@ func (m *machine) LiveRecords(id string, into []statelog.Record) []statelog.Reco
 }
 
 // Drop implements statelog.Machine.
-func (m *machine) Drop(error) { m.ids.Add(-int64(len(m.txns))) }
+func (m *machine) Drop(error) {
+	for _, t := range m.txns {
+		m.memory.charge(t, footprint{})
+	}
+}

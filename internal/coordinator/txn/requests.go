@@ -212,18 +212,38 @@ func (c *Coordinator) Describe(ctx context.Context, id string) (Description, err
 	return Description{ID: id}, ErrNotFound
 }
 
-// List returns the transactional ids that this node coordinates, sorted. It returns statelog.ErrLoading if the list is incomplete.
-func (c *Coordinator) List() (all []Description, err error) {
+// Filter selects transactional ids. The zero value selects all.
+type Filter struct {
+	// OpenOnly selects the ids with an open transaction. Idle ids then cost nothing.
+	OpenOnly bool
+	// Keep selects among the others. It runs under a partition's lock, so it must be fast.
+	Keep func(Description) bool
+}
+
+// List returns the selected transactional ids that this node coordinates, sorted. It returns
+// statelog.ErrLoading if the list is incomplete.
+func (c *Coordinator) List(f Filter) (all []Description, err error) {
 	terms, err := c.host.Terms()
 	for _, term := range terms {
-		term.With(func(m *machine) {
-			for id, t := range m.txns {
-				if t.status != nil {
-					all = append(all, t.status.describe(id))
-				}
-			}
-		})
+		term.With(func(m *machine) { all = m.list(f, all) })
 	}
 	slices.SortFunc(all, func(a, b Description) int { return strings.Compare(a.ID, b.ID) })
 	return all, err
+}
+
+// list appends the selected ids.
+func (m *machine) list(f Filter, into []Description) []Description {
+	candidates := m.txns
+	if f.OpenOnly {
+		candidates = m.active
+	}
+	for id, t := range candidates {
+		if t.status == nil || (f.OpenOnly && !t.status.state.Open()) {
+			continue
+		}
+		if d := t.status.describe(id); f.Keep == nil || f.Keep(d) {
+			into = append(into, d)
+		}
+	}
+	return into
 }

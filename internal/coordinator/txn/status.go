@@ -29,8 +29,14 @@ func (s State) String() string {
 	return stateNames[s]
 }
 
-// IsState reports whether a name is that of a state.
-func IsState(name string) bool { return slices.Contains(stateNames[:], name) }
+// ParseState returns the state with a name.
+func ParseState(name string) (s State, ok bool) {
+	i := slices.Index(stateNames[:], name)
+	return State(i), i >= 0
+}
+
+// Open reports whether a transaction has begun and is not complete.
+func (s State) Open() bool { return s == Ongoing || s == PrepareCommit || s == PrepareAbort }
 
 // Partition is a partition that takes part in a transaction.
 type Partition struct {

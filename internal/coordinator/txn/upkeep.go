@@ -27,20 +27,15 @@ func (c *Coordinator) runUpkeep(ctx context.Context) {
 // a long time.
 func (s *shard) upkeep() {
 	var todo chores
-	s.With(func(m *machine) { todo = m.chores(s.c.o.IDExpiration) })
+	s.With(func(m *machine) {
+		todo = m.chores()
+		m.expire(s.c.o.IDExpiration)
+	})
 	for _, d := range todo.owing {
 		s.c.host.Go(func() { s.pay(d.t, d.owed) })
 	}
 	for _, id := range todo.late {
 		s.abortLate(id, todo.nowMs)
-	}
-	for _, id := range todo.unused {
-		_, _ = s.change(id, false, func(_ *transaction, st *status) (*status, error) { // a failure is repeated by the next round
-			if st != nil && st.unused(todo.expiryMs, s.c.o.IDExpiration) {
-				return nil, nil
-			}
-			return st, nil
-		})
 	}
 }
 
@@ -48,11 +43,19 @@ func (s *status) expired(nowMs int64) bool {
 	return s.state == Ongoing && nowMs-s.startedMs > int64(s.timeoutMs)
 }
 
-func (s *status) unused(nowMs int64, after time.Duration) bool {
+// active reports whether the coordinator has work to do for the id.
+func (s *status) active() bool { return s.state.Open() || len(s.owed) > 0 }
+
+// idle reports whether the id may be deleted once it is old enough.
+func (s *status) idle() bool {
 	if len(s.owed) > 0 {
 		return false
 	}
-	return (s.state == Empty || s.state == CompleteCommit || s.state == CompleteAbort) && nowMs-s.updatedMs > after.Milliseconds()
+	return !s.state.Open()
+}
+
+func (s *status) unused(nowMs int64, after time.Duration) bool {
+	return s.idle() && nowMs-s.updatedMs > after.Milliseconds()
 }
 
 // abortLate aborts a transaction that has exceeded its timeout.

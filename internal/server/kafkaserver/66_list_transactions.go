@@ -25,22 +25,17 @@ func (h *txnAPIs) handleListTransactions(r *request, req *kmsg.ListTransactionsR
 		}
 	}
 	for _, name := range req.StateFilters {
-		if !txn.IsState(name) {
+		if _, ok := txn.ParseState(name); !ok {
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
 	}
-	all, err := h.txns.List()
+	all, err := h.txns.List(listFilter(req, r.version, h.clock.Now().UnixMilli()))
 	if resp.ErrorCode = errorCode(err); err != nil {
 		return resp
 	}
-	nowMs := h.clock.Now().UnixMilli()
 	for i := range all {
 		d := &all[i]
-		switch {
-		case len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, d.State.String()),
-			len(req.ProducerIDFilters) > 0 && !slices.Contains(req.ProducerIDFilters, d.Producer.ID),
-			r.version >= 1 && req.DurationFilterMillis >= 0 && nowMs-d.StartedMs <= req.DurationFilterMillis,
-			pattern != nil && !pattern.MatchString(d.ID):
+		if pattern != nil && !pattern.MatchString(d.ID) {
 			continue
 		}
 		out := kmsg.NewListTransactionsResponseTransactionState()
@@ -48,4 +43,29 @@ func (h *txnAPIs) handleListTransactions(r *request, req *kmsg.ListTransactionsR
 		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
 	return resp
+}
+
+// listFilter returns the filters of a request, except its pattern, whose cost the client chooses.
+func listFilter(req *kmsg.ListTransactionsRequest, version int16, nowMs int64) txn.Filter {
+	openOnly := len(req.StateFilters) > 0
+	states := map[txn.State]bool{}
+	for _, name := range req.StateFilters {
+		if state, ok := txn.ParseState(name); ok {
+			states[state] = true
+			openOnly = openOnly && state.Open()
+		}
+	}
+	slices.Sort(req.ProducerIDFilters)
+	return txn.Filter{OpenOnly: openOnly, Keep: func(d txn.Description) bool {
+		_, named := slices.BinarySearch(req.ProducerIDFilters, d.Producer.ID)
+		switch {
+		case len(req.StateFilters) > 0 && !states[d.State]:
+			return false
+		case len(req.ProducerIDFilters) > 0 && !named:
+			return false
+		case version >= 1 && req.DurationFilterMillis >= 0:
+			return nowMs-d.StartedMs > req.DurationFilterMillis
+		}
+		return true
+	}}
 }

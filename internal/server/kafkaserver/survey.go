@@ -47,7 +47,7 @@ type Witness struct {
 	node              *nodeAPIs
 	operator          *operatorAPIs
 	txns              *txn.Coordinator
-	transactions      kept[[]survey.Transaction] // reads every transactional id
+	transactions      kept[[]survey.Transaction] // reads every open transaction
 	operations, trash kept[*survey.Answer]       // read the size of every replica
 	store             kept[*survey.Answer]       // asks every node
 }
@@ -110,12 +110,10 @@ func (w *Witness) members() (all []survey.Member) {
 
 // readTransactions returns the oldest open transactions, and an error if some could not be read.
 func (w *Witness) readTransactions() (open []survey.Transaction, _ error) {
-	all, err := w.txns.List()
+	all, err := w.txns.List(txn.Filter{OpenOnly: true})
 	nowMs := w.operator.clock.Now().UnixMilli()
 	for i := range all {
-		if t := &all[i]; t.State == txn.Ongoing || t.State == txn.PrepareCommit || t.State == txn.PrepareAbort {
-			open = append(open, survey.Transaction{ID: t.ID, OpenMs: nowMs - t.StartedMs})
-		}
+		open = append(open, survey.Transaction{ID: all[i].ID, OpenMs: nowMs - all[i].StartedMs})
 	}
 	slices.SortFunc(open, func(a, b survey.Transaction) int { return cmp.Compare(b.OpenMs, a.OpenMs) })
 	return slices.Clone(open[:min(len(open), survey.MaxTransactions)]), err

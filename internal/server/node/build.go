@@ -195,7 +195,12 @@ func (n *Node) buildTransactions() {
 	ms := n.duration
 	n.txnEnds = &txn.Participant{NodeID: n.id.NodeID, Replicas: n.replicas, Groups: n.groups, Image: n.meta.Image, Mesh: n.mesh, Clock: n.clock}
 	n.txns = txn.New(txn.Options{
-		Config:        txn.Config{MaxTimeout: ms(config.TransactionMaxTimeoutMs), IDExpiration: ms(config.TransactionIDExpirationMs), Logger: n.logger},
+		Config: txn.Config{
+			MaxTimeout:   ms(config.TransactionMaxTimeoutMs),
+			IDExpiration: ms(config.TransactionIDExpirationMs),
+			Budget:       n.budgets.Of(budget.TransactionalIDs),
+			Logger:       n.logger,
+		},
 		Log:           storage.Log{Topic: txn.TopicName, Metadata: n.meta, Replicas: n.replicas, Store: n.store, Confirmed: func() bool { return n.broker.Confirmed() }},
 		Image:         n.meta.Image,
 		Clock:         n.clock,

@@ -65,11 +65,11 @@ func (c *Client) TieredTopics(ctx context.Context) map[string]chronikapi.StoreTo
 	return found
 }
 
-// TransactionalIDs returns the transactional ids of producers, as far as this user may see them.
+// TransactionalIDs returns the transactional ids of producers with an open transaction, as far as this user may see them.
 func (c *Client) TransactionalIDs(ctx context.Context, producers []int64) map[int64]string {
 	ctx, cancel := context.WithTimeout(ctx, NodeProbeTimeout)
 	defer cancel()
-	listed, _ := c.Admin().ListTransactions(ctx, producers, nil) // the other coordinators' answers count if one fails
+	listed, _ := c.Admin().ListTransactions(ctx, producers, unfinishedStates) // the other coordinators' answers count if one fails
 	ids := map[int64]string{}
 	for _, t := range listed {
 		if slices.Contains(producers, t.ProducerID) {

@@ -60,6 +60,9 @@ type TransactionPartition struct {
 // The states in which a transaction is open.
 var openStates = []string{"Ongoing", "PrepareCommit", "PrepareAbort"}
 
+// unfinishedStates adds the state that Kafka has while it fences the producer of an open transaction.
+var unfinishedStates = append(slices.Clone(openStates), "PrepareEpochFence")
+
 // The states of a transaction that was found only in partitions.
 const (
 	stateHanging = "Hanging" // no coordinator knows it

@@ -26,10 +26,10 @@ func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer 
 	if partial != nil && Code(partial) != cli.ExitUnreachable {
 		return nil, partial
 	}
-	all, doubt := c.Transactions(ctx, now)
+	all, doubt := c.unfinishedTransactions(ctx, now)
 	unknown := locate(producers.SortedProducers(), all)
 	if len(unknown) > 0 && doubt == nil { // a coordinator that was moving has been missed
-		all, doubt = c.Transactions(ctx, now)
+		all, doubt = c.unfinishedTransactions(ctx, now)
 		unknown = locate(producers.SortedProducers(), all)
 	}
 	partial = cmp.Or(doubt, partial)
@@ -53,6 +53,26 @@ func (c *Client) HangingTransactions(ctx context.Context, now time.Time, longer 
 		partial = cmp.Or(partial, all[i].doubt)
 	}
 	return all, partial
+}
+
+// unfinishedTransactions is Transactions for the ids that have a transaction. The coordinators
+// filter by state, so idle ids cost nothing.
+func (c *Client) unfinishedTransactions(ctx context.Context, now time.Time) ([]Transaction, error) {
+	var listed kadm.ListedTransactions
+	err := c.retryRead(ctx, func(admin *kadm.Client) (err error) {
+		listed, err = admin.ListTransactions(ctx, nil, unfinishedStates)
+		return err
+	})
+	found := []Transaction{}
+	if len(listed) > 0 {
+		var describeErr error
+		found, describeErr = c.Transactions(ctx, now, listed.TransactionalIDs()...)
+		err = cmp.Or(err, describeErr)
+	}
+	if err == nil {
+		_, err = c.coordinatorsOffline(ctx, transactionTopic)
+	}
+	return found, Explain("read transactions", err)
 }
 
 // withoutCopied leaves out the transactions in read-only mirror topics. Their coordinators are on the source (X6).

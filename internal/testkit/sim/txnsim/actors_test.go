@@ -26,6 +26,9 @@ func (w *world) startClients() {
 		}
 	}
 	w.spawn(w.watch)
+	if w.p.deletesIDs {
+		w.spawn(w.deleteIdleIDs)
+	}
 	if w.o.Seed%3 == 0 {
 		w.spawn(w.abortAll)
 	}
@@ -290,7 +293,7 @@ func (w *world) watch() {
 			clear(since)
 			continue
 		}
-		all, err := leader.node.txns.List()
+		all, err := leader.node.txns.List(txn.Filter{})
 		if err != nil {
 			continue
 		}

@@ -13,7 +13,8 @@
 // packages. The simulated faults are: processes that are killed, and start again with what a power failure leaves; leaders that move, and learn of
 // it late; partitions without a leader; followers that lag; requests, answers and markers that are lost, repeated or late; clients that vanish,
 // pause for longer than their timeouts, or work on although another instance has taken over; epochs that are used up; transactional ids
-// that expire; records that are deleted; a topic that is deleted and restored; and a tool that tries to abort every open transaction.
+// that expire; records that are deleted; a topic that is deleted and restored; a tool that tries to abort every open transaction;
+// and one that deletes idle transactional ids.
 //
 // # Checks
 //
@@ -24,7 +25,7 @@
 //   - No producer is fenced, and no request refused permanently, without a reason.
 //   - An unavailable partition delays only its own transactions, and all clients make progress after the faults.
 //
-// TestScorecard breaks one of the rules T1 to T22 (internal/coordinator/txn/README.md) at a time, and requires that it is found. The mutations are in
+// TestScorecard breaks one of the rules T1 to T23 (internal/coordinator/txn/README.md) at a time, and requires that it is found. The mutations are in
 // testdata/mutations of packages txn, partition and group. TestCompactTransactions in package partition covers the compaction of transactions.
 //
 // # Files
@@ -35,7 +36,7 @@
 //	client_test.go   the two protocols
 //	actors_test.go   producers, and members of a group that read, transform and write
 //	consume_test.go  read_committed consumers
-//	tool_test.go     markers of a tool
+//	tool_test.go     markers of a tool, and its deletion of idle ids
 //	faults_test.go   profiles, faults, and the end of a run
 //	trash_test.go    a topic that is deleted and restored
 //	check_test.go    what clients know, and the checks

@@ -30,6 +30,7 @@ type profile struct {
 	kills, outages int  // of 10 faults of the nodes; the others are planned changes of leaders
 	lastEpochs     bool // the epochs of some producers are nearly used up
 	deletes        bool // records of a topic are deleted
+	deletesIDs     bool // a tool deletes idle transactional ids
 	trash          bool // a topic is deleted while it is unavailable, and restored
 }
 
@@ -41,7 +42,7 @@ func (w *world) draw() {
 		idExpiration: ms(8000, 60000), metadataDelay: ms(2, 50, 500), cleanRecords: pick(10, 1000),
 		loseRequest: pick(0, 30, 100), lateRequest: pick(0, 10, 40), loseCall: pick(0, 10, 50), lateMarker: pick(0, 3, 20), slowCopy: pick(0, 4, 20),
 		slowVerify: pick(0, 5, 20), pauses: pick(0, 20, 60), vanish: pick(0, 20, 60), zombies: pick(0, 2, 5), kills: pick(0, 3, 8), outages: pick(0, 0, 1),
-		lastEpochs: oneIn(w.rng, 6), deletes: oneIn(w.rng, 4)}
+		lastEpochs: oneIn(w.rng, 6), deletes: oneIn(w.rng, 4), deletesIDs: w.o.Seed%5 == 1}
 	name := w.o.Profile
 	if name == "" {
 		name = profileNames[w.o.Seed%uint64(len(profileNames))]
@@ -63,6 +64,7 @@ var profiles = map[string]func(*profile){
 	"trash": func(p *profile) {
 		p.trash, p.producers, p.deletes, p.kills, p.outages, p.length, p.think = true, 3, false, 1, 0, 30*time.Second, 200*time.Millisecond
 	},
+	"idle":   func(p *profile) { p.deletesIDs, p.producers, p.vanish = true, 3, 20 },
 	"epochs": func(p *profile) { p.lastEpochs, p.producers = true, 3 },
 }
 
@@ -265,7 +267,7 @@ func (w *world) checkLogs() {
 		}
 	}
 	r, _ := w.part(states, 0).current()
-	all, err := r.node.txns.List()
+	all, err := r.node.txns.List(txn.Filter{})
 	for _, d := range all {
 		if s := d.State; s == txn.Ongoing || s == txn.PrepareCommit || s == txn.PrepareAbort {
 			w.fail("the transaction of %s is %v at the end", d.ID, s)

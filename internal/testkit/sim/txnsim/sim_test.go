@@ -18,6 +18,7 @@ func sim(t *testing.T) seeds.Sim {
 // rare are the situations that the seeds of -short reach seldom or never.
 var rare = []string{
 	"Unknown", "Fenced", "Overtaken", "Crashes", "Truncated", "Resets", "LateRequests", "LateCalls", "Outages", "Unstable", "Deletes", "Restores",
+	"DeletedIDs",
 }
 
 // TestSeeds runs the unmodified code.
@@ -52,6 +53,7 @@ var scorecard = []mistake{
 	{"fenced-producer-accepted", "T6", "any", 1000},
 	{"timeout-keeps-epoch", "T7", "any", 1000},
 	{"expires-while-ending", "T7", "outages", 1000},
+	{"loaded-transaction-not-active", "T7", "leaders", 1000},
 	{"txn-loaded-to-high-watermark", "T8", "leaders", 1000},
 	{"ended-on-any-connection", "T9", "late", 1000},
 	{"txn-open-is-stable", "T10", "any", 1000},
@@ -73,6 +75,7 @@ var scorecard = []mistake{
 	{"batch-before-owed-marker", "T22", "trash", 1000},
 	{"marker-before-owed-marker", "T22", "trash", 1000},
 	{"txn-continues-after-restore", "T22", "trash", 1000},
+	{"deleted-although-used-again", "T23", "idle", 1000},
 }
 
 // mutated are the packages with mutations. Those of packages other than txn whose names do not begin with "txn-" belong to other tests.

@@ -32,3 +32,32 @@ func (w *world) abortAll() {
 		}
 	}
 }
+
+// deleteIdleIDs is a tool that lists the idle transactional ids, and deletes them a while later.
+// Their producers may fail, but no transaction may stay open or lose its outcome (T23).
+func (w *world) deleteIdleIDs() {
+	rng := w.dice("idle ids")
+	for w.sleep(between(rng, 100*time.Millisecond, 2*time.Second)) && !w.calm.Load() {
+		w.mu.Lock()
+		r, _ := w.part(states, 0).current()
+		w.mu.Unlock()
+		if r == nil {
+			continue
+		}
+		n, idle := r.node, between(rng, 0, 200*time.Millisecond)
+		ids, err := n.txns.IdleIDs(n.ctx, 0, idle)
+		if err != nil || !w.sleep(between(rng, 0, 500*time.Millisecond)) || w.calm.Load() {
+			continue
+		}
+		w.mu.Lock()
+		for _, id := range ids {
+			w.ledger.unsure[id] = true
+		}
+		w.mu.Unlock()
+		deleted, err := n.txns.DeleteIdle(n.ctx, 0, ids, idle)
+		w.trace("a tool deletes the idle ids %v of %v: %v", deleted, ids, err)
+		if len(deleted) > 0 {
+			w.count(&w.n.DeletedIDs)
+		}
+	}
+}

@@ -20,7 +20,7 @@ import (
 // counts are events that must occur occasionally for the runs to be meaningful.
 type counts struct {
 	Committed, Aborted, Unknown, Fenced, Overtaken, Crashes, Elections, Truncated, Resets, LateRequests, LateCalls, Lost, Outages,
-	Inputs, Rebalances, Unstable, NewProducers, SkippedAborted, Cleaned, Deletes, ToolMarkers, Restores, PlacedBytes int64
+	Inputs, Rebalances, Unstable, NewProducers, SkippedAborted, Cleaned, Deletes, ToolMarkers, Restores, PlacedBytes, DeletedIDs int64
 }
 
 // topic is a topic of the simulation.
