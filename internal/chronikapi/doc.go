@@ -6,7 +6,7 @@
 // ChangeMirror, CutOverMirror), backups (DescribeBackups, ManageBackup, RestoreBackup), the object store (ClaimStore, DescribeStore),
 // damaged records that are given up (DiscardDamage), the load of each client (ListClients), a described state that is reached (Apply),
 // and the timestamps of the records at many offsets (RecordTimes).
-// DeleteIdleGroups deletes abandoned groups by pattern and age.
+// DeleteIdleGroups deletes abandoned groups by pattern and age, and DeleteTransactionalIDs does so for transactional ids.
 //
 // The tools use only Kafka's protocol on the kafka port, so that one port, one authentication and one set of permissions are enough.
 // These requests therefore use the same protocol, with API keys far above Kafka's. A broker advertises them only to clients whose software
@@ -30,5 +30,5 @@
 // describe_trash.go, restore_topic.go, purge_topics.go, rollback.go, change_security.go, elect_unclean.go, create_mirror.go,
 // describe_mirrors.go, mirror_status.go (its parts), change_mirror.go, cut_over_mirror.go, describe_backups.go, manage_backup.go,
 // restore_backup.go, claim_store.go, describe_store.go, store_status.go (its parts), discard_damage.go, list_clients.go, apply.go,
-// record_times.go, delete_idle_groups.go.
+// record_times.go, delete_idle_groups.go, delete_transactional_ids.go.
 package chronikapi

@@ -43,6 +43,8 @@ const (
 	Apply              int16 = 20026
 	RecordTimes        int16 = 20027
 	DeleteIdleGroups   int16 = 20028
+
+	DeleteTransactionalIDs int16 = 20029
 )
 
 // ClientPrefix is the prefix of the software names to which brokers advertise these requests.

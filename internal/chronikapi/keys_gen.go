@@ -11,35 +11,36 @@ var apis = [...]struct {
 	name    string
 	request func() kmsg.Request
 }{
-	NodeInfo - FirstKey:           {"NodeInfo", new(NodeInfoResponse).RequestKind},
-	NodeStats - FirstKey:          {"NodeStats", new(NodeStatsResponse).RequestKind},
-	GetImage - FirstKey:           {"GetImage", new(GetImageResponse).RequestKind},
-	PartitionChecksum - FirstKey:  {"PartitionChecksum", new(PartitionChecksumResponse).RequestKind},
-	AddNode - FirstKey:            {"AddNode", new(AddNodeResponse).RequestKind},
-	CordonNode - FirstKey:         {"CordonNode", new(CordonNodeResponse).RequestKind},
-	StartOperation - FirstKey:     {"StartOperation", new(StartOperationResponse).RequestKind},
-	DescribeOperations - FirstKey: {"DescribeOperations", new(DescribeOperationsResponse).RequestKind},
-	CancelOperation - FirstKey:    {"CancelOperation", new(CancelOperationResponse).RequestKind},
-	DescribeTrash - FirstKey:      {"DescribeTrash", new(DescribeTrashResponse).RequestKind},
-	RestoreTopic - FirstKey:       {"RestoreTopic", new(RestoreTopicResponse).RequestKind},
-	PurgeTopics - FirstKey:        {"PurgeTopics", new(PurgeTopicsResponse).RequestKind},
-	Rollback - FirstKey:           {"Rollback", new(RollbackResponse).RequestKind},
-	ChangeSecurity - FirstKey:     {"ChangeSecurity", new(ChangeSecurityResponse).RequestKind},
-	ElectUnclean - FirstKey:       {"ElectUnclean", new(ElectUncleanResponse).RequestKind},
-	CreateMirror - FirstKey:       {"CreateMirror", new(CreateMirrorResponse).RequestKind},
-	DescribeMirrors - FirstKey:    {"DescribeMirrors", new(DescribeMirrorsResponse).RequestKind},
-	ChangeMirror - FirstKey:       {"ChangeMirror", new(ChangeMirrorResponse).RequestKind},
-	CutOverMirror - FirstKey:      {"CutOverMirror", new(CutOverMirrorResponse).RequestKind},
-	DescribeBackups - FirstKey:    {"DescribeBackups", new(DescribeBackupsResponse).RequestKind},
-	ManageBackup - FirstKey:       {"ManageBackup", new(ManageBackupResponse).RequestKind},
-	RestoreBackup - FirstKey:      {"RestoreBackup", new(RestoreBackupResponse).RequestKind},
-	ClaimStore - FirstKey:         {"ClaimStore", new(ClaimStoreResponse).RequestKind},
-	DescribeStore - FirstKey:      {"DescribeStore", new(DescribeStoreResponse).RequestKind},
-	DiscardDamage - FirstKey:      {"DiscardDamage", new(DiscardDamageResponse).RequestKind},
-	ListClients - FirstKey:        {"ListClients", new(ListClientsResponse).RequestKind},
-	Apply - FirstKey:              {"Apply", new(ApplyResponse).RequestKind},
-	RecordTimes - FirstKey:        {"RecordTimes", new(RecordTimesResponse).RequestKind},
-	DeleteIdleGroups - FirstKey:   {"DeleteIdleGroups", new(DeleteIdleGroupsResponse).RequestKind},
+	NodeInfo - FirstKey:               {"NodeInfo", new(NodeInfoResponse).RequestKind},
+	NodeStats - FirstKey:              {"NodeStats", new(NodeStatsResponse).RequestKind},
+	GetImage - FirstKey:               {"GetImage", new(GetImageResponse).RequestKind},
+	PartitionChecksum - FirstKey:      {"PartitionChecksum", new(PartitionChecksumResponse).RequestKind},
+	AddNode - FirstKey:                {"AddNode", new(AddNodeResponse).RequestKind},
+	CordonNode - FirstKey:             {"CordonNode", new(CordonNodeResponse).RequestKind},
+	StartOperation - FirstKey:         {"StartOperation", new(StartOperationResponse).RequestKind},
+	DescribeOperations - FirstKey:     {"DescribeOperations", new(DescribeOperationsResponse).RequestKind},
+	CancelOperation - FirstKey:        {"CancelOperation", new(CancelOperationResponse).RequestKind},
+	DescribeTrash - FirstKey:          {"DescribeTrash", new(DescribeTrashResponse).RequestKind},
+	RestoreTopic - FirstKey:           {"RestoreTopic", new(RestoreTopicResponse).RequestKind},
+	PurgeTopics - FirstKey:            {"PurgeTopics", new(PurgeTopicsResponse).RequestKind},
+	Rollback - FirstKey:               {"Rollback", new(RollbackResponse).RequestKind},
+	ChangeSecurity - FirstKey:         {"ChangeSecurity", new(ChangeSecurityResponse).RequestKind},
+	ElectUnclean - FirstKey:           {"ElectUnclean", new(ElectUncleanResponse).RequestKind},
+	CreateMirror - FirstKey:           {"CreateMirror", new(CreateMirrorResponse).RequestKind},
+	DescribeMirrors - FirstKey:        {"DescribeMirrors", new(DescribeMirrorsResponse).RequestKind},
+	ChangeMirror - FirstKey:           {"ChangeMirror", new(ChangeMirrorResponse).RequestKind},
+	CutOverMirror - FirstKey:          {"CutOverMirror", new(CutOverMirrorResponse).RequestKind},
+	DescribeBackups - FirstKey:        {"DescribeBackups", new(DescribeBackupsResponse).RequestKind},
+	ManageBackup - FirstKey:           {"ManageBackup", new(ManageBackupResponse).RequestKind},
+	RestoreBackup - FirstKey:          {"RestoreBackup", new(RestoreBackupResponse).RequestKind},
+	ClaimStore - FirstKey:             {"ClaimStore", new(ClaimStoreResponse).RequestKind},
+	DescribeStore - FirstKey:          {"DescribeStore", new(DescribeStoreResponse).RequestKind},
+	DiscardDamage - FirstKey:          {"DiscardDamage", new(DiscardDamageResponse).RequestKind},
+	ListClients - FirstKey:            {"ListClients", new(ListClientsResponse).RequestKind},
+	Apply - FirstKey:                  {"Apply", new(ApplyResponse).RequestKind},
+	RecordTimes - FirstKey:            {"RecordTimes", new(RecordTimesResponse).RequestKind},
+	DeleteIdleGroups - FirstKey:       {"DeleteIdleGroups", new(DeleteIdleGroupsResponse).RequestKind},
+	DeleteTransactionalIDs - FirstKey: {"DeleteTransactionalIDs", new(DeleteTransactionalIDsResponse).RequestKind},
 }
 
 func (*NodeInfoRequest) Key() int16                    { return NodeInfo }
@@ -319,4 +320,21 @@ func (r *DeleteIdleGroupsResponse) AppendTo(b []byte) []byte { return appendMess
 func (r *DeleteIdleGroupsResponse) ReadFrom(b []byte) error  { return decode(b, r) }
 func (r *DeleteIdleGroupsResponse) RequestKind() kmsg.Request {
 	return kind[DeleteIdleGroupsRequest](r)
+}
+
+func (*DeleteTransactionalIDsRequest) Key() int16 { return DeleteTransactionalIDs }
+func (r *DeleteTransactionalIDsRequest) AppendTo(b []byte) []byte {
+	return appendMessage(b, r.Version, r)
+}
+func (r *DeleteTransactionalIDsRequest) ReadFrom(b []byte) error { return decode(b, r) }
+func (r *DeleteTransactionalIDsRequest) ResponseKind() kmsg.Response {
+	return kind[DeleteTransactionalIDsResponse](r)
+}
+func (*DeleteTransactionalIDsResponse) Key() int16 { return DeleteTransactionalIDs }
+func (r *DeleteTransactionalIDsResponse) AppendTo(b []byte) []byte {
+	return appendMessage(b, r.Version, r)
+}
+func (r *DeleteTransactionalIDsResponse) ReadFrom(b []byte) error { return decode(b, r) }
+func (r *DeleteTransactionalIDsResponse) RequestKind() kmsg.Request {
+	return kind[DeleteTransactionalIDsRequest](r)
 }

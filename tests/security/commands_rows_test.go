@@ -166,6 +166,7 @@ var commandRows = []commandRow{
 	{want: "DCD-", args: "group delete app-spare --yes", whole: `app-spare .*deleted`},
 	{want: "DPD-", args: "txn commit app-sink --producer APP_PRODUCER --epoch 0 --yes", part: `committed`},
 	{want: "DPD-", args: "txn abort app-stuck --yes", part: `aborted`},
+	{want: "PPPC", args: "txn delete app-* --idle 1d --yes", whole: `0 +deleted`, part: `0 +deleted`},
 	{want: "PPPC", args: "topic restore hr-old --yes", whole: `restored hr-old`},
 	{want: "-P--", args: "topic restore app-old --yes", part: `restored app-old`},
 	{want: "DCD-", args: "topic delete app-old --yes", whole: `deleted`},

@@ -109,6 +109,8 @@ func init() {
 		kmsg.Key(chronikapi.DescribeTrash):      on(checkDescribeTrash),
 		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
 		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
+
+		kmsg.Key(chronikapi.DeleteTransactionalIDs): byHandler, // write on each id: deletableIDs
 	}
 	maps.Copy(checks, nodeChecks())
 	maps.Copy(checks, shareGroupChecks())

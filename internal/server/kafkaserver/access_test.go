@@ -134,7 +134,7 @@ func checked(t *testing.T, s *Server, a *api, version int16, principal string, r
 // withoutRefusal are the APIs that refuse nothing here: everyone may use them, they leave out what the client may not see, or their handlers check.
 var withoutRefusal = []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.DescribeCluster, kmsg.ListGroups, kmsg.ListTransactions,
 	kmsg.Key(chronikapi.DescribeTrash), kmsg.Key(chronikapi.Apply), kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge,
-	kmsg.Key(chronikapi.DeleteIdleGroups)}
+	kmsg.Key(chronikapi.DeleteIdleGroups), kmsg.Key(chronikapi.DeleteTransactionalIDs)}
 
 // Every API, in every version, refuses a client without permissions with an error that the client can read, and lets a client with all
 // permissions pass.

@@ -968,4 +968,12 @@ var requestSchemas = map[int16][]schemaField{
 			}},
 		}},
 	},
+	20028: { // DeleteIdleGroupsRequest
+		{name: "Patterns", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "IdleMs", kind: walkSkip, size: 8},
+		{name: "DryRun", kind: walkSkip, size: 1},
+		{name: "From", kind: walkSkip, size: 4},
+	},
 }

@@ -28,6 +28,7 @@ var sessions = map[string][]string{
 	"restore":  {"topic restore clicks --dry-run", "topic restore clicks --yes"},
 	"metadata": {"metadata dump --at 4", "metadata verify"},
 	"profile":  {"profile add dev", "profile test dev"},
+	"txn-idle": {"txn delete sink-* --idle 1d --dry-run", "txn delete sink-* --idle 1d --yes"},
 	"txn":      {"txn describe payments-1", "txn abort payments-1 --dry-run", "txn commit payments-1 --producer PRODUCER --epoch 0 --yes"},
 }
 
@@ -37,6 +38,8 @@ func acceptAll(req kmsg.Request) kmsg.Response {
 	switch r := resp.(type) {
 	case *chronikapi.DescribeTrashResponse:
 		return ctltest.SampleTrash(testNow)
+	case *chronikapi.DeleteTransactionalIDsResponse:
+		r.Coordinators, r.Count, r.Examples = []int32{1}, 1200, []string{"sink-0-1", "sink-0-2"}
 	case *chronikapi.RestoreTopicResponse:
 		r.Name = "clicks"
 	case *chronikapi.AddNodeResponse:

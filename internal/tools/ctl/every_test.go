@@ -118,6 +118,7 @@ var forms = []struct{ command, works, fails string }{
 	{"topic trim", "orders --before 4 --dry-run", "orders"},
 	{"txn abort", "", "payments-1"},
 	{"txn commit", "", "payments-1 --producer 1"},
+	{"txn delete", "", "sink-* --idle 1d"},
 	{"txn describe", "", "payments-1"},
 	{"txn list", "", "["},
 	{"unsafe-recover", "", "now"},

@@ -18,7 +18,7 @@ import (
 
 func NewCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "txn", Aliases: []string{"txns", "transaction"}, Short: "Find, inspect and end transactions"}
-	cmd.AddCommand(txnListCommand(app), txnDescribeCommand(app), txnAbortCommand(app), txnCommitCommand(app))
+	cmd.AddCommand(txnListCommand(app), txnDescribeCommand(app), txnAbortCommand(app), txnCommitCommand(app), txnDeleteCommand(app))
 	return cmd
 }
 
