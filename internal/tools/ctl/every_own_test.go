@@ -39,7 +39,7 @@ func acceptAll(req kmsg.Request) kmsg.Response {
 	case *chronikapi.DescribeTrashResponse:
 		return ctltest.SampleTrash(testNow)
 	case *chronikapi.DeleteTransactionalIDsResponse:
-		r.Coordinators, r.Count, r.Examples = []int32{1}, 1200, []string{"sink-0-1", "sink-0-2"}
+		r.Coordinators, r.Count, r.Examples = []int32{0}, 1200, []string{"sink-0-1", "sink-0-2"}
 	case *chronikapi.RestoreTopicResponse:
 		r.Name = "clicks"
 	case *chronikapi.AddNodeResponse:
