@@ -147,6 +147,8 @@ type ACLSet struct {
 	Copied []CopiedACL `json:"copied,omitempty"`
 
 	hash Hash
+	// hashStates are the states of SHA-256 after every hashStride entries. A set from a snapshot has none.
+	hashStates [][]byte
 }
 
 // ACLsChanged adds and removes ACLs of one pattern. Entries to add must not exist, and entries to remove must exist.
@@ -205,38 +207,25 @@ func (e *ACLsChanged) apply(b *Batch) error {
 	if err := b.checkMirrorACLs(e, old); err != nil {
 		return err
 	}
-	next := &ACLSet{ACLPattern: e.ACLPattern, Copied: e.copiedAfter(old)}
-	if had {
-		next.Entries = slices.Clone(old.Entries)
+	if !had {
+		old = &ACLSet{}
 	}
-	for _, x := range e.Remove {
-		i, found := slices.BinarySearchFunc(next.Entries, x, compareACLEntries)
-		if !found {
-			return fmt.Errorf("no such ACL: %v", x)
-		}
-		next.Entries = slices.Delete(next.Entries, i, i+1)
+	entries, unchanged, err := e.entriesAfter(old.Entries)
+	if err != nil {
+		return err
 	}
-	for _, x := range e.Add {
-		if err := (&ACL{e.ACLPattern, x}).Check(); err != nil {
-			return err
-		}
-		i, found := slices.BinarySearchFunc(next.Entries, x, compareACLEntries)
-		if found {
-			return fmt.Errorf("the ACL exists: %v", x)
-		}
-		next.Entries = slices.Insert(next.Entries, i, x)
-	}
-	if had {
-		b.exchange(old.hash, Hash{})
-	}
-	if len(next.Entries) > 0 {
-		next.hash = next.entity().hash()
-		b.exchange(Hash{}, next.hash)
+	next := &ACLSet{ACLPattern: e.ACLPattern, Entries: entries, Copied: e.copiedAfter(old.Copied)}
+	if len(entries) > 0 {
+		next.rehash(old.hashStates[:min(len(old.hashStates), unchanged/hashStride)])
 		b.acls.put(key, next)
 	} else {
 		b.acls.remove(key)
 	}
-	b.aclsChanged = true
+	b.exchange(old.hash, next.hash)
+	b.indexPrincipals(next, e.Remove)
+	b.indexPrincipals(next, e.Add)
+	b.tally.bytes.Access += e.Bytes()
+	b.aclChanges = append(b.aclChanges, e)
 	return nil
 }
 
@@ -277,10 +266,15 @@ func (im *Image) ACLsFor(r ACLResource, name string) iter.Seq[*ACLSet] {
 	}
 }
 
+// ACLSet returns the ACLs of a pattern, or nil.
+func (im *Image) ACLSet(p ACLPattern) *ACLSet {
+	s, _ := im.acls.Get([]byte(p.key()))
+	return s
+}
+
 // HasACL reports whether an ACL exists.
 func (im *Image) HasACL(a ACL) bool {
-	s, ok := im.acls.Get([]byte(a.key()))
-	return ok && slices.Contains(s.Entries, a.ACLEntry)
+	return im.ACLSet(a.ACLPattern).has(a.ACLEntry)
 }
 
 // Matches reports whether the pattern matches the name of a resource of its type.
@@ -295,8 +289,16 @@ func (p ACLPattern) Matches(name string) bool {
 func ImageWithACLs(acls []ACL) (*Image, error) {
 	b := NewBatch(emptyImage)
 	b.next.cluster = &Cluster{MetadataVersion: ACLVersion}
-	for i, a := range acls {
-		if err := b.Apply(int64(i), &ACLsChanged{ACLPattern: a.ACLPattern, Add: []ACLEntry{a.ACLEntry}}); err != nil {
+	var patterns []ACLPattern
+	entries := map[ACLPattern][]ACLEntry{}
+	for _, a := range acls {
+		if entries[a.ACLPattern] == nil {
+			patterns = append(patterns, a.ACLPattern)
+		}
+		entries[a.ACLPattern] = append(entries[a.ACLPattern], a.ACLEntry)
+	}
+	for i, p := range patterns {
+		if err := b.Apply(int64(i), &ACLsChanged{ACLPattern: p, Add: entries[p]}); err != nil {
 			return nil, err
 		}
 	}

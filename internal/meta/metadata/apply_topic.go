@@ -78,6 +78,7 @@ func (e *TopicCreated) apply(b *Batch) error {
 		b.created = make(map[uuid.UUID]bool)
 	}
 	b.created[t.ID] = true
+	b.tally.countTopic(t, 1)
 	b.putTopic(t)
 	if canCollide(t.Name) {
 		b.collisions.put([]byte(unify(t.Name)), t.Name)
@@ -138,6 +139,7 @@ func (e *TopicDeleted) apply(b *Batch) error {
 		b.exchange(p.hash, Hash{})
 	}
 	b.next.partitionCount -= len(t.Partitions)
+	b.tally.countTopic(t, -1)
 	if t.InTrash() {
 		b.next.trash.Topics--
 		b.next.trash.Partitions -= len(t.Partitions)

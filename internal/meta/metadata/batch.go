@@ -36,6 +36,9 @@ type Delta struct {
 	Nodes                        []int32
 	Cluster, Voters, ProducerIDs bool
 	Operations, ACLs             bool
+	// ACLChanges are the events that changed ACLs, in their order. They are read-only. The delta of
+	// an installed image has none.
+	ACLChanges []*ACLsChanged
 	// Mirrors is set if a mirror or one of its marks changed. If Topic.Mirror changes, all partitions of the topic are in Partitions.
 	Mirrors bool
 	// Users are the names of added, removed and changed users, ascending.
@@ -83,7 +86,7 @@ type Batch struct {
 	voters      bool
 	producerIDs bool
 	operations  bool
-	aclsChanged bool
+	aclChanges  []*ACLsChanged
 	mirrors     bool
 	offset      int64 // of the event being applied
 
@@ -126,7 +129,7 @@ func (b *Batch) Done() (*Image, *Delta) {
 	im := b.next
 	b.commitTo(&im)
 	d := &Delta{TopicsDeleted: b.deleted, Cluster: b.cluster, Voters: b.voters, ProducerIDs: b.producerIDs, Operations: b.operations,
-		ACLs: b.aclsChanged, Mirrors: b.mirrors}
+		ACLs: len(b.aclChanges) > 0, ACLChanges: b.aclChanges, Mirrors: b.mirrors}
 	for id := range b.created {
 		if t, ok := im.topicIDs.Get(idIndex(id)); ok {
 			d.TopicsCreated = append(d.TopicsCreated, t)
@@ -214,6 +217,7 @@ func (b *Batch) putTopic(t *Topic) {
 func (b *Batch) setPartition(t *Topic, n int32, p *Partition) {
 	t = b.own(t, 0)
 	old := t.Partition(n)
+	b.tally.replacePartition(old, p)
 	p.hash = p.entity(t.Name, n).hash()
 	if old == nil {
 		t.Partitions = append(t.Partitions, p)
@@ -300,10 +304,12 @@ func (b *Batch) setConfig(r Resource, values map[string]string) {
 	if had {
 		b.exchange(old.hash, Hash{})
 		b.next.countConfigs(r.Type, -1)
+		b.tally.countSettings(r, old.values, -1)
 	}
 	switch {
 	case len(values) > 0:
 		b.next.countConfigs(r.Type, 1)
+		b.tally.countSettings(r, values, 1)
 		c := &configResource{Resource: r, values: values}
 		c.hash = c.entity().hash()
 		b.exchange(Hash{}, c.hash)

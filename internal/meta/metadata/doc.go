@@ -62,6 +62,8 @@
 //	apply_*.go    the preconditions and the effect of each event
 //	trash.go      deleted topics that can be restored
 //	acl.go        access control lists; internal/security/authz decides with them
+//	acl_set.go    changes and hashes of the ACLs of a pattern, and the index by principal; acl_filter.go: searches
+//	footprint.go  the memory that an image takes, and the number of replicas on each broker
 //	user.go       users and their credentials; user_digest.go keeps digests and hashes from exposing passwords
 //	quota.go      whom client quotas limit; they are settings
 //	mirror.go     mirrors; mirror_topic.go: their topics and partitions; mirror_mark.go: deleted topics; mirror_acl.go: copied ACLs

@@ -30,6 +30,7 @@ type Image struct {
 	nodes      tree[*Node]           // by big-endian node id; founders only if an event has changed them
 	configs    tree[*configResource] // by entity key
 	acls       tree[*ACLSet]         // by entity key
+	principals tree[ACLPattern]      // the patterns of acls, by principal; see indexPrincipals
 	users      tree[*User]           // by name
 	marks      tree[*MirrorMark]     // by entity key
 	heads      tree[*headEntity]     // by topic id and partition
@@ -39,6 +40,7 @@ type Image struct {
 	groupCount     int // groups with settings
 	trash          TrashSize
 	renamedMs      int64 // see TrashUsedMs
+	tally          tally
 }
 
 var emptyImage = &Image{
@@ -54,6 +56,7 @@ var emptyImage = &Image{
 	nodes:       newTree[*Node](),
 	configs:     newTree[*configResource](),
 	acls:        newTree[*ACLSet](),
+	principals:  newTree[ACLPattern](),
 	users:       newTree[*User](),
 	marks:       newTree[*MirrorMark](),
 	heads:       newTree[*headEntity](),

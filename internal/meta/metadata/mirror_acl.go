@@ -64,22 +64,28 @@ func (b *Batch) checkMirrorACLs(e *ACLsChanged, old *ACLSet) error {
 	return nil
 }
 
-// copiedAfter returns ACLSet.Copied after the event, given the ACLs of the pattern, which may be nil.
-func (e *ACLsChanged) copiedAfter(old *ACLSet) []CopiedACL {
-	var copied []CopiedACL
-	if old != nil {
-		copied = slices.Clone(old.Copied)
-	}
+// copiedAfter returns ACLSet.Copied after the event, given that before it.
+func (e *ACLsChanged) copiedAfter(old []CopiedACL) []CopiedACL {
+	removed := map[int]bool{}
 	for _, x := range e.Remove {
-		if i, ok := findCopied(copied, x); ok {
-			copied = slices.Delete(copied, i, i+1)
+		if i, ok := findCopied(old, x); ok {
+			removed[i] = true
+		}
+	}
+	if len(removed) == 0 && e.MirrorID.IsZero() {
+		return old
+	}
+	var copied []CopiedACL
+	for i := range old {
+		if !removed[i] {
+			copied = append(copied, old[i])
 		}
 	}
 	if !e.MirrorID.IsZero() {
 		for _, x := range e.Add {
-			i, _ := findCopied(copied, x)
-			copied = slices.Insert(copied, i, CopiedACL{x, e.MirrorID})
+			copied = append(copied, CopiedACL{x, e.MirrorID})
 		}
+		slices.SortFunc(copied, func(a, b CopiedACL) int { return compareACLEntries(a.ACLEntry, b.ACLEntry) })
 	}
 	return copied
 }

@@ -229,6 +229,7 @@ func TestRandomHistories(t *testing.T) {
 			if recomputed(old) != old.Hash() {
 				t.Fatalf("seed %d: the image at %d has changed", seed, old.Offset())
 			}
+			checkDerived(t, old)
 		}
 		if refused == 300 || len(history) < 100 {
 			t.Fatalf("seed %d: only %d events fitted", seed, len(history))
@@ -253,6 +254,7 @@ func replay(t *testing.T, s *source, want *Image, history []Event) {
 		var d *Delta
 		im, d = b.Done()
 		checkDelta(t, before, im, d)
+		checkDerived(t, im)
 		im = reload(t, im)
 		history = history[n:]
 	}

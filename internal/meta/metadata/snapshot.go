@@ -196,6 +196,8 @@ func (l *loader) add(r record) error {
 			return err
 		}
 		l.acls.put([]byte(r.key), a)
+		l.indexPrincipals(a, a.Entries)
+		l.tally.bytes.Access += (&ACLsChanged{ACLPattern: a.ACLPattern, Add: a.Entries}).Bytes()
 		return sameKey(r.key, a.key())
 	case "user":
 		u := &User{hash: h}
@@ -203,6 +205,7 @@ func (l *loader) add(r record) error {
 			return err
 		}
 		l.users.put([]byte(u.Name), u)
+		l.tally.bytes.Access += u.Bytes()
 		return sameKey(r.key, userKey(u.Name))
 	case "mirror":
 		return l.addMirror(r, h)
@@ -255,6 +258,7 @@ func (l *loader) addConfig(r record, h Hash) error {
 		return err
 	}
 	l.im.countConfigs(v.Resource, 1)
+	l.tally.countSettings(Resource{v.Resource, v.Name}, v.Values, 1)
 	l.configs.put([]byte(r.key), &configResource{Resource: Resource{v.Resource, v.Name}, values: v.Values, hash: h})
 	return sameKey(r.key, Resource{v.Resource, v.Name}.Key())
 }
@@ -300,6 +304,7 @@ func (l *loader) addTopic(r record, h Hash) error {
 		return err
 	}
 	l.im.partitionCount += len(parts)
+	l.tally.countTopic(t, 1)
 	l.im.renamedMs = max(l.im.renamedMs, t.TrashedMs, t.RestoredMs)
 	if t.InTrash() {
 		l.im.trash.Topics++

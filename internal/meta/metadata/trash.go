@@ -154,6 +154,7 @@ func (b *Batch) rename(t *Topic, name string, edit func(t *Topic)) {
 		b.collisions.remove([]byte(unify(t.Name)))
 	}
 	b.exchange(t.hash, Hash{})
+	b.tally.bytes.Topics += TopicBytes(name) - TopicBytes(t.Name)
 	t.Name = name
 	edit(t)
 	t.hash = t.entity().hash()

@@ -93,15 +93,19 @@ type tables struct {
 	nodes      table[*Node]
 	configs    table[*configResource]
 	acls       table[*ACLSet]
+	principals table[ACLPattern]
 	users      table[*User]
 	marks      table[*MirrorMark]
 	heads      table[*headEntity]
+	tally      tally
 }
 
 func tablesOf(im *Image) (t tables) {
 	t.topics.tree, t.topicIDs.tree, t.collisions.tree, t.tombstones.tree = im.topics, im.topicIDs, im.collisions, im.tombstones
 	t.brokers.tree, t.nodes.tree, t.configs.tree, t.acls.tree = im.brokers, im.nodes, im.configs, im.acls
 	t.users.tree, t.marks.tree, t.heads.tree = im.users, im.marks, im.heads
+	t.principals.tree = im.principals
+	t.tally = im.tally
 	return t
 }
 
@@ -109,4 +113,6 @@ func (t *tables) commitTo(im *Image) {
 	im.topics, im.topicIDs, im.collisions, im.tombstones = t.topics.commit(), t.topicIDs.commit(), t.collisions.commit(), t.tombstones.commit()
 	im.brokers, im.nodes, im.configs, im.acls = t.brokers.commit(), t.nodes.commit(), t.configs.commit(), t.acls.commit()
 	im.users, im.marks, im.heads = t.users.commit(), t.marks.commit(), t.heads.commit()
+	im.principals = t.principals.commit()
+	im.tally = t.tally.share()
 }

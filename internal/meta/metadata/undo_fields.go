@@ -261,8 +261,8 @@ func changeACLs(from, to *ACLSet) *ACLsChanged {
 	}
 	ch := &ACLsChanged{ACLPattern: from.ACLPattern, Remove: slices.Clone(from.Entries)}
 	if to != nil {
-		ch.Add = slices.DeleteFunc(slices.Clone(to.Entries), func(e ACLEntry) bool { return slices.Contains(from.Entries, e) })
-		ch.Remove = slices.DeleteFunc(ch.Remove, func(e ACLEntry) bool { return slices.Contains(to.Entries, e) })
+		ch.Add = slices.DeleteFunc(slices.Clone(to.Entries), from.has)
+		ch.Remove = slices.DeleteFunc(ch.Remove, to.has)
 	}
 	return ch
 }

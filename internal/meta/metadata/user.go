@@ -197,7 +197,9 @@ func (b *Batch) setUser(u *User) {
 	key := []byte(u.Name)
 	if old, had := b.users.get(key); had {
 		b.exchange(old.hash, Hash{})
+		b.tally.bytes.Access -= old.Bytes()
 	}
+	b.tally.bytes.Access += u.Bytes()
 	if len(u.Credentials) == 0 {
 		b.users.remove(key)
 	} else {
