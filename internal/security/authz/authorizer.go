@@ -30,6 +30,14 @@ func (c *Client) is(principal string) bool {
 	return principal == c.Principal || slices.Contains(c.Aliases, principal)
 }
 
+// appendPrincipals appends the principals whose ACLs apply to the client to an empty slice. They are
+// sorted, like the entries of a set.
+func (c *Client) appendPrincipals(to []string) []string {
+	to = append(append(to, c.Principal, anyUser), c.Aliases...)
+	slices.Sort(to)
+	return to
+}
+
 // Resource is what the client wants to use.
 type Resource struct {
 	Type metadata.ACLResource
@@ -66,15 +74,13 @@ func (a *Authorizer) Decide(im *metadata.Image, c Client, op metadata.ACLOperati
 	if !a.OpenWithoutACL {
 		d.Reason = NotAllowed
 	}
+	var scratch [4]string // avoids an allocation: this is called for every topic of a request
+	principals := c.appendPrincipals(scratch[:0])
 	for set := range im.ACLsFor(r.Type, r.Name) {
 		if d.Reason == WithoutACL {
 			d = Decision{}
 		}
-		for i := range set.Entries {
-			e := &set.Entries[i]
-			if !applies(e, c, op) {
-				continue
-			}
+		if e := deciding(set, principals, c, op); e != nil {
 			d = Decision{Allowed: e.Permission == metadata.PermissionAllow, Reason: ByACL, ACL: metadata.ACL{ACLPattern: set.ACLPattern, ACLEntry: *e}}
 			if !d.Allowed {
 				return d
@@ -91,10 +97,8 @@ func (a *Authorizer) decideMetadataLog(im *metadata.Image, c Client, op metadata
 		if set.Name != metadata.MetadataTopic {
 			continue
 		}
-		for i := range set.Entries {
-			if e := &set.Entries[i]; e.Permission == metadata.PermissionDeny && applies(e, c, op) {
-				return Decision{Reason: ByACL, ACL: metadata.ACL{ACLPattern: set.ACLPattern, ACLEntry: *e}}
-			}
+		if e := deciding(set, c.appendPrincipals(nil), c, op); e != nil && e.Permission == metadata.PermissionDeny {
+			return Decision{Reason: ByACL, ACL: metadata.ACL{ACLPattern: set.ACLPattern, ACLEntry: *e}}
 		}
 	}
 	return a.Decide(im, c, metadata.OpDescribe, Resource{metadata.ACLCluster, metadata.ClusterResource})
@@ -106,26 +110,47 @@ func (a *Authorizer) DecideAny(im *metadata.Image, c Client, op metadata.ACLOper
 	if a.Decide(im, c, op, Resource{t, other}).Allowed {
 		return true
 	}
-	for set := range im.ACLs() {
-		if set.Resource != t || !slices.ContainsFunc(set.Entries, func(e metadata.ACLEntry) bool {
-			return e.Permission == metadata.PermissionAllow && applies(&e, c, op)
-		}) {
-			continue
-		}
-		name := set.Name
-		if set.Type == metadata.PatternPrefixed {
-			name += other
-		}
-		if a.Decide(im, c, op, Resource{t, name}).Allowed {
-			return true
+	for _, principal := range c.appendPrincipals(nil) {
+		for pattern := range im.ACLPatternsOf(principal, t) {
+			name := pattern.Name
+			if pattern.Type == metadata.PatternPrefixed {
+				name += other
+			}
+			if allowedBy(im, pattern, principal, c, op) && a.Decide(im, c, op, Resource{t, name}).Allowed {
+				return true
+			}
 		}
 	}
 	return false
 }
 
-// applies reports whether an ACL concerns an operation of a client.
+// allowedBy reports whether a principal's own entries for a pattern allow an operation of a client.
+func allowedBy(im *metadata.Image, p metadata.ACLPattern, principal string, c Client, op metadata.ACLOperation) bool {
+	e := deciding(im.ACLSet(p), []string{principal}, c, op)
+	return e != nil && e.Permission == metadata.PermissionAllow
+}
+
+// deciding returns the first entry of the principals that denies an operation of a client, or else the
+// last one that allows it, or nil. It reads no entry of another principal.
+func deciding(set *metadata.ACLSet, principals []string, c Client, op metadata.ACLOperation) (last *metadata.ACLEntry) {
+	for _, principal := range principals {
+		entries := set.EntriesOf(principal)
+		for i := range entries {
+			if !applies(&entries[i], c, op) {
+				continue
+			}
+			last = &entries[i]
+			if last.Permission == metadata.PermissionDeny {
+				return last
+			}
+		}
+	}
+	return last
+}
+
+// applies reports whether an ACL of one of the client's principals concerns an operation.
 func applies(e *metadata.ACLEntry, c Client, op metadata.ACLOperation) bool {
-	if !c.is(e.Principal) && e.Principal != anyUser || !hostMatches(e, c.Host) {
+	if !hostMatches(e, c.Host) {
 		return false
 	}
 	if e.Operation == op || e.Operation == metadata.OpAll {

@@ -11,6 +11,8 @@
 //
 // Which operation and resource each request needs is in internal/server/kafkaserver/access_table.go.
 //
+// A decision reads only the entries of the client's own principals and of User:*.
+//
 // Concurrency: an Authorizer is immutable.
 //
 // Files: authorizer.go, host.go (the hosts of ACLs), gained.go (who gains access when a topic gets another name).
