@@ -84,6 +84,9 @@ func (b *Budget) AdmitGrowth(name string, n int64) bool {
 	return n <= 0 || b.Admit(name, n-b.limit/growthShare)
 }
 
+// GrowthLimit returns the bytes up to which existing users may fill a budget with this limit.
+func GrowthLimit(limit int64) int64 { return limit + limit/growthShare }
+
 // Refuse counts and logs a refusal that the caller has decided.
 func (b *Budget) Refuse(name string) { b.refuse("memory budget is full: refusing new state", name) }
 

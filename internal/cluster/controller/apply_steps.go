@@ -367,7 +367,7 @@ func (p *applyPlan) acls() error {
 			}
 		}
 	}
-	return p.d.add(events...)
+	return p.d.addACLs(events...)
 }
 
 func aclText(e metadata.ACLEntry) string {

@@ -128,6 +128,9 @@ func (sr *settingRules) alterResource(d *draft, im *metadata.Image, r *ResourceC
 	if err := checkMinISR(im, ev); err != nil {
 		return err
 	}
+	if err := d.admitSettings(r.Resource, before, after); err != nil {
+		return err
+	}
 	return d.add(ev)
 }
 
@@ -410,16 +413,35 @@ func (sr *settingRules) currentList(im *metadata.Image, r metadata.Resource, bef
 }
 
 func applyList(current, operand []string, op ConfigOp) []string {
-	out := slices.Clone(current)
-	for _, e := range operand {
-		switch i := slices.Index(out, e); {
-		case op == OpAppend && i < 0:
+	if op == OpAppend {
+		out := slices.Clone(current)
+		present := countElements(current)
+		for _, e := range operand {
+			if present[e] == 0 {
+				present[e]++
+				out = append(out, e)
+			}
+		}
+		return out
+	}
+	var out []string
+	toRemove := countElements(operand)
+	for _, e := range current {
+		if toRemove[e] > 0 {
+			toRemove[e]--
+		} else {
 			out = append(out, e)
-		case op == OpSubtract && i >= 0:
-			out = slices.Delete(out, i, i+1)
 		}
 	}
 	return out
+}
+
+func countElements(list []string) map[string]int {
+	counts := make(map[string]int, len(list))
+	for _, e := range list {
+		counts[e]++
+	}
+	return counts
 }
 
 func (sr *settingRules) replace(_ *metadata.Image, r *ResourceChanges, before map[string]string) (map[string]string, error) {

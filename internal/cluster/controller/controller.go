@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/clock"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -44,6 +45,8 @@ type Options struct {
 	Closed bool
 	Limits Limits
 	Logger *slog.Logger
+	// Budgets are those of this node. If it is nil, only the limits of the other nodes apply.
+	Budgets *budget.Set
 	// HandOver asks a leader to hand partitions over. It returns an outcome for each, or an error if all
 	// outcomes are unknown. If it is nil, leaders cannot be asked and keep their partitions.
 	HandOver func(ctx context.Context, leader int32, moves []metadata.HandOver) ([]error, error)
@@ -75,6 +78,7 @@ type Controller struct {
 	Rollbacks *Rollbacks
 	Applies   *Applies
 	Healing   *Healing
+	Capacity  *Capacity
 
 	*proposer
 	settings *settingRules
@@ -120,12 +124,13 @@ func New(o Options) *Controller {
 	}
 	limits := Limits{PartitionsPerTopic: cmp.Or(o.Limits.PartitionsPerTopic, 10_000), Partitions: cmp.Or(o.Limits.Partitions, 100_000),
 		Trash: cmp.Or(o.Limits.Trash, chronikapi.MaxTrashPartitions), Tombstones: cmp.Or(o.Limits.Tombstones, 100_000)}
-	p := &proposer{log: o.Log, now: o.Now, clock: o.Clock}
+	p := &proposer{log: o.Log, now: o.Now, clock: o.Clock, capacity: newCapacity(o.NodeID, o.Budgets)}
 	c := &Controller{proposer: p, nodeID: o.NodeID, closed: o.Closed, logger: o.Logger, askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect,
 		stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
+	c.Capacity = p.capacity
 	c.conditions.brokers = map[int32]*brokerFaults{}
 	c.settings = &settingRules{nodeID: o.NodeID, static: maps.Clone(o.Static)}
-	c.topics = &topicRules{settings: c.settings, limits: limits, nowMs: p.nowMs, newID: o.NewID, fitness: c.fitness}
+	c.topics = &topicRules{settings: c.settings, limits: limits, nowMs: p.nowMs, newID: o.NewID, fitness: c.fitness, capacity: p.capacity}
 	c.Mirrors = &Mirrors{proposer: p, settings: c.settings, topics: c.topics, newID: o.NewID}
 	c.Store = &Store{p}
 	c.Healing = newHealing(p, c.settings, o.Logger, c.readDisks)

@@ -61,6 +61,7 @@ type topicRules struct {
 	nowMs    func() int64
 	newID    func() uuid.UUID
 	fitness  func() Fitness
+	capacity *Capacity
 
 	nearlyFull nearlyFull
 }
@@ -197,6 +198,11 @@ func (tr *topicRules) createForCoordinator(d *draft, t NewTopic, r *TopicResult)
 	if err != nil {
 		return err
 	}
+	if r.Partitions > own.Partitions { // only the cluster's own choice is exempt
+		if err := tr.checkMemory(d.image(), t.Name, ev.Partitions, ev.Configs); err != nil {
+			return err
+		}
+	}
 	if r.ReplicationFactor < own.ReplicationFactor {
 		return refuse(ErrInvalidReplicationFactor, "Internal topic %s needs at least %d replicas (%s).", t.Name, own.ReplicationFactor, coordinatorTopics[t.Name].replicas)
 	}
@@ -246,6 +252,11 @@ func (tr *topicRules) planTopic(im *metadata.Image, t *NewTopic, internal bool, 
 	if total := clientPartitions(im) + len(parts); len(parts) > tr.limits.PartitionsPerTopic || total > tr.limits.Partitions {
 		return nil, tr.refuseTooMany(len(parts), total)
 	}
+	if !isInternal { // groups and transactions must work in a full cluster
+		if err := tr.checkMemory(im, t.Name, parts, configs); err != nil {
+			return nil, err
+		}
+	}
 	r.ID, r.Partitions, r.ReplicationFactor, r.Configs = tr.newID(), int32(len(parts)), int32(len(parts[0].Replicas)), configs
 	r.Warning = tr.fitness().with(configs).warning(parts)
 	if r.Warning == "" && len(t.Assignment) == 0 {
@@ -253,6 +264,14 @@ func (tr *topicRules) planTopic(im *metadata.Image, t *NewTopic, internal bool, 
 	}
 	return &metadata.TopicCreated{Name: t.Name, TopicID: r.ID, Internal: isInternal, TimestampMs: tr.nowMs(),
 		Partitions: parts, Configs: configs}, nil
+}
+
+// checkMemory refuses a new topic that some node could not hold.
+func (tr *topicRules) checkMemory(im *metadata.Image, name string, parts []metadata.PartitionState, configs map[string]string) error {
+	g := growthOfPartitions(name, parts)
+	g.metadata.Topics += metadata.TopicBytes(name)
+	g.metadata = g.metadata.Plus(metadata.SettingsFootprint(metadata.Resource{Type: metadata.ResourceTopic, Name: name}, configs))
+	return tr.capacity.check(im, metadata.Footprint{}, g)
 }
 
 func (tr *topicRules) refuseTooMany(topic, total int) error {

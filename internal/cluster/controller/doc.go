@@ -18,6 +18,7 @@
 //  4. Users never create, alter or delete the cluster's own topics.
 //  5. Requests that the cluster cannot honour are refused, such as compaction below its metadata.version, or more partitions than
 //     Limits allows.
+//  6. Clients add no metadata that a node lacks the memory for. Internal topics, deletions, the trash and operations are exempt.
 //
 // # Concurrency
 //
@@ -36,6 +37,7 @@
 //	trash_space.go    which topics leave the trash early, and the forecast of that
 //	trash_requests.go what users do with the trash; trash_operations.go: what operations do not wait for
 //	partitions.go     CreatePartitions and checks of manual assignments
+//	capacity.go       the memory limits of the nodes, and what they refuse; capacity_charge.go: what this node uses
 //	rollback.go       undoing changes; rollback_scope.go, rollback_steps.go
 //	apply.go          a described state, reached in one proposal; apply_steps.go: the differences; apply_plan.go: their risks
 //	configs.go        IncrementalAlterConfigs and AlterConfigs

@@ -52,6 +52,7 @@ var (
 	ErrUnknownMirror            = errors.New("unknown mirror")
 	ErrMirrorState              = errors.New("not possible in this state of the mirror or topic")
 	ErrMirrorReadOnly           = errors.New("mirror topic is read-only")
+	ErrNoMemory                 = errors.New("memory budget of a node is full")
 	ErrNodesNeeded              = fmt.Errorf("%w: too few nodes or too little disk space", ErrPlanRefused)
 	ErrIneligibleReplica        = fmt.Errorf("%w: replica may not join", metadata.ErrISRChangeRefused)
 	ErrYieldRefused             = fmt.Errorf("%w: leader may not yield", metadata.ErrISRChangeRefused)

@@ -148,7 +148,7 @@ func draftACLs(d *draft, mirror uuid.UUID, steps []aclStep) error {
 			ev.Add = append(ev.Add, s.ACLEntry)
 		}
 	}
-	return d.add(events...)
+	return d.addACLs(events...)
 }
 
 // removableByMirror reports whether a mirror has created an ACL and may still remove it.

@@ -432,7 +432,7 @@ func TestRollbackLeavesMirrorsAlone(t *testing.T) {
 	}
 
 	start = c.Image().Offset() + 1 // after the cut-over, settings and ACLs belong to the users
-	_, err = c.DeleteACLs(t.Context(), []func(metadata.ACL) bool{func(metadata.ACL) bool { return true }})
+	_, err = c.DeleteACLs(t.Context(), []metadata.ACLFilter{{}})
 	expect(t, "later changes", errors.Join(err, m.set("t", "retention.ms", "1")), nil)
 	want(start, "config/topic/t retention.ms", "acl/topic/literal/t acls")
 }

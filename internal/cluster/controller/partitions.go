@@ -98,6 +98,9 @@ func (tr *topicRules) planPartitions(im *metadata.Image, t *metadata.Topic, n *N
 	if err != nil {
 		return nil, err
 	}
+	if err := tr.capacity.check(im, metadata.Footprint{}, growthOfPartitions(t.Name, parts)); err != nil {
+		return nil, err
+	}
 	return &metadata.PartitionsAdded{Name: t.Name, TopicID: t.ID, First: int32(have), Partitions: parts}, nil
 }
 

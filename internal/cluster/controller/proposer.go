@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -15,6 +16,8 @@ type proposer struct {
 	log   Log
 	now   func() time.Time
 	clock *clock.Clock
+
+	capacity *Capacity
 }
 
 func (p *proposer) nowMs() int64 { return p.clock.StampMs(p.now()) }
@@ -34,7 +37,7 @@ func (p *proposer) propose(ctx context.Context, what string, build func(d *draft
 // proposeAt is propose, and returns the offset of the last event.
 func (p *proposer) proposeAt(ctx context.Context, what string, build func(d *draft) error) (int64, error) {
 	last, err := p.log.Propose(ctx, func(working *metadata.Image) ([]metadata.Event, error) {
-		d := &draft{base: working, next: working.Offset() + 1}
+		d := &draft{base: working, next: working.Offset() + 1, capacity: p.capacity}
 		if err := build(d); err != nil {
 			return nil, err
 		}
@@ -59,10 +62,27 @@ func (p *proposer) proposeIfNeeded(ctx context.Context, what string, build func(
 	return p.propose(ctx, what, build)
 }
 
+// errOnlyRead ends a proposal that has only read the working image.
+var errOnlyRead = errors.New("nothing to propose")
+
+// latest returns the image after all earlier proposals, for work that takes too long for the log's
+// owner goroutine. The image may not be committed, so a proposal must check what it relies on.
+func (p *proposer) latest(ctx context.Context, what string) (*metadata.Image, error) {
+	var im *metadata.Image
+	err := p.propose(ctx, what, func(d *draft) error {
+		im = d.base
+		return errOnlyRead
+	})
+	if !errors.Is(err, errOnlyRead) {
+		return nil, err
+	}
+	return im, nil
+}
+
 // trial returns a draft on the committed image that is never proposed.
 func (p *proposer) trial() *draft {
 	im := p.log.Image()
-	return &draft{base: im, next: im.Offset() + 1}
+	return &draft{base: im, next: im.Offset() + 1, capacity: p.capacity}
 }
 
 // proposeEach drafts the events of each item, in proposals of mirrorBatch items, and returns the refusals in the order of the items.
@@ -95,6 +115,9 @@ type draft struct {
 	err     error // the first refusal of an event by the image, which is a bug in this package
 
 	restores bool // the events are a restore's own
+
+	capacity *Capacity          // nil for no limits
+	pending  metadata.Footprint // the admitted growth by events that are not applied to base
 }
 
 // image returns the working image with all events of the draft applied. It applies them only on demand: the
@@ -111,6 +134,7 @@ func (d *draft) image() *metadata.Image {
 		d.next++
 	}
 	d.base, _ = b.Done()
+	d.pending = metadata.Footprint{}
 	return d.base
 }
 

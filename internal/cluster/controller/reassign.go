@@ -59,7 +59,25 @@ func reassign(d *draft, r *Reassignment, keepFactor bool) error {
 			return refuse(ErrInvalidReplicationFactor, "The replication factor is changed from %d to %d", had, len(r.Replicas))
 		}
 	}
+	if r.Replicas != nil {
+		if err := d.admit(growthOfReassignment(d.image(), r)); err != nil {
+			return err
+		}
+	}
 	return d.add(evs...)
+}
+
+// growthOfReassignment returns the replicas that a valid reassignment adds. The other nodes do not
+// count, so that replicas can always leave a node that is full.
+func growthOfReassignment(im *metadata.Image, r *Reassignment) memoryGrowth {
+	p := im.Topic(r.Topic).Partition(r.Partition)
+	g := memoryGrowth{owner: r.Topic, replicas: map[int32]int{}, existing: len(r.Replicas) <= len(p.OriginalReplicas())}
+	for _, id := range r.Replicas {
+		if !p.HasReplica(id) {
+			g.replicas[id]++
+		}
+	}
+	return g
 }
 
 // Apply looks for changes that may end a reassignment or concern healing; it is a subscriber of the metadata log.

@@ -105,7 +105,10 @@ func (rb *Rollbacks) takeStep(d *draft, steps []metadata.UndoStep) error {
 	case metadata.UndoReplicas:
 		return reassign(d, &Reassignment{TopicPartition: TopicPartition{Topic: s.Topic, Partition: s.Partition}, Replicas: s.Replicas}, false)
 	case metadata.UndoACLs:
-		return d.add(s.ACLs)
+		if slices.ContainsFunc(s.ACLs.Add, isDenial) { // the other steps could allow too much without it
+			return d.add(s.ACLs)
+		}
+		return d.addACLs(s.ACLs)
 	}
 	return nil
 }

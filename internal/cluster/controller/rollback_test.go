@@ -274,7 +274,7 @@ func TestRollbackOfACLs(t *testing.T) {
 		t.Fatal(errs, err)
 	}
 	with, first := c.Image().Hash(), c.Image().Offset()+1
-	if _, err := c.DeleteACLs(as(t.Context(), "root"), []func(metadata.ACL) bool{func(metadata.ACL) bool { return true }}); err != nil || acls() != 0 {
+	if _, err := c.DeleteACLs(as(t.Context(), "root"), []metadata.ACLFilter{{}}); err != nil || acls() != 0 {
 		t.Fatal(err, acls())
 	}
 	last := c.Image().Offset()

@@ -12,7 +12,8 @@ import (
 
 // Retention of the ids of deleted topics. It must be longer than a node may be offline and return with their
 // data. A single-broker cluster drops the data during the deletion or at its next start, so one hour is
-// enough there, and one minute while there are more than half as many tombstones as Limits allows.
+// enough there, and one minute while there are more than half as many tombstones as Limits allows, or
+// while they take a quarter of the memory for partitions.
 const (
 	purgeInterval     = time.Minute
 	tombstoneAge      = 7 * 24 * time.Hour
@@ -70,7 +71,8 @@ func (c *Controller) purgeOld(ctx context.Context) (int, error) {
 	age := tombstoneAge
 	if im.BrokerCount() == 1 {
 		age = tombstoneAgeAlone
-		if im.TombstoneCount() > c.topics.limits.Tombstones/2 {
+		own, _ := c.Capacity.Own()
+		if im.TombstoneCount() > c.topics.limits.Tombstones/2 || manyDeletedTopics(im, own.Partitions) {
 			age = tombstoneAgeShort
 		}
 	}

@@ -79,6 +79,12 @@ func (c *Controller) alterUser(d *draft, name string, changes []CredentialChange
 	if random && len(ev.Secrets) > 0 {
 		ev.Nonce = nonce()
 	}
+	old := d.image().User(name)
+	next := metadata.User{Name: name, Credentials: ev.Credentials, Secrets: ev.Secrets}
+	g := memoryGrowth{owner: "User:" + name, metadata: metadata.Footprint{Access: next.Bytes() - old.Bytes()}, existing: old != nil}
+	if err := d.admit(g); err != nil {
+		return err
+	}
 	settings, principal := d.image().Config(metadata.ResourceBroker, ""), "User:"+name
 	if len(ev.Credentials) == 0 && slices.Contains(config.SplitPrincipals(settings[config.SuperUsers]), principal) {
 		if err := c.settings.setSuperUsers(d, maps.Clone(settings), nil, []string{principal}); err != nil {

@@ -57,15 +57,19 @@ type HeartbeatResponse struct {
 	FencedIn int64           `json:"fencedIn,omitempty"`
 	Probe    bool            `json:"probe,omitempty"`
 	Verdict  session.Verdict `json:"verdict,omitzero"`
+	// Limits and LimitsDigest are the results of controller.Capacity.Report. Earlier builds do not send them.
+	Limits       map[int32]controller.MemoryLimits `json:"limits,omitempty"`
+	LimitsDigest uint64                            `json:"limitsDigest,omitempty"`
 }
 
-// Heartbeat sends a heartbeat of this broker. It fills in the broker, its epoch and the metadata offset that this node has applied.
+// Heartbeat sends a heartbeat of this broker. It fills in the broker, its epoch, its memory limits and the metadata offset that this node has applied.
 func (c *Client) Heartbeat(ctx context.Context, h session.Heartbeat) (response HeartbeatResponse, err error) {
 	self, err := c.registered()
 	if err != nil {
 		return response, err
 	}
 	h.BrokerID, h.Epoch, h.Applied = self.ID, self.Epoch, c.o.Log.Image().Offset()
+	h.Memory, h.LearnedLimits = c.o.Controller.Capacity.Own()
 	err = c.do(ctx, &request{
 		method: peer.MethodHeartbeat,
 		here: func(ctx context.Context) (err error) {
@@ -75,6 +79,9 @@ func (c *Client) Heartbeat(ctx context.Context, h session.Heartbeat) (response H
 		encode: func() ([]byte, error) { return json.Marshal(h) },
 		decode: func(_ context.Context, b []byte) error { return json.Unmarshal(b, &response) },
 	})
+	if err == nil {
+		c.o.Controller.Capacity.Learn(c.o.Log.Image(), response.Limits, response.LimitsDigest)
+	}
 	return response, err
 }
 
@@ -88,6 +95,7 @@ func (c *Client) heartbeat(ctx context.Context, h session.Heartbeat) (HeartbeatR
 		return HeartbeatResponse{}, err
 	}
 	response := HeartbeatResponse{Fenced: state.Fenced, Offset: c.o.Log.End() - 1, FencedIn: state.FencedIn, Probe: state.Probe, Verdict: state.Verdict}
+	response.Limits, response.LimitsDigest = c.o.Controller.Capacity.Report(c.o.Log.Image(), h.BrokerID, h.Memory, h.LearnedLimits)
 	if state.Settled {
 		response.ConfirmedAgo = c.o.Followed(ctx)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/uuid"
 )
@@ -64,6 +65,9 @@ type Heartbeat struct {
 	// NoStore and StoreFails are those of controller.Condition.
 	NoStore    bool `json:"noStore,omitempty"`
 	StoreFails bool `json:"storeFails,omitempty"`
+	// Memory and LearnedLimits are the results of controller.Capacity.Own. Earlier builds do not send them.
+	Memory        controller.MemoryLimits `json:"memory,omitzero"`
+	LearnedLimits uint64                  `json:"learnedLimits,omitempty"`
 }
 
 type decisionKind uint8

@@ -29,19 +29,23 @@ func (h *adminAPIs) handleDescribeACLs(_ *request, req *kmsg.DescribeACLsRequest
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err), errorText(err)
 		return resp
 	}
-	for set := range h.image().ACLs() {
-		out := kmsg.NewDescribeACLsResponseResource()
-		out.ResourceType, out.ResourceName = kmsg.ACLResourceType(codeOf(aclResources, set.Resource)), set.Name
-		out.ResourcePatternType = kmsg.ACLResourcePatternType(codeOf(aclPatterns, set.Type))
-		for _, e := range set.Entries {
-			if filter.matches(metadata.ACL{ACLPattern: set.ACLPattern, ACLEntry: e}) {
-				out.ACLs = append(out.ACLs, kmsg.DescribeACLsResponseResourceACL{Principal: e.Principal, Host: e.Host,
-					Operation: kmsg.ACLOperation(codeOf(aclOperations, e.Operation)), PermissionType: kmsg.ACLPermissionType(codeOf(aclPermissions, e.Permission))})
-			}
-		}
-		if len(out.ACLs) > 0 {
+	var pattern metadata.ACLPattern
+	for _, a := range h.image().MatchACLs([]metadata.ACLFilter{filter.terms()}) {
+		if a.ACLPattern != pattern {
+			pattern = a.ACLPattern
+			out := kmsg.NewDescribeACLsResponseResource()
+			out.ResourceType = kmsg.ACLResourceType(codeOf(aclResources, a.Resource))
+			out.ResourceName = a.Name
+			out.ResourcePatternType = kmsg.ACLResourcePatternType(codeOf(aclPatterns, a.Type))
 			resp.Resources = append(resp.Resources, out)
 		}
+		out := &resp.Resources[len(resp.Resources)-1]
+		out.ACLs = append(out.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal:      a.Principal,
+			Host:           a.Host,
+			Operation:      kmsg.ACLOperation(codeOf(aclOperations, a.Operation)),
+			PermissionType: kmsg.ACLPermissionType(codeOf(aclPermissions, a.Permission)),
+		})
 	}
 	return resp
 }
@@ -62,21 +66,16 @@ func (f *aclFilter) check() error {
 	return nil
 }
 
-func (f *aclFilter) matches(a metadata.ACL) bool {
-	same := func(want *string, is string) bool { return want == nil || *want == is }
-	return (f.resource == aclAny || termOf(aclResources, f.resource) == a.Resource) && f.matchesName(a.ACLPattern) &&
-		(f.operation == aclAny || termOf(aclOperations, f.operation) == a.Operation) &&
-		(f.permission == aclAny || termOf(aclPermissions, f.permission) == a.Permission) &&
-		same(f.principal, a.Principal) && same(f.host, a.Host)
-}
-
-// matchesName compares the name of a pattern, or, with the pattern type MATCH, whether the pattern matches the name.
-func (f *aclFilter) matchesName(p metadata.ACLPattern) bool {
-	switch {
-	case f.pattern == aclMatch:
-		return f.name == nil || p.Matches(*f.name)
-	case f.pattern != aclAny && termOf(aclPatterns, f.pattern) != p.Type:
-		return false
+// terms returns a filter that has passed check in the terms of the metadata, where "" stands for any.
+func (f *aclFilter) terms() metadata.ACLFilter {
+	return metadata.ACLFilter{
+		Resource:   termOf(aclResources, f.resource),
+		Type:       termOf(aclPatterns, f.pattern),
+		Name:       f.name,
+		Covering:   f.pattern == aclMatch,
+		Principal:  f.principal,
+		Host:       f.host,
+		Operation:  termOf(aclOperations, f.operation),
+		Permission: termOf(aclPermissions, f.permission),
 	}
-	return f.name == nil || *f.name == p.Name
 }

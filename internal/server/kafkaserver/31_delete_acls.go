@@ -11,19 +11,19 @@ func init() {
 	registerAdmin(&api{key: kmsg.DeleteACLs, min: 1, max: 3}, (*adminAPIs).deleteACLs, (*adminAPIs).deleteACLsResponse)
 }
 
-// deleteACLs removes all ACLs that match the filters of a request, in one proposal. Nothing is removed if one of the filters is invalid.
+// deleteACLs removes all ACLs that match the filters of a request. Nothing is removed if one of the filters is invalid.
 func (h *adminAPIs) deleteACLs(ctx context.Context, req *kmsg.DeleteACLsRequest) ([][]metadata.ACL, error) {
 	if h.guard.authorizerAt(h.image()) == nil {
 		return nil, errNoAuthorizer
 	}
-	filters := make([]func(metadata.ACL) bool, len(req.Filters))
+	filters := make([]metadata.ACLFilter, len(req.Filters))
 	for i := range req.Filters {
 		f := &req.Filters[i]
 		filter := aclFilter{int8(f.ResourceType), int8(f.ResourcePatternType), int8(f.Operation), int8(f.PermissionType), f.ResourceName, f.Principal, f.Host}
 		if err := filter.check(); err != nil {
 			return nil, err
 		}
-		filters[i] = filter.matches
+		filters[i] = filter.terms()
 	}
 	return h.controller.DeleteACLs(ctx, filters)
 }

@@ -216,7 +216,13 @@ func TestAccessOverAConnection(t *testing.T) {
 		t.Errorf("fetch the metadata log: %v, %d bytes", code(got), n)
 	}
 
-	if _, err := s.deps.Controller.DeleteACLs(t.Context(), []func(metadata.ACL) bool{func(a metadata.ACL) bool { return a.Operation != metadata.OpWrite }}); err != nil {
+	var allButWrite []metadata.ACLFilter
+	for _, op := range aclOperations {
+		if op != "" && op != metadata.OpWrite {
+			allButWrite = append(allButWrite, metadata.ACLFilter{Operation: op})
+		}
+	}
+	if _, err := s.deps.Controller.DeleteACLs(t.Context(), allButWrite); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := topics(), []string{"orders none"}; !slices.Equal(got, want) {

@@ -29,6 +29,7 @@ func init() {
 		errorMapping{controller.ErrMirrorReadOnly, kerr.PolicyViolation},
 		errorMapping{controller.ErrRestoring, kerr.RequestTimedOut}, // the only error after which Connect and Streams both create their topics again
 		errorMapping{controller.ErrRestoreRefused, kerr.InvalidRequest},
+		errorMapping{controller.ErrNoMemory, kerr.PolicyViolation},
 		errorMapping{controller.ErrInvalidPartitions, kerr.InvalidPartitions},
 		errorMapping{controller.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		errorMapping{controller.ErrInvalidReplicaAssignment, kerr.InvalidReplicaAssignment},

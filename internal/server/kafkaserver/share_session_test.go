@@ -179,7 +179,7 @@ func testShareAccess(t *testing.T) {
 
 	waiting := a.begin(maxWait(5 * time.Second))
 	synctest.Wait()
-	if _, err := s.deps.Controller.DeleteACLs(t.Context(), []func(metadata.ACL) bool{func(x metadata.ACL) bool { return x.Resource == metadata.ACLTopic }}); err != nil {
+	if _, err := s.deps.Controller.DeleteACLs(t.Context(), []metadata.ACLFilter{{Resource: metadata.ACLTopic}}); err != nil {
 		t.Fatal(err)
 	}
 	s.fill(t, "t", 0, 10)

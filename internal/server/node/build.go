@@ -135,6 +135,7 @@ func (n *Node) build(context.Context) error {
 		StepDown: func(ctx context.Context) { n.detector.HandOver(ctx, "this node leaves the cluster") },
 		Usage:    func(ctx context.Context, broker int32) (controller.Usage, error) { return n.broker.Usage(ctx, broker) },
 		Clock:    n.clock,
+		Budgets:  n.budgets,
 		Liveness: func() controller.Liveness { return n.sessions.Liveness() },
 		Logger:   n.logger})
 	n.incarnation = session.Incarnation(n.nonce)
@@ -166,6 +167,7 @@ func (n *Node) build(context.Context) error {
 	n.followCleanerSettings()
 	n.meta.Subscribe(n.replicas.Apply)
 	n.meta.Subscribe(n.controller.Apply)
+	n.meta.Subscribe(controller.NewMeter(n.id.NodeID, n.budgets, n.meta.Image()).Apply)
 	n.meta.SubscribeRole(n.controller.Lead)
 	n.meta.Subscribe(n.groups.Apply)
 	n.meta.Subscribe(n.groupLeadership.Apply)

@@ -16,8 +16,8 @@ var stateSizes = map[budget.Kind]stateSize{
 	budget.TransactionalIDs: {least: 12 << 20, full: 384 << 20},
 	budget.ShareState:       {least: 8 << 20, full: 128 << 20},
 	budget.FetchSessions:    {least: 8 << 20, full: 192 << 20},
-	budget.Partitions:       {least: 28 << 20, full: 384 << 20},
-	budget.ACLs:             {least: 4 << 20, full: 64 << 20},
+	budget.Partitions:       {least: 28 << 20, full: 640 << 20},
+	budget.ACLs:             {least: 6 << 20, full: 256 << 20},
 }
 
 // StateLimits returns the budgets for the state that clients create, in bytes.

@@ -66,7 +66,8 @@ func (x *Direction) Step(ctx context.Context) (err error) {
 	default:
 		err = x.finish(ctx, im, r)
 	}
-	if unreadable(err) || errors.Is(err, errGiveUp) || errors.Is(err, controller.ErrRestoreRefused) {
+	refused := errors.Is(err, controller.ErrRestoreRefused) || errors.Is(err, controller.ErrNoMemory)
+	if unreadable(err) || errors.Is(err, errGiveUp) || refused {
 		return x.Controller.FailRestore(ctx, r.ID, err.Error())
 	}
 	return err
