@@ -67,6 +67,10 @@ type handOverStart func(c *core.Leader, to int32, nowMs int64) bool
 func (s *Set) handOver(ctx context.Context, moves []metadata.HandOver, start handOverStart) []error {
 	results := make([]error, 0, len(moves))
 	for some := range slices.Chunk(moves, handOverBatch) {
+		if ctx.Err() != nil && len(results) > 0 { // further batches would only hold appends and give up
+			results = append(results, slices.Repeat([]error{errNotHandedOver}, len(some))...)
+			continue
+		}
 		results = append(results, s.handOverSome(ctx, some, start)...)
 	}
 	return results
