@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
+	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/meta/datadir"
 	"github.com/chronik-io/chronik/internal/storage/vfs"
 	"github.com/chronik-io/chronik/internal/uuid"
@@ -19,7 +21,12 @@ import (
 //	from version 2: last epoch 4 | end 8 | from version 3: start 8 | damaged 1
 //
 // The request is one byte, the highest version that the controller reads. Earlier releases send none, and answer with version 1.
+// To ask for some replicas only, it continues with usageListed 1 | per partition: topic id 16 | partition 4. Earlier releases ignore
+// that, and answer with all replicas.
 const (
+	usageListed    = 1
+	usagePartition = 20
+
 	usageVersion = 4
 	usageHeader  = 17
 )
@@ -32,23 +39,66 @@ var errUsage = errors.New("malformed disk usage")
 // Usage returns the disk usage of a broker, which may be this one; see controller.Options.
 func (b *Broker) Usage(ctx context.Context, broker int32) (controller.Usage, error) {
 	if broker == b.o.NodeID {
-		return b.usageHere()
+		return b.usageHere(b.o.Replicas.All())
 	}
-	answer, err := b.o.Mesh.Call(ctx, broker, peer.MethodUsage, []byte{usageVersion})
+	return b.askUsage(ctx, broker, []byte{usageVersion})
+}
+
+// UsageOf is Usage for the replicas of some partitions. A broker of an earlier release lists all its replicas.
+func (b *Broker) UsageOf(ctx context.Context, broker int32, partitions []controller.PartitionID) (controller.Usage, error) {
+	if broker == b.o.NodeID {
+		return b.usageHere(b.replicasOf(partitions))
+	}
+	return b.askUsage(ctx, broker, usageRequest(partitions))
+}
+
+func usageRequest(partitions []controller.PartitionID) []byte {
+	request := []byte{usageVersion, usageListed}
+	for _, p := range partitions {
+		request = append(request, p.TopicID[:]...)
+		request = binary.BigEndian.AppendUint32(request, uint32(p.Partition))
+	}
+	return request
+}
+
+// readUsageRequest returns the partitions that a request names, and false if it has no valid list: it then asks for all.
+func readUsageRequest(request []byte) (partitions []controller.PartitionID, listed bool) {
+	if len(request) < 2 || request[1] != usageListed || len(request[2:])%usagePartition != 0 {
+		return nil, false
+	}
+	for b := range slices.Chunk(request[2:], usagePartition) {
+		partitions = append(partitions, controller.PartitionID{TopicID: uuid.UUID(b[:16]), Partition: int32(binary.BigEndian.Uint32(b[16:]))})
+	}
+	return partitions, true
+}
+
+// replicasOf returns this node's replicas of the partitions.
+func (b *Broker) replicasOf(partitions []controller.PartitionID) []*replica.Replica {
+	var replicas []*replica.Replica
+	for _, p := range partitions {
+		if r := b.o.Replicas.Get(p.TopicID, p.Partition); r != nil {
+			replicas = append(replicas, r)
+		}
+	}
+	return replicas
+}
+
+func (b *Broker) askUsage(ctx context.Context, broker int32, request []byte) (controller.Usage, error) {
+	answer, err := b.o.Mesh.Call(ctx, broker, peer.MethodUsage, request)
 	if err != nil {
 		return controller.Usage{}, err
 	}
 	return readUsage(answer)
 }
 
-// usageHere returns the size of this node's disk and of the replicas on it.
-func (b *Broker) usageHere() (controller.Usage, error) {
+// usageHere returns the size of this node's disk and of the given replicas.
+func (b *Broker) usageHere(replicas []*replica.Replica) (controller.Usage, error) {
 	free, total, err := datadir.SegmentSpace(vfs.OS, b.o.DataDir)
 	if err != nil {
 		return controller.Usage{}, fmt.Errorf("measure the free space of %s: %w", b.o.DataDir, err)
 	}
 	u := controller.Usage{Capacity: int64(total), Used: int64(total - min(free, total)), Room: int64(free) - b.o.MinFreeBytes, HasRoom: true}
-	for _, r := range b.o.Replicas.All() {
+	for _, r := range replicas {
 		size := controller.ReplicaUsage{TopicID: r.ID().Topic, Partition: r.ID().Partition, Bytes: -1, Damaged: r.Damaged() != nil}
 		if log := r.Log(); log != nil {
 			size.Start, size.LastEpoch, size.End = log.Start(), log.LastEpoch(), log.End()
@@ -65,7 +115,13 @@ func (b *Broker) usageHere() (controller.Usage, error) {
 }
 
 func (b *Broker) handleUsage(_ context.Context, _ *peer.Hello, request []byte) ([]byte, error) {
-	u, err := b.usageHere()
+	var replicas []*replica.Replica
+	if partitions, listed := readUsageRequest(request); listed {
+		replicas = b.replicasOf(partitions)
+	} else {
+		replicas = b.o.Replicas.All()
+	}
+	u, err := b.usageHere(replicas)
 	if err != nil {
 		return nil, err
 	}

@@ -32,3 +32,18 @@ func TestUsageRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+// A request without a valid list, such as that of an earlier release, asks for all replicas.
+func TestUsageRequest(t *testing.T) {
+	some := []controller.PartitionID{{TopicID: uuid.UUID{1}, Partition: 2}, {TopicID: uuid.UUID{3}, Partition: 70000}}
+	for _, want := range [][]controller.PartitionID{nil, some} {
+		if got, listed := readUsageRequest(usageRequest(want)); !listed || !reflect.DeepEqual(got, want) {
+			t.Errorf("read %v (%t), want %v", got, listed, want)
+		}
+	}
+	for _, request := range [][]byte{nil, {usageVersion}, {usageVersion, 9}, usageRequest(some)[:30]} {
+		if _, listed := readUsageRequest(request); listed {
+			t.Errorf("request %x has a list", request)
+		}
+	}
+}

@@ -58,6 +58,8 @@ type Options struct {
 	StepDown func(ctx context.Context)
 	// Usage returns the disk usage of a broker. If it is nil, all sizes are unknown, and operations move nothing.
 	Usage func(ctx context.Context, broker int32) (Usage, error)
+	// UsageOf is Usage, but needs to list only the replicas of the given partitions. If it is nil, Usage is called.
+	UsageOf func(ctx context.Context, broker int32, partitions []PartitionID) (Usage, error)
 	// Liveness returns what the brokers' heartbeats show. If it is nil, no leader may yield (H6).
 	Liveness func() Liveness
 	// History provides past states of Log. If it is nil, nothing can be rolled back.
@@ -99,6 +101,9 @@ type Controller struct {
 	leads  atomic.Bool // this node is the controller, as far as it knows
 	copies copies
 
+	usageOf func(ctx context.Context, broker int32, partitions []PartitionID) (Usage, error)
+	kept    atomic.Pointer[keptPlans] // nil if the next step has to plan
+
 	conditions conditions
 
 	liveness func() Liveness
@@ -126,7 +131,7 @@ func New(o Options) *Controller {
 		Trash: cmp.Or(o.Limits.Trash, chronikapi.MaxTrashPartitions), Tombstones: cmp.Or(o.Limits.Tombstones, 100_000)}
 	p := &proposer{log: o.Log, now: o.Now, clock: o.Clock, capacity: newCapacity(o.NodeID, o.Budgets)}
 	c := &Controller{proposer: p, nodeID: o.NodeID, closed: o.Closed, logger: o.Logger, askLeader: o.HandOver, quorum: o.Quorum, inspect: o.Inspect,
-		stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, liveness: o.Liveness}
+		stepDown: o.StepDown, moved: make(chan struct{}, 1), usage: o.Usage, usageOf: o.UsageOf, liveness: o.Liveness}
 	c.Capacity = p.capacity
 	c.conditions.brokers = map[int32]*brokerFaults{}
 	c.settings = &settingRules{nodeID: o.NodeID, static: maps.Clone(o.Static)}

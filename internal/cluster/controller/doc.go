@@ -54,6 +54,7 @@
 //	reassign_decide.go  how a reassignment starts, changes its target and ends: pure decisions
 //	operations.go     operations: how they are planned, started and cancelled
 //	reconcile.go      the next step of the running operations: a pure decision, and the loop that takes it
+//	kept_plans.go     plans that are kept between the steps, and when they are made again
 //	heal.go           when the replicas of a dead node are rebuilt; heal_attendance.go: since when nodes are down; heal_step.go: the steps
 //	progress.go       how far operations are, and what makes no progress
 //	drain.go          leaderships that move off nodes that are drained or leave

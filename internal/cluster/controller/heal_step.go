@@ -86,8 +86,12 @@ func (s *step) planHealing(im *metadata.Image, d *disks, o *metadata.Operation, 
 		}
 		return
 	}
-	moves, report := planHeal(im, d, o.Node)
-	skipped := skippedText(report.Skipped)
+	plan, ok := d.plan(im, placement.Heal)
+	if !ok {
+		s.needsPlan = true
+		return
+	}
+	skipped := skippedText(plan.report.Skipped)
 	other, second := otherDown(im, o.Node)
 	silent, unknown := d.unknown(im)
 	s.heal.note = skipped
@@ -99,9 +103,9 @@ func (s *step) planHealing(im *metadata.Image, d *disks, o *metadata.Operation, 
 	}
 	if !second {
 		s.heal.broker = im.Broker(o.Node)
-		s.start(im, d, placement.Heal, moves)
+		s.start(im, d, placement.Heal, &plan)
 	}
-	if len(own)+len(moves) == 0 && (skipped == "" || !second && !unknown) {
+	if len(own)+plan.left == 0 && (skipped == "" || !second && !unknown) {
 		end(metadata.OperationDone, skipped)
 	}
 }

@@ -54,6 +54,8 @@ type OperationPlan struct {
 	Lost []string
 	// Estimate is how long the moves will take, 0 if nothing moves.
 	Estimate time.Duration
+
+	base *metadata.Image // the image for which the moves were planned; nil if none were
 }
 
 // StartOperation plans an operation and starts it. With dryRun it only plans. It returns a refusal, and changes nothing, if the goal cannot
@@ -107,6 +109,9 @@ func (c *Controller) StartOperation(ctx context.Context, r NewOperation, dryRun 
 		})
 		if !errors.Is(err, errPlanOutdated) {
 			if err == nil {
+				if plan.base != nil {
+					c.kept.Store(keepPlans(plan.base, disks, c.log.Image().Operations(), c.now()))
+				}
 				c.logger.Info("operation started", "operation", plan.ID, "kind", r.Kind, "node", r.Node, "reason", r.Reason, "bytes", plan.Copy)
 			}
 			return plan, err
@@ -196,7 +201,9 @@ func planOperation(im *metadata.Image, d *disks, r *NewOperation) (OperationPlan
 		return plan, nil
 	}
 	goal, _ := goalOf(r.Kind)
-	moves, report := planMoves(next, d, goal)
+	made, _ := d.plan(next, goal) // the plans of d are not kept ones
+	moves, report := made.moves, made.report
+	plan.base = next
 	if unmet := report.Unmet; unmet != nil && goal != placement.Rebalance {
 		// If all nodes of a partition are down, the removal of the first one must be able to start, or none of them could ever leave.
 		// The same holds for the nodes of a rack (Z3).

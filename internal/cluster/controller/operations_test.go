@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,9 @@ import (
 )
 
 const gib = 1 << 30
+
+// maxWorldBroker is the highest id of a broker in a world.
+const maxWorldBroker = 16
 
 // world is a cluster whose brokers copy replicas, with disks of 100 GiB. Its controller is replaced before each step.
 type world struct {
@@ -28,6 +32,11 @@ type world struct {
 	has   map[replicaKey]int64
 	down  map[int32]bool
 	most  int // copies to one broker at a time
+
+	stays  bool            // the controller is not replaced
+	other  map[int32]int64 // bytes on the disks besides the replicas
+	listed atomic.Int64    // replicas that the brokers have reported
+	plans  atomic.Int64    // times that broker 1 has reported all replicas
 }
 
 func newWorld(t *testing.T, brokers int) *world {
@@ -51,8 +60,11 @@ func (w *world) commit(evs ...metadata.Event) {
 
 // replace makes another process the controller, which knows nothing but the log.
 func (w *world) replace() {
+	if w.stays {
+		return
+	}
 	var c *Controller
-	c = New(Options{Log: w.log, NodeID: 1, Now: func() time.Time { return w.now }, Usage: w.usage,
+	c = New(Options{Log: w.log, NodeID: 1, Now: func() time.Time { return w.now }, Usage: w.usage, UsageOf: w.usageOf,
 		HandOver: func(ctx context.Context, leader int32, moves []metadata.HandOver) ([]error, error) {
 			return handsOver(ctx, c, leader, moves)
 		}})
@@ -61,10 +73,38 @@ func (w *world) replace() {
 }
 
 func (w *world) usage(_ context.Context, broker int32) (Usage, error) {
+	u, err := w.disk(broker)
+	if broker == 1 {
+		w.plans.Add(1)
+	}
+	w.listed.Add(int64(len(u.Replicas)))
+	return u, err
+}
+
+func (w *world) usageOf(_ context.Context, broker int32, partitions []PartitionID) (Usage, error) {
 	if w.down[broker] {
 		return Usage{}, errors.New("down")
 	}
-	u := Usage{Capacity: 100 * gib}
+	u := Usage{Capacity: 100 * gib, Used: w.other[broker]}
+	for k, bytes := range w.has {
+		if k.broker == broker {
+			u.Used += bytes
+		}
+	}
+	for _, p := range partitions {
+		if bytes, ok := w.has[replicaKey{p.TopicID, p.Partition, broker}]; ok {
+			u.Replicas = append(u.Replicas, ReplicaUsage{TopicID: p.TopicID, Partition: p.Partition, Bytes: bytes, End: bytes})
+		}
+	}
+	w.listed.Add(int64(len(u.Replicas)))
+	return u, nil
+}
+
+func (w *world) disk(broker int32) (Usage, error) {
+	if w.down[broker] {
+		return Usage{}, errors.New("down")
+	}
+	u := Usage{Capacity: 100 * gib, Used: w.other[broker]}
 	for k, bytes := range w.has {
 		if k.broker == broker {
 			u.Used += bytes
@@ -125,9 +165,9 @@ func (w *world) copy(t *metadata.Topic, n int32, p *metadata.Partition, arrived 
 			isr = append(isr, id)
 		}
 	}
-	for k := range w.has {
-		if k.topic == t.ID && k.partition == n && !p.HasReplica(k.broker) {
-			delete(w.has, k)
+	for id := range int32(maxWorldBroker) {
+		if !p.HasReplica(id + 1) {
+			delete(w.has, replicaKey{t.ID, n, id + 1})
 		}
 	}
 	if len(isr) == len(p.ISR) {

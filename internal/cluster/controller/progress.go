@@ -52,13 +52,16 @@ type growth struct {
 	since time.Time
 }
 
-// observe records the sizes of all replicas that are not in sync, and forgets the others.
+// observe records the sizes of all replicas that are being copied, and forgets the others.
 func (c *copies) observe(im *metadata.Image, d *disks, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := map[replicaKey]growth{}
 	for t := range im.Topics() {
 		for n, p := range t.Partitions {
+			if !isCopied(im, p) {
+				continue
+			}
 			for _, id := range p.Replicas {
 				if !p.Reassigning() && p.InISR(id) {
 					continue

@@ -98,6 +98,7 @@ func (c *Controller) Apply(_, im *metadata.Image, d *metadata.Delta) {
 func (c *Controller) Lead(leads bool, epoch uint64) {
 	c.Healing.loop.Lead(leads, epoch)
 	c.leads.Store(leads)
+	c.kept.Store(nil)
 	c.wakeEndings()
 }
 

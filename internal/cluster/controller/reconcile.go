@@ -54,6 +54,8 @@ type step struct {
 	// blocked contains what the plans cannot do.
 	blocked map[placement.Goal]*placement.Refusal
 	heal    healStep
+	// needsPlan is set if the kept plans do not suffice. The step is void then.
+	needsPlan bool
 }
 
 // emptyStep returns a step for which nothing has been planned.
@@ -115,36 +117,39 @@ func toPreferred(im *metadata.Image, d *disks) []metadata.HandOver {
 
 // plan adds the moves that a goal needs now, and reports whether no moves are needed.
 func (s *step) plan(im *metadata.Image, d *disks, goal placement.Goal) (reached bool) {
-	moves, report := planMoves(im, d, goal)
-	if report.Unmet != nil {
-		s.blocked[goal] = report.Unmet
+	plan, ok := d.plan(im, goal)
+	if !ok {
+		s.needsPlan = true
+		return false
 	}
-	s.start(im, d, goal, moves)
+	if plan.report.Unmet != nil {
+		s.blocked[goal] = plan.report.Unmet
+	}
+	s.start(im, d, goal, &plan)
 	_, unknown := d.unknown(im)
-	return report.Unmet == nil && len(moves) == 0 && !unknown
+	return plan.report.Unmet == nil && plan.left == 0 && !unknown
 }
 
 // start adds those moves of a plan that may start now, and counts the others.
-func (s *step) start(im *metadata.Image, d *disks, goal placement.Goal, moves []placement.Move) {
-	to, starts := arriving(im, d), startsPerStep(len(moves))
-	for i := range moves {
-		m := &moves[i]
+func (s *step) start(im *metadata.Image, d *disks, goal placement.Goal, plan *offer) {
+	to, starts := arriving(im, d), startsPerStep(plan.left)
+	s.later += plan.left - len(plan.moves)
+	for i := range plan.moves {
+		m := &plan.moves[i]
 		p := im.Topic(m.Topic).Partition(m.Partition)
-		var added []int32
-		for _, id := range m.Replicas {
-			if !p.HasReplica(id) {
-				added = append(added, id)
-			}
-		}
+		added := addedBy(p, m.Replicas)
 		if m.Stage > 0 || len(s.moves) == reassignBatch || len(s.moves) >= starts && !urgent(goal, p) || !admit(to, added, m.Remaining) {
 			s.later++
 			s.laterBytes += m.Remaining
 			continue
 		}
+		if d.kept && d.overfills(goal, to, added) {
+			s.needsPlan = true
+		}
 		s.movesBytes += m.Remaining
 		s.moves = append(s.moves, plannedMove{TopicPartition{m.Topic, m.Partition}, p.TargetReplicas(), m.Replicas})
 	}
-	if len(moves) > 0 {
+	if plan.left > 0 {
 		s.planned = goal
 	}
 }
@@ -320,15 +325,15 @@ func takesReplicas(im *metadata.Image, id int32) bool {
 	return im.InService(id) && n != nil && !n.Leaving
 }
 
-// stepOperations takes the next step of the running operations. Steps depend only on the image and the disks, so that any controller can
-// take the next one. pause is called between two groups of moves.
+// stepOperations takes the next step of the running operations. Plans depend only on the image and the disks, so that any controller can
+// take the next step. pause is called between two groups of moves.
 func (c *Controller) stepOperations(ctx context.Context, pause func()) error {
 	im := c.log.Image()
 	if !c.leads.Load() || !slices.ContainsFunc(im.Operations(), isRunning) {
+		c.kept.Store(nil)
 		return nil
 	}
-	d := c.readDisks(ctx, im)
-	s := decideStep(im, d, c.Healing.state(im), c.nowMs())
+	s, d := c.nextStep(ctx, im)
 	if s.heal.cancel != nil {
 		return c.cancel(ctx, *s.heal.cancel)
 	}

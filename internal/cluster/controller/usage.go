@@ -14,6 +14,15 @@ import (
 // usageWithin bounds how long a plan waits for the brokers' disk usage.
 const usageWithin = 2 * time.Second
 
+// listedMost bounds the partitions that a request for disk usage names. For more, it asks for all.
+const listedMost = 10_000
+
+// PartitionID identifies a partition by the id of its topic.
+type PartitionID struct {
+	TopicID   uuid.UUID
+	Partition int32
+}
+
 // Usage is what a broker reports about its disk. Sizes are in bytes.
 type Usage struct {
 	// Capacity and Used describe the disk of the segments.
@@ -51,10 +60,15 @@ type disks struct {
 	asked    bool            // brokers were asked; some tests have no disks
 	before   *metadata.Image // the metadata before they were asked
 	fit      Fitness
+
+	// plans are the plans that were made from these disks. If kept is set, they are those of an
+	// earlier step, and replicas may have only the partitions that are being copied or are next.
+	plans map[placement.Goal]*keptPlan
+	kept  bool
 }
 
 func newDisks(brokers map[int32]Usage) *disks {
-	d := &disks{brokers: brokers, replicas: map[replicaKey]ReplicaUsage{}}
+	d := &disks{brokers: brokers, replicas: map[replicaKey]ReplicaUsage{}, plans: map[placement.Goal]*keptPlan{}}
 	for id, u := range brokers {
 		for _, r := range u.Replicas {
 			d.replicas[replicaKey{r.TopicID, r.Partition, id}] = r
@@ -65,8 +79,22 @@ func newDisks(brokers map[int32]Usage) *disks {
 
 // readDisks asks all brokers in service for their disk usage. Those that do not answer in time are missing.
 func (c *Controller) readDisks(ctx context.Context, im *metadata.Image) *disks {
+	return c.askDisks(ctx, im, c.usage)
+}
+
+// readSomeDisks is readDisks for a caller that needs only the replicas of some partitions.
+func (c *Controller) readSomeDisks(ctx context.Context, im *metadata.Image, partitions []PartitionID) *disks {
+	if c.usageOf == nil || len(partitions) > listedMost {
+		return c.readDisks(ctx, im)
+	}
+	return c.askDisks(ctx, im, func(ctx context.Context, broker int32) (Usage, error) {
+		return c.usageOf(ctx, broker, partitions)
+	})
+}
+
+func (c *Controller) askDisks(ctx context.Context, im *metadata.Image, usage func(context.Context, int32) (Usage, error)) *disks {
 	brokers := map[int32]Usage{}
-	if c.usage == nil {
+	if usage == nil {
 		return newDisks(brokers)
 	}
 	ctx, cancel := context.WithTimeout(ctx, usageWithin)
@@ -78,7 +106,7 @@ func (c *Controller) readDisks(ctx context.Context, im *metadata.Image) *disks {
 			continue
 		}
 		wg.Go(func() {
-			if u, err := c.usage(ctx, b.ID); err == nil {
+			if u, err := usage(ctx, b.ID); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				brokers[b.ID] = u

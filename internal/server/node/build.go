@@ -132,6 +132,9 @@ func (n *Node) build(context.Context) error {
 		HandOver: func(ctx context.Context, leader int32, moves []metadata.HandOver) ([]error, error) {
 			return n.broker.HandOver(ctx, leader, moves)
 		},
+		UsageOf: func(ctx context.Context, id int32, partitions []controller.PartitionID) (controller.Usage, error) {
+			return n.broker.UsageOf(ctx, id, partitions)
+		},
 		StepDown: func(ctx context.Context) { n.detector.HandOver(ctx, "this node leaves the cluster") },
 		Usage:    func(ctx context.Context, broker int32) (controller.Usage, error) { return n.broker.Usage(ctx, broker) },
 		Clock:    n.clock,
