@@ -2,10 +2,12 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/controller"
+	"github.com/chronik-io/chronik/internal/cluster/controllerclient"
 	"github.com/chronik-io/chronik/internal/cluster/peer"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/chronik-io/chronik/internal/pause"
@@ -32,8 +34,8 @@ const (
 )
 
 // Resign transfers this node's leaderships, partitions first, then the metadata log, so that clients do not notice the stop. Partitions
-// are handed over: their next leaders have every acknowledged record (G20). Partitions that no other node may lead stay. It never fails: a
-// node that cannot resign is fenced like a crashed one.
+// are handed over: their next leaders have every acknowledged record (G20). The rest is moved even if the steps before were late. Partitions
+// that no other node may lead stay. It never fails: a node that cannot resign is fenced like a crashed one.
 func (b *Broker) Resign(ctx context.Context) error {
 	if b.o.Log.Image().BrokerCount() < 2 || b.alone() {
 		return nil
@@ -52,10 +54,13 @@ func (b *Broker) Resign(ctx context.Context) error {
 	}()
 	if err := b.announceStop(asking); err != nil {
 		b.o.Logger.Warn("stop not announced, leaderships are not handed over", "error", err)
-		return nil
+		if b.alone() || errors.Is(err, controllerclient.ErrNotRegistered) {
+			return nil
+		}
+	} else {
+		b.handOverAll(asking)
+		b.awaitReplacement(both)
 	}
-	b.handOverAll(asking)
-	b.awaitReplacement(both)
 	b.leaveRest(ctx)
 	if b.o.Detector.leading() {
 		transfer, cancel := context.WithTimeout(ctx, transferWithin)
@@ -66,18 +71,41 @@ func (b *Broker) Resign(ctx context.Context) error {
 	return nil
 }
 
-// announceStop asks the controller to assign no more leaderships to this node, and returns when this node's image shows this.
+// announceStop asks the controller to assign no more leaderships to this node, and returns when this node's image shows this. It does not
+// wait for the answer then: a controller of an earlier release answers only when the node has left all ISRs.
 func (b *Broker) announceStop(ctx context.Context) error {
-	if err := b.o.Client.Resign(ctx, false); err != nil {
+	request, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		b.awaitSelf(request, func(self *metadata.Broker) bool { return self.Stopping })
+	}()
+	err := b.o.Client.Resign(request, false)
+	if self := b.self(b.o.Log.Image()); err != nil && (self == nil || !self.Stopping) {
 		return err
 	}
-	for im := b.o.Log.Image(); ctx.Err() == nil; im = b.o.Log.Image() {
-		if self := im.Broker(b.o.NodeID); self == nil || self.Incarnation != b.o.Incarnation || self.Stopping || self.Fenced {
-			break
-		}
-		_ = b.o.Log.WaitApplied(ctx, im.Offset()+1) // wait for the next image or the timeout
+	b.awaitSelf(ctx, func(self *metadata.Broker) bool { return self.Stopping || self.Fenced })
+	return nil
+}
+
+// self returns the registration of this process, or nil.
+func (b *Broker) self(im *metadata.Image) *metadata.Broker {
+	if self := im.Broker(b.o.NodeID); self != nil && self.Incarnation == b.o.Incarnation {
+		return self
 	}
 	return nil
+}
+
+// awaitSelf waits until the registration of this process meets a condition or is gone, or ctx is done.
+func (b *Broker) awaitSelf(ctx context.Context, meets func(self *metadata.Broker) bool) {
+	for im := b.o.Log.Image(); ctx.Err() == nil; im = b.o.Log.Image() {
+		if self := b.self(im); self == nil || meets(self) {
+			return
+		}
+		if b.o.Log.WaitApplied(ctx, im.Offset()+1) != nil {
+			return
+		}
+	}
 }
 
 // handOverAll hands over every partition that another replica can lead, until none is left or ctx is done.
@@ -144,16 +172,36 @@ func needed(im *metadata.Image, id int32) bool {
 	return false
 }
 
+// inSpareISR reports whether a broker follows in an ISR that is large enough without it.
+func inSpareISR(im *metadata.Image, id int32) bool {
+	for t := range im.Topics() {
+		for _, p := range t.Partitions {
+			follows := p.Leader != id && p.Leader != metadata.NoLeader && p.InISR(id)
+			if follows && len(p.ISR) > im.MinISR(t.Name, len(p.OriginalReplicas())) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // leaveRest moves the leadership of partitions that could not be handed over in time. The new leaders may lack records that were
-// acknowledged with acks=1.
+// acknowledged with acks=1. Then it leaves the ISRs that the controller has postponed.
 func (b *Broker) leaveRest(ctx context.Context) {
-	left := len(b.o.Replicas.Leaderships(b.o.Log.Image()))
+	im := b.o.Log.Image()
+	left := len(b.o.Replicas.Leaderships(im))
+	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
+	defer cancel()
 	if left == 0 {
+		if !inSpareISR(im, b.o.NodeID) {
+			return
+		}
+		if err := b.o.Client.Resign(ctx, false); err != nil {
+			b.o.Logger.Info("stopping before this node has left all ISRs", "error", err)
+		}
 		return
 	}
 	b.o.Logger.Warn("new leaders may lack records acknowledged with acks=1: no replica caught up in time", "count", left)
-	ctx, cancel := context.WithTimeout(ctx, leaveWithin)
-	defer cancel()
 	if err := b.o.Client.Resign(ctx, true); err != nil {
 		b.o.Logger.Warn("stopping while this node still leads partitions", "count", left, "error", err)
 	}

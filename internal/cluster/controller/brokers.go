@@ -141,10 +141,20 @@ func (c *Controller) FenceBroker(ctx context.Context, id int32, epoch int64) err
 }
 
 // ResignBroker prepares a broker's shutdown. With leave set, its leaderships move at once. See DecideResign.
+//
+// Leaderships come first, because the broker has only seconds. While it leads partitions that others can lead, it leaves its other ISRs
+// only if they are few. Otherwise it has to resign again after its hand-overs.
 func (c *Controller) ResignBroker(ctx context.Context, id int32, epoch int64, leave bool) error {
-	return c.proposeParts(ctx, "resign broker", func(im *metadata.Image) ([]metadata.Event, error) {
-		return DecideResign(im, id, epoch, leave)
-	})
+	part := func(im *metadata.Image) ([]metadata.Event, error) {
+		return decideResignation(im, id, epoch, leave, !leadershipsFirst(im, id))
+	}
+	if err := c.proposeParts(ctx, "resign broker", part); err != nil || !leave {
+		return err
+	}
+	if evs, err := part(c.log.Image()); err != nil || len(evs) == 0 {
+		return err
+	}
+	return c.proposeParts(ctx, "resign broker", part)
 }
 
 // proposeParts commits the events that decide returns in as few proposals as the log allows, nearly always

@@ -216,6 +216,31 @@ func registered(im *metadata.Image, r *Registration) []metadata.Event {
 // it leads (G20). If leave is set, because the time for hand-overs is up, other replicas take over immediately where they can; records that
 // only this broker has are then lost. It keeps the partitions that no other replica can lead.
 func DecideResign(im *metadata.Image, id int32, epoch int64, leave bool) ([]metadata.Event, error) {
+	return decideResignation(im, id, epoch, leave, true)
+}
+
+// followedMost is the number of partitions that a stopping broker may follow, and still leave their ISRs before its leaderships have moved.
+// It takes about as long as one batch of hand-overs.
+const followedMost = 1000
+
+// leadershipsFirst reports whether a broker leads a partition that another one can lead, and follows more than followedMost.
+func leadershipsFirst(im *metadata.Image, id int32) bool {
+	successor := func(other int32) bool { return other != id && im.InService(other) }
+	leads, followed := false, 0
+	for t := range im.Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader == id {
+				leads = leads || slices.ContainsFunc(p.ISR, successor)
+			} else if p.InISR(id) {
+				followed++
+			}
+		}
+	}
+	return leads && followed > followedMost
+}
+
+// decideResignation is DecideResign. It changes the partitions that others lead only if followed is set.
+func decideResignation(im *metadata.Image, id int32, epoch int64, leave, followed bool) ([]metadata.Event, error) {
 	b, err := incarnation(im, id, epoch)
 	if err != nil {
 		return nil, err
@@ -224,12 +249,14 @@ func DecideResign(im *metadata.Image, id int32, epoch int64, leave bool) ([]meta
 	if !b.Stopping {
 		out = append(out, &metadata.BrokerStopping{BrokerID: id, BrokerEpoch: epoch})
 	}
-	xs := transitions(im, func(p *metadata.Partition) bool { return p.InISR(id) })
+	xs := transitions(im, func(p *metadata.Partition) bool {
+		if p.Leader == id {
+			return leave && p.InISR(id)
+		}
+		return followed && p.InISR(id)
+	})
 	for _, x := range xs {
 		if x.leader == id {
-			if !leave {
-				continue
-			}
 			to, ok := x.next.choose(x.old, x.isr, id, nil)
 			if !ok {
 				continue

@@ -193,3 +193,29 @@ func TestLargeFailover(t *testing.T) {
 		t.Errorf("%d events in the first proposal", n)
 	}
 }
+
+// A stopping broker has only seconds, which must not be spent on the ISRs of partitions that others lead.
+func TestLeadershipsMoveBeforeManyISRs(t *testing.T) {
+	for _, leave := range []bool{false, true} {
+		w := keeping(t, 3, 18)
+		id, first := int32(2), len(w.log.events)
+		resign := func(leave bool) {
+			expect(t, "resign", w.c.ResignBroker(t.Context(), id, epochOfBroker(w.log, id), leave), nil)
+		}
+		resign(false)
+		if n := len(w.log.events) - first; n != 1 || !w.log.Image().Broker(id).Stopping {
+			t.Fatalf("the announcement has %d events", n)
+		}
+		proposals := w.log.proposals
+		if !leave {
+			w.c.handOver(t.Context(), moveLeaders(w.log.Image(), nil, func(_ Fitness, p *metadata.Partition) bool { return p.Leader == id }))
+		}
+		resign(leave)
+		if n := w.log.proposals - proposals; n != 2 {
+			t.Errorf("%d proposals, want one for the leaderships and one for the ISRs", n)
+		}
+		if xs := transitions(w.log.Image(), func(p *metadata.Partition) bool { return p.InISR(id) }); len(xs) > 0 {
+			t.Errorf("leave %t: the broker is still in %d ISRs", leave, len(xs))
+		}
+	}
+}
