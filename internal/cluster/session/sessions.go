@@ -47,6 +47,9 @@ type SessionsOptions struct {
 	// Followed returns how long ago a majority of the voters followed this node, or 0 if that is unknown. nil
 	// means that it is unknown.
 	Followed func(ctx context.Context) time.Duration
+	// Leads reports whether this node still leads the metadata log in a term. The log calls Lead only after
+	// it has applied all earlier entries, which can take long. nil means that Lead is never late.
+	Leads func(term uint64) bool
 	// HandOver transfers the leadership of the metadata log to another node; nil if that is not possible.
 	HandOver func(reason string)
 	Logger   *slog.Logger
@@ -64,7 +67,8 @@ type Sessions struct {
 
 	mu    sync.Mutex // guards the rest
 	leads bool
-	ended bool // Run has ended
+	term  uint64 // of the last call of Lead
+	ended bool   // Run has ended
 	core  *sessions
 	wg    sync.WaitGroup // proposals in progress; at most one per broker
 
@@ -86,9 +90,10 @@ func NewSessions(o SessionsOptions) *Sessions {
 func (s *Sessions) now() time.Duration { return time.Since(s.started) }
 
 // Lead starts or stops the sessions with this node's leadership; it subscribes to the log's role.
-func (s *Sessions) Lead(leads bool, _ uint64) {
+func (s *Sessions) Lead(leads bool, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.term = term
 	s.leads = leads && !s.ended
 	if !s.leads {
 		return
@@ -108,6 +113,12 @@ func (s *Sessions) Lead(leads bool, _ uint64) {
 	if s.o.SilentToMajority != nil && len(s.core.deposed()) > 0 {
 		s.prior = former
 	}
+}
+
+// inOffice reports whether the sessions are those of the current controller. Brokers send no heartbeats to a
+// former one, so it must not judge their silence (H9). mu is held.
+func (s *Sessions) inOffice() bool {
+	return s.leads && (s.o.Leads == nil || s.o.Leads(s.term))
 }
 
 // Follow applies a new image; it subscribes to the log.
@@ -154,7 +165,7 @@ func (s *Sessions) end() {
 
 func (s *Sessions) look(ctx context.Context) {
 	s.mu.Lock()
-	leads, prior := s.leads, s.prior
+	leads, prior := s.inOffice(), s.prior
 	s.prior = 0
 	s.mu.Unlock()
 	if !leads {
@@ -167,7 +178,7 @@ func (s *Sessions) look(ctx context.Context) {
 	heard := prior != 0 && !s.o.SilentToMajority(ctx, prior)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.leads || s.prior != 0 { // it has lost and regained the leadership in the meantime
+	if !s.inOffice() || s.prior != 0 { // it has lost and regained the leadership in the meantime
 		return
 	}
 	if heard {
@@ -198,7 +209,9 @@ func (s *Sessions) act(ctx context.Context) {
 			askedAt := s.core.askedAt
 			s.wg.Go(func() { s.ask(ctx, askedAt, d.silent) })
 		default:
-			s.wg.Go(func() { s.propose(ctx, d) })
+			term := s.term // a proposal may wait in the log's queue until this node leads again
+			guarded := metalog.WithGuard(ctx, func(current uint64) bool { return current == term })
+			s.wg.Go(func() { s.propose(guarded, d) })
 		}
 	}
 }
@@ -223,7 +236,7 @@ func (s *Sessions) ask(ctx context.Context, askedAt time.Duration, silent []int3
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.leads && s.core.askedAt == askedAt { // otherwise the question is from an earlier leadership
+	if s.inOffice() && s.core.askedAt == askedAt { // otherwise the question is from an earlier leadership
 		s.core.votersAnswered(s.now(), followed, slices.DeleteFunc(silent, func(id int32) bool { return id == metadata.NoLeader }))
 		s.act(ctx)
 	}

@@ -222,6 +222,10 @@ func (n *Node) buildTransactions() {
 func (n *Node) buildBroker() {
 	n.sessions = session.NewSessions(session.SessionsOptions{Controller: n.controller, Ended: n.detector.Ended, Former: func() int32 { return n.client.Former() },
 		Silent: n.detector.Silent, SilentToMajority: n.detector.SilentToMajority, Followed: n.detector.Followed,
+		Leads: func(term uint64) bool {
+			st := n.meta.Status()
+			return st.Role >= metalog.RoleOpening && st.Ballot.Term == term
+		},
 		HandOver: func(reason string) { n.detector.HandOver(context.Background(), reason) }, Logger: n.logger})
 	n.meta.Subscribe(n.sessions.Follow)
 	n.meta.SubscribeRole(n.sessions.Lead)
