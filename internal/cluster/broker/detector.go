@@ -99,10 +99,11 @@ func (d *Detector) Ended() map[int32][]uint64 {
 	return ended
 }
 
-// HandOver transfers the leadership of the metadata log to the voter with the longest log.
+// HandOver transfers the leadership of the metadata log to the voter with the longest log. It does nothing if Raft's leader is not this
+// node: the next leader's claim replaces this one then.
 func (d *Detector) HandOver(ctx context.Context, reason string) {
 	members := d.members.Load()
-	if members == nil {
+	if members == nil || !members.Leading() {
 		return
 	}
 	st := d.o.Log.Status()

@@ -19,5 +19,5 @@
 // replicas of nodes), usage.go (the size of the disk and of the replicas on it), offsets.go (the ends of all partitions, for the lag of groups),
 // detector.go (Detector: what is known about other processes), alive.go (asking a node whether it is alive), suspicion.go
 // (asking the voters whether a process has failed), majority.go (whether they follow this controller), election.go (elections without Raft's
-// timeout), roundtrip.go (the round trip to the voters, with which its waits grow).
+// timeout), stall.go (when a leader that commits nothing hands over), roundtrip.go (the round trip to the voters, with which its waits grow).
 package broker

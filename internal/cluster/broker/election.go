@@ -27,6 +27,7 @@ const (
 	silenceAgreed = session.ConfirmedFor    // silence that another voter must have observed: older confirmations have expired by then
 	ownTickGap    = 200 * time.Millisecond  // a longer gap between two checks means that this process may have been paused
 	stuckFor      = 5 * time.Second         // a leader that commits nothing for this long hands over
+	stuckForMost  = 80 * time.Second        // the same after several leaders in a row have committed nothing
 	handOverEvery = 10 * time.Second
 	noNode        = -1
 )
@@ -39,19 +40,19 @@ type leaderWatch struct {
 	yields   time.Time // since when an election is left to another node
 	yielded  uint64    // term of the claim for which it is left to another node
 	complete time.Time // since when all nodes are connected while no claim is known
-	commit   int64     // last observed commit offset, which changed at moved
-	moved    time.Time
+	stall    stall
 	handed   time.Time
 
-	mu       sync.Mutex // protects the fields below, which observe shares
-	lastTick time.Time  // last call of tick
-	resumed  time.Time  // since when this process has run without a pause
+	mu       sync.Mutex    // protects the fields below, which observe shares
+	lastTick time.Time     // last call of tick
+	resumed  time.Time     // since when this process has run without a pause
+	paused   time.Duration // the sum of its pauses
 }
 
 // WatchLeader starts an election as soon as the leader's process is gone. If this node leads but makes no progress, it hands over. It may be
 // called once this node takes part in elections.
 func (d *Detector) WatchLeader(ctx context.Context) error {
-	w := &leaderWatch{d: d, moved: time.Now()}
+	w := &leaderWatch{d: d}
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { w.observe(ctx, &running) })
@@ -130,10 +131,21 @@ func (w *leaderWatch) considerElection(ctx context.Context) {
 func (w *leaderWatch) tick(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now.Sub(w.lastTick) > ownTickGap {
+	if gap := now.Sub(w.lastTick); gap > ownTickGap {
 		w.resumed = now
+		if !w.lastTick.IsZero() {
+			w.paused += gap - watchEvery
+		}
 	}
 	w.lastTick = now
+}
+
+// running returns the time on a clock that stops while this process is paused.
+func (w *leaderWatch) running(now time.Time) time.Time {
+	w.tick(now)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return now.Add(-w.paused)
 }
 
 // silent reports whether the leader counts as silent, given the time since its last message. Pauses of this process do not count.
@@ -186,11 +198,8 @@ func (w *leaderWatch) considerHandOver(ctx context.Context) {
 	now := time.Now()
 	st := d.o.Log.Status()
 	idle := st.Role == metalog.RoleLeader && st.Commit == st.End && !st.Contested
-	if !members.Leading() || idle || st.Commit != w.commit {
-		w.commit, w.moved = st.Commit, now
-		return
-	}
-	if now.Sub(w.moved) < stuckFor || now.Sub(w.handed) < handOverEvery {
+	stuck := w.stall.observe(w.running(now), st.Commit, members.Claim().Term, members.Leading() && !idle)
+	if !stuck || now.Sub(w.handed) < handOverEvery {
 		return
 	}
 	w.handed = now
