@@ -77,7 +77,21 @@ func (m Memory) Watch(ctx context.Context) error {
 		quiet := samples[1].Value.Uint64()-allocated < quietBytes
 		allocated = samples[1].Value.Uint64()
 		if quiet && samples[2].Value.Uint64()+samples[3].Value.Uint64() > spareBytes {
-			debug.FreeOSMemory()
+			runOrAbandon(ctx, debug.FreeOSMemory)
 		}
+	}
+}
+
+// runOrAbandon calls fn, and returns when it has ended or ctx is done. A full collection of a large heap
+// takes seconds on a busy machine, and a stop must not wait for it.
+func runOrAbandon(ctx context.Context, fn func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		fn()
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
 }
