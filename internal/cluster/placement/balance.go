@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"math/bits"
 	"slices"
 	"sort"
@@ -185,6 +186,7 @@ func (s *state) level(load func(h int) (int64, band), pick func(a, b int) int) b
 		return none, none, none
 	}
 	moved, fresh := false, true
+	clear(s.cursors)
 	for {
 		i, a, b := next()
 		switch {
@@ -195,6 +197,7 @@ func (s *state) level(load func(h int) (int64, band), pick func(a, b int) int) b
 			return moved
 		default:
 			clear(failed)
+			clear(s.cursors)
 			fresh = true
 		}
 	}
@@ -208,10 +211,13 @@ func (s *state) pickBytes(a, b int) int {
 	useful := max(0, min(from-x.most, y.most-to), min(y.least-to, from-x.least))
 	held := s.hosts[a].held
 	first := sort.Search(len(held), func(k int) bool { return s.parts[held[k]].size <= useful })
-	for _, i := range held[first:] {
+	c := s.cursor(a, b)
+	resume, _ := slices.BinarySearch(held, c.bytes)
+	for _, i := range held[max(first, resume):] {
 		if s.parts[i].size == 0 {
 			break
 		}
+		c.bytes = i
 		if s.may(i, a, b) {
 			return i
 		}
@@ -239,26 +245,15 @@ func (s *state) pickReplica(a, b int) int {
 	helps := func(i int) bool {
 		return gain(s.share[a].bytes, s.share[b].bytes, from.Bytes, to.Bytes, s.parts[i].size) >= 0 && s.may(i, a, b)
 	}
-	harmless := none
-	for _, i := range slices.Backward(from.held) {
-		p := &s.parts[i]
-		if p.size > max(0, byteSlack-to.Bytes) {
-			break
-		}
-		switch more := from.topics[p.topic] - to.topics[p.topic]; {
-		case more > 1 && !p.Internal && helps(i):
-			return i
-		case more > 0 && harmless == none && helps(i):
-			harmless = i
-		}
+	more := func(i int) int32 { return from.topics[s.parts[i].topic] - to.topics[s.parts[i].topic] }
+	spreads := func(i int) bool { return more(i) > 1 && !s.parts[i].Internal && helps(i) }
+	harmless := func(i int) bool { return more(i) > 0 && helps(i) }
+	c, cheap := s.cursor(a, b), max(0, byteSlack-to.Bytes)
+	if i := s.smallest(a, &c.spreads, cheap, spreads); i != none {
+		return i
 	}
-	if harmless != none {
-		return harmless
+	if i := s.smallest(a, &c.harmless, cheap, harmless); i != none {
+		return i
 	}
-	for _, i := range slices.Backward(from.held) {
-		if helps(i) {
-			return i
-		}
-	}
-	return none
+	return s.smallest(a, &c.helps, math.MaxInt64, helps)
 }

@@ -35,5 +35,6 @@
 //	state.go      the cluster while it is planned
 //	place.go      replicas that must move or are missing
 //	balance.go    racks, full disks, bytes and replicas
+//	cursor.go     where the searches of balance.go continue
 //	leaders.go    preferred leaders
 package placement

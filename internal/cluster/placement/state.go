@@ -13,6 +13,8 @@ type host struct {
 	held   []int   // indexes of the partitions with a replica here, ascending: the largest first
 	topics []int32 // replicas here, by the number of their topic
 	limit  int64   // of the disk's use, in bytes
+	// gained and lost count the moves to and from the host.
+	gained, lost int
 	// The disk usage is disk when the stage begins, at most disk+arriving while it runs, and disk+arriving-leaving when it ends.
 	disk, arriving, leaving int64
 	promised                int64 // bytes that a host without room gets in the next stage
@@ -62,10 +64,14 @@ type state struct {
 	parts []part
 	busy  int // partitions that are busy
 	share []share
+
+	cursors map[[2]int]*cursor // by source and destination
+	visited int                // partitions that smallest has looked at; tests of scale read it
 }
 
 func newState(c Cluster, goal Goal) *state {
 	s := &state{goal: goal, known: len(c.Nodes), hosts: make([]host, len(c.Nodes)), parts: make([]part, len(c.Partitions))}
+	s.cursors = map[[2]int]*cursor{}
 	nodes := slices.SortedFunc(slices.Values(c.Nodes), func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	index, racks := make(map[int32]int, len(nodes)), map[string]int{}
 	topics := map[string]int{}
@@ -171,6 +177,7 @@ func (s *state) move(i, a, b int) {
 	p := &s.parts[i]
 	if a != none {
 		s.count(i, a, -1)
+		s.hosts[a].lost++
 		if slices.Contains(p.before, a) {
 			s.hosts[a].leaving += p.size
 		} else {
@@ -179,6 +186,7 @@ func (s *state) move(i, a, b int) {
 	}
 	if b != none {
 		s.count(i, b, 1)
+		s.hosts[b].gained++
 		if slices.Contains(p.before, b) {
 			s.hosts[b].leaving -= p.size
 		} else {
