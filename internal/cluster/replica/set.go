@@ -306,6 +306,9 @@ func (s *Set) Apply(_, cur *metadata.Image, d *metadata.Delta) {
 func (s *Set) updateAll(im *metadata.Image) {
 	s.inherited = nil
 	for t := range im.Topics() {
+		if s.done.Load() {
+			return // the node is stopping and waits for this call, which takes a second with 100,000 replicas
+		}
 		s.update(im, t)
 	}
 }
