@@ -33,6 +33,10 @@ const (
 	resignLinger = 200 * time.Millisecond
 )
 
+// announceFirstMost is the number of replicas up to which a node announces its stop before it hands anything over. The announcement keeps
+// other stopping nodes from choosing it as a successor. But every node then updates all its replicas, which takes a second for 100,000.
+const announceFirstMost = 10_000
+
 // Resign transfers this node's leaderships, partitions first, then the metadata log, so that clients do not notice the stop. Partitions
 // are handed over: their next leaders have every acknowledged record (G20). The rest is moved even if the steps before were late. Partitions
 // that no other node may lead stay. It never fails: a node that cannot resign is fenced like a crashed one.
@@ -52,14 +56,21 @@ func (b *Broker) Resign(ctx context.Context) error {
 			_ = pause.For(asking, replacedPoll)
 		}
 	}()
-	if err := b.announceStop(asking); err != nil {
-		b.o.Logger.Warn("stop not announced, leaderships are not handed over", "error", err)
+	if len(b.o.Replicas.All()) > announceFirstMost {
+		b.handOverOnce(asking)
+	}
+	err := asking.Err()
+	if err == nil {
+		err = b.announceStop(asking)
+	}
+	if err == nil {
+		b.handOverAll(asking)
+		b.awaitReplacement(both)
+	} else {
+		b.o.Logger.Warn("stop not announced in time", "error", err)
 		if b.alone() || errors.Is(err, controllerclient.ErrNotRegistered) {
 			return nil
 		}
-	} else {
-		b.handOverAll(asking)
-		b.awaitReplacement(both)
 	}
 	b.leaveRest(ctx)
 	if b.o.Detector.leading() {
@@ -111,26 +122,37 @@ func (b *Broker) awaitSelf(ctx context.Context, meets func(self *metadata.Broker
 // handOverAll hands over every partition that another replica can lead, until none is left or ctx is done.
 func (b *Broker) handOverAll(ctx context.Context) {
 	for ctx.Err() == nil {
-		im := b.o.Log.Image()
-		moves := b.o.Replicas.Leaderships(im)
-		if len(moves) == 0 {
+		tried, failed := b.handOverOnce(ctx)
+		if tried == 0 {
 			return
 		}
-		began := time.Now()
-		controller.ChooseSuccessors(im, moves)
-		failed := 0
-		var last error
-		for _, err := range b.o.Replicas.HandOverToAny(ctx, moves) {
-			if err != nil {
-				failed, last = failed+1, err
-			}
-		}
-		b.o.Logger.Info("leaderships handed over", "count", len(moves)-failed, "ms", time.Since(began).Milliseconds())
 		if failed > 0 {
-			b.o.Logger.Warn("leaderships not handed over", "count", failed, "error", last)
 			_ = pause.For(ctx, registerEvery)
 		}
 	}
+}
+
+// handOverOnce tries once to hand over each partition that another replica can lead.
+func (b *Broker) handOverOnce(ctx context.Context) (tried, failed int) {
+	im := b.o.Log.Image()
+	moves := b.o.Replicas.Leaderships(im)
+	if len(moves) == 0 {
+		return 0, 0
+	}
+	began := time.Now()
+	controller.ChooseSuccessors(im, moves)
+	var last error
+	for _, err := range b.o.Replicas.HandOverToAny(ctx, moves) {
+		if err != nil {
+			failed++
+			last = err
+		}
+	}
+	b.o.Logger.Info("leaderships handed over", "count", len(moves)-failed, "ms", time.Since(began).Milliseconds())
+	if failed > 0 {
+		b.o.Logger.Warn("leaderships not handed over", "count", failed, "error", last)
+	}
+	return len(moves), failed
 }
 
 // alone reports whether no other node is connected, so that nothing can be handed over.
