@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
@@ -42,6 +43,9 @@ type Options struct {
 	// Confirmed reports whether no other node can lead what this node's metadata says it leads (R18).
 	Confirmed func() bool
 	Logger    *slog.Logger
+
+	// SessionBudget counts the memory of the sessions. [no limit]
+	SessionBudget *budget.Budget
 
 	MaxSessions   int // group.share.max.share.sessions [2,000]
 	MaxPartitions int // share partitions on this node [20,000]
@@ -80,6 +84,7 @@ type Queues struct {
 
 // New returns Queues without sessions. Run must be running while they are used.
 func New(o Options) *Queues {
+	o.SessionBudget = budget.OrUnlimited(o.SessionBudget, budget.FetchSessions)
 	o.MaxSessions = cmp.Or(o.MaxSessions, defaultMaxSessions)
 	o.MaxPartitions = cmp.Or(o.MaxPartitions, defaultMaxPartitions)
 	q := &Queues{o: o, started: time.Now(), loads: make(chan struct{}, maxLoads),

@@ -26,10 +26,17 @@ const (
 	maxGroupID  = math.MaxInt16
 )
 
+// Estimates of the live heap of a session, and of each of its partitions.
+const (
+	sessionBytes = 1500
+	entryBytes   = 400
+)
+
 // Caller is the sender of a request. It has the right to read the group.
 type Caller struct {
 	Group, Member string
 	Principal     string
+	ClientID      string // owns the session's bytes in the budget
 	Epoch         int32
 	// Conn is the context of the connection: the same value for all its requests, and done when it ends.
 	Conn context.Context
@@ -54,6 +61,7 @@ func (c *Caller) key() (sessionKey, error) {
 type session struct {
 	key     sessionKey
 	owner   string // of its locks; unique on this node
+	client  string // the client ID
 	conn    context.Context
 	unwatch func() bool   // stops waiting for the end of conn
 	closed  chan struct{} // closed when the session is no longer in the table
@@ -61,6 +69,7 @@ type session struct {
 	// Guarded by Queues.mu.
 	epoch    int32 // of the next request
 	fetching bool
+	charged  int64                        // the most bytes that it has had, since its maps do not shrink
 	expires  time.Time                    // if it is not fetching
 	held     map[*sharePartition]struct{} // where it may have locks, even if it has forgotten the partition
 	entries  map[TopicPartition]*entry
@@ -112,7 +121,7 @@ func (q *Queues) beginFetch(r *FetchRequest) (*session, error) {
 			q.removeSession(s)
 			ended = append(ended, s)
 		}
-		s, err = q.addSession(key, r.Conn, s)
+		s, err = q.addSession(key, &r.Caller, s)
 	case s != nil && s.fetching && r.Epoch != CloseEpoch:
 		err = fmt.Errorf("%w: the previous fetch is still waiting", ErrSessionEpoch)
 	default:
@@ -181,13 +190,15 @@ func (s *session) advance(epoch int32) error {
 
 // addSession adds a session. It takes over the locks of the one that it replaces if that used the
 // same connection (Q31). The caller holds mu.
-func (q *Queues) addSession(key sessionKey, conn context.Context, replaced *session) (*session, error) {
+func (q *Queues) addSession(key sessionKey, c *Caller, replaced *session) (*session, error) {
+	conn := c.Conn
 	if len(q.sessions) >= q.o.MaxSessions {
 		return nil, fmt.Errorf("%w: group.share.max.share.sessions is %d", ErrSessionLimit, q.o.MaxSessions)
 	}
 	q.opened++
 	s := &session{key: key, owner: strconv.FormatUint(q.opened, 10), conn: conn, closed: make(chan struct{}), epoch: 1,
 		held: map[*sharePartition]struct{}{}, entries: map[TopicPartition]*entry{}, wake: make(chan struct{}, 1)}
+	s.client = c.ClientID
 	if replaced != nil && replaced.conn == conn {
 		s.owner, s.held, replaced.held = replaced.owner, replaced.held, nil
 	}
@@ -219,6 +230,24 @@ func (q *Queues) updateEntries(s *session, named, forgotten []TopicPartition) er
 	if len(s.entries) > MaxSessionPartitions {
 		return fmt.Errorf("%w: a session may have %d partitions", ErrSessionLimit, MaxSessionPartitions)
 	}
+	return q.chargeSession(s)
+}
+
+// chargeSession charges the growth of a session. The caller holds mu.
+//
+// A share consumer cannot work without a session, while other consumers can. So even a new share
+// session may use the part of the budget above its limit, which fetch sessions leave alone.
+func (q *Queues) chargeSession(s *session) error {
+	names := len(s.key.group) + len(s.key.principal) + len(s.client)
+	growth := int64(sessionBytes+names+len(s.entries)*entryBytes) - s.charged
+	if growth <= 0 {
+		return nil
+	}
+	if !q.o.SessionBudget.AdmitGrowth(s.client, growth) {
+		return fmt.Errorf("%w: the memory for the sessions of this node is used up", ErrSessionLimit)
+	}
+	q.o.SessionBudget.Charge(s.client, growth)
+	s.charged += growth
 	return nil
 }
 
@@ -226,6 +255,7 @@ func (q *Queues) updateEntries(s *session, named, forgotten []TopicPartition) er
 func (q *Queues) removeSession(s *session) {
 	delete(q.sessions, s.key)
 	q.entries -= len(s.entries)
+	q.o.SessionBudget.Charge(s.client, -s.charged)
 	s.unwatch()
 	close(s.closed)
 }

@@ -38,6 +38,8 @@ type fetchQuery struct {
 	sessionEpoch int32
 	rack         string // the client's rack; "" for none
 	listener     string // that the client uses
+	client       string // the client ID
+	conn         uint64 // number of the connection
 	wants        []fetchWant
 	forgotten    []partKey
 }
@@ -104,6 +106,8 @@ func (s *Server) fetch(r *request, body []byte) error {
 	if !q.parse(r.version, body) {
 		return wire.ErrBody
 	}
+	q.client = r.clientName()
+	q.conn = c.number
 	f.since, f.sent = time.Now(), 0
 	session, err := s.sessions.begin(q)
 	if err != nil {

@@ -79,7 +79,15 @@ func (s *Server) shareCaller(r *request, group, member *string, epoch int32) (sh
 	if err := r.access(s.guard).refuse(metadata.OpRead, metadata.ACLGroup, *group); err != nil {
 		return share.Caller{}, err
 	}
-	return share.Caller{Group: *group, Member: *member, Principal: r.principal(), Epoch: epoch, Conn: r.ctx, Refuse: s.topicRefuser(r)}, nil
+	return share.Caller{
+		Group:     *group,
+		Member:    *member,
+		Principal: r.principal(),
+		ClientID:  r.clientName(),
+		Epoch:     epoch,
+		Conn:      r.ctx,
+		Refuse:    s.topicRefuser(r),
+	}, nil
 }
 
 // topicRefuser returns a function that checks the client's right to read a topic, with the ACLs at the time of the call.

@@ -169,6 +169,7 @@ func (c *conn) endWithin(linger time.Duration, why error) {
 func (c *conn) close() {
 	c.fetcher.store.close()
 	c.s.sessions.disconnected(&c.fetcher)
+	c.s.sessions.detach(c.number)
 	c.dropBuffer()
 	// Answer the requests accepted so far, so that an invalid request does not discard the responses to earlier ones.
 	c.out.end(lingerOnClose)

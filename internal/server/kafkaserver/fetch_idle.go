@@ -2,7 +2,6 @@ package kafkaserver
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/chronik-io/chronik/internal/cluster/replica"
@@ -24,32 +23,12 @@ import (
 //
 // An active partition is always answered correctly, so in doubt a partition is made active.
 
-const (
-	// smallSession is the most partitions of a session that all stay active. Looking at so few
-	// costs less than the watches.
-	smallSession = 16
-	// maxIdleParts bounds the idle partitions of all sessions, at the full memory share. The
-	// watch of each takes 160 bytes. Further partitions stay active.
-	maxIdleParts = 400_000
-)
-
-// idleBudget counts the idle partitions of all sessions.
-type idleBudget struct {
-	max  int64
-	used atomic.Int64
-}
-
-func (b *idleBudget) take() bool {
-	if b.used.Add(1) > b.max {
-		b.used.Add(-1)
-		return false
-	}
-	return true
-}
+// smallSession is the most partitions of a session that all stay active. Looking at so few costs
+// less than the watches.
+const smallSession = 16
 
 // idleParts is the state of a session's idle partitions. fetchSession.mu guards it.
 type idleParts struct {
-	budget  *idleBudget
 	watches replica.WatchGroup
 	count   int
 	terms   fetchTerms    // under which they were found idle
@@ -196,7 +175,6 @@ func (s *fetchSession) activate(p *sessionPart) {
 	p.watch.Stop()
 	p.watch = nil
 	s.idle.count--
-	s.idle.budget.used.Add(-1)
 	s.idle.woken = true
 	s.addActive(p)
 }
@@ -238,7 +216,7 @@ func (f *fetcher) idleAtEnd(s *Server, r *request, session *fetchSession) {
 	var im *metadata.Image
 	for i := range f.parts {
 		p := &f.parts[i]
-		if !p.atEnd() || !idle.budget.take() {
+		if !p.atEnd() {
 			continue
 		}
 		session.removeActive(p.session)

@@ -61,7 +61,7 @@ func TestIdlePartitionsAtRandom(t *testing.T) {
 				var idle int64
 				for range steps {
 					g.step()
-					idle += g.Server.sessions.idle.used.Load()
+					idle += g.idlePartitions()
 				}
 				if idle < 3*steps {
 					t.Errorf("only %d partitions were idle in %d steps", idle, steps)
@@ -172,6 +172,7 @@ func (g *idleRig) step() {
 	reading.Wait()
 	if g.epoch == 0 {
 		g.sessions = [2]int32{got[0].SessionID, got[1].SessionID}
+		g.sessionByID(g.sessions[0])
 		g.sessionByID(g.sessions[1]).close() // it stays in the table, without idle partitions
 	}
 	g.epoch++

@@ -47,7 +47,21 @@ func (s *stack) openSession(t *testing.T, topics ...string) *sessionClient {
 func (s *stack) sessionByID(id int32) *fetchSession {
 	s.sessions.mu.Lock()
 	defer s.sessions.mu.Unlock()
-	return s.sessions.byID[id]
+	session := s.sessions.byID[id]
+	if session != nil && !slices.Contains(s.seenSessions, session) {
+		s.seenSessions = append(s.seenSessions, session)
+	}
+	return session
+}
+
+// idlePartitions counts those of all sessions that the test has looked up, also of removed ones.
+func (s *stack) idlePartitions() (n int64) {
+	for _, session := range s.seenSessions {
+		session.mu.Lock()
+		n += int64(session.idle.count)
+		session.mu.Unlock()
+	}
+	return n
 }
 
 // begin sends an incremental fetch that moves some partitions of topic t. It returns a function
@@ -89,7 +103,7 @@ func (c *sessionClient) watches() map[*replica.Watch]bool {
 func (s *stack) wantIdle(t *testing.T, when string, want int64) {
 	t.Helper()
 	synctest.Wait()
-	if got := s.sessions.idle.used.Load(); got != want {
+	if got := s.idlePartitions(); got != want {
 		t.Fatalf("%s: %d idle partitions, want %d", when, got, want)
 	}
 }
@@ -253,25 +267,6 @@ func testOverlappingFetchesOfASession(t *testing.T) {
 	earlier() // makes partition 1 active
 	producer.produceOne("t", 1)
 	wantRecordAtOnce(t, read, 1)
-}
-
-func TestIdlePartitionsAreBounded(t *testing.T) { virtual(t, testIdlePartitionsAreBounded) }
-
-func testIdlePartitionsAreBounded(t *testing.T) {
-	const size, most = 2 * smallSession, 5
-	s := newStack(t, Limits{})
-	s.sessions.idle.max = most
-	s.topic(t, "t", size)
-	c, producer := s.openSession(t, "t"), s.dial(t)
-	var moved map[int32]int64
-	for n := range int32(size) {
-		s.wantIdle(t, "at the limit", most)
-		read := c.begin(5000, moved)
-		synctest.Wait()
-		producer.produceOne("t", n)
-		wantRecordAtOnce(t, read, n)
-		moved = map[int32]int64{n: 1}
-	}
 }
 
 // The log start of a tiered partition moves with its head alone, while nothing happens to its log.

@@ -3,11 +3,11 @@ package kafkaserver
 import (
 	"cmp"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/cluster/replica"
 	"github.com/chronik-io/chronik/internal/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,12 +30,13 @@ type partKey struct {
 
 // fetchSessions are the incremental fetch sessions (KIP-227) of this node. As in Kafka, sessions are not bound to a connection.
 type fetchSessions struct {
-	max  int
-	now  func() time.Time
-	idle idleBudget
+	max    int
+	now    func() time.Time
+	budget *budget.Budget // see fetch_session_budget.go
 
-	mu   sync.Mutex // guards byID; not held together with fetchSession.mu
-	byID map[int32]*fetchSession
+	mu     sync.Mutex // guards the maps; not held together with fetchSession.mu
+	byID   map[int32]*fetchSession
+	byConn map[uint64]*fetchSession // the session that each connection has used last
 }
 
 // fetchSession holds the partitions that a client fetches, and the state that was last sent for them.
@@ -43,10 +44,17 @@ type fetchSession struct {
 	id        int32
 	topicIDs  bool // topics are identified by ID
 	createdAt time.Time
-	usedAt    time.Time // guarded by fetchSessions.mu
-	size      int       // guarded by fetchSessions.mu: number of partitions, for eviction
+	client    string // the client ID, which owns its bytes in the budget
+
+	// Guarded by fetchSessions.mu.
+	usedAt  time.Time
+	size    int       // number of partitions, for eviction
+	charged int64     // the most bytes that it has had, since its map does not shrink
+	conn    uint64    // number of the connection that has used it last
+	leftAt  time.Time // when that connection closed or turned to another session; zero: it has not
 
 	mu     sync.Mutex // guards the rest
+	bytes  int64      // estimate of its memory
 	epoch  int32      // epoch expected in the next request
 	parts  map[partKey]*sessionPart
 	active []*sessionPart // those that are not idle, in any order; see fetch_idle.go
@@ -72,8 +80,15 @@ type fetchWant struct {
 	maxBytes                int32
 }
 
-func newFetchSessions(max int) *fetchSessions {
-	return &fetchSessions{max: max, now: time.Now, byID: map[int32]*fetchSession{}}
+// newFetchSessions returns an empty table of at most max sessions. A nil budget has no limit.
+func newFetchSessions(max int, b *budget.Budget) *fetchSessions {
+	return &fetchSessions{
+		max:    max,
+		now:    time.Now,
+		budget: budget.OrUnlimited(b, budget.FetchSessions),
+		byID:   map[int32]*fetchSession{},
+		byConn: map[uint64]*fetchSession{},
+	}
 }
 
 // begin finds the session of a request and updates it. It returns nil without an error for a request without a session. A session without
@@ -92,6 +107,7 @@ func (f *fetchSessions) begin(q *fetchQuery) (*fetchSession, error) {
 	s := f.byID[q.sessionID]
 	if s != nil {
 		s.usedAt = f.now()
+		f.attachLocked(s, q.conn)
 	}
 	f.mu.Unlock()
 	if s == nil {
@@ -107,15 +123,16 @@ func (f *fetchSessions) begin(q *fetchQuery) (*fetchSession, error) {
 	}
 	s.update(q)
 	s.epoch = nextFetchEpoch(s.epoch)
-	size := len(s.parts)
+	size, bytes := len(s.parts), s.bytes
 	s.mu.Unlock()
 	if size == 0 {
 		f.remove(s.id)
 		return nil, nil
 	}
-	f.mu.Lock()
-	s.size = size
-	f.mu.Unlock()
+	if !f.resize(s, size, bytes) {
+		f.remove(s.id)
+		return nil, kerr.FetchSessionIDNotFound // the client continues with a full request
+	}
 	return s, nil
 }
 
@@ -129,58 +146,38 @@ func nextFetchEpoch(e int32) int32 {
 // create returns a new session for a full request, or nil if there is no room; the client then continues without a session.
 func (f *fetchSessions) create(q *fetchQuery) *fetchSession {
 	now := f.now()
-	s := &fetchSession{topicIDs: q.version >= fetchTopicIDs, createdAt: now, usedAt: now, epoch: 1,
-		parts: make(map[partKey]*sessionPart, len(q.wants))}
-	s.idle.budget = &f.idle
-	s.active = make([]*sessionPart, 0, min(len(q.wants), maxSessionParts))
+	s := &fetchSession{
+		topicIDs:  q.version >= fetchTopicIDs,
+		createdAt: now,
+		client:    q.client,
+		usedAt:    now,
+		size:      min(len(q.wants), maxSessionParts),
+		bytes:     sessionBytes + int64(len(q.client)),
+		epoch:     fetchEpochFinal, // no request can continue it before it is built
+	}
+	need := s.bytes
+	for i := range s.size {
+		need += q.wants[i].bytes()
+	}
+	if !f.admit(s, q.conn, need) {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	most := min(len(q.wants), maxSessionParts)
+	s.parts = make(map[partKey]*sessionPart, most)
+	s.active = make([]*sessionPart, 0, most)
 	s.update(q)
-	s.size = len(s.parts)
-	var evicted *fetchSession
-	f.mu.Lock()
-	if len(f.byID) >= f.max {
-		evicted = f.evictableLocked(s.size, now)
-		if evicted == nil {
-			f.mu.Unlock()
-			return nil
-		}
-		delete(f.byID, evicted.id)
-	}
-	for s.id == 0 || f.byID[s.id] != nil {
-		s.id = 1 + rand.Int32N(math.MaxInt32-1)
-	}
-	f.byID[s.id] = s
-	f.mu.Unlock()
-	if evicted != nil {
-		evicted.close()
-	}
+	s.epoch = 1
 	return s
-}
-
-// evictableLocked returns the least recently used session if it is old enough, otherwise a smaller
-// one that has existed for long enough, otherwise nil.
-func (f *fetchSessions) evictableLocked(size int, now time.Time) *fetchSession {
-	var oldest, smallest *fetchSession
-	for _, s := range f.byID {
-		if oldest == nil || s.usedAt.Before(oldest.usedAt) {
-			oldest = s
-		}
-		if now.Sub(s.createdAt) > sessionEviction && (smallest == nil || s.size < smallest.size) {
-			smallest = s
-		}
-	}
-	switch {
-	case oldest != nil && now.Sub(oldest.usedAt) > sessionEviction:
-		return oldest
-	case smallest != nil && smallest.size < size:
-		return smallest
-	}
-	return nil
 }
 
 func (f *fetchSessions) remove(id int32) {
 	f.mu.Lock()
 	s := f.byID[id]
-	delete(f.byID, id)
+	if s != nil {
+		f.removeLocked(s)
+	}
 	f.mu.Unlock()
 	if s != nil {
 		s.close()
@@ -210,11 +207,13 @@ func (s *fetchSession) update(q *fetchQuery) {
 		}
 		p := &sessionPart{want: *w, turn: s.nextTurn(), hw: -1, logStart: -1}
 		s.parts[w.partKey] = p
+		s.bytes += w.bytes()
 		s.addActive(p)
 	}
 	for _, k := range q.forgotten {
 		if p := s.parts[k]; p != nil {
 			delete(s.parts, k)
+			s.bytes -= k.bytes()
 			s.activate(p) // ends its watch
 			s.removeActive(p)
 		}

@@ -152,7 +152,7 @@ func sessionQuery(version int16, id, epoch int32, wants ...string) *fetchQuery {
 
 // Sessions: invalid epochs are rejected without side effects, topic IDs and names cannot be mixed, a full request replaces its old session.
 func TestFetchSessionRules(t *testing.T) {
-	f := newFetchSessions(10)
+	f := newFetchSessions(10, nil)
 	s, err := f.begin(sessionQuery(12, 0, 0, "a", "b"))
 	if err != nil || s == nil || len(s.parts) != 2 {
 		t.Fatal(s, err)
@@ -199,7 +199,7 @@ func TestFetchSessionRules(t *testing.T) {
 // A full cache evicts sessions as in KIP-227: those unused for two minutes in favor of any session, and those that are two minutes old in
 // favor of a larger one.
 func TestFetchSessionEviction(t *testing.T) {
-	f := newFetchSessions(3)
+	f := newFetchSessions(3, nil)
 	now := time.Unix(1000, 0)
 	f.now = func() time.Time { return now }
 	open := func(n int) *fetchSession {

@@ -36,6 +36,7 @@ func (s *Server) janitor(ctx context.Context) {
 			s.clients.Advance(now)
 			clear(conns)
 			s.shared.Trim()
+			s.sessions.expire()
 		}
 		conns = s.reclaim(conns)
 		if n%int(10*janitorPeriod/clockPeriod) == 0 {

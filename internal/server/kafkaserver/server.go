@@ -202,14 +202,13 @@ func New(d Deps, l Limits) (*Server, error) {
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
 		timesTurn: newBudget(1),
-		sessions:  newFetchSessions(0), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+		sessions: newFetchSessions(0, d.Budgets.Of(budget.FetchSessions)), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))
 	s.limiter, s.clients = quota.New(), clientload.New(time.Now())
 	s.buildParts()
 	given := func(name string) int64 { return config.BrokerInt(name, config.Layers{Static: s.given}) }
 	s.fetchMax, s.sessions.max = given(config.FetchMaxBytes), int(given(config.FetchSessionSlots))
-	s.sessions.idle.max = l.scale(maxIdleParts)
 	var err error
 	if s.names, err = config.ParsePrincipalRules(config.BrokerString(config.SSLPrincipalRules, config.Layers{Static: s.given})); err != nil {
 		return nil, fmt.Errorf("%s: %w", config.SSLPrincipalRules, err)

@@ -34,6 +34,8 @@ type stack struct {
 	disk *gate // of the node WAL
 	meta *gate // of the metadata log
 	fs   vfs.FS
+
+	seenSessions []*fetchSession // see sessionByID
 }
 
 // gate blocks the syncs of the files below dir while it is shut.

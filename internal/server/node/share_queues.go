@@ -3,6 +3,7 @@ package node
 import (
 	"sync"
 
+	"github.com/chronik-io/chronik/internal/budget"
 	"github.com/chronik-io/chronik/internal/cluster/controller"
 	"github.com/chronik-io/chronik/internal/config"
 	"github.com/chronik-io/chronik/internal/coordinator/share"
@@ -23,6 +24,7 @@ func (n *Node) startShareQueues() {
 		Replicas: n.replicas, Image: n.meta.Image, State: n.shareState, Confirmed: n.broker.Confirmed, Logger: n.logger,
 		Stored:        n.storedForShares(),
 		Settings:      n.shareSettings(),
+		SessionBudget: n.budgets.Of(budget.FetchSessions),
 		MaxSessions:   int(n.setting(config.ShareMaxSessions)),
 		MaxPartitions: int(sharePartitions * n.memory.Share),
 	})
