@@ -20,6 +20,7 @@
 // (what a kind of group implements), classic.go (the classic kind), route.go (requests of the classic protocol), consumer.go (the consumer
 // kind), consumer_calls.go (its requests), consumer_classic.go (its classic members), convert.go (between the two), regex.go (subscriptions
 // by regular expression), share*.go (the share kind), load.go, offsets.go, census.go (counts, for metrics),
+// extent.go (the size of answers before they are built),
 // transaction.go, delete.go (deletion and expiry), topics.go (topics that change), positions.go (all offsets, for metrics), config.go, api.go,
 // errors.go, copy.go (offsets that mirrors copy), copy_client.go (sending them to their coordinators), copy_wire.go,
 // copy_share.go (the start offsets of share groups), save.go and restore.go (the offsets of a backup),

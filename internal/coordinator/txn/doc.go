@@ -18,5 +18,5 @@
 // coordinator.go (partitions led here), shard.go (waiting for one of them), requests.go (clients' requests), finish.go (markers),
 // owed.go (markers for topics in the trash), upkeep.go (aborting transactions after their timeout, expiration), participant.go (the other
 // side: leaders of partitions), client.go (how they reach a coordinator), hanging.go (markers of tools), idle.go (deleting idle ids),
-// memory.go (their budget).
+// memory.go (their budget), count.go (sizes of answers).
 package txn

@@ -143,3 +143,18 @@ func (t *Table) List(now time.Time, topic string, resp *chronikapi.ListClientsRe
 		resp.Clients = append(resp.Clients, l.export(k))
 	}
 }
+
+// Size returns upper bounds for the clients that List returns, and for their topics together.
+func (t *Table) Size() (clients, topics int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.each(func(s *set) {
+		for _, entries := range [][]entry{s.older, s.current} {
+			clients += len(entries)
+			for i := range entries {
+				topics += len(entries[i].load.topics)
+			}
+		}
+	})
+	return clients, topics
+}

@@ -33,7 +33,12 @@ func (s *Server) handleMetadata(r *request, req *kmsg.MetadataRequest) kmsg.Resp
 	resp := kmsg.NewPtrMetadataResponse()
 	req.Topics = distinctTopics(s.image(), r.version, req.Topics)
 	created := s.autoCreate(r, req)
-	im := s.settledImage(r.ctx, req)
+	size := tally{s: s, im: s.settledImage(r.ctx, req)}
+	size.distinctMetadata(req)
+	if !r.reserveLate(size.bytes) {
+		return resp // the connection has ended
+	}
+	im := s.image() // the wait for memory may have been long
 	for b := range im.Brokers() {
 		if e, ok := s.brokerEndpoint(b, r.listener()); ok && !b.Fenced {
 			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: e.id, Host: e.host, Port: e.port, Rack: e.rack})

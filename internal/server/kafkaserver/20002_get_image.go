@@ -20,7 +20,7 @@ func init() { mapErrors(errorMapping{errImageTooLarge, kerr.MessageTooLarge}) }
 
 var errImageTooLarge = errors.New("image too large for one response")
 
-// getImage sends the newest image at or below an offset. Images are encoded one at a time and charged to the budget for fetch responses,
+// getImage sends the newest image at or below an offset. Images are encoded one at a time and within the budget for responses,
 // so memory use stays bounded even if many clients request images and do not read them.
 func (s *Server) getImage(r *request, body []byte) error {
 	var req chronikapi.GetImageRequest
@@ -29,6 +29,7 @@ func (s *Server) getImage(r *request, body []byte) error {
 		return wire.ErrBody
 	}
 	c := r.conn
+	defer c.unreserve()
 	c.serving.Store(true)
 	buf, err := s.node.imageResponse(r, &req)
 	c.serving.Store(false)
@@ -36,7 +37,7 @@ func (s *Server) getImage(r *request, body []byte) error {
 	if err != nil {
 		return err
 	}
-	c.out.completeBlocking(r.slot, buf)
+	c.respond(r.slot, buf)
 	return nil
 }
 
@@ -51,7 +52,10 @@ func (h *nodeAPIs) imageResponse(r *request, req *chronikapi.GetImageRequest) (*
 	resp := req.ResponseKind().(*chronikapi.GetImageResponse)
 	err := r.access(h.guard).verdictOn(req).err
 	if err == nil {
-		err = h.fillImage(resp, req.Offset)
+		err = h.fillImage(r, resp, req.Offset)
+	}
+	if errors.Is(err, errNoMemory) {
+		return nil, err
 	}
 	if err != nil {
 		resp = req.ResponseKind().(*chronikapi.GetImageResponse)
@@ -59,19 +63,16 @@ func (h *nodeAPIs) imageResponse(r *request, req *chronikapi.GetImageRequest) (*
 		resp.ErrorCode, resp.ErrorMessage = errorCode(err), err.Error()
 		return encode(a, r, resp), nil
 	}
-	cost := int64(len(resp.Image))
-	if h.fetchBudget.take(r.ctx, cost) != nil {
-		return nil, errPeerGone
-	}
-	buf := encode(a, r, resp)
-	buf.taken, buf.cost = h.fetchBudget, cost
-	return buf, nil
+	return encode(a, r, resp), nil
 }
 
-func (h *nodeAPIs) fillImage(resp *chronikapi.GetImageResponse, offset int64) error {
+func (h *nodeAPIs) fillImage(r *request, resp *chronikapi.GetImageResponse, offset int64) error {
 	im, err := h.meta.ImageAt(offset)
 	if err != nil {
 		return err
+	}
+	if !r.reserveLate(imageBytes(im)) {
+		return errNoMemory
 	}
 	return h.describeImage(resp, im)
 }

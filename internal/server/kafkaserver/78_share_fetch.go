@@ -78,7 +78,7 @@ func (f *shareFetcher) decode(body []byte) (refusal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.conn.reserve(int64(cost)) {
+	if !r.conn.reserve(int64(cost), true) {
 		return nil, errNoMemory
 	}
 	defer r.detach()

@@ -20,6 +20,9 @@ type buffer struct {
 	class int8 // -1: not returned to a free list
 	taken *byteBudget
 	cost  int64
+	// lane is charged cost too, and inLanes counts that for the connection; nil for most buffers.
+	lane    *byteBudget
+	inLanes *atomic.Int64
 }
 
 type bufferClass struct {
@@ -61,6 +64,11 @@ func getBuffer(n int) *buffer {
 func (b *buffer) release() {
 	if b == nil {
 		return
+	}
+	if b.lane != nil {
+		b.lane.give(b.cost)
+		b.inLanes.Add(-b.cost)
+		b.lane, b.inLanes = nil, nil
 	}
 	if b.taken != nil {
 		b.taken.give(b.cost)

@@ -21,7 +21,8 @@ import (
 // request that is forwarded blocks its connection until the response arrives.
 
 // changesBytes bounds the total body size of the changes in flight on a connection, and thereby the memory for their responses. A larger
-// request is in flight alone. The number of changes is bounded by Limits.MaxInFlight.
+// request is in flight alone, as is one whose response describes much state. The number of
+// changes is bounded by Limits.MaxInFlight.
 const changesBytes = 16 << 10
 
 // changes are the requests of one connection that wait for a log. Only the connection's goroutine adds them and waits for them.
@@ -70,12 +71,12 @@ func (a *api) placedOnce() bool {
 	return a.streams()
 }
 
-// routeOf returns the route of a request with a body of size bytes.
-func (s *Server) routeOf(a *api, size int) changeRoute {
+// routeOf returns the route of a request. A request that is in flight alone is not streamed.
+func (s *Server) routeOf(a *api, alone bool) changeRoute {
 	switch {
 	case a.admin == nil:
 		return routeOffsets
-	case a.streams() && size <= changesBytes && s.forwards() && s.image().BrokerCount() > 1 && s.deps.Client.Orders():
+	case a.streams() && !alone && s.forwards() && s.image().BrokerCount() > 1 && s.deps.Client.Orders():
 		return routeStream
 	}
 	return routeSingly
@@ -84,9 +85,19 @@ func (s *Server) routeOf(a *api, size int) changeRoute {
 // serveChange starts to answer a request, and returns when the next request may be served. cost is the memory needed to decode the body. An
 // error closes the connection.
 func (c *conn) serveChange(a *api, body []byte, cost int64) error {
-	route := c.s.routeOf(a, len(body))
+	defer c.unreserve()
+	need, err := c.needOf(a, body, cost)
+	if err != nil {
+		return err
+	}
+	alone := len(body) > changesBytes || need.state > unreservedBytes
+	route := c.s.routeOf(a, alone)
 	reads := a.key == kmsg.DescribeQuorum // it changes nothing, but must see the committed state
-	if reads || c.changes.route != route || c.changes.bytes.Load()+int64(len(body)) > changesBytes {
+	if !alone {
+		c.unreserve()
+		c.req.expected = need.total()
+	}
+	if reads || alone || c.changes.route != route || c.changes.bytes.Load()+int64(len(body)) > changesBytes {
 		c.awaitChanges()
 	}
 	c.changes.route = route
@@ -94,12 +105,10 @@ func (c *conn) serveChange(a *api, body []byte, cost int64) error {
 		return c.streamChange(a, body)
 	}
 	var own *buffer
-	alone := len(body) > changesBytes
 	if alone {
-		if !c.reserve(cost + a.lastSize.Load()) {
+		if !c.reserve(need.total(), sizes[a.key].urgent) {
 			return errNoMemory
 		}
-		defer c.unreserve()
 	} else {
 		own = getBuffer(len(body))
 		own.b = append(own.b, body...)
@@ -107,6 +116,7 @@ func (c *conn) serveChange(a *api, body []byte, cost int64) error {
 		c.dropIfEmpty()
 	}
 	r := c.req
+	r.lane = c.reserved.lane
 	placed := make(chan struct{})
 	next := sync.OnceFunc(func() { close(placed) })
 	if a.placedOnce() {
@@ -155,7 +165,7 @@ func (c *conn) finishChange(a *api, r *request, buf *buffer, err error) {
 			ms := binary.BigEndian.Uint32(buf.b[throttleAt(r.version >= a.flexFrom):])
 			c.throttleMutations(r, time.Duration(ms)*time.Millisecond)
 		}
-		c.s.charge(buf)
+		c.charge(buf, r.lane)
 		c.out.complete(r.slot, buf)
 	}
 }

@@ -59,14 +59,13 @@ type conn struct {
 	headerLimited bool    // the first request's header has a deadline
 	soft          software
 	topics        topicCache
-	// reserved is the memory reserved for the request being served.
-	reserved int64
-	fetcher  fetcher
-	changes  changes
-	quotas   clientQuotas
-	writer   replica.Writer   // its batches that are queued on this node
-	meter    clientload.Meter // any goroutine may use it
-	waits    quota.Waits      // any goroutine may use it
+	reserved      reservation
+	fetcher       fetcher
+	changes       changes
+	quotas        clientQuotas
+	writer        replica.Writer   // its batches that are queued on this node
+	meter         clientload.Meter // any goroutine may use it
+	waits         quota.Waits      // any goroutine may use it
 
 	// For the janitor. Times are in nanoseconds of the server's coarse clock.
 	lastActive atomic.Int64
@@ -75,6 +74,7 @@ type conn struct {
 	frameBytes atomic.Int64 // how many of its bytes have arrived
 	held       atomic.Int64 // size of the read buffer, if it is charged to a budget:
 	heldIn     atomic.Pointer[byteBudget]
+	inLanes    atomic.Int64 // bytes of unsent responses that are charged to a lane
 	lent       atomic.Int64 // size of the buffer held by a streamed response
 	waiting    atomic.Bool  // waiting for read buffer memory
 	admitting  atomic.Bool  // a produce request waits to append
@@ -466,6 +466,13 @@ func (c *conn) serveFrame(frame []byte) error {
 	if a.raw != nil {
 		return a.raw(c.s, &c.req, body)
 	}
+	return c.serveHandler(a, body, int64(cost))
+}
+
+// serveHandler reserves the memory for a request, runs its handler and sends the response. cost is
+// the memory needed to decode the body.
+func (c *conn) serveHandler(a *api, body []byte, cost int64) error {
+	n := c.req.slot
 	if len(body) <= parkedBytes && c.r == len(c.buf.b) {
 		// The handler may block for minutes (JoinGroup), so release the read buffer and keep only a copy of the body.
 		own := getBuffer(len(body))
@@ -474,10 +481,14 @@ func (c *conn) serveFrame(frame []byte) error {
 		body = own.b
 		c.dropBuffer()
 	}
-	if !c.reserve(int64(cost) + a.lastSize.Load()) {
+	defer c.unreserve()
+	need, err := c.needOf(a, body, cost)
+	if err != nil {
+		return err
+	}
+	if !c.reserve(need.total(), sizes[a.key].urgent) {
 		return errNoMemory
 	}
-	defer c.unreserve()
 	c.serving.Store(true)
 	began := time.Now()
 	resp, err := a.handle(c.s, &c.req, body)
@@ -494,42 +505,11 @@ func (c *conn) serveFrame(frame []byte) error {
 		return nil
 	}
 	c.chargeTime(a, resp, began)
+	if shared := assignmentBytes(resp); shared > 0 && !c.reserve(c.req.expected+shared, true) {
+		return errNoMemory
+	}
 	c.respond(n, encode(a, &c.req, resp))
 	return nil
-}
-
-// reserve reserves memory to decode and answer a request, unless it needs no more than readChunkBytes. The estimate for the response is the
-// size of the last response of the same API.
-func (c *conn) reserve(n int64) bool {
-	if n <= readChunkBytes {
-		return true
-	}
-	n = min(n, c.s.fetchBudget.limit/2) // a larger reservation would have to wait until the budget is unused
-	if !c.s.takeFetchMemory(c.ctx, n) {
-		return false
-	}
-	c.reserved = n
-	return true
-}
-
-func (c *conn) unreserve() {
-	if c.reserved > 0 {
-		c.s.fetchBudget.give(c.reserved)
-		c.reserved = 0
-	}
-}
-
-// charge charges a response buffer to fetchBudget until it is released, that is, until it is sent or the connection is closed.
-func (s *Server) charge(buf *buffer) {
-	buf.taken, buf.cost = s.fetchBudget, int64(cap(buf.b))
-	buf.taken.force(buf.cost)
-}
-
-// respond sends the response of slot n. Only the connection's own goroutine may call it.
-func (c *conn) respond(n uint64, buf *buffer) {
-	c.s.charge(buf)
-	c.unreserve()
-	c.out.completeBlocking(n, buf)
 }
 
 // begin sets up c.req for the handler, and counts the request for its client.

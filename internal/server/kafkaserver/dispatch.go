@@ -140,8 +140,10 @@ type request struct {
 	clientID *string // as sent; nil when null
 	host     string  // the peer's address without the port
 	conn     *conn
-	slot     uint64 // number of the response's slot in the connection
-	placed   func() // called once the request's change has its position in its log; nil for most requests: see changes.go
+	slot     uint64      // number of the response's slot in the connection
+	lane     *byteBudget // of a change: the lane that its response is charged to; nil for none
+	expected int64       // the memory that the request and its response are expected to need
+	placed   func()      // called once the request's change has its position in its log; nil for most requests: see changes.go
 }
 
 // listener returns the name of the listener that the client uses, whose addresses it gets.
@@ -166,6 +168,7 @@ func (r *request) detach() {
 	if r.conn != nil {
 		r.conn.dropIfEmpty()
 		r.conn.unreserve()
+		r.expected = 0
 	}
 }
 

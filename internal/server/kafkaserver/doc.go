@@ -10,6 +10,7 @@
 //  4. Only keys and versions that are served are advertised, with the version ranges of Kafka 4.3.
 //  5. Kafka error codes exist only in this package, and an unknown error is never mapped to success.
 //  6. With an authorizer, no request is executed before its check in access_table.go, which every API has.
+//  7. No response is built before the memory that size_table.go declares for it is reserved. Small ones need no reservation.
 //
 // Concurrency: each connection has one goroutine, which reads, decodes and runs handlers, one request at a time; Produce does not block it.
 // Any goroutine may complete a response in the connection's slots. The goroutine that completes the slot at the head writes without
@@ -17,8 +18,8 @@
 // connection's own goroutine while its slot is at the head.
 //
 // Memory is bounded by Limits: read buffers by three budgets (ChunkBytes, FrameBytes, LargeFrameBytes), decoded requests and responses by
-// FetchBytes, fetch sessions by their number. When a budget runs short, memory is reclaimed from clients that make no progress. Clients
-// that make progress are never disconnected by a time limit.
+// FetchBytes, fetch sessions by budget.FetchSessions. A response is reserved before it is built (reserve.go). When a budget runs short,
+// memory is reclaimed from clients that make no progress. Clients that make progress are never disconnected by a time limit.
 //
 // Files: server.go (listeners, limits, Shutdown), handlers.go (the types that serve the APIs), view.go (what all of them know),
 // not_ready.go (clients that connect before the node serves), conn.go (the reader), slot.go
@@ -28,7 +29,9 @@
 // access.go (what a client may do), access_table.go (what
 // each API requires) with the other access_*.go, visibility.go (what lists leave out), audit.go (who did what), loggers.go (the log level),
 // dispatch.go (registration), response.go (encoding), budget.go,
-// buffer.go, limits*.go and reclaim.go (memory), errors*.go (error codes), fetch_session.go, fetch_stream.go,
+// buffer.go, limits*.go and reclaim.go (memory), errors*.go (error codes),
+// reserve.go (memory for a response), size_table.go (how much each API needs) with the other size_*.go,
+// fetch_session.go, fetch_session_budget.go (which sessions are kept), fetch_stream.go,
 // fetch_idle.go (partitions of a session that a fetch need not visit),
 // fetch_shared.go (records that consumers share), fetch_stored.go (records of tiered topics), metadata_topic.go (the metadata log as a topic),
 // share_response.go (what ShareFetch and ShareAcknowledge have in common), share_coordinator.go (the topic of share state),
@@ -38,7 +41,7 @@
 //
 // To add an API: write NN_name.go with a handler `handleX(r *request, req *kmsg.XRequest) kmsg.Response` on the type in handlers.go that
 // has its subject, register it in its init function as register shows, run go generate in package wire, say in access_table.go what it
-// requires, and map new domain errors with mapErrors.
+// requires and in size_table.go how large its response can be, and map new domain errors with mapErrors.
 //
 // To add an API that the controller answers (one that changes metadata): write the operation as a method of controller.Controller, or of
 // the component that executes it, and NN_name.go with two methods of adminAPIs or operatorAPIs that registerAdmin combines. One calls the

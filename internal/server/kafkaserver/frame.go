@@ -22,6 +22,8 @@ var (
 	errNoMemory    = errors.New("timed out waiting for memory")
 	errAcksZero    = errors.New("produce with acks=0 failed") // closing the connection is the only way to report this
 	errServerStops = errors.New("server is shutting down")
+
+	errResponseTooBig = errors.New("request repeats names until its response is too large")
 )
 
 // tlsHandshake are the first three bytes of a TLS connection: a handshake record of version 3.1.

@@ -94,7 +94,6 @@ type nodeAPIs struct {
 	clients                     *clientload.Table
 	connections                 func([]*conn) []*conn
 
-	fetchBudget   *byteBudget
 	encodingImage chan struct{} // bound 1: held while an image is encoded for a client
 	summing       chan struct{} // bound 1: held while a partition's checksum is computed for a client
 }
@@ -115,7 +114,7 @@ func (s *Server) buildParts() {
 		storeStatus: d.StoreStatus, certs: d.Certs, started: d.Started, mirrorSpeedup: d.MirrorSpeedup, storeSpeedup: d.StoreSpeedup,
 		peers: d.Peers, troubles: s.Troubles, stats: s.Stats, latencies: s.Latencies, syncLatency: d.SyncLatency, clients: s.clients, connections: s.connections,
 		budgets:     d.Budgets,
-		fetchBudget: s.fetchBudget, encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1)}
+		encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1)}
 }
 
 // handlers returns the part of a server that has the type H. It panics if H is missing here, which any test of its APIs detects.

@@ -51,7 +51,7 @@ func TestPasswordsCannotBeGuessed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var image chronikapi.GetImageResponse
-	if err := s.node.fillImage(&image, math.MaxInt64); err != nil {
+	if err := s.node.fillImage(&request{}, &image, math.MaxInt64); err != nil {
 		t.Fatal(err)
 	}
 	for _, text := range append(derived, "secrets", "nonce") {

@@ -35,7 +35,7 @@ func (s *Server) reclaim(conns []*conn) []*conn {
 	if s.fetchBudget.shortage() > 0 {
 		s.shared.Clear()
 	}
-	for _, b := range []*byteBudget{s.chunkBudget, s.frameBudget, s.largeBudget, s.fetchBudget} {
+	for _, b := range []*byteBudget{s.chunkBudget, s.frameBudget, s.largeBudget, s.fetchBudget, s.lanes.medium, s.lanes.large} {
 		if missing := b.shortage(); missing > 0 {
 			conns = s.connections(conns)
 			s.reclaimFrom(b, missing+b.limit/4, conns) // free some extra, so that the next requests need not wait
@@ -103,10 +103,13 @@ func (c *conn) yield() {
 // stalled returns how many bytes of a budget the connection holds for a client that makes no progress, and for how many nanoseconds the
 // client has made none. It returns 0 if the client makes progress.
 func (c *conn) stalled(b *byteBudget, now int64) (held, quiet int64) {
-	if b == c.s.fetchBudget {
+	if isLane := b == c.s.lanes.medium || b == c.s.lanes.large; isLane || b == c.s.fetchBudget {
 		since := c.out.blocked.Load()
 		if quiet = now - max(since, c.lastProgress(now)); since == 0 || quiet < int64(stalledAfter) {
 			return 0, 0
+		}
+		if isLane {
+			return c.inLanes.Load(), quiet
 		}
 		return c.out.held(), quiet
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// maxSizeHint bounds the initial buffer size of a response, which is derived from the size of the last one.
+// maxSizeHint bounds the initial buffer size of a response, which is derived from the size of the last one
+// and from the reservation.
 const maxSizeHint = 1 << 20
 
 // encode encodes a response with its frame and header. It counts the errors in it if the request has a connection.
@@ -15,7 +16,7 @@ func encode(a *api, r *request, resp kmsg.Response) *buffer {
 		r.conn.s.stats.errors.countResponse(r.conn, resp)
 	}
 	resp.SetVersion(r.version)
-	buf := getBuffer(int(min(a.lastSize.Load(), maxSizeHint)))
+	buf := getBuffer(int(min(a.lastSize.Load(), r.expected/textCopies, maxSizeHint)))
 	b := appendResponseHeader(buf.b, r.corrID, resp.IsFlexible() && r.key != int16(kmsg.ApiVersions))
 	b = resp.AppendTo(b)
 	buf.b = finishFrame(b)

@@ -152,6 +152,7 @@ type Server struct {
 	largeBudget  *byteBudget
 	chunkBudget  *byteBudget
 	fetchBudget  *byteBudget
+	lanes        lanes        // parts of fetchBudget; see reserve.go
 	shared       *sharedCache // records that several consumers read
 	validator    validator
 	timesTurn    *byteBudget // of 1: held while a RecordTimes request is served
@@ -203,6 +204,7 @@ func New(d Deps, l Limits) (*Server, error) {
 		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
 		timesTurn: newBudget(1),
 		sessions: newFetchSessions(0, d.Budgets.Of(budget.FetchSessions)), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+	s.lanes = newLanes(l.FetchBytes)
 	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))
 	s.limiter, s.clients = quota.New(), clientload.New(time.Now())
@@ -399,7 +401,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // clientsFault reports whether a connection ended because of a client error, rather than a normal close by either side.
 func clientsFault(err error) bool {
 	for _, e := range []error{errFrameSize, errHeader, errUnknownKey, errVersion, wire.ErrBody, wire.ErrBodyTooBig, errNoHeader, errStalled,
-		errNoMemory, errAcksZero, errNoTurn} {
+		errNoMemory, errResponseTooBig, errAcksZero, errNoTurn} {
 		if errors.Is(err, e) {
 			return true
 		}

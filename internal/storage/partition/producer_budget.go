@@ -246,3 +246,13 @@ func (h *victimHeap) Pop() any {
 	*h = (*h)[:len(*h)-1]
 	return last
 }
+
+// CountProducers returns how many states Log.Producers would return.
+func CountProducers(l *Log) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.producers == nil {
+		return 0
+	}
+	return len(l.producers.m)
+}

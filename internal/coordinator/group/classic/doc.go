@@ -20,5 +20,5 @@
 //
 // Files: host.go (settings, and what a group needs from the coordinator), group.go (members and votes), join.go, rebalance.go, sync.go
 // (also heartbeats and leaving), commit.go (who may commit), describe.go, record.go (stored format), convert.go (to and from another kind of
-// group), check.go (invariants), api.go, errors.go.
+// group), check.go (invariants), extent.go (the size of a description), api.go, errors.go.
 package classic
