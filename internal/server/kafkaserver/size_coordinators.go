@@ -47,7 +47,11 @@ func (t *tally) consumerGroups(req *kmsg.ConsumerGroupDescribeRequest) {
 	t.groups(distinct(req.Groups))
 }
 
-func (t *tally) shareGroups(req *kmsg.ShareGroupDescribeRequest) { t.groups(req.GroupIDs) }
+func (t *tally) shareGroups(req *kmsg.ShareGroupDescribeRequest) {
+	if code, _ := t.s.group.shareGroupsOff(); code == 0 {
+		t.groups(req.GroupIDs)
+	}
+}
 
 func (t *tally) offsets(req *kmsg.OffsetFetchRequest) {
 	if req.Version < 8 {
@@ -92,6 +96,9 @@ func (t *tally) namedOffsets(g *kmsg.OffsetFetchRequestGroup) {
 }
 
 func (t *tally) shareOffsets(req *kmsg.DescribeShareGroupOffsetsRequest) {
+	if code, _ := t.s.group.shareGroupsOff(); code != 0 {
+		return
+	}
 	if req.Version >= 1 { // the lag needs the end offsets of all partitions
 		t.add(t.im.PartitionCount(), endOffsetSize, 0)
 	}
