@@ -160,7 +160,6 @@ func widestRequests(t *testing.T, s *stack) []kmsg.Request {
 		}},
 		&chronikapi.GetImageRequest{Offset: math.MaxInt64},
 		&chronikapi.NodeInfoRequest{Outline: true},
-		&chronikapi.RollbackRequest{From: 1, To: -1, ValidateOnly: true},
 		&chronikapi.ApplyRequest{Prune: []chronikapi.ApplyScope{{Kind: "topics"}}, ValidateOnly: true},
 	}
 }
@@ -223,11 +222,11 @@ func testResponsesFitTheirReservations(t *testing.T) {
 }
 
 // withoutState are the APIs whose state this node does not have much of. It would need other nodes,
-// a store, a mirror, or a client with few rights.
+// a store, a mirror, changes to undo, or a client with few rights.
 var withoutState = []int16{
 	int16(kmsg.ListPartitionReassignments), int16(kmsg.DescribeCluster), int16(kmsg.DescribeQuorum),
 	chronikapi.NodeInfo, chronikapi.ListClients, chronikapi.DescribeOperations, chronikapi.AddNode,
-	chronikapi.StartOperation, chronikapi.ElectUnclean, chronikapi.RestoreTopic,
+	chronikapi.StartOperation, chronikapi.ElectUnclean, chronikapi.RestoreTopic, chronikapi.Rollback,
 	chronikapi.DescribeStore, chronikapi.ClaimStore,
 	chronikapi.DescribeBackups, chronikapi.ManageBackup, chronikapi.RestoreBackup,
 	chronikapi.DescribeMirrors, chronikapi.CreateMirror, chronikapi.ChangeMirror, chronikapi.CutOverMirror,
