@@ -976,4 +976,13 @@ var requestSchemas = map[int16][]schemaField{
 		{name: "DryRun", kind: walkSkip, size: 1},
 		{name: "From", kind: walkSkip, size: 4},
 	},
+	20029: { // DeleteTransactionalIDsRequest
+		{name: "Partition", kind: walkSkip, size: 4},
+		{name: "Patterns", kind: walkArray, elem: []schemaField{
+			{name: "", kind: walkString},
+		}},
+		{name: "IdleMs", kind: walkSkip, size: 8},
+		{name: "TimeoutMs", kind: walkSkip, size: 4},
+		{name: "ValidateOnly", kind: walkSkip, size: 1},
+	},
 }

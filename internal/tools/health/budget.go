@@ -34,7 +34,7 @@ var budgetKinds = map[budget.Kind]budgetKind{
 		free: deleteIdle("groups", "group delete"),
 	},
 	budget.TransactionalIDs: {
-		noun: "transactional ids", whenFull: "new transactional ids are refused", locksOut: true,
+		noun: "transactional ids", whenFull: "new transactional ids are refused (those of large owners from 90 % on)", locksOut: true,
 		free: deleteIdle("ids", "txn delete"),
 	},
 	budget.Partitions: {
