@@ -1,6 +1,8 @@
 package kafkaserver
 
 import (
+	"maps"
+
 	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,11 +58,7 @@ func afterWait(z *sizing) *sizing {
 // sizes has the sizing of each API.
 var sizes map[kmsg.Key]*sizing
 
-// init fills the table, because the functions in it refer to the table.
 func init() {
-	plan := fromState((*tally).plan)
-	mirrors := fromState((*tally).mirrors)
-	trash := fromState((*tally).trash)
 	nodes := fromState((*tally).nodes)
 	sizes = map[kmsg.Key]*sizing{
 		// Records.
@@ -136,8 +134,16 @@ func init() {
 		kmsg.AlterClientQuotas:            perItem,
 		kmsg.DescribeUserSCRAMCredentials: fromState((*tally).users),
 		kmsg.AlterUserSCRAMCredentials:    perItem,
+	}
+	maps.Copy(sizes, ownSizes())
+}
 
-		// Chronik's own.
+// ownSizes returns the sizings of Chronik's own APIs.
+func ownSizes() map[kmsg.Key]*sizing {
+	plan := fromState((*tally).plan)
+	mirrors := fromState((*tally).mirrors)
+	trash := fromState((*tally).trash)
+	return map[kmsg.Key]*sizing{
 		kmsg.Key(chronikapi.NodeInfo):           fromState((*tally).nodeInfo),
 		kmsg.Key(chronikapi.NodeStats):          perItem,
 		kmsg.Key(chronikapi.ListClients):        fromState((*tally).clients),
