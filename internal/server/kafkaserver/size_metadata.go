@@ -54,7 +54,7 @@ func (t *tally) allTopics(each int) {
 
 // topicNames adds an item of each bytes for every topic.
 func (t *tally) topicNames(each int) {
-	for topic := range t.im.Topics() {
+	for topic := range t.im.ClientTopics() {
 		t.add(1, each, len(topic.Name))
 	}
 }
@@ -346,9 +346,9 @@ func imageBytes(im *metadata.Image) int64 {
 	const copies = 3 // in addition to textCopies; see entitySize
 	t := tally{im: im}
 	entities := im.PartitionCount() + im.HeadCount() + im.TombstoneCount() + im.MirrorMarkCount() +
-		im.BrokerCount() + len(im.Operations()) + len(im.Backups())
+		im.TopicCount() + im.BrokerCount() + len(im.Operations()) + len(im.Backups())
 	t.add(entities, entitySize, 0)
-	t.topicNames(entitySize)
+	t.topicNames(0)
 	for _, values := range im.Configs() {
 		t.add(1, entitySize, copies*valueBytes(values))
 	}
