@@ -113,7 +113,7 @@ func (s *Server) buildParts() {
 	s.node = &nodeAPIs{clusterView: v, guard: s.guard, clusterID: d.ClusterID, config: d.Config, replicas: d.Replicas, store: d.Store,
 		storeStatus: d.StoreStatus, certs: d.Certs, started: d.Started, mirrorSpeedup: d.MirrorSpeedup, storeSpeedup: d.StoreSpeedup,
 		peers: d.Peers, troubles: s.Troubles, stats: s.Stats, latencies: s.Latencies, syncLatency: d.SyncLatency, clients: s.clients, connections: s.connections,
-		budgets:     d.Budgets,
+		budgets:       d.Budgets,
 		encodingImage: make(chan struct{}, 1), summing: make(chan struct{}, 1)}
 }
 

@@ -203,7 +203,7 @@ func New(d Deps, l Limits) (*Server, error) {
 		chunkBudget: newBudget(l.ChunkBytes), frameBudget: newBudget(l.FrameBytes), largeBudget: newBudget(l.LargeFrameBytes),
 		fetchBudget: newBudget(l.FetchBytes), recompressor: newRecompressor(l), validator: newValidator(l, d.Logger),
 		timesTurn: newBudget(1),
-		sessions: newFetchSessions(0, d.Budgets.Of(budget.FetchSessions)), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
+		sessions:  newFetchSessions(0, d.Budgets.Of(budget.FetchSessions)), producerIDs: newProducerIDs(), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.lanes = newLanes(l.FetchBytes)
 	s.shared = newSharedCache(s.fetchBudget)
 	keptBytes.Store(l.scale(keptPerClass))

@@ -115,7 +115,12 @@ func (t *tally) shareOffsets(req *kmsg.DescribeShareGroupOffsetsRequest) {
 	}
 }
 
-func (t *tally) transactionList(*kmsg.ListTransactionsRequest) {
+func (t *tally) transactionList(req *kmsg.ListTransactionsRequest) {
+	if listFilter(req, 0, 0).OpenOnly { // as status and chronik-top ask, whatever the number of idle ids
+		n, idBytes := t.s.txn.txns.CountOpen()
+		t.add(n, listedSize, idBytes)
+		return
+	}
 	t.add(t.s.txn.txns.Count(), listedSize, 0)
 	if b := t.s.deps.Budgets.Of(budget.TransactionalIDs); b != nil {
 		t.bytes += b.Used() // a bound for the length of the ids

@@ -171,6 +171,10 @@ func ownSizes() map[kmsg.Key]*sizing {
 		kmsg.Key(chronikapi.ClaimStore):         plan,
 		kmsg.Key(chronikapi.Rollback):           plan,
 		kmsg.Key(chronikapi.Apply):              plan,
+
+		kmsg.Key(chronikapi.RecordTimes):            perItem,
+		kmsg.Key(chronikapi.DeleteIdleGroups):       perItem,
+		kmsg.Key(chronikapi.DeleteTransactionalIDs): perItem,
 	}
 }
 
