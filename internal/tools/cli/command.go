@@ -97,7 +97,7 @@ func (a *App) flagsForVariables() []string {
 
 // clusterCommand matches the beginning of a command that connects to a cluster and does not say to which.
 var clusterCommand = regexp.MustCompile(`\bchronikctl (--user \S+ )?` +
-	`(?:acl|backup|client|cluster|config|consume|doctor|group|metadata|mirror|operation|partition|produce|quota|rollback|status|store|topic|txn|user)\b((?: [a-z-]+)* --help)?`)
+	`(?:acl|apply|backup|client|cluster|config|consume|doctor|export|group|metadata|mirror|operation|partition|produce|quota|rollback|status|store|topic|txn|user)\b((?: [a-z-]+)* --help)?`)
 
 // Add adds the flags to each command in a text, also to those that a node has suggested. Doing it again changes nothing.
 func (c Connection) Add(text string) string {
