@@ -129,13 +129,12 @@ groups:
           runbook_url: docs/reference/alerts.md#chroniknodeslow
       - alert: ChronikBudgetNearlyFull
         expr: |
-          max by (chronik_cluster, instance, kind) (
-            chronik_budget_used_bytes{kind!~"fetch-sessions|producer-ids"} / chronik_budget_limit_bytes
-          ) >= 0.8
+          max by (chronik_cluster, node_id) (chronik_cluster_node:chronik_node_findings:max{code="node-budget"})
+          and on (chronik_cluster) chronik_budget_used_bytes{kind!~"fetch-sessions|producer-ids"} / chronik_budget_limit_bytes >= 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} of {{ $labels.chronik_cluster }} has little memory left for {{ $labels.kind }}.'
+          summary: 'Node {{ $labels.node_id }} of {{ $labels.chronik_cluster }} has little memory left for what clients create.'
           runbook_url: docs/reference/alerts.md#chronikbudgetnearlyfull
       - alert: ChronikNodeLagging
         expr: |

@@ -29,7 +29,7 @@ type flood struct {
 
 var floods = []flood{
 	{budget.Groups, 4, 50, commitOfNewGroup, "group delete 'cache-*'"},
-	{budget.TransactionalIDs, 4, 50, newTransactionalID, "txn delete 'sink-*'"},
+	{budget.TransactionalIDs, 16, 10, newTransactionalID, "txn delete 'sink-*'"},
 	{budget.ShareState, 2, 2, newShareGroup, "group delete 'queue-*'"},
 	{budget.ProducerIDs, 2, 4, batchesOfNewProducers, ""},
 	{budget.FetchSessions, 4, 1, newFetchSession, ""},
@@ -54,7 +54,7 @@ func commitOfNewGroup(n int, wideID [16]byte) kmsg.Request {
 
 func newTransactionalID(n int, _ [16]byte) kmsg.Request {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID = new(fmt.Sprintf("sink-%d-%036d", n%32, n))
+	req.TransactionalID = new(fmt.Sprintf("sink-%d-%01000d", n%32, n)) // as large as four usual ids, to save time
 	req.TransactionTimeoutMillis = 60_000
 	return req
 }

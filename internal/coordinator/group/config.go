@@ -51,6 +51,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Clock guards stamps and expiry. If it is nil, the machine's clock is trusted.
 	Clock *clock.Clock
+
+	shareTasks *shareTaskLanes // of all partitions on the node
 }
 
 func (c Config) withDefaults() Config {
@@ -80,6 +82,7 @@ func (c Config) withDefaults() Config {
 	duration(&c.LoadWait, time.Second)
 	number(&c.CleanBytes, 8<<20)
 	number(&c.CleanRecords, 100_000)
+	c.shareTasks = newShareTaskLanes()
 	if c.Image == nil {
 		c.Image = metadata.Empty
 	}

@@ -23,6 +23,7 @@
 // extent.go (the size of answers before they are built),
 // transaction.go, delete.go (deletion and expiry), topics.go (topics that change), positions.go (all offsets, for metrics), config.go, api.go,
 // errors.go, copy.go (offsets that mirrors copy), copy_client.go (sending them to their coordinators), copy_wire.go,
+// share_lanes.go (how many tasks of share groups run at once),
 // copy_share.go (the start offsets of share groups), save.go and restore.go (the offsets of a backup),
 // idle.go (deletion by age), memory.go (the budget), walk.go (visiting all groups).
 package group

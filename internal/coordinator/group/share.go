@@ -180,12 +180,17 @@ func (s *shareMembers) Skipped(topic string) {
 // Send runs a task outside the lock. The confirmation keeps a deposed coordinator from repeating it until the share coordinator has
 // forgotten a deletion (D3).
 func (s *shareMembers) Send(task *share.Task) {
-	m := s.g.m
+	m, repeated := s.g.m, s.failing
 	m.afterWrite(s.g.lastWrite, func(err error) {
 		if err != nil {
 			return // the term is over
 		}
 		m.detach(func(t *term) {
+			leave, ok := m.cfg.shareTasks.enter(t.Context(), repeated)
+			if !ok {
+				return // the same
+			}
+			defer leave()
 			requests := task.Requests()
 			var results []state.Result
 			if err := t.Confirm(t.Context()); err != nil {

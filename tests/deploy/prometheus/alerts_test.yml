@@ -207,6 +207,7 @@ tests:
   - name: ChronikBudgetNearlyFull
     interval: 1m
     input_series:
+      - {series: 'chronik_node_findings{chronik_cluster="a",instance="n1",code="node-budget",node_id="3"}', values: 1x200}
       - {series: 'chronik_budget_used_bytes{chronik_cluster="a",instance="n1",kind="groups"}', values: 70x9 85x200}
       - {series: 'chronik_budget_limit_bytes{chronik_cluster="a",instance="n1",kind="groups"}', values: 100x200}
       - {series: 'chronik_budget_used_bytes{chronik_cluster="a",instance="n1",kind="producer-ids"}', values: 100x200}
