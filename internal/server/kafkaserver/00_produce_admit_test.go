@@ -88,6 +88,7 @@ func TestHeavyWritersQueueLittleAheadOfALightOne(t *testing.T) {
 // fillWindow stops the disk, and writes a batch that leaves no room for other heavy writers.
 func (s *stack) fillWindow(t *testing.T) (open func()) {
 	s.topic(t, "first", 1)
+	synctest.Wait() // for the WAL's filler: an append that waited for it would hold its log's mutex
 	open = s.disk.shut()
 	s.dial(t).sendAside(produceOf("first", 1, 300<<10))
 	synctest.Wait()
