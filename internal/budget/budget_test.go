@@ -55,3 +55,12 @@ func TestAFloodIsFoundAmongManySmallOwners(t *testing.T) {
 		t.Errorf("%+v of %d", got, len(b.owners.bytes))
 	}
 }
+
+func TestSmallOwnersKeepTheirReserveAfterAFailover(t *testing.T) {
+	b := New(TransactionalIDs, 10_000, nil)
+	b.Charge("sink-1", 13_000)
+	b.Loaded(13_000)
+	if b.AdmitFairly("sink-2", 10) || !b.AdmitFairly("billing", 1000) || b.AdmitFairly("billing", 1001) {
+		t.Error("a small owner does not get exactly a tenth above the loaded state")
+	}
+}

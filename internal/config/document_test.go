@@ -39,7 +39,7 @@ func TestDocumentHasEverySetting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := fmt.Sprintf("%d,%03d,%03d", LargestBatch/1_000_000, LargestBatch/1000%1000, LargestBatch%1000); !strings.Contains(string(limits), "; "+b+" bytes") {
+	if b := fmt.Sprintf("%d,%03d,%03d", LargestBatch/1_000_000, LargestBatch/1000%1000, LargestBatch%1000); !strings.Contains(string(limits), "| "+b+" bytes") {
 		t.Errorf("docs/reference/limits.md does not name the largest batch, %s bytes", b)
 	}
 	for _, k := range peerKeys {

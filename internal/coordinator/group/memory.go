@@ -36,11 +36,11 @@ func (g *group) Account(records, bytes, memory int64) {
 }
 
 // Admit returns an error unless the group may take more memory. A group that does not exist yet
-// must fit into the budget. An existing one may use the reserve above it.
+// must fit into the budget, whose last part is kept for small owners. An existing one may use the reserve above it.
 func (g *group) Admit(bytes int64) error {
 	b := g.m.usage.memory
 	if g.m.groups[g.id] != g {
-		if !b.Admit(g.id, g.baseBytes()+bytes) {
+		if !b.AdmitFairly(g.id, g.baseBytes()+bytes) {
 			return errNoRoomForGroup
 		}
 		return nil

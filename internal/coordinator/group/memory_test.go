@@ -71,6 +71,8 @@ func TestAFullBudgetRefusesOnlyNewGroups(t *testing.T) {
 		r.commit(group, "", -1, "t", 0, 1)
 	}
 	r.flood()
+	wantErr(t, "a new group of another application", r.commit("audit", "", -1, "t", 0, 1).v[0], nil)
+	r.fill(1 << 20)
 	wantAnswer(t, "classic", r.join(aJoin("new", "")), errNoRoomForGroup)
 	modernJoin := (&modern{id: "a"}).request()
 	modernJoin.Group = "new"
@@ -93,7 +95,8 @@ func TestGroupsLoadAndWorkAboveTheBudget(t *testing.T) {
 		t.Fatalf("%d of %d groups are loaded", len(r.m.groups), flooded+1)
 	}
 	r.wantWorking("billing")
-	wantAnswer(t, "new group", r.join(aJoin("new", "")), errNoRoomForGroup)
+	wantAnswer(t, "new group", r.join(aJoin("cache-99999", "")), errNoRoomForGroup)
+	wantErr(t, "a new group of another application", r.commit("audit", "", -1, "t", 0, 1).v[0], nil)
 	r.m.journal.Drop(r.m, statelog.ErrNotCoordinator)
 	if used := r.cfg.Budget.Used(); used != 0 {
 		t.Errorf("%d bytes are left after resigning", used)

@@ -66,9 +66,11 @@ func TestFullBudgetRefusesOnlyNewIDs(t *testing.T) {
 		if n := len(r.ids()); n != stored || small.Used() != used || b.Used() != 0 {
 			t.Errorf("loaded %d of %d ids with %d of %d bytes; %d bytes were not freed", n, stored, small.Used(), used, b.Used())
 		}
-		if err := r.tryInit("orders"); !errors.Is(err, statelog.ErrStateFull) {
+		if err := r.tryInit("sink-99999"); !errors.Is(err, statelog.ErrStateFull) {
 			t.Errorf("a new id above the budget: %v", err)
 		}
+		r.init("orders") // the reserve for small owners begins above what was loaded
+		used = small.Used()
 		p := r.init("sink-0")
 		r.begin("sink-0", p, "a", "b")
 		if small.Used() <= used {

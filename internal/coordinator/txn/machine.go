@@ -181,7 +181,13 @@ func (m *machine) Load(key, value []byte) error {
 }
 
 // Loaded implements statelog.Machine.
-func (m *machine) Loaded() {}
+func (m *machine) Loaded() {
+	var loaded int64
+	for _, t := range m.txns {
+		loaded += int64(t.charged.id) + int64(t.charged.open)
+	}
+	m.memory.budget.Loaded(loaded)
+}
 
 // Len implements statelog.Machine.
 func (m *machine) Len() int { return len(m.txns) }

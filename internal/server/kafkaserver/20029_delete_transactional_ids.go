@@ -77,6 +77,20 @@ func checkIDSelection(req *chronikapi.DeleteTransactionalIDsRequest) error {
 	return nil
 }
 
+// selectsID reports whether an id matches a pattern, and none of those that begin with "!".
+func selectsID(patterns []string, id string) (selected bool) {
+	for _, pattern := range patterns {
+		pattern, excludes := strings.CutPrefix(pattern, "!")
+		if matches, _ := path.Match(pattern, id); matches { // a malformed pattern matches nothing
+			if excludes {
+				return false
+			}
+			selected = true
+		}
+	}
+	return selected
+}
+
 // deletableIDs keeps the ids that match a pattern and that the client may write with. Transactional
 // ids have no Delete permission, and Write already allows a client to fence their producers. denied
 // counts the other matching ids, as far as the client may see them.
@@ -87,11 +101,7 @@ func deletableIDs(ctx context.Context, x *access, ids, patterns []string) (allow
 		if err := ctx.Err(); err != nil {
 			return nil, 0, err
 		}
-		matches := slices.ContainsFunc(patterns, func(pattern string) bool {
-			ok, _ := path.Match(pattern, id) // a malformed pattern matches nothing
-			return ok
-		})
-		if !matches || !x.sees(metadata.OpDescribe, metadata.ACLTransactionalID, id) {
+		if !selectsID(patterns, id) || !x.sees(metadata.OpDescribe, metadata.ACLTransactionalID, id) {
 			continue
 		}
 		if x != nil && !logged && !x.allows(metadata.OpWrite, metadata.ACLTransactionalID, id) {

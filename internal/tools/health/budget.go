@@ -9,8 +9,11 @@ import (
 	"github.com/chronik-io/chronik/internal/tools/cli"
 )
 
-// fullPercent is the usage from which a budget counts as full. The last newcomer leaves a little unused.
-const fullPercent = 99
+// The last newcomer leaves a little of a budget unused, so these are a little below 100 and 90.
+const (
+	fullPercent    = 99 // from here on a budget counts as full
+	reservePercent = 89 // from here on only its reserve for small owners is left
+)
 
 // budgetKind says how a kind of state is reported.
 type budgetKind struct {
@@ -19,28 +22,32 @@ type budgetKind struct {
 	whenFull string
 	// locksOut is set if applications then cannot start.
 	locksOut bool
-	// free returns the step that frees memory. pattern matches the names of the largest owner, or is
+	// inReserve is what happens while only the reserve is left; empty for a kind without one.
+	inReserve string
+	// free returns the step that frees memory. patterns select the names of the largest owner, or are
 	// a placeholder.
-	free func(pattern string) string
+	free func(patterns []string) string
 }
 
 var budgetKinds = map[budget.Kind]budgetKind{
 	budget.Groups: {
 		noun: "groups", whenFull: "new groups are refused", locksOut: true,
-		free: deleteIdle("groups", "group delete"),
+		inReserve: "new groups of large owners are refused",
+		free:      deleteIdle("groups", "group delete"),
 	},
 	budget.ShareState: {
 		noun: "the state of share groups", whenFull: "share groups get no new partitions", locksOut: true,
 		free: deleteIdle("groups", "group delete"),
 	},
 	budget.TransactionalIDs: {
-		noun: "transactional ids", whenFull: "new transactional ids are refused (those of large owners from 90 % on)", locksOut: true,
-		free: deleteIdle("ids", "txn delete"),
+		noun: "transactional ids", whenFull: "new transactional ids are refused", locksOut: true,
+		inReserve: "new transactional ids of large owners are refused",
+		free:      deleteIdle("ids", "txn delete"),
 	},
 	budget.Partitions: {
 		noun: "partitions", whenFull: "new topics and partitions are refused",
-		free: always("to delete a topic for good: chronikctl topic delete TOPIC --now\n" +
-			"to empty the trash: chronikctl topic delete --trash --all"),
+		free: always("to delete topics for good: chronikctl topic delete TOPIC --now\n" +
+			"topics in the trash count too: chronikctl topic list --trash"),
 	},
 	budget.ACLs: {
 		noun: "ACLs", whenFull: "new ACLs are refused",
@@ -56,12 +63,12 @@ var budgetKinds = map[budget.Kind]budgetKind{
 	},
 }
 
-func always(text string) func(string) string { return func(string) string { return text } }
+func always(text string) func([]string) string { return func([]string) string { return text } }
 
 // deleteIdle returns the step for a command that deletes by pattern and age. It shows a plan first.
-func deleteIdle(what, command string) func(string) string {
-	return func(pattern string) string {
-		return fmt.Sprintf("to delete abandoned %s: %s", what, cli.Ctl(command, pattern).With("--idle", "1d"))
+func deleteIdle(what, command string) func([]string) string {
+	return func(patterns []string) string {
+		return fmt.Sprintf("to delete abandoned %s: %s", what, cli.Ctl(command, patterns).With("--idle", "1d"))
 	}
 }
 
@@ -87,15 +94,21 @@ func (s *Status) judgeBudget(node int32, b *chronikapi.NodeBudget) {
 	}
 	finding := Finding{Code: NodeBudget, Severity: Healthy, Nodes: []int32{node}, Budget: b.Kind}
 	consequence := "at 100 % " + kind.whenFull
-	if percent >= fullPercent {
+	switch {
+	case percent >= fullPercent:
 		consequence = kind.whenFull
 		if kind.locksOut {
 			finding.Severity = Degraded
 		}
+	case percent >= reservePercent && kind.inReserve != "":
+		consequence = kind.inReserve
+		finding.Severity = Degraded
+	case kind.inReserve != "":
+		consequence = "from 90 % on " + kind.inReserve
 	}
 	finding.Text = fmt.Sprintf("node %d uses %d %% of its memory for %s (%s of %s): %s%s",
 		node, percent, kind.noun, cli.Bytes(b.UsedBytes), cli.Bytes(b.LimitBytes), consequence, describeOwners(b.Owners))
-	finding.Next = kind.free(largestPattern(b.Owners)) + "\nor give the node more memory (docs/reference/limits.md, State that clients create)"
+	finding.Next = kind.free(largestPatterns(b.Owners)) + "\nor give the node more memory (docs/reference/limits.md, State that clients create)"
 	s.add(finding)
 }
 
@@ -115,14 +128,30 @@ func describeOwners(owners []chronikapi.BudgetOwner) string {
 	return "; the largest: " + strings.Join(names, ", ")
 }
 
-// largestPattern returns a pattern for the names of the largest owner. It is a placeholder if that would
-// also match the names of others: a client chooses its name, which may be empty or have wildcards.
-func largestPattern(owners []chronikapi.BudgetOwner) string {
-	if len(owners) == 0 || owners[0].Name == "" || strings.ContainsAny(owners[0].Name, `*?[\`) || strings.HasPrefix(owners[0].Name, "-") {
-		return "PATTERN"
+// largestPatterns returns the patterns for the names of the largest owner, without those of the other
+// owners. They are a placeholder if a name is no safe pattern: a client chooses it, so it may be empty or
+// have wildcards.
+func largestPatterns(owners []chronikapi.BudgetOwner) []string {
+	placeholder := []string{"PATTERN"}
+	if len(owners) == 0 {
+		return placeholder
 	}
-	if owners[0].Prefix {
-		return owners[0].Name + "*"
+	var patterns []string
+	for i, o := range owners {
+		if i > 0 && !(owners[0].Prefix && strings.HasPrefix(o.Name, owners[0].Name) && o.Name != owners[0].Name) {
+			continue
+		}
+		if o.Name == "" || strings.ContainsAny(o.Name, `*?[\!`) || strings.HasPrefix(o.Name, "-") {
+			return placeholder
+		}
+		pattern := o.Name
+		if o.Prefix {
+			pattern += "*"
+		}
+		if i > 0 {
+			pattern = "!" + pattern
+		}
+		patterns = append(patterns, pattern)
 	}
-	return owners[0].Name
+	return patterns
 }

@@ -17,7 +17,8 @@ func TestBudgetsAreReportedBeforeTheyAreFull(t *testing.T) {
 		text, next string
 	}{
 		{budget.Groups, 790, "cache-", Healthy, "", ""},
-		{budget.Groups, 800, "cache-", Healthy, "at 100 % new groups are refused; the largest: cache-* (700 B)", "group delete 'cache-*' --idle 1d"},
+		{budget.Groups, 800, "cache-", Healthy, "from 90 % on new groups of large owners are refused; the largest: cache-* (700 B)", "group delete 'cache-*' '!cache-main' --idle 1d"},
+		{budget.Groups, 895, "cache-", Degraded, "): new groups of large owners are refused", "group delete"},
 		{budget.TransactionalIDs, 999, "sink-", Degraded, "): new transactional ids are refused", "txn delete 'sink-*' --idle 1d"},
 		{budget.Groups, 1100, "", Degraded, "110 %", "group delete PATTERN"},
 		{budget.Groups, 1100, "*\x1b", Degraded, "110 %", "group delete PATTERN"},
@@ -27,7 +28,7 @@ func TestBudgetsAreReportedBeforeTheyAreFull(t *testing.T) {
 		f := threeNodes()
 		f.Nodes[2].Info = &chronikapi.NodeInfoResponse{NodeID: 2, FaultFrom: chronikapi.None, Budgets: []chronikapi.NodeBudget{{
 			Kind: string(c.kind), UsedBytes: c.used, LimitBytes: 1000,
-			Owners: []chronikapi.BudgetOwner{{Name: c.owner, Prefix: true, Bytes: 700}},
+			Owners: []chronikapi.BudgetOwner{{Name: c.owner, Prefix: true, Bytes: 700}, {Name: "cache-main", Bytes: 1}},
 		}}}
 		s := Judge(f)
 		got := s.Finding(NodeBudget, 2)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-io/chronik/internal/chronikapi"
 	"github.com/chronik-io/chronik/internal/meta/metadata"
 )
 
@@ -23,6 +24,7 @@ func TestUnfinalizedUpgrade(t *testing.T) {
 		f := threeNodes()
 		for id, n := range f.Nodes {
 			n.FinalizedVersion, n.LatestVersion = c.finalized, c.latest[id-1]
+			n.Info = &chronikapi.NodeInfoResponse{NodeID: id, FaultFrom: chronikapi.None}
 		}
 		s := Judge(f)
 		got := append(s.Findings, Finding{})[0]

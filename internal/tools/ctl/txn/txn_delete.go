@@ -26,8 +26,8 @@ func txnDeleteCommand(app *cli.App) *cobra.Command {
 		Long: `Delete transactional ids that are no longer used, to free the memory of their coordinators.
 
 An id stays if it has an open transaction, or was used within --idle. Its coordinator checks that at
-the moment of deletion. Patterns are those of txn list: * does not match a slash. You need the
-permission to write with each id.
+the moment of deletion. Patterns are those of txn list: * does not match a slash. A pattern that
+begins with ! leaves its ids out. You need the permission to write with each id.
 
 The effect is that of transactional.id.expiration.ms. A producer that still has the id fails at its
 next transaction and must start again. A producer that was fenced can take the id again. A job that
@@ -109,6 +109,9 @@ func deleteIDs(ctx context.Context, app *cli.App, c *metaclient.Client, out *cli
 		}
 	}
 	result := idDeletion{Result: "deleted", IDCount: count, Complete: partial == nil}
+	if count.Count == 0 && count.Denied == 0 && partial == nil {
+		app.Hintf("note: no matching id has been idle for that long; chronikctl txn list shows all ids")
+	}
 	if change.DryRun {
 		result.Result = "would be deleted"
 	}
