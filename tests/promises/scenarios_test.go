@@ -82,6 +82,8 @@ func topics(s *script) {
 	s.inEachFormat(`
 		chronikctl group describe members -o $O
 		chronikctl txn list -o $O
+		chronikctl txn delete 'abort-*' --idle 1d --dry-run -o $O
+		chronikctl group delete 'g-*' --idle 1d --dry-run -o $O
 		chronikctl txn describe abort-$O -o $O
 		chronikctl txn abort abort-$O --yes -o $O
 		chronikctl txn commit commit-$O $PRODUCER_$O --yes -o $O`)

@@ -106,16 +106,21 @@ func init() {
 		kmsg.Key(chronikapi.ChangeSecurity):     onCluster(alter),
 		kmsg.Key(chronikapi.ElectUnclean):       onCluster(alter),
 		kmsg.Key(chronikapi.DiscardDamage):      all(onCluster(alter), whole(metadata.OpDelete, metadata.ACLTopic, "Topic")),
-		kmsg.Key(chronikapi.DescribeTrash):      on(checkDescribeTrash),
-		kmsg.Key(chronikapi.RestoreTopic):       on(checkRestoreTopic),
-		kmsg.Key(chronikapi.PurgeTopics):        on(checkPurgeTopics),
-
-		kmsg.Key(chronikapi.DeleteTransactionalIDs): byHandler, // write on each id: deletableIDs
 	}
+	maps.Copy(checks, deletionChecks())
 	maps.Copy(checks, nodeChecks())
 	maps.Copy(checks, shareGroupChecks())
 	maps.Copy(checks, mirrorChecks())
 	maps.Copy(checks, backupChecks())
+}
+
+func deletionChecks() map[kmsg.Key]check {
+	return map[kmsg.Key]check{
+		kmsg.Key(chronikapi.DescribeTrash):          on(checkDescribeTrash),
+		kmsg.Key(chronikapi.RestoreTopic):           on(checkRestoreTopic),
+		kmsg.Key(chronikapi.PurgeTopics):            on(checkPurgeTopics),
+		kmsg.Key(chronikapi.DeleteTransactionalIDs): byHandler, // write on each id: deletableIDs
+	}
 }
 
 func nodeChecks() map[kmsg.Key]check {

@@ -222,6 +222,7 @@ func (s *Store) Close() error {
 		l.mu.Unlock()
 	}
 	err := s.wal.Close()
+	s.producers.Charge("", -s.producers.Used())
 	s.closePlacers()
 	s.files.CloseAll()
 	if err != nil {

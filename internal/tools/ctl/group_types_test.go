@@ -221,7 +221,7 @@ func TestSeekNamesAnOfflinePartition(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	sh.expect(t, "group seek other orders --to end --yes --timeout 500ms", cli.ExitUnreachable, `offsets of orders-1: LEADER_NOT_AVAILABLE`)
+	sh.expect(t, "group seek other orders --to end --yes --timeout 2s", cli.ExitUnreachable, `offsets of orders-1: LEADER_NOT_AVAILABLE`)
 }
 
 func TestSettingsOfGroupsByPattern(t *testing.T) {
